@@ -105,7 +105,7 @@ impl Core {
         let stripe_events = limits.stripe_events.min(stripe_events_max(segment_bytes));
         let limits = UsherLimits { stripe_events, ..limits };
         let room = Room::new(&limits, shards.len(), layout.shards(), control.is_some(), segment_bytes);
-        let outcomes = OutcomeStream::new(logs.outcomes, index, stored);
+        let outcomes = OutcomeStream::new(logs.outcomes, index, stored, greeting.warden_ttl_ns);
         let accepts = if control.is_some() { accepts } else { BTreeMap::new() };
         let logs = (logs.stripes, logs.parts, logs.keys);
         let storage = Storage::new(logs, outcomes, stripes, retention, room, accepts);

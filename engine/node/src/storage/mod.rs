@@ -184,6 +184,9 @@ impl<T: Copy> Storage<T> {
         if room.take_unready() {
             log.demand_ahead();
         }
+        if room.take_outcomes_missed() {
+            outcomes.hurry();
+        }
     }
 
     /// A checkpoint is active: what it makes superfluous is given up.

@@ -4,7 +4,7 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-use assize_wal::BlockBuffer;
+use assize_wal::{BLOCK_BYTES, BlockBuffer};
 use assize_wal::{Durable, Entry, Log, OperationId, OutcomeIndex, RecordLocation, RecordSequence, SegmentId};
 use assize_wire::outcome::Outcome;
 use assize_wire::published_stripe::PublishedStripe;
@@ -12,7 +12,7 @@ use assize_wire::{Hash, LogId, ShardId, Slot, StreamTime};
 
 use super::retention::Retention;
 use super::space;
-use crate::limits::OUTCOME_CHUNK_AGE_NS;
+use crate::limits::{OUTCOME_CHUNK_AGE_NS, OUTCOME_CHUNK_WAIT_NS};
 
 /// A first response that somebody waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +46,8 @@ pub(crate) struct OutcomeStream<T> {
     shards: Vec<ShardStream>,
     /// A chunk is full at this many bytes.
     chunk_bytes: usize,
+    /// One that does not fill its blocks is appended after this long.
+    chunk_wait_ns: u64,
     /// Since when the oldest outcomes are in a full chunk for which no flush was asked.
     unflushed_since: Option<u64>,
     /// The last record that is durable.
@@ -88,14 +90,37 @@ struct Chunk {
     /// Of the last slot.
     time: StreamTime,
     opened: u64,
+    /// Events wait for the room that it takes.
+    hurried: bool,
+}
+
+impl Chunk {
+    /// When it is to be appended. A record takes whole blocks: at 100 events a second in slots of their own a chunk of
+    /// 50 ms has five of them, which would take 800 bytes each.
+    fn due(&self, wait_ns: u64) -> u64 {
+        let bytes = self.buffer.payload_len();
+        let fills = 8 * bytes >= 7 * BlockBuffer::record_bytes(bytes);
+        self.opened + if fills || self.hurried { OUTCOME_CHUNK_AGE_NS } else { wait_ns }
+    }
 }
 
 impl<T: Copy> OutcomeStream<T> {
     /// `index` says where stored outcomes lie, `stored` for each of the core's shards the last slot that is stored.
-    pub(crate) fn new(log: Log, index: OutcomeIndex, stored: Vec<(ShardId, Slot)>) -> OutcomeStream<T> {
+    /// They are kept for the TTL.
+    pub(crate) fn new(
+        log: Log,
+        index: OutcomeIndex,
+        stored: Vec<(ShardId, Slot)>,
+        ttl_ns: u64,
+    ) -> OutcomeStream<T> {
+        // However little comes, chunks of one block from all shards must not take more than half of the log in a TTL.
+        let blocks = log.bytes_max().map_or(u64::MAX, |bytes| bytes / BLOCK_BYTES as u64);
+        let wait_ns = (2 * stored.len() as u64).saturating_mul(ttl_ns / blocks.max(1));
+        let [least, most] = OUTCOME_CHUNK_WAIT_NS;
         let shards = stored.into_iter();
         OutcomeStream {
             chunk_bytes: space::chunk_bytes(log.identity().segment_bytes) as usize,
+            chunk_wait_ns: wait_ns.clamp(least, most),
             unflushed_since: None,
             log,
             index,
@@ -125,6 +150,7 @@ impl<T: Copy> OutcomeStream<T> {
             last: stripe.slot,
             time: stripe.time,
             opened: now,
+            hurried: false,
         });
         (chunk.last, chunk.time) = (stripe.slot, stripe.time);
         chunk.buffer.extend_from_slice(&stripe.header());
@@ -134,6 +160,14 @@ impl<T: Copy> OutcomeStream<T> {
             self.unflushed_since.get_or_insert(opened);
             self.close_chunk(shard);
         }
+    }
+
+    /// Somebody waits for room: chunks do not wait to be filled.
+    pub(crate) fn hurry(&mut self) {
+        self.shards
+            .iter_mut()
+            .filter_map(|stream| stream.chunk.as_mut())
+            .for_each(|chunk| chunk.hurried = true);
     }
 
     /// Where stored outcomes lie.
@@ -183,7 +217,7 @@ impl<T: Copy> OutcomeStream<T> {
         }
         for at in 0..self.shards.len() {
             let stream = &self.shards[at];
-            if stream.chunk.as_ref().is_some_and(|chunk| is_due(chunk.opened)) {
+            if stream.chunk.as_ref().is_some_and(|chunk| all || now >= chunk.due(self.chunk_wait_ns)) {
                 let shard = stream.shard;
                 self.close_chunk(shard);
                 self.log.request_flush();
@@ -235,8 +269,9 @@ impl<T: Copy> OutcomeStream<T> {
 
     /// When the next chunk is to be closed or flushed.
     pub(crate) fn next_due(&self) -> Option<u64> {
-        let opened = self.shards.iter().filter_map(|stream| stream.chunk.as_ref()).map(|chunk| chunk.opened);
-        opened.chain(self.unflushed_since).min().map(|since| since + OUTCOME_CHUNK_AGE_NS)
+        let chunks = self.shards.iter().filter_map(|stream| stream.chunk.as_ref());
+        let unflushed = self.unflushed_since.map(|since| since + OUTCOME_CHUNK_AGE_NS);
+        chunks.map(|chunk| chunk.due(self.chunk_wait_ns)).chain(unflushed).min()
     }
 
     /// Whether everything published is durable in the stream.
@@ -446,7 +481,7 @@ mod tests {
         let location = RecordLocation { log, segment: SegmentId(3), offset: 0, bytes: 4096 };
         index.insert(&entry, location);
         let log = Log::new(identity, LogConfig::default(), start);
-        OutcomeStream::new(log, index, Vec::from([(SHARD, Slot(9))]))
+        OutcomeStream::new(log, index, Vec::from([(SHARD, Slot(9))]), 86_400_000_000_000)
     }
 
     fn configure(stream: &mut OutcomeStream<()>, config: LogConfig) {
@@ -511,6 +546,34 @@ mod tests {
             stream.handle_durable(&mut Retention::default());
             assert_eq!(stream.is_drained(), drained, "stops: {stops}");
         }
+    }
+
+    /// A trickle must not fill the log: at 100 events a second, each in a slot of its own, outcomes take not much more
+    /// than they have bytes, and a single one is stored within a second.
+    #[test]
+    fn l9_few_outcomes_fill_their_blocks() {
+        let mut stream = stream(OWN);
+        let outcomes = [0; 64];
+        let mut now = 0;
+        for slot in 10..6_010 {
+            let (slot, time, digest) = (Slot(slot), StreamTime(slot), Hash::ZERO);
+            stream.append(
+                SHARD,
+                &PublishedStripe { slot, time, digest, events: 1, outcomes: &outcomes },
+                now,
+            );
+            now += 10_000_000;
+            stream.close_chunks(now, false);
+            complete(&mut stream);
+        }
+        let (used, own) = (stream.log.bytes_used(), 6_000 * (64 + 64));
+        assert!(used * 3 < own * 4, "{used} bytes for {own}");
+        while stream.log.has_unwritten() || stream.open_bytes() > 0 {
+            now = stream.next_due().expect("something waits");
+            stream.close_chunks(now, false);
+            complete(&mut stream);
+        }
+        assert!(now <= 61_000_000_000, "the last one is stored after {now} ns");
     }
 
     /// What is said to be written ends before the first chunk that is open or under way, and goes on without stripes.

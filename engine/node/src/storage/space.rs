@@ -57,6 +57,8 @@ pub(crate) struct Room {
     wanted: bool,
     /// Room was wanted since this was last asked for that the log has once another segment is prepared.
     unready: bool,
+    /// The same of the outcome stream, whatever it is that it lacks.
+    outcomes_missed: bool,
 }
 
 impl Room {
@@ -88,6 +90,7 @@ impl Room {
             outcomes_at_limit: false,
             wanted: false,
             unready: false,
+            outcomes_missed: false,
         };
         let one_stripe = room.outcomes_wanted(Promised::default(), limits.stripe_events.into());
         room.backlog_bytes_max = OUTCOMES_BACKLOG_BYTES.max(2 * one_stripe);
@@ -188,6 +191,7 @@ impl Room {
         let (log_short, outcomes_short) = (log > self.log, outcomes > self.outcomes);
         self.wanted |= log_short && self.log_at_limit || outcomes_short && self.outcomes_at_limit;
         self.unready |= log_short && !self.log_at_limit;
+        self.outcomes_missed |= outcomes_short;
         self.docket_open && !log_short && !outcomes_short
     }
 
@@ -195,7 +199,13 @@ impl Room {
     pub(crate) fn takes_outcomes(&mut self, events: u64, stripes: u64) -> bool {
         let takes = events * OUTCOME_BYTES_MAX + stripes * RECORD_OVERHEAD_BYTES <= self.outcomes;
         self.wanted |= !takes && self.outcomes_at_limit;
+        self.outcomes_missed |= !takes;
         takes
+    }
+
+    /// Whether the outcome stream had too little room since this was last asked.
+    pub(crate) fn take_outcomes_missed(&mut self) -> bool {
+        core::mem::take(&mut self.outcomes_missed)
     }
 
     /// Whether the log takes a stripe of a peer, however large.
