@@ -31,7 +31,7 @@ pub mod warden;
 
 pub use arbiter::PanicGuard;
 pub use assize_wire::manifest::Ordered as OrderedSlot;
-pub use checkpoint::{CheckpointStep, PartRecord, RestoreError, ShardRestore, StateDigest};
+pub use checkpoint::{CheckpointStep, PartRecord, PartSize, RestoreError, ShardRestore, StateDigest};
 pub use clerk::{CopyFate, Finding};
 pub use endings::{DomainEndings, Endings};
 pub use evaluated::{Difference, Evaluated, Piece};

@@ -66,6 +66,16 @@ pub enum CoreMessage {
         /// Whom to ask first; this replica itself where nobody in particular.
         from: ReplicaId,
     },
+    /// From the control core: every core has the space for its part of this checkpoint, or nobody is to write anything
+    /// more of it.
+    CheckpointSpace {
+        /// The checkpoint's slot.
+        slot: Slot,
+        /// Whether there is space.
+        has: bool,
+        /// The log above this slot is kept when it is active.
+        log_from: Slot,
+    },
     /// From the control core: a checkpoint is active; what it makes superfluous may go.
     CheckpointActive(ActiveCheckpoint),
     /// From the control core: this peer's checkpoint is to be taken over.
@@ -149,6 +159,8 @@ pub enum ToControl {
     Doubt(Quarantine),
     /// This core has taken its part of a checkpoint.
     Checkpoint(CheckpointReport),
+    /// Whether this core has the space for its part of a checkpoint.
+    CheckpointSpace(SpaceFound),
     /// The peer does not have that checkpoint any more.
     PartGone {
         /// Whose.
@@ -253,6 +265,19 @@ pub struct PartFailure {
     pub reason: String,
     /// It came from a peer, and is not what it was to be.
     pub sent_wrong: bool,
+    /// There was no space for it. What was written of the keys counts for the next one.
+    pub no_space: bool,
+}
+
+/// Whether a core has the space for its part of a checkpoint.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SpaceFound {
+    /// The checkpoint's slot; none if the last one did not fit, and the next one would.
+    pub slot: Option<Slot>,
+    /// Whether there is.
+    pub has: bool,
+    /// More than half of its log is free.
+    pub roomy: bool,
 }
 
 /// A checkpoint that is active: the superblock names it.
@@ -264,4 +289,6 @@ pub struct ActiveCheckpoint {
     pub heads: Arc<Vec<PartHead>>,
     /// What the superblock says of the logs.
     pub cuts: Arc<Vec<LogCut>>,
+    /// The log above this slot is kept: the checkpoint's, or a lower one while a peer is away.
+    pub log_from: Slot,
 }

@@ -16,13 +16,14 @@ pub use restore::{RestoreError, ShardRestore};
 use alloc::vec::Vec;
 
 use assize_wire::checkpoint::{
-    ENTITY_HEAD_BYTES, ListDigest, PartHead, SAVED_KEY_BYTES, SavedEntity, SumDigest,
+    ENTITY_HEAD_BYTES, ListDigest, PART_HEAD_BYTES, PartHead, SAVED_KEY_BYTES, SavedEntity, SumDigest,
 };
 use assize_wire::{Hash, LogicVersions, ShardId, Slot, StreamTime};
 
 use crate::Shard;
 use crate::limits::{
-    CHECKPOINT_RECORD_BYTES_MIN, CHECKPOINT_STEP_ENTITIES, CHECKPOINT_STEP_KEYS, WINDOW_SLOTS_MAX,
+    CHECKPOINT_RECORD_BYTES_MIN, CHECKPOINT_STEP_ENTITIES, CHECKPOINT_STEP_KEYS,
+    CHECKPOINT_STEP_PRE_IMAGE_BYTES, WINDOW_SLOTS_MAX,
 };
 use crate::warden::{KeyNumbers, SavedKeys};
 
@@ -109,7 +110,34 @@ impl StateDigest {
     }
 }
 
+/// What the records of a part come to at most: their payloads together, and how many there are.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PartSize {
+    /// Of entities, and the head.
+    pub entities: (u64, u64),
+    /// Of the keys that are not written yet.
+    pub keys: (u64, u64),
+}
+
 impl Shard {
+    /// What the records of a part would come to that is taken now, each with at most `bytes_max` bytes. What events
+    /// change meanwhile is not in it.
+    #[must_use]
+    pub fn part_size(&self, bytes_max: usize) -> PartSize {
+        let entity_bytes = ENTITY_HEAD_BYTES + self.state_bytes_max;
+        let together = CHECKPOINT_STEP_ENTITIES.min((bytes_max / entity_bytes) as u32);
+        let bytes = self.entities.present() * ENTITY_HEAD_BYTES as u64 + self.entities.state_bytes();
+        // Each step of the walk gives a record, and so do the pre-images that are kept together.
+        let walked = u64::from(self.entities.fresh_records().div_ceil(together));
+        let pre_images = bytes / CHECKPOINT_STEP_PRE_IMAGE_BYTES as u64 + 1;
+        let keys = self.warden.unwritten();
+        let keys_together = CHECKPOINT_STEP_KEYS.min((bytes_max / SAVED_KEY_BYTES) as u64);
+        PartSize {
+            entities: (bytes + PART_HEAD_BYTES as u64, walked + pre_images + 1),
+            keys: (keys * SAVED_KEY_BYTES as u64, keys.div_ceil(keys_together)),
+        }
+    }
+
     /// The next step of a checkpoint's part, which may append a record's payload of at most `bytes_max` bytes to `out`.
     ///
     /// # Panics
@@ -180,12 +208,13 @@ impl Shard {
         self.warden.write_ahead(count, out)
     }
 
-    /// What was given out of the keys since the last active checkpoint is not to be relied on: it is given out again.
+    /// What was given out of the keys from this number on, since the last active checkpoint, is not to be relied on: it
+    /// is given out again.
     ///
     /// # Panics
     /// While a checkpoint is being taken.
-    pub fn write_keys_again(&mut self) {
-        self.warden.write_again();
+    pub fn write_keys_again(&mut self, from: u64) {
+        self.warden.write_again(from);
     }
 
     /// The digest of every entity's state as it is now: the same on all replicas that executed the same slots, wherever

@@ -32,6 +32,8 @@ pub(crate) struct Entities {
     /// Records at or above this one were never in use.
     pub(super) fresh: u32,
     present: u64,
+    /// Bytes of all states.
+    state_bytes: u64,
     /// What the flag [`SAVED`] of a record is when no checkpoint wants it any more.
     pub(super) saved_flag: u8,
     /// The checkpoint that is being taken.
@@ -49,6 +51,7 @@ impl Entities {
             free: Vec::new(),
             fresh: 0,
             present: 0,
+            state_bytes: 0,
             saved_flag: 0,
             saving: None,
         }
@@ -57,6 +60,16 @@ impl Entities {
     /// How many entities exist.
     pub(crate) fn present(&self) -> u64 {
         self.present
+    }
+
+    /// How many records were ever in use.
+    pub(crate) fn fresh_records(&self) -> u32 {
+        self.fresh
+    }
+
+    /// Bytes of the states of all that exist.
+    pub(crate) fn state_bytes(&self) -> u64 {
+        self.state_bytes
     }
 
     /// How many records are in use.
@@ -128,12 +141,14 @@ impl Entities {
         assert!(record[FLAGS] & IN_USE != 0, "record {at} is not in use");
         let before = record[FLAGS] & PRESENT != 0;
         let bytes = state.unwrap_or(&[]);
+        let bytes_before = u64::from(record[LENGTH]);
         record[STATE..STATE + bytes.len()].copy_from_slice(bytes);
         record[LENGTH] = bytes.len() as u8;
         let present = if state.is_some() { PRESENT } else { 0 };
         record[FLAGS] = record[FLAGS] & !PRESENT | present;
         let change = i64::from(state.is_some()) - i64::from(before);
         self.present = self.present.checked_add_signed(change).expect("entities are counted");
+        self.state_bytes = self.state_bytes + bytes.len() as u64 - bytes_before;
         change
     }
 
@@ -194,6 +209,8 @@ impl Entities {
     pub(crate) fn check_invariants(&self) {
         let present = self.iter().filter(|at| self.state(*at).is_some()).count() as u64;
         assert!(present == self.present, "{present} entities exist, {} are counted", self.present);
+        let bytes = self.iter().filter_map(|at| self.state(at)).map(|state| state.len() as u64).sum::<u64>();
+        assert!(bytes == self.state_bytes, "states have {bytes} bytes, {} are counted", self.state_bytes);
         for at in self.iter() {
             let (domain, id) = self.name(at);
             assert!(self.find(domain, id) == Some(at), "record {at} of entity {id} is not in the index");

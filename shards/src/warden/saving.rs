@@ -182,10 +182,11 @@ impl Warden {
         }
     }
 
-    /// What was written since the last active checkpoint is not to be relied on: it is written again.
-    pub(crate) fn write_again(&mut self) {
+    /// What was written from this number on, since the last active checkpoint, is not to be relied on: it is written
+    /// again.
+    pub(crate) fn write_again(&mut self, from: u64) {
         assert!(self.saving.is_none(), "keys are written again within a checkpoint");
-        self.written = self.saved;
+        self.written = self.saved.max(from.min(self.written));
     }
 
     /// The checkpoint that has every key below this number is active: the next one need not write them.

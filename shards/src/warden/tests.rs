@@ -275,7 +275,7 @@ fn w5_keys_are_written_ahead_once_they_are_decided_and_while_they_live() {
     assert_eq!(warden.write_ahead(2, &mut payload), Some(SavedKeys { first: 5, next: 7 }));
     assert_eq!(save(&mut warden, 9).0, []);
     // What was written is lost, and what has expired is not missed.
-    warden.write_again();
+    warden.write_again(0);
     assert_eq!(warden.unwritten(), 8);
     stripe(&mut warden, 3, 100 + TTL, 13..14);
     assert_eq!(warden.unwritten(), 4);

@@ -19,6 +19,42 @@ impl Log {
         }
     }
 
+    /// Whether so many records of at most `record_bytes_max`, which together come to so many bytes, headers and padding
+    /// included, surely have their place. Where segments for them can be prepared, that is begun.
+    pub fn demand_in_all(&mut self, records: u64, bytes: u64, record_bytes_max: usize) -> LogSpace {
+        let end = self.end_with(records, bytes, record_bytes_max);
+        if end <= self.segments.prepared_end() {
+            LogSpace::Prepared
+        } else if end <= self.segments_limit() {
+            self.segments.demand(end);
+            LogSpace::Unprepared
+        } else {
+            LogSpace::None
+        }
+    }
+
+    /// The segment behind the last one that they may reach.
+    fn end_with(&self, records: u64, bytes: u64, record_bytes_max: usize) -> SegmentId {
+        let segment_bytes = self.identity.segment_bytes;
+        let segment = self.identity.segment_of(self.planned_through);
+        let rest = self.identity.start_of(segment.next()) - self.planned_through;
+        if bytes == 0 {
+            return segment;
+        }
+        if bytes <= rest {
+            return segment.next();
+        }
+        // Of each segment the rest is lost that is smaller than the next record. Two that follow each other take more
+        // than one of them has.
+        let surely = segment_bytes - (record_bytes_max as u64 - BLOCK_BYTES as u64).min(segment_bytes / 2);
+        SegmentId(segment.next().0 + bytes.div_ceil(surely).min(records))
+    }
+
+    /// From now on the log may have as many segments as the device has space for.
+    pub fn lift_limit(&mut self) {
+        self.config.segments_max = u32::MAX.into();
+    }
+
     /// Whether the device had no space for another segment when it was last asked.
     #[must_use]
     pub fn has_no_space(&self) -> bool {

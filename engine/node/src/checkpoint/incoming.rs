@@ -105,13 +105,21 @@ impl Incoming {
     }
 }
 
-/// Which outcomes of peers are in this replica's logs since it started, by shard: from the first to the last slot, all
-/// that the peers had. They are the same whoever sends them, so that a checkpoint that is taken over at last, after
-/// having come to nothing again and again, has not filled the log with them.
+/// Which outcomes of peers are in this replica's logs, its own or since it started theirs, by shard: from the first to
+/// the last slot, all that the peers had. They are the same whoever sends them, so that a checkpoint that is taken over
+/// at last, after having come to nothing again and again, has not filled the log with them.
 #[derive(Debug, Default)]
 pub(super) struct OutcomesTaken(BTreeMap<ShardId, (Slot, Slot)>);
 
 impl OutcomesTaken {
+    /// This replica has stored its own outcomes of a shard through a slot: of those that a peer still keeps none is
+    /// missing, for they are younger than what was given up here.
+    pub(super) fn know(&mut self, shard: ShardId, through: Slot) {
+        if through > Slot::ZERO {
+            self.0.entry(shard).or_insert((Slot::ZERO, through));
+        }
+    }
+
     /// Takes up a chunk of the outcome stream, perhaps the first that this peer sends.
     fn take(
         &mut self,
@@ -203,6 +211,23 @@ mod tests {
         let mut buffer = BlockBuffer::for_record(bytes.len());
         buffer.extend_from_slice(&bytes);
         PartReceived { slot: last, index: 0, item: PartItem::Outcomes { first, last, time }, buffer }
+    }
+
+    /// A replica that was away for seconds has nearly all of it.
+    #[test]
+    fn outcomes_that_are_stored_here_are_not_stored_again() {
+        let (mut log, mut taken) = (log(), OutcomesTaken::default());
+        taken.know(SHARD, Slot(9));
+        let mut stores = |is_first: bool, slots: &[u64]| {
+            let before = log.last_sequence();
+            assert_eq!(taken.take(SHARD, &chunk(slots), is_first, &mut log).ok(), Some(Progress::Moved));
+            log.last_sequence() > before
+        };
+        assert_eq!([stores(true, &[2, 3]), stores(false, &[7, 9])], [false, false]);
+        assert_eq!(
+            [stores(false, &[12, 13]), stores(true, &[2, 9]), stores(false, &[13])],
+            [true, false, false]
+        );
     }
 
     /// TakeOverTriedAgain: what one peer sent is not stored again when another one sends it, cut otherwise; and what

@@ -18,8 +18,9 @@ pub(super) struct KeysAhead {
     /// Bytes appended and not durable, and those since a flush was asked for.
     unflushed_bytes: usize,
     unasked_bytes: usize,
-    /// Some may be missing, or something else may have been written beside them.
-    spoiled: bool,
+    /// By seat, from which number on the keys are to be written again: some may be missing, or something else may have
+    /// been written beside them.
+    again_from: Vec<Option<u64>>,
 }
 
 impl KeysAhead {
@@ -27,12 +28,13 @@ impl KeysAhead {
     pub(super) fn new(shards: usize, together: u64, keys: &Log) -> KeysAhead {
         let together = together.min((payload_bytes_max(keys) / SAVED_KEY_BYTES) as u64);
         let records = (0..shards).map(|_| Vec::new()).collect();
-        KeysAhead { together, records, unflushed_bytes: 0, unasked_bytes: 0, spoiled: false }
+        let again_from = (0..shards).map(|_| None).collect();
+        KeysAhead { together, records, unflushed_bytes: 0, unasked_bytes: 0, again_from }
     }
 
     /// What was written since the last active checkpoint does not count: the next one has the keys written again.
     pub(super) fn spoil(&mut self) {
-        self.spoiled = true;
+        self.again_from.fill(Some(0));
         self.unflushed_bytes = 0;
         self.records.iter_mut().for_each(Vec::clear);
     }
@@ -46,12 +48,20 @@ impl KeysAhead {
         self.records.iter_mut().map(|records| Part::after(core::mem::take(records))).collect()
     }
 
-    /// The parts are reported. Until their checkpoint is active, the next one may need their keys, too.
+    /// The parts are reported, or there was no space for them. Until their checkpoint is active, the next one may need
+    /// their keys, too.
     pub(super) fn end_parts(&mut self, parts: Vec<Part>) {
-        for (records, part) in self.records.iter_mut().zip(parts) {
+        for ((records, again), part) in self.records.iter_mut().zip(&mut self.again_from).zip(parts) {
+            let lost_from = part.keys_lost_from();
             let above = core::mem::replace(records, part.into_keys().collect());
             records.extend(above);
+            if let Some(from) = lost_from {
+                records.retain(|written| last(written) <= from);
+                *again = Some(from);
+            }
         }
+        let undurable = self.records.iter().flatten().filter(|written| written.location.is_none());
+        self.unflushed_bytes = undurable.map(|written| written.bytes).sum();
     }
 
     /// A checkpoint with the keys below `next` is active.
@@ -117,8 +127,10 @@ impl KeysAhead {
     }
 
     fn write_again(&mut self, shards: &mut [Shard]) {
-        if core::mem::take(&mut self.spoiled) {
-            shards.iter_mut().for_each(Shard::write_keys_again);
+        for (shard, again) in shards.iter_mut().zip(&mut self.again_from) {
+            if let Some(from) = again.take() {
+                shard.write_keys_again(from);
+            }
         }
     }
 }

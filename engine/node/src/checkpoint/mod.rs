@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `mod.rs` | the core's part: from the shards' steps to a report |
 //! | `keys_ahead.rs` | keys, written before a checkpoint wants them |
+//! | `space.rs` | the space for all of it, before anything is written |
 //! | `pace.rs` | how many steps a turn takes |
 //! | `part.rs` | one shard's records: written, durable, read back and compared |
 //! | `send.rs` | the active checkpoint, given to a peer |
@@ -20,6 +21,7 @@ mod keys_ahead;
 mod pace;
 mod part;
 mod send;
+mod space;
 mod take_over;
 
 pub use founding::{Founded, Founding, FoundingError};
@@ -45,6 +47,7 @@ use pace::{LogUse, Pace};
 use part::{Part, Progress};
 pub(crate) use send::Asked;
 use send::{Offered, Sending};
+use space::Space;
 
 /// One core's checkpoints.
 pub(crate) struct Checkpoints {
@@ -64,6 +67,8 @@ pub(crate) struct Checkpoints {
     known_keys: Vec<KeysRecord>,
     keys_ahead: KeysAhead,
     pace: Pace,
+    /// The last one did not fit. When the device is asked for space again.
+    space_again: Option<u64>,
 }
 
 /// What recovery left of checkpoints for one core.
@@ -93,6 +98,9 @@ struct Taking {
     /// By seat.
     parts: Vec<Part>,
     failed: Option<PartFailure>,
+    space: Space,
+    /// The log above this slot is kept.
+    log_from: Slot,
     /// The outcome stream was asked to make everything through the slot durable.
     outcomes_asked: bool,
     /// It comes from a peer: then it stays here once it is reported, and this replica starts again.
@@ -102,7 +110,19 @@ struct Taking {
 
 impl Taking {
     fn new(slot: Slot, time: StreamTime, parts: Vec<Part>, incoming: Option<Incoming>) -> Taking {
-        Taking { slot, time, parts, failed: None, outcomes_asked: false, incoming, reported: false }
+        // What a peer sends says only when it comes how much it is.
+        let space = if incoming.is_some() { Space::Given } else { Space::Sought };
+        Taking {
+            slot,
+            time,
+            parts,
+            failed: None,
+            space,
+            log_from: slot,
+            outcomes_asked: false,
+            incoming,
+            reported: false,
+        }
     }
 }
 
@@ -121,6 +141,7 @@ impl Checkpoints {
             sending: Sending::default(),
             known_keys,
             pace: Pace::default(),
+            space_again: None,
         }
     }
 
@@ -136,9 +157,8 @@ impl Checkpoints {
     ) -> bool {
         let before = self.taking.as_ref().filter(|taking| !taking.reported).map(|taking| taking.slot);
         assert!(before.is_none(), "a checkpoint after slot {slot} beside the one after slot {before:?}");
-        let used = storage.log.bytes_used();
-        let free = storage.log.bytes_max().map_or(u64::MAX / 100, |max| max.saturating_sub(used));
-        self.pace.begin(shards.iter().map(|shard| shard.counters().entities).sum(), LogUse { used, free });
+        let entities = shards.iter().map(|shard| shard.counters().entities).sum();
+        self.pace.begin(entities, LogUse::of(&storage.log));
         // Another log may have given some back since the last time.
         storage.parts.retry_space();
         storage.keys.retry_space();
@@ -150,6 +170,7 @@ impl Checkpoints {
         taking.failed = self.given_up.map(|before| PartFailure {
             reason: format!("the one after slot {before}, which was given up, is not over"),
             sent_wrong: false,
+            no_space: false,
         });
         self.taking = Some(taking);
         self.given_up.is_none()
@@ -168,6 +189,10 @@ impl Checkpoints {
         self.given_up = self.given_up.or(own.map(|taking| taking.slot));
         storage.parts.retry_space();
         storage.keys.retry_space();
+        // What is missing comes beside what is stored. What of that is too old by then goes only when the checkpoint is
+        // active, so the limit of the log must not be in the way.
+        storage.outcomes.log.lift_limit();
+        storage.outcomes.ends().for_each(|(shard, through)| self.outcomes_taken.know(shard, through));
         // What comes from the peer lies beside what was written here.
         self.keys_ahead.spoil();
         let parts = (0..shards).map(|_| Part::default()).collect();
@@ -220,6 +245,9 @@ impl Checkpoints {
     fn end(&mut self) {
         match self.taking.take() {
             Some(Taking { parts, failed: None, .. }) => self.keys_ahead.end_parts(parts),
+            Some(Taking { parts, failed: Some(failed), incoming: None, .. }) if failed.no_space => {
+                self.keys_ahead.end_parts(parts);
+            }
             _ => self.keys_ahead.spoil(),
         }
     }
@@ -227,8 +255,8 @@ impl Checkpoints {
     /// The steps of this turn. `busy`: events are under way.
     fn step_parts<T: Copy>(&mut self, shards: &mut [Shard], storage: &mut Storage<T>, busy: bool, now: u64) {
         let executed = shards.iter().map(|shard| shard.counters().events).sum();
-        if self.taking.is_none() {
-            self.pace.rest(executed);
+        let Some(taking) = &self.taking else { return self.pace.rest(executed) };
+        if taking.space != Space::Given && taking.failed.is_none() {
             return;
         }
         let reads = !shards.iter().any(Shard::is_taking_checkpoint);
@@ -273,6 +301,9 @@ impl Checkpoints {
             return Some(0);
         }
         let taking = self.taking.as_ref().filter(|taking| taking.incoming.is_none())?;
+        if taking.space != Space::Given && taking.failed.is_none() {
+            return None;
+        }
         let mut parts = taking.parts.iter().zip(shards);
         let failed = taking.failed.is_some();
         parts
@@ -298,6 +329,7 @@ impl Checkpoints {
             return;
         }
         self.write_keys_ahead(shards, &mut storage.keys);
+        self.seek_space(shards, storage, at, out);
         self.step_parts(shards, storage, busy, at.now.monotonic_ns);
         let Some(taking) = &mut self.taking else { return };
         let finished = published >= taking.slot;
@@ -327,7 +359,8 @@ impl Checkpoints {
         at: &Standing,
     ) -> Option<u64> {
         let due = self.next_due(shards, storage);
-        due.map(|due| due.max(at.now.monotonic_ns)).or(self.take_over_due(at))
+        let due = due.map(|due| due.max(at.now.monotonic_ns)).or(self.take_over_due(at));
+        [due, self.space_again.filter(|_| self.taking.is_none())].into_iter().flatten().min()
     }
 
     /// A checkpoint is active.
@@ -369,7 +402,7 @@ impl Checkpoints {
         let first_read = young.into_iter().chain(outcomes.first_read()).min();
         let first_of_part = taking.parts.iter().filter_map(Part::first_segment).min();
         let cuts = Vec::from([
-            cut(stripes, retention.first_of_stripes(slot, unnamed)),
+            cut(stripes, retention.first_of_stripes(taking.log_from, unnamed)),
             cut(&outcomes.log, first_read),
             cut(parts, first_of_part),
             cut(keys, retention.first_of_keys(&live)),

@@ -7,6 +7,7 @@
 //! nobody anything. Where none come, or where it is over in a moment anyway, it is taken at once.
 
 use assize_shards::limits::{CHECKPOINT_STEP_ENTITIES, CHECKPOINT_STEP_KEYS};
+use assize_wal::Log;
 
 /// What is owed to the checkpoint that is being taken.
 #[derive(Debug, Default)]
@@ -28,11 +29,19 @@ pub(super) struct Pace {
     stepped_at: u64,
 }
 
-/// What the core's log has taken since the last checkpoint, and what it may still take.
+/// What a core's log has taken since the last checkpoint, and what it may still take.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogUse {
     pub(crate) used: u64,
     pub(crate) free: u64,
+}
+
+impl LogUse {
+    pub(super) fn of(log: &Log) -> LogUse {
+        let used = log.bytes_used();
+        let free = log.bytes_max().map_or(u64::MAX / 100, |max| max.saturating_sub(used));
+        LogUse { used, free }
+    }
 }
 
 impl Pace {

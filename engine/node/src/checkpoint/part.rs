@@ -45,6 +45,8 @@ pub(super) struct Part {
     keys_asked: u64,
     /// The shard has given out all of its keys.
     has_keys: bool,
+    /// The first key that it gave out after this part had failed, and that is written nowhere.
+    keys_lost_from: Option<u64>,
 }
 
 /// A record that is being read back.
@@ -107,6 +109,11 @@ impl Part {
     /// Its records of keys.
     pub(super) fn into_keys(self) -> impl Iterator<Item = Written> {
         self.records.into_iter().filter(|written| matches!(written.record, PartRecord::Keys { .. }))
+    }
+
+    /// The first key that the shard gave out in vain.
+    pub(super) fn keys_lost_from(&self) -> Option<u64> {
+        self.keys_lost_from
     }
 
     /// Whether keys that are written now are above those of this part.
@@ -216,6 +223,9 @@ impl Part {
         };
         self.has_keys |= !matches!(record, PartRecord::Keys { .. });
         if failed {
+            if let PartRecord::Keys { first, .. } = record {
+                self.keys_lost_from.get_or_insert(first);
+            }
             return Ok(Progress::Moved);
         }
         let id = shard.id();
@@ -449,7 +459,7 @@ impl PartFault {
             }
             _ => self.to_string(),
         };
-        PartFailure { reason, sent_wrong }
+        PartFailure { reason, sent_wrong, no_space: matches!(self, PartFault::Full(_)) }
     }
 }
 

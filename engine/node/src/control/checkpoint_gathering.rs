@@ -65,12 +65,32 @@ pub(super) struct Gathering {
     pub(super) cuts: Vec<LogCut>,
     pub(super) reported: usize,
     pub(super) failed: Option<PartFailure>,
+    /// Cores that said whether they have the space for it.
+    pub(super) told_space: usize,
+    /// Whether all of those have, and whether more than half of each one's log is free.
+    pub(super) has_space: bool,
+    pub(super) roomy: bool,
+    /// The log above this slot is kept once it is active.
+    pub(super) log_from: Slot,
 }
 
 impl Gathering {
     pub(super) fn new(slot: Slot, time: StreamTime, manifest: Hash, ballot: Ballot) -> Gathering {
         let (heads, cuts) = (Vec::new(), Vec::new());
-        Gathering { slot, time, ballot, manifest, heads, cuts, reported: 0, failed: None }
+        Gathering {
+            slot,
+            time,
+            ballot,
+            manifest,
+            heads,
+            cuts,
+            reported: 0,
+            failed: None,
+            told_space: 0,
+            has_space: true,
+            roomy: true,
+            log_from: slot,
+        }
     }
 
     pub(super) fn digest(&self) -> Hash {

@@ -41,7 +41,10 @@ impl Offers {
     /// A peer says what its active checkpoint is.
     pub(super) fn note(&mut self, peer: ReplicaId, offer: Option<CheckpointOffer>) {
         self.left.remove(&peer);
-        self.offers.insert(peer, offer);
+        if self.offers.insert(peer, offer).is_none() {
+            // Only from now on there is somebody who could send what is missing.
+            self.since = self.since.max(self.now);
+        }
     }
 
     /// A peer is not heard any more.

@@ -87,6 +87,14 @@ impl Reports {
         self.distinct(same(&seen, own).chain(silent)) >= self.copies
     }
 
+    /// Whether enough replicas may still report a checkpoint that this one is taking: itself, those that have, and
+    /// those of `present` that have not reported anything.
+    pub(super) fn may_agree(&self, slot: Slot, present: impl Iterator<Item = ReplicaId>) -> bool {
+        let silent = present.chain([self.replica]).filter(|who| self.of(*who, slot).is_none());
+        let reported = self.seen(slot).into_iter().map(|(who, _)| who);
+        self.distinct(reported.chain(silent)) >= self.copies
+    }
+
     /// Whether enough replicas reported this digest, not counting this one (C7): it is to be rebuilt.
     pub(super) fn others_agree(&self, slot: Slot, digest: Hash) -> bool {
         let seen = self.seen(slot);

@@ -1,6 +1,7 @@
 //! The control core's part of checkpoints: when one is taken, that every core has taken its part, that enough replicas
 //! have the same (C7), and that the superblock names it before anybody relies on it (L6).
 
+mod space;
 mod taking_over;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,7 @@ use super::checkpoint_reports::{Reports, Say};
 use crate::limits::{CHECKPOINT_ASK_NS, FLAG_DOUBLED_MAX, FLAG_PUT_OFF};
 use crate::messages::{ActiveCheckpoint, CheckpointReport, PartFailure};
 use crate::standing::Greeting;
+use space::SpaceForAll;
 
 /// What the control core starts with.
 pub struct CoordinatorStart {
@@ -50,6 +52,7 @@ pub(crate) struct Coordinator {
     flagged_behind: u32,
     /// A core has no room for more events.
     short_of_room: bool,
+    space: SpaceForAll,
     /// A slot is flagged and not chosen yet.
     flagged: Option<Slot>,
     stage: Stage,
@@ -159,6 +162,7 @@ impl Coordinator {
             bytes: 0,
             flagged_behind: 0,
             short_of_room: false,
+            space: SpaceForAll::new(cores, active.map_or(Slot::ZERO, |active| active.slot)),
             flagged: None,
             stage: Stage::None,
             active,
@@ -203,9 +207,9 @@ impl Coordinator {
     }
 
     /// Whether a slot is to be formed for the flag alone: a core refuses events for want of room, and only a checkpoint
-    /// makes any.
+    /// makes any. Not where that would not fit: such slots take from the log's reserve, until none can be formed.
     pub(crate) fn wants_slot(&self) -> bool {
-        self.may_flag() && self.short_of_room
+        self.may_flag() && self.short_of_room && self.space.may_fit()
     }
 
     /// C7: only when the last one was reported by `copies`, or has failed: here, or because too few of the replicas
@@ -276,6 +280,7 @@ impl Coordinator {
     fn give_way(&mut self) {
         if let Stage::Gathered { gathering, .. } = &self.stage {
             let slot = gathering.slot;
+            self.space.put_off();
             let reports = self.reports.seen(slot).len();
             self.ends
                 .push_back(CheckpointEnd { slot, result: Err(CheckpointFailure::Unreported { reports }) });
@@ -301,9 +306,9 @@ impl Coordinator {
                 gathering.heads.extend(heads);
                 gathering.cuts.extend(cuts);
             }
-            Err(PartFailure { reason, sent_wrong }) => {
+            Err(PartFailure { reason, sent_wrong, no_space }) => {
                 let reason = format!("core {}: {reason}", report.core);
-                let failed = gathering.failed.get_or_insert(PartFailure { reason, sent_wrong });
+                let failed = gathering.failed.get_or_insert(PartFailure { reason, sent_wrong, no_space });
                 failed.sent_wrong |= sent_wrong;
             }
         }
@@ -344,8 +349,14 @@ impl Coordinator {
         if digest.is_some() && active.is_none_or(|active| slot > active.slot) {
             self.offers.note_taken(from, slot);
         }
+        if digest.is_some_and(|_| slot >= self.active_slot()) {
+            self.space.forget_away(from);
+        }
         if self.ended {
             return;
+        }
+        if digest.is_none() {
+            self.give_up_alone(slot);
         }
         if slot > self.active_slot() {
             self.compare();
@@ -377,6 +388,7 @@ impl Coordinator {
     /// A peer hears this replica from now on, perhaps after a restart.
     pub(crate) fn handle_connected(&mut self, peer: ReplicaId) {
         self.connected.insert(peer);
+        self.space.handle_peer();
         let slot = match &self.stage {
             Stage::Gathered { gathering, .. } => gathering.slot,
             _ => self.active_slot(),
@@ -388,6 +400,7 @@ impl Coordinator {
     pub(crate) fn handle_disconnected(&mut self, peer: ReplicaId) {
         self.connected.remove(&peer);
         self.offers.forget(peer);
+        self.space.handle_away(peer);
         if let Stage::Fetching { from, again_at, lost, .. } = &mut self.stage
             && *from == peer
         {
@@ -412,6 +425,7 @@ impl Coordinator {
 
     /// Asks again those that have not reported. `published` is how far this replica is.
     pub(crate) fn handle_time(&mut self, published: Slot, now_ns: u64) {
+        self.space.handle_time(now_ns);
         self.offers.note_published(published, now_ns);
         self.look_at_offers(now_ns);
         let Stage::Gathered { gathering, ask_at } = &mut self.stage else { return };

@@ -15,6 +15,7 @@
 //! | `read_permits.rs` | reads that wait until what they read may be told |
 //! | `rejoin.rs` | what operators read of a replica whose disk was lost |
 //! | `checkpoint_schedule.rs` | when a checkpoint is taken, and that it becomes active |
+//! | `checkpoint_schedule/space.rs` | whether a checkpoint would fit, and how much of the log is kept beside it |
 //! | `checkpoint_schedule/updates.rs` | what the superblock is to say |
 //! | `checkpoint_schedule/taking_over.rs` | when a peer's checkpoint is taken over, and from whom |
 //! | `checkpoint_gathering.rs` | what the cores report of a checkpoint, and how it ended |
@@ -207,6 +208,11 @@ impl Control {
                     self.coordinator.handle_report(report, now);
                 }
             }
+            ToControl::CheckpointSpace(found) => {
+                if self.coordinator.handle_space(found) {
+                    self.ask_for_checkpoint(at, out);
+                }
+            }
             ToControl::PartGone { from, slot } => self.coordinator.handle_part_gone(from, slot, now),
             ToControl::ShortOfRoom { disk_full } => self.take_short_of_room(disk_full, at, out),
             ToControl::Doubt(quarantine) => self.take_doubt(quarantine, at, out),
@@ -234,7 +240,7 @@ impl Control {
             }
             FromPeer::Checkpoint(told) => self.coordinator.handle_told(from, told),
             FromPeer::CheckpointWanted(slot) => self.coordinator.handle_wanted(from, slot),
-            FromPeer::ShortOfRoom => self.coordinator.handle_short_of_room(),
+            FromPeer::ShortOfRoom => self.coordinator.handle_peer_short_of_room(),
             message => panic!("{message:?} came on the control lane"),
         }
     }
@@ -339,7 +345,7 @@ impl Control {
                 Updated::TakenOver(slot) => out.tell(Output::StartAgain(StartAgain::From(slot))),
                 Updated::Spoiled => out.tell(Output::StartAgain(StartAgain::Rebuild)),
                 Updated::Checkpoint(active, end) => {
-                    self.docket.handle_checkpoint(active.slot);
+                    self.docket.handle_checkpoint(active.log_from);
                     out.tell_checkpoint(end);
                     out.send_all(at, || CoreMessage::CheckpointActive(active.clone()));
                 }
@@ -431,13 +437,19 @@ impl Control {
         }
         self.short_at = Some(at.now.monotonic_ns);
         self.coordinator.handle_short_of_room();
-        // Only the leader flags a slot (L6), and its logs may have room.
-        if let Some(leader) = self.docket.leader().filter(|leader| *leader != at.greeting.replica) {
-            out.say(To::One(leader), Lane::Control, PeerMessage::ShortOfRoom);
+        if self.coordinator.has_space() {
+            self.ask_for_checkpoint(at, out);
         }
         if disk_full && at.greeting.replicas > 1 {
             // One that does not lead has nothing to hand over, and one that is refused is told of its full disk again.
             let _ = self.begin_hand_over(assize_consensus::Heir::Anybody, None, at);
+        }
+    }
+
+    /// Only the leader flags a slot (L6), and its logs may have room.
+    fn ask_for_checkpoint(&mut self, at: &Standing, out: &mut Outbox) {
+        if let Some(leader) = self.docket.leader().filter(|leader| *leader != at.greeting.replica) {
+            out.say(To::One(leader), Lane::Control, PeerMessage::ShortOfRoom);
         }
     }
 

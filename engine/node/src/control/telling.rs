@@ -99,6 +99,10 @@ impl Control {
             out.tell(Output::TakingOver { from, slot });
             out.send_all(at, || CoreMessage::TakeOver { from, slot, time, anew });
         }
+        while let Some((slot, has, log_from)) = self.coordinator.poll_space() {
+            any = true;
+            out.send_all(at, || CoreMessage::CheckpointSpace { slot, has, log_from });
+        }
         while let Some(say) = self.coordinator.poll_say() {
             any = true;
             let (to, message) = match say {

@@ -200,8 +200,8 @@ impl<T: Copy> Storage<T> {
         self.outcomes.forget_released();
         let (stripes, outcomes) = (self.log.first_segment(), self.outcomes.log.first_segment());
         self.retention.forget(stripes, outcomes, self.keys.first_segment());
-        self.stripes.handle_checkpoint(active.slot);
-        self.accepts.handle_checkpoint(active.slot);
+        self.stripes.handle_checkpoint(active.log_from);
+        self.accepts.handle_checkpoint(active.log_from);
     }
 
     /// A log for which the device had no space when it was last asked.

@@ -181,6 +181,11 @@ impl<T: Copy> OutcomeStream<T> {
         stream.map_or(Slot::ZERO, |stream| stream.through)
     }
 
+    /// The same of each of the core's shards.
+    pub(crate) fn ends(&self) -> impl Iterator<Item = (ShardId, Slot)> {
+        self.shards.iter().map(|stream| (stream.shard, stream.through))
+    }
+
     /// The last slot such that all outcomes of a shard that were published at it and below are durable in the stream,
     /// where the shard has published through a slot.
     pub(crate) fn written(&self, shard: ShardId, published: Slot) -> Slot {

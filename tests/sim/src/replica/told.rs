@@ -19,7 +19,13 @@ impl Replica {
             Err(CheckpointFailure::Unreported { .. }) => self.seen.checkpoints_unreported += 1,
             Err(reason) => {
                 trace!("replica {}, checkpoint {}: {reason}", self.shape.replica, end.slot);
-                assert!(self.has_been_full, "a checkpoint after slot {} failed: {reason}", end.slot);
+                // Where too many peers have no space this one does not begin either.
+                let of_peers = reason.to_string().contains("or at too many peers");
+                assert!(
+                    self.has_been_full || of_peers,
+                    "a checkpoint after slot {} failed: {reason}",
+                    end.slot
+                );
                 self.seen.checkpoints_failed += 1;
             }
         }

@@ -1,5 +1,6 @@
 //! Full windows, in which events wait for their place, and full logs, which are `busy`. No event is without an end.
 
+use assize_wal::SegmentReader;
 use assize_wal::memory::Random;
 use assize_wire::outcome::Status;
 use assize_wire::{EventKey, LogId, ShardId, Slot};
@@ -173,4 +174,116 @@ fn an_idle_log_holds_the_mark_of_the_last_slot() {
         }
         assert_eq!(world.replicas[0].highest_mark(LogId(0)), Slot(1), "after a write of {slow_ns} ns");
     }
+}
+
+/// SpaceForAllOrNone, SpaceFoundAgain: a log is full, and its disk has no space for a checkpoint. A quarter of what one
+/// takes is freed at a time, which is enough in the end.
+#[test]
+fn l6_space_that_comes_in_pieces_is_enough_for_a_checkpoint() {
+    each_seed("space_in_pieces", 0..2, |seed| {
+        let (mut world, mut load) = full(seed);
+        let before = segments(&mut world);
+        world.replicas[0].set_segments_left(None);
+        load.until_checkpoint(&mut world, 60);
+        let takes: usize =
+            segments(&mut world).iter().zip(before).skip(2).map(|(now, then)| now - then).sum();
+        let (mut world, mut load) = full(seed);
+        for piece in 1.. {
+            world.replicas[0].set_segments_left(Some(takes.div_ceil(4) as u64));
+            if load.until_checkpoint(&mut world, 30) {
+                break;
+            }
+            assert!(piece < 10, "{piece} quarters of {takes} segments do not do: {:?}", segments(&mut world));
+        }
+        assert!(load.submit(&mut world) > 0, "it takes no events");
+        world.check();
+    });
+}
+
+/// SlotForTheFlagAlone: the same disk has no space for ten minutes. Whatever was tried meanwhile has left the log room
+/// for the slot of the checkpoint that fits.
+#[test]
+fn l6_a_full_log_gets_room_once_the_disk_has_space_again() {
+    each_seed("space_again", 0..2, |seed| {
+        let (mut world, mut load) = full(seed);
+        let failed = world.replicas[0].seen.checkpoints_failed;
+        assert!(!load.until_checkpoint(&mut world, 600), "there is no space for one");
+        let failed = world.replicas[0].seen.checkpoints_failed - failed;
+        assert!(failed <= 2, "{failed} checkpoints were begun that did not fit");
+        if seed % 2 == 0 {
+            world.crash();
+            world.replicas[0].start().unwrap();
+            world.replicas[0].run_until("it serves again", Replica::is_serving);
+        }
+        world.replicas[0].set_segments_left(None);
+        assert!(load.until_checkpoint(&mut world, 60), "it takes no checkpoint");
+        assert!(load.submit(&mut world) > 0, "it takes no events");
+        world.check();
+    });
+}
+
+/// Events of new accounts, under new keys.
+struct Load(u128);
+
+impl Load {
+    /// How many of 600 are applied.
+    fn submit(&mut self, world: &mut World) -> usize {
+        world.connect(0);
+        let deadline = EPOCH_NS + world.replicas[0].now().monotonic_ns + LONG_TTL_NS / 2;
+        let deposit = |key| event(key, deadline, &Op::Deposit { account: key, amount: 1, extra: 0 });
+        let events: Vec<_> = (self.0..self.0 + 600).map(deposit).collect();
+        self.0 += 600;
+        let from = world.submit(&events)[0];
+        while world.unanswered() > 0 {
+            world.step();
+        }
+        let answers = world.history.events[from..].iter().flat_map(|event| &event.answers);
+        answers.filter(|answer| answer.status == Status::Applied).count()
+    }
+
+    /// Whether a checkpoint becomes active within so many seconds.
+    fn until_checkpoint(&mut self, world: &mut World, seconds: u64) -> bool {
+        let active = world.replicas[0].seen.checkpoints;
+        (0..seconds / 6).any(|_| {
+            world.replicas[0].pass(6_000_000_000);
+            world.replicas[0].settle();
+            self.submit(world);
+            world.replicas[0].seen.checkpoints > active
+        })
+    }
+}
+
+const LONG_TTL_NS: u64 = 3_600_000_000_000;
+
+/// A replica whose log is full, and whose disk is, too.
+fn full(seed: u64) -> (World, Load) {
+    let shape = Shape {
+        window: 3,
+        stripe_bytes: 40_000,
+        stripe_events: 200,
+        credit_events: 2000,
+        segments_max: 20,
+        checkpoint_bytes: u64::MAX,
+        warden_capacity: 200_000,
+        entity_capacity: 200_000,
+        ttl_ns: LONG_TTL_NS,
+        ..Shape::smallest()
+    };
+    let (mut world, mut load) = (World::serving(shape, seed), Load(0));
+    world.rude = false;
+    while segments(&mut world)[0] < shape.segments_max as usize {
+        load.submit(&mut world);
+    }
+    world.replicas[0].set_segments_left(Some(0));
+    let mut idle = 0;
+    while idle < 10 {
+        idle = if load.submit(&mut world) == 0 { idle + 1 } else { 0 };
+    }
+    (world, load)
+}
+
+/// Of stripes, outcomes, parts and keys.
+fn segments(world: &mut World) -> [usize; 4] {
+    let device = &mut world.replicas[0].disk.device;
+    [0, 1, 2, 3].map(|log| device.segments(LogId(log)).map_or(0, |segments| segments.len()))
 }

@@ -21,7 +21,7 @@ impl Coordinator {
         let wrong = || {
             let (came, offered) = (gathering.digest(), offer.digest);
             let reason = format!("what came has digest {came}, and {offered} was offered");
-            (came != offered).then_some(PartFailure { reason, sent_wrong: true })
+            (came != offered).then_some(PartFailure { reason, sent_wrong: true, no_space: false })
         };
         if let Some(failed) = gathering.failed.clone().or_else(wrong) {
             self.not_taken_over(gathering.slot, from, failed, now_ns);

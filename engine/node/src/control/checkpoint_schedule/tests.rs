@@ -170,7 +170,7 @@ fn l6_what_could_not_be_taken_over_is_tried_again_whoever_waits_for_it() {
             let Some(TakeOver { from, anew, .. }) = coordinator.poll_take_over() else { continue };
             assert!(anew, "what came before does not count");
             begun.push((from.0, now_ns / 1_000_000_000));
-            let full = PartFailure { reason: "no space".to_owned(), sent_wrong: false };
+            let full = PartFailure { reason: "no space".to_owned(), sent_wrong: false, no_space: true };
             let report = CheckpointReport { slot: later, core: CoreId(0), of_peer: true, part: Err(full) };
             coordinator.handle_report(report, now_ns);
         }

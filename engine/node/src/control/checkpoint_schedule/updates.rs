@@ -54,7 +54,7 @@ impl Coordinator {
     /// So this start is over. From the next one on this replica is one to be rebuilt (R3): not even its own older keys
     /// may count before those of a whole checkpoint, which are the newest then.
     pub(super) fn not_taken_over(&mut self, slot: Slot, from: ReplicaId, failed: PartFailure, now_ns: u64) {
-        let PartFailure { reason, sent_wrong } = failed;
+        let PartFailure { reason, sent_wrong, .. } = failed;
         let failure = if sent_wrong {
             CheckpointFailure::SentWrong { from, reason }
         } else {
@@ -71,7 +71,7 @@ impl Coordinator {
 
     /// `taken_over` from a peer that had promised this ballot.
     pub(super) fn activate(&mut self, gathering: Gathering, digest: Hash, taken_over: Option<Ballot>) {
-        let Gathering { slot, time, ballot, manifest, heads, cuts, .. } = gathering;
+        let Gathering { slot, time, ballot, manifest, heads, cuts, log_from, .. } = gathering;
         let mut at = CheckpointRef { slot, time, ballot, manifest, digest };
         let sequence = self.superblock.handle_update(|superblock| {
             if let Some(ballot) = taken_over {
@@ -87,7 +87,7 @@ impl Coordinator {
             superblock.cuts.extend(&cuts);
             superblock.cuts.sort_by_key(|cut| cut.log);
         });
-        let active = ActiveCheckpoint { slot, heads: Arc::new(heads), cuts: Arc::new(cuts) };
+        let active = ActiveCheckpoint { slot, heads: Arc::new(heads), cuts: Arc::new(cuts), log_from };
         self.stage = Stage::Activating { sequence, at, active, taken_over: taken_over.is_some() };
     }
 
@@ -130,6 +130,7 @@ impl Coordinator {
                 let keys = active.heads.iter().map(|head| head.keys_next - head.keys_from).sum();
                 let end = CheckpointEnd { slot: active.slot, result: Ok((entities, keys)) };
                 self.active = Some(at);
+                self.space.handle_active(active.log_from);
                 // What is below it is gone from this log from now on.
                 self.tell(None, active.slot);
                 Some(Updated::Checkpoint(active, end))
