@@ -486,7 +486,7 @@ mod tests {
         let location = RecordLocation { log, segment: SegmentId(3), offset: 0, bytes: 4096 };
         index.insert(&entry, location);
         let log = Log::new(identity, LogConfig::default(), start);
-        OutcomeStream::new(log, index, Vec::from([(SHARD, Slot(9))]), 86_400_000_000_000)
+        OutcomeStream::new(log, index, Vec::from([(SHARD, Slot(9))]), 1_000_000_000_000)
     }
 
     fn configure(stream: &mut OutcomeStream<()>, config: LogConfig) {
