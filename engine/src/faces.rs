@@ -40,7 +40,12 @@ pub(crate) fn serve(
     };
     let address = http.address();
     let limits = limits(&file.config.http);
-    let gateway = Gateway::start(agreed.cluster, Arc::clone(bulletin), limits.waiting_max);
+    let gateway = Gateway::start(
+        agreed.cluster,
+        Arc::clone(&replica.domains),
+        Arc::clone(bulletin),
+        limits.waiting_max,
+    );
     let hand_over = replica.hand_over();
     let leadership = Leadership::new(move |ask, to: Option<u8>| hand_over(ask, to.map(ReplicaId)));
     let switch = replica.switch();

@@ -125,7 +125,7 @@ impl Books {
         if self.first.is_empty() {
             self.first.clone_from(&events);
         }
-        let completions: Vec<Completion> = match client.submit(&events) {
+        let completions: Vec<Completion> = match client.submit_in_any_order(&events) {
             Ok(answers) => {
                 answers.iter().for_each(|answer| assert_eq!(answer.status, Status::Applied, "{answer:?}"));
                 self.applied += answers.len() as u64;

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::timeout;
 
+use crate::gateway::Order;
 use crate::notation::{
     base64, domain_name, domain_of, entity_name, entity_of, inspected, inspection_of, state_shown,
 };
@@ -126,7 +127,8 @@ async fn verified(faces: &Faces, domain: DomainId, entity: EntityId) -> Result<E
     };
     let within = faces.limits.request_timeout;
     let submitted =
-        timeout(within, faces.gateway.submit(Vec::from([NewEvent::new(domain, version, bytes)]))).await;
+        timeout(within, faces.gateway.submit(Vec::from([NewEvent::new(domain, version, bytes)]), Order::Any))
+            .await;
     let submitted = submitted.map_err(|_| Problem::undecided(within))?.map_err(Problem::of_gateway)?;
     let [one] = &submitted[..] else { panic!("{} outcomes of one event", submitted.len()) };
     let reason = one.answer.as_ref().and_then(|answer| faces.domains.reason(domain, answer.reason));

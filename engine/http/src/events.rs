@@ -30,7 +30,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::gateway::{Accepted, Submitted};
+use crate::gateway::{Accepted, Order, Submitted};
 use crate::notation::{base64, domain_of, event_of, response_shown};
 use crate::whole::{Named, Whole, perhaps_number};
 use crate::{Faces, Problem};
@@ -68,6 +68,8 @@ impl Named for EventBody {
 pub struct SubmitQuery {
     #[serde(default)]
     wait: Wait,
+    #[serde(default)]
+    order: Order,
 }
 
 /// What is waited for.
@@ -109,7 +111,8 @@ pub struct EventAnswer {
     deadline_ns: u64,
     /// The same as a text, to the nanosecond.
     deadline: String,
-    /// How it ended; `unknown` if its deadline passed without an answer, so that it will not take effect any more.
+    /// How it ended; `unknown` if its deadline passed without an answer: it may have taken effect, and it may
+    /// still.
     status: String,
     /// Whether it was there before: then all else is of the first submission.
     duplicate: bool,
@@ -152,7 +155,7 @@ pub(crate) async fn submit(
     query: Result<Query<SubmitQuery>, QueryRejection>,
     body: Bytes,
 ) -> Response {
-    let Query(SubmitQuery { wait }) = match query {
+    let Query(SubmitQuery { wait, order }) = match query {
         Ok(query) => query,
         Err(error) => return Problem::malformed(error.body_text()).into_response(),
     };
@@ -162,13 +165,13 @@ pub(crate) async fn submit(
     };
     let within = faces.limits.request_timeout;
     if wait == Wait::Accepted {
-        return match timeout(within, faces.gateway.accept(events)).await {
+        return match timeout(within, faces.gateway.accept(events, order)).await {
             Ok(Ok(accepted)) => accepted_as(&accepted, alone),
             Ok(Err(error)) => Problem::of_gateway(error).into_response(),
             Err(_) => Problem::undecided(within).into_response(),
         };
     }
-    let submitted = match timeout(within, faces.gateway.submit(events.clone())).await {
+    let submitted = match timeout(within, faces.gateway.submit(events.clone(), order)).await {
         Ok(Ok(submitted)) => submitted,
         Ok(Err(error)) => return Problem::of_gateway(error).into_response(),
         Err(_) => return Problem::undecided(within).into_response(),

@@ -9,9 +9,11 @@ use std::thread;
 use std::time::Duration;
 
 use assize_client::{AnswerOwned, Client, Completion, EntityRead, NewEvent, Options, Outcome, Ticket, Waker};
+use assize_domain::DomainRegistry;
 use assize_wire::event::EventError;
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 use assize_wire::{ClusterId, DomainId, EntityId, EventKey, StreamTime};
+use serde::Deserialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use crate::bulletin::{Bulletin, Place};
@@ -42,11 +44,23 @@ enum Request {
 #[derive(Debug)]
 struct Submission {
     events: Vec<NewEvent>,
-    /// Told as soon as the events have keys and deadlines.
+    order: Order,
+    /// If nobody waits for the outcomes: told as soon as the events have keys and deadlines.
     accepted: oneshot::Sender<Vec<Accepted>>,
     /// Told once all of them are decided; none if nobody waits for that.
     decided: Option<oneshot::Sender<Vec<Submitted>>>,
     room: OwnedSemaphorePermit,
+}
+
+/// In which order the events of one request take effect.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Order {
+    /// In theirs, where they share an entity or a key.
+    #[default]
+    Entities,
+    /// In any.
+    Any,
 }
 
 /// An event that was taken in, to be submitted until its deadline.
@@ -63,7 +77,7 @@ pub struct Accepted {
 pub struct Submitted {
     /// What it was submitted as.
     pub accepted: Accepted,
-    /// What the log decided; none if its deadline passed without an answer (W4).
+    /// What the log decided; none if its deadline passed and nobody answered.
     pub answer: Option<AnswerOwned>,
 }
 
@@ -85,14 +99,19 @@ impl Gateway {
     ///
     /// # Errors
     /// The thread cannot be started.
-    pub fn start(cluster: ClusterId, bulletin: Arc<Bulletin>, waiting_max: usize) -> io::Result<Gateway> {
+    pub fn start(
+        cluster: ClusterId,
+        domains: Arc<DomainRegistry>,
+        bulletin: Arc<Bulletin>,
+        waiting_max: usize,
+    ) -> io::Result<Gateway> {
         let (requests, received) = channel();
         let waker = Arc::new(OnceLock::new());
         let of_thread = Arc::clone(&waker);
         let run = move || {
             // A replica to which nobody submits by HTTP has no connection of this, and no question who leads.
             let Ok(first) = received.recv() else { return };
-            let mut state = Loop::new(cluster, bulletin, received);
+            let mut state = Loop::new(cluster, domains, bulletin, received);
             match state.client.waker() {
                 Ok(waker) => drop(of_thread.set(waker)),
                 Err(error) => panic!("the gateway cannot be woken: {error}"),
@@ -109,9 +128,9 @@ impl Gateway {
     ///
     /// # Errors
     /// [`GatewayError`]
-    pub async fn submit(&self, events: Vec<NewEvent>) -> Result<Vec<Submitted>, GatewayError> {
+    pub async fn submit(&self, events: Vec<NewEvent>, order: Order) -> Result<Vec<Submitted>, GatewayError> {
         let (decided, outcomes) = oneshot::channel();
-        let accepted = self.take(events, Some(decided))?;
+        let accepted = self.take(events, order, Some(decided))?;
         // The thread ends with the process only; and it says so much before it says what became of them.
         drop(accepted);
         Ok(outcomes.await.unwrap_or_else(|_| panic!("the gateway's thread has ended")))
@@ -121,8 +140,8 @@ impl Gateway {
     ///
     /// # Errors
     /// [`GatewayError`]
-    pub async fn accept(&self, events: Vec<NewEvent>) -> Result<Vec<Accepted>, GatewayError> {
-        let accepted = self.take(events, None)?;
+    pub async fn accept(&self, events: Vec<NewEvent>, order: Order) -> Result<Vec<Accepted>, GatewayError> {
+        let accepted = self.take(events, order, None)?;
         Ok(accepted.await.unwrap_or_else(|_| panic!("the gateway's thread has ended")))
     }
 
@@ -140,6 +159,7 @@ impl Gateway {
     fn take(
         &self,
         events: Vec<NewEvent>,
+        order: Order,
         decided: Option<oneshot::Sender<Vec<Submitted>>>,
     ) -> Result<oneshot::Receiver<Vec<Accepted>>, GatewayError> {
         if let Some(event) = events.iter().find(|event| event.payload.len() > EVENT_PAYLOAD_BYTES_MAX) {
@@ -147,7 +167,7 @@ impl Gateway {
         }
         let room = self.room_for(events.len())?;
         let (accepted, told) = oneshot::channel();
-        self.send(Request::Submit(Submission { events, accepted, decided, room }));
+        self.send(Request::Submit(Submission { events, order, accepted, decided, room }));
         Ok(told)
     }
 
@@ -192,12 +212,19 @@ struct Open {
 }
 
 impl Loop {
-    fn new(cluster: ClusterId, bulletin: Arc<Bulletin>, received: Receiver<Request>) -> Loop {
+    fn new(
+        cluster: ClusterId,
+        domains: Arc<DomainRegistry>,
+        bulletin: Arc<Bulletin>,
+        received: Receiver<Request>,
+    ) -> Loop {
         let options = Options { cluster, ..Options::default() };
         let nowhere = vec![None; bulletin.read().places.len()];
-        let client = Client::of_replicas(&nowhere, options);
+        let mut client = Client::of_replicas(&nowhere, options)
+            .unwrap_or_else(|error| panic!("the gateway cannot wait for sockets: {error}"));
+        client.set_domains(domains);
         Loop {
-            client: client.unwrap_or_else(|error| panic!("the gateway cannot wait for sockets: {error}")),
+            client,
             bulletin,
             places: Vec::new(),
             received,
@@ -273,26 +300,23 @@ impl Loop {
         }
     }
 
-    fn submit(&mut self, Submission { events, accepted, decided, room }: Submission) {
+    fn submit(&mut self, Submission { events, order, accepted, decided, room }: Submission) {
         if decided.as_ref().is_some_and(oneshot::Sender::is_closed) {
             return;
         }
         let number = self.submissions;
         self.submissions += 1;
-        let mut told = Vec::with_capacity(events.len());
-        let mut tickets = Vec::with_capacity(events.len());
-        for (at, event) in events.iter().enumerate() {
-            let ticket = match self.client.enqueue(event) {
-                Ok(ticket) => ticket,
-                Err(error) => panic!("an event that was looked at cannot be submitted: {error}"),
-            };
-            let Some((key, deadline)) = self.client.pending(ticket) else {
-                panic!("{ticket} was enqueued and is not pending");
-            };
-            told.push(Accepted { key, deadline });
-            tickets.push(ticket);
-            self.of_tickets.insert(ticket, (number, at));
-        }
+        let tickets = match order {
+            Order::Entities => self.client.enqueue_in_order(&events),
+            Order::Any => events.iter().map(|event| self.client.enqueue(event)).collect(),
+        };
+        let tickets =
+            tickets.unwrap_or_else(|error| panic!("events that were looked at cannot be submitted: {error}"));
+        self.of_tickets.extend(tickets.iter().enumerate().map(|(at, ticket)| (*ticket, (number, at))));
+        // Who waits for the outcome hears the deadline with it. Until then a wrong one may be mended.
+        let known =
+            tickets.iter().filter(|_| decided.is_none()).filter_map(|ticket| self.client.pending(*ticket));
+        let told = known.map(|(key, deadline)| Accepted { key, deadline }).collect();
         // Whoever waits for the outcomes only does not listen.
         let _ = accepted.send(told);
         if events.is_empty() {

@@ -221,9 +221,12 @@ impl Problem {
     #[must_use]
     pub fn of(submitted: &Submitted, reason: Option<&str>) -> Option<Problem> {
         let Some(answer) = &submitted.answer else {
-            let detail =
-                "its deadline passed without an answer: it may have taken effect, and will not from now on";
-            return Some(Problem::new(504, "Outcome unknown", detail.to_owned()));
+            let detail = format!(
+                "its deadline passed without an answer: it may have taken effect, and it may still. To learn which, send it \
+                 again under the same key with deadline_ns {}",
+                submitted.accepted.deadline
+            );
+            return Some(Problem::new(504, "Outcome unknown", detail));
         };
         let (status, title, detail) = match answer.first_status {
             Status::Applied | Status::Rejected | Status::Duplicate => return None,
@@ -234,7 +237,9 @@ impl Problem {
                 (503, "No room for keys", detail)
             }
             Status::Expired => {
-                (422, "Deadline passed", "the deadline has passed, or lies further ahead than keys live")
+                let detail = "the deadline has passed, or lies further ahead than keys live: the event did not take effect \
+                    and will not";
+                (422, "Deadline passed", detail)
             }
             Status::Invalid => (422, "Invalid event", "its domain cannot read the payload"),
             Status::Fault => {

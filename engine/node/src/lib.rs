@@ -51,8 +51,8 @@ pub use boot::CoreStart;
 pub use checkpoint::{Founded, Founding, FoundingError};
 pub use clients::Again;
 pub use control::{
-    CheckpointEnd, CheckpointFailure, CoordinatorStart, ElectionTimes, HandOverEnd, LeaseUse, LogicStart,
-    Program, RejoinNotice, SwitchEnd,
+    CheckpointEnd, CheckpointFailure, ClockAhead, CoordinatorStart, ElectionTimes, HandOverEnd, LeaseUse,
+    LogicStart, Program, RejoinNotice, SwitchEnd,
 };
 pub use core::Core;
 pub use execution::{DivergenceReport, StripePayload};

@@ -196,6 +196,12 @@ pub(crate) const HAND_OVER_NS: u64 = 1_000_000_000;
 /// passes before others stand for election in its place, and an election may fail.
 pub(crate) const TAKEN_OVER_TIMEOUTS: u64 = 8;
 
+/// How often an operator is told that stream time is ahead of the clocks, for the first time after so long.
+pub(crate) const TIME_AHEAD_TOLD_NS: u64 = 60_000_000_000;
+
+/// How often an operator is told that no majority of clocks agrees.
+pub(crate) const CLOCKS_APART_TOLD_NS: u64 = 60_000_000_000;
+
 /// How often an operator is told that a peer's log does not reach back to what is missing here.
 pub(crate) const CHECKPOINT_NEEDED_TOLD_NS: u64 = 60_000_000_000;
 

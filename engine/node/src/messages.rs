@@ -131,6 +131,8 @@ pub enum CoreMessage {
     Ready,
     /// From the Docket: who leads.
     Leader(Option<ReplicaId>),
+    /// From the control core: the clock that clients are told is so many nanoseconds ahead of this replica's own.
+    ClockAhead(i64),
     /// From the Docket: the slots that named these stripes are void (P4).
     Voided(Arc<Vec<StripeId>>),
     /// From the Docket: stripes that were sealed under lower ballots and that no chosen slot names may go (P8).

@@ -10,7 +10,7 @@ use assize_wire::message::Refused;
 use assize_wire::peer::{Lane, PeerPorts};
 use assize_wire::{Ballot, CoreId, Hash, LogId, LogicVersion, ReplicaId, ShardId, Slot};
 
-use crate::control::{CheckpointEnd, HandOverEnd, RejoinNotice, SwitchEnd};
+use crate::control::{CheckpointEnd, ClockAhead, HandOverEnd, RejoinNotice, SwitchEnd};
 use crate::execution::DivergenceReport;
 use crate::federation::{Loss, RefusedPeer};
 use crate::messages::CoreMessage;
@@ -50,6 +50,15 @@ pub enum Output {
     },
     /// Whether the clocks of a majority contradict this replica's now (P13).
     ClockContradicted(bool),
+    /// No majority of clocks agrees, so nothing is ordered (P13): the clocks that are known; told again now and then
+    /// while that lasts.
+    ClocksApart(Vec<ClockAhead>),
+    /// Stream time has been ahead of the clocks for a while, since all of them were; told again now and then while that
+    /// lasts.
+    StreamTimeAhead {
+        /// By how much, in nanoseconds.
+        ahead_ns: u64,
+    },
     /// A peer computed something else than what was published.
     PeerDiverged {
         /// The slot.

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use assize_wal::Quarantine;
 use assize_wire::message::{Refused, RefusedCode, Welcome};
 use assize_wire::routing::Routing;
-use assize_wire::{Ballot, ClusterId, CoreId, ReplicaId, StreamTime};
+use assize_wire::{Ballot, ClusterId, CoreId, ReplicaId, Slot, StreamTime};
 
 use crate::layout::Layout;
 use crate::limits::RETRY_AFTER_US;
@@ -22,6 +22,10 @@ pub(crate) struct Standing {
     pub(crate) now: Now,
     /// The highest published stream time that this core knows.
     pub(crate) stream_time: StreamTime,
+    /// How far the clock that clients are told is ahead of this replica's own, which alone may be wrong.
+    pub(crate) clock_ahead_ns: i64,
+    /// The last slot that this core knows chosen.
+    pub(crate) chosen: Slot,
     /// Under which this replica leads and admits events, or [`Ballot::NONE`].
     pub(crate) ballot: Ballot,
     /// Which other replica leads, if one is known to.
@@ -38,6 +42,12 @@ pub(crate) struct Standing {
 }
 
 impl Standing {
+    /// The time that a slot would have now, as clients are told. Stream time stands still while nothing is ordered, and
+    /// deadlines are judged at the time of a slot to come.
+    pub(crate) fn time_to_come(&self) -> StreamTime {
+        self.stream_time.max(StreamTime(self.now.wall_ns.saturating_add_signed(self.clock_ahead_ns)))
+    }
+
     /// Whether events are admitted.
     pub(crate) fn is_admitting(&self) -> bool {
         !self.stopping && self.ballot != Ballot::NONE
@@ -102,6 +112,7 @@ impl Greeting {
         routing_seed: u64,
         credit_events: u32,
         stream_time: StreamTime,
+        next_slot: Slot,
     ) -> Welcome {
         Welcome {
             cluster: self.cluster,
@@ -115,6 +126,7 @@ impl Greeting {
             copies: self.copies,
             durable: self.durable,
             ports: self.ports.clone(),
+            next_slot,
         }
     }
 }

@@ -153,6 +153,8 @@ impl Core {
                 greeting,
                 now: Now::default(),
                 stream_time: tip.time,
+                clock_ahead_ns: 0,
+                chosen: tip.slot,
                 ballot: Ballot::NONE,
                 leader: None,
                 listening,

@@ -1,6 +1,6 @@
 //! What an operator is told of what no working cluster does, and what to do about it.
 
-use assize_node::Output;
+use assize_node::{ClockAhead, Output};
 
 /// The text of an alarm.
 ///
@@ -66,6 +66,21 @@ pub(super) fn text_of(alarm: &Output) -> String {
                  Give each a failure_domain of its own where they fail apart"
             )
         }
+        Output::ClocksApart(clocks) => {
+            let clocks: Vec<String> = clocks.iter().map(shown).collect();
+            format!(
+                "nothing is ordered: no majority of the replicas' clocks agrees. As this replica sees it {}. Mend the time \
+                 synchronisation of those hosts (chronyc tracking), or start the replicas that are missing",
+                clocks.join(", ")
+            )
+        }
+        Output::StreamTimeAhead { ahead_ns } => {
+            format!(
+                "stream time is more than {} s ahead of the clocks, since all of them were: keys live longer until that is \
+                 made up for, by an eighth of the time that passes",
+                ahead_ns / 1_000_000_000
+            )
+        }
         Output::PeerStateDiverged { slot, replica, agreed, found } => {
             format!(
                 "replica {replica} has another state than the others after slot {slot}: its checkpoint's digest is \
@@ -73,5 +88,31 @@ pub(super) fn text_of(alarm: &Output) -> String {
             )
         }
         _ => panic!("what is to be told an operator is no alarm"),
+    }
+}
+
+/// To a tenth of a second, so that the same is told in the same words.
+fn shown(clock: &ClockAhead) -> String {
+    let ClockAhead { replica, ahead_ns } = clock;
+    let tenths = (ahead_ns.unsigned_abs() + 50_000_000) / 100_000_000;
+    let by = format!("{}.{} s", tenths / 10, tenths % 10);
+    match (*ahead_ns, tenths) {
+        (_, 0) => format!("replica {replica}'s clock is right"),
+        (1.., _) => format!("replica {replica}'s clock is {by} ahead"),
+        (_, _) => format!("replica {replica}'s clock is {by} behind"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clocks_are_named_with_how_far_they_are_off() {
+        let of =
+            |ms: i64| shown(&ClockAhead { replica: assize_wire::ReplicaId(1), ahead_ns: ms * 1_000_000 });
+        assert_eq!(of(2_040), "replica 1's clock is 2.0 s ahead");
+        assert_eq!(of(-86_400_000), "replica 1's clock is 86400.0 s behind");
+        assert_eq!(of(0), "replica 1's clock is right");
     }
 }

@@ -142,6 +142,7 @@ fn messages() -> Vec<Vec<u8>> {
         copies: 1,
         durable: true,
         ports: vec![7400; 8],
+        next_slot: Slot(12),
     }
     .encode(&mut welcome);
     let mut answers = Answers::header(1, StreamTime(9)).to_vec();

@@ -188,6 +188,7 @@ fn messages() -> Vec<(FrameKind, Vec<u8>)> {
         copies: 1,
         durable: true,
         ports: vec![7400; 8],
+        next_slot: Slot(12),
     }
     .encode(&mut welcome);
     let submit = [Submit::header(3).as_slice(), &events()].concat();

@@ -109,6 +109,10 @@ pub struct Seen {
     pub peers_diverged: u64,
     /// Times that a clock was contradicted by a majority.
     pub contradicted: u64,
+    /// Times that it said that stream time is ahead of the clocks.
+    pub time_ahead: u64,
+    /// Times that it said that no majority of clocks agrees.
+    pub clocks_apart: u64,
     /// Times that it lacked what no peer's log had any more.
     pub checkpoints_needed: u64,
 }
@@ -457,6 +461,8 @@ impl Replica {
                 Output::Peer(notice) => self.noticed(notice),
                 other @ (Output::Refused(_)
                 | Output::ClockContradicted(_)
+                | Output::ClocksApart(_)
+                | Output::StreamTimeAhead { .. }
                 | Output::CopiesMissing { .. }
                 | Output::CopiesGone { .. }
                 | Output::DiskFull(_)

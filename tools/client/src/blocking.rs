@@ -1,19 +1,21 @@
 //! [`Client`]: the blocking face of the client library. Every call has a time limit and a typed error.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use assize_wire::event::EventError;
+use assize_domain::DomainRegistry;
 use assize_wire::limits::READ_ENTITIES_MAX;
 use assize_wire::message::{EntityRef, Welcome};
 use assize_wire::{DomainId, EntityId, EventKey, ReplicaId, StreamTime};
 
 use crate::clock::Tick;
-use crate::core::Core;
+use crate::core::{Core, check_lengths};
 use crate::error::ClientError;
 use crate::event::{AnswerOwned, Completion, EntityRead, NewEvent, Outcome, Ticket};
 use crate::finder::{FinderCounts, SiteId};
 use crate::options::Options;
+use crate::sequence::bundled_domains;
 use crate::shell::{Shell, Waker};
 use crate::sites::Sites;
 
@@ -24,6 +26,7 @@ pub struct Client {
     shell: Shell,
     options: Options,
     keys: Keys,
+    domains: Arc<DomainRegistry>,
 }
 
 impl Client {
@@ -64,7 +67,13 @@ impl Client {
 
     fn new(sites: Sites, options: Options) -> Result<Client, ClientError> {
         let shell = Shell::new(sites)?;
-        Ok(Client { core: Core::new(shell.sites(), options.clone()), shell, options, keys: Keys::new() })
+        Ok(Client {
+            core: Core::new(shell.sites(), options.clone()),
+            shell,
+            options,
+            keys: Keys::new(),
+            domains: Arc::new(bundled_domains()),
+        })
     }
 
     /// A replica of [`Client::of_replicas`] is at this address from now on.
@@ -108,19 +117,55 @@ impl Client {
         self.core.clock().now(self.shell.now())
     }
 
-    /// Submits events and waits for all answers, in the events' order.
+    /// Submits events and waits for all answers, which come in the events' order. Events that share an entity or a
+    /// key take effect in their order ([`Client::enqueue_in_order`]); the others are free.
     ///
     /// # Errors
     /// [`ClientError::TimedOut`] after `options.call_timeout` and [`ClientError::OutcomeUnknown`] hold what was
     /// answered; [`ClientError::Event`] before anything is sent.
     pub fn submit(&mut self, events: &[NewEvent]) -> Result<Vec<AnswerOwned>, ClientError> {
-        let tickets = self.enqueue_all(events)?;
+        let tickets = self.enqueue_in_order(events)?;
+        self.await_answers(&tickets)
+    }
+
+    /// The same for events that may take effect in any order, also where they share something.
+    ///
+    /// # Errors
+    /// As [`Client::submit`].
+    pub fn submit_in_any_order(&mut self, events: &[NewEvent]) -> Result<Vec<AnswerOwned>, ClientError> {
+        check_lengths(events)?;
+        let tickets: Result<Vec<Ticket>, ClientError> =
+            events.iter().map(|event| self.enqueue(event)).collect();
+        self.await_answers(&tickets?)
+    }
+
+    /// What is known of the domains that events are of: which entities an event touches. At first these are the bundled
+    /// ones. Events of any other domain count as if they touched everything, so that each waits for the one before it.
+    pub fn set_domains(&mut self, domains: Arc<DomainRegistry>) {
+        self.domains = domains;
+    }
+
+    /// Takes events in without waiting, as [`Client::enqueue`] does. Those that share an entity or a key take effect
+    /// in their order: a later one is sent when the earlier one is decided, or right behind it where one shard owns
+    /// both keys. Give no keys, or keys of one shard, to events that share something, and none of them waits.
+    ///
+    /// If an earlier one ends without a decision (expired, no room for its key, nobody answers) the later ones are
+    /// not sent and end as [`Outcome::Unknown`]: submit all of them again.
+    ///
+    /// # Errors
+    /// [`ClientError::Event`], [`ClientError::Random`], before anything is taken in
+    pub fn enqueue_in_order(&mut self, events: &[NewEvent]) -> Result<Vec<Ticket>, ClientError> {
+        let Client { core, shell, keys, domains, .. } = self;
+        core.enqueue_in_order(events, domains, shell.now(), || keys.draw())
+    }
+
+    fn await_answers(&mut self, tickets: &[Ticket]) -> Result<Vec<AnswerOwned>, ClientError> {
         let Some(first) = tickets.first().copied() else {
             return Ok(Vec::new());
         };
         let until = self.shell.now().after(self.options.call_timeout);
-        let mut done: Vec<Option<Completion>> = vec![None; events.len()];
-        let (mut missing, mut others) = (events.len(), Vec::new());
+        let mut done: Vec<Option<Completion>> = vec![None; tickets.len()];
+        let (mut missing, mut others) = (tickets.len(), Vec::new());
         while missing > 0 && self.shell.now() < until {
             self.shell.turn(&mut self.core, until)?;
             while let Some(completion) = self.core.poll_completion() {
@@ -266,15 +311,6 @@ impl Client {
             }
             self.shell.turn(&mut self.core, until)?;
         }
-    }
-
-    fn enqueue_all(&mut self, events: &[NewEvent]) -> Result<Vec<Ticket>, ClientError> {
-        let limit = assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
-        if let Some(event) = events.iter().find(|event| event.payload.len() > limit) {
-            let bytes = event.payload.len();
-            return Err(ClientError::Event(EventError::PayloadTooLong { bytes }));
-        }
-        events.iter().map(|event| self.enqueue(event)).collect()
     }
 
     fn timed_out(&self, unanswered: usize, completions: Vec<Completion>) -> ClientError {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use assize_wire::StreamTime;
+use assize_wire::message::Welcome;
 
 /// Monotonic nanoseconds since some start that the caller chose. The cores take it as an argument and never ask.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -26,17 +27,52 @@ impl Tick {
 }
 
 /// Stream time, as last told and aged by the local monotonic clock.
+///
+/// One replica's clock may be wrong by any amount, and that of the leader is not, since a majority confirms it. So what
+/// the leader says counts, also if it is less than what was believed before.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StreamClock {
     told: StreamTime,
     at: Tick,
+    /// Whether a leader or the log has told it. Until then it is the least that anybody told.
+    proven: bool,
 }
 
 impl StreamClock {
-    /// Takes what a `Welcome` or an `Answers` frame says. Stream time never moves back, and neither does this.
+    /// Takes what an `Answers` frame says, which was so in the log: it is as late as that or later.
     pub fn handle_told(&mut self, told: StreamTime, now: Tick) {
         if told > self.now(now) {
-            *self = StreamClock { told, at: now };
+            *self = StreamClock { told, at: now, proven: true };
+        }
+    }
+
+    /// Takes what a replica says at the beginning of a connection.
+    pub fn handle_welcome(&mut self, welcome: &Welcome, now: Tick) {
+        match welcome.leader == Some(welcome.replica) {
+            true => self.handle_leader(welcome.stream_time, now),
+            false => self.handle_follower(welcome.stream_time, now),
+        }
+    }
+
+    /// A replica that leads told the time in its `Welcome`.
+    pub fn handle_leader(&mut self, told: StreamTime, now: Tick) {
+        *self = StreamClock { told, at: now, proven: true };
+    }
+
+    /// A replica that does not lead told the time in its `Welcome`.
+    pub fn handle_follower(&mut self, told: StreamTime, now: Tick) {
+        let known = self.told != StreamTime::default();
+        if !self.proven && (!known || told < self.now(now)) {
+            *self = StreamClock { told, at: now, proven: false };
+        }
+    }
+
+    /// The log decided at `time` an event that was not sent before `sent`. So it was `time` at some moment since then.
+    pub fn handle_decided(&mut self, time: StreamTime, sent: Tick, now: Tick) {
+        self.handle_told(time, now);
+        let latest = StreamTime(time.0.saturating_add(now.0.saturating_sub(sent.0)));
+        if self.now(now) > latest {
+            *self = StreamClock { told: latest, at: now, proven: true };
         }
     }
 
@@ -79,6 +115,36 @@ mod tests {
         clock.handle_told(StreamTime(2000), Tick(21));
         assert_eq!(clock.now(Tick(22)), StreamTime(2001));
         assert_eq!(clock.tick_of(StreamTime(2001)), Tick(22));
+    }
+
+    /// LeaderTellsTheTime
+    #[test]
+    fn what_a_leader_tells_replaces_what_others_told() {
+        let mut clock = StreamClock::default();
+        clock.handle_follower(StreamTime(90_000), Tick(0));
+        clock.handle_follower(StreamTime(1_000), Tick(0));
+        clock.handle_follower(StreamTime(80_000), Tick(0));
+        assert_eq!(clock.now(Tick(5)), StreamTime(1_005), "of followers the least");
+        clock.handle_leader(StreamTime(2_000), Tick(10));
+        clock.handle_follower(StreamTime(90_000), Tick(10));
+        clock.handle_follower(StreamTime(7), Tick(10));
+        assert_eq!(clock.now(Tick(10)), StreamTime(2_000));
+        clock.handle_leader(StreamTime(500), Tick(10));
+        assert_eq!(clock.now(Tick(10)), StreamTime(500), "also if it is less");
+    }
+
+    /// DecisionTellsTheTime
+    #[test]
+    fn a_decision_bounds_the_time_from_both_sides() {
+        let mut clock = StreamClock::default();
+        clock.handle_leader(StreamTime(1_000), Tick(0));
+        clock.handle_decided(StreamTime(1_003), Tick(0), Tick(5));
+        assert_eq!(clock.now(Tick(5)), StreamTime(1_005), "both bounds allow it");
+        clock.handle_decided(StreamTime(4_000), Tick(5), Tick(6));
+        assert_eq!(clock.now(Tick(6)), StreamTime(4_000));
+        // Stream time stood still.
+        clock.handle_decided(StreamTime(4_000), Tick(900), Tick(910));
+        assert_eq!(clock.now(Tick(910)), StreamTime(4_010));
     }
 
     #[test]

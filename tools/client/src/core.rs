@@ -1,9 +1,10 @@
 //! The client without I/O: splits events by owning shard over lanes to the leader, keeps what is unanswered, sends it
-//! again to whoever leads next, gives up at the deadline (W4).
+//! again to whoever leads next, until the log has decided it or nobody answers.
 //!
 //! The first lanes are those of the [`Finder`], one for each address; the others lead to the leader's ports, or to
 //! those of a former leader, whose late answers are as good as any. An event's fate is the first decision that comes,
-//! from whichever replica: enough of them computed the same.
+//! from whichever replica: enough of them computed the same. Only the log says that an event will never take effect, so
+//! an event is sent after its deadline, too: the answer is the proof.
 //!
 //! Call order, by the shell: [`Core::handle_timeout`]; for each lane [`Core::poll_lane`] and do what it says
 //! (connect → [`Core::handle_connected`] or [`Core::handle_lost`]); send [`Core::output`]; receive into
@@ -11,15 +12,20 @@
 //! [`Core::poll_read`]. Time is an argument everywhere.
 
 mod answers;
+mod in_order;
+
+pub(crate) use in_order::check_lengths;
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use assize_wire::event::{EventError, encode_event};
+use assize_wire::event::{Event, EventError, encode_event};
 use assize_wire::limits::STRIPE_EVENTS_MAX;
 use assize_wire::message::{Consistency, EntityRef, Welcome};
+use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
-use assize_wire::{EventKey, ReplicaId, StreamTime};
+use assize_wire::{EventKey, ReplicaId, Slot, StreamTime};
 
 use crate::clock::{StreamClock, Tick};
 use crate::error::SessionError;
@@ -28,7 +34,7 @@ use crate::finder::{Finder, FinderCounts, Found, SiteAction, SiteId};
 use crate::lane::{InFlight, Lane, Part};
 use crate::options::Options;
 use crate::session::Session;
-use crate::unfinished::{Job, Pending, PendingEvent, PendingRead};
+use crate::unfinished::{FirstSent, Job, Pending, PendingEvent, PendingRead, Turn};
 
 /// One of a client's connections, up or down; the first ones are those that look for the leader, by site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,6 +59,8 @@ pub struct Core {
     /// The finder's term for which `lanes` are made.
     term: u64,
     clock: StreamClock,
+    /// The highest slot that this client knows decided.
+    decided: Option<Slot>,
     /// Of the leader, or of whoever welcomed us last if none is known yet.
     welcome: Option<Welcome>,
     routing: Option<Routing>,
@@ -64,6 +72,8 @@ pub struct Core {
     homeless: VecDeque<u64>,
     reads: VecDeque<u64>,
     next_id: u64,
+    /// Requests sent so far.
+    requests: u64,
     completions: VecDeque<Completion>,
     reads_done: VecDeque<(u64, Vec<EntityRead>)>,
 }
@@ -77,6 +87,7 @@ impl Core {
             term: 0,
             options,
             clock: StreamClock::default(),
+            decided: None,
             welcome: None,
             routing: None,
             lanes: Vec::new(),
@@ -85,6 +96,7 @@ impl Core {
             homeless: VecDeque::new(),
             reads: VecDeque::new(),
             next_id: 0,
+            requests: 0,
             completions: VecDeque::new(),
             reads_done: VecDeque::new(),
         }
@@ -128,19 +140,65 @@ impl Core {
     /// # Panics
     /// Before the first welcome.
     pub fn enqueue(&mut self, event: &NewEvent, key: EventKey, now: Tick) -> Result<Ticket, EventError> {
+        self.enqueue_after(event, key, &[], now)
+    }
+
+    /// Takes an event in that must take effect after others. Events that are taken in with the same `now` have the same
+    /// deadline, and can follow each other in one request if one shard owns their keys.
+    ///
+    /// If one of the others ends without a decision, since nobody answers, its deadline passed or there is no room
+    /// for its key, this one is not sent any more, and ends as [`Outcome::Unknown`].
+    ///
+    /// # Errors
+    /// As [`Core::enqueue`].
+    ///
+    /// # Panics
+    /// As [`Core::enqueue`].
+    pub fn enqueue_after(
+        &mut self,
+        event: &NewEvent,
+        key: EventKey,
+        others: &[Ticket],
+        now: Tick,
+    ) -> Result<Ticket, EventError> {
         let (Some(routing), Some(welcome)) = (self.routing, &self.welcome) else {
             panic!("an event before the first welcome");
         };
+        let ttl = Duration::from_nanos(welcome.warden_ttl_ns);
         let fresh = self.clock.deadline(now, self.options.key_lifetime, welcome.warden_ttl_ns);
         let deadline = event.deadline.unwrap_or(fresh);
         // Who submits after the deadline asks what became of the key: it can have no effect any more, but the log
         // knows.
-        let give_up_at = if deadline > self.clock.now(now) { deadline } else { fresh };
+        let lives_until = self.clock.tick_of(if deadline > self.clock.now(now) { deadline } else { fresh });
         let mut bytes = Vec::new();
         encode_event(&mut bytes, key, deadline, event.domain, event.version, &event.payload)?;
         let shard = routing.shard_of_key(key);
         let ticket = self.draw_id();
-        let pending = PendingEvent { key, deadline, give_up_at, shard, bytes, attempts: 0 };
+        let mut pending = PendingEvent {
+            key,
+            deadline,
+            deadline_known: AtomicBool::new(event.deadline.is_some()),
+            key_drawn: event.key.is_none(),
+            lives_until,
+            // The log must be asked after the deadline to say that the event will never take effect.
+            give_up_at: lives_until.after(self.options.answer_timeout.min(ttl / ASKED_PART)),
+            shard,
+            bytes,
+            attempts: 0,
+            copies: 0,
+            first_sent: FirstSent::default(),
+            after: Vec::new(),
+            followers: Vec::new(),
+            parked: false,
+            stranded: false,
+            request: 0,
+        };
+        for Ticket(other) in others {
+            if let Some(other_event) = self.pending.events.get_mut(other) {
+                other_event.followers.push(ticket);
+                pending.after.push(*other);
+            }
+        }
         self.pending.insert_event(ticket, pending);
         self.requeue(Job::Event(ticket));
         Ok(Ticket(ticket))
@@ -154,15 +212,17 @@ impl Core {
         number
     }
 
-    /// Key and deadline of an event that is not done with.
+    /// Key and deadline of an event that is not done with. Once it was asked for the deadline does not change.
     #[must_use]
     pub fn pending(&self, ticket: Ticket) -> Option<(EventKey, StreamTime)> {
-        self.pending.events.get(&ticket.0).map(|event| (event.key, event.deadline))
+        let event = self.pending.events.get(&ticket.0)?;
+        event.deadline_known.store(true, Ordering::Relaxed);
+        Some((event.key, event.deadline))
     }
 
     /// Gives an event up without learning its fate.
     pub fn forget(&mut self, ticket: Ticket) {
-        self.pending.remove_event(ticket.0);
+        self.remove(ticket.0, false);
     }
 
     /// Gives a read up.
@@ -178,13 +238,8 @@ impl Core {
 
     /// Time passed: deadlines are kept, waits end, and what is ready is written to the lanes.
     pub fn handle_timeout(&mut self, now: Tick) {
-        while let Some((ticket, event)) = self.pending.pop_given_up(self.clock.now(now)) {
-            self.completions.push_back(Completion {
-                ticket: Ticket(ticket),
-                key: event.key,
-                deadline: event.deadline,
-                outcome: Outcome::Unknown,
-            });
+        while let Some(ticket) = self.pending.pop_given_up(now) {
+            self.complete(ticket, Outcome::Unknown);
         }
         while let Some(job) = self.pending.pop_retry(now) {
             self.requeue(job);
@@ -216,14 +271,12 @@ impl Core {
     /// When to call [`Core::handle_timeout`] again if nothing happens before.
     #[must_use]
     pub fn next_timeout(&self, now: Tick) -> Tick {
-        let (retry, give_up) = self.pending.next();
-        let give_up = give_up.map_or(Tick::NEVER, |at| self.clock.tick_of(at));
         let of_lane = |lane: &Lane| {
             let closes = lane.close_at(&self.options).min(lane.stalled_at(&self.options));
             closes.min(self.connect_at(lane).unwrap_or(Tick::NEVER))
         };
         let lanes = self.lanes.iter().map(of_lane).min().unwrap_or(Tick::NEVER);
-        retry.min(give_up).min(lanes).min(self.finder.next_timeout(now))
+        self.pending.next().min(lanes).min(self.finder.next_timeout(now))
     }
 
     /// What is to be done for a lane.
@@ -325,8 +378,7 @@ impl Core {
         let at = match self.place(lane) {
             Place::Site(site) => {
                 if let Some(welcome) = self.finder.handle_received(site, count, now)? {
-                    self.clock.handle_told(welcome.stream_time, now);
-                    self.handle_welcome(welcome)?;
+                    self.handle_welcome(welcome, now)?;
                 }
                 self.follow_leader(now);
                 return Ok(());
@@ -446,31 +498,57 @@ impl Core {
 
     /// Sends what waits for a lane, as far as its credit goes.
     fn flush_events(&mut self, at: usize, now: Tick) {
-        let lane = &mut self.lanes[at];
-        while !lane.queue.is_empty() {
-            let Some(credit) = lane.ready().map(|session| session.credit_left()) else {
+        while !self.lanes[at].queue.is_empty() {
+            let Some(credit) = self.lanes[at].ready().map(|session| session.credit_left()) else {
                 return;
             };
             let room = (credit as usize).min(STRIPE_EVENTS_MAX);
-            let (mut tickets, mut bytes) = (Vec::new(), 0);
-            while tickets.len() < room && bytes < REQUEST_BYTES {
-                let Some(ticket) = lane.queue.pop_front() else {
-                    break;
-                };
-                if let Some(event) = self.pending.events.get(&ticket) {
-                    bytes += event.bytes.len();
-                    tickets.push(ticket);
-                }
-            }
+            let tickets = self.fill_request(at, room, now);
             if tickets.is_empty() {
-                return;
+                // There is no room, or all that waited has gone elsewhere.
+                if room == 0 {
+                    return;
+                }
+                continue;
             }
             let events: Vec<&[u8]> =
                 tickets.iter().map(|ticket| self.pending.events[ticket].bytes.as_slice()).collect();
+            let lane = &mut self.lanes[at];
+            let count = events.len() as u32;
             let tag = lane.track(InFlight::Events(tickets), now);
             let session = lane.session.as_mut().expect("the lane is ready");
-            session.submit(tag, events.len() as u32, events.into_iter());
+            session.submit(tag, count, events.into_iter());
         }
+    }
+
+    /// Takes events off a lane's queue for the next request. One that must wait for another is taken off, too, and
+    /// comes back when that one is decided.
+    fn fill_request(&mut self, at: usize, room: usize, now: Tick) -> Vec<u64> {
+        self.requests += 1;
+        let first_sent = FirstSent { at: now, time: self.clock.now(now), decided: self.decided };
+        let (mut tickets, mut bytes) = (Vec::new(), 0);
+        while tickets.len() < room && bytes < REQUEST_BYTES {
+            let Some(ticket) = self.lanes[at].queue.pop_front() else { break };
+            let Some(event) = self.pending.events.get(&ticket) else { continue };
+            let turn = self.pending.turn_of(event, self.requests);
+            if turn == Turn::Never {
+                self.complete(ticket, Outcome::Unknown);
+                continue;
+            }
+            let Some(event) = self.pending.events.get_mut(&ticket) else { continue };
+            if turn == Turn::Later {
+                event.parked = true;
+                continue;
+            }
+            if event.copies == 0 {
+                event.first_sent = first_sent;
+            }
+            event.copies += 1;
+            event.request = self.requests;
+            bytes += event.bytes.len();
+            tickets.push(ticket);
+        }
+        tickets
     }
 
     /// Sends reads on the leader's first lane that is up: any port reads every shard.
@@ -490,6 +568,55 @@ impl Core {
         }
     }
 
+    /// An event is done with.
+    fn complete(&mut self, ticket: u64, outcome: Outcome) {
+        let decided = match &outcome {
+            Outcome::Answered(answer) => !matches!(answer.status, Status::Full | Status::Expired),
+            Outcome::Unknown => false,
+        };
+        if let Some(event) = self.remove(ticket, decided) {
+            let (key, deadline) = (event.key, event.deadline);
+            self.completions.push_back(Completion { ticket: Ticket(ticket), key, deadline, outcome });
+        }
+    }
+
+    /// Forgets an event, and lets those go that waited for it.
+    fn remove(&mut self, ticket: u64, decided: bool) -> Option<PendingEvent> {
+        let event = self.pending.remove_event(ticket)?;
+        for follower in self.pending.free_followers(ticket, &event, decided) {
+            self.requeue(Job::Event(follower));
+        }
+        Some(event)
+    }
+
+    /// Somebody told the time. What was sent by a clock that was ahead was sent earlier than was thought.
+    fn tell_clock(&mut self, now: Tick, tell: impl FnOnce(&mut StreamClock)) {
+        let before = self.clock.now(now);
+        tell(&mut self.clock);
+        let back_ns = before.0.saturating_sub(self.clock.now(now).0);
+        if back_ns > CLOCK_BACK_NS {
+            for event in self.pending.events.values_mut() {
+                event.first_sent.time.0 = event.first_sent.time.0.saturating_sub(back_ns);
+            }
+        }
+    }
+
+    /// Gives an event of which no copy can run any more another deadline: the one that it has was set by a clock that
+    /// was wrong, or stream time has jumped since.
+    fn renew(&mut self, ticket: u64, now: Tick) {
+        let (Some(welcome), Some(event)) = (&self.welcome, self.pending.events.get_mut(&ticket)) else {
+            return;
+        };
+        let rest = event.lives_until.since(now);
+        event.deadline = self.clock.deadline(now, rest, welcome.warden_ttl_ns);
+        let old = std::mem::take(&mut event.bytes);
+        let (parsed, _) = Event::parse(&old).expect("the event was encoded here");
+        let (domain, version, payload) = (parsed.domain(), parsed.version(), parsed.payload());
+        encode_event(&mut event.bytes, event.key, event.deadline, domain, version, payload)
+            .expect("the payload fitted before");
+        event.copies = 0;
+    }
+
     fn draw_id(&mut self) -> u64 {
         self.next_id += 1;
         self.next_id
@@ -504,3 +631,9 @@ enum Place {
 
 /// A request is closed when it has this many bytes, well under the frame's limit whatever the last event adds.
 const REQUEST_BYTES: usize = 1 << 20;
+
+/// Clocks of replicas that agree may differ by about as much.
+const CLOCK_BACK_NS: u64 = 1_000_000_000;
+
+/// After its deadline an event is asked about for at most this part of the TTL: while the log still knows its key.
+const ASKED_PART: u32 = 8;

@@ -91,7 +91,8 @@ pub enum ClientError {
         /// What was answered.
         completions: Vec<Completion>,
     },
-    /// Deadlines passed without an answer (W4). `completions` says which.
+    /// Deadlines passed, and nobody answered. The events may have taken effect, and may still. `completions` says
+    /// which.
     OutcomeUnknown {
         /// Events whose fate is unknown.
         unknown: usize,
@@ -130,7 +131,8 @@ impl fmt::Display for ClientError {
             }
             ClientError::OutcomeUnknown { unknown, .. } => write!(
                 f,
-                "the deadline of {unknown} events passed without an answer: outcome unknown; read the entities to see"
+                "the deadline of {unknown} events passed without an answer: outcome unknown; submit the same keys with the same \
+                 deadlines again to learn it"
             ),
             ClientError::Event(error) => write!(f, "the event cannot be sent: {error}"),
             ClientError::Random(error) => write!(f, "no random key: {error}"),

@@ -47,7 +47,8 @@ impl NewEvent {
 /// How the log decided an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnswerOwned {
-    /// How it ended; never `busy` or `not leader`, after which a client tries again.
+    /// How it ended; never `busy` or `not leader`, after which a client tries again. `duplicate` only if the key was
+    /// submitted before, not if the client sent the event again by itself. `expired` only if it never takes effect.
     pub status: Status,
     /// For a duplicate how the first submission ended; else equal to `status`.
     pub first_status: Status,
@@ -97,7 +98,8 @@ pub struct Ticket(pub u64);
 pub enum Outcome {
     /// The log decided it.
     Answered(AnswerOwned),
-    /// Its deadline passed without an answer: it may or may not have taken effect, and will not from now on (W4).
+    /// Its deadline passed, and nobody answered for a while after that: it may have taken effect, and it may still. The
+    /// same key with the same deadline asks again.
     Unknown,
 }
 

@@ -1,6 +1,6 @@
 //! The client library of Assize: it submits events under idempotency keys, reads entities, and finds the replica that
-//! leads. It never sends other bytes under a key, never goes on with a key whose deadline has passed (W4), and never
-//! reads a replica's files.
+//! leads. It never sends other bytes under a key while a copy of the first may run, never says without proof that an
+//! event will not take effect, and never reads a replica's files.
 //!
 //! [`Client`] has blocking calls with time limits; `README.md` has a complete example. [`Core`], [`Session`] and
 //! [`Finder`] are state machines without I/O, for programs with an event loop of their own: bytes and the time go in,
@@ -17,6 +17,7 @@ mod finder;
 mod inbox;
 mod lane;
 mod options;
+mod sequence;
 mod session;
 mod shell;
 mod sites;

@@ -20,8 +20,9 @@ pub struct Options {
     pub request_timeout: Duration,
     /// A connection that owes something and does not even answer a ping for so long is given up and made anew.
     pub silence_timeout: Duration,
-    /// A connection that owes something and answers nothing but pings for so long is made anew, too: what is under way
-    /// may have been lost, and sending it again under the same keys finds out.
+    /// A connection that owes something and answers nothing but pings for so long is made anew, too: what is under
+    /// way may have been lost, and sending it again under the same keys finds out. After its deadline an event is
+    /// asked about for as long, at most for an eighth of the TTL.
     pub answer_timeout: Duration,
     /// The first wait before looking for a leader, connecting or submitting again.
     pub backoff_min: Duration,

@@ -1,26 +1,94 @@
 //! What a client has not finished: events and reads, with their deadlines and retry times.
 
 use std::cmp::Reverse;
+use std::collections::hash_map::Entry;
 use std::collections::{BinaryHeap, HashMap};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use assize_wire::message::EntityRef;
-use assize_wire::{EventKey, ShardId, StreamTime};
+use assize_wire::{EventKey, ShardId, Slot, StreamTime};
 
 use crate::clock::Tick;
 use crate::event::EntityRead;
 
-/// One event without an answer. Its bytes never change: a retry is the same key with the same bytes.
+/// One event without an answer. While any copy of it may still be evaluated its bytes do not change: a retry is the
+/// same key with the same bytes.
 #[derive(Debug)]
 pub(super) struct PendingEvent {
     pub key: EventKey,
     pub deadline: StreamTime,
-    /// Until when an answer is waited for: its deadline, or later if that had passed when it was taken in.
-    pub give_up_at: StreamTime,
+    /// The caller knows the deadline: it gave it, or has asked for it.
+    pub deadline_known: AtomicBool,
+    /// The library drew the key: nobody else has it.
+    pub key_drawn: bool,
+    /// Until then an event whose deadline the library chose may be given another one.
+    pub lives_until: Tick,
+    /// Until then an answer is waited for.
+    pub give_up_at: Tick,
     pub shard: ShardId,
     pub bytes: Vec<u8>,
     /// How often it was told to come back; sets the wait.
     pub attempts: u32,
+    /// How often it was sent with these bytes.
+    pub copies: u32,
+    /// What was known when it was first sent.
+    pub first_sent: FirstSent,
+    /// Earlier events of its request that are not decided and after which it must come.
+    pub after: Vec<u64>,
+    /// Later ones that must come after it.
+    pub followers: Vec<u64>,
+    /// It is in no queue: it waits until one of `after` is done with.
+    pub parked: bool,
+    /// One of those before it may still take effect: it is not sent any more.
+    pub stranded: bool,
+    /// The last request in which it was sent.
+    pub request: u64,
+}
+
+/// What an event is that the log found too late, or too early, for its deadline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Expired {
+    /// It did not take effect and never will.
+    ForGood,
+    /// It may have taken effect, or may still.
+    Open,
+}
+
+impl PendingEvent {
+    /// A slot of this time found it expired.
+    ///
+    /// That proves nothing where other copies may be under way:
+    /// 1. Its deadline lay more than a TTL ahead. Another copy may run once it does not.
+    /// 2. It took effect a TTL ago, and its key is forgotten.
+    pub(super) fn after_expired(&self, time: StreamTime, ttl_ns: u64) -> Expired {
+        let remembered_until = self.first_sent.time.0.saturating_add(ttl_ns - ttl_ns / FORGOTTEN_PART);
+        let proven = time >= self.deadline && time.0 < remembered_until;
+        if self.copies == 1 || proven { Expired::ForGood } else { Expired::Open }
+    }
+
+    /// Whether a duplicate of what stands in this slot is one of the event itself, sent again.
+    pub(super) fn is_own_duplicate(&self, first: Slot) -> bool {
+        self.key_drawn || (self.copies > 1 && self.first_sent.decided.is_some_and(|decided| first > decided))
+    }
+
+    /// Whether it may be given another deadline, once no copy can run any more.
+    pub(super) fn may_be_renewed(&self, now: Tick) -> bool {
+        now < self.lives_until && !self.deadline_known.load(Ordering::Relaxed)
+    }
+}
+
+/// The client's clock may be wrong by this part of the TTL when it judges whether a key is remembered.
+const FORGOTTEN_PART: u64 = 16;
+
+/// What a client knows when it first sends an event.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct FirstSent {
+    pub at: Tick,
+    /// Stream time, or less: the event is in no slot before it.
+    pub time: StreamTime,
+    /// A slot that was decided, if one is known: the event is in none up to this one.
+    pub decided: Option<Slot>,
 }
 
 /// One read without all of its states.
@@ -64,12 +132,79 @@ pub(super) enum Job {
 pub(super) struct Pending {
     pub events: HashMap<u64, PendingEvent>,
     pub reads: HashMap<u64, PendingRead>,
-    give_ups: BinaryHeap<Reverse<(StreamTime, u64)>>,
+    /// The keys of `events`.
+    keys: HashMap<EventKey, KeyUse>,
+    give_ups: BinaryHeap<Reverse<(Tick, u64)>>,
     retries: BinaryHeap<Reverse<(Tick, Job)>>,
 }
 
+/// Whether an event may be written into a request now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Turn {
+    Now,
+    /// One that it must come after is not decided.
+    Later,
+    Never,
+}
+
+/// Who uses a key at the moment.
+#[derive(Clone, Copy, Debug, Default)]
+struct KeyUse {
+    events: u32,
+    /// One of them was told that it is the first submission.
+    told_first: bool,
+}
+
 impl Pending {
+    /// Whether an event may stand in this request, behind those that are there. One that it must come after is
+    /// decided, or stands before it and shares its fate: a replica takes a request's events of a shard in their
+    /// order, and judges equal deadlines alike.
+    pub(super) fn turn_of(&self, event: &PendingEvent, request: u64) -> Turn {
+        let goes_before = |before: &u64| {
+            self.events.get(before).is_none_or(|before| {
+                (before.request, before.shard, before.deadline) == (request, event.shard, event.deadline)
+            })
+        };
+        match event.stranded {
+            true => Turn::Never,
+            false if event.after.iter().all(goes_before) => Turn::Now,
+            false => Turn::Later,
+        }
+    }
+
+    /// An event was removed. Returns those that waited for it and may be sent now, or given up if it was not `decided`.
+    ///
+    /// They come after what it had to come after, too. An invalid event is answered at once, while one before it may
+    /// still be under way.
+    pub(super) fn free_followers(&mut self, ticket: u64, removed: &PendingEvent, decided: bool) -> Vec<u64> {
+        let mut freed = Vec::new();
+        for follower in &removed.followers {
+            let Some(event) = self.events.get_mut(follower) else { continue };
+            event.after.retain(|before| *before != ticket);
+            event.stranded |= !decided;
+            if std::mem::take(&mut event.parked) {
+                freed.push(*follower);
+            }
+            let inherited = removed.after.iter().filter(|before| !event.after.contains(before));
+            let inherited: Vec<u64> = inherited.copied().collect();
+            event.after.extend(&inherited);
+            for before in inherited {
+                if let Some(before) = self.events.get_mut(&before) {
+                    before.followers.push(*follower);
+                }
+            }
+        }
+        freed
+    }
+
+    /// Whether this event is the first submission of its key, of those that are under way: only one is told so.
+    pub(super) fn take_first(&mut self, ticket: u64) -> bool {
+        let key = self.events.get(&ticket).and_then(|event| self.keys.get_mut(&event.key));
+        key.is_some_and(|key| !std::mem::replace(&mut key.told_first, true))
+    }
+
     pub(super) fn insert_event(&mut self, ticket: u64, event: PendingEvent) {
+        self.keys.entry(event.key).or_default().events += 1;
         self.give_ups.push(Reverse((event.give_up_at, ticket)));
         self.events.insert(ticket, event);
     }
@@ -77,6 +212,14 @@ impl Pending {
     /// Forgets an event; the caller learned its fate or gave it up.
     pub(super) fn remove_event(&mut self, ticket: u64) -> Option<PendingEvent> {
         let removed = self.events.remove(&ticket);
+        if let Some(event) = &removed
+            && let Entry::Occupied(mut key) = self.keys.entry(event.key)
+        {
+            key.get_mut().events -= 1;
+            if key.get().events == 0 {
+                key.remove();
+            }
+        }
         // Answered events leave their entries behind; clear them before they outnumber the living.
         if self.give_ups.len() > 2 * self.events.len() + 1024 {
             let events = &self.events;
@@ -106,23 +249,23 @@ impl Pending {
         })
     }
 
-    /// The next event that is not waited for beyond `time`.
-    pub(super) fn pop_given_up(&mut self, time: StreamTime) -> Option<(u64, PendingEvent)> {
+    /// The next event that is not waited for any longer.
+    pub(super) fn pop_given_up(&mut self, now: Tick) -> Option<u64> {
         while let Some(Reverse((give_up_at, ticket))) = self.give_ups.peek().copied() {
-            if give_up_at > time {
+            if give_up_at > now {
                 return None;
             }
             self.give_ups.pop();
-            if let Some(event) = self.events.remove(&ticket) {
-                return Some((ticket, event));
+            if self.events.contains_key(&ticket) {
+                return Some(ticket);
             }
         }
         None
     }
 
     /// When the next wait is over, and when the next event is given up.
-    pub(super) fn next(&self) -> (Tick, Option<StreamTime>) {
+    pub(super) fn next(&self) -> Tick {
         let retry = self.retries.peek().map_or(Tick::NEVER, |Reverse((at, _))| *at);
-        (retry, self.give_ups.peek().map(|Reverse((give_up_at, _))| *give_up_at))
+        self.give_ups.peek().map_or(retry, |Reverse((at, _))| retry.min(*at))
     }
 }

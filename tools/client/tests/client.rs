@@ -133,7 +133,8 @@ fn no_answer_is_a_timeout_with_what_is_missing() {
 fn a_deadline_that_passes_without_an_answer_is_outcome_unknown() {
     within_a_minute(|| {
         let model = Model::start(1, Faults { mute: true, ..Faults::default() });
-        let options = Options { key_lifetime: Duration::from_millis(100), ..Options::default() };
+        let answer_timeout = Duration::from_millis(100);
+        let options = Options { key_lifetime: answer_timeout, answer_timeout, ..Options::default() };
         let mut client = Client::connect(&[model.address()], options).unwrap();
         match client.submit(&[adjust(1, 1)]).unwrap_err() {
             ClientError::OutcomeUnknown { unknown: 1, completions } => {

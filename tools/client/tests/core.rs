@@ -7,20 +7,26 @@ use assize_wire::event::Event;
 use assize_wire::frame::{Frame, FrameKind, FrameWriter, Parsed};
 use assize_wire::message::{Answer, Answers, Submit, Welcome};
 use assize_wire::outcome::Status;
-use assize_wire::{ClusterId, DomainId, EventKey, Position, ReplicaId, StreamTime};
+use assize_wire::{ClusterId, DomainId, EventKey, Position, ReplicaId, Slot, StreamTime};
 
 const ENTRY: LaneId = LaneId(0);
 const MS: u64 = 1_000_000;
+/// Where the log has what is answered.
+const FIRST_SLOT: u64 = 50;
 
 /// A core and the replica's side of its connections, with the time in milliseconds.
 struct Pair {
     core: Core,
+    /// What its clock shows beyond that of the test, in milliseconds.
+    ahead_ms: i64,
+    /// The slot that it names in its welcome.
+    next_slot: u64,
 }
 
 impl Pair {
     /// Welcomed on the entry lane, which is closed then, and on the lane of the only shard.
     fn open(options: Options) -> Pair {
-        let mut pair = Pair { core: Core::new(1, options) };
+        let mut pair = Pair { core: Core::new(1, options), ahead_ms: 0, next_slot: 1 };
         pair.ask(0);
         pair.connect(0);
         pair
@@ -50,13 +56,14 @@ impl Pair {
             replica: ReplicaId(0),
             leader: Some(ReplicaId(0)),
             routing_seed: 3,
-            stream_time: StreamTime(1_000_000 * MS + ms * MS),
+            stream_time: self.time(ms),
             warden_ttl_ns: 80_000 * MS,
             credit_events: 4,
             replicas: 1,
             copies: 1,
             durable: true,
             ports: vec![7],
+            next_slot: Slot(self.next_slot),
         };
         let mut payload = Vec::new();
         welcome.encode(&mut payload);
@@ -73,21 +80,34 @@ impl Pair {
         self.core.handle_received(lane, bytes.len(), Tick(ms * MS)).unwrap();
     }
 
+    fn time(&self, ms: u64) -> StreamTime {
+        StreamTime((1_000_000 + ms).saturating_add_signed(self.ahead_ms) * MS)
+    }
+
     fn answer(&mut self, request: u64, statuses: &[Status], retry_after_us: u32, ms: u64) {
-        let time = StreamTime(1_000_000 * MS + ms * MS);
+        let time = self.time(ms);
         let mut payload = Answers::header(statuses.len() as u32, time).to_vec();
         for (index, status) in statuses.iter().enumerate() {
             let answer = Answer {
                 index: index as u32,
                 status: *status,
-                first_status: *status,
+                first_status: if *status == Status::Duplicate { Status::Applied } else { *status },
                 reason: 0,
-                position: Position::default(),
+                position: Position { slot: Slot(FIRST_SLOT), ..Position::default() },
                 retry_after_us,
                 response: &[],
             };
             answer.encode(&mut payload);
         }
+        self.receive(LaneId(1), FrameKind::Answers, request, &payload, ms);
+    }
+
+    fn answer_one(&mut self, request: u64, index: u32, status: Status, ms: u64) {
+        let mut payload = Answers::header(1, self.time(ms)).to_vec();
+        let position = Position { slot: Slot(FIRST_SLOT), ..Position::default() };
+        let (first_status, reason, retry_after_us, response) = (status, 0, 0, &[][..]);
+        Answer { index, status, first_status, reason, position, retry_after_us, response }
+            .encode(&mut payload);
         self.receive(LaneId(1), FrameKind::Answers, request, &payload, ms);
     }
 
@@ -131,6 +151,12 @@ impl Pair {
             .map(|done| (done.key.0, done.outcome != Outcome::Unknown))
             .collect()
     }
+}
+
+/// Keys live for ten seconds, and a silent connection is kept.
+fn ten_seconds() -> Options {
+    let (key_lifetime, long) = (Duration::from_secs(10), Duration::from_secs(3600));
+    Options { key_lifetime, request_timeout: long, silence_timeout: long, ..Options::default() }
 }
 
 /// ComeBackLater, TakeTheDecision
@@ -222,40 +248,144 @@ fn a_connection_that_answers_pings_but_no_request_is_kept_for_a_while_and_the_re
     pair.answer(1, &[Status::Applied], 0, 20_000);
     assert_eq!(pair.outcomes(), [(1, true)]);
     // Nothing is left to do but to forget the deadline of what is answered.
-    assert_eq!(pair.core.next_timeout(Tick(20_000 * MS)), Tick(70_000 * MS));
+    assert_eq!(pair.core.next_timeout(Tick(20_000 * MS)), Tick(80_000 * MS));
 }
 
-/// OutcomeUnknownAtDeadline, DeadlineIsSetOnce
+/// GiveUpAsking, DeadlineIsSetOnce
 #[test]
-fn at_its_deadline_an_event_is_given_up_sent_or_not() {
-    let (key_lifetime, request_timeout) = (Duration::from_secs(10), Duration::from_secs(3600));
-    let options = Options { key_lifetime, request_timeout, ..Options::default() };
-    let mut pair = Pair::open(options);
+fn after_its_deadline_an_event_is_asked_about_for_a_while_and_then_its_fate_is_unknown() {
+    let mut pair = Pair::open(ten_seconds());
     pair.enqueue(1, 0);
     let sent = pair.turn(0);
     let (event, _) = Event::parse(&sent[0].2[0]).unwrap();
     assert_eq!(event.deadline(), StreamTime(1_010_000 * MS));
-    pair.answer(sent[0].1, &[Status::Busy], 3_000_000_000, 1);
+    pair.answer(sent[0].1, &[Status::Busy], 12_000_000, 1);
     pair.enqueue(2, 5_000);
-    let sent = pair.turn(5_000);
-    pair.core.handle_timeout(Tick(9_999 * MS));
+    pair.turn(5_000);
+    // The deadline has passed, and the log is asked.
+    assert_eq!(pair.turn(12_001)[0].2, sent[0].2);
+    pair.core.handle_timeout(Tick(19_999 * MS));
     assert_eq!(pair.outcomes(), []);
-    assert_eq!(pair.core.next_timeout(Tick(0)), Tick(10_000 * MS));
-    assert_eq!(pair.turn(10_000), []);
+    assert_eq!(pair.turn(20_000), []);
     assert_eq!(pair.outcomes(), [(1, false)]);
-    pair.core.handle_timeout(Tick(15_000 * MS));
+    pair.core.handle_timeout(Tick(25_000 * MS));
     assert_eq!(pair.outcomes(), [(2, false)]);
     // An answer that comes too late changes nothing.
-    pair.answer(sent[0].1, &[Status::Applied], 0, 15_001);
+    pair.answer(2, &[Status::Applied], 0, 25_001);
     assert_eq!((pair.outcomes(), pair.core.unanswered()), (Vec::new(), 0));
+}
+
+/// OnlyTheLogSaysNever
+#[test]
+fn an_event_will_never_take_effect_only_where_the_log_proves_it() {
+    // How often it is sent, its deadline and the time of the slot that found it expired, in seconds; whether that is
+    // proof.
+    let cases = [
+        (1, 10, 11, true),
+        (2, 10, 11, true),
+        // Its deadline lay more than a TTL ahead: the other copy may run once it does not.
+        (2, 100, 11, false),
+        // There is no other copy.
+        (1, 100, 11, true),
+        // It may have taken effect a TTL ago.
+        (2, 10, 90, false),
+        (1, 10, 90, true),
+    ];
+    for (copies, deadline, decided, proof) in cases {
+        let mut pair = Pair::open(Options { answer_timeout: Duration::from_secs(3600), ..ten_seconds() });
+        let deadline = StreamTime((1_000 + deadline) * 1_000 * MS);
+        let event = NewEvent::new(DomainId(1), 1, vec![0; 40]).with_deadline(deadline);
+        pair.core.enqueue(&event, EventKey(1), Tick(0)).unwrap();
+        let mut sent = pair.turn(0);
+        if copies == 2 {
+            pair.answer(sent[0].1, &[Status::Busy], 0, 1);
+            sent = pair.turn(100);
+        }
+        pair.ahead_ms = decided * 1_000 - 200;
+        pair.answer(sent[0].1, &[Status::Expired], 0, 200);
+        assert_eq!(pair.outcomes(), [(1, proof)], "{copies} copies, {deadline:?}, {decided} s");
+    }
+}
+
+/// RenewDeadline, LeaderTellsTheTime
+#[test]
+fn a_deadline_that_a_wrong_clock_set_is_set_again_if_the_caller_does_not_know_it() {
+    for ahead_s in [-90_000, -30, 100, 90_000] {
+        for known in [false, true] {
+            let mut pair = Pair::open(ten_seconds());
+            let event = NewEvent::new(DomainId(1), 1, vec![7; 40]);
+            let ticket = pair.core.enqueue(&event, EventKey(1), Tick(0)).unwrap();
+            assert!(!known || pair.core.pending(ticket).is_some());
+            let sent = pair.turn(0);
+            pair.ahead_ms = ahead_s * 1_000;
+            pair.answer(sent[0].1, &[Status::Expired], 0, 5);
+            if known {
+                assert_eq!(pair.outcomes(), [(1, true)]);
+                continue;
+            }
+            let again = pair.turn(10);
+            let (event, _) = Event::parse(&again[0].2[0]).unwrap();
+            assert_eq!((event.key(), event.payload()), (EventKey(1), &[7; 40][..]));
+            let ahead = event.deadline().0 - pair.time(10).0;
+            assert!((9_900 * MS..=10_000 * MS).contains(&ahead), "{ahead} ns ahead");
+            pair.answer(again[0].1, &[Status::Applied], 0, 15);
+            assert_eq!(pair.outcomes(), [(1, true)]);
+        }
+    }
+}
+
+/// FirstIsToldSo
+#[test]
+fn who_submits_for_the_first_time_is_told_so_however_often_the_event_was_sent() {
+    // The next slot as a replica tells it, whether the caller chose the key, how often it was sent.
+    for (next_slot, chosen, copies, status) in [
+        (1, true, 2, Status::Applied),
+        (FIRST_SLOT + 1, true, 2, Status::Duplicate),
+        (1, true, 1, Status::Duplicate),
+        (FIRST_SLOT + 1, false, 1, Status::Applied),
+    ] {
+        let mut pair = Pair::open(Options::default());
+        pair.next_slot = next_slot;
+        pair.core.handle_lost(LaneId(1), Tick(0));
+        pair.ask(10);
+        pair.connect(10);
+        let mut event = NewEvent::new(DomainId(1), 1, vec![0; 40]);
+        event.key = chosen.then_some(EventKey(1));
+        pair.core.enqueue(&event, EventKey(1), Tick(10 * MS)).unwrap();
+        let mut sent = pair.turn(10);
+        if copies == 2 {
+            pair.answer(sent[0].1, &[Status::Busy], 0, 11);
+            sent = pair.turn(100);
+        }
+        pair.answer(sent[0].1, &[Status::Duplicate], 0, 200);
+        let Outcome::Answered(answer) = pair.core.poll_completion().unwrap().outcome else { panic!() };
+        assert_eq!((answer.status, answer.first_status), (status, Status::Applied));
+    }
+}
+
+/// FirstIsToldSo
+#[test]
+fn of_two_that_submit_the_same_key_one_is_the_first() {
+    let mut pair = Pair::open(Options::default());
+    let event = NewEvent::new(DomainId(1), 1, vec![0; 40]).with_key(EventKey(1));
+    for _ in 0..2 {
+        pair.core.enqueue(&event, EventKey(1), Tick(0)).unwrap();
+    }
+    let first = pair.turn(0);
+    pair.answer(first[0].1, &[Status::Busy, Status::Busy], 0, 1);
+    let second = pair.turn(100);
+    pair.answer(second[0].1, &[Status::Duplicate, Status::Duplicate], 0, 200);
+    let statuses = std::iter::from_fn(|| pair.core.poll_completion()).map(|done| match done.outcome {
+        Outcome::Answered(answer) => answer.status,
+        Outcome::Unknown => panic!("both are answered"),
+    });
+    assert_eq!(statuses.collect::<Vec<_>>(), [Status::Applied, Status::Duplicate]);
 }
 
 /// AskAfterDeadline
 #[test]
 fn who_submits_after_the_deadline_is_told_what_became_of_the_key() {
-    let (key_lifetime, request_timeout) = (Duration::from_secs(10), Duration::from_secs(3600));
-    let options = Options { key_lifetime, request_timeout, ..Options::default() };
-    let mut pair = Pair::open(options);
+    let mut pair = Pair::open(ten_seconds());
     for key in [1, 2] {
         let event = NewEvent::new(DomainId(1), 1, vec![0; 40]).with_deadline(StreamTime(900_000 * MS));
         pair.core.enqueue(&event, EventKey(key), Tick(0)).expect("an event that fits");
@@ -266,8 +396,73 @@ fn who_submits_after_the_deadline_is_told_what_became_of_the_key() {
     pair.answer(sent[0].1, &[Status::Duplicate, Status::Busy], 0, 1);
     assert_eq!(pair.outcomes(), [(1, true)]);
     // Not for ever either.
-    pair.core.handle_timeout(Tick(9_999 * MS));
+    pair.core.handle_timeout(Tick(19_999 * MS));
     assert_eq!(pair.outcomes(), []);
-    pair.core.handle_timeout(Tick(10_000 * MS));
+    pair.core.handle_timeout(Tick(20_000 * MS));
     assert_eq!(pair.outcomes(), [(2, false)]);
+}
+
+/// SendInOrder
+#[test]
+fn an_event_goes_behind_the_one_that_it_must_follow_or_waits_for_it() {
+    let event =
+        |ms: u64| NewEvent::new(DomainId(1), 1, vec![0; 40]).with_deadline(StreamTime((1_000_000 + ms) * MS));
+    for same_deadline in [true, false] {
+        let mut pair = Pair::open(Options::default());
+        let first = pair.core.enqueue(&event(9_000), EventKey(1), Tick(0)).unwrap();
+        let second = event(if same_deadline { 9_000 } else { 9_001 });
+        pair.core.enqueue_after(&second, EventKey(2), &[first], Tick(0)).unwrap();
+        let sent = pair.turn(0);
+        if same_deadline {
+            assert_eq!(sent[0].2.len(), 2);
+            // Both come back, and only the second is due.
+            pair.answer(sent[0].1, &[Status::Busy, Status::Busy], 5_000, 1);
+            pair.core.handle_timeout(Tick(6 * MS));
+            assert_eq!(pair.turn(6)[0].2, sent[0].2);
+            continue;
+        }
+        assert_eq!(sent[0].2.len(), 1);
+        assert_eq!(pair.turn(10), []);
+        pair.answer(sent[0].1, &[Status::Rejected], 0, 11);
+        assert_eq!(pair.turn(11)[0].2.len(), 1);
+        pair.answer(2, &[Status::Applied], 0, 12);
+        assert_eq!(pair.outcomes(), [(1, true), (2, true)]);
+    }
+}
+
+/// SendInOrder
+#[test]
+fn an_invalid_event_in_between_does_not_let_the_next_one_pass() {
+    let mut pair = Pair::open(Options::default());
+    let event = NewEvent::new(DomainId(1), 1, vec![0; 40]);
+    let first = pair.core.enqueue(&event, EventKey(1), Tick(0)).unwrap();
+    let second = pair.core.enqueue_after(&event, EventKey(2), &[first], Tick(0)).unwrap();
+    let later = event.clone().with_deadline(StreamTime(1_009_000 * MS));
+    pair.core.enqueue_after(&later, EventKey(3), &[second], Tick(0)).unwrap();
+    let sent = pair.turn(0);
+    assert_eq!(sent[0].2.len(), 2);
+    // It is answered before the log has decided the first.
+    pair.answer_one(sent[0].1, 1, Status::Invalid, 1);
+    assert_eq!(pair.turn(1), []);
+    pair.answer_one(sent[0].1, 0, Status::Applied, 2);
+    assert_eq!(pair.turn(2)[0].2.len(), 1);
+}
+
+/// StrandFollowers
+#[test]
+fn what_must_follow_an_event_that_may_still_take_effect_is_not_sent() {
+    for status in [Status::Full, Status::Expired] {
+        let mut pair = Pair::open(Options::default());
+        let event = |ms: u64| {
+            NewEvent::new(DomainId(1), 1, vec![0; 40]).with_deadline(StreamTime((1_000_000 + ms) * MS))
+        };
+        let first = pair.core.enqueue(&event(9_000), EventKey(1), Tick(0)).unwrap();
+        let second = pair.core.enqueue_after(&event(9_001), EventKey(2), &[first], Tick(0)).unwrap();
+        pair.core.enqueue_after(&event(9_002), EventKey(3), &[second], Tick(0)).unwrap();
+        let sent = pair.turn(0);
+        pair.answer(sent[0].1, &[status], 0, 1);
+        assert_eq!(pair.turn(1), []);
+        assert_eq!(pair.outcomes(), [(1, true), (2, false), (3, false)]);
+        assert_eq!(pair.core.unanswered(), 0);
+    }
 }

@@ -29,6 +29,7 @@ fn welcome(credit_events: u32) -> Vec<u8> {
         copies: 1,
         durable: true,
         ports: vec![1, 2],
+        next_slot: Slot(9),
     };
     let mut payload = Vec::new();
     welcome.encode(&mut payload);

@@ -2,7 +2,7 @@
 
 use std::io::{self, Read, Write};
 
-use assize_wire::StreamTime;
+use assize_wire::message::Welcome;
 use mio::net::TcpStream;
 use mio::{Interest, Registry, Token};
 
@@ -46,13 +46,8 @@ impl Scouts {
         }
     }
 
-    /// A socket is ready for something. Returns stream time, if a replica told it.
-    pub(super) fn handle_ready(
-        &mut self,
-        finder: &mut Finder,
-        site: SiteId,
-        now: Tick,
-    ) -> Option<StreamTime> {
+    /// A socket is ready for something. Returns what a replica says of itself, if it does.
+    pub(super) fn handle_ready(&mut self, finder: &mut Finder, site: SiteId, now: Tick) -> Option<Welcome> {
         match self.exchange(finder, site, now) {
             Ok(told) => told,
             Err(why) => {
@@ -69,12 +64,7 @@ impl Scouts {
         Ok(stream)
     }
 
-    fn exchange(
-        &mut self,
-        finder: &mut Finder,
-        site: SiteId,
-        now: Tick,
-    ) -> Result<Option<StreamTime>, String> {
+    fn exchange(&mut self, finder: &mut Finder, site: SiteId, now: Tick) -> Result<Option<Welcome>, String> {
         let Some(stream) = &mut self.streams[site.0] else {
             return Ok(None);
         };
@@ -92,7 +82,7 @@ impl Scouts {
                 Ok(count) => {
                     let welcome = finder.handle_received(site, count, now);
                     if let Some(welcome) = welcome.map_err(|error| error.to_string())? {
-                        return Ok(Some(welcome.stream_time));
+                        return Ok(Some(welcome));
                     }
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}

@@ -486,7 +486,7 @@ impl<'a> Worker<'a> {
             let now = self.context.shared.now();
             if let Some(site) = Scouts::site_of(event.token()) {
                 let told = self.scouts.handle_ready(&mut self.context.finder, site, Tick(now));
-                told.into_iter().for_each(|told| self.context.clock.handle_told(told, Tick(now)));
+                told.iter().for_each(|welcome| self.context.clock.handle_welcome(welcome, Tick(now)));
                 continue;
             }
             self.context.closing = event.is_read_closed() || event.is_error();

@@ -42,7 +42,8 @@ impl Clients {
         at: &Standing,
         out: &mut Outbox,
     ) -> Vec<Wanted<Unfilled>> {
-        let (shard, time) = (published.shard, at.stream_time);
+        // That of the slot itself: a client takes it for proof that a deadline has passed there.
+        let (shard, time) = (published.shard, published.time);
         let mut outcomes = published.outcomes.iter();
         let mut fills = published.duplicate_responses.iter().peekable();
         let mut wanted = Vec::new();

@@ -3,11 +3,11 @@
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use assize_wire::ClusterId;
 use assize_wire::canary::{self, Canary};
 use assize_wire::frame::{Frame, FrameKind, FrameWriter, Parsed};
 use assize_wire::message::{Hello, Read, Refused, RefusedCode, Submit};
 use assize_wire::outcome::Status;
-use assize_wire::{ClusterId, StreamTime};
 
 use super::Clients;
 use super::connections::HeldRequest;
@@ -210,10 +210,14 @@ impl Clients {
             self.refuse_and_close(id, frame.request, RefusedCode::OtherCluster, text, out);
             return;
         }
-        // Stream time stands still while nothing is ordered, and deadlines are judged at the time of a slot to come.
-        let time = at.stream_time.max(StreamTime(at.now.wall_ns));
         let leader = at.is_admitting().then_some(at.greeting.replica).or(at.leader);
-        let welcome = at.greeting.welcome(leader, at.routing.seed, self.credit_events, time);
+        let welcome = at.greeting.welcome(
+            leader,
+            at.routing.seed,
+            self.credit_events,
+            at.time_to_come(),
+            at.chosen.next(),
+        );
         if let Some(connection) = self.connections.get(id) {
             connection.greeted = true;
         }

@@ -40,6 +40,15 @@ impl Offset {
     }
 }
 
+/// A replica's clock, as another one sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockAhead {
+    /// Whose.
+    pub replica: ReplicaId,
+    /// How far it is ahead of the clock of who says it, in nanoseconds.
+    pub ahead_ns: i64,
+}
+
 /// What the clocks of a majority say of this one's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Agreement {
@@ -92,10 +101,66 @@ impl Clocks {
         }
     }
 
+    /// If the clocks that are known could be a majority, and no majority of all replicas agrees: each of them, with
+    /// how far it is ahead of this one's. Then no replica can form a slot, whoever leads.
+    pub(crate) fn apart(&self, wall_ns: u64, monotonic_ns: u64) -> Option<Vec<ClockAhead>> {
+        let own = i128::from(wall_ns) - i128::from(monotonic_ns);
+        let clocks = self.offsets.iter().enumerate().filter_map(|(at, offset)| {
+            let replica = ReplicaId(at as u8);
+            let ahead = match replica == self.own {
+                true => 0,
+                false => i128::from(offset.as_ref()?.nearest()) - own,
+            };
+            Some(ClockAhead { replica, ahead_ns: narrow(ahead) })
+        });
+        let clocks: Vec<ClockAhead> = clocks.collect();
+        let majority = self.offsets.len() / 2 + 1;
+        let agree = |one: &ClockAhead| {
+            let near = |other: &&ClockAhead| one.ahead_ns.abs_diff(other.ahead_ns) <= self.skew_ns;
+            clocks.iter().filter(near).count() >= majority
+        };
+        (clocks.len() >= majority && !clocks.iter().any(agree)).then_some(clocks)
+    }
+
+    /// How far the clock by which clients are told the time is ahead of this replica's own. It is the leader's, which a
+    /// majority confirms. While nobody leads, or its clock is not known, it is the median of those that are known, of
+    /// two the lower: a clock that is behind makes a client send again, one that is ahead could make it wait for days.
+    pub(crate) fn ahead_ns(&self, leader: Option<ReplicaId>, wall_ns: u64, monotonic_ns: u64) -> i64 {
+        if leader == Some(self.own) {
+            return 0;
+        }
+        let own = i128::from(wall_ns) - i128::from(monotonic_ns);
+        let ahead = |offset: &Offset| {
+            i64::try_from(i128::from(offset.nearest()) - own).unwrap_or(if own < 0 {
+                i64::MAX
+            } else {
+                i64::MIN
+            })
+        };
+        let of_leader = leader.and_then(|leader| self.offsets[usize::from(leader.0)].as_ref());
+        if let Some(offset) = of_leader {
+            return ahead(offset);
+        }
+        let mut known: Vec<i64> = self.offsets.iter().flatten().map(ahead).collect();
+        known.push(0);
+        known.sort_unstable();
+        known[(known.len() - 1) / 2]
+    }
+
+    /// By how much clocks may differ that agree.
+    pub(crate) fn skew_ns(&self) -> u64 {
+        self.skew_ns
+    }
+
     /// The latest time that a fresh proposal may have here.
     pub(crate) fn time_max(&self, wall_ns: u64) -> StreamTime {
         StreamTime(wall_ns.saturating_add(self.skew_ns))
     }
+}
+
+/// Clocks that are centuries apart are far enough apart.
+fn narrow(difference: i128) -> i64 {
+    difference.clamp(i64::MIN.into(), i64::MAX.into()) as i64
 }
 
 #[cfg(test)]
@@ -119,6 +184,39 @@ mod tests {
         }
         let now = 5_010 + 2 * CLOCK_PERIOD_NS;
         assert_eq!(clocks.agreement(now + 990, now), Agreement::Contradicted);
+    }
+
+    #[test]
+    fn p13_two_clocks_that_differ_are_named_when_the_third_is_gone() {
+        const MS: u64 = 1_000_000;
+        let mut clocks = Clocks::new(ReplicaId(0), 3, 500 * MS);
+        let wall = 90_000 * MS;
+        assert_eq!(clocks.apart(wall, 1), None, "it knows none but its own");
+        clocks.handle_clock(ReplicaId(1), wall + 2_000 * MS, 1);
+        let apart = clocks.apart(wall, 1).expect("no two agree");
+        let named: Vec<(u8, i64)> = apart.iter().map(|clock| (clock.replica.0, clock.ahead_ns)).collect();
+        assert_eq!(named, [(0, 0), (1, 2_000 * MS as i64)]);
+        clocks.handle_clock(ReplicaId(2), wall + 1_900 * MS, 1);
+        assert_eq!(clocks.apart(wall, 1), None, "the other two agree");
+        clocks.forget(ReplicaId(2));
+        assert_eq!(clocks.apart(wall + 1_600 * MS, 1), None, "this one was set right");
+    }
+
+    #[test]
+    fn clients_are_told_the_leaders_time_or_else_that_of_most() {
+        const DAY: u64 = 86_400_000_000_000;
+        let mut clocks = Clocks::new(ReplicaId(2), 3, 100);
+        let (wall, now) = (9 * DAY, 5);
+        assert_eq!(clocks.ahead_ns(None, wall, now), 0, "it knows no other clock");
+        clocks.handle_clock(ReplicaId(0), 8 * DAY, now);
+        assert_eq!(clocks.ahead_ns(None, wall, now), -(DAY as i64), "of two the lower");
+        assert_eq!(clocks.ahead_ns(None, 7 * DAY, now), 0, "of two the lower");
+        clocks.handle_clock(ReplicaId(1), 8 * DAY + 7, now);
+        assert_eq!(clocks.ahead_ns(None, wall, now), 7 - DAY as i64, "of three the one in the middle");
+        assert_eq!(clocks.ahead_ns(Some(ReplicaId(0)), wall, now), -(DAY as i64));
+        assert_eq!(clocks.ahead_ns(Some(ReplicaId(2)), wall, now), 0, "a majority confirms its own");
+        clocks.forget(ReplicaId(0));
+        assert_eq!(clocks.ahead_ns(Some(ReplicaId(0)), wall, now), 7 - DAY as i64);
     }
 
     #[test]

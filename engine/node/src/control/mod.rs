@@ -9,6 +9,7 @@
 //! | `election_timer.rs` | when this replica stands for election |
 //! | `lease.rs` | until when a leader may answer reads without asking anybody |
 //! | `clocks.rs` | what is known of the other replicas' clocks |
+//! | `run_on.rs` | stream time while it is ahead of the clocks |
 //! | `versions.rs` | which versions of the domains' logic are in force |
 //! | `replay.rs` | slots that recovery found |
 //! | `hand_over.rs` | another replica is made the leader |
@@ -34,6 +35,7 @@ mod lease;
 mod read_permits;
 mod rejoin;
 mod replay;
+mod run_on;
 mod switch;
 mod telling;
 mod versions;
@@ -46,13 +48,14 @@ use assize_shards::Finding;
 use assize_wal::{Mark, Quarantine};
 use assize_wire::canary::{self, Canary};
 use assize_wire::peer::{Chosen, DocketMessage, Generation, Lane, PeerMessage};
-use assize_wire::{Ballot, CoreId, ReplicaId, Slot, StreamTime};
+use assize_wire::{Ballot, CoreId, EngineVersion, ReplicaId, Slot, StreamTime};
 
 pub use checkpoint_gathering::{CheckpointEnd, CheckpointFailure};
 pub(crate) use checkpoint_schedule::Coordinator;
 pub use checkpoint_schedule::CoordinatorStart;
 use checkpoint_schedule::Updated;
 use clocks::Agreement;
+pub use clocks::ClockAhead;
 pub(crate) use clocks::Clocks;
 pub(crate) use effects::DiskWork;
 use election_timer::Due;
@@ -66,13 +69,14 @@ pub use lease::LeaseUse;
 use read_permits::Watcher;
 pub use rejoin::RejoinNotice;
 pub(crate) use replay::Replay;
+use run_on::RunOn;
 pub use switch::SwitchEnd;
 use switch::Switching;
 pub(crate) use versions::Logic;
 pub use versions::{LogicStart, Program};
 
 use crate::federation::FromPeer;
-use crate::limits::SHORT_OF_ROOM_NS;
+use crate::limits::{CLOCKS_APART_TOLD_NS, SHORT_OF_ROOM_NS, TIME_AHEAD_TOLD_NS};
 use crate::messages::{CoreMessage, ToControl};
 use crate::notices::{Output, StartAgain};
 use crate::outbox::{Outbox, To};
@@ -108,6 +112,13 @@ pub(crate) struct Control {
     /// Whether the cores were told that this replica stands where the cluster does (R2).
     told_ready: bool,
     clock_contradicted: bool,
+    /// Since when no majority of clocks agrees, and when an operator was last told.
+    clocks_apart: Option<(u64, Option<u64>)>,
+    run_on: RunOn,
+    /// Since when stream time is too far ahead of the clocks, and when an operator was last told.
+    time_ahead: Option<(u64, Option<u64>)>,
+    /// How far the clock that clients are told is ahead of this replica's own, as cores were told.
+    told_clock_ahead_ns: i64,
     /// When a core last said that its logs have no room.
     short_at: Option<u64>,
     /// This replica is quarantined (C5).
@@ -182,6 +193,10 @@ impl Control {
             told_leader: None,
             told_ready: false,
             clock_contradicted: false,
+            clocks_apart: None,
+            run_on: RunOn::default(),
+            time_ahead: None,
+            told_clock_ahead_ns: 0,
             short_at: None,
             doubted: quarantined,
             failure_domains: BTreeMap::from([failure_domain]),
@@ -252,7 +267,8 @@ impl Control {
             return;
         }
         self.clocks.handle_clock(from, clock_ns, monotonic_ns);
-        let time_max = self.clocks.time_max(wall_ns);
+        // Stream time that is ahead of the clocks runs on.
+        let time_max = self.clocks.time_max(wall_ns.max(self.docket.tip_time().0));
         if let DocketMessage::HeartbeatAnswer { ballot, sequence, lease_ns, .. } = message {
             self.lease.handle_answered(from, ballot, sequence, lease_ns);
         }
@@ -390,7 +406,43 @@ impl Control {
             self.clock_contradicted = contradicted;
             out.tell(Output::ClockContradicted(contradicted));
         }
-        any
+        any | self.watch_clocks(at, out) | self.watch_stream_time(at, out)
+    }
+
+    /// All clocks were ahead for a while: keys live longer than they should until that is made up for.
+    fn watch_stream_time(&mut self, at: &Standing, out: &mut Outbox) -> bool {
+        let Now { wall_ns, monotonic_ns: now } = at.now;
+        let clock = wall_ns.saturating_add_signed(self.told_clock_ahead_ns);
+        let ahead_ns = self.docket.tip_time().0.saturating_sub(clock);
+        if ahead_ns <= 2 * self.clocks.skew_ns() {
+            self.time_ahead = None;
+            return false;
+        }
+        let (since, told) = self.time_ahead.get_or_insert((now, None));
+        if now < told.unwrap_or(*since) + TIME_AHEAD_TOLD_NS {
+            return false;
+        }
+        *told = Some(now);
+        out.tell(Output::StreamTimeAhead { ahead_ns });
+        true
+    }
+
+    /// While no majority of clocks agrees nothing is ordered, and nobody else would say why (P13). A message that was
+    /// held up makes a clock look wrong for a moment.
+    fn watch_clocks(&mut self, at: &Standing, out: &mut Outbox) -> bool {
+        let Now { wall_ns, monotonic_ns: now } = at.now;
+        let Some(clocks) = self.clocks.apart(wall_ns, now) else {
+            self.clocks_apart = None;
+            return false;
+        };
+        let (since, told) = self.clocks_apart.get_or_insert((now, None));
+        let due = told.map_or(*since + 2 * self.election.timeout_ns(), |told| told + CLOCKS_APART_TOLD_NS);
+        if now < due {
+            return false;
+        }
+        *told = Some(now);
+        out.tell(Output::ClocksApart(clocks));
+        true
     }
 
     /// As leader: forms the next slot, if it is time.
@@ -411,7 +463,16 @@ impl Control {
             (true, false) => CheckpointAfter::NextFilledSlot,
             (false, false) => CheckpointAfter::NoSlot,
         };
-        self.docket.form(StreamTime(wall_ns), flag, &controls)
+        let (clock, tip, skew_ns) = (StreamTime(wall_ns), self.docket.tip_time(), self.clocks.skew_ns());
+        let time = match self.logic.engine() >= EngineVersion::THIS {
+            true => self.run_on.next(tip, clock, monotonic_ns, skew_ns),
+            false => clock,
+        };
+        let formed = self.docket.form(time, flag, &controls);
+        if formed {
+            self.run_on.handle_formed(time.max(tip), monotonic_ns);
+        }
+        formed
     }
 
     /// When there is something to do even if nothing arrives. `has_unwritten` as in [`LogState`].

@@ -16,7 +16,7 @@ use super::replay::Brought;
 use crate::messages::CoreMessage;
 use crate::notices::Output;
 use crate::outbox::{Outbox, To};
-use crate::standing::Standing;
+use crate::standing::{Now, Standing};
 
 impl Control {
     /// Tells whatever is new. True if there was anything.
@@ -26,7 +26,21 @@ impl Control {
         any |= self.tell_published(out);
         any |= self.step_checkpoints(at, out);
         any |= self.tell_rejoin(out);
+        any |= self.tell_clock(at, out);
         any | self.tell_leading(at, out)
+    }
+
+    /// Tells the cores how far the clock that clients are told is ahead of this replica's own, whenever that has
+    /// changed by more than clocks may differ: as a rule never.
+    fn tell_clock(&mut self, at: &Standing, out: &mut Outbox) -> bool {
+        let Now { wall_ns, monotonic_ns } = at.now;
+        let ahead = self.clocks.ahead_ns(self.docket.leader(), wall_ns, monotonic_ns);
+        let changed = ahead.abs_diff(self.told_clock_ahead_ns) > self.clocks.skew_ns();
+        if changed {
+            self.told_clock_ahead_ns = ahead;
+            out.send_all(at, || CoreMessage::ClockAhead(ahead));
+        }
+        changed
     }
 
     /// Every core learns every slot, in slot order: homes follow the order of claims by it.

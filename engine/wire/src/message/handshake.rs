@@ -7,7 +7,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use super::{MessageError, leader_byte, leader_of_byte};
 use crate::limits::{SHARDS_MAX, padded};
-use crate::{ClusterId, ReplicaId, StreamTime};
+use crate::{ClusterId, ReplicaId, Slot, StreamTime};
 
 /// `Hello`: which cluster the client means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +57,8 @@ pub struct Welcome {
     pub durable: bool,
     /// For each shard the TCP port on which its core listens, at the address the client used.
     pub ports: Vec<u16>,
+    /// What is submitted from now on has its first place in this slot or a later one; 0 if the replica does not tell.
+    pub next_slot: Slot,
 }
 
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
@@ -74,7 +76,8 @@ struct WelcomeHeader {
     durable: u8,
     reserved_a: u8,
     shards: U16,
-    reserved_b: [u8; 12],
+    reserved_b: [u8; 4],
+    next_slot: U64,
 }
 
 impl Welcome {
@@ -93,7 +96,8 @@ impl Welcome {
             durable: self.durable.into(),
             reserved_a: 0,
             shards: U16::new(self.ports.len() as u16),
-            reserved_b: [0; 12],
+            reserved_b: [0; 4],
+            next_slot: U64::new(self.next_slot.0),
         };
         out.extend_from_slice(header.as_bytes());
         for port in &self.ports {
@@ -131,6 +135,7 @@ impl Welcome {
                 .iter()
                 .map(|port| u16::from_le_bytes(*port))
                 .collect(),
+            next_slot: Slot(header.next_slot.get()),
         })
     }
 }

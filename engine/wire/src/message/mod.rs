@@ -107,6 +107,7 @@ mod tests {
             copies: 2,
             durable: true,
             ports: vec![7000, 7001, 7001],
+            next_slot: Slot(12),
         }
     }
 

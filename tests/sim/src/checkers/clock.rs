@@ -9,6 +9,8 @@ use crate::shape::EPOCH_NS;
 pub(super) struct Clock {
     /// The true time.
     pub(super) now_ns: u64,
+    /// How far all of them were ahead together, at most.
+    pub(super) ahead_ns: u64,
     /// How far clocks may be apart; nothing is checked without it.
     pub(super) skew_ns: Option<u64>,
 }
@@ -20,7 +22,7 @@ impl Clock {
         // A right clock is off by a tenth of the bound, runs up to 200 ppm fast since the beginning, and jumps a
         // little.
         let gained = self.now_ns.saturating_sub(EPOCH_NS) / 5_000;
-        let most = self.now_ns + skew_ns + skew_ns / 10 + gained + SLACK_NS;
+        let most = self.now_ns + self.ahead_ns + skew_ns + skew_ns / 10 + gained + SLACK_NS;
         hold!(
             "clock",
             manifest.time.0 <= most,

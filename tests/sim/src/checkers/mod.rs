@@ -103,6 +103,11 @@ impl Checkers {
         self.wrong[replica] = true;
     }
 
+    /// All clocks are ahead by this. Stream time follows them, and does not come back.
+    pub fn clocks_are_ahead(&mut self, ahead_ns: u64) {
+        self.clock.ahead_ns = self.clock.ahead_ns.max(ahead_ns);
+    }
+
     /// What time it is, whatever clocks show.
     pub fn time(&mut self, now_ns: u64) {
         self.clock.now_ns = now_ns;

@@ -375,7 +375,7 @@ impl Clients {
 
 impl Cluster {
     /// A client's connection is gone.
-    fn close_client(&mut self, replica: usize, socket: usize) {
+    pub(super) fn close_client(&mut self, replica: usize, socket: usize) {
         if self.replicas[replica].is_up() {
             self.set_clock(replica);
             self.replicas[replica].close(socket);

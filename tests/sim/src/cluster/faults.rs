@@ -57,6 +57,8 @@ pub struct FaultHabits {
     pub skew_one_in: u64,
     /// By at most so much from what is right.
     pub skew_ns: u64,
+    /// One in so many, all clocks are set ahead together, or set right.
+    pub all_ahead_one_in: u64,
     /// One in so many, a disk is about to be full, or has space again.
     pub full_disk_one_in: u64,
     /// One in so many, a leader is deposed without knowing it.
@@ -88,6 +90,7 @@ impl FaultHabits {
         lost_disk_percent: 0,
         skew_one_in: 0,
         skew_ns: 1,
+        all_ahead_one_in: 0,
         full_disk_one_in: 0,
         depose_one_in: 0,
         upgrade_percent: 0,
@@ -185,6 +188,9 @@ impl ClusterWorld {
         if self.faults.comes(habits.skew_one_in) {
             self.set_a_clock(habits.skew_ns);
         }
+        if self.faults.comes(habits.all_ahead_one_in) {
+            self.set_all_clocks();
+        }
         if self.faults.comes(habits.full_disk_one_in) {
             let at = self.any();
             let left = self.faults.random.below(SEGMENTS_LEFT_MAX);
@@ -222,6 +228,15 @@ impl ClusterWorld {
             // Who is about to stop by itself is down only then.
             self.step();
         }
+    }
+
+    /// All clocks are ahead by the same, for a while: the one from which they take the time was wrong.
+    fn set_all_clocks(&mut self) {
+        let ahead = [1_000_000_000, DAY_NS, 365 * DAY_NS][self.faults.random.below(3) as usize];
+        let is_ahead = self.cluster.replicas.iter().any(|replica| replica.wall_offset_ns >= ahead);
+        let ahead = if is_ahead { 0 } else { ahead };
+        self.checkers.clocks_are_ahead(ahead as u64);
+        self.cluster.replicas.iter_mut().for_each(|replica| replica.wall_offset_ns = ahead);
     }
 
     /// A clock is set right, or wrong, if not too many are.
@@ -337,6 +352,8 @@ impl ClusterWorld {
         }
     }
 }
+
+const DAY_NS: i64 = 86_400_000_000_000;
 
 /// Segments that a disk which is about to be full still has space for, and one more.
 const SEGMENTS_LEFT_MAX: u64 = 6;

@@ -7,6 +7,7 @@
 //! | `peers.rs` | what a replica's cores want of the network, and what it brings them |
 //! | `spoil.rs` | a replica that sends wrong bits of a checkpoint |
 //! | `clients.rs` | clients that look for the leader |
+//! | `library.rs` | a program that uses the client library |
 //! | `world.rs` | all of it with the checkers: [`ClusterWorld`] |
 //! | `faults.rs` | what goes wrong, and what must be survivable |
 //! | `hand_overs.rs` | leaders that an operator has hand over |
@@ -19,6 +20,7 @@ mod clients;
 mod depose;
 mod faults;
 mod hand_overs;
+mod library;
 mod network;
 pub mod options;
 mod peers;

@@ -192,7 +192,8 @@ fn draw_faults(options: &mut ClusterOptions, random: &mut Random) {
         damage_percent: some(random, [0, 0, 30, 80]),
         lost_disk_percent: 0,
         skew_one_in: some(random, [0, 0, 0, 1500]),
-        skew_ns: some(random, [1_000_000, 20_000_000, 100_000_000, 5_000_000_000]),
+        skew_ns: some(random, [20_000_000, 100_000_000, 5_000_000_000, YEAR_NS]),
+        all_ahead_one_in: 0,
         full_disk_one_in: 0,
         depose_one_in: 0,
         upgrade_percent: 0,
@@ -250,6 +251,9 @@ fn random_copies(entropy: u64, replicas: u8) -> u8 {
 
 /// The most replicas that a cluster has.
 pub const REPLICAS_MAX: usize = 5;
+
+/// As far as a clock may be off.
+const YEAR_NS: u64 = 31_536_000_000_000_000;
 
 /// How long a key is live: longer than any run takes.
 const TTL_NS: u64 = 3_600_000_000_000;

@@ -46,6 +46,11 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
         options.faults.trial_percent = [30, 70, 100][apart.below(3) as usize];
         options.faults.order_one_in = [300, 1500][apart.below(2) as usize];
     }
+    let mut apart = Random(seed ^ 0xc10c_a4ea);
+    if options.faults.down_one_in > 0 && apart.below(6) == 0 {
+        options.faults.all_ahead_one_in = [1500, 4000][apart.below(2) as usize];
+        options.faults.skew_one_in = 0;
+    }
     options
 }
 
@@ -61,6 +66,7 @@ pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     }
     world.calm();
     world.finish();
+    world.submit_one_more();
     world.count();
     world.stop_all();
     world

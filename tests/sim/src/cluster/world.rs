@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 
 use assize_wire::Slot;
+use assize_wire::outcome::Status;
 
 use super::Cluster;
 use super::clients::Clients;
 use super::faults::Faults;
+use super::library::Library;
 use super::options::ClusterOptions;
 use crate::checkers::{Budget, Checkers, hold, owed};
 use crate::disk::Down;
@@ -21,6 +23,7 @@ pub struct ClusterWorld {
     /// What must hold.
     pub checkers: Checkers,
     pub(super) clients: Clients,
+    library: Library,
     pub(super) faults: Faults,
     marks: Vec<assize_consensus::Watermarks>,
 }
@@ -35,6 +38,7 @@ impl ClusterWorld {
             cluster: Cluster::format(options, seed),
             checkers: Checkers::new(shape.agreed(), replicas).with(shape.copies, shape.clock_skew_ns),
             clients: Clients::new(clients, mix, patience_ns, shape.ttl_ns, seed),
+            library: Library::new(replicas.into(), seed),
             faults: Faults::new(options.faults, replicas, options.spoiler, seed),
             marks: vec![assize_consensus::Watermarks::default(); replicas.into()],
         }
@@ -73,6 +77,7 @@ impl ClusterWorld {
         if self.clients.random.below(self.clients.mix.act_one_in) == 0 {
             self.clients.act(&mut self.cluster, &mut self.checkers);
         }
+        self.library.act(&self.clients.mix, &self.cluster);
         self.go_wrong();
         self.step();
     }
@@ -86,6 +91,7 @@ impl ClusterWorld {
         self.checkers.time(EPOCH_NS + self.cluster.now_ns);
         touched.into_iter().for_each(|at| self.observe(at));
         self.clients.take(&mut self.cluster, &mut self.checkers);
+        self.library.step(&mut self.cluster, &mut self.checkers);
         for at in 0..self.cluster.replicas.len() {
             self.recover_from_itself(at);
         }
@@ -194,14 +200,15 @@ impl ClusterWorld {
         let mut budget = Budget::new("every event ends, and every replica has published all", FINISH_STEPS);
         let mut ended = self.ended();
         loop {
-            let open = !self.clients.again.is_empty() || self.clients.unanswered() > 0;
+            let under_way = self.clients.unanswered() + self.library.unanswered();
+            let open = !self.clients.again.is_empty() || under_way > 0;
             let chosen = self.checkers.log().len() as u64;
             let behind = self.cluster.replicas.iter().enumerate().any(|(at, replica)| {
                 let behind = replica.watermarks().published.0 < chosen;
                 (behind || replica.rejoins || replica.stopping) && out != Some(at)
             });
             if !open && !behind {
-                return;
+                return self.library.check(&self.checkers.model);
             }
             if !self.clients.again.is_empty() && self.clients.random.below(8) == 0 {
                 self.clients.act_again(&mut self.cluster, &mut self.checkers);
@@ -213,6 +220,20 @@ impl ClusterWorld {
                 budget = Budget::new("every event ends, and every replica has published all", FINISH_STEPS);
             }
         }
+    }
+
+    /// Whatever was wrong before, clocks among it: a program that goes on using its client is served.
+    pub fn submit_one_more(&mut self) {
+        let Some(ticket) = self.library.submit_one_more(&self.cluster) else { return };
+        let mut budget = Budget::new("the client library is answered", FINISH_STEPS);
+        while self.library.unanswered() > 0 {
+            budget.spend(|| self.state());
+            self.step();
+        }
+        let status = self.library.status_of(ticket);
+        let served = matches!(status, Some(Status::Applied | Status::Full));
+        hold!("library", served, "N22: all is well, and a new event ends as {status:?}");
+        self.finish();
     }
 
     /// A client reads every account while nothing is under way, and counts.
@@ -317,7 +338,6 @@ impl ClusterWorld {
     }
 
     fn ended(&self) -> u64 {
-        use assize_wire::outcome::Status;
         let open = [Status::Busy as u8, Status::NotLeader as u8];
         self.clients
             .statuses

@@ -48,6 +48,8 @@ impl Replica {
             Output::ClockContradicted(contradicted) => {
                 self.seen.contradicted += u64::from(contradicted);
             }
+            Output::ClocksApart(_) => self.seen.clocks_apart += 1,
+            Output::StreamTimeAhead { .. } => self.seen.time_ahead += 1,
             Output::CopiesMissing { .. } => self.seen.copies_missing += 1,
             Output::CopiesGone { .. } => self.seen.copies_gone += 1,
             Output::DiskFull(_) => self.seen.disks_full += 1,

@@ -130,6 +130,28 @@ fn p13_a_wrong_clock_of_the_leader_makes_another_lead() {
     });
 }
 
+/// P13: two replicas whose clocks disagree order nothing once the third, which outvoted one of them, is dead. Both say
+/// that it is the clocks, and go on when these are right.
+#[test]
+fn p13_two_that_are_left_with_clocks_that_disagree_say_so() {
+    each_seed("p13_two_that_are_left", 0..6, |seed| {
+        let mut world = serving(seed);
+        let (wrong, dead) = ((seed % 3) as usize, ((seed + 1) % 3) as usize);
+        let skew_ns = world.cluster.replicas[wrong].shape.clock_skew_ns as i64;
+        world.cluster.replicas[wrong].wall_offset_ns = if seed % 2 == 0 { -3 * skew_ns } else { 3 * skew_ns };
+        world.run(5000);
+        world.finish();
+        world.keep_down();
+        world.down(dead, Down::Process);
+        let left = || (0..3).filter(|at| *at != dead);
+        world.run_until_acting("both say that it is the clocks", 400_000, |world| {
+            left().all(|at| world.cluster.replicas[at].seen.clocks_apart > 0)
+        });
+        world.cluster.replicas[wrong].wall_offset_ns = 0;
+        world.finish_without(Some(dead));
+    });
+}
+
 /// C7, L6: two of three report the same, so the log is recycled while the third is gone for ever.
 #[test]
 fn c7_the_log_stays_bounded_while_a_replica_is_dead_for_ever() {

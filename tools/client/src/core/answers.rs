@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use assize_wire::ReplicaId;
 use assize_wire::message::{Answer, Refused, RefusedCode, States, Welcome};
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
+use assize_wire::{ReplicaId, Slot, StreamTime};
 
 use super::Core;
 use crate::clock::Tick;
 use crate::error::SessionError;
-use crate::event::{AnswerOwned, Completion, EntityRead, Outcome, Ticket};
+use crate::event::{AnswerOwned, EntityRead, Outcome};
 use crate::lane::{ANSWERED, InFlight, Part};
 use crate::session::{Session, SessionEvent};
-use crate::unfinished::Job;
+use crate::unfinished::{Expired, Job};
 
 impl Core {
     pub(super) fn read_events(
@@ -23,18 +23,17 @@ impl Core {
         now: Tick,
     ) -> Result<(), SessionError> {
         while let Some(event) = session.poll_event()? {
-            if let Some(told) = event.stream_time() {
-                self.clock.handle_told(told, now);
-            }
             match event {
                 SessionEvent::Welcome(welcome) => {
                     self.lanes[lane].backoff = Duration::ZERO;
-                    self.handle_welcome(welcome)?;
+                    self.handle_welcome(welcome, now)?;
                 }
                 SessionEvent::Answers { tag, whole, answers } => {
+                    let time = answers.stream_time;
+                    self.tell_clock(now, |clock| clock.handle_told(time, now));
                     for answer in answers {
                         let answer = answer.map_err(SessionError::Message)?;
-                        self.handle_answer(lane, tag, &answer, now)?;
+                        self.handle_answer(lane, tag, &answer, time, now)?;
                     }
                     if whole {
                         self.lanes[lane].finish(tag);
@@ -51,8 +50,8 @@ impl Core {
         Ok(())
     }
 
-    /// Any replica's welcome has what the cluster agreed on; the leader's has the ports that are used.
-    pub(super) fn handle_welcome(&mut self, welcome: Welcome) -> Result<(), SessionError> {
+    /// Any replica's welcome has what the cluster agreed on; the leader's has the ports that are used, and the time.
+    pub(super) fn handle_welcome(&mut self, welcome: Welcome, now: Tick) -> Result<(), SessionError> {
         if welcome.cluster != self.finder.cluster() {
             return Err(SessionError::OtherCluster);
         }
@@ -62,6 +61,13 @@ impl Core {
         }
         self.routing = Some(routing);
         let leader = self.finder.leader().map(|found| found.welcome.replica);
+        let (time, leads) =
+            (welcome.stream_time, leader == Some(welcome.replica) && welcome.leader == leader);
+        self.tell_clock(now, |clock| match leads {
+            true => clock.handle_leader(time, now),
+            false => clock.handle_follower(time, now),
+        });
+        self.decided = self.decided.max(welcome.next_slot.0.checked_sub(1).map(Slot));
         if leader.is_none() || leader == Some(welcome.replica) {
             self.welcome = Some(welcome);
         }
@@ -73,6 +79,7 @@ impl Core {
         lane: usize,
         tag: u64,
         answer: &Answer<'_>,
+        time: StreamTime,
         now: Tick,
     ) -> Result<(), SessionError> {
         let slot = match &mut self.lanes[lane].in_flight[tag as usize] {
@@ -94,15 +101,41 @@ impl Core {
                 let hint = Duration::from_micros(answer.retry_after_us.into());
                 self.retry(Job::Event(ticket), now, hint);
             }
-        } else if let Some(event) = self.pending.remove_event(ticket) {
-            self.completions.push_back(Completion {
-                ticket: Ticket(ticket),
-                key: event.key,
-                deadline: event.deadline,
-                outcome: Outcome::Answered(AnswerOwned::from_wire(answer)),
-            });
+        } else {
+            self.handle_decided(ticket, answer, time, now);
         }
         Ok(())
+    }
+
+    /// The log decided a copy of an event, in a slot of this stream time.
+    fn handle_decided(&mut self, ticket: u64, answer: &Answer<'_>, time: StreamTime, now: Tick) {
+        let Some(event) = self.pending.events.get(&ticket) else { return };
+        let (sent, own) = (event.first_sent.at, event.is_own_duplicate(answer.position.slot));
+        // Whether an event is invalid may be found before it has a slot.
+        if answer.status != Status::Invalid {
+            self.tell_clock(now, |clock| clock.handle_decided(time, sent, now));
+        }
+        self.decided = self.decided.max(Some(answer.position.slot).filter(|slot| *slot > Slot::ZERO));
+        if answer.status != Status::Expired {
+            let mut answer = AnswerOwned::from_wire(answer);
+            // Who submits for the first time is told so, however often the event was sent.
+            if answer.status.is_recorded() || (answer.status == Status::Duplicate && own) {
+                let first = self.pending.take_first(ticket);
+                answer.status = if first { answer.first_status } else { Status::Duplicate };
+            }
+            self.complete(ticket, Outcome::Answered(answer));
+            return;
+        }
+        let Some(event) = self.pending.events.get(&ticket) else { return };
+        let ttl = self.welcome.as_ref().map_or(0, |welcome| welcome.warden_ttl_ns);
+        match event.after_expired(time, ttl) {
+            Expired::Open => self.complete(ticket, Outcome::Unknown),
+            Expired::ForGood if event.may_be_renewed(now) => {
+                self.renew(ticket, now);
+                self.retry(Job::Event(ticket), now, Duration::ZERO);
+            }
+            Expired::ForGood => self.complete(ticket, Outcome::Answered(AnswerOwned::from_wire(answer))),
+        }
     }
 
     fn handle_states(

@@ -369,6 +369,7 @@ impl Cluster {
             copies: 2,
             durable: true,
             ports: (0..SHARDS).map(|shard| port + shard).collect(),
+            next_slot: Slot(1),
         };
         let mut payload = Vec::new();
         welcome.encode(&mut payload);

@@ -58,12 +58,11 @@ fn a_leader_that_dies_in_the_middle_of_a_batch_is_replaced_and_nothing_is_lost_d
         cluster.run_for(20);
         assert_eq!(cluster.answered(), 20, "{answered} were answered before");
         cluster.check_order();
-        // What the first evaluated and did not answer, the second answers as it was decided then.
-        let (applied, duplicates) =
-            (cluster.with_status(Status::Applied), cluster.with_status(Status::Duplicate));
+        // What the first evaluated and did not answer, the second answers as it was decided then. The caller has
+        // submitted each once, and is told so.
         let first = cluster.replicas[0].evaluated;
         assert!(first > answered && first + cluster.replicas[1].evaluated == 20);
-        assert_eq!((applied, duplicates), (20 - (first - answered), first - answered));
+        assert_eq!(cluster.with_status(Status::Applied), 20);
     }
 }
 
@@ -171,22 +170,23 @@ fn one_that_contradicts_itself_is_asked_at_a_pace_too() {
     assert_eq!(cluster.answered(), 3);
 }
 
-/// OutcomeUnknownAtDeadline
+/// GiveUpAsking
 #[test]
-fn with_all_replicas_down_an_event_is_given_up_at_its_deadline_and_never_sent_again() {
+fn with_all_replicas_down_an_event_is_given_up_after_its_deadline_and_never_sent_again() {
     let options = Options { key_lifetime: Duration::from_secs(3), ..Options::default() };
     let mut cluster = Cluster::with(0, 3, options);
     cluster.run_for(1);
     (0..3).for_each(|replica| cluster.kill(replica));
     cluster.enqueue(4);
-    cluster.run_for(2_999);
+    // The log may still say what became of them.
+    cluster.run_for(12_999);
     assert_eq!(cluster.completions.len(), 0);
     cluster.run_for(2);
     assert_eq!(cluster.completions.len(), 4);
     assert!(cluster.completions.values().all(|outcome| *outcome == Outcome::Unknown));
     (0..3).for_each(|replica| cluster.start(replica));
     cluster.run_for(5_000);
-    assert_eq!(cluster.log.len(), 0, "a key is not sent after its deadline");
+    assert_eq!(cluster.log.len(), 0, "nobody waits for an answer");
     cluster.enqueue(2);
     cluster.run_for(10);
     assert_eq!(cluster.answered(), 2);
@@ -249,7 +249,7 @@ fn one_that_leads_again_at_once_is_sent_again_what_it_owes() {
     cluster.elect(Some(0));
     cluster.run_for(20);
     assert!(cluster.missing().is_empty());
-    assert_eq!((cluster.with_status(Status::Duplicate), cluster.with_status(Status::Applied)), (8, 4));
+    assert_eq!(cluster.with_status(Status::Applied), 12, "each was submitted once");
 }
 
 /// AskAboutALostConnection, LeaderIsConfirmed

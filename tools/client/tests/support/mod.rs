@@ -345,6 +345,7 @@ impl Connection {
             copies: 1,
             durable: false,
             ports: self.ports.clone(),
+            next_slot: Slot(self.state.lock().unwrap().slot + 1),
         }
     }
 

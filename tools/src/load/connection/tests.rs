@@ -6,7 +6,7 @@ use std::time::Instant;
 use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Answers, Refused, Welcome};
 use assize_wire::routing::Routing;
-use assize_wire::{Position, ReplicaId, StreamTime};
+use assize_wire::{Position, ReplicaId, Slot, StreamTime};
 use mio::Poll;
 
 use super::super::generator::Generator;
@@ -65,6 +65,7 @@ fn welcome() -> Vec<u8> {
         copies: 1,
         durable: true,
         ports: vec![7],
+        next_slot: Slot(12),
     };
     frame(FrameKind::Welcome, 0, |out| welcome.encode(out))
 }

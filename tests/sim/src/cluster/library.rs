@@ -1,0 +1,256 @@
+//! A program that uses the client library, as it is, beside the clients that speak the protocol by hand. It submits
+//! requests of a few events, with deadlines that often pass while they are under way, and remembers what it was told.
+//! What it was told must be so in the log, whoever led when.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use assize_client::{Completion, Core, LaneAction, LaneId, NewEvent, Options, Outcome, Tick, Ticket};
+use assize_domain::DomainRegistry;
+use assize_wal::memory::Random;
+use assize_wire::event::Event;
+use assize_wire::frame::{Frame, FrameKind, Parsed};
+use assize_wire::message::Submit;
+use assize_wire::outcome::Status;
+use assize_wire::{EventKey, Position, ShardId};
+
+use super::Cluster;
+use crate::bank::{BANK, Bank, Op, VERSION};
+use crate::checkers::{Checkers, hold};
+use crate::model::Model;
+use crate::options::Mix;
+
+/// The program, and its connections.
+pub(super) struct Library {
+    core: Core,
+    /// By lane: a replica and a socket there.
+    sockets: Vec<Option<(usize, usize)>>,
+    random: Random,
+    lifetime_ns: u64,
+    domains: DomainRegistry,
+    /// Of each request the events, with the accounts that they touch.
+    requests: Vec<Vec<(Ticket, Vec<u128>)>>,
+    told: BTreeMap<Ticket, (EventKey, Outcome)>,
+}
+
+impl Library {
+    pub(super) fn new(replicas: usize, seed: u64) -> Library {
+        let mut random = Random(seed ^ 0x11b2_a27e);
+        let mut domains = DomainRegistry::new();
+        domains.register(Bank(VERSION)).expect("it is the only one");
+        let any = |random: &mut Random, of: [u64; 3]| Duration::from_millis(of[random.below(3) as usize]);
+        let options = Options {
+            key_lifetime: any(&mut random, [5, 40, 5_000]),
+            request_timeout: any(&mut random, [5, 50, 1_000]),
+            silence_timeout: any(&mut random, [50, 400, 5_000]),
+            answer_timeout: any(&mut random, [50, 400, 5_000]),
+            ..Options::default()
+        };
+        Library {
+            lifetime_ns: options.key_lifetime.as_nanos() as u64,
+            core: Core::new(replicas, options),
+            sockets: Vec::new(),
+            random,
+            domains,
+            requests: Vec::new(),
+            told: BTreeMap::new(),
+        }
+    }
+
+    /// Events under way.
+    pub(super) fn unanswered(&self) -> usize {
+        self.core.unanswered()
+    }
+
+    /// Perhaps submits a request.
+    pub(super) fn act(&mut self, mix: &Mix, cluster: &Cluster) {
+        if self.core.welcome().is_none() || self.random.below(ACT_ONE_IN) > 0 {
+            return;
+        }
+        let count = 1 + self.random.below(REQUEST_EVENTS_MAX);
+        let ops: Vec<Op> = (0..count).map(|_| mix.draw_op(&mut self.random)).collect();
+        self.submit(&ops, cluster);
+    }
+
+    /// Submits a deposit that must be taken, whatever happened before, unless its deadline is a tight one.
+    pub(super) fn submit_one_more(&mut self, cluster: &Cluster) -> Option<Ticket> {
+        let ttl_ns = self.core.welcome()?.warden_ttl_ns;
+        let deposit = Op::Deposit { account: 0, amount: 1, extra: 0 };
+        (self.lifetime_ns.min(ttl_ns) >= CALM_LIFETIME_NS).then(|| self.submit(&[deposit], cluster))
+    }
+
+    /// Submits a request, and returns its last event's ticket.
+    fn submit(&mut self, ops: &[Op], cluster: &Cluster) -> Ticket {
+        let Library { core, random, domains, .. } = self;
+        let mut events = Vec::new();
+        for op in ops {
+            let mut event = NewEvent::new(BANK, VERSION, op.encode());
+            // Whoever chooses the key must hear of the first submission, too, and keys of other shards must wait.
+            event.key = (random.below(2) == 0).then(|| draw_key(random));
+            events.push(event);
+        }
+        let tickets = core.enqueue_in_order(&events, domains, tick(cluster), || Ok(draw_key(random)));
+        let tickets = tickets.expect("events of the bank fit");
+        if random.below(2) == 0 {
+            // Deadlines that the program knows stay.
+            tickets.iter().for_each(|ticket| assert!(core.pending(*ticket).is_some(), "{ticket} is gone"));
+        }
+        let last = tickets[tickets.len() - 1];
+        self.requests.push(tickets.into_iter().zip(ops.iter().map(Op::accounts)).collect());
+        last
+    }
+
+    /// Does what the library wants, and brings it what came.
+    pub(super) fn step(&mut self, cluster: &mut Cluster, checkers: &mut Checkers) {
+        let now = tick(cluster);
+        self.core.handle_timeout(now);
+        self.sockets.resize(self.core.lanes(), None);
+        for lane in (0..self.core.lanes()).map(LaneId) {
+            match self.core.poll_lane(lane, now) {
+                LaneAction::None => {}
+                LaneAction::Connect(site, port) => self.connect(lane, site.0, port, cluster),
+                LaneAction::Close => self.lose(lane, cluster),
+            }
+            let Some((replica, socket)) = self.sockets[lane.0] else { continue };
+            let sent = self.core.output(lane).to_vec();
+            if !sent.is_empty() {
+                note_submitted(&sent, checkers);
+                cluster.replicas[replica].send(socket, &sent);
+                self.core.handle_written(lane, sent.len());
+            }
+            self.receive(lane, (replica, socket), cluster);
+        }
+        while let Some(Completion { ticket, key, outcome, .. }) = self.core.poll_completion() {
+            let before = self.told.insert(ticket, (key, outcome));
+            hold!("library", before.is_none(), "{ticket} is done with twice");
+        }
+    }
+
+    fn connect(&mut self, lane: LaneId, at: usize, port: Option<u16>, cluster: &mut Cluster) {
+        let (now, frozen) = (tick(cluster), cluster.is_frozen(at));
+        let replica = &mut cluster.replicas[at];
+        let core = port.map_or(0, |shard| replica.shape.layout().owner(ShardId(shard)).0.into());
+        let serves = replica.is_up() && !frozen && replica.listening.get(core) == Some(&true);
+        if serves && !replica.halted[core] {
+            self.sockets[lane.0] = Some((at, replica.connect(core)));
+            self.core.handle_connected(lane, now);
+        } else {
+            self.core.handle_lost(lane, now);
+        }
+    }
+
+    fn receive(&mut self, lane: LaneId, (replica, socket): (usize, usize), cluster: &mut Cluster) {
+        let mut came = &cluster.replicas[replica].receive(socket)[..];
+        while !came.is_empty() {
+            let space = self.core.space(lane);
+            let count = space.len().min(came.len());
+            space[..count].copy_from_slice(&came[..count]);
+            came = &came[count..];
+            if let Err(error) = self.core.handle_received(lane, count, tick(cluster)) {
+                // One that is refused for good says so once, and is closed.
+                assert!(came.is_empty(), "{error}, and {} bytes more", came.len());
+                return self.lose(lane, cluster);
+            }
+        }
+        if !cluster.replicas[replica].is_open(socket) {
+            self.lose(lane, cluster);
+        }
+    }
+
+    fn lose(&mut self, lane: LaneId, cluster: &mut Cluster) {
+        if let Some((replica, socket)) = self.sockets[lane.0].take() {
+            cluster.close_client(replica, socket);
+        }
+        self.core.handle_lost(lane, tick(cluster));
+    }
+
+    /// What the program was told is so in the whole log.
+    pub(super) fn check(&self, model: &Model) {
+        let mut recorded: BTreeMap<u128, Vec<(Position, Status)>> = BTreeMap::new();
+        for (position, ended) in &model.ended {
+            if ended.status.is_recorded() {
+                recorded.entry(ended.key).or_default().push((*position, ended.status));
+            }
+        }
+        self.check_order(&recorded);
+        for (key, outcome) in self.told.values() {
+            let recorded = recorded.get(&key.0).map_or(&[][..], Vec::as_slice);
+            hold!("library", recorded.len() <= 1, "N24: key {key} is evaluated more than once: {recorded:?}");
+            let Outcome::Answered(answer) = outcome else { continue };
+            match answer.status {
+                Status::Expired => {
+                    hold!(
+                        "library",
+                        recorded.is_empty(),
+                        "N1: {key} will never take effect, and did: {recorded:?}"
+                    );
+                }
+                Status::Full | Status::Invalid => {}
+                status => {
+                    let told = [(answer.position, status)];
+                    hold!("library", recorded == told, "{key} was told {answer:?}, the log has {recorded:?}");
+                }
+            }
+        }
+    }
+
+    /// Events of one request that share an account stand in the log in their order, whatever was told of them.
+    fn check_order(&self, recorded: &BTreeMap<u128, Vec<(Position, Status)>>) {
+        let place_of =
+            |ticket: &Ticket| recorded.get(&self.told.get(ticket)?.0.0)?.first().map(|(at, _)| *at);
+        for request in &self.requests {
+            let mut last: BTreeMap<u128, (Ticket, Position)> = BTreeMap::new();
+            for (ticket, accounts) in request {
+                let Some(place) = place_of(ticket) else { continue };
+                for account in accounts {
+                    if let Some((before, earlier)) = last.insert(*account, (*ticket, place)) {
+                        hold!(
+                            "library",
+                            earlier <= place,
+                            "N15: {ticket} at {place:?} runs before {before} at {earlier:?}"
+                        );
+                    }
+                }
+            }
+        }
+    }
+
+    /// How an event ended, if it did.
+    pub(super) fn status_of(&self, ticket: Ticket) -> Option<Status> {
+        match &self.told.get(&ticket)?.1 {
+            Outcome::Answered(answer) => Some(answer.status),
+            Outcome::Unknown => None,
+        }
+    }
+}
+
+fn draw_key(random: &mut Random) -> EventKey {
+    EventKey(u128::from(random.next_u64()) << 64 | u128::from(random.next_u64()))
+}
+
+fn tick(cluster: &Cluster) -> Tick {
+    Tick(cluster.now_ns)
+}
+
+/// The checkers know every event that a replica may have.
+fn note_submitted(mut sent: &[u8], checkers: &mut Checkers) {
+    while let Ok(Parsed::Whole { frame, bytes }) = Frame::parse(sent) {
+        sent = &sent[bytes..];
+        if frame.kind != FrameKind::Submit {
+            continue;
+        }
+        let mut rest = Submit::parse(frame.payload).expect("the library sends submissions").events;
+        while !rest.is_empty() {
+            let (event, after) = Event::parse(rest).expect("the library sends events");
+            checkers.submitted(event.bytes());
+            rest = after;
+        }
+    }
+}
+
+/// Once nothing goes wrong an event is decided within that time.
+const CALM_LIFETIME_NS: u64 = 2_000_000_000;
+/// It submits something in one of so many steps.
+const ACT_ONE_IN: u64 = 60;
+/// Events of a request.
+const REQUEST_EVENTS_MAX: u64 = 5;
