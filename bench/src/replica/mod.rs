@@ -263,6 +263,8 @@ impl Replica {
             Output::Peer(_)
             | Output::Alarm(_)
             | Output::ClockContradicted(_)
+            | Output::ClocksApart(_)
+            | Output::StreamTimeAhead { .. }
             | Output::PeerDiverged { .. }
             | Output::CopiesMissing { .. }
             | Output::CopiesGone { .. }
