@@ -60,7 +60,7 @@ pub(crate) const SPARE_BLOCKS: u64 = 64;
 pub(crate) const OUTCOME_CHUNK_AGE_NS: u64 = 50_000_000;
 
 /// One that does not waits for more outcomes, for at least this long and at most that long, in nanoseconds.
-pub(crate) const OUTCOME_CHUNK_WAIT_NS: [u64; 2] = [1_000_000_000, 60_000_000_000];
+pub(crate) const OUTCOME_CHUNK_WAIT_NS: [u64; 2] = [250_000_000, 1_000_000_000];
 
 /// A log that was silent this long writes one empty record with its mark (L5), in nanoseconds.
 pub(crate) const IDLE_MARK_NS: u64 = 5_000_000;
