@@ -65,6 +65,8 @@ pub struct Model {
     pub logic: u16,
     /// The version of the engine that is in force.
     pub engine: u16,
+    /// The first slot whose version of the engine compares what duplicates are answered with.
+    compared_from: Option<Slot>,
     /// What was paid in, less what was taken out by closing.
     pub deposited: i128,
     /// The hash and the stream time of the last slot.
@@ -113,6 +115,7 @@ impl Model {
             through: Slot::ZERO,
             logic: VERSION,
             engine: EngineVersion::FIRST.0,
+            compared_from: None,
             deposited: 0,
             tip: (Hash::ZERO, 0),
             warden: (0..shards).map(|_| Warden::default()).collect(),
@@ -176,6 +179,9 @@ impl Model {
             assert!(known && to.version > *in_force, "slot {} switches to {to}", manifest.slot);
             *in_force = to.version;
         }
+        if self.engine > EngineVersion::FIRST.0 {
+            self.compared_from.get_or_insert(manifest.slot.next());
+        }
         self.through = manifest.slot;
         self.counts.push_back(self.at_home.clone());
         if self.counts.len() > ROOM_LAG_SLOTS {
@@ -233,9 +239,10 @@ impl Model {
             .encode(&mut encoded);
             outcomes.extend_from_slice(&encoded);
             digested.extend_from_slice(&encoded);
-            match duplicate {
-                true => digest_first_response(&mut digested, &ended),
-                false => digest_changes(&mut digested, &changes),
+            let first = ended.position.slot;
+            match self.compared_from.filter(|_| duplicate) {
+                Some(from) => digest_first_response(&mut digested, &ended, first >= from),
+                None => digest_changes(&mut digested, &changes),
             }
             self.ended.insert(position, ended);
         }
@@ -379,10 +386,10 @@ fn ended(key: u128, status: Status, reason: u16, position: Position, response: &
 
 /// As the Arbiter digests what a duplicate's key remembers: as an entity of domain 0, whose state is the response, or
 /// the first eight bytes of its hash where it is too long to lie beside the key.
-fn digest_first_response(digested: &mut Vec<u8>, ended: &Ended) {
+fn digest_first_response(digested: &mut Vec<u8>, ended: &Ended, has_check: bool) {
     let response = &ended.response[..];
     let most = if ended.first_status == Status::Rejected { 14 } else { 16 };
-    let hash = Hash::of(response);
+    let hash = if has_check { Hash::of(response) } else { Hash::ZERO };
     let state = if response.len() <= most { response } else { &hash.0[..8] };
     digested.push(1);
     digested.extend_from_slice(&ENGINE.0.to_le_bytes());
