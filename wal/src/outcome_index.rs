@@ -13,7 +13,33 @@ pub struct OutcomeIndex {
     /// By shard and first slot. A later record for the same slots (after a restart published them again) takes the
     /// earlier one's place; none lies within another one.
     chunks: BTreeMap<(ShardId, Slot), Chunk>,
+    /// Which of them no longer count. A day has millions, too many to look through when some are forgotten: each new
+    /// record sweeps a few instead.
+    forgotten: Forgotten,
+    /// Where the next sweep begins, while there is something to sweep.
+    sweep_from: Option<(ShardId, Slot)>,
+    /// More was forgotten after this sweep had begun.
+    sweep_again: bool,
 }
+
+#[derive(Clone, Debug, Default)]
+struct Forgotten {
+    /// The first segment that each log keeps.
+    below: BTreeMap<LogId, SegmentId>,
+    /// See [`OutcomeIndex::forget_elsewhere`].
+    elsewhere: Option<(LogId, Slot, StreamTime)>,
+}
+
+impl Forgotten {
+    fn has(&self, chunk: &Chunk) -> bool {
+        let RecordLocation { log, segment, .. } = chunk.location;
+        let is_old = |(own, slot, oldest)| log != own && chunk.last <= slot && chunk.time <= oldest;
+        self.below.get(&log).is_some_and(|first| segment < *first) || self.elsewhere.is_some_and(is_old)
+    }
+}
+
+/// Records that one new record sweeps.
+const SWEPT: usize = 256;
 
 impl OutcomeIndex {
     /// Takes in a record's entry; only outcomes count.
@@ -22,8 +48,8 @@ impl OutcomeIndex {
             assert!(first <= last, "an outcomes record for slots {first} to {last}");
             // What was taken over from a peer is cut elsewhere. Nothing that covers more may hide behind what covers
             // less.
-            let below = self.chunks.range((shard, Slot::ZERO)..=(shard, first)).next_back();
-            if below.is_some_and(|(_, chunk)| chunk.last > last) {
+            self.sweep();
+            if self.spanning(shard, first).is_some_and(|(_, chunk)| chunk.last > last) {
                 return;
             }
             let covered =
@@ -38,22 +64,44 @@ impl OutcomeIndex {
     /// The record that holds a shard's outcomes of a slot.
     #[must_use]
     pub fn locate(&self, shard: ShardId, slot: Slot) -> Option<RecordLocation> {
-        let (_, chunk) = self.chunks.range((shard, Slot::ZERO)..=(shard, slot)).next_back()?;
-        (slot <= chunk.last).then_some(chunk.location)
+        self.spanning(shard, slot).map(|(_, chunk)| chunk.location)
+    }
+
+    fn spanning(&self, shard: ShardId, slot: Slot) -> Option<(&(ShardId, Slot), &Chunk)> {
+        let below = self.chunks.range((shard, Slot::ZERO)..=(shard, slot)).rev();
+        below.take_while(|(_, chunk)| slot <= chunk.last).find(|(_, chunk)| !self.forgotten.has(chunk))
+    }
+
+    fn kept_from(
+        &self,
+        shard: ShardId,
+        slot: Slot,
+    ) -> impl DoubleEndedIterator<Item = (&(ShardId, Slot), &Chunk)> {
+        self.chunks
+            .range((shard, slot)..=(shard, Slot(u64::MAX)))
+            .filter(|(_, chunk)| !self.forgotten.has(chunk))
+    }
+
+    fn sweep(&mut self) {
+        let again = || core::mem::take(&mut self.sweep_again).then_some((ShardId(0), Slot::ZERO));
+        let Some(from) = self.sweep_from.or_else(again) else { return };
+        self.sweep_from = self.chunks.range(from..).nth(SWEPT).map(|(key, _)| *key);
+        let end = self.sweep_from.unwrap_or((ShardId(u16::MAX), Slot::ZERO));
+        self.chunks.extract_if(from..end, |_, chunk| self.forgotten.has(chunk)).for_each(drop);
     }
 
     /// The first record of a shard that ends at or after a slot, with the slots it holds: where a subscriber resumes.
     #[must_use]
     pub fn resume(&self, shard: ShardId, slot: Slot) -> Option<(Slot, Slot, RecordLocation)> {
-        let below = self.chunks.range((shard, Slot::ZERO)..=(shard, slot)).next_back();
-        let below = below.filter(|(_, chunk)| slot <= chunk.last);
-        let found = below.or_else(|| self.chunks.range((shard, slot)..=(shard, Slot(u64::MAX))).next());
+        let found = self.spanning(shard, slot).or_else(|| self.kept_from(shard, slot).next());
         found.map(|((_, first), chunk)| (*first, chunk.last, chunk.location))
     }
 
     /// Forgets the records of a log that lie below a segment: they were given up.
     pub fn forget(&mut self, log: LogId, below: SegmentId) {
-        self.chunks.retain(|_, chunk| chunk.location.log != log || chunk.location.segment >= below);
+        let first = self.forgotten.below.entry(log).or_insert(below);
+        *first = below.max(*first);
+        self.sweep_again = true;
     }
 
     /// Forgets the records that end below a slot.
@@ -64,13 +112,13 @@ impl OutcomeIndex {
     /// Forgets the records of logs other than this one that end at or below a slot and are no younger than a time:
     /// whoever owns their log is about to give them up.
     pub fn forget_elsewhere(&mut self, log: LogId, slot: Slot, oldest: StreamTime) {
-        let kept = |chunk: &Chunk| chunk.location.log == log || chunk.last > slot || chunk.time > oldest;
-        self.chunks.retain(|_, chunk| kept(chunk));
+        self.forgotten.elsewhere = self.forgotten.elsewhere.max(Some((log, slot, oldest)));
+        self.sweep_again = true;
     }
 
     /// Every record, by shard and slot.
     pub fn iter(&self) -> impl Iterator<Item = OutcomeChunk> {
-        let chunks = self.chunks.iter();
+        let chunks = self.chunks.iter().filter(|(_, chunk)| !self.forgotten.has(chunk));
         chunks.map(|((shard, first), chunk)| OutcomeChunk {
             shard: *shard,
             first: *first,
@@ -83,8 +131,7 @@ impl OutcomeIndex {
     /// The last slot of a shard that has outcomes here.
     #[must_use]
     pub fn last(&self, shard: ShardId) -> Option<Slot> {
-        let mut chunks = self.chunks.range((shard, Slot::ZERO)..=(shard, Slot(u64::MAX)));
-        chunks.next_back().map(|(_, chunk)| chunk.last)
+        self.kept_from(shard, Slot::ZERO).next_back().map(|(_, chunk)| chunk.last)
     }
 }
 
@@ -174,5 +221,20 @@ mod tests {
         index.forget_elsewhere(LogId(13), Slot(30), StreamTime(100));
         let kept = [1, 11, 21, 31].map(|slot| index.locate(ShardId(0), Slot(slot)).is_some());
         assert_eq!(kept, [false, true, true, true], "old; young; its own; above the slot");
+    }
+
+    #[test]
+    fn what_is_forgotten_is_gone_at_once_and_swept_bit_by_bit() {
+        let (mut index, shard, log) = (OutcomeIndex::default(), ShardId(0), LogId(1));
+        let insert = |index: &mut OutcomeIndex, at| {
+            let entry = Entry::Outcomes { shard, first: Slot(at), last: Slot(at), time: StreamTime(at) };
+            index.insert(&entry, RecordLocation { log, segment: SegmentId(at), offset: 0, bytes: 4096 });
+            index.chunks.len()
+        };
+        assert_eq!((0..1000).map(|at| insert(&mut index, at)).max(), Some(1000));
+        index.forget(log, SegmentId(600));
+        assert_eq!((index.locate(shard, Slot(599)), index.iter().count()), (None, 400));
+        assert_eq!(index.resume(shard, Slot::ZERO).map(|(first, ..)| first), Some(Slot(600)));
+        assert_eq!([1000, 1001, 1002].map(|at| insert(&mut index, at)), [745, 490, 403]);
     }
 }
