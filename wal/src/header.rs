@@ -3,7 +3,7 @@
 //! | bytes | field | meaning |
 //! |---|---|---|
 //! | 0..4 | magic | `ASZR` |
-//! | 4..6 | version | 1 |
+//! | 4..6 | version | 1, or 2 where the payload is packed (`packing.rs`) |
 //! | 6 | kind | 1 stripe, 2 accept, 3 idle, 4 outcomes, 5 start, 6 entities, 7 keys, 8 part |
 //! | 7 | copy | 0, or 1 for the second copy of an accept |
 //! | 8..12 | checksum | crc32c over cluster id and record key, then the record's whole blocks with this field zero |
@@ -175,6 +175,8 @@ pub struct RecordHeader {
     pub incarnation: Incarnation,
     /// Payload bytes.
     pub payload_bytes: u32,
+    /// Whether those are packed. [`crate::log::check_record`] unpacks them.
+    pub packed: bool,
     /// Accepted-through when it was formed.
     pub mark: Mark,
     /// Blocks since its group's first record.
@@ -295,7 +297,7 @@ impl RecordHeader {
             let blank = block.chunks(BLOCK_BYTES).all(|part| *part == BLANK[..part.len()]);
             return Err(if blank { RecordFault::Blank } else { RecordFault::NotARecord });
         }
-        if raw.version.get() != VERSION {
+        if ![VERSION, VERSION_PACKED].contains(&raw.version.get()) {
             return Err(RecordFault::Version { found: raw.version.get() });
         }
         let entry = raw.entry().ok_or(RecordFault::Kind { found: raw.kind })?;
@@ -308,6 +310,7 @@ impl RecordHeader {
             segment: SegmentId(raw.segment.get()),
             incarnation: Incarnation(raw.incarnation.get()),
             payload_bytes: raw.payload_bytes.get(),
+            packed: raw.version.get() == VERSION_PACKED,
             mark: Mark { ballot: Ballot::from_raw(raw.mark_ballot.get()), slot: Slot(raw.mark_slot.get()) },
             group_blocks: raw.group_blocks.get(),
             durable_through: raw.durable_through.get(),
@@ -351,7 +354,7 @@ impl RecordHeader {
         };
         RawHeader {
             magic: MAGIC.into(),
-            version: VERSION.into(),
+            version: if self.packed { VERSION_PACKED } else { VERSION }.into(),
             kind: kind_code(self.entry.kind()),
             copy: self.copy,
             checksum: 0.into(),
@@ -440,6 +443,8 @@ pub enum RecordFault {
     },
     /// The stripe's bytes do not match its identity.
     StripeHash,
+    /// Its payload is said to be packed, and cannot be unpacked.
+    Packing,
     /// It does not follow the record before it.
     Chain {
         /// The checksum it names.
@@ -469,7 +474,10 @@ impl fmt::Display for RecordFault {
             RecordFault::Blank => write!(f, "nothing was written there"),
             RecordFault::NotARecord => write!(f, "the bytes there do not begin a record"),
             RecordFault::Version { found } => {
-                write!(f, "a record of format version {found}, this program knows {VERSION}")
+                write!(
+                    f,
+                    "a record of format version {found}, this program knows {VERSION} and {VERSION_PACKED}"
+                )
             }
             RecordFault::Kind { found } => write!(f, "a record of unknown kind {found}"),
             RecordFault::Foreign { log, replica } => write!(f, "a record of log {log} of replica {replica}"),
@@ -480,6 +488,7 @@ impl fmt::Display for RecordFault {
             RecordFault::Checksum { stored, computed } => {
                 write!(f, "a record whose checksum is {stored:08x} and whose bytes give {computed:08x}")
             }
+            RecordFault::Packing => write!(f, "a record that cannot be unpacked"),
             RecordFault::StripeHash => write!(f, "a stripe whose bytes do not match its hash"),
             RecordFault::Chain { found, expected } => {
                 write!(f, "a record that follows one with checksum {found:08x}, not {expected:08x}")
@@ -525,6 +534,7 @@ struct RawHeader {
 
 const MAGIC: u32 = u32::from_le_bytes(*b"ASZR");
 const VERSION: u16 = 1;
+const VERSION_PACKED: u16 = 2;
 const CHECKSUM_AT: usize = 8;
 static BLANK: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
 

@@ -35,6 +35,7 @@ pub mod log;
 pub mod memory;
 pub mod operation;
 pub mod outcome_index;
+mod packing;
 pub mod recovery;
 pub mod superblock;
 

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 use assize_node::ReplayedSlot;
+use assize_wal::log::check_record;
 use assize_wal::recovery::Recovered;
 use assize_wal::{BlockBuffer, Completion, Entry, Operation, OperationId, RecordHeader, SegmentId};
 use assize_wire::accept::Accept;
@@ -178,6 +179,9 @@ impl Recorder {
                 };
                 track.groups.push_back(group);
                 for (header, buffer) in records {
+                    let read = || check_record(&identity, header.offset, buffer.as_blocks().to_vec());
+                    let buffer =
+                        if header.packed { Arc::new(read().expect("it unpacks").buffer) } else { buffer };
                     self.look_at(shape, id.log, &header, &buffer);
                 }
             }

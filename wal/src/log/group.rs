@@ -13,6 +13,7 @@ pub(super) struct Pending {
     pub(super) sequence: RecordSequence,
     pub(super) entry: Entry,
     pub(super) copy: u8,
+    pub(super) packed: bool,
     pub(super) buffer: BlockBuffer,
     pub(super) offset: u64,
 }

@@ -7,6 +7,7 @@ use core::fmt;
 use crate::block::{Block, BlockBuffer};
 use crate::header::{Entry, LogIdentity, RecordFault, RecordHeader, RecordLocation};
 use crate::operation::{DeviceError, OperationId};
+use crate::packing::unpack;
 
 /// A record's number in its log since the start, from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -22,7 +23,7 @@ pub struct Durable {
     pub sequence: RecordSequence,
     /// What it is about.
     pub entry: Entry,
-    /// The record, shared with whoever still reads it.
+    /// The record as it was written, so perhaps packed. It is shared with whoever still reads it.
     pub buffer: Arc<BlockBuffer>,
     /// Where it lies.
     pub location: RecordLocation,
@@ -126,5 +127,6 @@ pub fn check_record(
         bytes.get(..header.record_bytes()).ok_or(RecordFault::Length { found: header.payload_bytes })?;
     header.check(identity, record)?;
     let buffer = BlockBuffer::from_blocks(blocks, header.payload_bytes as usize);
+    let buffer = if header.packed { unpack(buffer.payload()).ok_or(RecordFault::Packing)? } else { buffer };
     Ok(ReadRecord { header, buffer })
 }

@@ -413,6 +413,7 @@ impl Scanner<'_> {
                 && u64::from(twin.header.group_blocks) * BLOCK_BYTES as u64 >= bytes
             {
                 let mut header = RecordHeader {
+                    packed: false,
                     copy: 0,
                     previous: end.checksum,
                     offset: end.offset,

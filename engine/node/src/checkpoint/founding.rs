@@ -74,9 +74,7 @@ impl<'a> Founding<'a> {
         time: StreamTime,
         payload: &[u8],
     ) -> Result<(), FoundingError> {
-        let mut buffer = BlockBuffer::for_record(payload.len());
-        buffer.extend_from_slice(payload);
-        let bytes = buffer.as_blocks_bytes().len();
+        let bytes = BlockBuffer::record_bytes(payload.len());
         loop {
             match self.outcomes.space_for(bytes) {
                 LogSpace::Prepared => break,
@@ -87,7 +85,7 @@ impl<'a> Founding<'a> {
             self.device.wait();
         }
         let entry = Entry::Outcomes { shard, first: slots.0, last: slots.1, time };
-        if let Err(LogFull { entry, .. }) = self.outcomes.append(entry, buffer) {
+        if let Err(LogFull { entry, .. }) = self.outcomes.append_packed(entry, payload) {
             panic!("no space for {entry:?}, which was looked for before");
         }
         self.unflushed_bytes += bytes;

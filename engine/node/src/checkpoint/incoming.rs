@@ -163,7 +163,7 @@ impl OutcomesTaken {
             LogSpace::Prepared => {}
         }
         let entry = Entry::Outcomes { shard, first, last, time };
-        if let Err(full) = log.append(entry, came.buffer.clone()) {
+        if let Err(full) = log.append_packed(entry, came.buffer.payload()) {
             panic!("no space for {:?}, which was looked for before", full.entry);
         }
         self.0.insert(shard, (known.map_or(first, |(from, _)| from), last));

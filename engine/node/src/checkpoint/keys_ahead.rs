@@ -109,9 +109,8 @@ impl KeysAhead {
             let Some(SavedKeys { first, next }) = shard.write_keys_ahead(self.together, &mut payload) else {
                 return;
             };
-            let mut buffer = BlockBuffer::for_record(payload.len());
-            buffer.extend_from_slice(&payload);
-            let sequence = match keys.append(Entry::Keys { shard: shard.id(), first, next }, buffer) {
+            let sequence = match keys.append_packed(Entry::Keys { shard: shard.id(), first, next }, &payload)
+            {
                 Ok(sequence) => sequence,
                 Err(LogFull { entry, .. }) => panic!("no space for {entry:?}, which was looked for before"),
             };

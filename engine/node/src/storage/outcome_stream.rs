@@ -73,18 +73,20 @@ struct ShardStream {
     /// The last slot that was appended to a chunk, or stored before the restart.
     through: Slot,
     chunk: Option<Chunk>,
+    /// The memory of the last chunk, for the next one.
+    spare: Vec<u8>,
     /// The first slots of the chunks that were appended to the log and are not durable.
     under_way: VecDeque<Slot>,
 }
 
 impl ShardStream {
     fn new(shard: ShardId, through: Slot) -> ShardStream {
-        ShardStream { shard, through, chunk: None, under_way: VecDeque::new() }
+        ShardStream { shard, through, chunk: None, spare: Vec::new(), under_way: VecDeque::new() }
     }
 }
 
 struct Chunk {
-    buffer: BlockBuffer,
+    buffer: Vec<u8>,
     first: Slot,
     last: Slot,
     /// Of the last slot.
@@ -98,7 +100,7 @@ impl Chunk {
     /// When it is to be appended. A record takes whole blocks: at 100 events a second in slots of their own a chunk of
     /// 50 ms has five of them, which would take 800 bytes each.
     fn due(&self, wait_ns: u64) -> u64 {
-        let bytes = self.buffer.payload_len();
+        let bytes = self.buffer.len();
         let fills = 8 * bytes >= 7 * BlockBuffer::record_bytes(bytes);
         self.opened + if fills || self.hurried { OUTCOME_CHUNK_AGE_NS } else { wait_ns }
     }
@@ -145,7 +147,7 @@ impl<T: Copy> OutcomeStream<T> {
         }
         stream.through = stripe.slot;
         let chunk = stream.chunk.get_or_insert_with(|| Chunk {
-            buffer: BlockBuffer::for_record(chunk_bytes + chunk_bytes / 2),
+            buffer: core::mem::take(&mut stream.spare),
             first: stripe.slot,
             last: stripe.slot,
             time: stripe.time,
@@ -155,7 +157,7 @@ impl<T: Copy> OutcomeStream<T> {
         (chunk.last, chunk.time) = (stripe.slot, stripe.time);
         chunk.buffer.extend_from_slice(&stripe.header());
         chunk.buffer.extend_from_slice(stripe.outcomes);
-        if chunk.buffer.payload_len() >= chunk_bytes {
+        if chunk.buffer.len() >= chunk_bytes {
             let opened = chunk.opened;
             self.unflushed_since.get_or_insert(opened);
             self.close_chunk(shard);
@@ -205,11 +207,7 @@ impl<T: Copy> OutcomeStream<T> {
 
     /// Bytes in open chunks.
     pub(crate) fn open_bytes(&self) -> u64 {
-        self.shards
-            .iter()
-            .filter_map(|stream| stream.chunk.as_ref())
-            .map(|c| c.buffer.payload_len() as u64)
-            .sum()
+        self.shards.iter().filter_map(|stream| stream.chunk.as_ref()).map(|c| c.buffer.len() as u64).sum()
     }
 
     /// Appends chunks that have been open for long, or all of them, and flushes those that were full. With all of them,
@@ -395,13 +393,15 @@ impl<T: Copy> OutcomeStream<T> {
     fn close_chunk(&mut self, shard: ShardId) {
         let stream = self.shard(shard);
         let Some(chunk) = stream.chunk.take() else { return };
-        let Chunk { first, last, time, .. } = chunk;
+        let Chunk { mut buffer, first, last, time, .. } = chunk;
         stream.under_way.push_back(first);
         let entry = Entry::Outcomes { shard, first, last, time };
         // A gap would look like outcomes that were lost: the replica stops instead.
-        if self.full.is_none() && self.log.append(entry, chunk.buffer).is_err() {
+        if self.full.is_none() && self.log.append_packed(entry, &buffer).is_err() {
             self.full = Some((shard, first));
         }
+        buffer.clear();
+        self.shard(shard).spare = buffer;
     }
 }
 

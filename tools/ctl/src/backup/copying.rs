@@ -296,6 +296,7 @@ mod tests {
     /// A log of entries and marks, one block each.
     fn log(records: &[(Entry, u64)]) -> Vec<RecordHeader> {
         let header = |(place, &(entry, marked)): (usize, &(Entry, u64))| RecordHeader {
+            packed: false,
             entry,
             copy: 0,
             checksum: 0,
