@@ -1,14 +1,13 @@
 //! An open-addressing index from a hash to a `u32` position in a table that lives elsewhere.
 //!
 //! 8 bytes a position: two slots of 4, so never more than half full. What the position's number leaves free of a slot
-//! is filled with bits of the hash, so that a probe seldom has to look at the table (a cache miss) in vain. Slots are
-//! zeros at first, which the allocator gives out untouched. Deletion shifts back what follows: no tombstones, no sweep.
+//! is filled with bits of the hash, so that a probe seldom has to look at the table (a cache miss) in vain. Deletion
+//! shifts back what follows: no tombstones, no sweep.
 //!
 //! Invariants:
 //! * at most half of the slots are used;
 //! * between a position's home slot and the slot it sits in, every slot is used.
 
-use alloc::vec;
 use alloc::vec::Vec;
 
 /// The index. The caller compares keys and knows the hash of each position.
@@ -30,17 +29,40 @@ pub(crate) enum Probe {
     Vacant { slot: usize },
 }
 
+/// The memory of an index, cleared step by step. The kernel gives out a page when it is first written, and the first
+/// few keys reach all pages of an index: left to them, that took longer than an election timeout.
+pub(crate) struct Clearing {
+    slots: Vec<u32>,
+    positions: u32,
+}
+
+impl Clearing {
+    /// For positions `0 .. positions`.
+    pub(crate) fn new(positions: u32) -> Clearing {
+        assert!(positions <= POSITIONS_MAX, "an index of {positions} positions");
+        let positions = positions.max(4);
+        // Hidden from the compiler, which would ask for untouched zeros instead of writing them.
+        Clearing { slots: core::hint::black_box(Vec::with_capacity(positions as usize * 2)), positions }
+    }
+
+    /// Clears an even share of the rest, where so many steps follow this one.
+    pub(crate) fn step(&mut self, following: u32) {
+        let rest = self.positions as usize * 2 - self.slots.len();
+        self.slots.resize(self.slots.len() + rest.div_ceil(following as usize + 1), 0);
+    }
+
+    /// Clears the rest.
+    pub(crate) fn finish(mut self) -> Index {
+        self.step(0);
+        let Clearing { slots, positions } = self;
+        Index { slots, position_mask: u32::MAX >> positions.leading_zeros(), positions, used: 0 }
+    }
+}
+
 impl Index {
     /// For positions `0 .. positions`.
     pub(crate) fn new(positions: u32) -> Index {
-        assert!(positions <= POSITIONS_MAX, "an index of {positions} positions");
-        let positions = positions.max(4);
-        Index {
-            slots: vec![0; positions as usize * 2],
-            position_mask: u32::MAX >> positions.leading_zeros(),
-            positions,
-            used: 0,
-        }
+        Clearing::new(positions).finish()
     }
 
     /// Bytes that an index of so many positions takes.
@@ -66,12 +88,15 @@ impl Index {
         self.slots[self.home(hash)]
     }
 
-    /// The position that is probably the one looked for, if there is one: the first with the same bits of the hash.
-    pub(crate) fn guess(&self, hash: u64) -> Option<u32> {
-        match self.probe(hash, |_| true) {
-            Probe::Found { position, .. } => Some(position),
-            Probe::Vacant { .. } => None,
-        }
+    /// The position that is probably the one looked for, or else 0. It takes no branch on what it reads: a wrong
+    /// prediction would keep the misses of the next look-ups from beginning.
+    #[inline]
+    pub(crate) fn guess(&self, hash: u64) -> u32 {
+        let home = self.home(hash);
+        let (first, second) = (self.slots[home], self.slots[self.after(home)]);
+        let value =
+            core::hint::select_unpredictable(first & !self.position_mask == self.tag(hash), first, second);
+        (value & self.position_mask).saturating_sub(1)
     }
 
     /// Every position from the home slot of `hash` to the next empty slot: what taking one out of there looks at.
@@ -85,6 +110,7 @@ impl Index {
     }
 
     /// Looks for the position for which `is_it` holds.
+    #[inline]
     pub(crate) fn probe(&self, hash: u64, mut is_it: impl FnMut(u32) -> bool) -> Probe {
         let tag = self.tag(hash);
         let mut slot = self.home(hash);
@@ -104,6 +130,7 @@ impl Index {
     }
 
     /// Fills the vacant slot that a probe for `hash` ended at.
+    #[inline]
     pub(crate) fn fill(&mut self, slot: usize, hash: u64, position: u32) {
         assert!(self.slots[slot] == 0, "slot {slot} is not vacant");
         assert!(self.used < self.positions, "an index of {} positions is full", self.positions);

@@ -34,6 +34,7 @@ impl<'a> Event<'a> {
     ///
     /// # Errors
     /// [`EventError`] when the bytes end early, the payload is too long or its padding is not zero.
+    #[inline]
     pub fn parse(bytes: &'a [u8]) -> Result<(Event<'a>, &'a [u8]), EventError> {
         let (header, rest) = EventHeader::ref_from_prefix(bytes)
             .map_err(|_| EventError::Truncated { have: bytes.len(), need: EVENT_HEADER_BYTES })?;

@@ -116,6 +116,7 @@ impl<'a> Outcome<'a> {
     ///
     /// # Panics
     /// When the response is over [`RESPONSE_BYTES_MAX`]: the caller's own broken promise.
+    #[inline]
     pub fn encode(&self, out: &mut Vec<u8>) {
         let length = self.response.len();
         assert!(length <= RESPONSE_BYTES_MAX, "a response of {length} bytes");
@@ -140,6 +141,7 @@ impl<'a> Outcome<'a> {
     ///
     /// # Errors
     /// [`OutcomeError`] when the bytes are not an outcome's.
+    #[inline]
     pub fn parse(bytes: &'a [u8]) -> Result<(Outcome<'a>, &'a [u8]), OutcomeError> {
         let (header, rest) = OutcomeHeader::ref_from_prefix(bytes).map_err(|_| OutcomeError::Truncated)?;
         let length = header.response_bytes.get() as usize;

@@ -17,7 +17,11 @@ pub struct Routing {
 impl Routing {
     /// The shard whose Warden slice owns `key`.
     #[must_use]
+    #[inline]
     pub fn shard_of_key(&self, key: EventKey) -> ShardId {
+        if self.shards == 1 {
+            return ShardId(0);
+        }
         self.reduce(xxh3_64_with_seed(&key.0.to_le_bytes(), self.seed))
     }
 

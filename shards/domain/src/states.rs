@@ -24,6 +24,7 @@ impl Entities {
     ///
     /// # Panics
     /// When it is called without end ([`CALLS_MAX`]): the event's outcome is `fault`.
+    #[inline]
     pub fn push(&mut self, entity: EntityId) {
         if self.length == EVENT_ENTITIES_MAX {
             self.overflowed = true;
@@ -44,12 +45,14 @@ impl Entities {
 
     /// The entities, in the order they were added.
     #[must_use]
+    #[inline]
     pub fn as_slice(&self) -> &[EntityId] {
         &self.ids[..self.length]
     }
 
     /// Whether there is at least one, none too many and none twice.
     #[must_use]
+    #[inline]
     pub fn is_valid(&self) -> bool {
         let ids = self.as_slice();
         let distinct = ids.iter().enumerate().all(|(at, id)| !ids[..at].contains(id));
@@ -80,6 +83,7 @@ impl Cell {
     }
 
     /// Takes a state over from the engine, as not changed.
+    #[inline]
     pub fn load(&mut self, state: Option<&[u8]>) {
         self.present = state.is_some();
         self.changed = false;
@@ -88,6 +92,7 @@ impl Cell {
 
     /// The state, or nothing if the entity is absent.
     #[must_use]
+    #[inline]
     pub fn get(&self) -> Option<&[u8]> {
         self.present.then(|| &self.bytes[..usize::from(self.length)])
     }
@@ -98,6 +103,7 @@ impl Cell {
         self.changed
     }
 
+    #[inline]
     fn fill(&mut self, state: &[u8]) {
         assert!(state.len() <= ENTITY_STATE_BYTES_MAX, "a state of {} bytes", state.len());
         self.bytes[..state.len()].copy_from_slice(state);
@@ -138,6 +144,7 @@ impl<'a> States<'a> {
     /// # Panics
     /// When it is called without end ([`CALLS_MAX`]): the event's outcome is `fault`.
     #[must_use]
+    #[inline]
     pub fn get(&self, index: usize) -> Option<&[u8]> {
         self.count_call();
         self.cells[index].get()
@@ -147,6 +154,7 @@ impl<'a> States<'a> {
     ///
     /// # Panics
     /// When it is longer than the limit, or called without end ([`CALLS_MAX`]): the event's outcome is `fault`.
+    #[inline]
     pub fn set(&mut self, index: usize, state: &[u8]) {
         self.count_call();
         let cell = &mut self.cells[index];
@@ -167,6 +175,7 @@ impl<'a> States<'a> {
         cell.changed = true;
     }
 
+    #[inline]
     fn count_call(&self) {
         let left = self.calls_left.get();
         assert!(left > 0, "a domain that calls more than {CALLS_MAX} times for one event");
@@ -199,6 +208,7 @@ impl Response {
     ///
     /// # Panics
     /// When it grows over the limit, or is called without end ([`CALLS_MAX`]): the event's outcome is `fault`.
+    #[inline]
     pub fn extend_from_slice(&mut self, bytes: &[u8]) {
         self.calls += 1;
         assert!(self.calls <= CALLS_MAX, "a domain that calls more than {CALLS_MAX} times for one event");
@@ -213,6 +223,7 @@ impl Response {
 
     /// What was appended.
     #[must_use]
+    #[inline]
     pub fn as_slice(&self) -> &[u8] {
         &self.bytes[..self.length]
     }

@@ -7,7 +7,7 @@
 //! Invariants:
 //! * `present` records are present;
 //! * a record is in use while it is present or someone has it or waits for it (outside of a stripe that is running);
-//! * the index has exactly the records in use.
+//! * the index has exactly the records in use, but for those that it is yet to get while it grows (`growth.rs`).
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -18,14 +18,16 @@ use ahash::RandomState;
 use assize_wire::{DomainId, EntityId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
+use super::growth::{Growth, first_positions};
 use super::saving::Saving;
-use crate::index::{Index, POSITIONS_MAX, Probe};
+use crate::index::{Index, Probe};
 
 /// The records.
 pub(crate) struct Entities {
     chunks: Vec<Box<[CacheLine]>>,
     stride: usize,
-    index: Index,
+    pub(super) index: Index,
+    pub(super) growth: Growth,
     hasher: RandomState,
     /// Records that were in use and are not.
     free: Vec<u32>,
@@ -41,12 +43,13 @@ pub(crate) struct Entities {
 }
 
 impl Entities {
-    /// None yet; the index has room for `capacity` without growing.
+    /// None yet. Stripes under way may overshoot the `capacity` (D5).
     pub(crate) fn new(capacity: u32, state_bytes_max: usize, seed: u64) -> Entities {
         Entities {
             chunks: Vec::new(),
             stride: stride(STATE + state_bytes_max),
-            index: Index::new(capacity),
+            index: Index::new(first_positions(capacity)),
+            growth: Growth::default(),
             hasher: RandomState::with_seeds(seed, !seed, seed.rotate_left(16), 0x52),
             free: Vec::new(),
             fresh: 0,
@@ -74,9 +77,10 @@ impl Entities {
 
     /// How many records are in use.
     pub(crate) fn records(&self) -> u32 {
-        self.index.used()
+        self.fresh - self.free.len() as u32
     }
 
+    #[inline]
     pub(crate) fn hash(&self, domain: DomainId, id: EntityId) -> u64 {
         self.hasher.hash_one((domain.0, id.0))
     }
@@ -85,7 +89,17 @@ impl Entities {
     /// ends, so that their misses overlap.
     pub(crate) fn touch_all(&self, hashes: &[u64]) {
         black_box(hashes.iter().fold(0, |all, hash| all ^ self.index.touch(*hash)));
-        self.touch_records(hashes.iter().filter_map(|hash| self.index.guess(*hash)));
+        if self.fresh == 0 {
+            return;
+        }
+        for hashes in hashes.chunks(TOUCHED_TOGETHER) {
+            // Where the records are comes first, so that the loop which reads them does nothing else.
+            let mut flags = [&0; TOUCHED_TOGETHER];
+            for (flags, hash) in flags.iter_mut().zip(hashes) {
+                *flags = &self.record(self.index.guess(*hash))[FLAGS];
+            }
+            black_box(flags[..hashes.len()].iter().fold(0, |all, flags| all ^ **flags));
+        }
     }
 
     /// Brings these records into the cache.
@@ -95,26 +109,32 @@ impl Entities {
 
     /// The record of an entity, if it has one.
     pub(crate) fn find(&self, domain: DomainId, id: EntityId) -> Option<u32> {
-        match self.probe(self.hash(domain, id), domain, id) {
+        self.find_hashed(self.hash(domain, id), domain, id)
+    }
+
+    #[inline]
+    fn find_hashed(&self, hash: u64, domain: DomainId, id: EntityId) -> Option<u32> {
+        if let Probe::Found { position, .. } = self.probe(hash, domain, id) {
+            return Some(position);
+        }
+        let (old, _) = self.growth.old.as_ref()?;
+        match old.probe(hash, |at| self.name(at) == (domain, id) && self.record(at)[FLAGS] & IN_USE != 0) {
             Probe::Found { position, .. } => Some(position),
             Probe::Vacant { .. } => None,
         }
     }
 
     /// The record of an entity, a new one if it has none. A new one is absent, and goes with [`Entities::tidy`].
+    #[inline]
     pub(crate) fn find_or_add(&mut self, hash: u64, domain: DomainId, id: EntityId) -> u32 {
-        let mut probe = self.probe(hash, domain, id);
-        if let Probe::Found { position, .. } = probe {
-            return position;
-        }
-        if self.index.used() == self.index.positions() {
-            self.grow();
-            probe = self.probe(hash, domain, id);
-        }
-        let Probe::Vacant { slot } = probe else {
+        self.find_hashed(hash, domain, id).unwrap_or_else(|| self.add(hash, domain, id))
+    }
+
+    fn add(&mut self, hash: u64, domain: DomainId, id: EntityId) -> u32 {
+        let at = self.free.pop().unwrap_or_else(|| self.add_fresh());
+        let Probe::Vacant { slot } = self.probe(hash, domain, id) else {
             panic!("entity {id} appeared while the index grew");
         };
-        let at = self.free.pop().unwrap_or_else(|| self.add_fresh());
         self.index.fill(slot, hash, at);
         // A checkpoint begins when every record that its slot needs is there: it does not want a new one.
         let saved_flag = self.saved_flag;
@@ -128,6 +148,7 @@ impl Entities {
     }
 
     /// The state, or nothing if the entity is absent.
+    #[inline]
     pub(crate) fn state(&self, at: u32) -> Option<&[u8]> {
         let record = self.record(at);
         assert!(record[FLAGS] & IN_USE != 0, "record {at} is not in use");
@@ -136,6 +157,7 @@ impl Entities {
     }
 
     /// Sets the state and returns by how much the number of entities changed.
+    #[inline]
     pub(crate) fn store(&mut self, at: u32, state: Option<&[u8]>) -> i64 {
         let record = self.record_mut(at);
         assert!(record[FLAGS] & IN_USE != 0, "record {at} is not in use");
@@ -165,6 +187,7 @@ impl Entities {
     }
 
     /// The last in the queue for this entity, or [`NOBODY`].
+    #[inline]
     pub(crate) fn queue(&self, at: u32) -> u32 {
         u32::from_le_bytes(self.record(at)[QUEUE..STATE].try_into().expect("four bytes"))
     }
@@ -183,19 +206,21 @@ impl Entities {
 
     fn give_up(&mut self, at: u32) {
         let (domain, id) = self.name(at);
-        let Probe::Found { slot, position } = self.probe(self.hash(domain, id), domain, id) else {
-            panic!("record {at} of entity {id} is not in the index");
-        };
-        assert!(position == at, "entity {id} has records {at} and {position}");
-        let Entities { index, chunks, hasher, stride, .. } = self;
-        index.remove(slot, |at| {
-            let (domain, id) = name_in(record_in(chunks, *stride, at));
-            hasher.hash_one((domain.0, id.0))
-        });
+        if let Probe::Found { slot, position } = self.probe(self.hash(domain, id), domain, id) {
+            assert!(position == at, "entity {id} has records {at} and {position}");
+            let Entities { index, chunks, hasher, stride, .. } = self;
+            index.remove(slot, |at| {
+                let (domain, id) = name_in(record_in(chunks, *stride, at));
+                hasher.hash_one((domain.0, id.0))
+            });
+        } else {
+            assert!(self.find(domain, id) == Some(at), "record {at} of entity {id} is in no index");
+        }
         self.record_mut(at)[FLAGS] = 0;
         self.free.push(at);
     }
 
+    #[inline]
     pub(crate) fn name(&self, at: u32) -> (DomainId, EntityId) {
         name_in(self.record(at))
     }
@@ -220,20 +245,18 @@ impl Entities {
             );
         }
         self.check_saving();
-        assert!(
-            self.fresh as usize == self.free.len() + self.index.used() as usize,
-            "{} records: {} free, {} in use",
-            self.fresh,
-            self.free.len(),
-            self.index.used()
-        );
+        let (in_use, indexed) = (self.iter().count() as u32, self.index.used());
+        assert_eq!(in_use, self.records(), "of {} records", self.fresh);
+        assert!(indexed == in_use || self.growth.old.is_some(), "{indexed} of {in_use} records are indexed");
     }
 
+    #[inline]
     fn probe(&self, hash: u64, domain: DomainId, id: EntityId) -> Probe {
         self.index.probe(hash, |at| self.name(at) == (domain, id))
     }
 
     fn add_fresh(&mut self) -> u32 {
+        self.grow();
         let at = self.fresh;
         if at as usize == self.chunks.len() * CHUNK_RECORDS {
             let lines = CHUNK_RECORDS * self.stride / CACHE_LINE_BYTES;
@@ -243,32 +266,19 @@ impl Entities {
         at
     }
 
-    /// Only beyond the agreed capacity: stripes under way may overshoot it (D5).
-    fn grow(&mut self) {
-        let mut index = Index::new((self.index.positions() * 2).min(POSITIONS_MAX));
-        for at in 0..self.fresh {
-            if self.record(at)[FLAGS] & IN_USE != 0 {
-                let (domain, id) = self.name(at);
-                let hash = self.hash(domain, id);
-                let Probe::Vacant { slot } = index.probe(hash, |_| false) else {
-                    panic!("a probe that matches nothing found something");
-                };
-                index.fill(slot, hash, at);
-            }
-        }
-        self.index = index;
-    }
-
+    #[inline]
     pub(super) fn record(&self, at: u32) -> &[u8] {
         record_in(&self.chunks, self.stride, at)
     }
 
+    #[inline]
     pub(super) fn record_mut(&mut self, at: u32) -> &mut [u8] {
         let from = at as usize % CHUNK_RECORDS * self.stride;
         &mut self.chunks[at as usize / CHUNK_RECORDS].as_mut_bytes()[from..from + self.stride]
     }
 }
 
+#[inline]
 fn record_in(chunks: &[Box<[CacheLine]>], stride: usize, at: u32) -> &[u8] {
     let from = at as usize % CHUNK_RECORDS * stride;
     &chunks[at as usize / CHUNK_RECORDS].as_bytes()[from..from + stride]
@@ -290,6 +300,7 @@ struct CacheLine([u8; CACHE_LINE_BYTES]);
 
 const CACHE_LINE_BYTES: usize = 64;
 
+#[inline]
 fn name_in(record: &[u8]) -> (DomainId, EntityId) {
     let id = u128::from_le_bytes(record[ID..DOMAIN].try_into().expect("sixteen bytes"));
     let domain = u16::from_le_bytes(record[DOMAIN..LENGTH].try_into().expect("two bytes"));
@@ -298,6 +309,8 @@ fn name_in(record: &[u8]) -> (DomainId, EntityId) {
 
 /// In place of the last in a queue: the entity is here and nobody wants it.
 pub(crate) const NOBODY: u32 = u32::MAX;
+
+const TOUCHED_TOGETHER: usize = 128;
 
 const CHUNK_RECORDS: usize = 1024;
 

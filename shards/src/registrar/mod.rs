@@ -7,6 +7,7 @@
 //! It never evaluates and never decides the order: the caller opens turns in (slot, shard) order.
 
 mod entities;
+mod growth;
 mod queues;
 mod read;
 mod saving;

@@ -84,3 +84,18 @@ fn x1_x2_queues_are_served_in_the_order_of_joining_and_an_entity_has_one_holder(
     turns.end(third);
     assert!(turns.open_turns() == 0 && entities.queue(b) == NOBODY);
 }
+
+#[test]
+fn no_new_entity_pays_for_more_than_a_few_old_ones() {
+    let mut entities = Entities::new(1 << 20, 8, 1);
+    assert_eq!(entities.index.positions(), 1 << 15);
+    for id in (0..70_000).map(EntityId) {
+        let (positions, used) = (entities.index.positions(), entities.index.used());
+        let at = entities.find_or_add(entities.hash(DOMAIN, id), DOMAIN, id);
+        entities.store(at, Some(&[1]));
+        let before = if entities.index.positions() == positions { used } else { 0 };
+        assert!(entities.index.used() - before <= 5, "entity {id}");
+    }
+    assert!(entities.growth.old.is_some(), "some are still to be found in the old index");
+    entities.check_invariants();
+}

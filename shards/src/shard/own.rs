@@ -53,7 +53,7 @@ impl Shard {
         for steps in plan.steps.chunks(LOOKUPS_BEGUN) {
             self.hashes.clear();
             let local = local_entities(steps, &plan.ids, &mut plan.refs);
-            self.hashes.extend(local.map(|(domain, id, _)| self.entities.hash(domain, id)));
+            local.for_each(|(domain, id, _)| self.hashes.push(self.entities.hash(domain, id)));
             self.entities.touch_all(&self.hashes);
             let mut hashes = self.hashes.iter();
             for (domain, id, place) in local_entities(steps, &plan.ids, &mut plan.refs) {
@@ -360,4 +360,4 @@ fn local_entities<'a>(
 }
 
 /// Events whose entities' look-ups are begun together.
-pub(super) const LOOKUPS_BEGUN: usize = 16;
+pub(super) const LOOKUPS_BEGUN: usize = 64;

@@ -173,6 +173,7 @@ impl Warden {
 
     /// What is known under `key`, with the hash of its body (W1, W2).
     #[must_use]
+    #[inline]
     pub fn look(&self, hash: u64, key: EventKey, body: u64) -> Look {
         let probe = self.probe(hash, key);
         if let Probe::Found { position, .. } = probe {
@@ -193,6 +194,7 @@ impl Warden {
     ///
     /// # Errors
     /// [`Refusal`], with nothing recorded.
+    #[inline]
     pub fn admit(
         &mut self,
         vacancy: Vacancy,
@@ -238,6 +240,7 @@ impl Warden {
     ///
     /// # Panics
     /// When the status is not one that is recorded, or the entry is no longer there.
+    #[inline]
     pub fn decide(&mut self, seen: Seen, status: Status, reason: u16, response: &[u8], checked: bool) {
         self.assert_held(seen);
         let position = self.position(seen.0) as usize;
@@ -365,6 +368,7 @@ impl Warden {
         self.first += 1;
     }
 
+    #[inline]
     fn probe(&self, hash: u64, key: EventKey) -> Probe {
         self.index.probe(hash, |position| Entry::from_words(self.ring[position as usize]).key() == key)
     }
