@@ -127,6 +127,13 @@ impl Core {
         self.out.send(self.standing.id, message);
     }
 
+    /// Whether the next [`Core::step`] may take long: what is to be done outside had better be begun before it, and
+    /// what has arrived be handed in.
+    #[must_use]
+    pub fn wants_pause(&self) -> bool {
+        self.execution.pause.is_wanted()
+    }
+
     /// The next thing to be done outside.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.out.poll()

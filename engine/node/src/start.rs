@@ -141,7 +141,7 @@ impl Core {
             clients: Clients::new(&limits),
             admission: Usher::new(id, Arc::clone(&layout), routing, domains, guard, logic, limits),
             checkpoints: Checkpoints::new(checkpoints, shards.len(), config.keys_together, &storage.keys),
-            execution: Execution::new(shards, tip.slot, rehearsal, limits.window),
+            execution: Execution::new(shards, tip.slot, rehearsal, &limits),
             storage,
             federation: Federation::new(federation),
             control,

@@ -4,6 +4,7 @@
 //! | file | is |
 //! |---|---|
 //! | `mod.rs` | [`Execution`]: from a chosen slot to published outcomes |
+//! | `pause.rs` | the pause before a long slot |
 //! | `pending.rs` | chosen slots that the shards were not given yet |
 //! | `digests.rs` | digests of a shard's peers, and questions for those that did not come |
 //! | `old_digests.rs` | digests of slots that were published long ago |
@@ -15,6 +16,7 @@ mod digests;
 mod first_difference;
 mod keys_full;
 mod old_digests;
+mod pause;
 mod pending;
 mod reads;
 
@@ -28,6 +30,7 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::message::Consistency;
 use assize_wire::{Hash, ShardId, Slot, StripeId};
 
+use crate::limits::UsherLimits;
 use crate::messages::{ConnectionRef, CoreMessage};
 use crate::outbox::Outbox;
 use crate::standing::Standing;
@@ -36,6 +39,7 @@ use digests::CopiesAsked;
 pub use first_difference::DivergenceReport;
 use keys_full::KeysFull;
 use old_digests::OldDigests;
+use pause::Pause;
 use pending::Pending;
 pub use pending::StripePayload;
 pub(crate) use pending::{PendingSlot, PendingStripe, payload};
@@ -47,6 +51,7 @@ pub(crate) struct Execution {
     /// Ascending.
     pub(crate) shards: Vec<Shard>,
     pending: Pending,
+    pub(crate) pause: Pause,
     /// As `shards`: stripes that were run and are not published, in slot order.
     running: Vec<VecDeque<Running>>,
     /// As `shards`.
@@ -76,7 +81,7 @@ impl Execution {
         mut shards: Vec<Shard>,
         executed: Slot,
         rehearsal: Option<Rehearsal>,
-        window: usize,
+        limits: &UsherLimits,
     ) -> Execution {
         for shard in &mut shards {
             assert_eq!(shard.executed(), executed, "shard {} stands elsewhere than the others", shard.id());
@@ -98,7 +103,8 @@ impl Execution {
             keys_full: KeysFull::default(),
             rehearsal,
             just_ran: Vec::new(),
-            window: window as u64,
+            window: limits.window as u64,
+            pause: Pause::new(limits.stripe_events),
         }
     }
 
@@ -152,6 +158,9 @@ impl Execution {
         let slot = next.ordered.manifest.slot;
         let stalled = matches!(self.rehearsal, Some(Rehearsal::Stall(from)) if slot >= from);
         if !next.is_complete() || stalled || !self.takes_outcomes(next, room, outcomes, at) {
+            return None;
+        }
+        if !self.pause.lets_run(next.stripes.iter().map(|stripe| stripe.events).sum()) {
             return None;
         }
         let mut next = self.pending.take_first()?;
