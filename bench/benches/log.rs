@@ -80,7 +80,8 @@ fn bench(criterion: &mut Criterion) {
             bencher.iter_custom(|times| (0..times).map(|_| memory.append(&payload, entry)).sum());
         });
 
-        let modes = [("fdatasync", DurabilityMode::LinkedFdatasync), ("dsync", DurabilityMode::WriteDsync)];
+        let modes =
+            [("fdatasync", DurabilityMode::WriteThenFdatasync), ("dsync", DurabilityMode::WriteDsync)];
         for (mode_name, mode) in modes {
             // The directory of the log before is removed as the next is made.
             let mut directory: Option<TempDir> = None;

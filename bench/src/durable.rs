@@ -59,7 +59,7 @@ pub fn ways(root: &Path) -> io::Result<Vec<Box<dyn Way>>> {
     let executor = Rc::new(executor);
     Ok(vec![
         Box::new(Blocking { file: Arc::new(direct().open(path(root, 0))?), at: AtomicU64::new(0) }),
-        Box::new(Ring::new(root, 1, DurabilityMode::LinkedFdatasync)?),
+        Box::new(Ring::new(root, 1, DurabilityMode::WriteThenFdatasync)?),
         Box::new(Ring::new(root, 2, DurabilityMode::WriteDsync)?),
         Box::new(Glommio::new(Rc::clone(&executor), &path(root, 3), false)?),
         Box::new(Glommio::new(executor, &path(root, 4), true)?),
@@ -120,7 +120,7 @@ impl Ring {
 impl Way for Ring {
     fn name(&self) -> &'static str {
         match self.mode {
-            DurabilityMode::LinkedFdatasync => "ring: write -> fdatasync",
+            DurabilityMode::WriteThenFdatasync => "ring: write -> fdatasync",
             DurabilityMode::WriteDsync => "ring: write RWF_DSYNC",
             DurabilityMode::Unflushed => "ring: write, not durable",
         }

@@ -74,7 +74,7 @@ fn l6_a_checkpoint_that_is_active_before_all_of_it_is_durable_is_found_out() {
 fn survive(what: &str, cores: u16) {
     let mut rng = Rng::announced(&format!("power cuts with {what}"));
     // Each start takes the way that suits its disk at that moment.
-    let modes = [DurabilityMode::LinkedFdatasync, DurabilityMode::WriteDsync];
+    let modes = [DurabilityMode::WriteThenFdatasync, DurabilityMode::WriteDsync];
     for mode in (0..runs()).flat_map(|_| modes) {
         let site = Site::new(cores);
         let run = Run::record(&site, mode, &mut rng);

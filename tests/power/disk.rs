@@ -119,7 +119,7 @@ impl Disk {
             }
             DiskEvent::FlushSubmitted { id, place } => {
                 let covered = self.writes.iter().filter(|write| write.place == *place);
-                let covered = covered.filter(|write| write.completed || write.id == *id);
+                let covered = covered.filter(|write| write.completed);
                 self.flushes.insert(*id, covered.map(|write| write.id).collect());
             }
             DiskEvent::FlushCompleted { id } => {

@@ -17,7 +17,6 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     // Advises them: a global allocator, too.
     "engine/src/huge_pages.rs",
     "engine/src/reactor/ring.rs",
-    "engine/src/reactor/sockets.rs",
     "engine/src/reactor/wake.rs",
     "engine/src/signals.rs",
     "wal/device/src/preparer.rs",

@@ -7,8 +7,7 @@ use super::facts::HostFacts;
 use crate::config::{Config, Cpu, show_bytes};
 use serde::Serialize;
 
-/// The oldest kernel that can serve: each port is listened on by one accept that goes on (IORING_ACCEPT_MULTISHOT). An
-/// older one refuses it each time, and nobody is ever connected.
+/// The oldest kernel that may serve. `reactor/ring.rs` says what the engine assumes of it.
 const KERNEL_MIN: (u32, u32) = (5, 19);
 /// The kernel from which a ring has one submitter and completions come when they are asked for
 /// (IORING_SETUP_DEFER_TASKRUN).
@@ -141,7 +140,7 @@ fn kernel(facts: &HostFacts) -> Finding {
     let finding = good("kernel", &facts.kernel);
     match version(&facts.kernel) {
         Some(version) if version < KERNEL_MIN => {
-            finding.fatal("5.19 or later is needed to accept connections", MEND)
+            finding.fatal("5.19 or later is needed for sockets on io_uring", MEND)
         }
         Some(version) if version < KERNEL_GOOD => {
             finding.warn("other threads of the kernel interrupt the cores", MEND)

@@ -2,9 +2,9 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsRawFd, OwnedFd};
 
-use io_uring::{cqueue, opcode, types};
+use io_uring::{opcode, types};
 use socket2::{Domain, Protocol, Socket, Type};
 
 use super::ring::{Ring, TAG_ACCEPT};
@@ -66,29 +66,39 @@ impl Acceptor {
     pub(super) fn listen(&mut self, ring: &mut Ring) -> io::Result<()> {
         let Some(listener) = &self.listener else { return Ok(()) };
         listener.socket.listen(BACKLOG)?;
-        self.arm(ring)
+        listener.socket.set_nonblocking(true)?;
+        self.arm(ring);
+        Ok(())
     }
 
     pub(super) fn stop(&mut self) {
         if let Some(listener) = self.listener.take() {
-            // The accept in flight ends with an error, which is expected then.
+            // This ends the poll that is in flight.
             let _ = listener.socket.shutdown(std::net::Shutdown::Both);
         }
     }
 
-    /// Takes in how an accept ended: goes on, or pauses after a shortage.
-    pub(super) fn accepted(&mut self, result: i32, flags: u32, now: u64, ring: &mut Ring) -> io::Result<()> {
-        if cqueue::more(flags) || self.listener.is_none() {
-            return Ok(());
+    /// The listener is readable: takes the connections that wait, and goes on, or pauses after a shortage.
+    pub(super) fn accept(&mut self, now: u64, ring: &mut Ring) -> Vec<OwnedFd> {
+        let mut accepted = Vec::new();
+        while let Some(listener) = &self.listener
+            && accepted.len() < ACCEPTED_AT_ONCE
+        {
+            match listener.socket.accept() {
+                Ok((socket, _)) => accepted.push(socket.into()),
+                Err(error) if is_shortage(&error) => {
+                    // It would fail again at once, and again: others wait in the backlog until something is free.
+                    let whose = self.audience;
+                    tracing::warn!(%error, ?whose, "no more connections can be accepted: raise the limit on open files (ulimit -n)");
+                    self.due = Some(now + ACCEPT_PAUSE_NS);
+                    return accepted;
+                }
+                // None is left, or the next one broke while it waited.
+                Err(_) => break,
+            }
         }
-        if is_shortage(result) {
-            // It would end again at once, and again: others wait in the backlog until something is free.
-            let (error, whose) = (io::Error::from_raw_os_error(-result), self.audience);
-            tracing::warn!(%error, ?whose, "no more connections can be accepted: raise the limit on open files (ulimit -n)");
-            self.due = Some(now + ACCEPT_PAUSE_NS);
-            return Ok(());
-        }
-        self.arm(ring)
+        self.arm(ring);
+        accepted
     }
 
     /// When to call [`Acceptor::handle_time`].
@@ -97,32 +107,28 @@ impl Acceptor {
     }
 
     /// Accepts again after a shortage.
-    pub(super) fn handle_time(&mut self, now: u64, ring: &mut Ring) -> io::Result<()> {
-        if self.due.is_some_and(|due| due <= now) {
-            self.due = None;
-            self.arm(ring)?;
+    pub(super) fn handle_time(&mut self, now: u64, ring: &mut Ring) {
+        if self.due.take_if(|due| *due <= now).is_some() {
+            self.arm(ring);
         }
-        Ok(())
     }
 
-    fn arm(&mut self, ring: &mut Ring) -> io::Result<()> {
-        let Some(listener) = &self.listener else { return Ok(()) };
-        let entry = opcode::AcceptMulti::new(types::Fd(listener.socket.as_raw_fd()))
-            .flags(libc::SOCK_CLOEXEC)
-            .build()
-            .user_data(u64::from(TAG_ACCEPT) << 56 | self.audience as u64);
-        ring.make_room(1)?;
-        ring.push(entry);
-        Ok(())
+    fn arm(&mut self, ring: &mut Ring) {
+        let Some(listener) = &self.listener else { return };
+        let entry = opcode::PollAdd::new(types::Fd(listener.socket.as_raw_fd()), libc::POLLIN as u32).build();
+        ring.push(entry.user_data(u64::from(TAG_ACCEPT) << 56 | self.audience as u64));
     }
 }
 
 /// Whether an accept failed for want of something that other connections may give back.
-fn is_shortage(result: i32) -> bool {
-    matches!(-result, libc::EMFILE | libc::ENFILE | libc::ENOBUFS | libc::ENOMEM)
+fn is_shortage(error: &io::Error) -> bool {
+    matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE | libc::ENOBUFS | libc::ENOMEM))
 }
 
 const BACKLOG: i32 = 4096;
+
+/// Connections that one turn takes, so that it stays short.
+const ACCEPTED_AT_ONCE: usize = 64;
 
 /// How long a core accepts nobody after a shortage.
 const ACCEPT_PAUSE_NS: u64 = 250_000_000;

@@ -1,5 +1,20 @@
 //! The io_uring of one thread: entries in, completions out, one system call a turn.
+//!
+//! What the kernel does, by io_uring_enter(2), io_uring_setup(2) and `io_uring/{io_uring,net}.c` of Linux 6.1. The
+//! disk's entries are in `wal/device/src/direct.rs`.
+//!
+//! | what | the kernel | so |
+//! |---|---|---|
+//! | a submission | may take some entries or none (`EAGAIN`, `EBUSY`) | the rest waits here; no entry is linked |
+//! | a full completion queue | keeps what does not fit; fails with `EBADR` if it lost any | that ends the replica |
+//! | deferred completions | runs them only in a call with `GETEVENTS` | every call has it |
+//! | multishot accept | gave wrong descriptors before 6.6.18 | it is not used: `PollAdd`, then accept(2) |
+//! | `Recv`, `Send` | may move fewer bytes in spite of `MSG_WAITALL` | a socket goes on from the count |
+//! | `Recv`, `Send` | may give `EINTR`; orders nothing | it is repeated; one of each is in flight on a socket |
+//! | a closed descriptor | lets its entries go on | a socket is shut down, and freed after the last of them |
+//! | `Read` of the eventfd | may end without a wake | any end of it is a turn, and it is armed again |
 
+use std::collections::VecDeque;
 use std::io;
 use std::os::fd::{AsRawFd, RawFd};
 use std::time::Duration;
@@ -18,6 +33,8 @@ pub(super) const TAG_SEND: u8 = 5;
 pub(super) struct Ring {
     ring: IoUring,
     deferred: bool,
+    /// Entries for which the submission queue had no room.
+    waiting: VecDeque<squeue::Entry>,
 }
 
 impl Ring {
@@ -30,35 +47,27 @@ impl Ring {
             .setup_cqsize(ENTRIES * 4)
             .build(ENTRIES);
         match deferred {
-            Ok(ring) => Ok(Ring { ring, deferred: true }),
+            Ok(ring) => Ok(Ring { ring, deferred: true, waiting: VecDeque::new() }),
             Err(_) => {
                 let ring = IoUring::builder().setup_cqsize(ENTRIES * 4).build(ENTRIES)?;
-                Ok(Ring { ring, deferred: false })
+                Ok(Ring { ring, deferred: false, waiting: VecDeque::new() })
             }
         }
     }
 
-    /// Submits early if fewer than `entries` more fit.
-    pub(super) fn make_room(&mut self, entries: usize) -> io::Result<()> {
-        let queue = self.ring.submission();
-        if queue.capacity() - queue.len() < entries {
-            drop(queue);
-            self.ring.submit()?;
-        }
-        Ok(())
-    }
-
-    /// Adds an entry; there must be room.
+    /// Adds an entry.
     pub(super) fn push(&mut self, entry: squeue::Entry) {
         // SAFETY: whoever made the entry (the device, the sockets, the parker) owns the memory and the descriptor it
         // names until its completion has been taken in, and leaks them if dropped before.
         let pushed = unsafe { self.ring.submission().push(&entry) };
-        assert!(pushed.is_ok(), "an entry was pushed without room");
+        if pushed.is_err() {
+            self.waiting.push_back(entry);
+        }
     }
 
     /// Submits what was pushed; with `sleep`, waits that long for a completion.
     pub(super) fn submit(&mut self, sleep: Option<Duration>) -> io::Result<()> {
-        let submitted = match sleep {
+        let submitted = match sleep.filter(|_| self.waiting.is_empty()) {
             None => {
                 let pushed = self.ring.submission().len() as u32;
                 if !self.deferred {
@@ -74,6 +83,11 @@ impl Ring {
                 self.ring.submitter().submit_with_args(1, &SubmitArgs::new().timespec(&timeout))
             }
         };
+        while !self.ring.submission().is_full()
+            && let Some(entry) = self.waiting.pop_front()
+        {
+            self.push(entry);
+        }
         match submitted {
             Ok(_) => Ok(()),
             // Nothing came in time, a signal came, or completions are to be taken first: all are a turn's end.
@@ -93,10 +107,10 @@ impl Ring {
         !self.ring.completion().is_empty()
     }
 
-    /// The next completion: user data, result, flags.
-    pub(super) fn next_completion(&mut self) -> Option<(u64, i32, u32)> {
+    /// The next completion: user data, and result.
+    pub(super) fn next_completion(&mut self) -> Option<(u64, i32)> {
         let entry = self.ring.completion().next()?;
-        Some((entry.user_data(), entry.result(), entry.flags()))
+        Some((entry.user_data(), entry.result()))
     }
 }
 
@@ -107,3 +121,22 @@ impl AsRawFd for Ring {
 }
 
 const ENTRIES: u32 = 1024;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_entry_is_lost_where_both_queues_overflow() {
+        let (mut ring, all) = (Ring::new().expect("the host has io_uring"), u64::from(6 * ENTRIES));
+        (0..all).for_each(|number| ring.push(io_uring::opcode::Nop::new().build().user_data(number)));
+        (0..6).for_each(|_| ring.submit(None).expect("it submits"));
+        let mut completed = Vec::new();
+        for _ in 0..6 {
+            completed.extend(std::iter::from_fn(|| ring.next_completion()).map(|(number, _)| number));
+            ring.submit(None).expect("it submits");
+        }
+        completed.sort_unstable();
+        assert!(completed.into_iter().eq(0..all));
+    }
+}

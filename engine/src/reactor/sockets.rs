@@ -3,7 +3,7 @@
 //! Invariant: a socket and its buffers live until no operation on it is in flight; the kernel holds their addresses.
 
 use std::io;
-use std::os::fd::{FromRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 
 use assize_node::LinkId;
 use assize_node::{ConnectionId, Core};
@@ -53,24 +53,14 @@ impl Sockets {
         self.peers.stop();
     }
 
-    pub(super) fn accepted(
-        &mut self,
-        audience: Audience,
-        (result, flags): (i32, u32),
-        now: u64,
-        core: &mut Core,
-        ring: &mut Ring,
-    ) -> io::Result<()> {
-        if result >= 0 {
-            // SAFETY: the kernel has just given this descriptor to us.
-            let descriptor = unsafe { OwnedFd::from_raw_fd(result) };
+    pub(super) fn accept(&mut self, audience: Audience, now: u64, core: &mut Core, ring: &mut Ring) {
+        for descriptor in self.acceptor(audience).accept(now, ring) {
             let owner = match audience {
                 Audience::Clients => Owner::Client(core.handle_opened()),
                 Audience::Peers => Owner::Peer(core.handle_peer_accepted()),
             };
-            self.open(descriptor, owner, ring)?;
+            self.open(descriptor, owner, ring);
         }
-        self.acceptor(audience).accepted(result, flags, now, ring)
     }
 
     /// When to call [`Sockets::handle_time`].
@@ -79,18 +69,12 @@ impl Sockets {
     }
 
     /// Accepts again after a shortage.
-    pub(super) fn handle_time(&mut self, now: u64, ring: &mut Ring) -> io::Result<()> {
-        self.clients.handle_time(now, ring)?;
-        self.peers.handle_time(now, ring)
+    pub(super) fn handle_time(&mut self, now: u64, ring: &mut Ring) {
+        self.clients.handle_time(now, ring);
+        self.peers.handle_time(now, ring);
     }
 
-    pub(super) fn received(
-        &mut self,
-        place: u32,
-        result: i32,
-        core: &mut Core,
-        ring: &mut Ring,
-    ) -> io::Result<()> {
+    pub(super) fn received(&mut self, place: u32, result: i32, core: &mut Core, ring: &mut Ring) {
         let socket = self.socket(place);
         socket.receiving = false;
         if socket.dead || result == 0 || (result < 0 && !is_retry(result)) {
@@ -100,16 +84,10 @@ impl Sockets {
         if result > 0 {
             socket.take(result as usize, core);
         }
-        self.receive(place, ring)
+        self.receive(place, ring);
     }
 
-    pub(super) fn sent(
-        &mut self,
-        place: u32,
-        result: i32,
-        core: &mut Core,
-        ring: &mut Ring,
-    ) -> io::Result<()> {
+    pub(super) fn sent(&mut self, place: u32, result: i32, core: &mut Core, ring: &mut Ring) {
         self.sending -= 1;
         let socket = self.socket(place);
         socket.sending = false;
@@ -117,33 +95,33 @@ impl Sockets {
             return self.end(place, core);
         }
         socket.went(result.max(0) as usize);
-        self.send(place, core, ring)
+        self.send(place, core, ring);
     }
 
     /// Gives connections whose turn it is a look from the core. True if there was one.
-    pub(super) fn give_turns(&mut self, core: &mut Core, ring: &mut Ring) -> io::Result<bool> {
+    pub(super) fn give_turns(&mut self, core: &mut Core, ring: &mut Ring) -> bool {
         let mut any = false;
         while let Some(id) = core.poll_turn() {
             any = true;
             let place = self.by_connection[id.index as usize];
             self.socket(place).give(core);
-            self.receive(place, ring)?;
+            self.receive(place, ring);
         }
-        Ok(any)
+        any
     }
 
     /// Sends what the core has for a client.
-    pub(super) fn flush(&mut self, id: ConnectionId, core: &mut Core, ring: &mut Ring) -> io::Result<()> {
-        self.flush_place(self.by_connection[id.index as usize], Owner::Client(id), core, ring)
+    pub(super) fn flush(&mut self, id: ConnectionId, core: &mut Core, ring: &mut Ring) {
+        self.flush_place(self.by_connection[id.index as usize], Owner::Client(id), core, ring);
     }
 
     /// Sends what the core has for a peer.
-    pub(super) fn flush_link(&mut self, id: LinkId, core: &mut Core, ring: &mut Ring) -> io::Result<()> {
-        self.flush_place(self.by_link[id.index as usize], Owner::Peer(id), core, ring)
+    pub(super) fn flush_link(&mut self, id: LinkId, core: &mut Core, ring: &mut Ring) {
+        self.flush_place(self.by_link[id.index as usize], Owner::Peer(id), core, ring);
     }
 
     /// Takes a connected socket in.
-    pub(super) fn open(&mut self, descriptor: OwnedFd, owner: Owner, ring: &mut Ring) -> io::Result<()> {
+    pub(super) fn open(&mut self, descriptor: OwnedFd, owner: Owner, ring: &mut Ring) {
         let options = SockRef::from(&descriptor);
         // Both are advice: a socket without them still works, and a dead one shows at its first use.
         let _ = options.set_tcp_nodelay(true);
@@ -161,48 +139,47 @@ impl Sockets {
             places.resize(index + 1, u32::MAX);
         }
         places[index] = place;
-        self.receive(place, ring)
+        self.receive(place, ring);
     }
 
-    fn flush_place(&mut self, place: u32, owner: Owner, core: &mut Core, ring: &mut Ring) -> io::Result<()> {
+    fn flush_place(&mut self, place: u32, owner: Owner, core: &mut Core, ring: &mut Ring) {
         let socket = self.socket(place);
         assert_eq!(socket.owner, owner, "place {place} is another's");
         if socket.dead {
-            return Ok(());
+            return;
         }
         if owner.is_given_up(core) {
             return self.end(place, core);
         }
         if socket.sending {
-            return Ok(());
+            return;
         }
-        self.send(place, core, ring)
+        self.send(place, core, ring);
     }
 
-    fn receive(&mut self, place: u32, ring: &mut Ring) -> io::Result<()> {
+    fn receive(&mut self, place: u32, ring: &mut Ring) {
         let socket = self.socket(place);
         if !socket.is_open() {
-            return Ok(());
+            return;
         }
         let entry = socket.receive_entry(place);
-        ring.make_room(1)?;
         ring.push(entry);
-        Ok(())
     }
 
-    fn send(&mut self, place: u32, core: &mut Core, ring: &mut Ring) -> io::Result<()> {
+    fn send(&mut self, place: u32, core: &mut Core, ring: &mut Ring) {
         let socket = self.socket(place);
         let Some(entry) = socket.send_entry(place, core) else {
-            return if socket.closing { self.end(place, core) } else { Ok(()) };
+            if socket.closing {
+                self.end(place, core);
+            }
+            return;
         };
         self.sending += 1;
-        ring.make_room(1)?;
         ring.push(entry);
-        Ok(())
     }
 
     /// Shuts a socket down, and frees it once nothing is in flight on it.
-    fn end(&mut self, place: u32, core: &mut Core) -> io::Result<()> {
+    fn end(&mut self, place: u32, core: &mut Core) {
         let socket = self.socket(place);
         socket.shut_down();
         if !socket.is_busy() {
@@ -210,7 +187,6 @@ impl Sockets {
             self.places[place as usize] = None;
             self.free.push(place);
         }
-        Ok(())
     }
 
     fn socket(&mut self, place: u32) -> &mut Socket {

@@ -12,13 +12,15 @@
 //! Zeros at full speed would fill the disk's queue, and appends would wait behind them. So after each piece the thread
 //! rests for several times as long as the piece took (B5). How long it took also shows how busy the disk is: on one
 //! that has other things to do the rests are longer still, so that zeros take hardly anything of what others could
-//! write.
+//! write. A disk with a write cache takes zeros at once and makes the next flush pay, so none are written while the
+//! core's group commits are large.
 
 use std::fs::File;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SendError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -38,6 +40,7 @@ pub type Wake = Arc<dyn Fn() + Send + Sync>;
 pub struct Preparer {
     requests: Option<Sender<Request>>,
     answers: Receiver<Prepared>,
+    busy: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -47,19 +50,21 @@ impl Preparer {
     pub fn start(root: &Path, wake: Wake, options: &DeviceOptions) -> Preparer {
         let (requests, inbox) = channel();
         let (outbox, answers) = channel();
+        let busy = Arc::default();
         let work = Work {
             root: root.to_owned(),
             tracer: options.tracer.clone(),
             rests: DISK_SHARE * (options.others + 1) - 1,
             quickest: Duration::MAX,
             inbox,
+            busy: Arc::clone(&busy),
             outbox,
             wake,
             drafts: Vec::new(),
         };
         let thread = std::thread::Builder::new().name("assize-prepare".into()).spawn(|| work.run());
         let thread = thread.expect("the host refuses another thread: raise the limit on threads (ulimit -u)");
-        Preparer { requests: Some(requests), answers, thread: Some(thread) }
+        Preparer { requests: Some(requests), answers, busy, thread: Some(thread) }
     }
 
     /// Asks for something.
@@ -67,6 +72,11 @@ impl Preparer {
         let requests = self.requests.as_ref().expect("requests end only with the preparer");
         // The thread ends before its sender only by a panic, whose reason has been printed.
         requests.send(request).expect("the preparing thread has died");
+    }
+
+    /// The disk has better things to do than zeros.
+    pub(crate) fn note_busy(&self) {
+        self.busy.store(true, Ordering::Relaxed);
     }
 
     /// The next answer, if there is one.
@@ -140,6 +150,8 @@ struct Work {
     /// How long a piece takes on an idle disk: the least that it took.
     quickest: Duration,
     inbox: Receiver<Request>,
+    /// The disk had better things to do since this was last looked at.
+    busy: Arc<AtomicBool>,
     outbox: Sender<Prepared>,
     wake: Wake,
     /// Segments that get zeros, one for each log at most, in the order in which they were asked for.
@@ -171,6 +183,10 @@ impl Work {
             let done = match request {
                 Ok(Request::Prepare(wanted)) => self.prepare(wanted),
                 Ok(Request::HandOver(id)) => self.hand_over(id),
+                Err(RecvTimeoutError::Timeout) if self.busy.swap(false, Ordering::Relaxed) => {
+                    rests_until = Instant::now() + BUSY_REST;
+                    Ok(())
+                }
                 Err(RecvTimeoutError::Timeout) => {
                     let began = Instant::now();
                     let done = self.write_piece();
@@ -347,3 +363,6 @@ const SLOWER_MAX: u128 = 8;
 
 /// All preparers of a replica together write zeros for one part in so many of the time.
 const DISK_SHARE: u32 = 4;
+
+/// Zeros go on once the disk was not busy for so long.
+const BUSY_REST: Duration = Duration::from_millis(100);

@@ -17,13 +17,13 @@ use crate::directory::direct_options;
 /// One call, unless it is clearly slower in this folder, or cannot be tried there.
 #[must_use]
 pub fn quickest(folder: &Path) -> DurabilityMode {
-    time_both(folder).map_or(DurabilityMode::LinkedFdatasync, choose)
+    time_both(folder).map_or(DurabilityMode::WriteThenFdatasync, choose)
 }
 
 /// Of the medians of two calls and of one.
 fn choose((two_calls, one_call): (Duration, Duration)) -> DurabilityMode {
     // What one call saves while the disk works does not show here.
-    if one_call > two_calls * 5 / 4 { DurabilityMode::LinkedFdatasync } else { DurabilityMode::WriteDsync }
+    if one_call > two_calls * 5 / 4 { DurabilityMode::WriteThenFdatasync } else { DurabilityMode::WriteDsync }
 }
 
 /// The medians, in turn, so that what disturbs one disturbs the other.
@@ -92,11 +92,11 @@ mod tests {
     fn one_call_is_taken_unless_it_is_clearly_slower() {
         let us = Duration::from_micros;
         assert_eq!(choose((us(200), us(240))), DurabilityMode::WriteDsync);
-        assert_eq!(choose((us(200), us(4000))), DurabilityMode::LinkedFdatasync);
+        assert_eq!(choose((us(200), us(4000))), DurabilityMode::WriteThenFdatasync);
     }
 
     #[test]
     fn where_nothing_can_be_written_the_common_way_is_taken() {
-        assert_eq!(quickest(Path::new("/nowhere")), DurabilityMode::LinkedFdatasync);
+        assert_eq!(quickest(Path::new("/nowhere")), DurabilityMode::WriteThenFdatasync);
     }
 }

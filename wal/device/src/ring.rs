@@ -33,8 +33,14 @@ impl RingDevice {
 
     fn reap(&mut self) {
         let RingDevice { device, ring, completed } = self;
+        let mut next = Vec::new();
         for entry in ring.0.completion() {
-            completed.extend(device.complete(entry.user_data(), entry.result()));
+            completed
+                .extend(device.complete(entry.user_data(), entry.result(), &mut |entry| next.push(entry)));
+        }
+        for entry in next {
+            ring.push(&[entry]);
+            ring.enter(0);
         }
     }
 }

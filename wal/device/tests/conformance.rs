@@ -54,8 +54,8 @@ impl Harness for Direct {
 }
 
 #[test]
-fn direct_device_conforms_with_linked_fdatasync() {
-    run(|| Direct::fresh(DurabilityMode::LinkedFdatasync));
+fn direct_device_conforms_with_fdatasync() {
+    run(|| Direct::fresh(DurabilityMode::WriteThenFdatasync));
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn direct_device_conforms_with_dsync_writes() {
 
 #[test]
 fn a_directory_in_use_is_refused() {
-    let direct = Direct::fresh(DurabilityMode::LinkedFdatasync);
+    let direct = Direct::fresh(DurabilityMode::WriteThenFdatasync);
     let second = DataDirectory::open(direct.folder.path(), false);
     assert!(matches!(second, Err(DirectoryError::InUse { .. })));
 }
@@ -73,7 +73,7 @@ fn a_directory_in_use_is_refused() {
 /// Operations of a killed process outlive its lock of the directory; they hold their files as this device does.
 #[test]
 fn a_flush_at_boot_waits_for_writes_of_a_process_that_was_killed() {
-    let mut direct = Direct::fresh(DurabilityMode::LinkedFdatasync);
+    let mut direct = Direct::fresh(DurabilityMode::WriteThenFdatasync);
     let id = OperationId { log: LogId(3), number: 1 };
     direct.device().submit(Operation::PrepareSegment {
         id,
@@ -90,7 +90,7 @@ fn a_flush_at_boot_waits_for_writes_of_a_process_that_was_killed() {
 /// The same of the superblock: what a start writes must not be overwritten by the process before it.
 #[test]
 fn a_superblock_is_read_after_the_last_write_of_a_process_that_was_killed() {
-    let mut direct = Direct::fresh(DurabilityMode::LinkedFdatasync);
+    let mut direct = Direct::fresh(DurabilityMode::WriteThenFdatasync);
     let blocks = vec![Block::ZERO; assize_wal::limits::SUPERBLOCK_COPY_BYTES / assize_wal::BLOCK_BYTES];
     direct.write_superblock(1, &blocks).expect("it is written");
     let id = OperationId { log: OperationId::SUPERBLOCK, number: 1 };
@@ -146,7 +146,7 @@ fn prepare(device: &mut dyn Device, segment: u64, recycled: Option<u64>) {
 /// SegmentPinned: somebody copies it. What it held is there under the other name when its log has gone on.
 #[test]
 fn a_segment_with_a_second_name_is_not_overwritten() {
-    let mut direct = Direct::fresh(DurabilityMode::LinkedFdatasync);
+    let mut direct = Direct::fresh(DurabilityMode::WriteThenFdatasync);
     let path = |segment| Place::Segment(LogId(3), SegmentId(segment)).path(direct.folder.path());
     let (first, second, third) = (path(0), path(1), path(2));
     let pin = direct.folder.path().join("pinned");
@@ -170,7 +170,8 @@ fn what_is_made_is_for_its_owner_alone() {
     let root = folder.path().join("above/data");
     let directory = DataDirectory::open(&root, true).expect("creating it");
     directory.write_superblock(0, &[Block::ZERO]).expect("writing a superblock");
-    let mut device = RingDevice::new(&root, DurabilityMode::LinkedFdatasync).expect("the host has io_uring");
+    let mut device =
+        RingDevice::new(&root, DurabilityMode::WriteThenFdatasync).expect("the host has io_uring");
     prepare(&mut device, 0, None);
     let mut found = vec![folder.path().join("above")];
     while let Some(path) = found.pop() {

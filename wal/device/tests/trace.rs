@@ -67,15 +67,15 @@ fn heard(mode: DurabilityMode) -> Vec<DiskEvent> {
 
 /// WriteCompleted, FlushCompleted: submitted before it can happen, completed after it has (L3).
 #[test]
-fn l3_a_linked_flush_is_told_apart_from_its_write() {
+fn l3_a_flush_is_submitted_after_its_write_has_completed() {
     let expected = [
-        DiskEvent::FlushSubmitted { id: WRITE, place: PLACE },
         DiskEvent::WriteCompleted { id: WRITE, durable: false },
+        DiskEvent::FlushSubmitted { id: WRITE, place: PLACE },
         DiskEvent::FlushCompleted { id: WRITE },
         DiskEvent::FlushSubmitted { id: FLUSH, place: PLACE },
         DiskEvent::FlushCompleted { id: FLUSH },
     ];
-    assert_eq!(heard(DurabilityMode::LinkedFdatasync), expected);
+    assert_eq!(heard(DurabilityMode::WriteThenFdatasync), expected);
 }
 
 #[test]
