@@ -34,6 +34,8 @@ pub enum Command {
     Format(FormatCommand),
     /// Have a replica's state replaced by that of the others: of one that is quarantined, or lost what it evaluated
     Rebuild(RebuildCommand),
+    /// Have an event end as `fault` that kills every process which evaluates it. Run it on every replica
+    DeclareFault(DeclareFaultCommand),
     /// Run a replica until SIGTERM
     Serve(ServeCommand),
     /// Format, serve and load a cluster in one go, check its books, report latencies
@@ -69,6 +71,27 @@ pub struct RebuildCommand {
     /// The replica's configuration. It must not be running
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
+}
+
+/// `assize declare-fault`.
+#[derive(Clone, Debug, PartialEq, Args)]
+pub struct DeclareFaultCommand {
+    /// The replica's configuration. It must not be running
+    #[arg(long, value_name = "FILE")]
+    pub config: PathBuf,
+    /// The event's slot, as the process named it when it ended
+    #[arg(long, value_name = "N")]
+    pub slot: u64,
+    /// The event's key, as the process named it
+    #[arg(long, value_name = "HEX", value_parser = parse_key)]
+    pub key: u128,
+    /// Take the declaration back: another replica has published an outcome of the event
+    #[arg(long)]
+    pub undo: bool,
+}
+
+fn parse_key(text: &str) -> Result<u128, &'static str> {
+    u128::from_str_radix(text, 16).ok().filter(|_| text.len() == 32).ok_or("a key has 32 hexadecimal digits")
 }
 
 /// `assize serve`.

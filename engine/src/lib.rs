@@ -22,6 +22,7 @@ mod doctor;
 mod exit;
 mod faces;
 mod huge_pages;
+mod last_event;
 mod logging;
 mod peer_log;
 pub mod reactor;

@@ -41,7 +41,7 @@ pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
         }
         tracing::warn!(%fault, "this replica is going to be wrong on purpose");
     }
-    logging::abort_on_panic(|| false);
+    watch_failures();
     addresses::wait(&file.config);
     let (asked, requests) = unbounded();
     let watched = watch_signals(asked.clone());
@@ -99,7 +99,8 @@ pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
                     end = Exit::DataDirectory;
                 }
                 Ok(Notice::Peer(notice)) => peers.log(&notice),
-                Ok(Notice::Alarm(text)) => tracing::error!("{text}"),
+                Ok(Notice::Alarm(text, _)) => tracing::error!("{text}"),
+                Ok(Notice::Over(_)) => {}
                 Ok(Notice::ClockContradicted(contradicted)) => log_clock(contradicted),
                 Ok(Notice::Quarantined(quarantine)) => log_quarantine(&quarantine),
                 Ok(Notice::Rejoin(notice)) => tracing::warn!("{notice}"),
@@ -124,6 +125,12 @@ pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
     tell_digest(&digests);
     tracing::info!("stopped: what was answered is durable");
     command.stages.as_ref().map_or(end, |path| write_stages(path, &stages, end))
+}
+
+/// Whatever ends the process from within says why.
+fn watch_failures() {
+    logging::abort_on_panic(|| false);
+    crate::last_event::tell_at_abort();
 }
 
 /// Tells people and programs where clients connect: the line on standard output is for those that started this
@@ -183,9 +190,12 @@ fn log_quarantine(quarantine: &Quarantine) {
         return;
     }
     tracing::error!("quarantined: {quarantine}");
+    if quarantine.keeps_disk() {
+        return;
+    }
     tracing::error!(
         "this replica publishes nothing and answers nobody any more; it still accepts, so that the others go on. Test this \
-         machine's memory, CPU and disk, replace what is broken, then rebuild the replica's state from the others"
+         machine's memory, CPU and disk, replace what is broken, copy the data directory away, then rebuild the replica"
     );
 }
 

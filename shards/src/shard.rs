@@ -44,7 +44,7 @@ use alloc::vec::Vec;
 use assize_domain::{DomainRegistry, Entities as EntityList};
 use assize_wire::canary::{self, Canary};
 use assize_wire::routing::Routing;
-use assize_wire::{Control, Hash, LogicVersions, ReplicaId, ShardId, Slot};
+use assize_wire::{Control, EventKey, Hash, LogicVersions, ReplicaId, ShardId, Slot};
 
 use crate::arbiter::{Arbiter, Loans, PanicGuard, Plan, Rules};
 use crate::checkpoint::Taking;
@@ -185,6 +185,13 @@ impl Shard {
         Shard::begin_after(config, domains, guard, Slot::ZERO)
     }
 
+    /// The same shard, in which the events with these keys in these slots end as `fault` unevaluated (D4).
+    #[must_use]
+    pub fn with_declared_faults(mut self, declared: &[(Slot, EventKey)]) -> Shard {
+        self.rules.declared = declared.to_vec();
+        self
+    }
+
     /// An empty shard that expects the slot after `executed`.
     pub(crate) fn begin_after(
         config: ShardConfig,
@@ -203,6 +210,7 @@ impl Shard {
                 domains,
                 guard,
                 keeps_pieces: config.replicas > 1,
+                declared: Vec::new(),
             },
             warden: Warden::new(config.warden_capacity, config.ttl_ns, config.body_seed),
             entities: Entities::new(config.entity_capacity, state_bytes_max, routing.seed),

@@ -151,11 +151,11 @@ fn run(
                 Notice::Replayed(slot) => replica.handle_replayed(slot),
                 Notice::Checkpoint(end) => drop(end.result.expect("a checkpoint is taken")),
                 Notice::Peer(_)
-                | Notice::Alarm(_)
+                | Notice::Alarm(_, _)
                 | Notice::ClockContradicted(_)
                 | Notice::Quarantined(_)
                 | Notice::StartAgain(_)
-                | Notice::Rejoin(_)
+                | Notice::Rejoin(_) | Notice::Over(_)
                 | Notice::HandOver(..)
                 | Notice::Switch(..)
                 | Notice::LogicMissing(..) => panic!("it has no peers"),

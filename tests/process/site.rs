@@ -106,6 +106,8 @@ pub(crate) struct Site {
     pub next_logic: Cell<bool>,
     /// Whether it is started with the program that has the next version of the engine.
     pub trial_version: Cell<bool>,
+    /// Whether it is started with the program that one kind of event ends.
+    pub deadly: Cell<bool>,
 }
 
 impl Site {
@@ -115,7 +117,13 @@ impl Site {
             .prefix("process-")
             .tempdir_in(env!("CARGO_TARGET_TMPDIR"))
             .expect("a directory for test data");
-        Site { folder, settings, next_logic: Cell::new(false), trial_version: Cell::new(false) }
+        Site {
+            folder,
+            settings,
+            next_logic: Cell::new(false),
+            trial_version: Cell::new(false),
+            deadly: Cell::new(false),
+        }
     }
 
     /// One that is formatted with small tables.
@@ -152,6 +160,7 @@ impl Site {
         let program = match (self.next_logic.get(), self.trial_version.get()) {
             (true, _) => program_with_next_logic(),
             (_, true) => program_with_trial_version(),
+            _ if self.deadly.get() => built("examples/deadly_event"),
             _ => PathBuf::from(env!("CARGO_BIN_EXE_assize")),
         };
         let mut line = run_in(self.settings.network.as_deref(), &program);
@@ -289,7 +298,7 @@ fn built(program: &str) -> PathBuf {
             "--bin",
             "assize-load",
         ]);
-        cargo.args(["--example", "inventory_next", "--example", "trial_version", "--target-dir"]);
+        cargo.args(["--examples", "--target-dir"]);
         cargo.arg(folder.parent().expect("one for each profile"));
         cargo.args(["--profile", if cfg!(debug_assertions) { "test" } else { "release" }]);
         let status = cargo.status().expect("running cargo");

@@ -16,6 +16,7 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     "engine/src/doctor/syscalls.rs",
     // Advises them: a global allocator, too.
     "engine/src/huge_pages.rs",
+    "engine/src/last_event.rs",
     "engine/src/reactor/ring.rs",
     "engine/src/reactor/wake.rs",
     "engine/src/signals.rs",

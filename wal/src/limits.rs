@@ -32,6 +32,9 @@ pub const SCAN_CHUNK_BYTES: usize = 1 << 20;
 /// The agreed parameters in a superblock.
 pub const PARAMETERS_BYTES_MAX: usize = 8 << 10;
 
+/// Events above the active checkpoint that may be declared `fault`. The superblock counts them in a byte.
+pub const DECLARED_MAX: usize = u8::MAX as usize;
+
 /// The logs that a superblock can list: four for each core, of which there are at most one a shard and one more.
 pub const LOGS_MAX: usize = 4 * (SHARDS_MAX + 1);
 
@@ -45,7 +48,7 @@ const _: () = assert!(RECORD_BYTES_MAX < u32::MAX as usize, "a payload's length 
 const _: () = assert!(GROUP_RECORDS_MAX <= 1024, "Linux takes at most 1024 buffers in one vectored write");
 const _: () = assert!(SUPERBLOCK_COPY_BYTES.is_multiple_of(BLOCK_BYTES), "a copy is whole blocks");
 const _: () = assert!(
-    576 + LOGS_MAX * 32 + PARAMETERS_BYTES_MAX <= SUPERBLOCK_COPY_BYTES,
+    576 + LOGS_MAX * 32 + PARAMETERS_BYTES_MAX + DECLARED_MAX * 24 <= SUPERBLOCK_COPY_BYTES,
     "a superblock's fixed part, its logs and its parameters fit one copy"
 );
 const _: () = assert!(SCAN_CHUNK_BYTES.is_multiple_of(BLOCK_BYTES), "reads are whole blocks");

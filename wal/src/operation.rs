@@ -145,7 +145,7 @@ pub enum Zeros {
 
 /// What became of an operation.
 #[must_use = "a lost completion is a write that nobody knows to be durable"]
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Completion {
     /// Which one.
     pub id: OperationId,
@@ -154,7 +154,7 @@ pub struct Completion {
 }
 
 /// What a completed operation brings.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum Done {
     /// A write (and its flush), a flush or a preparation is complete.
     Complete,

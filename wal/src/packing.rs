@@ -91,7 +91,8 @@ fn words_in_row(words: &[Word]) -> usize {
 }
 
 fn significant_bytes(word: u64) -> u8 {
-    ((71 - word.leading_zeros()) / 8) as u8
+    // Counting leading zeros is slow on some processors, unless the program is built for newer ones alone.
+    (8 - word.swap_bytes().trailing_zeros() / 8) as u8
 }
 
 const WORD_BYTES: usize = 8;

@@ -5,8 +5,8 @@
 //! | bytes | field | meaning |
 //! |---|---|---|
 //! | 0..4 | magic | `ASZS` |
-//! | 4..6 | version | 4 |
-//! | 6 | quarantine | 0, or its kind (C5): 1 outcomes, 2 split brain, 3 replay, 4 state, 5 to be rebuilt (R3) |
+//! | 4..6 | version | 5 |
+//! | 6 | quarantine | 0, or its [`QuarantineKind`] |
 //! | 7 | replica | replica id |
 //! | 8..12 | checksum | crc32c over the whole copy with this field zero |
 //! | 12..14 | cuts | number of cuts |
@@ -27,11 +27,15 @@
 //! | 424..504 | quarantine | slot u64, shard u16 (65535: none), 0, digest expected, digest found; all 0 if there is
 //! none |
 //! | 504 | rejoins | 1 if it has no vote yet (R3), else 0 |
-//! | 505..512 | | 0 |
+//! | 505 | guards | 1 if it gives up none of its slots (N12), else 0 |
+//! | 506 | declared | number of events that were declared `fault` (D4) |
+//! | 507..512 | | 0 |
 //! | 512..552 | generations | u64 for each of 5 replicas: the last disk that was met of it, its own among them |
-//! | 552..576 | | 0 |
+//! | 552..572 | meetings | u32 for each of 5 replicas: the number of the pair (N7) |
+//! | 572..576 | | 0 |
 //! | 576.. | cuts | 32 bytes each: log u16, u16 0, first previous u32, incarnation u64, offset u64, first segment u64 |
-//! | then | parameters | the engine's own bytes, then zeros |
+//! | then | parameters | the engine's own bytes |
+//! | then | declared | 24 bytes each: slot u64, key u128; then zeros |
 
 mod error;
 mod quarantine;
@@ -47,12 +51,13 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use assize_wire::canary::{self, Canary};
+use assize_wire::limits::REPLICAS_MAX;
 use assize_wire::peer::{Generation, Generations};
-use assize_wire::{Ballot, ClusterId, Hash, Incarnation, LogId, ReplicaId, Slot, StreamTime};
+use assize_wire::{Ballot, ClusterId, EventKey, Hash, Incarnation, LogId, ReplicaId, Slot, StreamTime};
 use zerocopy::IntoBytes;
 
 use crate::block::Block;
-use crate::limits::{BLOCK_BYTES, LOGS_MAX, PARAMETERS_BYTES_MAX, SUPERBLOCK_COPY_BYTES};
+use crate::limits::{BLOCK_BYTES, DECLARED_MAX, LOGS_MAX, PARAMETERS_BYTES_MAX, SUPERBLOCK_COPY_BYTES};
 use crate::operation::SegmentId;
 
 /// What a replica must know before it reads its logs.
@@ -82,6 +87,12 @@ pub struct Superblock {
     /// This disk is in place of one that was lost, with all that was promised and accepted there: until the others have
     /// told enough this replica has no vote (R3).
     pub rejoins: bool,
+    /// By peer, a number that only rises and that the peer keeps, too: an older copy of a disk shows by it (N7).
+    pub meetings: [u32; REPLICAS_MAX],
+    /// A peer's disk was set back, so slots here may be the only copy of what was answered (N12).
+    pub guards: bool,
+    /// Events that an operator has declared `fault`, by slot and key (D4); at most [`DECLARED_MAX`].
+    pub declared: Vec<(Slot, EventKey)>,
     /// Size of every segment.
     pub segment_bytes: u64,
     /// The active checkpoint: what a start begins from (L6).
@@ -145,6 +156,9 @@ impl Superblock {
             quarantine: None,
             generations: Generations::default(),
             rejoins: false,
+            meetings: [0; REPLICAS_MAX],
+            guards: false,
+            declared: Vec::new(),
             segment_bytes,
             checkpoint: None,
             accepted: Remembered::default(),
@@ -172,7 +186,9 @@ impl Superblock {
         if let Some(quarantine) = self.quarantine {
             put(424, &quarantine.to_bytes());
         }
-        put(REJOINS_AT, &[self.rejoins.into()]);
+        assert!(self.declared.len() <= DECLARED_MAX, "{} events are declared", self.declared.len());
+        put(REJOINS_AT, &[self.rejoins.into(), self.guards.into(), self.declared.len() as u8]);
+        put(MEETINGS_AT, self.meetings.map(u32::to_le_bytes).as_flattened());
         put(GENERATIONS_AT, &self.generations.to_bytes());
         put(12, &(self.cuts.len() as u16).to_le_bytes());
         put(14, &(self.parameters.len() as u16).to_le_bytes());
@@ -201,6 +217,12 @@ impl Superblock {
             put(at + 24, &cut.first_segment.0.to_le_bytes());
         }
         put(FIXED_BYTES + self.cuts.len() * CUT_BYTES, &self.parameters);
+        for (index, (slot, key)) in self.declared.iter().enumerate() {
+            let at =
+                FIXED_BYTES + self.cuts.len() * CUT_BYTES + self.parameters.len() + index * DECLARED_BYTES;
+            put(at, &slot.0.to_le_bytes());
+            put(at + 8, &key.0.to_le_bytes());
+        }
         let checksum = checksum_of(bytes);
         bytes[CHECKSUM_AT..CHECKSUM_AT + 4].copy_from_slice(&checksum.to_le_bytes());
         blocks
@@ -253,6 +275,11 @@ impl Superblock {
             digest: Hash(bytes[120..152].try_into().expect("32 bytes")),
         };
         let parameters_at = FIXED_BYTES + cuts * CUT_BYTES;
+        let declared_at = |index: usize| {
+            let at = parameters_at + parameters + index * DECLARED_BYTES;
+            let key = u128::from_le_bytes(bytes[at + 8..at + DECLARED_BYTES].try_into().expect("16 bytes"));
+            (Slot(u64_at(bytes, at)), EventKey(key))
+        };
         Ok(Superblock {
             cluster: ClusterId(u128::from_le_bytes(bytes[16..32].try_into().expect("16 bytes"))),
             replica: ReplicaId(bytes[7]),
@@ -263,6 +290,9 @@ impl Superblock {
             quarantine,
             generations: Generations::from_bytes(generations),
             rejoins,
+            meetings: core::array::from_fn(|peer| u32_at(bytes, MEETINGS_AT + 4 * peer)),
+            guards: bytes[REJOINS_AT + 1] != 0,
+            declared: (0..bytes[REJOINS_AT + 2].into()).map(declared_at).collect(),
             segment_bytes: u64_at(bytes, 56),
             checkpoint: (checkpoint.slot > Slot::ZERO).then_some(checkpoint),
             accepted: Remembered::decode(&bytes[168..296]),
@@ -398,6 +428,8 @@ const VERSION: u16 = 5;
 const CHECKSUM_AT: usize = 8;
 const REJOINS_AT: usize = 504;
 const GENERATIONS_AT: usize = 512;
+const MEETINGS_AT: usize = 552;
+const DECLARED_BYTES: usize = 24;
 const FIXED_BYTES: usize = 576;
 const CUT_BYTES: usize = 32;
 
@@ -476,6 +508,9 @@ mod tests {
             }),
             generations: Generations::from_bytes(&[3; Generations::BYTES]),
             rejoins: true,
+            meetings: [1, 2, 0, 4, u32::MAX],
+            guards: true,
+            declared: vec![(Slot(71), EventKey(9 << 100)), (Slot(72), EventKey(3))],
             segment_bytes: 1 << 20,
             checkpoint: Some(CheckpointRef {
                 slot: Slot(70),

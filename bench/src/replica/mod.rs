@@ -263,6 +263,10 @@ impl Replica {
             Output::Peer(_)
             | Output::Alarm(_)
             | Output::ClockContradicted(_)
+            | Output::ClocksTogether
+            | Output::StreamTimeRight
+            | Output::PeerSetBack(_)
+            | Output::PeerReplaced(_)
             | Output::ClocksApart(_)
             | Output::StreamTimeAhead { .. }
             | Output::PeerDiverged { .. }

@@ -92,6 +92,7 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
         shards: owned[usize::from(id.0)].iter().copied().map(shard).collect(),
         start: CoreStart::new(id, &layout, identity, tuning, recovered),
         control: (layout.control == id).then(|| ControlStart {
+            peers_wait_ns: assize_node::PEERS_WAIT_NS,
             docket: DocketConfig {
                 replica: ReplicaId(0),
                 replicas: 1,

@@ -10,7 +10,7 @@ use assize_wire::{Ballot, ReplicaId, Slot, StripeId};
 
 use crate::chain::LogTip;
 use crate::docket::Docket;
-use crate::effect::{Effect, Proposal};
+use crate::effect::{Alarm, Effect, Proposal};
 use crate::intake::Pending;
 
 /// An accept record on its way to the disk.
@@ -70,10 +70,34 @@ impl Docket {
         while self.accept_budget > 0
             && let Some(first) = self.intake.front()
             && self.stripes.has_all_of(&first.ordered.manifest)
-            && let Some(pending) = self.intake.pop()
         {
+            if let Some(alarm) = self.contradiction(&first.ordered, first.from) {
+                return self.effects.push_back(Effect::Alarm(alarm));
+            }
+            let pending = self.intake.pop().expect("it was looked at above");
             self.write(pending);
         }
+    }
+
+    /// A peer has forgotten what it accepted. No slot that is held now gets another value here (N12).
+    pub fn guard(&mut self) {
+        self.guarded = self.chain.tip().slot;
+    }
+
+    /// Whether slots are guarded on top of which nothing was chosen yet.
+    #[must_use]
+    pub fn is_guarding(&self) -> bool {
+        self.guarded > Slot::ZERO && self.chosen <= self.guarded
+    }
+
+    /// Why a value must not take the place of the one that is held at its slot.
+    pub(crate) fn contradiction(&self, ordered: &Ordered, from: Option<ReplicaId>) -> Option<Alarm> {
+        let (slot, told, from) = (ordered.manifest.slot, ordered.hash, from.unwrap_or(self.config.replica));
+        let held = self.chain.get(slot).filter(|held| held.ordered.hash != told)?;
+        if held.ballot >= self.promised {
+            return Some(Alarm::Conflict { slot, ballot: held.ballot, held: held.ordered.hash, told, from });
+        }
+        (slot <= self.guarded).then_some(Alarm::Overruled { slot, from })
     }
 
     /// Has the superblock hold the present promise, once.

@@ -127,6 +127,13 @@ pub enum Alarm {
         /// Who told it.
         from: ReplicaId,
     },
+    /// Another value for a slot that is guarded here (N12).
+    Overruled {
+        /// The slot.
+        slot: Slot,
+        /// Who has the other value.
+        from: ReplicaId,
+    },
     /// A proposal that does not continue what was proposed before it: chain, slot or stream time (P4, P13).
     Unchained {
         /// The slot.
@@ -161,6 +168,10 @@ impl fmt::Display for Alarm {
                 f,
                 "slot {slot} is chosen here as {held}, and replica {from} says it was chosen as {told}: the logs of \
                  this cluster have split. Stop both and compare their logs"
+            ),
+            Alarm::Overruled { slot, from } => write!(
+                f,
+                "replica {from} has other events in slot {slot} than were accepted here before a disk was set back"
             ),
             Alarm::Unchained { slot, ballot, from } => write!(
                 f,

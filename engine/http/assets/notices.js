@@ -49,13 +49,17 @@ function lostBanner(cluster, { since_ms, problem }) {
 function quarantineBanner({ replica, status, reached }) {
   const last = reached ? "" : " It was so when it was last heard; it is unreachable now.";
   const why = status.quarantine ? sentence(status.quarantine) : "Its outcome differed from what the others agree on.";
+  if (why.includes("Keep it")) {
+    // Its log is in question and not its machine, so it must not be rebuilt.
+    return { tone: "grave", title: `Keep the disk of replica ${replica}`, texts: [why + last], commands: [], links: [] };
+  }
   return {
     tone: "grave",
     title: `Replica ${replica} is quarantined`,
     texts: [
       why + last,
       `It publishes nothing, answers nobody, and stays so through restarts. Test its machine's memory, CPU and disk first.
-       Then stop replica ${replica}, and have its state replaced by that of the others:`,
+       Then stop replica ${replica}, copy its data directory away, and have its state replaced by that of the others:`,
     ],
     commands: ["assize rebuild --config replica.toml", "assize serve --config replica.toml"],
     links: [],

@@ -56,6 +56,12 @@ pub enum Passing {
     Peer(u8),
     /// The clocks disagree.
     Clocks,
+    /// No majority of clocks agrees.
+    ClocksApart,
+    /// Stream time is ahead of the clocks.
+    StreamTime,
+    /// This peer's disk was set back.
+    SetBack(u8),
     /// No checkpoint becomes active.
     Checkpoint,
 }
@@ -85,7 +91,9 @@ impl Bulletin {
     /// An operator is told something. What is told again and again takes the place of one.
     pub fn alarm(&self, text: String, about: Option<Passing>) {
         let mut news = self.news();
-        news.alarms.retain(|alarm| alarm.text != text);
+        // These two are told every minute, with other figures.
+        let replaces = matches!(about, Some(Passing::ClocksApart | Passing::StreamTime));
+        news.alarms.retain(|alarm| alarm.text != text && !(replaces && alarm.about == about));
         news.alarms.push_back(Alarm { at_ms: now_ms(), text, ended_at_ms: None, about });
         if news.alarms.len() > ALARMS_MAX {
             news.alarms.pop_front();

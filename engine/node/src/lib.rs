@@ -59,7 +59,7 @@ pub use execution::{DivergenceReport, StripePayload};
 pub use federation::{Dial, FederationConfig, Landing, LinkId, RefusedPeer, Secret};
 pub use gauges::{ControlGauges, CoreGauges, LogGauges, ShardGauges};
 pub use layout::Layout;
-pub use limits::{INSIDE_EVENTS_MIN, KEYS_TOGETHER, UsherLimits};
+pub use limits::{INSIDE_EVENTS_MIN, KEYS_TOGETHER, PEERS_WAIT_NS, UsherLimits};
 pub use messages::{
     ActiveCheckpoint, CheckpointReport, ConnectionId, ConnectionRef, CoreMessage, PartFailure, ReplayedSlot,
     ToControl,

@@ -199,6 +199,9 @@ pub(crate) const TAKEN_OVER_TIMEOUTS: u64 = 8;
 /// How often an operator is told that stream time is ahead of the clocks, for the first time after so long.
 pub(crate) const TIME_AHEAD_TOLD_NS: u64 = 60_000_000_000;
 
+/// How long a start waits for all peers before it votes (N10): longer than a peer pauses between two dials.
+pub const PEERS_WAIT_NS: u64 = 1_500_000_000;
+
 /// How often an operator is told that no majority of clocks agrees.
 pub(crate) const CLOCKS_APART_TOLD_NS: u64 = 60_000_000_000;
 

@@ -59,6 +59,14 @@ pub enum Output {
         /// By how much, in nanoseconds.
         ahead_ns: u64,
     },
+    /// A peer says that its disk was set back to an older copy (N11).
+    PeerSetBack(ReplicaId),
+    /// That peer is back with another disk.
+    PeerReplaced(ReplicaId),
+    /// A majority of clocks agrees again, after [`Output::ClocksApart`].
+    ClocksTogether,
+    /// The clocks have caught up, after [`Output::StreamTimeAhead`].
+    StreamTimeRight,
     /// A peer computed something else than what was published.
     PeerDiverged {
         /// The slot.

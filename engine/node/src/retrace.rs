@@ -61,6 +61,7 @@ impl Retrace {
             // Nobody else is asked; and what each event changed is kept, as where there are peers to differ from.
             (config.copies, config.replicas) = (1, config.replicas.max(3));
             restore_shard(reader, identity, checkpoint, config, Arc::clone(&domains), Arc::clone(guard))
+                .map(|shard| shard.with_declared_faults(&recovered.declared))
         };
         let shards = (0..agreed.shard_count).map(shard).collect::<Result<_, _>>();
         let shards = shards.map_err(RetraceError::Read)?;

@@ -18,7 +18,7 @@ use crate::checkpoint::Checkpoints;
 use crate::clients::Clients;
 use crate::control::{
     Clocks, Control, ControlParts, Coordinator, CoordinatorStart, Election, ElectionTimes, Lease, LeaseUse,
-    Logic, LogicStart, Replay,
+    Logic, LogicStart, Meetings, Replay,
 };
 use crate::core::Core;
 use crate::execution::Execution;
@@ -74,6 +74,8 @@ pub struct ControlStart {
     pub coordinator: CoordinatorStart,
     /// Elections.
     pub times: ElectionTimes,
+    /// How long a start waits for all peers before it votes, in nanoseconds (N10): [`crate::PEERS_WAIT_NS`].
+    pub peers_wait_ns: u64,
     /// Makes the timeouts of replicas, and of one replica's starts, differ.
     pub seed: u64,
     /// How far the wall clocks of a majority may be apart, in nanoseconds (P13). Agreed.
@@ -115,6 +117,7 @@ impl Core {
             let ControlStart { docket, start, coordinator, times, seed, clock_skew_ns, leases, .. } = control;
             let accepted = || start.accepted.iter().map(|(ordered, _)| &ordered.manifest);
             Control::new(ControlParts {
+                meetings: Meetings::new(&coordinator.superblock, greeting.replicas, control.peers_wait_ns),
                 tip: Chosen { slot: start.tip.slot, hash: start.tip.hash },
                 coordinator: Coordinator::new(coordinator, &greeting, own.1),
                 election: Election::new(times, seed, greeting.replicas == 1),

@@ -75,6 +75,7 @@ impl CoreThread {
             {
                 tracing::warn!(cpu, "the thread cannot be pinned: it runs wherever the kernel puts it");
             }
+            crate::last_event::widen_signal_stack();
             let others = peers.len() as u32 - 1;
             let device = DirectDevice::new(&data, DISK_TAG, DeviceOptions { others, ..device }, waker);
             let core = match plan.build() {
@@ -139,10 +140,12 @@ impl CorePlan {
                 let (domains, guard) = (Arc::clone(&domains), Arc::clone(&guard));
                 let checkpoint = recovered.checkpoint.as_ref();
                 restore_shard(&mut directory, identity, checkpoint, config, domains, guard)
+                    .map(|shard| shard.with_declared_faults(&recovered.declared))
             })
             .collect::<Result<Vec<Shard>, ReadError>>()?;
         let control = (layout.control == id).then(|| {
             Ok::<_, ReadError>(ControlStart {
+                peers_wait_ns: assize_node::PEERS_WAIT_NS,
                 docket: DocketConfig {
                     replica: config.replica_id(),
                     replicas: agreed.replicas,

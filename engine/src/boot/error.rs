@@ -32,6 +32,12 @@ pub enum BootError {
     FormatUnfinished(PathBuf),
     /// A single replica has nobody to be rebuilt from.
     NobodyToRebuildFrom(PathBuf),
+    /// It may hold the only copy of answered events, so it is not rebuilt (N13).
+    ToBeKept(PathBuf),
+    /// This slot is in the active checkpoint: none of its events can be declared `fault`.
+    Evaluated(assize_wire::Slot),
+    /// The superblock has no room for another event that is declared `fault`.
+    TooManyDeclared,
     /// An option is missing that says which cluster is rejoined.
     RejoinWithout(&'static str),
     /// Its superblock cannot be used.
@@ -80,6 +86,9 @@ impl BootError {
             | BootError::Format(FormatError::Directory(_) | FormatError::AlreadyFormatted(_))
             | BootError::FormatUnfinished(_)
             | BootError::NobodyToRebuildFrom(_)
+            | BootError::ToBeKept(_)
+            | BootError::Evaluated(_)
+            | BootError::TooManyDeclared
             | BootError::Superblock(..)
             | BootError::Domains { .. }
             | BootError::Recovery(_) => Exit::DataDirectory,
@@ -119,6 +128,18 @@ impl fmt::Display for BootError {
                  `assize format --config FILE` again",
                 path.display()
             ),
+            BootError::ToBeKept(path) => write!(
+                f,
+                "{} is not rebuilt: a disk of this cluster was set back, and answered events may be left only here. Keep it, \
+                 and let the replica rejoin in a new directory",
+                path.display()
+            ),
+            BootError::Evaluated(slot) => {
+                write!(f, "slot {slot} is evaluated already, and in a checkpoint: check --slot")
+            }
+            BootError::TooManyDeclared => {
+                f.write_str("255 events are declared since the last checkpoint: mend the domain")
+            }
             BootError::NobodyToRebuildFrom(path) => write!(
                 f,
                 "{} holds the only replica of its cluster: nobody has another state to rebuild it from. Restore a backup",

@@ -3,7 +3,9 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use assize_shards::PanicGuard;
+use assize_wire::{EventKey, Slot};
 
+use crate::last_event;
 use crate::logging::DomainGuard;
 
 /// Catches the panics of domains. The engine's own panics are not caught anywhere: they end the process.
@@ -15,5 +17,12 @@ impl PanicGuard for CatchUnwind {
         let _entered = DomainGuard::enter();
         // What the body leaves half done is thrown away by the Arbiter: states are written back only when it completes.
         catch_unwind(AssertUnwindSafe(body)).is_ok()
+    }
+
+    fn evaluate(&self, slot: Slot, key: EventKey, body: &mut dyn FnMut()) -> bool {
+        last_event::note(Some((slot, key)));
+        let completed = self.run(body);
+        last_event::note(None);
+        completed
     }
 }

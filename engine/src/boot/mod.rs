@@ -3,7 +3,7 @@
 //! | file | holds |
 //! |---|---|
 //! | `format.rs` | `assize format`: what the options say all replicas agree on |
-//! | `rebuild.rs` | `assize rebuild`: the next start takes the state of the others (R3) |
+//! | `rebuild.rs` | `assize rebuild` and `assize declare-fault`: what the next start is to do (R3, D4) |
 //! | `recover.rs` | reads all logs, each in a thread of its own |
 //! | `start.rs` | superblock, recovery, the threads |
 //! | `listen.rs` | the ports: for clients, peers and HTTP |
@@ -28,6 +28,7 @@ mod start;
 pub use assize_setup::NewDisk;
 pub use error::BootError;
 pub use format::{FormatReport, format, format_on};
+pub(crate) use rebuild::declare_fault;
 pub use rebuild::rebuild;
 pub use start::{Replica, start, start_on};
 

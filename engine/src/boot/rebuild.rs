@@ -1,20 +1,56 @@
-//! `assize rebuild`: what was evaluated here is replaced by a checkpoint of the others (R3). It only says so in the
-//! superblock; the next start does it, and everything that was promised and accepted stays where it is.
+//! What an operator decides of a stopped replica: `assize rebuild` (R3) and `assize declare-fault` (D4). Each only says
+//! so in the superblock; the next start does it, and everything that was promised and accepted stays where it is.
 
 use assize_device::DataDirectory;
-use assize_wal::Quarantine;
 use assize_wal::formatted::{Formatted, formatted};
+use assize_wal::limits::DECLARED_MAX;
 use assize_wal::superblock::{SuperblockError, SuperblockStore};
-use assize_wire::Speaks;
+use assize_wal::{Quarantine, Superblock};
+use assize_wire::{EventKey, Slot, Speaks};
 
 use super::BootError;
 use crate::config::{Agreed, ConfigFile};
 
-/// Marks the data directory. Returns why the replica was quarantined, if it was.
+/// Has what was evaluated here replaced by a checkpoint of the others. Returns why the replica was quarantined.
 ///
 /// # Errors
 /// [`BootError`]: nothing was changed.
 pub fn rebuild(file: &ConfigFile, has: Speaks) -> Result<Option<Quarantine>, BootError> {
+    change(file, has, |superblock, agreed| {
+        if agreed.replicas == 1 {
+            return Err(BootError::NobodyToRebuildFrom(file.config.data_directory.clone()));
+        }
+        if superblock.guards || superblock.quarantine.is_some_and(|quarantine| quarantine.keeps_disk()) {
+            return Err(BootError::ToBeKept(file.config.data_directory.clone()));
+        }
+        // Marked before, it was quarantined for nothing else.
+        Ok(superblock.quarantine.replace(Quarantine::REBUILD).filter(|quarantine| !quarantine.is_rebuild()))
+    })
+}
+
+/// Has the event with this key in this slot end as `fault` without being evaluated, or takes that back.
+pub(crate) fn declare_fault(
+    file: &ConfigFile,
+    has: Speaks,
+    event: (Slot, EventKey),
+    undo: bool,
+) -> Result<(), BootError> {
+    change(file, has, |superblock, _| {
+        let checkpoint = superblock.checkpoint.map_or(Slot::ZERO, |checkpoint| checkpoint.slot);
+        if event.0 <= checkpoint {
+            return Err(BootError::Evaluated(event.0));
+        }
+        superblock.declared.retain(|declared| *declared != event && declared.0 > checkpoint);
+        superblock.declared.extend((!undo).then_some(event));
+        if superblock.declared.len() > DECLARED_MAX { Err(BootError::TooManyDeclared) } else { Ok(()) }
+    })
+}
+
+fn change<T>(
+    file: &ConfigFile,
+    has: Speaks,
+    how: impl FnOnce(&mut Superblock, &Agreed) -> Result<T, BootError>,
+) -> Result<T, BootError> {
     let root = &file.config.data_directory;
     let mut directory = DataDirectory::open(root, false)?;
     let refuse = |error| BootError::Superblock(root.clone(), error);
@@ -25,13 +61,10 @@ pub fn rebuild(file: &ConfigFile, has: Speaks) -> Result<Option<Quarantine>, Boo
         Formatted::Corrupt(error) => return Err(refuse(error)),
     };
     let agreed = Agreed::decode_for(has, &found.superblock.parameters).map_err(BootError::Agreed)?;
-    if agreed.replicas == 1 {
-        return Err(BootError::NobodyToRebuildFrom(root.clone()));
-    }
-    // Marked before, it was quarantined for nothing else.
-    let reason = found.superblock.quarantine.filter(|quarantine| !quarantine.is_rebuild());
+    let mut changed = found.superblock.clone();
+    let result = how(&mut changed, &agreed)?;
     let mut store = SuperblockStore::new(found);
-    store.handle_update(|superblock| superblock.quarantine = Some(Quarantine::REBUILD));
+    store.handle_update(|superblock| *superblock = changed);
     store.drive(|copy, blocks| directory.write_superblock(copy, blocks))?;
-    Ok(reason)
+    Ok(result)
 }

@@ -1,6 +1,23 @@
 //! What an operator is told of what no working cluster does, and what to do about it.
 
+use assize_http::Passing;
 use assize_node::{ClockAhead, Output};
+
+use super::Notice;
+
+/// An alarm, or the end of one.
+pub(super) fn notice_of(alarm: &Output) -> Notice {
+    let begins = |about| Notice::Alarm(text_of(alarm), about);
+    match alarm {
+        Output::ClocksApart(_) => begins(Some(Passing::ClocksApart)),
+        Output::ClocksTogether => Notice::Over(Passing::ClocksApart),
+        Output::StreamTimeAhead { .. } => begins(Some(Passing::StreamTime)),
+        Output::StreamTimeRight => Notice::Over(Passing::StreamTime),
+        Output::PeerSetBack(peer) => begins(Some(Passing::SetBack(peer.0))),
+        Output::PeerReplaced(peer) => Notice::Over(Passing::SetBack(peer.0)),
+        _ => begins(None),
+    }
+}
 
 /// The text of an alarm.
 ///
@@ -66,6 +83,10 @@ pub(super) fn text_of(alarm: &Output) -> String {
                  Give each a failure_domain of its own where they fail apart"
             )
         }
+        Output::PeerSetBack(peer) => format!(
+            "the disk of replica {peer} was set back to an older copy, and has no vote. Answered events may be left on one \
+             disk only, perhaps this one: start all other replicas, and delete no data directory"
+        ),
         Output::ClocksApart(clocks) => {
             let clocks: Vec<String> = clocks.iter().map(shown).collect();
             format!(

@@ -10,9 +10,9 @@ use assize_wire::limits::{
 use assize_wire::manifest::{Manifest, Ordered, StripeRef};
 use assize_wire::peer::{
     CheckpointOffer, CheckpointRecord, CheckpointTold, Chosen, DocketMessage, Generation, Generations, Lane,
-    PEER_FRAME_HEADER_BYTES, PartItem, PeerFrame, PeerFrameError, PeerFrameHead, PeerHello, PeerIdentity,
-    PeerKind, PeerMessage, PeerMessageError, PeerParsed, PeerPorts, PeerProof, PeerRedirect, PeerRefusal,
-    PeerRefused, PeerWelcome, Promised, write_first_refusal, write_peer_frame,
+    Meeting, PEER_FRAME_HEADER_BYTES, PartItem, PeerFrame, PeerFrameError, PeerFrameHead, PeerHello,
+    PeerIdentity, PeerKind, PeerMessage, PeerMessageError, PeerParsed, PeerPorts, PeerProof, PeerRedirect,
+    PeerRefusal, PeerRefused, PeerWelcome, Promised, write_first_refusal, write_peer_frame,
 };
 use assize_wire::{
     Ballot, ClusterId, CoreId, DomainId, EngineVersion, Hash, Incarnation, LogicVersion, ReplicaId, ShardId,
@@ -125,6 +125,7 @@ fn messages() -> Vec<PeerMessage<'static>> {
         part(PartItem::Head { records: 3 }, &[5; 112]),
         PeerMessage::CheckpointWanted(Slot(1 << 40)),
         PeerMessage::ShortOfRoom,
+        PeerMessage::Meeting(Meeting { number: 7, wanted: 9, ready: true, set_back: false }),
         PeerMessage::Stripe { bytes: &[9; 100] },
         PeerMessage::StripeWanted(Hash([1; 32])),
         PeerMessage::StripeMissing(Hash([2; 32])),

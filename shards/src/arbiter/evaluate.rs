@@ -254,7 +254,7 @@ impl Arbiter {
         }
         let (now, response) = (bench.ordered.manifest.time, &mut self.response);
         let mut verdict = None;
-        let completed = bench.rules.guard.run(&mut || {
+        let completed = bench.rules.guard.evaluate(bench.ordered.manifest.slot, event.key(), &mut || {
             verdict = Some(domain.evaluate(event, now, &mut States::new(cells), response));
         });
         match verdict.filter(|_| completed) {

@@ -139,7 +139,9 @@ impl Rules {
         step.decision = match admitted {
             Err(Refusal::Expired) => Decision::Expired,
             Err(Refusal::Full) => Decision::Full,
-            Ok(seen) if named.is_err() => Decision::Fault(seen),
+            Ok(seen) if named.is_err() || self.declared.contains(&(plan.slot(), event.key())) => {
+                Decision::Fault(seen)
+            }
             Ok(seen) => {
                 step.entities = entities.as_slice().len() as u8;
                 plan.ids.extend_from_slice(entities.as_slice());
@@ -217,4 +219,4 @@ impl Step {
 }
 
 /// Events whose look-ups are begun together.
-const BLOCK_EVENTS: usize = 32;
+const BLOCK_EVENTS: usize = 64;

@@ -22,15 +22,21 @@ use plan::Decision;
 pub(crate) use plan::{EntityRef, Plan, Step};
 
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 use assize_domain::{Domain, DomainRegistry};
 use assize_wire::routing::Routing;
-use assize_wire::{DomainId, LogicVersion, LogicVersions, ShardId};
+use assize_wire::{DomainId, EventKey, LogicVersion, LogicVersions, ShardId, Slot};
 
 /// Catches panics of a domain; the shell has it, because catching needs `std` (D4).
 pub trait PanicGuard: Send + Sync {
     /// Calls `body` once. True when it came back, false when it panicked.
     fn run(&self, body: &mut dyn FnMut()) -> bool;
+
+    /// The same for the evaluation of the event with this key in this slot, which can be named if the process ends.
+    fn evaluate(&self, _slot: Slot, _key: EventKey, body: &mut dyn FnMut()) -> bool {
+        self.run(body)
+    }
 }
 
 /// What examination and evaluation share and never change.
@@ -42,6 +48,8 @@ pub(crate) struct Rules {
     pub(crate) guard: Arc<dyn PanicGuard>,
     /// Whether what each event came to is kept, for a peer that differs (C6).
     pub(crate) keeps_pieces: bool,
+    /// Events that end as `fault` without being evaluated, as an operator has declared (D4).
+    pub(crate) declared: Vec<(Slot, EventKey)>,
 }
 
 impl Rules {

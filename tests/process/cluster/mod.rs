@@ -17,6 +17,8 @@
 //! | `http.rs` | events and reads by HTTP, of whichever replica; and how each sees the others |
 //! | `disks.rs` | a changed byte in a log, and disks that are full |
 //! | `lost_disk.rs` | a data directory that is gone, and what brings its replica back |
+//! | `set_back.rs` | a data directory that is replaced by an older copy |
+//! | `deadly.rs` | an event that ends every process |
 //! | `replicas.rs` | the data directories of a cluster; its processes, and who of them leads |
 //! | `steady.rs` | the load, and what must hold when it is over |
 //! | `devices.rs` | clients of the telemetry domain, and what must hold of their sensors |
@@ -27,6 +29,7 @@
 //! `ASSIZE_PROCESS_EVENTS=10000000` makes long runs: so many events under each of the faults (default 100000 for kills,
 //! fewer for the others).
 
+mod deadly;
 mod devices;
 mod disks;
 mod engine_version;
@@ -42,6 +45,7 @@ mod proxy;
 mod released;
 mod replicas;
 mod rolling;
+mod set_back;
 mod steady;
 mod stopped;
 mod taken_over;

@@ -60,6 +60,7 @@ pub enum Down {
 }
 
 /// A disk and its lies.
+#[derive(Clone)]
 pub struct Disk {
     /// What holds the bytes.
     pub device: MemoryDevice,

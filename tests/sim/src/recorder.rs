@@ -28,6 +28,7 @@ use crate::seeds::trace;
 use crate::shape::Shape;
 
 /// A stripe's outcomes as they were handed to the disk for the outcome stream.
+#[derive(Clone)]
 pub struct Stored {
     /// Its slot.
     pub slot: Slot,
@@ -40,6 +41,7 @@ pub struct Stored {
 }
 
 /// An accept record as it was handed to the disk.
+#[derive(Clone)]
 pub struct AcceptSeen {
     /// Its ballot.
     pub ballot: Ballot,
@@ -56,6 +58,7 @@ pub struct AcceptSeen {
 }
 
 /// An accept record that is durable, with everything that it names.
+#[derive(Clone)]
 pub struct AcceptDurable {
     /// Its ballot.
     pub ballot: Ballot,
@@ -66,7 +69,7 @@ pub struct AcceptDurable {
 }
 
 /// The account of one replica's disk.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Recorder {
     logs: BTreeMap<LogId, Track>,
     /// The bytes of every stripe that ever went to the disk.
@@ -96,7 +99,7 @@ pub struct Recorder {
 }
 
 /// One log since the last start.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Track {
     /// Groups that are not in the durable prefix, in log order.
     groups: VecDeque<Group>,
@@ -108,6 +111,7 @@ struct Track {
     durable_through: u64,
 }
 
+#[derive(Clone)]
 struct Group {
     id: OperationId,
     segment: SegmentId,

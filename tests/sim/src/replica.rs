@@ -126,6 +126,8 @@ pub struct Expected {
     pub diverges: [bool; REPLICAS_MAX],
     /// Disks of peers are lost.
     pub lost_disks: bool,
+    /// This replica runs on an older copy of its disk.
+    pub set_back: bool,
     /// A peer sends wrong bits of its checkpoints.
     pub spoiled: bool,
 }
@@ -462,6 +464,10 @@ impl Replica {
                 other @ (Output::Refused(_)
                 | Output::ClockContradicted(_)
                 | Output::ClocksApart(_)
+                | Output::ClocksTogether
+                | Output::StreamTimeRight
+                | Output::PeerSetBack(_)
+                | Output::PeerReplaced(_)
                 | Output::StreamTimeAhead { .. }
                 | Output::CopiesMissing { .. }
                 | Output::CopiesGone { .. }
@@ -475,6 +481,7 @@ impl Replica {
                 | Output::DivergenceReport(_)) => self.told_operator(other),
                 Output::Quarantined(quarantine) => {
                     let expected = self.expected.doubt || self.expected.spoiled && quarantine.is_rebuild();
+                    let expected = expected || self.expected.set_back;
                     hold!("outputs", expected, "C5: replica {}: {quarantine}", self.shape.replica);
                     self.quarantined = Some(quarantine);
                     self.seen.quarantines += 1;
@@ -505,6 +512,11 @@ impl Replica {
                 }
             }
         }
+        self.carry_bytes(core);
+    }
+
+    /// What a core has for its peers and clients.
+    fn carry_bytes(&mut self, core: usize) {
         while let Some(dial) = self.cores[core].poll_dial() {
             self.for_peers.dials.push((core, dial));
         }

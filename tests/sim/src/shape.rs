@@ -324,6 +324,8 @@ pub fn build_core(
             docket,
             start: docket_start(recovered, superblock).unwrap(),
             times: shape.election,
+            // Short, so that runs spend their steps on elections and not on waiting.
+            peers_wait_ns: shape.election.timeout_ns / 2,
             seed: drawn(shape, superblock).next_u64(),
             clock_skew_ns: shape.clock_skew_ns,
             leases: shape.leases,

@@ -39,7 +39,7 @@ use alloc::vec::Vec;
 
 use assize_wire::accept::Accept;
 use assize_wire::canary::{self, Canary};
-use assize_wire::{Ballot, Hash, Incarnation, LogId, Slot, StripeId};
+use assize_wire::{Ballot, EventKey, Hash, Incarnation, LogId, Slot, StripeId};
 
 pub use checkpoint::{KeysRecord, RecoveredCheckpoint, RecoveredPart, cover_keys};
 pub use gap::{Gap, GapIn};
@@ -133,6 +133,10 @@ impl AcceptRead {
 /// What a replica resumes from.
 #[derive(Debug)]
 pub struct Recovered {
+    /// Events that an operator has declared `fault`, by slot and key (D4).
+    pub declared: Vec<(Slot, EventKey)>,
+    /// What is accepted here may have been answered, and be nowhere else any more (N12).
+    pub may_be_only_copy: bool,
     /// The incarnation that begins.
     pub incarnation: Incarnation,
     /// Every log found or known, ascending.
@@ -310,6 +314,8 @@ pub fn judge(
     let through = walked.accepted.last().map_or(below, |slot| slot.slot);
     let known = walked.accepted.iter().rev().find(|slot| slot.chosen).map_or(below, |slot| slot.slot);
     Ok(Recovered {
+        declared: superblock.declared.clone(),
+        may_be_only_copy: superblock.guards || superblock.quarantine.is_some_and(|found| found.keeps_disk()),
         incarnation: Incarnation(superblock.incarnation.0 + 1),
         logs: scans
             .iter()

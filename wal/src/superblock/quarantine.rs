@@ -36,16 +36,22 @@ pub enum QuarantineKind {
     /// An operator has decided that what was evaluated here is replaced by a checkpoint of the others (R3). Promises
     /// and accepted records stay.
     Rebuild = 5,
+    /// The disk is an older copy of the one that the peers knew (N11).
+    SetBack = 6,
+    /// The others may go on without slots that are accepted here and were answered (N12).
+    OnlyCopy = 7,
 }
 
 impl QuarantineKind {
     /// All of them.
-    pub const ALL: [QuarantineKind; 5] = [
+    pub const ALL: [QuarantineKind; 7] = [
         QuarantineKind::Outcomes,
         QuarantineKind::SplitBrain,
         QuarantineKind::Replay,
         QuarantineKind::State,
         QuarantineKind::Rebuild,
+        QuarantineKind::SetBack,
+        QuarantineKind::OnlyCopy,
     ];
 }
 
@@ -63,6 +69,12 @@ impl Quarantine {
     #[must_use]
     pub fn is_rebuild(&self) -> bool {
         self.kind == QuarantineKind::Rebuild
+    }
+
+    /// Whether the log is in question and not the machine: then the disk must stay as it is (N13).
+    #[must_use]
+    pub fn keeps_disk(&self) -> bool {
+        matches!(self.kind, QuarantineKind::SetBack | QuarantineKind::OnlyCopy)
     }
 
     /// As the superblock keeps it.
@@ -115,6 +127,15 @@ impl fmt::Display for Quarantine {
             QuarantineKind::State => write!(
                 f,
                 "{place}: the other replicas agree on a state with digest {expected} after it, this one has {found}"
+            ),
+            QuarantineKind::SetBack => f.write_str(
+                "this disk was set back to an older copy, and has forgotten what it promised. Keep it, and let the replica \
+                 rejoin in a new directory (assizectl rejoin)",
+            ),
+            QuarantineKind::OnlyCopy => write!(
+                f,
+                "this disk may hold the only copy of answered events, up to slot {slot}. Keep it, and take a backup of it \
+                 (assizectl backup take)"
             ),
             // Of no slot.
             QuarantineKind::Rebuild => {

@@ -9,6 +9,7 @@ mod updates;
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::format;
+use alloc::vec::Vec;
 
 use assize_shards::Finding;
 use assize_shards::clerk::decision::Decision;
@@ -22,6 +23,7 @@ pub(crate) use taking_over::TakeOver;
 use super::checkpoint_gathering::{CheckpointEnd, CheckpointFailure, Gathering};
 use super::checkpoint_offers::Offers;
 use super::checkpoint_reports::{Reports, Say};
+use super::meetings::PairNumber;
 use crate::limits::{CHECKPOINT_ASK_NS, FLAG_DOUBLED_MAX, FLAG_PUT_OFF};
 use crate::messages::{ActiveCheckpoint, CheckpointReport, PartFailure};
 use crate::standing::Greeting;
@@ -88,6 +90,8 @@ pub(crate) struct Coordinator {
     generations: VecDeque<(u64, Generations)>,
     /// That this replica has its vote again, likewise.
     rejoined: Option<u64>,
+    /// Updates under way for `meetings.rs` and `set_back.rs`, with what is told once each is durable.
+    of_meetings: VecDeque<(u64, Updated)>,
 }
 
 /// What the superblock says from now on.
@@ -98,6 +102,10 @@ pub(crate) enum Updated {
     Generations(Generations),
     /// This replica has its vote again (R3).
     Rejoined,
+    /// The numbers of pairs (N7).
+    Meetings(Vec<PairNumber>),
+    /// Whether slots are guarded (N12).
+    Guards,
     /// This replica is quarantined.
     Quarantine,
     /// This checkpoint is active.
@@ -183,6 +191,7 @@ impl Coordinator {
             quarantines: VecDeque::new(),
             generations: VecDeque::new(),
             rejoined: None,
+            of_meetings: VecDeque::new(),
         }
     }
 

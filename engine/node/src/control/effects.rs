@@ -79,7 +79,7 @@ impl Control {
                 return Some(DiskWork::ReadAccepts { to, from, through });
             }
             Effect::WantCheckpoint { from, chosen } => self.tell_checkpoint_needed(from, chosen, at, out),
-            Effect::Alarm(alarm) => out.tell(Output::Alarm(alarm)),
+            Effect::Alarm(alarm) => self.take_alarm(alarm, at, out),
         }
         None
     }

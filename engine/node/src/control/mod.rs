@@ -14,6 +14,8 @@
 //! | `replay.rs` | slots that recovery found |
 //! | `hand_over.rs` | another replica is made the leader |
 //! | `read_permits.rs` | reads that wait until what they read may be told |
+//! | `meetings.rs` | how a disk is noticed that was set back to an older copy |
+//! | `set_back.rs` | what follows from that |
 //! | `rejoin.rs` | what operators read of a replica whose disk was lost |
 //! | `checkpoint_schedule.rs` | when a checkpoint is taken, and that it becomes active |
 //! | `checkpoint_schedule/space.rs` | whether a checkpoint would fit, and how much of the log is kept beside it |
@@ -32,10 +34,12 @@ mod effects;
 mod election_timer;
 mod hand_over;
 mod lease;
+mod meetings;
 mod read_permits;
 mod rejoin;
 mod replay;
 mod run_on;
+mod set_back;
 mod switch;
 mod telling;
 mod versions;
@@ -45,9 +49,9 @@ use alloc::vec::Vec;
 
 use assize_consensus::{CheckpointAfter, Docket, RejoinStatus, Role};
 use assize_shards::Finding;
-use assize_wal::{Mark, Quarantine};
+use assize_wal::{Mark, Quarantine, QuarantineKind};
 use assize_wire::canary::{self, Canary};
-use assize_wire::peer::{Chosen, DocketMessage, Generation, Lane, PeerMessage};
+use assize_wire::peer::{Chosen, DocketMessage, Generation, Generations, Lane, PeerMessage};
 use assize_wire::{Ballot, CoreId, EngineVersion, ReplicaId, Slot, StreamTime};
 
 pub use checkpoint_gathering::{CheckpointEnd, CheckpointFailure};
@@ -66,6 +70,7 @@ use hand_over::Handing;
 pub(crate) use hand_over::HandingToStop;
 pub(crate) use lease::Lease;
 pub use lease::LeaseUse;
+pub(crate) use meetings::Meetings;
 use read_permits::Watcher;
 pub use rejoin::RejoinNotice;
 pub(crate) use replay::Replay;
@@ -91,6 +96,9 @@ pub(crate) struct Control {
     clocks: Clocks,
     logic: Logic,
     replay: Replay,
+    meetings: Meetings,
+    /// Peers that said that their disks were set back.
+    peers_set_back: BTreeSet<ReplicaId>,
     /// Reads that wait for a published slot, and for a lease or a majority.
     watchers: Vec<Watcher>,
     /// Cores that have drained.
@@ -146,6 +154,7 @@ pub(crate) struct ControlParts {
     pub(crate) clocks: Clocks,
     pub(crate) logic: Logic,
     pub(crate) replay: Replay,
+    pub(crate) meetings: Meetings,
     /// Chosen, executed and published through here.
     pub(crate) tip: Chosen,
     /// Accepted through here.
@@ -171,6 +180,9 @@ impl Control {
     pub(crate) fn new(start: ControlParts) -> Control {
         let ControlParts { mut docket, coordinator, election, lease, clocks, logic, replay, .. } = start;
         let ControlParts { tip, mark, failure_domain, quarantined, .. } = start;
+        if coordinator.guards() {
+            docket.guard();
+        }
         if quarantined {
             docket.quarantine();
         }
@@ -182,6 +194,8 @@ impl Control {
             clocks,
             logic,
             replay,
+            meetings: start.meetings,
+            peers_set_back: BTreeSet::new(),
             watchers: Vec::new(),
             drained_cores: Vec::new(),
             mark,
@@ -247,8 +261,16 @@ impl Control {
     }
 
     /// A peer's control core has something to say.
-    pub(crate) fn handle_peer(&mut self, from: ReplicaId, message: FromPeer, at: &Standing) {
+    pub(crate) fn handle_peer(
+        &mut self,
+        from: ReplicaId,
+        message: FromPeer,
+        at: &Standing,
+        out: &mut Outbox,
+    ) {
         match message {
+            FromPeer::Meeting(meeting) => self.take_meeting(from, meeting, at, out),
+            _ if !self.meetings.is_open(from) => {}
             FromPeer::Docket { clock_ns, generations, message } => {
                 self.docket.handle_generations(&generations);
                 self.take_docket_message(from, clock_ns, message, at);
@@ -289,21 +311,31 @@ impl Control {
         at: &Standing,
         out: &mut Outbox,
     ) {
-        self.docket.handle_connected(peer, generation);
-        self.coordinator.handle_connected(peer);
+        let mut met = Generations::default();
+        met.learn(peer, generation);
+        self.docket.handle_generations(&met);
+        self.meetings.handle_connected(peer, generation);
+        self.step_meetings(at, out);
         self.logic.handle_connected(peer, has);
         self.take_failure_domain(peer, failure_domain, at, out);
     }
 
     /// It cannot any more.
     pub(crate) fn handle_disconnected(&mut self, peer: ReplicaId) {
+        self.logic.handle_disconnected(peer);
+        if self.meetings.handle_disconnected(peer) {
+            self.part_from(peer);
+        }
+    }
+
+    /// The Dockets talk no more.
+    fn part_from(&mut self, peer: ReplicaId) {
         if self.docket.leader() == Some(peer) {
             self.election.handle_leader_gone();
         }
         self.docket.handle_disconnected(peer);
         self.clocks.forget(peer);
         self.coordinator.handle_disconnected(peer);
-        self.logic.handle_disconnected(peer);
     }
 
     /// A peer says what it shares with others when it fails. Once every peer has, the operator is told if too few
@@ -344,6 +376,7 @@ impl Control {
         let short = lasts.is_some_and(|until| at.now.monotonic_ns < until);
         self.docket.handle_short_of_room(short);
         let mut any = self.take_superblock_updates(at, out);
+        any |= self.step_meetings(at, out);
         any |= self.step_election(log, at, out);
         any | self.form_slot(log.takes_flag, at)
     }
@@ -356,8 +389,9 @@ impl Control {
                 Updated::Promise(ballot) => self.docket.handle_promise_durable(ballot),
                 Updated::Generations(known) => self.docket.handle_generations_durable(known),
                 Updated::Rejoined => self.docket.handle_rejoin_ended(),
+                Updated::Meetings(numbers) => self.meetings.handle_durable(&numbers),
                 // It is acted on already.
-                Updated::Quarantine => {}
+                Updated::Quarantine | Updated::Guards => {}
                 Updated::TakenOver(slot) => out.tell(Output::StartAgain(StartAgain::From(slot))),
                 Updated::Spoiled => out.tell(Output::StartAgain(StartAgain::Rebuild)),
                 Updated::Checkpoint(active, end) => {
@@ -415,7 +449,9 @@ impl Control {
         let clock = wall_ns.saturating_add_signed(self.told_clock_ahead_ns);
         let ahead_ns = self.docket.tip_time().0.saturating_sub(clock);
         if ahead_ns <= 2 * self.clocks.skew_ns() {
-            self.time_ahead = None;
+            if let Some((_, Some(_told))) = self.time_ahead.take() {
+                out.tell(Output::StreamTimeRight);
+            }
             return false;
         }
         let (since, told) = self.time_ahead.get_or_insert((now, None));
@@ -432,7 +468,9 @@ impl Control {
     fn watch_clocks(&mut self, at: &Standing, out: &mut Outbox) -> bool {
         let Now { wall_ns, monotonic_ns: now } = at.now;
         let Some(clocks) = self.clocks.apart(wall_ns, now) else {
-            self.clocks_apart = None;
+            if let Some((_, Some(_told))) = self.clocks_apart.take() {
+                out.tell(Output::ClocksTogether);
+            }
             return false;
         };
         let (since, told) = self.clocks_apart.get_or_insert((now, None));
@@ -483,7 +521,7 @@ impl Control {
         }
         let election = self.election.next_due(role, self.docket.is_outstanding() || has_unwritten);
         let handing = [self.handing.as_ref().map(Handing::until), self.hand_over_until];
-        let others = [self.lease.next_due(), self.coordinator.next_due()];
+        let others = [self.lease.next_due(), self.coordinator.next_due(), self.meetings.next_due()];
         others.into_iter().chain(handing).flatten().chain([election]).min()
     }
 
@@ -517,9 +555,16 @@ impl Control {
     /// A core has found something that puts this replica in doubt (C5). Makes it durable, gives up leading, and tells
     /// every core.
     fn take_doubt(&mut self, quarantine: Quarantine, at: &Standing, out: &mut Outbox) {
-        if core::mem::replace(&mut self.doubted, true) {
-            return;
+        if self.docket.is_guarding() {
+            // The others may have computed rightly, from another log (N13).
+            self.withdraw(QuarantineKind::OnlyCopy, at, out);
+        } else if !self.doubted {
+            self.quarantine(quarantine, at, out);
         }
+    }
+
+    fn quarantine(&mut self, quarantine: Quarantine, at: &Standing, out: &mut Outbox) {
+        self.doubted = true;
         out.tell(Output::Quarantined(quarantine));
         self.coordinator.write_quarantine(quarantine);
         self.coordinator.handle_quarantine();

@@ -2,6 +2,7 @@
 
 use alloc::sync::Arc;
 
+use assize_wal::QuarantineKind;
 use assize_wire::Ballot;
 use assize_wire::ShardId;
 use assize_wire::canary::{self, Canary};
@@ -25,6 +26,7 @@ impl Control {
         any |= self.tell_chosen_slots(at, out);
         any |= self.tell_published(out);
         any |= self.step_checkpoints(at, out);
+        self.write_meetings(at);
         any |= self.tell_rejoin(out);
         any |= self.tell_clock(at, out);
         any | self.tell_leading(at, out)
@@ -108,6 +110,10 @@ impl Control {
         let mut any = false;
         self.coordinator.handle_time(self.docket.watermarks().published, at.now.monotonic_ns);
         if let Some(TakeOver { from, offer, anew }) = self.coordinator.poll_take_over() {
+            if self.docket.is_guarding() {
+                // Nothing shows that the checkpoint comes of the log that is here (N12).
+                return self.withdraw(QuarantineKind::OnlyCopy, at, out);
+            }
             any = true;
             let CheckpointOffer { slot, time, .. } = offer;
             out.tell(Output::TakingOver { from, slot });

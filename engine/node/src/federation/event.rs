@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use assize_wal::BlockBuffer;
 use assize_wire::peer::{
-    CheckpointTold, DocketMessage, Generation, Generations, Lane, PartItem, PeerPorts, PeerRefused,
+    CheckpointTold, DocketMessage, Generation, Generations, Lane, Meeting, PartItem, PeerPorts, PeerRefused,
 };
 use assize_wire::{Hash, LogicVersion, ReplicaId, Slot, Speaks};
 
@@ -94,6 +94,8 @@ pub(crate) enum FromPeer {
     CheckpointWanted(Slot),
     /// Control lane: the peer's logs have no room.
     ShortOfRoom,
+    /// The number of this pair of replicas.
+    Meeting(Meeting),
     /// Shard lane: a stripe, as the payload of a record to be logged.
     Stripe(BlockBuffer),
     /// Shard lane: the peer wants this stripe.

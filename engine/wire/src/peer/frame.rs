@@ -38,6 +38,8 @@ pub enum PeerKind {
     CheckpointWanted = 18,
     /// Control lane: the sender's logs have no room, which only a checkpoint makes.
     ShortOfRoom = 19,
+    /// Control lane: the number by which a disk shows that it was set back.
+    Meeting = 20,
     /// Shard lane: a sealed stripe.
     Stripe = 32,
     /// Shard lane: send me this stripe.
@@ -62,7 +64,7 @@ pub enum PeerKind {
 
 impl PeerKind {
     /// All of them.
-    pub const ALL: [PeerKind; 20] = [
+    pub const ALL: [PeerKind; 21] = [
         PeerKind::Hello,
         PeerKind::Welcome,
         PeerKind::Proof,
@@ -73,6 +75,7 @@ impl PeerKind {
         PeerKind::Checkpoint,
         PeerKind::CheckpointWanted,
         PeerKind::ShortOfRoom,
+        PeerKind::Meeting,
         PeerKind::Stripe,
         PeerKind::StripeWanted,
         PeerKind::StripeMissing,

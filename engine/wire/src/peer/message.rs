@@ -10,7 +10,7 @@ use rkyv::ser::allocator::SubAllocator;
 
 use super::checkpoint::{CheckpointRecord, CheckpointTold};
 use super::frame::{Said, write_message_frame};
-use super::{DocketMessage, Generations, PeerFrame, PeerKind, PeerMessageError, trial, v6};
+use super::{DocketMessage, Generations, Meeting, PeerFrame, PeerKind, PeerMessageError, trial, v6};
 use crate::limits::{PEER_PART_BYTES_MAX, PEER_SLOTS_MAX, STRIPE_BYTES_MAX};
 use crate::{EngineVersion, Hash, Slot};
 
@@ -32,6 +32,8 @@ pub enum PeerMessage<'a> {
     CheckpointWanted(Slot),
     /// Control lane: my logs have no room for what is accepted; a checkpoint would make some.
     ShortOfRoom,
+    /// Control lane: our number, as my disk has it.
+    Meeting(Meeting),
     /// Shard lane: a sealed stripe. What is wrong inside it is found by those who evaluate it (D4).
     Stripe {
         /// Its bytes, at most [`STRIPE_BYTES_MAX`].
@@ -94,6 +96,7 @@ impl<'a> PeerMessage<'a> {
             PeerMessage::Checkpoint(_) => PeerKind::Checkpoint,
             PeerMessage::CheckpointWanted(_) => PeerKind::CheckpointWanted,
             PeerMessage::ShortOfRoom => PeerKind::ShortOfRoom,
+            PeerMessage::Meeting(_) => PeerKind::Meeting,
             PeerMessage::Stripe { .. } => PeerKind::Stripe,
             PeerMessage::StripeWanted(_) => PeerKind::StripeWanted,
             PeerMessage::StripeMissing(_) => PeerKind::StripeMissing,

@@ -9,6 +9,7 @@ mod error;
 mod frame;
 mod generation;
 mod hello;
+mod meeting;
 mod message;
 mod refused;
 mod trial;
@@ -23,5 +24,6 @@ pub use frame::{
 };
 pub use generation::{Generation, Generations};
 pub use hello::{Lane, PeerHello, PeerIdentity, PeerPorts, PeerProof, PeerWelcome};
+pub use meeting::Meeting;
 pub use message::PeerMessage;
 pub use refused::{PeerRedirect, PeerRefusal, PeerRefused};

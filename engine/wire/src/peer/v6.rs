@@ -13,7 +13,7 @@ use rkyv::{Archive, Serialize};
 
 use super::generation::Generations;
 use super::{
-    CheckpointOffer, CheckpointRecord, CheckpointTold, Chosen, DocketMessage, Generation, PartItem,
+    CheckpointOffer, CheckpointRecord, CheckpointTold, Chosen, DocketMessage, Generation, Meeting, PartItem,
     PeerMessage, PeerMessageError, Promised,
 };
 use crate::limits::{
@@ -78,6 +78,12 @@ pub(super) enum Message<'a> {
         slot: u64,
         index: u64,
         item: Item,
+    },
+    Meeting {
+        number: u32,
+        wanted: u32,
+        ready: bool,
+        set_back: bool,
     },
 }
 
@@ -295,6 +301,9 @@ impl<'a> Message<'a> {
             },
             PeerMessage::CheckpointWanted(slot) => Message::CheckpointWanted { slot: slot.0 },
             PeerMessage::ShortOfRoom => Message::ShortOfRoom,
+            &PeerMessage::Meeting(Meeting { number, wanted, ready, set_back }) => {
+                Message::Meeting { number, wanted, ready, set_back }
+            }
             PeerMessage::Stripe { .. } => Message::Stripe,
             PeerMessage::StripeWanted(hash) => Message::StripeWanted { hash: hash.0 },
             PeerMessage::StripeMissing(hash) => Message::StripeMissing { hash: hash.0 },
@@ -420,6 +429,12 @@ impl ArchivedMessage<'_> {
                 PeerMessage::CheckpointWanted(Slot(slot.to_native()))
             }
             ArchivedMessage::ShortOfRoom => PeerMessage::ShortOfRoom,
+            &ArchivedMessage::Meeting { number, wanted, ready, set_back } => PeerMessage::Meeting(Meeting {
+                number: number.into(),
+                wanted: wanted.into(),
+                ready,
+                set_back,
+            }),
             ArchivedMessage::Stripe => PeerMessage::Stripe { bytes: tail },
             ArchivedMessage::StripeWanted { hash } => PeerMessage::StripeWanted(Hash(*hash)),
             ArchivedMessage::StripeMissing { hash } => PeerMessage::StripeMissing(Hash(*hash)),

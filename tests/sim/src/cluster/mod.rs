@@ -11,6 +11,7 @@
 //! | `world.rs` | all of it with the checkers: [`ClusterWorld`] |
 //! | `faults.rs` | what goes wrong, and what must be survivable |
 //! | `hand_overs.rs` | leaders that an operator has hand over |
+//! | `set_back.rs` | a disk that is replaced by an older copy |
 //! | `depose.rs` | leaders that are deposed without knowing it |
 //! | `options.rs` | what a seed draws |
 //! | `scenario.rs` | a run from its beginning to its end |
@@ -26,6 +27,7 @@ pub mod options;
 mod peers;
 pub mod runner;
 pub mod scenario;
+mod set_back;
 mod spoil;
 pub mod world;
 
@@ -98,6 +100,7 @@ impl Cluster {
                     lost_disks: options.faults.lost_disk_percent > 0,
                     diverges: std::array::from_fn(goes_wrong),
                     spoiled: options.spoiler.is_some(),
+                    set_back: false,
                 };
                 replica.spoils_parts = options.spoiler == Some(at as u8);
                 replica

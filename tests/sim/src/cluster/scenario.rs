@@ -5,7 +5,7 @@ use assize_wal::memory::Random;
 
 use super::faults::FaultHabits;
 use super::options::ClusterOptions;
-use super::runner::Kind;
+use super::runner::{Kind, STEPS};
 use super::world::ClusterWorld;
 use crate::options::Faults;
 
@@ -51,6 +51,10 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
         options.faults.all_ahead_one_in = [1500, 4000][apart.below(2) as usize];
         options.faults.skew_one_in = 0;
     }
+    let mut apart = Random(seed ^ 0x5e7b_ac00);
+    if everything && options.replicas > 1 && apart.below(5) == 0 {
+        options.set_back = Some((apart.below(options.replicas.into()) as usize, apart.below(STEPS)));
+    }
     options
 }
 
@@ -61,11 +65,18 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
 #[must_use]
 pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     let mut world = ClusterWorld::format(options, seed);
+    let mut copy = None;
     while world.cluster.steps < steps {
+        if let Some((at, _)) = options.set_back.filter(|(_, step)| *step == world.cluster.steps) {
+            copy = Some((at, world.copy_disk(at)));
+        }
         world.act_and_step();
     }
     world.calm();
     world.finish();
+    if let Some((at, copy)) = copy {
+        world.set_back(at, copy);
+    }
     world.submit_one_more();
     world.count();
     world.stop_all();

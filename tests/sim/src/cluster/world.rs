@@ -142,6 +142,10 @@ impl ClusterWorld {
     /// The checkers look at what a replica did.
     pub(super) fn observe(&mut self, at: usize) {
         let replica = &mut self.cluster.replicas[at];
+        if replica.expected.set_back {
+            // Its disk counts as lost: what is chosen with its vote is found out at the others.
+            return;
+        }
         let marks = replica.watermarks();
         if marks.chosen != self.marks[at].chosen {
             trace!("replica {at}: {marks:?}");

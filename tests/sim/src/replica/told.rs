@@ -48,6 +48,8 @@ impl Replica {
             Output::ClockContradicted(contradicted) => {
                 self.seen.contradicted += u64::from(contradicted);
             }
+            Output::ClocksTogether | Output::StreamTimeRight | Output::PeerReplaced(_) => {}
+            Output::PeerSetBack(peer) => hold!("set back", self.expected.lost_disks, "N9: replica {peer}"),
             Output::ClocksApart(_) => self.seen.clocks_apart += 1,
             Output::StreamTimeAhead { .. } => self.seen.time_ahead += 1,
             Output::CopiesMissing { .. } => self.seen.copies_missing += 1,
@@ -82,7 +84,10 @@ impl Replica {
     pub(super) fn alarmed(&mut self, alarm: &Alarm) {
         match alarm {
             Alarm::TimeAhead { .. } => self.seen.contradicted += 1,
-            Alarm::Conflict { .. } | Alarm::SplitLog { .. } | Alarm::Unchained { .. } => panic!("{alarm}"),
+            Alarm::Overruled { .. }
+            | Alarm::Conflict { .. }
+            | Alarm::SplitLog { .. }
+            | Alarm::Unchained { .. } => panic!("{alarm}"),
         }
     }
 

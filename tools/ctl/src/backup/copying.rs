@@ -115,7 +115,7 @@ pub(super) fn copy(
         let mut pins = if runs { Some(Pins::new(from)?) } else { None };
         copier.copy_from(pins.as_ref().map_or_else(|| from.clone(), Pins::directory));
         let before = superblock_in(from.root())?;
-        if let Some(quarantine) = before.quarantine {
+        if let Some(quarantine) = before.quarantine.filter(|quarantine| !quarantine.keeps_disk()) {
             return Err(BackupError::Quarantined(quarantine).into());
         }
         if before.rejoins {

@@ -148,6 +148,10 @@ impl Replica {
 /// The last slot that is known to be chosen and can be evaluated: what was published was chosen, whether or not a later
 /// record says so.
 pub(crate) fn known_chosen(recovered: &Recovered, agreed: &Agreed) -> Slot {
+    if recovered.may_be_only_copy {
+        // No peer can say any more whether the last slots were chosen, so they count.
+        return recovered.accepted_through;
+    }
     recovered.chosen.max(published(recovered, agreed)).min(recovered.accepted_through)
 }
 

@@ -4,13 +4,14 @@
 use crate::messages::{ActiveCheckpoint, PartFailure};
 use alloc::format;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 use assize_wal::superblock::CheckpointRef;
 use assize_wal::{Completion, DeviceError, Operation, Quarantine};
 use assize_wire::peer::Generations;
 use assize_wire::{Ballot, Hash, ReplicaId, Slot};
 
-use super::{CheckpointEnd, CheckpointFailure, Coordinator, Gathering, Stage, Updated};
+use super::{CheckpointEnd, CheckpointFailure, Coordinator, Gathering, PairNumber, Stage, Updated};
 
 impl Coordinator {
     /// Whether a checkpoint is being taken, compared, written or taken over.
@@ -93,8 +94,47 @@ impl Coordinator {
 
     /// What is known of disks is to be durable before a replica that rejoins is told anything (R3).
     pub(crate) fn write_generations(&mut self, known: Generations) {
-        let sequence = self.superblock.handle_update(|superblock| superblock.generations = known);
+        let sequence = self.superblock.handle_update(|superblock| {
+            for (peer, number) in (0..).map(ReplicaId).zip(&mut superblock.meetings) {
+                if superblock.generations.of(peer) != known.of(peer) {
+                    *number = 0;
+                }
+            }
+            superblock.generations = known;
+        });
         self.generations.push_back((sequence, known));
+    }
+
+    /// A number is durable before its peer is told (N7).
+    pub(crate) fn write_meetings(&mut self, numbers: Vec<PairNumber>) {
+        let sequence = self.superblock.handle_update(|superblock| {
+            for pair in numbers.iter().filter(|pair| superblock.generations.of(pair.peer) == pair.disk) {
+                superblock.meetings[usize::from(pair.peer.0)] = pair.number;
+            }
+        });
+        self.of_meetings.push_back((sequence, Updated::Meetings(numbers)));
+    }
+
+    /// Whether a start guards the slots that it finds (N12).
+    pub(crate) fn guards(&self) -> bool {
+        self.superblock.latest().guards
+    }
+
+    pub(crate) fn write_guards(&mut self, guards: bool) {
+        if guards != self.guards() {
+            let sequence = self.superblock.handle_update(|superblock| superblock.guards = guards);
+            self.of_meetings.push_back((sequence, Updated::Guards));
+        }
+    }
+
+    /// Whether a peer's checkpoint is on its way here.
+    pub(crate) fn is_taking_over(&self) -> bool {
+        matches!(self.stage, Stage::Fetching { .. })
+    }
+
+    /// No peer's checkpoint is to take the place of what is here (N13).
+    pub(crate) fn give_up_rebuilding(&mut self) {
+        (self.rebuilds, self.take_over) = (false, None);
     }
 
     /// This replica has its vote again, from a start on, too (R3).
@@ -110,6 +150,9 @@ impl Coordinator {
         }
         if let Some((_, known)) = self.generations.pop_front_if(|(sequence, _)| *sequence == updated) {
             return Some(Updated::Generations(known));
+        }
+        if let Some((_, what)) = self.of_meetings.pop_front_if(|(sequence, _)| *sequence == updated) {
+            return Some(what);
         }
         if self.rejoined.take_if(|sequence| *sequence == updated).is_some() {
             return Some(Updated::Rejoined);

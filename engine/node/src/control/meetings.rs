@@ -1,0 +1,264 @@
+//! How a disk is noticed that was set back to an older copy, with promises and accepts missing (N7 to N10).
+//!
+//! * N7: Each pair of replicas has a number in both superblocks. A replica writes k + 1 only after the other has said
+//!   that k is on its disk. So the two never differ by more than one, whoever crashes when.
+//! * N8: The pair raises it by two when they connect, and every [`RAISE_NS`] after that.
+//! * N9: Their Dockets talk only while the numbers fit. A replica that is told two more than it has was set back. Only
+//!   that replica draws the conclusion: to the other one, a message that was held up for long would look the same.
+//! * N10: After a start a replica talks to no Docket until it has compared numbers with every peer, or has waited for
+//!   them. Otherwise it could vote with a peer that knows nothing, a moment before it meets one that does.
+
+use alloc::vec::Vec;
+
+use assize_wal::Superblock;
+use assize_wire::ReplicaId;
+use assize_wire::peer::{Generation, Meeting};
+
+/// The numbers of this replica with each peer.
+#[derive(Debug)]
+pub(crate) struct Meetings {
+    own: ReplicaId,
+    pairs: Vec<Pair>,
+    wait: Wait,
+    raise_at: u64,
+    /// An update of the superblock is under way: one at a time, so that a promise waits behind no more than that.
+    writing: bool,
+    set_back: bool,
+    /// This replica takes part in nothing any more.
+    withdrawn: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Wait {
+    For(u64),
+    Until(u64),
+    Over,
+}
+
+#[derive(Debug)]
+struct Pair {
+    durable: PairNumber,
+    wanted: u32,
+    /// The peer has told its number since this start.
+    compared: bool,
+    link: Option<Link>,
+}
+
+/// What was said on the present connection.
+#[derive(Debug, Default)]
+struct Link {
+    said: Option<Meeting>,
+    told: Option<Meeting>,
+    open: bool,
+}
+
+/// The number with one disk of a peer. It begins at 0 with each new disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct PairNumber {
+    pub(super) peer: ReplicaId,
+    pub(super) disk: Generation,
+    pub(super) number: u32,
+}
+
+/// What is to be done, in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    Say(ReplicaId, Meeting),
+    /// The Docket may talk to this disk of the peer.
+    Open(ReplicaId, Generation),
+    /// It may no longer.
+    Close(ReplicaId),
+}
+
+impl Meetings {
+    /// As a start finds them. It waits for its peers for `wait_ns`.
+    pub(crate) fn new(superblock: &Superblock, replicas: u8, wait_ns: u64) -> Meetings {
+        let pair = |peer: ReplicaId| {
+            let (disk, number) = (superblock.generations.of(peer), superblock.meetings[usize::from(peer.0)]);
+            Pair { durable: PairNumber { peer, disk, number }, wanted: number, compared: false, link: None }
+        };
+        let (own, kind) = (superblock.replica, superblock.quarantine.map(|quarantine| quarantine.kind));
+        Meetings {
+            own,
+            pairs: (0..replicas).map(ReplicaId).filter(|peer| *peer != own).map(pair).collect(),
+            wait: Wait::For(wait_ns),
+            raise_at: 0,
+            writing: false,
+            set_back: kind == Some(assize_wal::QuarantineKind::SetBack),
+            withdrawn: superblock.quarantine.is_some_and(|quarantine| quarantine.keeps_disk()),
+        }
+    }
+
+    pub(super) fn handle_connected(&mut self, peer: ReplicaId, disk: Generation) {
+        let pair = self.pair(peer);
+        if pair.durable.disk != disk {
+            pair.durable = PairNumber { peer, disk, number: 0 };
+        }
+        pair.wanted = pair.durable.number.saturating_add(2);
+        pair.link = Some(Link::default());
+    }
+
+    /// Says whether the Dockets talked.
+    pub(super) fn handle_disconnected(&mut self, peer: ReplicaId) -> bool {
+        self.pair(peer).link.take().is_some_and(|link| link.open)
+    }
+
+    /// Says whether it shows that this replica's disk was set back.
+    pub(super) fn handle_told(&mut self, peer: ReplicaId, told: Meeting) -> bool {
+        let pair = self.pair(peer);
+        let Some(link) = &mut pair.link else { return false };
+        link.told = Some(told);
+        pair.wanted = pair.wanted.max(told.wanted);
+        // A peer that is behind will say that it was set back, and that is to be heard before the wait ends.
+        pair.compared |= told.set_back || pair.fitting().is_some();
+        let behind = told.number.saturating_sub(pair.durable.number) >= 2;
+        self.set_back |= behind;
+        behind
+    }
+
+    /// From now on this replica takes part in nothing. False if that was so before.
+    pub(super) fn withdraw(&mut self) -> bool {
+        !core::mem::replace(&mut self.withdrawn, true)
+    }
+
+    pub(super) fn is_open(&mut self, peer: ReplicaId) -> bool {
+        !self.withdrawn && self.pair(peer).link.as_ref().is_some_and(|link| link.open)
+    }
+
+    pub(super) fn poll(&mut self, now: u64) -> Option<Step> {
+        self.wait = match self.wait {
+            _ if self.pairs.iter().all(|pair| pair.compared) => Wait::Over,
+            Wait::For(wait_ns) => Wait::Until(now + wait_ns),
+            Wait::Until(end) if now >= end => Wait::Over,
+            wait => wait,
+        };
+        if now >= self.raise_at {
+            self.raise_at = now + RAISE_NS;
+            for pair in self.pairs.iter_mut().filter(|pair| pair.durable.peer > self.own) {
+                pair.wanted = pair.wanted.max(pair.durable.number.saturating_add(2));
+            }
+        }
+        let ready = self.wait == Wait::Over && !self.withdrawn && !self.set_back;
+        self.pairs.iter_mut().find_map(|pair| pair.poll(ready, self.set_back))
+    }
+
+    /// The numbers that the superblock is to have next.
+    pub(super) fn poll_write(&mut self) -> Option<Vec<PairNumber>> {
+        if self.writing || self.withdrawn {
+            return None;
+        }
+        let raised: Vec<PairNumber> = self.pairs.iter().filter_map(Pair::raised).collect();
+        self.writing = !raised.is_empty();
+        self.writing.then_some(raised)
+    }
+
+    pub(super) fn handle_durable(&mut self, numbers: &[PairNumber]) {
+        self.writing = false;
+        for number in numbers {
+            let pair = self.pair(number.peer);
+            if pair.durable.disk == number.disk {
+                pair.durable = *number;
+            }
+        }
+    }
+
+    /// When the wait after the start ends. Raises need no timer of their own: heartbeats come more often.
+    pub(super) fn next_due(&self) -> Option<u64> {
+        match self.wait {
+            Wait::Until(end) => Some(end),
+            Wait::For(_) | Wait::Over => None,
+        }
+    }
+
+    fn pair(&mut self, peer: ReplicaId) -> &mut Pair {
+        self.pairs.iter_mut().find(|pair| pair.durable.peer == peer).expect("it is a peer")
+    }
+}
+
+impl Pair {
+    /// What the peer told last, if its number fits the one here.
+    fn fitting(&self) -> Option<Meeting> {
+        self.link.as_ref()?.told.filter(|told| told.number.abs_diff(self.durable.number) <= 1)
+    }
+
+    fn raised(&self) -> Option<PairNumber> {
+        let number = self.durable.number;
+        let may = self.fitting()?.number >= number && number < self.wanted;
+        may.then(|| PairNumber { number: number + 1, ..self.durable })
+    }
+
+    fn poll(&mut self, ready: bool, set_back: bool) -> Option<Step> {
+        let PairNumber { peer, disk, number } = self.durable;
+        let open = ready && self.fitting().is_some_and(|told| told.ready);
+        let (link, meeting) = (self.link.as_mut()?, Meeting { number, wanted: self.wanted, ready, set_back });
+        if link.said.replace(meeting) != Some(meeting) {
+            return Some(Step::Say(peer, meeting));
+        }
+        let step = if open { Step::Open(peer, disk) } else { Step::Close(peer) };
+        (core::mem::replace(&mut link.open, open) != open).then_some(step)
+    }
+}
+
+/// A copy of a running disk is noticed once it is this old. The numbers last for 680 years.
+const RAISE_NS: u64 = 10_000_000_000;
+
+#[cfg(test)]
+mod tests {
+    use assize_wire::ClusterId;
+
+    use super::*;
+
+    const WAIT_NS: u64 = 100;
+
+    /// Replicas 0 and 1 of three start with these numbers, and connect. The third is away.
+    fn connected(numbers: [u32; 2]) -> [Meetings; 2] {
+        [0, 1].map(|own: u8| {
+            let mut superblock = Superblock::first(ClusterId(1), ReplicaId(own), 0, 0);
+            superblock.meetings[usize::from(1 - own)] = numbers[usize::from(own)];
+            let mut meetings = Meetings::new(&superblock, 3, WAIT_NS);
+            meetings.handle_connected(ReplicaId(1 - own), Generation::NONE);
+            meetings
+        })
+    }
+
+    /// They say and write all that they want to: their numbers, and whether their Dockets talk.
+    fn talk(both: &mut [Meetings; 2], now: u64) -> ([u32; 2], bool) {
+        let numbers = |both: &[Meetings; 2]| both.each_ref().map(|one| one.pairs[0].durable.number);
+        for at in [0, 1].repeat(10) {
+            while let Some(step) = both[at].poll(now) {
+                if let Step::Say(_, meeting) = step {
+                    both[1 - at].handle_told(ReplicaId(at as u8), meeting);
+                }
+            }
+            while let Some(raised) = both[at].poll_write() {
+                both[at].handle_durable(&raised);
+                assert!(numbers(both)[0].abs_diff(numbers(both)[1]) <= 1, "N7");
+            }
+        }
+        (numbers(both), both[0].is_open(ReplicaId(1)) || both[1].is_open(ReplicaId(0)))
+    }
+
+    #[test]
+    fn n8_n10_a_pair_counts_on_and_talks_once_it_has_waited_for_the_third() {
+        let mut both = connected([7, 6]);
+        assert_eq!(talk(&mut both, 0), ([9, 9], false));
+        assert_eq!(talk(&mut both, WAIT_NS), ([9, 9], true));
+        assert_eq!(talk(&mut both, RAISE_NS), ([11, 11], true));
+    }
+
+    #[test]
+    fn n9_two_behind_is_set_back() {
+        let mut both = connected([7, 5]);
+        talk(&mut both, 0);
+        assert_eq!(talk(&mut both, RAISE_NS), ([7, 5], false));
+        assert_eq!(both.map(|one| one.set_back), [false, true]);
+    }
+
+    #[test]
+    fn r3_a_new_disk_begins_at_zero() {
+        let mut both = connected([7, 0]);
+        both[0].handle_connected(ReplicaId(1), Generation::rejoined(1));
+        talk(&mut both, 0);
+        assert_eq!(talk(&mut both, WAIT_NS), ([2, 2], true));
+    }
+}

@@ -1,0 +1,102 @@
+//! What follows when a disk was set back to an older copy; `meetings.rs` notices it (N11 to N13).
+//!
+//! * N11: The replica that was set back withdraws for good: it promises and accepts nothing. It comes back as one whose
+//!   disk was lost (R3).
+//! * N12: Its peers *guard* the slots that they hold, until a later slot is chosen on top of them. It may have voted
+//!   with a replica that knew nothing, against what it had accepted here. A replica that would have to give up a
+//!   guarded slot withdraws instead, and so does one that meets a second log (P6, P7): it may hold the only copy.
+//! * N13: The disk of a replica that has withdrawn stays as it is. `assize rebuild` refuses it.
+
+use assize_consensus::Alarm;
+use assize_wal::{Quarantine, QuarantineKind};
+use assize_wire::ReplicaId;
+use assize_wire::peer::{Lane, Meeting, PeerMessage};
+
+use super::Control;
+use super::meetings::Step;
+use crate::notices::Output;
+use crate::outbox::{Outbox, To};
+use crate::standing::Standing;
+
+impl Control {
+    pub(super) fn take_meeting(
+        &mut self,
+        from: ReplicaId,
+        meeting: Meeting,
+        at: &Standing,
+        out: &mut Outbox,
+    ) {
+        if self.meetings.handle_told(from, meeting) {
+            self.withdraw(QuarantineKind::SetBack, at, out);
+        }
+        if meeting.set_back && self.peers_set_back.insert(from) {
+            out.tell(Output::PeerSetBack(from));
+            self.docket.guard();
+            // The peer's outcomes of another log may be what put this replica in doubt.
+            if self.doubted || self.coordinator.is_taking_over() {
+                self.withdraw(QuarantineKind::OnlyCopy, at, out);
+            }
+        }
+        // The peer's Docket may speak next.
+        self.step_meetings(at, out);
+    }
+
+    /// Tells peers the numbers, and lets the Docket talk to those whose numbers fit. True if there was anything.
+    pub(super) fn step_meetings(&mut self, at: &Standing, out: &mut Outbox) -> bool {
+        let mut any = false;
+        while let Some(step) = self.meetings.poll(at.now.monotonic_ns) {
+            any = true;
+            match step {
+                Step::Say(peer, meeting) => {
+                    out.say(To::One(peer), Lane::Control, PeerMessage::Meeting(meeting))
+                }
+                Step::Open(peer, disk) => {
+                    if self.peers_set_back.remove(&peer) {
+                        out.tell(Output::PeerReplaced(peer));
+                    }
+                    self.docket.handle_connected(peer, disk);
+                    self.coordinator.handle_connected(peer);
+                }
+                Step::Close(peer) => self.part_from(peer),
+            }
+        }
+        any
+    }
+
+    /// After the Docket's effects: a number belongs to a disk that the superblock knows by then.
+    pub(super) fn write_meetings(&mut self, at: &Standing) {
+        self.coordinator.write_guards(self.docket.is_guarding());
+        if !at.stopping
+            && let Some(numbers) = self.meetings.poll_write()
+        {
+            self.coordinator.write_meetings(numbers);
+        }
+    }
+
+    pub(super) fn take_alarm(&mut self, alarm: Alarm, at: &Standing, out: &mut Outbox) {
+        let is_news = match alarm {
+            Alarm::Unchained { .. } | Alarm::TimeAhead { .. } => true,
+            Alarm::Conflict { .. } | Alarm::SplitLog { .. } | Alarm::Overruled { .. } => {
+                self.withdraw(QuarantineKind::OnlyCopy, at, out)
+            }
+        };
+        if is_news {
+            out.tell(Output::Alarm(alarm));
+        }
+    }
+
+    /// This replica takes part in nothing any more, also after a start. False if that was so before.
+    pub(super) fn withdraw(&mut self, kind: QuarantineKind, at: &Standing, out: &mut Outbox) -> bool {
+        let is_news = self.meetings.withdraw();
+        if is_news {
+            self.coordinator.give_up_rebuilding();
+            self.quarantine(
+                Quarantine { kind, slot: self.docket.tip().slot, ..Quarantine::REBUILD },
+                at,
+                out,
+            );
+            self.step_meetings(at, out);
+        }
+        is_news
+    }
+}
