@@ -47,7 +47,7 @@ impl Steady {
         let mut index = 0;
         // As the Arbiter does it: the look-ups of a block begin before the first of them ends.
         for (keys, hashes) in self.keys.chunks(16).zip(self.hashes.chunks(16)) {
-            black_box(hashes.iter().fold(0, |all, hash| all ^ self.warden.touch(*hash)));
+            hashes.iter().for_each(|hash| self.warden.prefetch(*hash));
             for (key, hash) in keys.iter().zip(hashes) {
                 let Look::Absent(vacancy) = self.warden.look(*hash, *key, 7) else {
                     panic!("a key came twice")

@@ -10,6 +10,8 @@
 
 use alloc::vec::Vec;
 
+use crate::prefetch::prefetch;
+
 /// The index. The caller compares keys and knows the hash of each position.
 pub(crate) struct Index {
     /// 0 is empty; else `position + 1` in the bits of `position_mask`, bits of the hash above them.
@@ -86,6 +88,12 @@ impl Index {
     /// Reads the slot where a probe for `hash` begins. Many of these in a row overlap their cache misses.
     pub(crate) fn touch(&self, hash: u64) -> u32 {
         self.slots[self.home(hash)]
+    }
+
+    /// Asks for that slot without waiting.
+    #[inline]
+    pub(crate) fn prefetch(&self, hash: u64) {
+        prefetch(&self.slots[self.home(hash)]);
     }
 
     /// The position that is probably the one looked for, or else 0. It takes no branch on what it reads: a wrong

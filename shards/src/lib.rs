@@ -22,6 +22,7 @@ pub mod exchange;
 mod index;
 pub mod limits;
 mod partitioner;
+mod prefetch;
 mod published;
 pub mod registrar;
 mod rehearsal;

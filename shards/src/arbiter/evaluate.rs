@@ -26,6 +26,7 @@ use super::pieces::Ending;
 use super::plan::Step;
 use super::{Decision, EntityRef, Loans, Plan, Rules};
 use crate::endings::{DomainEndings, Endings};
+use crate::prefetch::AHEAD;
 use crate::registrar::Entities;
 use crate::warden::Warden;
 use crate::{DuplicateResponse, Evaluated, OrderedSlot, Outcomes};
@@ -103,12 +104,9 @@ impl Arbiter {
         let mut bench = Bench { rules, ordered, bytes, logic, ids, refs, loans, stock };
         self.compose(rules, (ordered, *logic), bytes, steps, warden, |arbiter, index, out| {
             let step = &steps[index as usize];
-            if index.is_multiple_of(RECORDS_TOUCHED) {
-                // A stripe's records are more than the cache keeps since they were looked up.
-                let from = step.entities_from as usize;
-                let next = refs[from..].iter().take(RECORDS_TOUCHED as usize * step.entities as usize);
-                bench.stock.entities.touch_records(next.filter_map(|entity| entity.place().ok()));
-            }
+            // A stripe's records are more than the cache keeps since they were looked up.
+            let later = step.uses().filter_map(|at| refs.get(at + AHEAD)?.place().ok());
+            later.for_each(|record| bench.stock.entities.prefetch_record(record));
             arbiter.run_event(&mut bench, step, index, out)
         })
     }
@@ -329,6 +327,3 @@ fn change_outcome(piece: &mut [u8]) {
 
 /// Before, a response that had decayed in the leader's memory left as a duplicate's answer (C2).
 const RESPONSES_COMPARED_FROM: EngineVersion = EngineVersion(6);
-
-/// Events whose records are brought into the cache together.
-const RECORDS_TOUCHED: u32 = 16;

@@ -5,8 +5,6 @@
 //! its domain
 //! cannot read or that reaches outside the stripe's mask; the deadline; the Warden's capacity.
 
-use core::hint::black_box;
-
 use assize_domain::{EVENT_ENTITIES_MAX, EngineReason, Entities as EntityList, Event};
 use assize_wire::canary::{self, Canary};
 use assize_wire::routing::body_hash;
@@ -15,6 +13,7 @@ use assize_wire::{DomainId, LogicVersions, ShardId};
 
 use super::plan::Step;
 use super::{Decision, EntityRef, Plan, Rules};
+use crate::prefetch::AHEAD;
 use crate::warden::{Look, Refusal, Vacancy, Warden};
 
 /// An event that was read, before the Warden is asked.
@@ -40,7 +39,7 @@ impl Rules {
             }
         }
         let stripe = Stripe::parse((*bytes).as_ref()).ok();
-        let mut events = match stripe.filter(|stripe| stripe.head.events == named.events) {
+        let events = match stripe.filter(|stripe| stripe.head.events == named.events) {
             Some(stripe) => stripe.events(),
             // Not the stripe that was ordered: as many unreadable events as the manifest counted, on every replica.
             None => {
@@ -49,35 +48,34 @@ impl Rules {
             }
         };
         let mut offset = STRIPE_HEADER_BYTES as u32;
-        let mut block: [Option<Read<'_>>; BLOCK_EVENTS] = [None; BLOCK_EVENTS];
+        let mut events = events.fuse();
+        // Events that were read and whose look-ups are announced, by their index.
+        let mut ahead: [Option<Read<'_>>; AHEAD] = [None; AHEAD];
+        let mut count = 0;
         loop {
-            let mut count = 0;
-            for (place, event) in block.iter_mut().zip(&mut events) {
-                count += 1;
-                *place = event.ok().map(|event| {
-                    let hash = warden.hash(event.key());
-                    let at = offset;
+            let index = plan.steps.len();
+            while count < index + AHEAD
+                && let Some(event) = events.next()
+            {
+                ahead[count % AHEAD] = event.ok().map(|event| {
+                    let (hash, at) = (warden.hash(event.key()), offset);
+                    warden.prefetch(hash);
                     offset += event.bytes().len() as u32;
                     Read { event, offset: at, hash, body: body_hash(&event, self.body_seed) }
                 });
+                count += 1;
             }
-            if count == 0 {
-                break;
+            if index == count {
+                return;
             }
-            // All look-ups of the block begin here before the first ends below, so their cache misses overlap.
-            let hashes = block[..count].iter().flatten().map(|read| read.hash);
-            black_box(hashes.fold(0, |all, hash| all ^ warden.touch(hash)));
-            warden.touch_oldest(count);
-            for read in &block[..count] {
-                let step = match read {
-                    Some(read) => self.decide(read, plan, warden, entities, named.home_mask),
-                    None => Step::UNREADABLE,
-                };
-                plan.steps.push(step);
+            if index.is_multiple_of(BLOCK_EVENTS) {
+                warden.touch_oldest(BLOCK_EVENTS.min((named.events as usize).saturating_sub(index)));
             }
-            if count < BLOCK_EVENTS {
-                break;
-            }
+            let step = match &ahead[index % AHEAD] {
+                Some(read) => self.decide(read, plan, warden, entities, named.home_mask),
+                None => Step::UNREADABLE,
+            };
+            plan.steps.push(step);
         }
     }
 
@@ -218,5 +216,5 @@ impl Step {
     };
 }
 
-/// Events whose look-ups are begun together.
-const BLOCK_EVENTS: usize = 64;
+/// Events for which the keys that they push out of the Warden are looked up together.
+const BLOCK_EVENTS: usize = 32;

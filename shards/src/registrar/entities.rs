@@ -12,7 +12,6 @@
 use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::hint::black_box;
 
 use ahash::RandomState;
 use assize_wire::{DomainId, EntityId};
@@ -21,6 +20,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 use super::growth::{Growth, first_positions};
 use super::saving::Saving;
 use crate::index::{Index, Probe};
+use crate::prefetch::{AHEAD, prefetch};
 
 /// The records.
 pub(crate) struct Entities {
@@ -85,26 +85,29 @@ impl Entities {
         self.hasher.hash_one((domain.0, id.0))
     }
 
-    /// Brings what look-ups of these hashes need into the cache, as far as one can tell: all begin before the first one
-    /// ends, so that their misses overlap.
-    pub(crate) fn touch_all(&self, hashes: &[u64]) {
-        black_box(hashes.iter().fold(0, |all, hash| all ^ self.index.touch(*hash)));
-        if self.fresh == 0 {
-            return;
+    /// Announces look-ups of these few hashes.
+    pub(crate) fn prefetch_all(&self, hashes: &[u64]) {
+        hashes.iter().for_each(|hash| self.index.prefetch(*hash));
+        hashes.iter().for_each(|hash| self.prefetch_record(self.index.guess(*hash)));
+    }
+
+    /// The first of these hashes is looked up now: announces later ones, in the index first and then their records.
+    #[inline]
+    pub(crate) fn prefetch_ahead(&self, hashes: &[u64]) {
+        if let Some(hash) = hashes.get(2 * AHEAD) {
+            self.index.prefetch(*hash);
         }
-        for hashes in hashes.chunks(TOUCHED_TOGETHER) {
-            // Where the records are comes first, so that the loop which reads them does nothing else.
-            let mut flags = [&0; TOUCHED_TOGETHER];
-            for (flags, hash) in flags.iter_mut().zip(hashes) {
-                *flags = &self.record(self.index.guess(*hash))[FLAGS];
-            }
-            black_box(flags[..hashes.len()].iter().fold(0, |all, flags| all ^ **flags));
+        if let Some(hash) = hashes.get(AHEAD) {
+            self.prefetch_record(self.index.guess(*hash));
         }
     }
 
-    /// Brings these records into the cache.
-    pub(crate) fn touch_records(&self, records: impl Iterator<Item = u32>) {
-        black_box({ records }.fold(0, |all, at| all ^ self.record(at)[FLAGS]));
+    /// Announces the use of a record, if there is such a one.
+    #[inline]
+    pub(crate) fn prefetch_record(&self, at: u32) {
+        if at < self.fresh {
+            prefetch(&self.record(at)[FLAGS]);
+        }
     }
 
     /// The record of an entity, if it has one.
@@ -309,8 +312,6 @@ fn name_in(record: &[u8]) -> (DomainId, EntityId) {
 
 /// In place of the last in a queue: the entity is here and nobody wants it.
 pub(crate) const NOBODY: u32 = u32::MAX;
-
-const TOUCHED_TOGETHER: usize = 128;
 
 const CHUNK_RECORDS: usize = 1024;
 

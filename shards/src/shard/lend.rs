@@ -6,8 +6,8 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::{ShardId, Slot};
 
 use super::Shard;
-use super::own::LOOKUPS_BEGUN;
 use crate::exchange::{Claim, Exchange, Grant, Return, StateList, StateOf};
+use crate::prefetch::AHEAD;
 use crate::registrar::Holder;
 
 impl Shard {
@@ -26,10 +26,10 @@ impl Shard {
         self.work_of(slot).turns_open += 1;
         self.counters.entities_lent += claim.entities.len() as u64;
         let turn = self.turns.open(slot, Holder::Claimant(claimant));
-        for names in claim.entities.chunks(LOOKUPS_BEGUN) {
+        for names in claim.entities.chunks(AHEAD) {
             self.hashes.clear();
             self.hashes.extend(names.iter().map(|(domain, id)| self.entities.hash(*domain, *id)));
-            self.entities.touch_all(&self.hashes);
+            self.entities.prefetch_all(&self.hashes);
             for ((domain, id), hash) in names.iter().zip(&self.hashes) {
                 let at = self.entities.find_or_add(*hash, *domain, *id);
                 self.turns.join(&mut self.entities, turn, at);
@@ -72,9 +72,10 @@ impl Shard {
         let mut change = 0;
         let mut over = false;
         for (index, (position, state)) in returned.positions.iter().zip(&returned.states).enumerate() {
-            if index.is_multiple_of(LOOKUPS_BEGUN) {
-                let next = returned.positions[index..].iter().take(LOOKUPS_BEGUN);
-                self.entities.touch_records(next.filter_map(|position| self.turns.granted(turn, *position)));
+            if index.is_multiple_of(AHEAD) {
+                let next = returned.positions[index..].iter().take(AHEAD);
+                let records = next.filter_map(|position| self.turns.granted(turn, *position));
+                records.for_each(|record| self.entities.prefetch_record(record));
             }
             let at = self.turns.granted(turn, *position).unwrap_or_else(|| {
                 panic!("shard {from} returns entity {position} of slot {slot}, which it does not have")

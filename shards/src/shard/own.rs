@@ -8,6 +8,7 @@ use super::Shard;
 use crate::Published;
 use crate::arbiter::{EntityRef, Executed, Plan, Step, Stock};
 use crate::exchange::{Exchange, Grant};
+use crate::prefetch::AHEAD;
 use crate::registrar::{Entities, Holder, NOBODY, TurnId, Turns};
 use crate::rehearsal::Rehearsal;
 
@@ -50,24 +51,22 @@ impl Shard {
         let plan = &mut self.own[at].plan;
         let slot = plan.slot();
         let mut all_here = plan.loans.away() == 0;
-        for steps in plan.steps.chunks(LOOKUPS_BEGUN) {
-            self.hashes.clear();
-            let local = local_entities(steps, &plan.ids, &mut plan.refs);
-            local.for_each(|(domain, id, _)| self.hashes.push(self.entities.hash(domain, id)));
-            self.entities.touch_all(&self.hashes);
-            let mut hashes = self.hashes.iter();
-            for (domain, id, place) in local_entities(steps, &plan.ids, &mut plan.refs) {
-                let hash = *hashes.next().expect("each was hashed above");
-                let record = self.entities.find_or_add(hash, domain, id);
-                *place = EntityRef::record(record);
-                if self.entities.queue(record) == NOBODY {
-                    self.entities.acquire(record, slot);
-                } else {
-                    all_here = false;
-                }
-                if self.entities.state(record).is_none() {
-                    self.arbiter.tidy_later(record);
-                }
+        self.hashes.clear();
+        let local = local_entities(&plan.steps, &plan.ids, &mut plan.refs);
+        local.for_each(|(domain, id, _)| self.hashes.push(self.entities.hash(domain, id)));
+        self.entities.prefetch_all(&self.hashes[..self.hashes.len().min(AHEAD)]);
+        for (at, (domain, id, place)) in local_entities(&plan.steps, &plan.ids, &mut plan.refs).enumerate() {
+            self.entities.prefetch_ahead(&self.hashes[at..]);
+            let hash = self.hashes[at];
+            let record = self.entities.find_or_add(hash, domain, id);
+            *place = EntityRef::record(record);
+            if self.entities.queue(record) == NOBODY {
+                self.entities.acquire(record, slot);
+            } else {
+                all_here = false;
+            }
+            if self.entities.state(record).is_none() {
+                self.arbiter.tidy_later(record);
             }
         }
         all_here
@@ -351,13 +350,7 @@ fn local_entities<'a>(
     ids: &'a [EntityId],
     refs: &'a mut [EntityRef],
 ) -> impl Iterator<Item = (DomainId, EntityId, &'a mut EntityRef)> {
-    // The events' entities follow each other, so those of a block are one piece. After an unreadable event come only
-    // unreadable ones, and they have none.
-    let from = steps.first().map_or(0, |step| step.entities_from as usize);
     let domains = steps.iter().flat_map(|step| repeat_n(step.domain, step.entities.into()));
-    let all = domains.zip(&ids[from..]).zip(&mut refs[from..]);
+    let all = domains.zip(ids).zip(refs);
     all.filter(|(_, place)| place.is_local()).map(|((domain, id), place)| (domain, *id, place))
 }
-
-/// Events whose entities' look-ups are begun together.
-pub(super) const LOOKUPS_BEGUN: usize = 64;

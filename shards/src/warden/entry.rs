@@ -94,6 +94,7 @@ impl Entry {
     }
 
     /// Adds how the event ended.
+    #[inline]
     pub(crate) fn decide(&mut self, status: Status, reason: u16, response: &[u8], checked: bool) {
         assert!(status.is_recorded(), "{status} is not recorded");
         assert!(self.words[4] >> STATUS_SHIFT == 0, "{} is decided twice", self.key());

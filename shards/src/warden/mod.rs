@@ -38,6 +38,7 @@ pub use saving::{KeysError, SavedKeys};
 
 use crate::index::{Index, Probe};
 use crate::limits::warden_reserve;
+use crate::prefetch::{AHEAD, prefetch};
 use saving::Saving;
 
 /// The table of one shard. Call order for a stripe: [`Warden::begin`], then for each event in order
@@ -154,10 +155,10 @@ impl Warden {
         self.hasher.hash_one(key.0)
     }
 
-    /// Brings the index's slot for a hash into the cache. Many of these in a row overlap their misses.
-    #[must_use]
-    pub fn touch(&self, hash: u64) -> u32 {
-        self.index.touch(hash)
+    /// Announces a [`Warden::look`] for a hash.
+    #[inline]
+    pub fn prefetch(&self, hash: u64) {
+        self.index.prefetch(hash);
     }
 
     /// Brings into the cache what admitting so many keys takes out of the ring and the index: the oldest entries and,
@@ -227,6 +228,7 @@ impl Warden {
             self.lap = number;
         }
         let position = self.position(number);
+        self.ring.get(position as usize + AHEAD).into_iter().for_each(|later| prefetch(&later[0]));
         self.ring[position as usize] = Entry::seen(key, body, self.now, self.slot, index).words();
         match probe {
             Probe::Vacant { slot } => self.index.fill(slot, hash, position),
