@@ -2,7 +2,6 @@
 //!
 //! Both are steady states: as many keys expire with each slot as are new in it.
 
-use std::hint::black_box;
 use std::time::{Duration, Instant};
 
 use assize_bench::work::Rng;

@@ -5,6 +5,7 @@
 
 mod told;
 
+use std::cell::OnceCell;
 use std::collections::VecDeque;
 
 use assize_consensus::limits::REPLICAS_MAX;
@@ -163,6 +164,8 @@ pub struct Replica {
     pub(crate) now: Now,
     /// None while the replica is down.
     pub(crate) cores: Vec<Core>,
+    /// When they want their next turn, until something happens to one of them. Every step of a cluster asks.
+    pub(crate) deadline: OnceCell<Option<u64>>,
     /// By sender (the boot thread is the last) and receiver.
     pub(crate) channels: Vec<Vec<VecDeque<CoreMessage>>>,
     pub(crate) sockets: Vec<Socket>,
@@ -244,6 +247,7 @@ impl Replica {
             random: Random(seed ^ 0x5eed),
             now: Now { monotonic_ns: 1, wall_ns: EPOCH_NS },
             cores: Vec::new(),
+            deadline: OnceCell::new(),
             channels: Vec::new(),
             sockets: Vec::new(),
             boot: Boot::default(),
@@ -296,6 +300,7 @@ impl Replica {
         let seed = self.random.next_u64();
         self.disk.down(how, seed);
         self.cores.clear();
+        self.deadline.take();
         self.channels.clear();
         self.pushed.clear();
         self.for_peers = ForPeers::default();
@@ -550,7 +555,7 @@ impl Replica {
 
     pub(crate) fn next_deadline(&self) -> Option<u64> {
         let running = self.cores.iter().zip(&self.halted).filter(|(_, halted)| !**halted);
-        running.filter_map(|(core, _)| core.next_deadline()).min()
+        *self.deadline.get_or_init(|| running.filter_map(|(core, _)| core.next_deadline()).min())
     }
 
     pub(crate) fn advance_to(&mut self, monotonic_ns: u64) {
@@ -567,6 +572,7 @@ impl Replica {
     }
 
     pub(crate) fn touch(&mut self, core: usize) {
+        self.deadline.take();
         self.cores[core].handle_now(self.now);
     }
 }

@@ -27,7 +27,7 @@ impl Replica {
 
     /// Whether anything may happen without time passing.
     pub(crate) fn is_busy(&mut self) -> bool {
-        self.is_up() && self.choices().1 > 0
+        self.is_up() && (self.disk.under_way() > 0 || !self.is_quiet() || self.choices().1 > 0)
     }
 
     /// Whether its cores have heard all that they told each other.

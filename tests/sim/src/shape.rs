@@ -108,6 +108,8 @@ pub struct Agreed {
     pub warden_capacity: u32,
     /// Entities at which a shard takes no new ones.
     pub entity_capacity: u32,
+    /// The version of the engine under which the first slot runs.
+    pub engine: EngineVersion,
 }
 
 impl Shape {
@@ -165,7 +167,9 @@ impl Shape {
     /// What replicas agree on.
     pub fn agreed(&self) -> Agreed {
         let Shape { ttl_ns, warden_capacity, entity_capacity, .. } = *self;
-        Agreed { routing: self.routing(), ttl_ns, warden_capacity, entity_capacity }
+        // Its first slot is not one that switches to it. Clusters have that.
+        let engine = if self.replicas == 1 { EngineVersion::THIS } else { EngineVersion::FIRST };
+        Agreed { engine, routing: self.routing(), ttl_ns, warden_capacity, entity_capacity }
     }
 
     /// Which shard owns what.
@@ -240,10 +244,7 @@ fn log_tuning(shape: &Shape) -> LogConfig {
 /// The domains of a replica's program, and what is in force in the first slot and in the first above its checkpoint.
 fn program_of(shape: &Shape, recovered: &Recovered) -> (Arc<DomainRegistry>, LogicVersions, LogicVersions) {
     let mut first: LogicVersions = [bank_logic(VERSION)].into_iter().collect();
-    if shape.replicas == 1 {
-        // Its first slot is not one that switches to it. Clusters have that.
-        first.set(LogicVersion { domain: ENGINE, version: EngineVersion::THIS.0 });
-    }
+    first.set(LogicVersion { domain: ENGINE, version: shape.agreed().engine.0 });
     let part = recovered.checkpoint.as_ref().and_then(|checkpoint| checkpoint.parts.first());
     let logic = part.map_or(first, |part| part.head.logic);
     let mut domains = DomainRegistry::new();

@@ -153,6 +153,7 @@ impl Cluster {
             Choice::Net(event) => self.happen(event)?,
         };
         self.carry(touched);
+        self.replicas[touched].deadline.take();
         Some(touched)
     }
 
