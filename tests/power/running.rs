@@ -265,7 +265,7 @@ pub(crate) fn resubmit(address: &str, all: &[Answered], answered: usize) {
     let mut expected: HashMap<u64, u64> = HashMap::new();
     for (at, chunk) in all.chunks(500).enumerate() {
         let events: Vec<NewEvent> = chunk.iter().map(|known| event_of(&known.event)).collect();
-        let answers = client.submit(&events).expect("answers");
+        let answers = client.submit_in_any_order(&events).expect("answers");
         for (index, (known, again)) in chunk.iter().zip(answers).enumerate() {
             assert_eq!(again.first_status, Status::Applied, "{again:?}");
             if at * 500 + index < answered {

@@ -21,7 +21,9 @@ fn impatient(engine: &Engine) -> Client {
 }
 
 fn batch(from: u128, count: u128, deadline: StreamTime) -> Vec<NewEvent> {
-    let event = |key| adjust(1, 1).with_key(EventKey(key)).with_deadline(deadline);
+    // Keys as clients draw them: numbers in a row would be packed into next to nothing.
+    let event =
+        |key: u128| adjust(1, 1).with_key(EventKey::of_text(&key.to_string())).with_deadline(deadline);
     (from..from + count).map(event).collect()
 }
 

@@ -176,7 +176,7 @@ impl Sent {
     fn send(&mut self, client: &mut Client, count: u64) {
         let events = self.send_once(client, count);
         let again: Vec<NewEvent> = events.into_iter().step_by(17).collect();
-        let answers = client.submit(&again).expect("answers");
+        let answers = client.submit_in_any_order(&again).expect("answers");
         assert!(answers.iter().all(|answer| answer.status == Status::Duplicate));
         self.duplicates += again.len();
     }

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use assize_wire::canary::{self, Canary};
 use assize_wire::manifest::Ordered;
-use assize_wire::peer::Promised;
+use assize_wire::peer::{Chosen, Promised};
 use assize_wire::{Ballot, ReplicaId, Slot, StripeId};
 
 use crate::chain::LogTip;
@@ -82,6 +82,17 @@ impl Docket {
     /// A peer has forgotten what it accepted. No slot that is held now gets another value here (N12).
     pub fn guard(&mut self) {
         self.guarded = self.chain.tip().slot;
+    }
+
+    /// Nothing can have been chosen against the guarded slots.
+    pub fn end_guard(&mut self) {
+        self.guarded = Slot::ZERO;
+    }
+
+    /// Whether the log here has this value at its slot.
+    #[must_use]
+    pub fn holds(&self, value: Chosen) -> bool {
+        self.chain.tip_at(value.slot).is_some_and(|tip| tip.hash == value.hash)
     }
 
     /// Whether slots are guarded on top of which nothing was chosen yet.

@@ -58,6 +58,7 @@ pub trait Domain: Send + Sync + 'static {
     ///
     /// A panic is the outcome `fault`, and so is a call without end of `states` or `response` ([`CALLS_MAX`]). A loop
     /// that calls nothing, or a recursion that fills the stack, cannot be stopped: bound both by the event's bytes.
+    /// Otherwise an operator has to declare the event a fault (`assize declare-fault`).
     fn evaluate(
         &self,
         event: &Event<'_>,

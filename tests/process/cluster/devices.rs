@@ -100,7 +100,8 @@ impl Device {
             .iter()
             .map(JournalEntry::resubmission)
             .collect();
-        for (again, first) in self.client.submit(&again).expect("answers").into_iter().zip(first) {
+        for (again, first) in self.client.submit_in_any_order(&again).expect("answers").into_iter().zip(first)
+        {
             assert_eq!(again, AnswerOwned { status: Status::Duplicate, ..first });
         }
     }

@@ -45,7 +45,7 @@ pub fn verify_journal(client: &mut Client, journal: &[JournalEntry]) -> Result<J
     for chunk in recorded.chunks(CHUNK_EVENTS) {
         let events: Vec<NewEvent> = chunk.iter().map(|entry| entry.resubmission()).collect();
         let answers = client
-            .submit(&events)
+            .submit_in_any_order(&events)
             .map_err(|source| LoadError::Client { doing: "resubmitting the journal", source })?;
         check.checked += chunk.len();
         for (entry, again) in chunk.iter().zip(answers) {

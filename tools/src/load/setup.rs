@@ -19,7 +19,7 @@ pub(super) fn create_items(
     for chunk in absent.chunks(CHUNK_EVENTS) {
         let events: Vec<NewEvent> = chunk.iter().map(|item| creation(plan, warehouse, *item)).collect();
         let answers = client
-            .submit(&events)
+            .submit_in_any_order(&events)
             .map_err(|source| LoadError::Client { doing: "creating the items", source })?;
         for (item, answer) in chunk.iter().zip(answers) {
             if answer.first_status != Status::Applied {

@@ -279,3 +279,22 @@ fn p9_a_heartbeat_counts_only_if_something_moves_or_nothing_waits() {
     assert!(matches!(bench.sent_to(2)[..], [DocketMessage::PreVoteAnswer { granted: true, .. }]));
     assert_eq!((bench.docket.leader(), bench.docket.promised()), (None, ballot(1, 1)));
 }
+
+/// A higher ballot takes the place of a slot, unless a peer may have forgotten that it accepted the same.
+#[test]
+fn n12_a_guarded_slot_is_not_given_up() {
+    for guards in [false, true] {
+        let (slots, other) = (values(&[1]), values(&[2]));
+        let mut bench = Bench::of_three(start());
+        bench.store(&[slots[0].clone(), other[0].clone()]);
+        bench.accept(1, ballot(1, 1), &slots[0], NOTHING_CHOSEN);
+        bench.sync();
+        if guards {
+            bench.docket.guard();
+        }
+        bench.accept(2, ballot(2, 2), &other[0], NOTHING_CHOSEN);
+        bench.sync();
+        assert_eq!(bench.docket.holds(chosen(&slots[0])), guards);
+        assert_eq!(matches!(bench.alarms()[..], [Alarm::Overruled { slot: Slot(1), .. }, ..]), guards);
+    }
+}

@@ -41,6 +41,8 @@ struct Pair {
     wanted: u32,
     /// The peer has told its number since this start.
     compared: bool,
+    /// Its number shows that this replica's disk was set back, so it has taken no vote of that disk.
+    knows: bool,
     link: Option<Link>,
 }
 
@@ -75,7 +77,13 @@ impl Meetings {
     pub(crate) fn new(superblock: &Superblock, replicas: u8, wait_ns: u64) -> Meetings {
         let pair = |peer: ReplicaId| {
             let (disk, number) = (superblock.generations.of(peer), superblock.meetings[usize::from(peer.0)]);
-            Pair { durable: PairNumber { peer, disk, number }, wanted: number, compared: false, link: None }
+            Pair {
+                durable: PairNumber { peer, disk, number },
+                wanted: number,
+                compared: false,
+                knows: false,
+                link: None,
+            }
         };
         let (own, kind) = (superblock.replica, superblock.quarantine.map(|quarantine| quarantine.kind));
         Meetings {
@@ -112,6 +120,7 @@ impl Meetings {
         // A peer that is behind will say that it was set back, and that is to be heard before the wait ends.
         pair.compared |= told.set_back || pair.fitting().is_some();
         let behind = told.number.saturating_sub(pair.durable.number) >= 2;
+        pair.knows |= behind;
         self.set_back |= behind;
         behind
     }
@@ -139,7 +148,8 @@ impl Meetings {
             }
         }
         let ready = self.wait == Wait::Over && !self.withdrawn && !self.set_back;
-        self.pairs.iter_mut().find_map(|pair| pair.poll(ready, self.set_back))
+        let unknowing = self.pairs.iter().filter(|pair| !pair.knows).count();
+        self.pairs.iter_mut().find_map(|pair| pair.poll(ready, self.set_back, unknowing))
     }
 
     /// The numbers that the superblock is to have next.
@@ -187,10 +197,13 @@ impl Pair {
         may.then(|| PairNumber { number: number + 1, ..self.durable })
     }
 
-    fn poll(&mut self, ready: bool, set_back: bool) -> Option<Step> {
+    /// `unknowing` counts the peers that have not shown that this disk was set back.
+    fn poll(&mut self, ready: bool, set_back: bool, unknowing: usize) -> Option<Step> {
+        let may_have_voted = set_back && unknowing > usize::from(!self.knows);
         let PairNumber { peer, disk, number } = self.durable;
         let open = ready && self.fitting().is_some_and(|told| told.ready);
-        let (link, meeting) = (self.link.as_mut()?, Meeting { number, wanted: self.wanted, ready, set_back });
+        let (link, meeting) =
+            (self.link.as_mut()?, Meeting { number, wanted: self.wanted, ready, set_back, may_have_voted });
         if link.said.replace(meeting) != Some(meeting) {
             return Some(Step::Say(peer, meeting));
         }
@@ -252,6 +265,19 @@ mod tests {
         talk(&mut both, 0);
         assert_eq!(talk(&mut both, RAISE_NS), ([7, 5], false));
         assert_eq!(both.map(|one| one.set_back), [false, true]);
+    }
+
+    #[test]
+    fn n12_only_a_peer_that_could_not_know_may_have_taken_its_vote() {
+        let mut both = connected([7, 5]);
+        let may_have_voted = |one: &Meetings| {
+            one.pairs[0].link.as_ref().and_then(|link| link.told).map(|told| told.may_have_voted)
+        };
+        talk(&mut both, 0);
+        assert_eq!(may_have_voted(&both[0]), Some(true), "with replica 2, which is away");
+        both[1].pairs[1].knows = true;
+        talk(&mut both, 0);
+        assert_eq!(may_have_voted(&both[0]), Some(false));
     }
 
     #[test]

@@ -97,8 +97,8 @@ pub(crate) struct Control {
     logic: Logic,
     replay: Replay,
     meetings: Meetings,
-    /// Peers that said that their disks were set back.
-    peers_set_back: BTreeSet<ReplicaId>,
+    /// Peers that said that their disks were set back, and whether they may have voted since.
+    peers_set_back: BTreeMap<ReplicaId, bool>,
     /// Reads that wait for a published slot, and for a lease or a majority.
     watchers: Vec<Watcher>,
     /// Cores that have drained.
@@ -195,7 +195,7 @@ impl Control {
             logic,
             replay,
             meetings: start.meetings,
-            peers_set_back: BTreeSet::new(),
+            peers_set_back: BTreeMap::new(),
             watchers: Vec::new(),
             drained_cores: Vec::new(),
             mark,

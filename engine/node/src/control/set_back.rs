@@ -2,15 +2,16 @@
 //!
 //! * N11: The replica that was set back withdraws for good: it promises and accepts nothing. It comes back as one whose
 //!   disk was lost (R3).
-//! * N12: Its peers *guard* the slots that they hold, until a later slot is chosen on top of them. It may have voted
-//!   with a replica that knew nothing, against what it had accepted here. A replica that would have to give up a
-//!   guarded slot withdraws instead, and so does one that meets a second log (P6, P7): it may hold the only copy.
+//! * N12: It may have voted with a replica that could not know, against what it had accepted here. So its peers *guard*
+//!   the slots that they hold, until the leader's log has them or all others turn out to know. A replica that would
+//!   have to give up a guarded slot withdraws instead, and so does one that meets a second log (P6, P7): it may hold
+//!   the only copy.
 //! * N13: The disk of a replica that has withdrawn stays as it is. `assize rebuild` refuses it.
 
 use assize_consensus::Alarm;
 use assize_wal::{Quarantine, QuarantineKind};
 use assize_wire::ReplicaId;
-use assize_wire::peer::{Lane, Meeting, PeerMessage};
+use assize_wire::peer::{Chosen, Lane, Meeting, PeerMessage};
 
 use super::Control;
 use super::meetings::Step;
@@ -29,16 +30,37 @@ impl Control {
         if self.meetings.handle_told(from, meeting) {
             self.withdraw(QuarantineKind::SetBack, at, out);
         }
-        if meeting.set_back && self.peers_set_back.insert(from) {
-            out.tell(Output::PeerSetBack(from));
-            self.docket.guard();
-            // The peer's outcomes of another log may be what put this replica in doubt.
-            if self.doubted || self.coordinator.is_taking_over() {
-                self.withdraw(QuarantineKind::OnlyCopy, at, out);
-            }
+        if meeting.set_back {
+            self.take_peer_set_back(from, meeting.may_have_voted, at, out);
         }
         // The peer's Docket may speak next.
         self.step_meetings(at, out);
+    }
+
+    fn take_peer_set_back(&mut self, peer: ReplicaId, may_have_voted: bool, at: &Standing, out: &mut Outbox) {
+        let before = self.peers_set_back.insert(peer, may_have_voted);
+        if before.is_none() {
+            out.tell(Output::PeerSetBack(peer));
+        }
+        if before.is_none() && may_have_voted {
+            self.docket.guard();
+            // Outcomes of another log may be what put this replica in doubt.
+            if self.doubted {
+                self.withdraw(QuarantineKind::OnlyCopy, at, out);
+            }
+        } else if self.peers_set_back.values().all(|may_have_voted| !may_have_voted) {
+            self.docket.end_guard();
+        }
+    }
+
+    /// A peer's checkpoint takes the place of guarded slots only if it comes of the log that is here.
+    pub(super) fn guard_against_take_over(&mut self, at: &Standing, out: &mut Outbox) {
+        if let Some(offer) = self.coordinator.taking_over()
+            && self.docket.is_guarding()
+            && !self.docket.holds(Chosen { slot: offer.slot, hash: offer.manifest })
+        {
+            self.withdraw(QuarantineKind::OnlyCopy, at, out);
+        }
     }
 
     /// Tells peers the numbers, and lets the Docket talk to those whose numbers fit. True if there was anything.
@@ -51,7 +73,7 @@ impl Control {
                     out.say(To::One(peer), Lane::Control, PeerMessage::Meeting(meeting))
                 }
                 Step::Open(peer, disk) => {
-                    if self.peers_set_back.remove(&peer) {
+                    if self.peers_set_back.remove(&peer).is_some() {
                         out.tell(Output::PeerReplaced(peer));
                     }
                     self.docket.handle_connected(peer, disk);

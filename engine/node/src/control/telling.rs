@@ -2,7 +2,6 @@
 
 use alloc::sync::Arc;
 
-use assize_wal::QuarantineKind;
 use assize_wire::Ballot;
 use assize_wire::ShardId;
 use assize_wire::canary::{self, Canary};
@@ -109,11 +108,8 @@ impl Control {
     fn step_checkpoints(&mut self, at: &Standing, out: &mut Outbox) -> bool {
         let mut any = false;
         self.coordinator.handle_time(self.docket.watermarks().published, at.now.monotonic_ns);
+        self.guard_against_take_over(at, out);
         if let Some(TakeOver { from, offer, anew }) = self.coordinator.poll_take_over() {
-            if self.docket.is_guarding() {
-                // Nothing shows that the checkpoint comes of the log that is here (N12).
-                return self.withdraw(QuarantineKind::OnlyCopy, at, out);
-            }
             any = true;
             let CheckpointOffer { slot, time, .. } = offer;
             out.tell(Output::TakingOver { from, slot });

@@ -11,4 +11,6 @@ pub struct Meeting {
     pub ready: bool,
     /// The sender knows that its own disk was set back.
     pub set_back: bool,
+    /// With that disk it may have voted together with a third replica, which could not know.
+    pub may_have_voted: bool,
 }

@@ -84,6 +84,7 @@ pub(super) enum Message<'a> {
         wanted: u32,
         ready: bool,
         set_back: bool,
+        may_have_voted: bool,
     },
 }
 
@@ -301,8 +302,8 @@ impl<'a> Message<'a> {
             },
             PeerMessage::CheckpointWanted(slot) => Message::CheckpointWanted { slot: slot.0 },
             PeerMessage::ShortOfRoom => Message::ShortOfRoom,
-            &PeerMessage::Meeting(Meeting { number, wanted, ready, set_back }) => {
-                Message::Meeting { number, wanted, ready, set_back }
+            &PeerMessage::Meeting(Meeting { number, wanted, ready, set_back, may_have_voted }) => {
+                Message::Meeting { number, wanted, ready, set_back, may_have_voted }
             }
             PeerMessage::Stripe { .. } => Message::Stripe,
             PeerMessage::StripeWanted(hash) => Message::StripeWanted { hash: hash.0 },
@@ -429,12 +430,15 @@ impl ArchivedMessage<'_> {
                 PeerMessage::CheckpointWanted(Slot(slot.to_native()))
             }
             ArchivedMessage::ShortOfRoom => PeerMessage::ShortOfRoom,
-            &ArchivedMessage::Meeting { number, wanted, ready, set_back } => PeerMessage::Meeting(Meeting {
-                number: number.into(),
-                wanted: wanted.into(),
-                ready,
-                set_back,
-            }),
+            &ArchivedMessage::Meeting { number, wanted, ready, set_back, may_have_voted } => {
+                PeerMessage::Meeting(Meeting {
+                    number: number.into(),
+                    wanted: wanted.into(),
+                    ready,
+                    set_back,
+                    may_have_voted,
+                })
+            }
             ArchivedMessage::Stripe => PeerMessage::Stripe { bytes: tail },
             ArchivedMessage::StripeWanted { hash } => PeerMessage::StripeWanted(Hash(*hash)),
             ArchivedMessage::StripeMissing { hash } => PeerMessage::StripeMissing(Hash(*hash)),

@@ -230,6 +230,22 @@ impl ClusterWorld {
         }
     }
 
+    /// In a calm cluster of three one replica is down, and the clocks of the others disagree: both must say so (N27).
+    pub(super) fn part_clocks(&mut self) {
+        let down = self.any();
+        let others = [1, 2].map(|further| (down + further) % 3);
+        let told = |world: &ClusterWorld| others.map(|at| world.cluster.replicas[at].seen.clocks_apart);
+        let before = told(self);
+        self.down(down, Down::Process);
+        self.cluster.replicas[others[0]].wall_offset_ns = -DAY_NS;
+        self.run_until("both name the clocks", 200_000, |world| {
+            told(world).iter().zip(before).all(|(now, before)| *now > before)
+        });
+        self.cluster.replicas[others[0]].wall_offset_ns = 0;
+        self.start(down);
+        self.finish();
+    }
+
     /// All clocks are ahead by the same, for a while: the one from which they take the time was wrong.
     fn set_all_clocks(&mut self) {
         let ahead = [1_000_000_000, DAY_NS, 365 * DAY_NS][self.faults.random.below(3) as usize];

@@ -34,6 +34,8 @@ pub struct ClusterOptions {
     pub faults: FaultHabits,
     /// Which replica sends wrong bits of its checkpoints, if one does.
     pub spoiler: Option<u8>,
+    /// Whether at the end two clocks of three disagree while the third replica is down.
+    pub clocks_apart: bool,
     /// Whose disk is copied after how many steps, to be put back at the end.
     pub set_back: Option<(usize, u64)>,
     /// How many clients.
@@ -71,6 +73,7 @@ impl ClusterOptions {
             of_replica: Faults::NONE,
             faults: FaultHabits::NONE,
             spoiler: None,
+            clocks_apart: false,
             set_back: None,
             clients: 1,
             patience_ns: 2_000_000_000,

@@ -55,6 +55,7 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
     if everything && options.replicas > 1 && apart.below(5) == 0 {
         options.set_back = Some((apart.below(options.replicas.into()) as usize, apart.below(STEPS)));
     }
+    options.clocks_apart = everything && options.replicas == 3 && apart.below(8) == 0;
     options
 }
 
@@ -76,6 +77,9 @@ pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     world.finish();
     if let Some((at, copy)) = copy {
         world.set_back(at, copy);
+    }
+    if options.clocks_apart {
+        world.part_clocks();
     }
     world.submit_one_more();
     world.count();

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use assize_wal::superblock::CheckpointRef;
 use assize_wal::{Completion, DeviceError, Operation, Quarantine};
-use assize_wire::peer::Generations;
+use assize_wire::peer::{CheckpointOffer, Generations};
 use assize_wire::{Ballot, Hash, ReplicaId, Slot};
 
 use super::{CheckpointEnd, CheckpointFailure, Coordinator, Gathering, PairNumber, Stage, Updated};
@@ -127,9 +127,12 @@ impl Coordinator {
         }
     }
 
-    /// Whether a peer's checkpoint is on its way here.
-    pub(crate) fn is_taking_over(&self) -> bool {
-        matches!(self.stage, Stage::Fetching { .. })
+    /// The checkpoint of a peer that is on its way here.
+    pub(crate) fn taking_over(&self) -> Option<CheckpointOffer> {
+        match self.stage {
+            Stage::Fetching { offer, .. } => Some(offer),
+            _ => None,
+        }
     }
 
     /// No peer's checkpoint is to take the place of what is here (N13).
