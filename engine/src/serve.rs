@@ -54,16 +54,7 @@ pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
         Ok(replica) => replica,
         Err(error) => return complain(&error, error.exit()),
     };
-    tracing::info!(
-        replica = file.config.replica,
-        cluster = %replica.agreed.cluster,
-        shards = replica.agreed.shard_count,
-        cores = replica.mailboxes.len(),
-        copies = replica.agreed.copies,
-        durable = replica.durable,
-        replaying = replica.replay_through.0,
-        "recovered"
-    );
+    log_recovered(&file, &replica);
     let bulletin = faces::bulletin(&file, &replica);
     let asked = match faces::serve(&file, &mut replica, &bulletin, started) {
         Ok(asked) => asked,
@@ -125,6 +116,19 @@ pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
     tell_digest(&digests);
     tracing::info!("stopped: what was answered is durable");
     command.stages.as_ref().map_or(end, |path| write_stages(path, &stages, end))
+}
+
+fn log_recovered(file: &ConfigFile, replica: &Replica) {
+    tracing::info!(
+        replica = file.config.replica,
+        cluster = %replica.agreed.cluster,
+        shards = replica.agreed.shard_count,
+        cores = replica.mailboxes.len(),
+        copies = replica.agreed.copies,
+        durable = replica.durable,
+        replaying = replica.replay_through.0,
+        "recovered"
+    );
 }
 
 /// Whatever ends the process from within says why.

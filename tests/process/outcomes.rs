@@ -189,10 +189,10 @@ impl Sent {
                 0 => inventory(&InventoryEvent::Transfer { source, destination, quantity: 2 }),
                 _ => adjust(number % 50, 1),
             };
-            NewEvent { key: Some(EventKey(number.into())), ..event }
+            NewEvent { key: Some(EventKey::of_text(&number.to_string())), ..event }
         };
         let events: Vec<NewEvent> = (first..first + count).map(event).collect();
-        for answer in events.iter().zip(client.submit(&events).expect("answers")) {
+        for answer in events.iter().zip(client.submit_in_any_order(&events).expect("answers")) {
             let (event, answer) = answer;
             assert_ne!(answer.status, Status::Duplicate);
             self.answers.insert(event.key.expect("a key").0, answer);

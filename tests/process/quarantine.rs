@@ -58,7 +58,7 @@ fn c5_a_follower_that_computes_wrongly_is_named_and_quarantined_and_the_others_g
     // Those who are right answer all of it.
     submit(&mut client, 200);
     wrong.wait_until_said("quarantined: slot", 1);
-    wrong.wait_until_said("rebuild the replica's state", 1);
+    wrong.wait_until_said("then rebuild the replica", 1);
     // Where they differ: the event, and what it came to on either side.
     wrong.wait_until_said("replica 2 differs from replica", 1);
     wrong.wait_until_said("reason 1", 1);

@@ -32,7 +32,7 @@ fn n11_a_disk_that_was_set_back_has_no_vote_until_it_has_rejoined() {
 #[test]
 fn n12_the_only_copy_of_an_answered_event_is_kept_and_can_be_restored() {
     for checkpoints in [0, 2] {
-        let cluster = Cluster::of(&Settings::with_checkpoints(Vec::new()), 64 << 10, |_| {});
+        let cluster = Cluster::of(&Settings::small(), 64 << 10, |_| {});
         let mut running = set_back_while_one_is_away(&cluster);
         running.spawn(1);
         running.spawn(2);

@@ -26,6 +26,10 @@ fn c7_a_follower_that_was_gone_for_long_takes_a_checkpoint_over_and_goes_on() {
     let leader = cluster.leader();
     let follower = (leader + 1 + rng.below(REPLICAS as u64 - 1) as usize) % REPLICAS;
     running.kill(follower);
+    // A replica keeps its log for a peer that it saw go, while there is room. After a start it has seen none go.
+    for other in (0..REPLICAS).filter(|other| *other != follower) {
+        running.restart(other);
+    }
     wait_for_checkpoints(&mut running, leader);
     running.spawn(follower);
     take_over(running.engine(follower));

@@ -166,7 +166,8 @@ impl Keeper {
     fn open(&mut self, from: Begin) -> Result<Opened, Ended> {
         self.check_quarantine()?;
         let archive = self.archive.as_mut().map_err(|ended| ended.clone())?;
-        let published = archive.complete();
+        // The last outcomes may not be stored yet. Whoever wants all that is published waits for them.
+        let published = archive.complete().max(Slot(self.board.read().control.published));
         // What was given up meanwhile is noticed first.
         archive.check(After::Slot(published))?;
         let after = match from {

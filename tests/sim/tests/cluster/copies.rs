@@ -65,8 +65,8 @@ fn behind(seed: u64, shape: Shape, checkpoints: u64) -> ClusterWorld {
         assert!(world.cluster.steps < 400_000, "no checkpoint");
         assert!(world.cluster.replicas[0].seen.checkpoints == 0, "replica 0 is to be behind");
     }
-    // What is under way comes to its end, and their logs fall idle: what a crash may leave is looked at elsewhere. Replica
-    // 0 goes along until then: were a checkpoint still to come, its log would end below the beginning of theirs.
+    // What is under way comes to its end, and their logs fall idle. Replica 0 goes along until then: if a checkpoint
+    // were still to come, its log would end below the beginning of theirs.
     world.finish();
     (0..3000).for_each(|_| world.step());
     world.down(0, Down::Process);
