@@ -1,4 +1,4 @@
-//! The README's two tables: which component lives where, and where a task begins. Every path in them exists.
+//! The contributors' two tables: which component lives where, and where a task begins. Every path in them exists.
 
 use std::fs;
 use std::process::Command;
@@ -7,22 +7,50 @@ use crate::{report, tree};
 
 #[test]
 fn every_path_in_the_tables_exists() {
-    let text = fs::read_to_string(tree::top().join("README.md")).expect("README.md at the top of the tree");
+    let text = fs::read_to_string(tree::top().join("tests/README.md")).expect("the page for contributors");
     let mut findings = Vec::new();
     for heading in ["component", "task"] {
         let rows = table(&text, heading);
         if rows.is_empty() {
-            findings.push(format!("README.md: no table whose first column is '{heading}'"));
+            findings.push(format!("tests/README.md: no table whose first column is '{heading}'"));
         }
         for row in rows {
             let paths = paths(row);
             if paths.is_empty() {
-                findings.push(format!("README.md: a row names no path in backticks or as a link: {row}"));
+                findings
+                    .push(format!("tests/README.md: a row names no path in backticks or as a link: {row}"));
             }
             for path in paths.iter().filter(|path| !tree::top().join(path).exists()) {
-                findings.push(format!("README.md: '{path}' does not exist: {row}"));
+                findings.push(format!("tests/README.md: '{path}' does not exist: {row}"));
             }
         }
+    }
+    report(findings);
+}
+
+#[test]
+fn every_link_of_the_readme_leads_somewhere() {
+    let text = fs::read_to_string(tree::top().join("README.md")).expect("README.md at the top of the tree");
+    let links = text.lines().filter(|line| line.contains("](")).flat_map(paths);
+    report(links.filter(|path| !tree::top().join(path).exists()).collect());
+}
+
+#[test]
+fn every_rule_that_a_comment_cites_is_written_down() {
+    let text = fs::read_to_string(tree::top().join("engine/RULES.md")).expect("the page of rules");
+    let rows = table(&text, "code").into_iter().filter_map(|row| row.split('|').nth(1));
+    let known: Vec<&str> = rows.flat_map(|codes| codes.split(',').map(str::trim)).collect();
+    let is_code = |word: &&str| {
+        word.strip_prefix(|first| "PXDWCLRVBN".contains(first))
+            .is_some_and(|rest| rest.len() <= 2 && rest.parse::<u8>().is_ok())
+    };
+    let mut findings = Vec::new();
+    for source in tree::files(".rs") {
+        let comments = source.text.lines().filter(|line| line.trim_start().starts_with("//"));
+        let cited = comments.flat_map(|line| line.split(|c: char| !c.is_alphanumeric())).filter(is_code);
+        findings.extend(
+            cited.filter(|code| !known.contains(code)).map(|code| format!("{}: no rule {code}", source.path)),
+        );
     }
     report(findings);
 }
