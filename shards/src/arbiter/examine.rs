@@ -13,7 +13,6 @@ use assize_wire::{DomainId, LogicVersions, ShardId};
 
 use super::plan::Step;
 use super::{Decision, EntityRef, Plan, Rules};
-use crate::prefetch::AHEAD;
 use crate::warden::{Look, Refusal, Vacancy, Warden};
 
 /// An event that was read, before the Warden is asked.
@@ -49,33 +48,30 @@ impl Rules {
         };
         let mut offset = STRIPE_HEADER_BYTES as u32;
         let mut events = events.fuse();
-        // Events that were read and whose look-ups are announced, by their index.
-        let mut ahead: [Option<Read<'_>>; AHEAD] = [None; AHEAD];
-        let mut count = 0;
+        let mut block: [Option<Read<'_>>; BLOCK_EVENTS] = [None; BLOCK_EVENTS];
         loop {
-            let index = plan.steps.len();
-            while count < index + AHEAD
-                && let Some(event) = events.next()
-            {
-                ahead[count % AHEAD] = event.ok().map(|event| {
+            let mut count = 0;
+            for (read, event) in block.iter_mut().zip(&mut events) {
+                *read = event.ok().map(|event| {
                     let (hash, at) = (warden.hash(event.key()), offset);
-                    warden.prefetch(hash);
                     offset += event.bytes().len() as u32;
                     Read { event, offset: at, hash, body: body_hash(&event, self.body_seed) }
                 });
                 count += 1;
             }
-            if index == count {
+            if count == 0 {
                 return;
             }
-            if index.is_multiple_of(BLOCK_EVENTS) {
-                warden.touch_oldest(BLOCK_EVENTS.min((named.events as usize).saturating_sub(index)));
+            // In one burst: a prefetch waits for its page walk, and only neighbours walk side by side.
+            block[..count].iter().flatten().for_each(|read| warden.prefetch(read.hash));
+            warden.touch_oldest(count);
+            for read in &block[..count] {
+                let step = match read {
+                    Some(read) => self.decide(read, plan, warden, entities, named.home_mask),
+                    None => Step::UNREADABLE,
+                };
+                plan.steps.push(step);
             }
-            let step = match &ahead[index % AHEAD] {
-                Some(read) => self.decide(read, plan, warden, entities, named.home_mask),
-                None => Step::UNREADABLE,
-            };
-            plan.steps.push(step);
         }
     }
 
