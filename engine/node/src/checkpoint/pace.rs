@@ -58,8 +58,8 @@ impl Pace {
         let keys = events / CHECKPOINT_STEP_KEYS + 1;
         let entities = entities / u64::from(CHECKPOINT_STEP_ENTITIES);
         let steps = keys + entities;
-        // What they cost. Most keys are written already, and only digested.
-        let (write, read) = (2 * keys + 4 * entities, 3 * keys + 2 * entities);
+        // What they cost. Most keys are written already, and only digested; read back, they are unpacked too.
+        let (write, read) = (2 * keys + 4 * entities, 7 * keys + 2 * entities);
         let events_a_step = |part: u64| (events * over / 100 * part / (write + read) / steps).max(1);
         (self.events_a_write, self.events_a_read) = (events_a_step(write), events_a_step(read));
         self.is_small = steps <= SMALL_STEPS;
