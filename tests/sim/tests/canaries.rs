@@ -24,13 +24,13 @@ const CAUGHT: &[Row] = &[
     (Canary::SkipRecoveryFlush, Scenario::Crash, &["durability"]),
     (Canary::MarkTooHigh, Scenario::Crash, &["durability"]),
     (Canary::TailRewritten, Scenario::Crash, &["durability"]),
-    (Canary::OlderSuperblock, Scenario::Crash, &["ballots"]),
+    (Canary::OlderSuperblock, Scenario::Crash, &["ballots", "durability"]),
     (Canary::BallotAgain, Scenario::Crash, &["ballots"]),
     (Canary::TtlOffByOne, Scenario::Load, &["outputs"]),
     (Canary::RenewOnDuplicate, Scenario::Load, &["outputs", "assertion"]),
     (Canary::DeadlineIgnored, Scenario::Load, &["outputs"]),
     (Canary::ConflictAsDuplicate, Scenario::Load, &["outputs"]),
-    (Canary::WrongFirstResponse, Scenario::Load, &["outputs"]),
+    (Canary::WrongFirstResponse, Scenario::Load, &["assertion"]),
     (Canary::EvictLive, Scenario::Load, &["outputs"]),
     (Canary::GrantOutOfOrder, Scenario::Load, &["outputs"]),
     (Canary::RoomFromNow, Scenario::Load, &["outputs"]),
@@ -76,7 +76,7 @@ const CAUGHT_IN_A_CLUSTER: &[(Canary, &[&str])] = &[
 ];
 
 /// Seeds in which each must be found out.
-const SEEDS: u64 = 400;
+const SEEDS: u64 = 1000;
 
 /// The same of a cluster, where some faults need more to go wrong at once.
 const CLUSTER_SEEDS: u64 = 1500;
