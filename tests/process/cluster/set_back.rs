@@ -56,11 +56,14 @@ fn n12_the_only_copy_of_an_answered_event_is_kept_and_can_be_restored() {
 fn set_back_while_one_is_away(cluster: &Cluster) -> Running<'_> {
     let mut running = Running::start(cluster);
     cluster.client().submit(&[adjust(1, 1)]).expect("it serves");
+    // It stores its outcomes now, so that it has nothing to write behind its last accept later.
+    running.engines[0].take().expect("it runs").stop();
     running.kill(2);
     running.kill(1);
     let data = cluster.sites[1].data();
     let copy = data.with_file_name("copy");
     assert!(Command::new("cp").arg("-a").arg(&data).arg(&copy).status().expect("running cp").success());
+    running.spawn(0);
     running.spawn(1);
     cluster.client().submit(&[adjust(1, 10)]).expect("two of three serve");
     running.kill(0);

@@ -203,7 +203,9 @@ fn of_one_moment(
         let scan = scan(&mut from, before, log)?;
         let sizes = from.segments(log)?;
         let headers = scan.records.iter().map(|record| &record.header);
-        let kept = kept_through(headers, scan.end.offset, through);
+        // Logs that nobody writes are of one moment as they are, and their last accepts may be the only copy (N12).
+        let end = scan.end.offset;
+        let kept = if pins.is_some() { kept_through(headers, end, through) } else { end };
         wanted.push((log, wanted_of(&scan, &sizes, kept)));
     }
     let all: u64 = wanted.iter().flat_map(|(_, wanted)| wanted).map(|wanted| wanted.kept).sum();
