@@ -67,7 +67,7 @@ const CAUGHT_IN_A_CLUSTER: &[(Canary, &[&str])] = &[
     (Canary::AcceptAbove, &["agreement", "watermarks", "assertion"]),
     (Canary::RoomToldOnce, &["assertion"]),
     (Canary::DamageHidden, &["agreement", "assertion", "reads"]),
-    (Canary::ChosenWithoutHash, &["agreement", "assertion"]),
+    (Canary::ChosenWithoutHash, &["agreement", "assertion", "outputs"]),
     (Canary::VoteUncounted, &["agreement", "assertion"]),
     (Canary::ChainIgnored, &["agreement", "assertion"]),
     (Canary::RepairedByAccept, &["agreement", "assertion"]),
@@ -119,7 +119,9 @@ fn each_canary_of_clusters_is_found_out() {
         };
         arm(Some(*canary));
         let provoked = |seed| provoke(*canary, kind.options(seed));
-        let run = |seed| run_cluster_with(kind, seed, provoked(seed)).err();
+        // Another checker may stumble over the fault in an earlier seed. That says nothing of these.
+        let is_theirs = |by: &String| checkers.iter().any(|checker| by.starts_with(checker));
+        let run = |seed| run_cluster_with(kind, seed, provoked(seed)).err().filter(is_theirs);
         let caught = first_caught(CLUSTER_SEEDS, run);
         arm(None);
         let (seed, by) = caught.map_or((CLUSTER_SEEDS, "nobody".to_owned()), |(seed, by)| (seed, by));

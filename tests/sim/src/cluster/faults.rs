@@ -244,6 +244,9 @@ impl ClusterWorld {
         self.cluster.replicas[others[0]].wall_offset_ns = 0;
         self.start(down);
         self.finish();
+        // Stream time may have stood still for longer than keys live. A client that was told that time learns the
+        // right one from its next answer, which need only be true: `expired`, or unknown.
+        self.submit_and_wait();
     }
 
     /// All clocks are ahead by the same, for a while: the one from which they take the time was wrong.

@@ -15,11 +15,8 @@ impl ClusterWorld {
         copy
     }
 
-    /// In a calm cluster a replica starts from the copy, once a peer could know. It must notice, the others must lose
-    /// nothing, and it comes back with an empty disk.
-    pub(super) fn set_back(&mut self, at: usize, copy: Disk) {
-        // N8: a new connection raises the numbers.
-        let peers: Vec<usize> = (0..self.cluster.replicas.len()).filter(|peer| *peer != at).collect();
+    /// N8: a new connection raises the numbers.
+    fn raise_numbers(&mut self, at: usize, peers: &[usize]) {
         let numbers = |world: &mut ClusterWorld| -> Vec<u32> {
             peers.iter().map(|peer| world.cluster.replicas[*peer].superblock().meetings[at]).collect()
         };
@@ -27,10 +24,18 @@ impl ClusterWorld {
         self.down(at, Down::Process);
         self.start(at);
         let until = self.cluster.steps + STEPS;
-        while numbers(self).iter().zip(&peers).any(|(number, peer)| *number < raised[*peer] + 2) {
+        while numbers(self).iter().zip(peers).any(|(number, peer)| *number < raised[*peer] + 2) {
             hold!("set back", self.cluster.steps < until, "N8: replica {at} stays at {raised:?}");
             (0..50).for_each(|_| self.step());
         }
+    }
+
+    /// In a calm cluster a replica starts from the copy, once a peer could know. It must notice, the others must lose
+    /// nothing, and it comes back with an empty disk.
+    pub(super) fn set_back(&mut self, at: usize, copy: Disk) {
+        let peers: Vec<usize> = (0..self.cluster.replicas.len()).filter(|peer| *peer != at).collect();
+        // Twice: a peer tells a number only once its write has completed, which may be long after the disk has it.
+        (0..2).for_each(|_| self.raise_numbers(at, &peers));
         self.finish();
         self.down(at, Down::Process);
         self.checkers.lost_disk(at);
@@ -52,7 +57,18 @@ impl ClusterWorld {
             self.run(300);
             self.down(at, Down::Process);
             let after = self.cluster.replicas[at].superblock();
-            hold!("set back", after.meetings == before.meetings, "N9: replica {at} has counted on");
+            // A number falls to 0 where the peer has another disk than the copy knows.
+            let stayed = |peer: &usize| {
+                let id = assize_wire::ReplicaId(*peer as u8);
+                let same_disk = after.generations.of(id) == before.generations.of(id);
+                after.meetings[*peer] == if same_disk { before.meetings[*peer] } else { 0 }
+            };
+            hold!(
+                "set back",
+                peers.iter().all(stayed),
+                "N9: replica {at} has counted on to {:?}",
+                after.meetings
+            );
         }
         self.cluster.replicas[at].expected.set_back = false;
         self.cluster.replicas[at].lose_disk(EPOCH_NS + self.cluster.now_ns);

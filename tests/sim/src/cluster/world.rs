@@ -228,16 +228,22 @@ impl ClusterWorld {
 
     /// Whatever was wrong before, clocks among it: a program that goes on using its client is served.
     pub fn submit_one_more(&mut self) {
-        let Some(ticket) = self.library.submit_one_more(&self.cluster) else { return };
+        let Some(ticket) = self.submit_and_wait() else { return };
+        let status = self.library.status_of(ticket);
+        let served = matches!(status, Some(Status::Applied | Status::Full));
+        hold!("library", served, "N22: all is well, and a new event ends as {status:?}");
+        self.finish();
+    }
+
+    /// The program submits one event, and waits for its end.
+    pub(super) fn submit_and_wait(&mut self) -> Option<assize_client::Ticket> {
+        let ticket = self.library.submit_one_more(&self.cluster)?;
         let mut budget = Budget::new("the client library is answered", FINISH_STEPS);
         while self.library.unanswered() > 0 {
             budget.spend(|| self.state());
             self.step();
         }
-        let status = self.library.status_of(ticket);
-        let served = matches!(status, Some(Status::Applied | Status::Full));
-        hold!("library", served, "N22: all is well, and a new event ends as {status:?}");
-        self.finish();
+        Some(ticket)
     }
 
     /// A client reads every account while nothing is under way, and counts.
