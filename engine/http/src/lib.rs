@@ -21,14 +21,13 @@
 //! | `problem.rs` | errors, as RFC 9457 has them |
 //! | `limits.rs`, `bounded.rs`, `silence.rs` | how much of anybody's asking is put up with |
 //! | `hosts.rs` | whom a request is for |
-//! | `accept.rs` | what a caller would rather have |
+//! | `negotiation.rs` | what a caller would rather have |
 //! | `server.rs` | the thread that serves them |
 //!
 //! Everything here runs on threads of its own. What is read is what the cores wrote on their [`Board`]: nothing is
 //! asked of a core. What is submitted goes the way of any client's events. To hand leadership over takes one message to
 //! the control core.
 
-mod accept;
 mod asking;
 mod bounded;
 mod bulletin;
@@ -41,6 +40,7 @@ mod hosts;
 mod leadership;
 mod limits;
 mod local;
+mod negotiation;
 mod notation;
 mod openapi;
 mod outcomes;

@@ -10,9 +10,9 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 
-use crate::accept::prefers;
 use crate::bounded::bounded;
 use crate::hosts::meant;
+use crate::negotiation::prefers;
 use crate::{
     About, Faces, Problem, Status, cluster, dashboard, entities, events, leadership, openapi, outcomes,
     process, upgrade,

@@ -11,11 +11,11 @@ use assize_wire::{DomainId, EntityId, EventKey, ReplicaId, StreamTime};
 
 use crate::clock::Tick;
 use crate::core::{Core, check_lengths};
+use crate::dependencies::bundled_domains;
 use crate::error::ClientError;
 use crate::event::{AnswerOwned, Completion, EntityRead, NewEvent, Outcome, Ticket};
 use crate::finder::{FinderCounts, SiteId};
 use crate::options::Options;
-use crate::sequence::bundled_domains;
 use crate::shell::{Shell, Waker};
 use crate::sites::Sites;
 

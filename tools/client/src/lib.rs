@@ -11,13 +11,13 @@
 mod blocking;
 mod clock;
 mod core;
+mod dependencies;
 mod error;
 mod event;
 mod finder;
 mod inbox;
 mod lane;
 mod options;
-mod sequence;
 mod session;
 mod shell;
 mod sites;

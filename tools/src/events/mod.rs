@@ -6,13 +6,13 @@
 //! | `documents.rs` | its JSON objects |
 //! | `given.rs` | an event, with what its file says of it |
 //! | `table.rs`, `rows.rs`, `cells.rs` | events of a table: columns, rows, and numbers as spreadsheets write them |
-//! | `run.rs` | keys for events that have none, the same each time |
+//! | `run_keys.rs` | keys for events that have none, the same each time |
 
 mod cells;
 mod documents;
 mod given;
 mod rows;
-mod run;
+mod run_keys;
 mod table;
 mod text;
 
@@ -26,7 +26,7 @@ use serde_json::Value;
 pub use self::cells::Decimal;
 use self::documents::Documents;
 pub use self::given::{EVENT_MEMBERS, GivenEvent, What};
-pub use self::run::Run;
+pub use self::run_keys::Run;
 use self::table::Table;
 pub use self::table::{RowEvent, Setting, TableFlags};
 use crate::shown::{harmless, shortened};

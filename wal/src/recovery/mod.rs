@@ -26,12 +26,12 @@
 //!   before, above the ballots of that.
 
 mod checkpoint;
+mod decisions;
 mod evidence;
 mod gap;
 mod report;
 mod scan;
 mod slots;
-mod table;
 mod window;
 
 use alloc::collections::BTreeSet;
@@ -42,11 +42,11 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::{Ballot, EventKey, Hash, Incarnation, LogId, Slot, StripeId};
 
 pub use checkpoint::{KeysRecord, RecoveredCheckpoint, RecoveredPart, cover_keys};
+pub use decisions::{LogDecision, SlotDecision};
 pub use gap::{Gap, GapIn};
 pub use report::{Loss, RecoveryError};
 pub use scan::{LogScan, ScannedRecord};
 pub use slots::{Damage, DamagedSlot, RecoveredSlot};
-pub use table::{LogDecision, SlotDecision};
 
 use crate::header::{LogIdentity, Mark, RecordLocation};
 use crate::log::{LogEnd, LogStart};

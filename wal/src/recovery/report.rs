@@ -5,8 +5,8 @@ use core::fmt;
 
 use assize_wire::{ShardId, Slot, StripeId};
 
+use super::decisions::LogDecision;
 use super::scan::LogScan;
-use super::table::LogDecision;
 use crate::header::{Mark, RecordFault, RecordLocation};
 use crate::operation::DeviceError;
 

@@ -12,8 +12,8 @@ use assize_wire::Incarnation;
 use assize_wire::canary::{self, Canary};
 
 use super::RecoveredLog;
+use super::decisions::{LogDecision, LogInput, Remains};
 use super::gap::{Gap, unwritten};
-use super::table::{LogDecision, LogInput, Remains};
 use super::window::Window;
 use crate::block::BlockBuffer;
 use crate::header::{Entry, LogIdentity, RecordFault, RecordHeader, RecordLocation};

@@ -6,10 +6,10 @@ use alloc::vec::Vec;
 
 use assize_wire::{Ballot, Hash, Slot, StripeId};
 
+use super::decisions::{AcceptFound, SlotDecision, SlotInput};
 use super::evidence::{Evidence, Newest};
 use super::report::Loss;
 use super::scan::LogScan;
-use super::table::{AcceptFound, SlotDecision, SlotInput};
 use crate::header::{Entry, Mark, RecordLocation};
 use crate::superblock::Remembered;
 

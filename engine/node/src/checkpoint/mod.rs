@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `mod.rs` | the core's part: from the shards' steps to a report |
 //! | `keys_ahead.rs` | keys, written before a checkpoint wants them |
-//! | `space.rs` | the space for all of it, before anything is written |
+//! | `reservation.rs` | the space for all of it, before anything is written |
 //! | `pace.rs` | how many steps a turn takes |
 //! | `part.rs` | one shard's records: written, durable, read back and compared |
 //! | `send.rs` | the active checkpoint, given to a peer |
@@ -20,8 +20,8 @@ mod incoming;
 mod keys_ahead;
 mod pace;
 mod part;
+mod reservation;
 mod send;
-mod space;
 mod take_over;
 
 pub use founding::{Founded, Founding, FoundingError};
@@ -45,9 +45,9 @@ use incoming::{Incoming, OutcomesTaken};
 use keys_ahead::KeysAhead;
 use pace::{LogUse, Pace};
 use part::{Part, Progress};
+use reservation::Space;
 pub(crate) use send::Asked;
 use send::{Offered, Sending};
-use space::Space;
 
 /// One core's checkpoints.
 pub(crate) struct Checkpoints {

@@ -1,7 +1,7 @@
 //! The control core's part of checkpoints: when one is taken, that every core has taken its part, that enough replicas
 //! have the same (C7), and that the superblock names it before anybody relies on it (L6).
 
-mod space;
+mod fit;
 mod taking_over;
 #[cfg(test)]
 mod tests;
@@ -27,7 +27,7 @@ use super::meetings::PairNumber;
 use crate::limits::{CHECKPOINT_ASK_NS, FLAG_DOUBLED_MAX, FLAG_PUT_OFF};
 use crate::messages::{ActiveCheckpoint, CheckpointReport, PartFailure};
 use crate::standing::Greeting;
-use space::SpaceForAll;
+use fit::SpaceForAll;
 
 /// What the control core starts with.
 pub struct CoordinatorStart {

@@ -18,7 +18,7 @@
 //! | `set_back.rs` | what follows from that |
 //! | `rejoin.rs` | what operators read of a replica whose disk was lost |
 //! | `checkpoint_schedule.rs` | when a checkpoint is taken, and that it becomes active |
-//! | `checkpoint_schedule/space.rs` | whether a checkpoint would fit, and how much of the log is kept beside it |
+//! | `checkpoint_schedule/fit.rs` | whether a checkpoint would fit, and how much of the log is kept beside it |
 //! | `checkpoint_schedule/updates.rs` | what the superblock is to say |
 //! | `checkpoint_schedule/taking_over.rs` | when a peer's checkpoint is taken over, and from whom |
 //! | `checkpoint_gathering.rs` | what the cores report of a checkpoint, and how it ended |

@@ -8,8 +8,8 @@ use assize_wire::ReplicaId;
 use assize_wire::peer::{Generation, Generations, PeerRefusal, PeerRefused};
 
 use super::Federation;
-use super::event::Loss;
 use super::link::LinkId;
+use super::outputs::Loss;
 
 impl Federation {
     /// More is known of disks: connections to those that were replaced end.

@@ -15,8 +15,8 @@ use assize_wire::peer::{
 use assize_wire::{CoreId, Incarnation, ReplicaId};
 
 use super::Federation;
-use super::event::{FederationEvent, Loss};
 use super::link::{LinkId, Stage};
+use super::outputs::{FederationEvent, Loss};
 use super::places::Established;
 
 impl Federation {

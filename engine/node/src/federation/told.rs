@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use assize_wire::ReplicaId;
 use assize_wire::peer::PeerRefusal;
 
-use super::event::RefusedPeer;
+use super::outputs::RefusedPeer;
 use crate::limits::{REFUSAL_AGAIN_NS, REFUSAL_PAUSE_NS};
 
 /// By peer; the last entry is of those who did not say.

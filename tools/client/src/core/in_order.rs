@@ -7,9 +7,9 @@ use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 
 use super::Core;
 use crate::clock::Tick;
+use crate::dependencies::Sequence;
 use crate::error::ClientError;
 use crate::event::{NewEvent, Ticket};
-use crate::sequence::Sequence;
 
 impl Core {
     /// Takes the events of one request in. Those that share an entity, as `domains` say, or a key take effect in their

@@ -8,8 +8,8 @@ use assize_tools::aside;
 use assize_tools::events::{EventFile, FileError, GivenEvent, Run, TableFlags, What};
 use serde_json::{Value, json};
 
+use super::batching::{Piece, Pieces};
 use super::interrupted::tell_when_interrupted;
-use super::pieces::{Piece, Pieces};
 use super::{Cluster, shown};
 use crate::cli::SubmitCommand;
 use crate::exit::{Ended, Exit};

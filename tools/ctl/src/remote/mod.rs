@@ -6,7 +6,7 @@
 //! | `mod.rs` | which replica is asked, and what became of it |
 //! | `status.rs` | `status` |
 //! | `events.rs` | `submit` |
-//! | `pieces.rs` | how many events go at once |
+//! | `batching.rs` | how many events go at once |
 //! | `interrupted.rs` | what is said to whoever interrupts them |
 //! | `entity.rs` | `get` |
 //! | `outcomes.rs` | `tail` |
@@ -18,6 +18,7 @@
 //! | `alarms.rs` | what an operator was told, on lines |
 
 mod alarms;
+mod batching;
 mod divergence;
 mod entity;
 mod events;
@@ -26,7 +27,6 @@ mod latency;
 mod leader;
 mod leadership;
 mod outcomes;
-mod pieces;
 mod status;
 mod upgrade;
 
@@ -330,7 +330,7 @@ mod tests {
 
     use assize_tools::events::{EventFile, TableFlags};
 
-    use super::pieces::{Piece, Pieces};
+    use super::batching::{Piece, Pieces};
     use super::*;
 
     #[test]

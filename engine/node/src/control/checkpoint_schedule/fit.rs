@@ -1,5 +1,5 @@
 //! Whether a checkpoint would fit, here and at the peers, and how much of the log is kept beside it. What the cores do
-//! for it is in `checkpoint/space.rs`.
+//! for it is in `checkpoint/reservation.rs`.
 //!
 //! A slot that is formed for a flag alone takes of the log's reserve. On a disk that is full each such checkpoint
 //! fails, and after some dozens of them no slot can be formed any more, however much space there is by then. So none is
