@@ -51,7 +51,11 @@ pub(crate) fn serve(
     let switch = replica.switch();
     let upgrade = Upgrade::new(move |ask, to| switch(ask, EngineVersion(to)));
     let outcomes = replica.outcomes.take().map(|start| Outcomes::start(start, Arc::clone(&replica.board)));
+    let scanner = Arc::clone(&replica.scanner);
     http.serve(Faces {
+        walk: Arc::new(move |shard, domain, from| {
+            scanner.step(shard, domain, from).map(|step| (step.entities, step.next))
+        }),
         board: Arc::clone(&replica.board),
         about: Arc::new(about),
         hosts: Arc::new(hosts(file)),
@@ -219,7 +223,7 @@ fn refusal(refused: &RefusedPeer) -> String {
 }
 
 /// Who listens everywhere is reached from within on the loopback interface.
-fn reachable(address: SocketAddr) -> SocketAddr {
+pub(crate) fn reachable(address: SocketAddr) -> SocketAddr {
     match address.ip() {
         ip if !ip.is_unspecified() => address,
         IpAddr::V4(_) => SocketAddr::new(Ipv4Addr::LOCALHOST.into(), address.port()),

@@ -19,6 +19,7 @@ pub mod boot;
 pub mod cli;
 mod demo;
 mod doctor;
+mod entity_alarm;
 mod exit;
 mod faces;
 mod huge_pages;
@@ -27,8 +28,10 @@ mod logging;
 mod peer_log;
 pub mod reactor;
 mod run;
+mod scanner;
 mod serve;
 mod signals;
+mod sweeper;
 
 pub use assize_setup::config;
 pub use run::run;

@@ -12,12 +12,13 @@ use assize_shards::StateDigest;
 use assize_wal::Quarantine;
 use assize_wire::version::ENGINE;
 use assize_wire::{LogicVersion, Slot};
-use crossbeam_channel::{Sender, select, unbounded};
+use crossbeam_channel::{Receiver, Sender, select, tick, unbounded};
 
 use crate::addresses;
 use crate::boot::{self, BootError, Replica};
 use crate::cli::ServeCommand;
 use crate::config::{Agreed, ConfigFile};
+use crate::entity_alarm::EntityAlarm;
 use crate::exit::{Exit, complain};
 use crate::faces;
 use crate::logging;
@@ -49,23 +50,38 @@ pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
     if let Err(error) = watched {
         return complain(&error, Exit::Host);
     }
+    run(command, &file, domains, &requests)
+}
+
+/// Starts the cores, and listens to them until all have halted.
+fn run(
+    command: &ServeCommand,
+    file: &ConfigFile,
+    domains: DomainRegistry,
+    requests: &Receiver<Request>,
+) -> Exit {
     let started = std::time::Instant::now();
-    let mut replica = match boot::start(&file, domains, command.fault) {
+    let mut replica = match boot::start(file, domains, command.fault) {
         Ok(replica) => replica,
         Err(error) => return complain(&error, error.exit()),
     };
-    log_recovered(&file, &replica);
-    let bulletin = faces::bulletin(&file, &replica);
-    let asked = match faces::serve(&file, &mut replica, &bulletin, started) {
+    log_recovered(file, &replica);
+    let bulletin = faces::bulletin(file, &replica);
+    let asked = match faces::serve(file, &mut replica, &bulletin, started) {
         Ok(asked) => asked,
         Err(error) => return complain(&format!("serving HTTP: {error}"), Exit::Host),
     };
+    if let Err(error) = crate::sweeper::start(&file.config, &replica) {
+        return complain(&format!("starting a thread: {error}"), Exit::Host);
+    }
+    let (mut entities, seconds) = (EntityAlarm::default(), tick(std::time::Duration::from_secs(1)));
     let (mut end, mut serving, mut halted) = (Exit::Success, 0, 0);
     let mut stages = StageHistograms::default();
     let mut digests = Vec::new();
     let mut peers = PeerLog::new(&replica.agreed);
     while halted < replica.mailboxes.len() {
         select! {
+            recv(seconds) -> _ => entities.look(&replica.board, &bulletin),
             recv(requests) -> request => match request {
                 Ok(Request::Measure) => replica.measure(),
                 Ok(Request::Stop(signal)) => {
@@ -81,6 +97,7 @@ pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
                         announce(&replica, started.elapsed());
                     }
                 }
+                Ok(Notice::Scanned(ask, step)) => replica.scanner.answer(ask, step),
                 Ok(Notice::Replayed(slot)) => replica.handle_replayed(slot),
                 Ok(Notice::Checkpoint(end)) => log_checkpoint(&end),
                 Ok(Notice::StartAgain(why)) => return start_again(why),

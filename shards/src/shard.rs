@@ -391,6 +391,14 @@ impl Shard {
         &self.counters
     }
 
+    /// Raises the capacity for entities, from the next slot on. Only a restore may: all replicas must do it at one slot.
+    pub fn raise_entity_capacity(&mut self, capacity: u64) {
+        if capacity > self.entity_capacity {
+            self.entity_capacity = capacity;
+            self.room.fill(self.entities_executed < capacity);
+        }
+    }
+
     /// Live keys and entities at which it stops taking new ones.
     #[must_use]
     pub fn capacities(&self) -> (u64, u64) {

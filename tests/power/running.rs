@@ -157,7 +157,7 @@ fn run(
                 | Notice::StartAgain(_)
                 | Notice::Rejoin(_) | Notice::Over(_)
                 | Notice::HandOver(..)
-                | Notice::Switch(..)
+                | Notice::Scanned(..) | Notice::Switch(..)
                 | Notice::LogicMissing(..) => panic!("it has no peers"),
                 Notice::Halted { .. } => halted += 1,
                 Notice::Failed(core, failure) => {

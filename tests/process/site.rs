@@ -1,6 +1,6 @@
 //! A data directory on a disk, the configuration file beside it, and the commands that are run on them.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::fs::File;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -108,6 +108,8 @@ pub(crate) struct Site {
     pub trial_version: Cell<bool>,
     /// Whether it is started with the program that one kind of event ends.
     pub deadly: Cell<bool>,
+    /// Further sections of its configuration.
+    pub more: RefCell<String>,
 }
 
 impl Site {
@@ -123,6 +125,7 @@ impl Site {
             next_logic: Cell::new(false),
             trial_version: Cell::new(false),
             deadly: Cell::new(false),
+            more: RefCell::default(),
         }
     }
 
@@ -208,7 +211,7 @@ impl Site {
             .map(|(cpu, shards)| format!("{{ cpu = {cpu}, shards = {shards:?} }}"))
             .collect();
         let control = if *control_apart { "control = 99\n" } else { "" };
-        let logic = if self.next_logic.get() { "[logic]\ninventory = 2\n" } else { "" };
+        let logic = if self.next_logic.get() { "[logic]\ninventory = 3\n" } else { "" };
         let replica =
             peers.as_ref().map_or_else(String::new, |peers| format!("replica = {}\n", peers.replica));
         let (listen, federation) = peers.as_ref().map_or_else(Default::default, Peers::config_text);
@@ -220,7 +223,8 @@ impl Site {
              connections_max = {connections_max}\ncredit_events = {credit_events}\n\
              [log]\nsegment_bytes = {segment_bytes:?}\nbytes_max = {bytes_max:?}\nsegments_ahead = {segments_ahead}\n\
              checkpoint_bytes = {checkpoint_bytes:?}\n\
-             [rehearsal]\nallow_faults = {allow_faults}\n{logic}[http]\n{http}\n",
+             [rehearsal]\nallow_faults = {allow_faults}\n{logic}[http]\n{http}\n{more}",
+            more = self.more.borrow(),
             data = self.data(),
             assignments = assignments.join(", "),
         )

@@ -258,6 +258,7 @@ impl Replica {
             Output::LeaderChanged { .. }
             | Output::HandOver { .. }
             | Output::Switch { .. }
+            | Output::Scanned(..)
             | Output::LeaderStalled => {}
             Output::Stages(_) | Output::Measure | Output::Replayed(_) | Output::Listen | Output::Serving => {}
             Output::Peer(_)

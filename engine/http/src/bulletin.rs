@@ -62,6 +62,8 @@ pub enum Passing {
     StreamTime,
     /// This peer's disk was set back.
     SetBack(u8),
+    /// A table of entities fills up.
+    Entities,
     /// No checkpoint becomes active.
     Checkpoint,
 }
@@ -91,8 +93,8 @@ impl Bulletin {
     /// An operator is told something. What is told again and again takes the place of one.
     pub fn alarm(&self, text: String, about: Option<Passing>) {
         let mut news = self.news();
-        // These two are told every minute, with other figures.
-        let replaces = matches!(about, Some(Passing::ClocksApart | Passing::StreamTime));
+        // These are told again with other figures.
+        let replaces = matches!(about, Some(Passing::ClocksApart | Passing::StreamTime | Passing::Entities));
         news.alarms.retain(|alarm| alarm.text != text && !(replaces && alarm.about == about));
         news.alarms.push_back(Alarm { at_ms: now_ms(), text, ended_at_ms: None, about });
         if news.alarms.len() > ALARMS_MAX {

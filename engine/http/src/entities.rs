@@ -1,9 +1,9 @@
 //! `GET /v1/entities/{domain}/{entity}`: an entity's state, and at which slot it holds (C8).
 
 use assize_client::{EntityRead, NewEvent};
-use assize_domain::Payload;
 use assize_domain::notation::DomainName;
-use assize_wire::{DomainId, EntityId};
+use assize_domain::{DomainRegistry, Payload};
+use assize_wire::{DomainId, EntityId, Slot};
 use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
@@ -55,6 +55,24 @@ pub struct EntityAnswer {
     state: Value,
     /// The same in bytes, in base64.
     state_bytes: String,
+}
+
+impl EntityAnswer {
+    pub(crate) fn new(
+        domains: &DomainRegistry,
+        (domain, entity): (DomainId, EntityId),
+        (consistency, slot): (ReadConsistency, Slot),
+        state: &[u8],
+    ) -> EntityAnswer {
+        EntityAnswer {
+            domain: domain_name(domains, domain),
+            entity: entity_name(domains, domain, entity),
+            consistency,
+            slot: slot.0,
+            state: state_shown(domains, domain, entity, state).unwrap_or_default(),
+            state_bytes: base64(state),
+        }
+    }
 }
 
 pub(crate) async fn read(
@@ -110,14 +128,7 @@ async fn answer(
     let Some(bytes) = state else {
         return Err(Problem::no_such_entity(&domain_name(domains, domain), &name, slot));
     };
-    Ok(EntityAnswer {
-        domain: domain_name(domains, domain),
-        entity: name,
-        consistency,
-        slot: slot.0,
-        state: state_shown(domains, domain, entity, &bytes).unwrap_or_default(),
-        state_bytes: base64(&bytes),
-    })
+    Ok(EntityAnswer::new(domains, (domain, entity), (consistency, slot), &bytes))
 }
 
 /// Submits an event that reads (C8).

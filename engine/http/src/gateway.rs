@@ -150,10 +150,28 @@ impl Gateway {
     /// # Errors
     /// [`GatewayError::Full`]
     pub async fn read(&self, domain: DomainId, entity: EntityId) -> Result<EntityRead, GatewayError> {
-        let room = self.room_for(1)?;
-        let (answer, read) = oneshot::channel();
-        self.send(Request::Read { domain, entity, answer, room });
-        Ok(read.await.unwrap_or_else(|_| panic!("the gateway's thread has ended")))
+        Ok(self.read_all(domain, &[entity]).await?.remove(0))
+    }
+
+    /// The same of several entities, some at a time.
+    pub(crate) async fn read_all(
+        &self,
+        domain: DomainId,
+        entities: &[EntityId],
+    ) -> Result<Vec<EntityRead>, GatewayError> {
+        let mut all = Vec::with_capacity(entities.len());
+        for some in entities.chunks(self.waiting_max.div_ceil(16)) {
+            let mut reads = Vec::new();
+            for entity in some {
+                let (answer, read) = oneshot::channel();
+                self.send(Request::Read { domain, entity: *entity, answer, room: self.room_for(1)? });
+                reads.push(read);
+            }
+            for read in reads {
+                all.push(read.await.unwrap_or_else(|_| panic!("the gateway's thread has ended")));
+            }
+        }
+        Ok(all)
     }
 
     fn take(

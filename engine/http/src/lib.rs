@@ -5,6 +5,7 @@
 //! | `routes.rs` | which path is what |
 //! | `events.rs` | `POST /v1/events`, `POST /v1/events/check` |
 //! | `entities.rs` | `GET /v1/entities/{domain}/{entity}` |
+//! | `listing.rs` | `GET /v1/entities/{domain}` |
 //! | `whole.rs` | objects whose members have names |
 //! | `notation.rs` | domains, entities, events and states as JSON names them |
 //! | `gateway.rs` | the way from there into the engine, wherever it is led |
@@ -39,6 +40,7 @@ mod gateway;
 mod hosts;
 mod leadership;
 mod limits;
+mod listing;
 mod local;
 mod negotiation;
 mod notation;
@@ -68,6 +70,7 @@ pub use gateway::{Accepted, Gateway, GatewayError, Submitted};
 pub use hosts::Hosts;
 pub use leadership::{Leadership, LeadershipAnswer, LeadershipBody, LeadershipProblem};
 pub use limits::HttpLimits;
+pub use listing::Walk;
 pub use local::{LocalError, LocalReader};
 pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, OutcomeLine, Outcomes, OutcomesStart};
 pub use problem::Problem;
@@ -95,6 +98,8 @@ pub struct Faces {
     pub leadership: Leadership,
     /// Where it is asked to switch to another version of the engine.
     pub upgrade: Upgrade,
+    /// Walks over this replica's entities.
+    pub walk: Walk,
     /// Where local reads go.
     pub local: LocalReader,
     /// Where what was published is read; none if it is not given out.

@@ -14,8 +14,8 @@ use crate::bounded::bounded;
 use crate::hosts::meant;
 use crate::negotiation::prefers;
 use crate::{
-    About, Faces, Problem, Status, cluster, dashboard, entities, events, leadership, openapi, outcomes,
-    process, upgrade,
+    About, Faces, Problem, Status, cluster, dashboard, entities, events, leadership, listing, openapi,
+    outcomes, process, upgrade,
 };
 
 /// Every path that is served, each with the methods that it takes.
@@ -32,6 +32,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("/v1/engine", "POST"),
     ("/v1/events", "POST"),
     ("/v1/events/check", "POST"),
+    ("/v1/entities/{domain}", "GET"),
     ("/v1/entities/{domain}/{entity}", "GET"),
     ("/v1/entities/{domain}/{entity}", "POST"),
     ("/v1/outcomes", "GET"),
@@ -53,6 +54,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         .route("/v1/events", post(events::submit))
         .route("/v1/events/check", post(events::check))
         .route("/v1/entities/{domain}/{entity}", get(entities::read).post(entities::verify))
+        .route("/v1/entities/{domain}", get(listing::list))
         .route("/v1/outcomes", get(outcomes::follow))
         .method_not_allowed_fallback(|method: Method, uri: Uri| async move {
             Problem::method_not_allowed(method.as_str(), uri.path())

@@ -11,7 +11,9 @@ use assize_wire::checkpoint::PartHead;
 use assize_wire::manifest::Ordered;
 use assize_wire::message::Consistency;
 use assize_wire::peer::Generations;
-use assize_wire::{Ballot, CoreId, EngineVersion, Hash, ReplicaId, ShardId, Slot, StreamTime, StripeId};
+use assize_wire::{
+    Ballot, CoreId, DomainId, EngineVersion, Hash, ReplicaId, ShardId, Slot, StreamTime, StripeId,
+};
 
 /// One message. Between two cores they arrive in the order they were sent.
 #[derive(Clone)]
@@ -139,6 +141,17 @@ pub enum CoreMessage {
     Release {
         /// The ballot.
         below: Ballot,
+    },
+    /// From the shell: one step of a walk over entities. Answered by [`Output::Scanned`](crate::Output::Scanned).
+    Scan {
+        /// The shell's number for it.
+        ask: u64,
+        /// A shard of the receiver.
+        shard: ShardId,
+        /// Whose entities.
+        domain: DomainId,
+        /// Where the walk stands.
+        from: u32,
     },
     /// From the shell: the latencies of what was accepted so far are of no interest.
     Measure,

@@ -18,6 +18,8 @@ use crate::stages::StripeStages;
 
 /// What a core wants done.
 pub enum Output {
+    /// A step of a walk over entities, with the number under which the shell asked.
+    Scanned(u64, assize_shards::Scanned),
     /// An effect on a device.
     Disk(Operation),
     /// A message to another core.

@@ -38,9 +38,10 @@ use crate::config::DomainVersion;
 
 /// The domains that this program was started with, each in its newest version: what a new cluster agrees on.
 pub(crate) fn domain_versions(domains: &DomainRegistry) -> Vec<DomainVersion> {
-    let newest = domains.newest();
-    let newest = newest.iter().filter_map(|logic| domains.get(logic));
-    newest
+    domains
+        .initial()
+        .iter()
+        .filter_map(|logic| domains.get(logic))
         .map(|domain| DomainVersion {
             id: domain.id(),
             version: domain.version(),

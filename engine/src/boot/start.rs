@@ -30,6 +30,7 @@ use super::replay::{ReplayPlan, Replayer};
 use crate::config::{Agreed, AgreedError, Config, ConfigFile};
 use crate::doctor;
 use crate::reactor::{DialEnd, Dialer, Listener, Mailbox, Notice, mailbox};
+use crate::scanner::Scanner;
 
 /// A replica whose cores run.
 pub struct Replica {
@@ -53,6 +54,7 @@ pub struct Replica {
     pub domains: Arc<DomainRegistry>,
     /// What was published before, for whoever gives it out.
     pub outcomes: Option<OutcomesStart>,
+    pub(crate) scanner: Arc<Scanner>,
     control: Mailbox,
     replayer: Replayer,
     threads: Vec<JoinHandle<()>>,
@@ -381,7 +383,9 @@ fn run(
         window: u64::from(config.limits.window),
         notices,
     })?;
+    let owner = |shard| mailboxes[usize::from(layout.owner(ShardId(shard)).0)].clone();
     Ok(Replica {
+        scanner: Arc::new(Scanner::new((0..layout.shards()).map(owner).collect())),
         control: mailboxes[usize::from(control.0)].clone(),
         mailboxes,
         notices: inbox,

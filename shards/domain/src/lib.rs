@@ -43,6 +43,12 @@ pub trait Domain: Send + Sync + 'static {
         version == self.version()
     }
 
+    /// Whether a new cluster, too, begins with the version before this one, and switches only when `[logic]` says so.
+    /// For a version that gives existing clients other answers.
+    fn is_opt_in(&self) -> bool {
+        false
+    }
+
     /// The most bytes that a state of one of its entities takes, at most [`ENTITY_STATE_BYTES_MAX`].
     fn state_bytes_max(&self) -> usize;
 
@@ -75,6 +81,22 @@ pub trait Domain: Send + Sync + 'static {
     fn notation(&self) -> Option<&dyn Notation> {
         None
     }
+
+    /// How to remove the entities that earlier versions left and this one has no use for. The leader does so once this
+    /// version is in force, if its `[logic]` names the version.
+    fn sweep(&self) -> Option<&dyn Sweep> {
+        None
+    }
+}
+
+/// See [`Domain::sweep`].
+pub trait Sweep {
+    /// Whether this entity should go.
+    fn is_left_over(&self, entity: EntityId, state: &[u8]) -> bool;
+
+    /// An event that removes these entities, at most [`EVENT_ENTITIES_MAX`]. It must check each again: other events
+    /// may come first.
+    fn removal(&self, entities: &[EntityId]) -> Payload;
 }
 
 /// What a domain says of an event.

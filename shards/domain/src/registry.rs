@@ -123,7 +123,19 @@ impl DomainRegistry {
         self.domains.iter().map(|(logic, _)| *logic)
     }
 
-    /// The highest version of each domain: what a new cluster begins with.
+    /// What a new cluster begins with: the highest version of each domain that is not opt-in, or else its lowest.
+    #[must_use]
+    pub fn initial(&self) -> LogicVersions {
+        let mut initial = LogicVersions::NONE;
+        for (logic, domain) in &self.domains {
+            if !domain.is_opt_in() || initial.get(logic.domain).is_none() {
+                initial.set(*logic);
+            }
+        }
+        initial
+    }
+
+    /// The highest version of each domain.
     #[must_use]
     pub fn newest(&self) -> LogicVersions {
         self.versions().collect()

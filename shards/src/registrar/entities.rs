@@ -230,7 +230,12 @@ impl Entities {
 
     /// Every record in use.
     pub(crate) fn iter(&self) -> impl Iterator<Item = u32> {
-        (0..self.fresh).filter(|at| self.record(*at)[FLAGS] & IN_USE != 0)
+        self.in_use(0..self.fresh)
+    }
+
+    /// Those of these records that are in use.
+    pub(crate) fn in_use(&self, records: core::ops::Range<u32>) -> impl Iterator<Item = u32> {
+        records.filter(|at| self.record(*at)[FLAGS] & IN_USE != 0)
     }
 
     /// Panics when a promise at the head of this file is broken.

@@ -9,6 +9,7 @@
 //! | `running.rs` | what it tells of a running cluster |
 //! | `backup.rs` | backups under load, and what they are restored to |
 //! | `damaged.rs` | what it tells and refuses where slots are damaged that were chosen |
+//! | `stock.rs` | lists of entities, and tables that fill up |
 //! | `stopped.rs` | what it tells of a stopped replica, which it must leave as it is |
 
 mod agreed;
@@ -17,6 +18,7 @@ mod backup;
 mod damaged;
 mod rejoin;
 mod running;
+mod stock;
 mod stopped;
 
 use std::process::Output;

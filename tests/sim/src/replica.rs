@@ -491,6 +491,7 @@ impl Replica {
                     self.quarantined = Some(quarantine);
                     self.seen.quarantines += 1;
                 }
+                Output::Scanned(..) => panic!("nobody asked for a walk"),
                 Output::Switch { ask, end } => self.told_switch(ask, &end),
                 Output::HandOver { ask, end } => self.told_hand_over(ask, end),
                 Output::Rejoin(notice) => self.told_rejoin(&notice),

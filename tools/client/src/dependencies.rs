@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use assize_domain::{Domain, DomainRegistry, Entities};
-use assize_inventory::InventoryDomain;
+use assize_inventory::{InventoryDomain, SecondInventory};
 use assize_telemetry::TelemetryDomain;
 use assize_wire::event::{Event, EventError, encode_event};
 use assize_wire::{DomainId, EntityId, EventKey, StreamTime};
@@ -13,9 +13,13 @@ use assize_wire::{DomainId, EntityId, EventKey, StreamTime};
 use crate::event::{NewEvent, Ticket};
 
 /// The domains that come with the engine.
-pub(super) fn bundled_domains() -> DomainRegistry {
+#[must_use]
+pub fn bundled_domains() -> DomainRegistry {
     let mut domains = DomainRegistry::new();
-    let registered = domains.register(InventoryDomain).and_then(|()| domains.register(TelemetryDomain));
+    let registered = domains
+        .register(InventoryDomain)
+        .and_then(|()| domains.register(SecondInventory))
+        .and_then(|()| domains.register(TelemetryDomain));
     if let Err(error) = registered {
         panic!("the bundled domains go together: {error}");
     }

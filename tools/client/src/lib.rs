@@ -26,6 +26,7 @@ mod unfinished;
 pub use blocking::Client;
 pub use clock::{StreamClock, Tick};
 pub use core::{Core, LaneAction, LaneId};
+pub use dependencies::bundled_domains;
 pub use error::{ClientError, SessionError};
 pub use event::{AnswerOwned, Completion, EntityRead, NewEvent, Outcome, Ticket};
 pub use finder::{Finder, FinderCounts, Found, SiteAction, SiteId};

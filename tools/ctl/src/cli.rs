@@ -32,6 +32,8 @@ pub enum Command {
     Submit(SubmitCommand),
     /// Read an entity's state
     Get(GetCommand),
+    /// List a domain's entities, or those of one entity, such as an item's open reservations
+    List(ListCommand),
     /// Follow what is published
     Tail(TailCommand),
     /// Have another replica lead: the one that is named, or the first that could
@@ -135,6 +137,20 @@ pub struct GetCommand {
     /// How it is read
     #[arg(long, value_enum, default_value = "linearizable")]
     pub consistency: Consistency,
+}
+
+/// `assizectl list`.
+#[derive(Clone, Debug, Args)]
+pub struct ListCommand {
+    /// Which cluster.
+    #[command(flatten)]
+    pub at: Where,
+    /// The domain's name or number
+    #[arg(value_name = "DOMAIN")]
+    pub domain: String,
+    /// Only what belongs to this entity, such as item:1:1001
+    #[arg(long, value_name = "ENTITY")]
+    pub of: Option<String>,
 }
 
 /// How a state is read (C8).
@@ -430,6 +446,12 @@ pub struct RestoreCommand {
     #[arg(long, value_name = "HEX", value_parser = cluster_id)]
     pub cluster: Option<u128>,
 
+    /// Raise the entities that one shard holds, such as 10M [default: as in the backup]
+    #[arg(long, value_name = "COUNT", value_parser = assize_setup::config::count)]
+    pub entity_capacity: Option<u64>,
+    /// Raise the idempotency keys that one shard remembers [default: as in the backup]
+    #[arg(long, value_name = "COUNT", value_parser = assize_setup::config::count)]
+    pub warden_capacity: Option<u64>,
     /// With everything through this slot, and nothing after it [default: the last of the last backup]
     #[arg(long, value_name = "SLOT", value_parser = slot)]
     pub to: Option<u64>,

@@ -8,9 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::SystemTime;
 
-use assize_domain::DomainRegistry;
-use assize_inventory::InventoryDomain;
-use assize_telemetry::TelemetryDomain;
+use assize_client::bundled_domains;
 use assize_tools::aside;
 use assize_tools::events::{EventFile, Run};
 use assize_tools::load::cli::{Cli, Command, CompareCommand, LoadCommand, OutputFlags, ReplayCommand};
@@ -97,14 +95,6 @@ fn replay(command: &ReplayCommand) -> Result<ExitCode, Failed> {
     let report = report.map_err(Failed::internal)?;
     print_and_write(&command.output, &report, &report.run, || print_replay(&report))?;
     Ok(if report.unexpected == 0 { ExitCode::SUCCESS } else { ExitCode::from(11) })
-}
-
-/// Those whose events a file may have.
-fn bundled_domains() -> DomainRegistry {
-    let mut domains = DomainRegistry::new();
-    domains.register(InventoryDomain).expect("the first of its name");
-    domains.register(TelemetryDomain).expect("the first of its name");
-    domains
 }
 
 fn compare(command: &CompareCommand) -> Result<ExitCode, Failed> {

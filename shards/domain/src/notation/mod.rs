@@ -63,6 +63,12 @@ pub trait Notation: Send + Sync {
         response: &[u8],
     ) -> Option<Value>;
 
+    /// The entity under which this one is listed (`assizectl list --of`). The event that makes it so must touch both.
+    fn owner(&self, entity: EntityId, state: &[u8]) -> Option<EntityId> {
+        let _ = (entity, state);
+        None
+    }
+
     /// An event that reads this entity and changes nothing: applied whether it exists or not, so that its outcome is
     /// a verified read (C8). Nothing if the domain has no such event.
     fn inspection(&self, entity: EntityId) -> Option<Payload> {

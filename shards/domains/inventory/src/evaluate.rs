@@ -67,7 +67,11 @@ impl Domain for InventoryDomain {
 
 /// Either changes `states` and says what came of it, or changes nothing.
 #[inline]
-fn apply(event: &InventoryEvent<'_>, states: &mut States<'_>, response: &mut Response) -> Result<(), Reason> {
+pub(crate) fn apply(
+    event: &InventoryEvent<'_>,
+    states: &mut States<'_>,
+    response: &mut Response,
+) -> Result<(), Reason> {
     match *event {
         InventoryEvent::Transfer { source, destination, quantity } => {
             transfer(source, destination, quantity, states, response)
@@ -188,15 +192,7 @@ fn settle(
     states: &mut States<'_>,
     response: &mut Response,
 ) -> Result<(), Reason> {
-    let stock = load(states, FIRST).ok_or(Reason::UnknownItem)?;
-    let bytes = states.get(SECOND).ok_or(Reason::UnknownReservation)?;
-    let reservation = ReservationState::parse(bytes).expect("the state is a reservation's");
-    if reservation.item != item {
-        return Err(Reason::OtherItem);
-    }
-    if reservation.settlement != Settlement::Open {
-        return Err(Reason::AlreadySettled);
-    }
+    let (stock, reservation) = open_reservation(item, states)?;
     let stock = match settlement {
         Settlement::Confirmed => stock.confirm(reservation.quantity),
         Settlement::Open | Settlement::Released => stock.release(reservation.quantity),
@@ -207,6 +203,23 @@ fn settle(
     push(response, stock.quantity);
     push(response, stock.reserved);
     Ok(())
+}
+
+/// The two entities of a settlement, if the second is an open reservation of the first.
+pub(crate) fn open_reservation(
+    item: EntityId,
+    states: &States<'_>,
+) -> Result<(ItemState, ReservationState), Reason> {
+    let stock = load(states, FIRST).ok_or(Reason::UnknownItem)?;
+    let bytes = states.get(SECOND).ok_or(Reason::UnknownReservation)?;
+    let reservation = ReservationState::parse(bytes).expect("the state is a reservation's");
+    if reservation.item != item {
+        return Err(Reason::OtherItem);
+    }
+    if reservation.settlement != Settlement::Open {
+        return Err(Reason::AlreadySettled);
+    }
+    Ok((stock, reservation))
 }
 
 /// What is wrong with a transfer whatever the stock is.
@@ -242,7 +255,7 @@ fn load(states: &States<'_>, index: usize) -> Option<ItemState> {
 }
 
 #[inline]
-fn read<'a>(event: &Event<'a>) -> Result<InventoryEvent<'a>, Malformed> {
+pub(crate) fn read<'a>(event: &Event<'a>) -> Result<InventoryEvent<'a>, Malformed> {
     if event.version() != VERSION {
         return Err(Malformed::UnknownVersion);
     }
@@ -256,5 +269,5 @@ pub const INVENTORY: DomainId = DomainId(1);
 pub const VERSION: u16 = 1;
 
 /// Where an event's first entity stands in its states, and its second.
-const FIRST: usize = 0;
-const SECOND: usize = 1;
+pub(crate) const FIRST: usize = 0;
+pub(crate) const SECOND: usize = 1;

@@ -301,11 +301,11 @@ fn parse_lines<'a>(head: &Head, rest: &'a [u8]) -> Result<InventoryEvent<'a>, Ma
     Ok(InventoryEvent::TransferLines { lines })
 }
 
-fn item(id: EntityId) -> Result<EntityId, Malformed> {
+pub(crate) fn item(id: EntityId) -> Result<EntityId, Malformed> {
     if is_item(id) { Ok(id) } else { Err(Malformed::NotAnItem) }
 }
 
-fn reservation(id: EntityId) -> Result<EntityId, Malformed> {
+pub(crate) fn reservation(id: EntityId) -> Result<EntityId, Malformed> {
     if is_item(id) { Err(Malformed::NotAReservation) } else { Ok(id) }
 }
 

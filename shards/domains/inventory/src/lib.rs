@@ -14,6 +14,7 @@
 //! | [`reason`] | why an event is rejected or malformed |
 //! | `notation` | events, states and answers in JSON |
 //! | [`evaluate`] | the domain itself |
+//! | `second`, `second_event` | version 2 of its logic, and the events that it adds |
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -29,6 +30,8 @@ mod notation;
 pub mod quantities;
 pub mod reason;
 pub mod reservation;
+mod second;
+mod second_event;
 
 pub use evaluate::{INVENTORY, InventoryDomain, VERSION};
 pub use event::{InventoryEvent, LINES_MAX, Line};
@@ -38,3 +41,5 @@ pub use item::{ItemState, NO_CEILING};
 pub use quantities::{Quantities, rejected_line};
 pub use reason::{Malformed, Reason};
 pub use reservation::{ReservationState, Settlement};
+pub use second::SecondInventory;
+pub use second_event::{SECOND_VERSION, SecondEvent};

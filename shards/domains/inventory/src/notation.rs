@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use assize_domain::notation::{
     Members, number_from_json, number_from_text, number_to_json, only_member, text_from_json,
 };
-use assize_domain::{EntityId, Notation, NotationError, Payload, Verdict};
+use assize_domain::{EVENT_ENTITIES_MAX, EntityId, Notation, NotationError, Payload, Sweep, Verdict};
 use serde_json::{Value, json};
 
 use crate::evaluate::{InventoryDomain, VERSION};
@@ -17,16 +17,23 @@ use crate::inspected::Inspected;
 use crate::item::{ItemState, NO_CEILING};
 use crate::quantities::{Quantities, rejected_line};
 use crate::reservation::{ReservationState, Settlement};
+use crate::{SECOND_VERSION, SecondEvent, SecondInventory};
 
 impl Notation for InventoryDomain {
     fn event_from_json(&self, json: &Value) -> Result<Payload, NotationError> {
         let (kind, members) = only_member(json, &KINDS)?;
+        if kind == "forget" || kind == "confirm" && members.get("quantity").is_some() {
+            return read_second(kind, members).map_err(|error| error.within(kind));
+        }
         let mut bytes = Vec::new();
         read_event(kind, members, &mut bytes).map_err(|error| error.within(kind))?;
         Ok(Payload { version: VERSION, bytes })
     }
 
     fn event_to_json(&self, version: u16, payload: &[u8]) -> Option<Value> {
+        if version == SECOND_VERSION {
+            return SecondEvent::parse(payload).ok().map(second_to_json);
+        }
         Some(match read(version, payload)? {
             InventoryEvent::Adjust { item, delta, reason } => {
                 json!({"adjust": {"item": name(item), "delta": number_to_json(delta), "reason": reason}})
@@ -105,6 +112,14 @@ impl Notation for InventoryDomain {
             return Some(Value::Null);
         }
         let event = match event {
+            Some((SECOND_VERSION, payload)) => match SecondEvent::parse(payload).ok()? {
+                SecondEvent::ConfirmPart { item, reservation, .. } => {
+                    Some(InventoryEvent::Confirm { item, reservation })
+                }
+                SecondEvent::Forget { .. } => {
+                    return Some(json!({"removed": Quantities::parse(response)?.iter().next()?}));
+                }
+            },
             Some((version, payload)) => Some(read(version, payload)?),
             None => None,
         };
@@ -121,6 +136,12 @@ impl Notation for InventoryDomain {
             Some(event) => quantities_to_json(&event, &quantities),
             None => Some(json!({"quantities": quantities})),
         }
+    }
+
+    /// An item lists its open reservations.
+    fn owner(&self, entity: EntityId, state: &[u8]) -> Option<EntityId> {
+        let reservation = ReservationState::parse(state).filter(|_| !is_item(entity))?;
+        (reservation.settlement == Settlement::Open).then_some(reservation.item)
     }
 
     fn inspection(&self, entity: EntityId) -> Option<Payload> {
@@ -189,6 +210,38 @@ fn read_event(kind: &str, json: &Value, out: &mut Vec<u8>) -> Result<(), Notatio
     Ok(())
 }
 
+/// An event that version 2 adds.
+fn read_second(kind: &str, json: &Value) -> Result<Payload, NotationError> {
+    if kind == "forget" {
+        return Ok(SecondInventory
+            .removal(&Members::of(json, &["reservations"])?.read("reservations", reservations)?));
+    }
+    let members = Members::of(json, &["item", "reservation", "quantity"])?;
+    let (item, reservation) = (members.read("item", item)?, members.read("reservation", reservation)?);
+    Ok(SecondEvent::ConfirmPart { item, reservation, quantity: members.number("quantity")? }.payload())
+}
+
+fn second_to_json(event: SecondEvent<'_>) -> Value {
+    let names: Vec<String> = event.entities().map(name).collect();
+    match event {
+        SecondEvent::ConfirmPart { quantity, .. } => {
+            json!({"confirm": {"item": names[0], "reservation": names[1], "quantity": number_to_json(quantity)}})
+        }
+        SecondEvent::Forget { .. } => json!({"forget": {"reservations": names}}),
+    }
+}
+
+fn reservations(json: &Value) -> Result<Vec<EntityId>, NotationError> {
+    let list = json.as_array().filter(|list| (1..=EVENT_ENTITIES_MAX).contains(&list.len()));
+    let list = list.ok_or_else(|| {
+        NotationError::new(format!("give a list of 1 to {EVENT_ENTITIES_MAX} reservations"))
+    })?;
+    list.iter()
+        .enumerate()
+        .map(|(at, json)| reservation(json).map_err(|error| error.within_element(at)))
+        .collect()
+}
+
 fn lines(json: &Value) -> Result<Vec<Line>, NotationError> {
     let found = json.as_array().map_or(0, Vec::len);
     let Some(lines) = json.as_array().filter(|_| (1..=LINES_MAX).contains(&found)) else {
@@ -255,6 +308,7 @@ fn item_to_json(state: &[u8]) -> Option<Value> {
     Some(json!({
         "quantity": number_to_json(quantity),
         "reserved": number_to_json(reserved),
+        "available": number_to_json(quantity - reserved),
         "floor": number_to_json(floor),
         "ceiling": ceiling_to_json(ceiling),
     }))
@@ -307,8 +361,17 @@ fn quantities_to_json(event: &InventoryEvent<'_>, quantities: &[Value]) -> Optio
 }
 
 /// What an event is called, in the order of the numbers of their kinds.
-const KINDS: [&str; 8] =
-    ["adjust", "set_limits", "transfer", "transfer_lines", "reserve", "confirm", "release", "inspect"];
+const KINDS: [&str; 9] = [
+    "adjust",
+    "set_limits",
+    "transfer",
+    "transfer_lines",
+    "reserve",
+    "confirm",
+    "release",
+    "inspect",
+    "forget",
+];
 
 const ITEM_FORM: &str = "item:WAREHOUSE:SKU, such as item:1:1001";
 const RESERVATION_FORM: &str = "reservation:NUMBER, such as reservation:77";

@@ -1,6 +1,6 @@
 //! The state of a reservation: stock of one item that is promised until it is settled.
 //!
-//! A settled reservation stays, so that a second settlement is told apart from an unknown one.
+//! Version 1 of the logic keeps a settled reservation. Version 2 removes it.
 
 use assize_domain::EntityId;
 use zerocopy::little_endian::{U64, U128};

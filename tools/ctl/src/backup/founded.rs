@@ -15,7 +15,7 @@ use assize_wal::superblock::{Superblock, SuperblockStore};
 use assize_wal::{LogIdentity, follow::read_record};
 use assize_wire::peer::{Generation, Generations};
 use assize_wire::published_stripe::PublishedStripe;
-use assize_wire::{Ballot, ClusterId, EngineVersion, LogId, ReplicaId, ShardId, Slot, StreamTime};
+use assize_wire::{Ballot, EngineVersion, LogId, ReplicaId, ShardId, Slot, StreamTime};
 
 use super::BackupError;
 use super::progress::Doing;
@@ -24,8 +24,8 @@ use crate::stopped::Replica;
 
 /// Who the restored replica is.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Identity {
-    pub(super) cluster: ClusterId,
+pub(super) struct Identity<'a> {
+    pub(super) agreed: &'a Agreed,
     pub(super) replica: ReplicaId,
     pub(super) record_key: u128,
 }
@@ -37,7 +37,7 @@ pub(super) fn write(
     recovered: &Recovered,
     states: &mut Retrace,
     to: Slot,
-    who: Identity,
+    who: Identity<'_>,
     into: &Path,
     progress: &mut dyn FnMut(Doing, u64, u64) -> Result<(), Ended>,
 ) -> Result<(), Ended> {
@@ -45,7 +45,8 @@ pub(super) fn write(
     let ring = RingDevice::new(into, DurabilityMode::default());
     let mut device = ring.map_err(|error| Ended::Io("opening an io_uring".to_owned(), error))?;
     let segment_bytes = backup.superblock.segment_bytes;
-    let Identity { cluster, replica, record_key } = who;
+    let Identity { agreed, replica, record_key } = who;
+    let cluster = agreed.cluster;
     let identity = LogIdentity { cluster, record_key, replica, log: LogId(0), segment_bytes };
     let mut founding = Founding::new(&mut device, identity);
     let stored = copy_outcomes(backup, recovered, to, &mut founding, progress)?;
@@ -65,10 +66,10 @@ pub(super) fn write(
     let ballot = ballot_of(recovered, to);
     let tip = states.tip();
     progress(Doing::StatesWritten, 0, states.counts().0)?;
+    states.shards_mut().iter_mut().for_each(|shard| shard.raise_entity_capacity(agreed.entity_capacity));
     let founded = founding.finish(states.shards_mut(), tip, ballot).map_err(BackupError::Founding)?;
     drop(device);
-    let agreed = Agreed { cluster, ..backup.agreed.clone() };
-    write_superblock(&directory, who, segment_bytes, &agreed, founded)
+    write_superblock(&directory, who, segment_bytes, founded)
 }
 
 /// Copies what the outcome stream has through `to`: for each shard the last slot of it.
@@ -152,12 +153,12 @@ fn ballot_of(recovered: &Recovered, slot: Slot) -> Ballot {
 /// Last of all: without it the directory is no replica's.
 fn write_superblock(
     directory: &DataDirectory,
-    who: Identity,
+    who: Identity<'_>,
     segment_bytes: u64,
-    agreed: &Agreed,
     founded: Founded,
 ) -> Result<(), Ended> {
-    let Identity { cluster, replica, record_key } = who;
+    let Identity { agreed, replica, record_key } = who;
+    let cluster = agreed.cluster;
     let mut generations = Generations::default();
     let now_ns = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as u64);
     generations.learn(replica, Generation::first(now_ns));

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use assize_device::directory::BACKUP_FILE;
 use assize_domain::DomainRegistry;
+use assize_node::agreed::Agreed;
 use assize_wire::{ClusterId, Hash, ReplicaId, Slot};
 use serde_json::json;
 
@@ -42,7 +43,8 @@ pub(crate) fn restore(
         }
         Some(given) => given,
     };
-    let who = Identity { cluster, replica: ReplicaId(command.replica), record_key: drawn()? };
+    let agreed = raised(Agreed { cluster, ..backup.agreed.clone() }, command)?;
+    let who = Identity { agreed: &agreed, replica: ReplicaId(command.replica), record_key: drawn()? };
     let incomplete = Incomplete::begin(&command.data)?;
     let recovered = backup.recover()?;
     let mut states = backup.restore(&recovered, Arc::clone(&domains))?;
@@ -70,7 +72,7 @@ pub(crate) fn restore(
     incomplete.finish(&command.data)?;
     progress.end();
     let value = json!({
-        "data": command.data, "cluster": who.cluster.to_string(), "replica": command.replica, "replicas": replicas,
+        "data": command.data, "cluster": cluster.to_string(), "replica": command.replica, "replicas": replicas,
         "slot": slot.0, "digest": digest.to_string(), "entities": entities, "live_keys": live_keys,
     });
     printer.answer(&value, || {
@@ -79,17 +81,37 @@ pub(crate) fn restore(
              {live_keys} live keys, digest {digest}",
             command.data.display(),
             command.replica,
-            who.cluster,
+            cluster,
         );
         if replicas > 1 {
             text.push_str(&format!(
                 "\nrestore each other replica from a backup of the same slot with --replica N --cluster {} --to {slot}",
-                who.cluster
+                cluster
             ));
+            if command.entity_capacity.or(command.warden_capacity).is_some() {
+                let Agreed { entity_capacity, warden_capacity, .. } = agreed;
+                text += &format!(" --entity-capacity {entity_capacity} --warden-capacity {warden_capacity}");
+            }
         }
         text
     })?;
     Ok(Exit::Success)
+}
+
+/// The parameters with the capacities that the command asks for.
+fn raised(mut agreed: Agreed, command: &RestoreCommand) -> Result<Agreed, Ended> {
+    for (option, asked, capacity) in [
+        ("--entity-capacity", command.entity_capacity, &mut agreed.entity_capacity),
+        ("--warden-capacity", command.warden_capacity, &mut agreed.warden_capacity),
+    ] {
+        if asked.is_some_and(|asked| asked < *capacity) {
+            return Err(Ended::Usage(format!("{option} can only rise: the backup has {capacity}")));
+        }
+        *capacity = asked.unwrap_or(*capacity);
+    }
+    agreed.check().map_err(|error| Ended::Usage(error.to_string()))?;
+    assize_setup::check_tables(&agreed).map_err(|error| Ended::Usage(error.to_string()))?;
+    Ok(agreed)
 }
 
 /// The id of the cluster that begins from `old` after a slot; of 64 bits by chance.

@@ -1,10 +1,10 @@
-//! `assizectl get`: an entity's state, and at which slot it holds.
+//! `assizectl get` and `list`: the states of entities.
 
 use assize_domain::DomainRegistry;
 use serde_json::Value;
 
 use super::{Cluster, in_path, shown};
-use crate::cli::{Consistency, GetCommand};
+use crate::cli::{Consistency, GetCommand, ListCommand};
 use crate::exit::{Ended, Exit};
 use crate::ids::without_prefix;
 use crate::print::Printer;
@@ -36,6 +36,28 @@ pub(crate) fn get(
         },
     };
     printer.answer(&state, || text(&state))?;
+    Ok(Exit::Success)
+}
+
+/// Prints one line for each entity.
+pub(crate) fn list(
+    command: &ListCommand,
+    domains: &DomainRegistry,
+    printer: &mut Printer<'_>,
+) -> Result<Exit, Ended> {
+    let cluster = Cluster::at(&command.at)?;
+    let owner = command.of.as_ref().map(|of| without_prefix(of, &command.domain, domains)).transpose()?;
+    let owner = owner.map(|owner| format!("of={}", in_path(owner))).unwrap_or_default();
+    let first = format!("/v1/entities/{}?{owner}", in_path(&command.domain));
+    let mut next = Some(first.clone());
+    while let Some(path) = next {
+        let page = cluster.document_in_time(&path)?;
+        for entity in page["entities"].as_array().into_iter().flatten() {
+            let state = if entity["state"].is_null() { "state_bytes" } else { "state" };
+            printer.answer(entity, || format!("{}  {}", shown(&entity["entity"]), shown(&entity[state])))?;
+        }
+        next = page["next"].as_str().map(|from| format!("{first}&from={}", in_path(from)));
+    }
     Ok(Exit::Success)
 }
 

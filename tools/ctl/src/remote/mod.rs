@@ -8,7 +8,7 @@
 //! | `events.rs` | `submit` |
 //! | `batching.rs` | how many events go at once |
 //! | `interrupted.rs` | what is said to whoever interrupts them |
-//! | `entity.rs` | `get` |
+//! | `entity.rs` | `get`, `list` |
 //! | `outcomes.rs` | `tail` |
 //! | `leader.rs` | what only the leader does |
 //! | `leadership.rs` | `transfer-leadership` |
@@ -40,7 +40,7 @@ use ureq::http::{Response, StatusCode};
 use ureq::{Agent, Body};
 
 pub(crate) use divergence::divergence;
-pub(crate) use entity::get;
+pub(crate) use entity::{get, list};
 pub(crate) use events::submit;
 pub(crate) use latency::latency;
 pub(crate) use leadership::transfer_leadership;

@@ -118,7 +118,7 @@ fn text(seen: &Value, rate: Option<f64>, at: &str) -> String {
             of("published"),
             of("checkpoint"),
             format!("{}/{}", sum("shards", "live_keys"), sum("shards", "keys_capacity")),
-            sum("shards", "entities"),
+            format!("{}/{}", sum("shards", "entities"), sum("shards", "entities_capacity")),
             sum("cores", "connections"),
             if reached { shown(&status["divergences"]) } else { "-".to_owned() },
             if reached { versions_of(&status["engine"]) } else { "-".to_owned() },

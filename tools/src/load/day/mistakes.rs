@@ -41,7 +41,7 @@ impl Shop {
                 let reservation = reservation_id(u128::from(self.rng.next()) << 32 | 7);
                 payload(&InventoryEvent::Confirm { item, reservation })
             }
-            // Paid a second time; of other goods; and its number given to somebody else.
+            // Paid a second time, or for other goods.
             (9, Some((item, reservation))) => payload(&InventoryEvent::Confirm { item, reservation }),
             (10, Some((item, reservation))) => {
                 let other = match self.item(WAREHOUSE, 0) {
@@ -49,9 +49,6 @@ impl Shop {
                     first => first,
                 };
                 payload(&InventoryEvent::Release { item: other, reservation })
-            }
-            (11, Some((item, reservation))) => {
-                payload(&InventoryEvent::Reserve { item, reservation, quantity: 1 })
             }
             // A number that is not in the catalogue.
             _ => {

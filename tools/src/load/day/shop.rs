@@ -117,7 +117,10 @@ impl Shop {
             domain: "inventory",
             event: InventoryDomain.event_to_json(VERSION, &payload).expect("it is one of the inventory's"),
             expect: expected.status.to_string(),
-            reason: expected.reason,
+            // Version 2 of the logic knows no settled reservation, and gives another reason.
+            reason: expected.reason.filter(|reason| {
+                !matches!(Reason::from_number(*reason), Some(Reason::AlreadySettled | Reason::OtherItem))
+            }),
         }
     }
 

@@ -25,26 +25,36 @@ impl Books {
 
     /// As [`Books::run`], over any payload.
     pub(crate) fn run_payload(&mut self, payload: &[u8]) -> Result<(Verdict, Vec<u8>), InvalidEvent> {
-        let bytes = event_bytes(INVENTORY, VERSION, payload);
+        self.run_by(&InventoryDomain, VERSION, payload)
+    }
+
+    /// The same by any version of the logic and of the layout.
+    pub(crate) fn run_by(
+        &mut self,
+        logic: &dyn Domain,
+        version: u16,
+        payload: &[u8],
+    ) -> Result<(Verdict, Vec<u8>), InvalidEvent> {
+        let bytes = event_bytes(INVENTORY, version, payload);
         let (event, _) = Event::parse(&bytes).unwrap();
         let mut entities = Entities::new();
-        InventoryDomain.entities(&event, &mut entities)?;
+        logic.entities(&event, &mut entities)?;
         assert!(entities.is_valid(), "{:?}", entities.as_slice());
         let mut cells = vec![Cell::absent(); entities.as_slice().len()];
         for (cell, id) in cells.iter_mut().zip(entities.as_slice()) {
             cell.load(self.states.get(id).map(Vec::as_slice));
         }
         let mut response = Response::new();
-        let verdict =
-            InventoryDomain.evaluate(&event, StreamTime(1), &mut States::new(&mut cells), &mut response);
+        let verdict = logic.evaluate(&event, StreamTime(1), &mut States::new(&mut cells), &mut response);
         for (cell, id) in cells.iter().zip(entities.as_slice()) {
             // What the engine stores, digests and counts is what a domain set, even if it set what was there.
             let may_change = !payload.starts_with(&INSPECT.to_le_bytes());
             assert!(may_change || !cell.is_changed(), "an inspection touched {id}");
             if verdict == Verdict::Applied {
-                if let Some(state) = cell.get() {
-                    self.states.insert(*id, state.to_vec());
-                }
+                match cell.get() {
+                    Some(state) => self.states.insert(*id, state.to_vec()),
+                    None => self.states.remove(id),
+                };
             } else {
                 assert!(!cell.is_changed(), "a rejected event touched {id}");
             }

@@ -10,3 +10,4 @@ mod notation;
 mod properties;
 mod protocol;
 mod rules;
+mod second;

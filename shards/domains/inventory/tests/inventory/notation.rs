@@ -136,7 +136,7 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
         let error = notation().event_from_json(&json).unwrap_err().to_string();
         assert_eq!(error, words, "{json}");
     };
-    let kinds = "adjust, set_limits, transfer, transfer_lines, reserve, confirm, release, inspect";
+    let kinds = "adjust, set_limits, transfer, transfer_lines, reserve, confirm, release, inspect, forget";
     says(json!({"adjuts": {}}), &format!("'adjuts' is not known here; accepted is one of {kinds}"));
     says(
         json!("adjust"),
@@ -210,6 +210,7 @@ fn a_state_is_read_as_that_of_its_entity() {
     let item = ItemState { quantity: u64::MAX, reserved: 1 << 53, floor: 0, ceiling: NO_CEILING };
     let json = json!({
         "quantity": "18446744073709551615", "reserved": "9007199254740992", "floor": 0, "ceiling": null,
+        "available": "18437736874454810623",
     });
     assert_eq!(notation().state_to_json(item_id(0, 0), &item.encode()), Some(json));
     for (settlement, status) in
