@@ -19,6 +19,7 @@ use crate::bank::{BANK, Bank, Op, VERSION};
 use crate::checkers::{Checkers, hold};
 use crate::model::Model;
 use crate::options::Mix;
+use crate::seeds::trace;
 
 /// The program, and its connections.
 pub(super) struct Library {
@@ -27,6 +28,8 @@ pub(super) struct Library {
     sockets: Vec<Option<(usize, usize)>>,
     random: Random,
     lifetime_ns: u64,
+    /// When the log last decided one of its events.
+    decided_at: Tick,
     domains: DomainRegistry,
     /// Of each request the events, with the accounts that they touch.
     requests: Vec<Vec<(Ticket, Vec<u128>)>>,
@@ -50,6 +53,7 @@ impl Library {
             lifetime_ns: options.key_lifetime.as_nanos() as u64,
             core: Core::new(replicas, options),
             sockets: Vec::new(),
+            decided_at: Tick(0),
             random,
             domains,
             requests: Vec::new(),
@@ -72,6 +76,14 @@ impl Library {
         self.submit(&ops, cluster);
     }
 
+    /// Whether the library can know stream time well enough. While that is ahead of the clocks it moves only with slots,
+    /// and a deadline leaves an eighth of the TTL for the error: half for the pause, half for the last answer's age.
+    pub(super) fn knows_the_time(&self, cluster: &Cluster) -> bool {
+        self.core
+            .welcome()
+            .is_some_and(|welcome| cluster.now_ns - self.decided_at.0 < welcome.warden_ttl_ns / 16)
+    }
+
     /// Submits a deposit that must be taken, whatever happened before, unless its deadline is a tight one.
     pub(super) fn submit_one_more(&mut self, cluster: &Cluster) -> Option<Ticket> {
         let ttl_ns = self.core.welcome()?.warden_ttl_ns;
@@ -91,6 +103,7 @@ impl Library {
         }
         let tickets = core.enqueue_in_order(&events, domains, tick(cluster), || Ok(draw_key(random)));
         let tickets = tickets.expect("events of the bank fit");
+        trace!("library at {:?}: submits {tickets:?}, clock {:?}", tick(cluster), core.clock());
         if random.below(2) == 0 {
             // Deadlines that the program knows stay.
             tickets.iter().for_each(|ticket| assert!(core.pending(*ticket).is_some(), "{ticket} is gone"));
@@ -120,7 +133,14 @@ impl Library {
             }
             self.receive(lane, (replica, socket), cluster);
         }
-        while let Some(Completion { ticket, key, outcome, .. }) = self.core.poll_completion() {
+        while let Some(Completion { ticket, key, outcome, deadline }) = self.core.poll_completion() {
+            trace!(
+                "library at {now:?}: {ticket} until {deadline} ends as {outcome:?}, clock {:?}",
+                self.core.clock()
+            );
+            if matches!(&outcome, Outcome::Answered(answer) if answer.status.is_recorded()) {
+                self.decided_at = now;
+            }
             let before = self.told.insert(ticket, (key, outcome));
             hold!("library", before.is_none(), "{ticket} is done with twice");
         }

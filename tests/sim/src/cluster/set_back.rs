@@ -74,9 +74,6 @@ impl ClusterWorld {
         self.cluster.replicas[at].lose_disk(EPOCH_NS + self.cluster.now_ns);
         self.start(at);
         self.finish();
-        // The program may have been idle for longer than keys live, while stream time ran slow. Its next answer may
-        // then be `expired`, and tells it the time.
-        self.submit_and_wait();
     }
 }
 

@@ -228,6 +228,10 @@ impl ClusterWorld {
 
     /// Whatever was wrong before, clocks among it: a program that goes on using its client is served.
     pub fn submit_one_more(&mut self) {
+        if !self.library.knows_the_time(&self.cluster) {
+            // This answer may be `expired`. It tells the time.
+            self.submit_and_wait();
+        }
         let Some(ticket) = self.submit_and_wait() else { return };
         let status = self.library.status_of(ticket);
         let served = matches!(status, Some(Status::Applied | Status::Full));
