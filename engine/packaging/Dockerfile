@@ -6,13 +6,13 @@
 FROM rust:1.95-trixie AS build
 WORKDIR /assize
 COPY . .
-RUN cargo build --release --locked --bins
+RUN cargo build --profile dist --locked --bins
 
 FROM debian:trixie-slim
 RUN useradd --system --home-dir /var/lib/assize assize \
     && install -d -o assize -g assize -m 700 /var/lib/assize
-COPY --from=build /assize/target/release/assize /assize/target/release/assizectl \
-    /assize/target/release/assize-load /usr/local/bin/
+COPY --from=build /assize/target/dist/assize /assize/target/dist/assizectl \
+    /assize/target/dist/assize-load /usr/local/bin/
 USER assize
 WORKDIR /var/lib/assize
 # Logs are written with O_DIRECT, which a container's own layer does not have.

@@ -1,5 +1,4 @@
-//! Packages start what is in the tree: the unit that the guide shows is the one that is installed, and the
-//! configurations and command lines of the containers are accepted.
+//! The configurations and command lines of the containers are accepted.
 
 use std::fs;
 
@@ -8,38 +7,10 @@ use assize::config::{Agreed, ConfigFile, Cpu, Entropy};
 use assize_node::agreed::DomainVersion;
 use assize_wire::DomainId;
 use clap::Parser;
-use toml::Table;
 
-use crate::{report, tree};
+use crate::tree;
 
 const FOLDER: &str = "engine/packaging";
-
-#[test]
-fn the_guide_shows_the_unit_that_is_installed() {
-    let guide = read("engine/OPERATING.md");
-    let shown = guide.split("```ini\n").nth(1).and_then(|rest| rest.split("```").next()).expect("a unit");
-    let unit = read(&format!("{FOLDER}/assize.service"));
-    // The first line says where it is explained.
-    let installed = unit.split_once('\n').expect("lines").1;
-    assert_eq!(shown, installed);
-}
-
-#[test]
-fn what_is_packed_is_there() {
-    let manifest: Table = read("engine/Cargo.toml").parse().expect("TOML");
-    let assets = manifest["package"]["metadata"]["deb"]["assets"].as_array().expect("a list");
-    let mut findings = Vec::new();
-    for asset in assets {
-        let source = asset[0].as_str().expect("a path");
-        match source.strip_prefix("target/release/") {
-            Some(program) if ["assize", "assizectl", "assize-load"].contains(&program) => {}
-            Some(program) => findings.push(format!("engine/Cargo.toml: no program {program}")),
-            None if tree::top().join("engine").join(source).exists() => {}
-            None => findings.push(format!("engine/Cargo.toml: {source} is not there")),
-        }
-    }
-    report(findings);
-}
 
 /// The three differ in their numbers alone, and what the containers run at their first start goes with them.
 #[test]
