@@ -1,62 +1,76 @@
 //! Whether this host has the memory for what was agreed.
 
-use std::fmt;
+use std::path::Path;
+use std::{fmt, fs};
 
 use assize_node::agreed::Agreed;
 use assize_wire::{ReplicaId, ShardId};
 
 use crate::config::show_bytes;
 
-/// The operating system does not give out the tables that the agreed capacities ask for.
+/// The agreed capacities need more memory than this host has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TablesTooLarge {
     warden_capacity: u64,
     entity_capacity: u64,
     shards: u16,
     bytes: u64,
+    memory: u64,
+    /// One table alone is too large. Otherwise a replica runs until its tables have filled the memory.
+    pub at_once: bool,
 }
 
-/// Asks for the memory that the shards' tables take when a replica starts, and gives it back untouched. Without this a
-/// start would be aborted in the middle, and each one after it.
+/// Compares the full tables with the host's memory. An allocation proves nothing: the kernel overcommits.
 ///
 /// # Errors
-/// It is not given out.
+/// They do not fit.
 pub fn check_tables(agreed: &Agreed) -> Result<(), TablesTooLarge> {
-    let shard = agreed.shard_config(ShardId(0), ReplicaId(0), agreed.logic());
-    let tables = shard.table_bytes().repeat(agreed.shard_count.into());
-    if are_given_out(&tables) {
-        return Ok(());
-    }
-    Err(TablesTooLarge {
-        warden_capacity: agreed.warden_capacity,
-        entity_capacity: agreed.entity_capacity,
-        shards: agreed.shard_count,
-        bytes: tables.iter().map(|bytes| *bytes as u64).sum(),
-    })
+    memory().map_or(Ok(()), |memory| fit(agreed, memory))
 }
 
-/// All of them at once.
-fn are_given_out(tables: &[usize]) -> bool {
-    let reserve = |bytes: &usize| {
-        let mut table: Vec<u8> = Vec::new();
-        table.try_reserve_exact(*bytes).map(|()| table)
-    };
-    tables.iter().map(reserve).collect::<Result<Vec<_>, _>>().is_ok()
+fn fit(agreed: &Agreed, memory: u64) -> Result<(), TablesTooLarge> {
+    let Agreed { warden_capacity, entity_capacity, shard_count: shards, .. } = *agreed;
+    let tables =
+        agreed.shard_config(ShardId(0), ReplicaId(0), agreed.logic()).table_bytes().map(|bytes| bytes as u64);
+    let bytes = (tables.iter().sum::<u64>() + entity_capacity * RECORD_BYTES) * u64::from(shards);
+    if bytes <= memory {
+        return Ok(());
+    }
+    let at_once = tables.iter().any(|table| *table > memory);
+    Err(TablesTooLarge { warden_capacity, entity_capacity, shards, bytes, memory, at_once })
+}
+
+/// The machine's memory, or the limit of this process's control groups where that is lower.
+fn memory() -> Option<u64> {
+    let info = fs::read_to_string("/proc/meminfo").ok()?;
+    let total: u64 = info.split_once("MemTotal:")?.1.split_whitespace().next()?.parse().ok()?;
+    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let own = groups.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
+    let limits = Path::new(own).ancestors().filter_map(|group| {
+        fs::read_to_string(Path::new("/sys/fs/cgroup").join(group).join("memory.max"))
+            .ok()?
+            .trim()
+            .parse()
+            .ok()
+    });
+    limits.chain([total << 10]).min()
 }
 
 impl fmt::Display for TablesTooLarge {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let TablesTooLarge { warden_capacity, entity_capacity, shards, .. } = self;
         write!(
             f,
-            "--warden-capacity {} and --entity-capacity {} take {} of memory for {} shard(s), and this host does not give out \
-             that much",
-            self.warden_capacity,
-            self.entity_capacity,
+            "--warden-capacity {warden_capacity} and --entity-capacity {entity_capacity} take at least {} of memory for \
+             {shards} shard(s), and this host has {}",
             show_bytes(self.bytes),
-            self.shards
+            show_bytes(self.memory)
         )
     }
 }
+
+/// The record of an entity with a small state. Larger states take more.
+const RECORD_BYTES: u64 = 64;
 
 #[cfg(test)]
 mod tests {
@@ -64,9 +78,13 @@ mod tests {
     use crate::config::{Entropy, FormatArgs};
 
     #[test]
-    fn the_default_capacities_fit_and_what_no_process_can_address_does_not() {
-        let agreed = FormatArgs::default().agreed(1, Vec::new(), &Entropy::draw().unwrap()).unwrap();
-        assert_eq!(check_tables(&agreed), Ok(()));
-        assert!(!are_given_out(&[1 << 20, 1 << 50]));
+    fn the_tables_of_all_shards_must_fit_together() {
+        let of =
+            |shards| FormatArgs::default().agreed(shards, Vec::new(), &Entropy::draw().unwrap()).unwrap();
+        assert_eq!(fit(&of(1), 1 << 30), Ok(()));
+        let refused = fit(&of(16), 1 << 30).unwrap_err();
+        assert!(!refused.at_once && refused.to_string().ends_with("this host has 1GiB"), "{refused}");
+        assert!(fit(&of(1), 1 << 20).unwrap_err().at_once);
+        assert!(check_tables(&Agreed { warden_capacity: 2_000_000_000, ..of(64) }).is_err());
     }
 }

@@ -162,7 +162,11 @@ pub fn start_on(
     let has = domains.speaks();
     let agreed = Agreed::decode_for(has, &found.superblock.parameters).map_err(BootError::Agreed)?;
     check(file, &found.superblock, &agreed)?;
-    check_tables(&agreed).map_err(BootError::Tables)?;
+    match check_tables(&agreed) {
+        Err(tables) if tables.at_once => return Err(BootError::Tables(tables)),
+        Err(tables) => tracing::warn!("the memory runs out before the tables are full: {tables}"),
+        Ok(()) => {}
+    }
     let wanted = logic::wanted(file, &domains)?;
     let peers = Peers::read(file, &agreed)?;
     give_up_pins(&directory);

@@ -9,6 +9,12 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 const BLOCK_BYTES: usize = 4096;
+/// What the replica in this directory was formatted with, if that can be read.
+pub(super) fn agreed_in(directory: &Path) -> Option<crate::config::Agreed> {
+    let found = assize_wal::superblock::find(assize_device::read_superblocks(directory).ok()?).ok()?;
+    crate::config::Agreed::decode(&found.superblock.parameters).ok()
+}
+
 /// Blocks that are written before the measurement, so that it never allocates (rule L2).
 const BLOCKS: u64 = 64;
 const SAMPLES: u64 = 400;

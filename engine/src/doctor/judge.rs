@@ -299,6 +299,16 @@ fn memory(facts: &HostFacts) -> Finding {
     good("memory", found)
 }
 
+/// Of a formatted replica: whether its tables fit the memory.
+pub(super) fn capacities(fit: Result<(), assize_setup::TablesTooLarge>) -> Finding {
+    let Err(tables) = fit else { return good("capacities", "the tables fit the memory") };
+    let verdict = if tables.at_once { Verdict::Fatal } else { Verdict::Warning };
+    Finding {
+        verdict,
+        ..good("capacities", "too large").warn(tables.to_string(), "give the host more memory")
+    }
+}
+
 fn huge_pages(facts: &HostFacts) -> Finding {
     match facts.huge_pages.as_str() {
         "always" => good("huge pages", "always").warn(

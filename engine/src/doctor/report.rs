@@ -36,7 +36,9 @@ pub(crate) fn run(command: &DoctorCommand, out: &mut dyn Write) -> io::Result<Ex
         data_directory: directory,
         ..Config::default()
     });
-    let findings = judge(&facts, &Needs::of(&config));
+    let mut findings = judge(&facts, &Needs::of(&config));
+    let agreed = super::disk::agreed_in(&config.data_directory);
+    findings.extend(agreed.map(|agreed| super::judge::capacities(assize_setup::check_tables(&agreed))));
     if command.json {
         writeln!(out, "{}", json(&facts, &findings))?;
     } else {

@@ -42,6 +42,7 @@ mod namespaces;
 mod network;
 mod partitions;
 mod proxy;
+mod published_ports;
 mod released;
 mod replicas;
 mod rolling;

@@ -38,6 +38,11 @@ struct State {
 impl Proxy {
     /// A way to as many ports from `to` on.
     pub(super) fn start(to: u16, ports: u16) -> Proxy {
+        Proxy::to(LOOPBACK, to, ports)
+    }
+
+    /// The same to another address of the loopback interface.
+    pub(super) fn to(host: &'static str, to: u16, ports: u16) -> Proxy {
         let port = free_ports(ports);
         let link = Arc::new(Link::default());
         for offset in 0..ports {
@@ -46,7 +51,7 @@ impl Proxy {
             thread::spawn(move || {
                 for near in listener.incoming() {
                     // A replica that is down refuses, and so does its proxy: by closing at once.
-                    if let (Ok(near), Ok(far)) = (near, TcpStream::connect((LOOPBACK, to + offset))) {
+                    if let (Ok(near), Ok(far)) = (near, TcpStream::connect((host, to + offset))) {
                         link.carry(near, far);
                     }
                 }

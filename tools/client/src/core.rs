@@ -297,7 +297,7 @@ impl Core {
         if self.connect_at(&self.lanes[at]).is_some_and(|due| due <= now) {
             let lane = &mut self.lanes[at];
             lane.connecting = true;
-            return LaneAction::Connect(lane.site, Some(lane.port));
+            return LaneAction::Connect(lane.site, (!lane.detour).then_some(lane.port));
         }
         LaneAction::None
     }

@@ -15,6 +15,9 @@ pub(super) struct Lane {
     pub site: SiteId,
     /// The port at the replica's host.
     pub port: u16,
+    /// The leader does not answer at that port from here, as behind `docker -p` or `ssh -L`. The lane takes the site's own
+    /// address, whose core passes events on.
+    pub detour: bool,
     pub part: Part,
     pub session: Option<Session>,
     /// Tickets to be sent; none unless the lane is [`Part::Current`].
@@ -64,6 +67,7 @@ impl Lane {
         Lane {
             site,
             port,
+            detour: false,
             part: Part::Current,
             session: None,
             queue: VecDeque::new(),
@@ -109,6 +113,8 @@ impl Lane {
     /// The connection is gone. One that is only to be renewed is made again at once: nothing was met that would speak
     /// against the leader, which has just been heard of.
     pub(super) fn handle_lost(&mut self, now: Tick, options: &Options) {
+        let welcomed = self.session.as_ref().is_some_and(Session::is_welcomed);
+        self.detour ^= self.part == Part::Current && !welcomed;
         self.session = None;
         self.connecting = false;
         self.in_flight.clear();
@@ -158,6 +164,7 @@ impl Lane {
             _ => Part::Current,
         };
         if self.session.is_none() {
+            self.detour = false;
             self.connect_at = now;
             self.lost_at = Tick::default();
         }

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use assize_wire::ClusterId;
+use assize_wire::frame::FrameKind;
 use assize_wire::message::{Answer, RefusedCode};
 use assize_wire::outcome::Status;
 use mio::net::TcpStream;
@@ -22,6 +23,8 @@ pub(super) struct Connection {
     term: u64,
     /// The leader's site, and there the port of the shard's owner; none while nobody leads.
     to: Option<(SiteId, SocketAddr)>,
+    /// The site's own address, for when the owner's port cannot be reached from here.
+    pub detour: Option<SocketAddr>,
     attempts: usize,
     lost_at: Tick,
     cluster: ClusterId,
@@ -51,6 +54,7 @@ impl Connection {
             token,
             term: 0,
             to: None,
+            detour: None,
             attempts: 0,
             lost_at: Tick::default(),
             cluster,
@@ -232,6 +236,7 @@ impl Connection {
     }
 
     fn connect(&mut self, registry: &Registry, address: SocketAddr, context: &mut Context<'_>, now: u64) {
+        let address = self.detour.filter(|_| self.attempts % 2 == 1).unwrap_or(address);
         self.attempts += 1;
         let connected = TcpStream::connect(address).and_then(|mut stream| {
             registry.register(&mut stream, self.token, Interest::READABLE | Interest::WRITABLE)?;
@@ -369,7 +374,11 @@ impl Connection {
                     come_back(batch, context, now);
                     self.waiting.push_back(tag as usize);
                 }
-                SessionEvent::Welcome(_) => {
+                SessionEvent::Welcome(welcome) => {
+                    if context.finder.leader().is_some_and(|found| found.welcome.replica != welcome.replica) {
+                        // Another replica is published under the number that the leader told.
+                        return Err(SessionError::UnexpectedFrame { kind: FrameKind::Welcome });
+                    }
                     self.welcomed_once = true;
                     self.attempts = 0;
                 }

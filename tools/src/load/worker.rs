@@ -444,6 +444,7 @@ impl<'a> Worker<'a> {
                 let port = found.welcome.ports.get(connection.shard()).copied();
                 Some((found.site, self.scouts.sites.address(found.site, port).ok()?))
             });
+            connection.detour = to.and_then(|(site, _)| self.scouts.sites.address(site, None).ok());
             connection.follow(self.term, to, &mut self.context, now);
         }
     }

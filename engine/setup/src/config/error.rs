@@ -85,7 +85,14 @@ impl Source {
     pub(super) fn refuse_toml(&self, error: &toml::de::Error) -> ConfigError {
         let (line, text) = self.line_at(error.span().map_or(0, |span| span.start));
         let message = error.message().trim();
+        // Text that was pasted from a page or a word processor looks right, and is not.
+        let code = text.split('#').next().unwrap_or_default();
+        let pasted = code.split('"').step_by(2).flat_map(str::chars).find(|character| !character.is_ascii());
         let (found, accepted) = match message.split_once(", expected ") {
+            _ if let Some(character) = pasted => (
+                format!("the character U+{:04X}, as pasted text has it", u32::from(character)),
+                "plain spaces and straight quotes: type the line again".to_owned(),
+            ),
             Some((found, accepted)) => (found.to_owned(), plain_type(accepted)),
             None => (
                 message.replace('\n', ", "),

@@ -71,7 +71,14 @@ impl ConfigFile {
         let file = path.display().to_string();
         let text = std::fs::read_to_string(path).map_err(|error| {
             let accepted = "a readable TOML file; `assize config --example > FILE` writes one to start from";
-            ConfigError::of_file(&file, error.to_string(), accepted)
+            match error.kind() {
+                std::io::ErrorKind::InvalidData => ConfigError::of_file(
+                    &file,
+                    "UTF-16, or an old code page".to_owned(),
+                    "a file that is saved as UTF-8",
+                ),
+                _ => ConfigError::of_file(&file, error.to_string(), accepted),
+            }
         })?;
         ConfigFile::parse(&text, &file)
     }

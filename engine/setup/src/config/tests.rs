@@ -226,3 +226,10 @@ fn owners_and_control_are_found_by_core() {
     assert_eq!(cores.control_core(), Some(CoreId(1)));
     assert_eq!(Cores { control: Cpu(0), ..cores }.control_core(), None);
 }
+
+#[test]
+fn a_pasted_space_or_quote_is_named() {
+    for (text, named) in [("replica =\u{a0}0", "U+00A0"), ("failure_domain = \u{201c}a\u{201d}", "U+201C")] {
+        assert!(ConfigFile::parse(text, "a.toml").unwrap_err().found.contains(named), "{text}");
+    }
+}

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use assize_wire::frame::FrameKind;
 use assize_wire::message::{Answer, Refused, RefusedCode, States, Welcome};
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
@@ -25,6 +26,13 @@ impl Core {
         while let Some(event) = session.poll_event()? {
             match event {
                 SessionEvent::Welcome(welcome) => {
+                    if self.lanes[lane].part == Part::Current
+                        && self.leader().is_some_and(|leader| leader != welcome.replica)
+                    {
+                        // Another replica is published under the number that the leader told.
+                        self.lanes[lane].detour = true;
+                        return Err(SessionError::UnexpectedFrame { kind: FrameKind::Welcome });
+                    }
                     self.lanes[lane].backoff = Duration::ZERO;
                     self.handle_welcome(welcome, now)?;
                 }
