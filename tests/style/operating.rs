@@ -1,11 +1,9 @@
 //! What the engine says to an operator is in the operator's guide, with what to do, and the guide quotes nothing that
 //! the engine does not say.
 
-use std::fs;
-
 use crate::{report, tree};
 
-const GUIDE: &str = "engine/OPERATING.md";
+const GUIDE: &str = "engine/operating/";
 
 /// Where what is said is put into words, beside the messages of the log.
 const WORDED: [&str; 5] = [
@@ -21,8 +19,8 @@ const MESSAGE_WORDS: usize = 12;
 
 #[test]
 fn every_message_is_in_the_guide() {
-    let guide =
-        fs::read_to_string(tree::top().join(GUIDE)).unwrap_or_else(|error| panic!("{GUIDE}: {error}"));
+    let pages = tree::files(".md").into_iter().filter(|page| page.path.starts_with(GUIDE));
+    let guide: String = pages.map(|page| page.text).collect();
     let quoted = quoted(&guide);
     let sources: Vec<_> = tree::files(".rs")
         .into_iter()

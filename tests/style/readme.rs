@@ -29,10 +29,16 @@ fn every_path_in_the_tables_exists() {
 }
 
 #[test]
-fn every_link_of_the_readme_leads_somewhere() {
-    let text = fs::read_to_string(tree::top().join("README.md")).expect("README.md at the top of the tree");
-    let links = text.lines().filter(|line| line.contains("](")).flat_map(paths);
-    report(links.filter(|path| !tree::top().join(path).exists()).collect());
+fn every_link_of_every_page_leads_somewhere() {
+    let mut findings = Vec::new();
+    for page in tree::files(".md") {
+        let links = page.text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
+        let broken = links.filter(|link| {
+            !link.contains("://") && !tree::top().join(&page.path).with_file_name(link).exists()
+        });
+        findings.extend(broken.map(|link| format!("{}: {link} is not there", page.path)));
+    }
+    report(findings);
 }
 
 #[test]

@@ -1,0 +1,40 @@
+# Alert rules for Prometheus. engine/operating/watching.md says what to do about each.
+groups:
+  - name: assize
+    rules:
+      - alert: ReplicaQuarantined
+        expr: assize_quarantined == 1
+      - alert: ResultsDiffer
+        expr: assize_divergences_total > 0
+      - alert: ReplicaDown
+        expr: up == 0 and on (job) group by (job) (present_over_time(assize_replicas[1d]))
+        for: 1m
+      - alert: ReplicaNotReady
+        expr: assize_ready == 0
+        for: 5m
+      - alert: NobodyLeads
+        expr: sum by (job) (assize_leads) == 0
+        for: 30s
+      - alert: ManyElections
+        expr: changes(assize_ballot_round[10m]) > 5
+      - alert: OutcomesWaitForCopies
+        expr: min_over_time(assize_shard_outcomes_held[1m]) > 0 and on (instance, shard) rate(assize_shard_copies_matched_total[1m]) == 0
+      - alert: LogFillsUp
+        expr: assize_log_used_bytes / assize_log_max_bytes > 0.8
+        for: 5m
+      - alert: CheckpointsFail
+        expr: increase(assize_checkpoints_failed_total[1h]) > 0
+      - alert: KeysFillUp
+        expr: assize_shard_live_keys / assize_shard_keys_capacity > 0.8
+      - alert: EntitiesFillUp
+        expr: assize_shard_entities / assize_shard_entities_capacity > 0.8
+      - alert: EventsNotTaken
+        expr: rate(assize_shard_events_total{status=~"full|fault|invalid"}[5m]) > 0
+        for: 5m
+      - alert: EventsToldBusy
+        expr: rate(assize_busy_events_total[5m]) > 0
+      - alert: StreamTimeAhead
+        expr: max(assize_stream_time_seconds) - time() > 2
+        for: 1m
+      - alert: OpenFiles
+        expr: process_open_fds / process_max_fds > 0.8
