@@ -70,6 +70,7 @@ fn events(criterion: &mut Criterion) {
         index,
         original_slot: Slot(1),
         original_index: index,
+        number: 0,
         response: &[7; 16],
     };
     group.bench_function("outcome, encode", |bencher| {

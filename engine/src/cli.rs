@@ -46,6 +46,13 @@ pub enum Command {
     Config(ConfigCommand),
     /// Draw the secret that the replicas of a cluster share
     Secret(SecretCommand),
+    /// Read events from Kafka and write outcomes to it: runs assize-kafka
+    #[command(disable_help_flag = true)]
+    Kafka {
+        /// The arguments of assize-kafka
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<std::ffi::OsString>,
+    },
 }
 
 /// `assize format`.

@@ -158,6 +158,9 @@ pub(crate) fn bulletin(file: &ConfigFile, replica: &Replica) -> Arc<Bulletin> {
         }
     });
     let bulletin = Bulletin::new(hosts.collect());
+    if file.config.kafka.is_some() {
+        bulletin.expect_kafka();
+    }
     let http = replica.http.as_ref().map_or(0, Bound::port);
     bulletin.set_ports(own, PeerPorts { client: replica.addresses[0].port(), http });
     Arc::new(bulletin)

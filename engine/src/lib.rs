@@ -22,6 +22,7 @@ mod doctor;
 mod entity_alarm;
 mod exit;
 mod faces;
+mod hold;
 mod huge_pages;
 mod last_event;
 mod logging;

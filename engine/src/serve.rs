@@ -81,7 +81,12 @@ fn run(
     let mut peers = PeerLog::new(&replica.agreed);
     while halted < replica.mailboxes.len() {
         select! {
-            recv(seconds) -> _ => entities.look(&replica.board, &bulletin),
+            recv(seconds) -> _ => {
+                entities.look(&replica.board, &bulletin);
+                if let Some(kafka) = bulletin.read().kafka {
+                    replica.release_outcomes(assize_wire::StreamTime(kafka.written_ns));
+                }
+            }
             recv(requests) -> request => match request {
                 Ok(Request::Measure) => replica.measure(),
                 Ok(Request::Stop(signal)) => {

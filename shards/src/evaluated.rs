@@ -161,6 +161,7 @@ mod tests {
             index: 0,
             original_slot: Slot(3),
             original_index: 0,
+            number: 0,
             response: b"abc",
         }
         .encode(&mut bytes);

@@ -28,6 +28,7 @@ pub mod registrar;
 mod rehearsal;
 mod scan;
 mod shard;
+mod sources;
 mod stripe_bytes;
 pub mod warden;
 

@@ -2,8 +2,10 @@
 
 use alloc::vec::Vec;
 
+use assize_wire::annex::Annex;
 use assize_wire::limits::RESPONSE_INLINE_BYTES_MAX;
 use assize_wire::outcome::Outcome;
+use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{Hash, ShardId, Slot, StreamTime};
 
 use crate::evaluated::Evaluated;
@@ -25,6 +27,27 @@ pub struct Published {
     pub duplicate_responses: Vec<DuplicateResponse>,
     /// Event by event what the digest covers, where there are peers to differ from (C6).
     pub evaluated: Evaluated,
+    /// See [`Annex::touched`].
+    pub touched: Vec<u8>,
+    /// See [`Annex::submitters`].
+    pub submitters: Vec<u8>,
+}
+
+impl Published {
+    /// Its entry in the outcome stream.
+    #[must_use]
+    pub fn entry(&self) -> PublishedStripe<'_> {
+        let Published { slot, time, digest, .. } = *self;
+        let annex = Annex { touched: &self.touched, submitters: &self.submitters };
+        PublishedStripe {
+            slot,
+            time,
+            digest,
+            events: self.outcomes.count(),
+            outcomes: self.outcomes.bytes(),
+            annex,
+        }
+    }
 }
 
 /// Outcomes by index, as their encoded bytes back to back.

@@ -42,6 +42,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use assize_domain::{DomainRegistry, Entities as EntityList};
+use assize_wire::annex::Detail;
 use assize_wire::canary::{self, Canary};
 use assize_wire::routing::Routing;
 use assize_wire::{Control, EventKey, Hash, LogicVersions, ReplicaId, ShardId, Slot};
@@ -56,6 +57,7 @@ use crate::limits::WINDOW_SLOTS_MAX;
 use crate::partitioner::Partitioner;
 use crate::registrar::{Entities, Holder, NOBODY, PendingRead, ReadAnswer, ReadRequest, Turns};
 use crate::rehearsal::Rehearsal;
+use crate::sources::Sources;
 use crate::warden::Warden;
 use crate::{OrderedSlot, Published, StripeBytes};
 
@@ -123,6 +125,7 @@ pub struct Counters {
 pub struct Shard {
     pub(crate) rules: Rules,
     pub(crate) warden: Warden,
+    pub(crate) sources: Sources,
     pub(crate) entities: Entities,
     turns: Turns,
     partitioner: Partitioner,
@@ -192,6 +195,13 @@ impl Shard {
         self
     }
 
+    /// The same shard, which publishes this much about the entities of each event.
+    #[must_use]
+    pub fn with_detail(mut self, detail: Detail) -> Shard {
+        self.rules.detail = detail;
+        self
+    }
+
     /// An empty shard that expects the slot after `executed`.
     pub(crate) fn begin_after(
         config: ShardConfig,
@@ -211,9 +221,11 @@ impl Shard {
                 guard,
                 keeps_pieces: config.replicas > 1,
                 declared: Vec::new(),
+                detail: Detail::None,
             },
             warden: Warden::new(config.warden_capacity, config.ttl_ns, config.body_seed),
             entities: Entities::new(config.entity_capacity, state_bytes_max, routing.seed),
+            sources: Sources::default(),
             turns: Turns::default(),
             partitioner: Partitioner::default(),
             arbiter: Arbiter::new(),
@@ -494,7 +506,7 @@ impl Shard {
                 Plan::new(ordered, bytes, self.logic, loans)
             }
         };
-        self.rules.examine(&mut plan, &mut self.warden, &mut self.scratch);
+        self.rules.examine(&mut plan, &mut self.warden, &mut self.sources, &mut self.scratch);
         for (home, claim) in plan.loans.claims(slot) {
             self.counters.entities_borrowed += claim.entities.len() as u64;
             self.outbox.push_back((home, Exchange::Claim(claim)));

@@ -9,5 +9,6 @@ pub mod aside;
 pub mod events;
 pub mod load;
 pub mod shown;
+pub mod web;
 
 pub use assize_client as client;

@@ -79,6 +79,7 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
             connections_max: 4,
             event_payload_bytes_max: 1024,
             event_entities_max: 16,
+            annex_bytes: 0,
         },
         greeting: Greeting {
             cluster: CLUSTER,

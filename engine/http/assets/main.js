@@ -9,6 +9,7 @@ import { poll } from "./poll.js";
 import { isQuarantined, withoutOwn } from "./states.js";
 import { Disks } from "./view_disks.js";
 import { Domains } from "./view_domains.js";
+import { showKafka } from "./view_kafka.js";
 import { Load } from "./view_load.js";
 import { Replicas } from "./view_replicas.js";
 import { Shards } from "./view_shards.js";
@@ -74,6 +75,7 @@ function show() {
   views.load.update(cluster, model, view);
   views.disks.update(model, view);
   views.domains.update(model, view);
+  showKafka(byId("kafka"), cluster.replicas);
   views.shards.update(cluster, model, view);
 }
 

@@ -10,6 +10,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use assize_wire::peer::PeerPorts;
 use serde::Serialize;
 
+use crate::KafkaNews;
+
 /// The news of one replica.
 #[derive(Debug)]
 pub struct Bulletin(Mutex<News>);
@@ -23,6 +25,8 @@ pub struct News {
     pub quarantine: Option<String>,
     /// What an operator was told last, the newest last: at most [`ALARMS_MAX`].
     pub alarms: VecDeque<Alarm>,
+    /// What `assize-kafka` has reported, if the replica has `[kafka]`.
+    pub kafka: Option<KafkaNews>,
 }
 
 /// Where a replica is.
@@ -84,6 +88,11 @@ impl Bulletin {
         self.news().places[usize::from(replica)].ports = Some(ports);
     }
 
+    /// `assize-kafka` should report from now on.
+    pub fn expect_kafka(&self) {
+        self.news().kafka = Some(KafkaNews::new());
+    }
+
     /// This replica is quarantined.
     pub fn set_quarantine(&self, why: String) {
         self.alarm(format!("quarantined: {why}"), None);
@@ -116,7 +125,7 @@ impl Bulletin {
     }
 
     /// What is kept is whole whatever thread ended in between.
-    fn news(&self) -> MutexGuard<'_, News> {
+    pub(crate) fn news(&self) -> MutexGuard<'_, News> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -37,6 +37,8 @@ pub struct ReplicaSeen {
     replica: u8,
     /// Where it is asked by HTTP: `host:port`; none if it is not known, or not asked.
     http: Option<String>,
+    /// Where its clients connect, if that is known.
+    client: Option<String>,
     /// Whether it answered.
     reached: bool,
     /// How long ago it said `status`, in milliseconds; none if it never did.
@@ -60,6 +62,7 @@ struct Seen {
 
 #[derive(Clone, Debug, Default)]
 struct LastSeen {
+    client: Option<String>,
     http: Option<String>,
     problem: Option<String>,
     status: Option<(Instant, Value)>,
@@ -79,6 +82,7 @@ pub(crate) async fn cluster(State(faces): State<Faces>) -> Json<ClusterStatus> {
             return ReplicaSeen {
                 replica,
                 http: last.http.clone(),
+                client: last.client.clone(),
                 reached: true,
                 age_ms: Some(0),
                 problem: None,
@@ -88,6 +92,7 @@ pub(crate) async fn cluster(State(faces): State<Faces>) -> Json<ClusterStatus> {
         ReplicaSeen {
             replica,
             http: last.http.clone(),
+            client: last.client.clone(),
             reached: last.problem.is_none(),
             age_ms: last.status.as_ref().map(|(at, _)| at.elapsed().as_millis() as u64),
             problem: last.problem.clone(),
@@ -106,6 +111,7 @@ impl Seen {
         for (replica, place) in places.iter().enumerate() {
             let last = &mut self.last[replica];
             let http = place.http();
+            last.client = place.ports.map(|ports| shown(&place.host, ports.client));
             last.http = http.as_ref().map(|(host, port)| shown(host, *port));
             if replica == usize::from(faces.about.replica) {
                 continue;

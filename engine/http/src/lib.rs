@@ -6,6 +6,7 @@
 //! | `events.rs` | `POST /v1/events`, `POST /v1/events/check` |
 //! | `entities.rs` | `GET /v1/entities/{domain}/{entity}` |
 //! | `listing.rs` | `GET /v1/entities/{domain}` |
+//! | `kafka.rs` | `POST /v1/kafka` |
 //! | `whole.rs` | objects whose members have names |
 //! | `notation.rs` | domains, entities, events and states as JSON names them |
 //! | `gateway.rs` | the way from there into the engine, wherever it is led |
@@ -38,6 +39,7 @@ mod entities;
 mod events;
 mod gateway;
 mod hosts;
+mod kafka;
 mod leadership;
 mod limits;
 mod listing;
@@ -68,6 +70,7 @@ pub use entities::{EntityAnswer, ReadConsistency, ReadQuery};
 pub use events::{AcceptedAnswer, CheckAnswer, EventAnswer, EventBody, SubmitQuery, Wait};
 pub use gateway::{Accepted, Gateway, GatewayError, Submitted};
 pub use hosts::Hosts;
+pub use kafka::KafkaNews;
 pub use leadership::{Leadership, LeadershipAnswer, LeadershipBody, LeadershipProblem};
 pub use limits::HttpLimits;
 pub use listing::Walk;

@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use assize_metrics::{CONTENT_TYPE, Identity, PLAIN_CONTENT_TYPE, Scrape, exposition, plain};
+use assize_metrics::{CONTENT_TYPE, Identity, PLAIN_CONTENT_TYPE, Scrape, exposition, plain, with_extras};
 use axum::extract::{DefaultBodyLimit, State};
 use axum::http::{HeaderMap, HeaderValue, Method, Uri, header};
 use axum::middleware::{from_fn_with_state, map_response};
@@ -30,6 +30,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("/v1/cluster", "GET"),
     ("/v1/leadership", "POST"),
     ("/v1/engine", "POST"),
+    ("/v1/kafka", "POST"),
     ("/v1/events", "POST"),
     ("/v1/events/check", "POST"),
     ("/v1/entities/{domain}", "GET"),
@@ -51,6 +52,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         .route("/v1/cluster", get(cluster::cluster))
         .route("/v1/leadership", post(leadership::hand_over))
         .route("/v1/engine", post(upgrade::switch))
+        .route("/v1/kafka", post(crate::kafka::report))
         .route("/v1/events", post(events::submit))
         .route("/v1/events/check", post(events::check))
         .route("/v1/entities/{domain}/{entity}", get(entities::read).post(entities::verify))
@@ -87,11 +89,13 @@ async fn metrics(State(faces): State<Faces>, headers: HeaderMap) -> Response {
     let About { cluster, replica, replicas, copies, version, began, .. } = (*faces.about).clone();
     let identity = Identity { cluster, replica, replicas, copies, version };
     let process = process::numbers(SystemTime::now() - began.elapsed());
+    let extras = faces.bulletin.read().kafka.map(|kafka| kafka.metrics()).unwrap_or_default();
     match exposition(Scrape { identity, process, readings: faces.board.read() }) {
         Ok(text) if prefers(&headers, "text/plain", "application/openmetrics-text") => {
-            ([(header::CONTENT_TYPE, PLAIN_CONTENT_TYPE)], plain(&text)).into_response()
+            ([(header::CONTENT_TYPE, PLAIN_CONTENT_TYPE)], with_extras(&plain(&text), &extras))
+                .into_response()
         }
-        Ok(text) => ([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response(),
+        Ok(text) => ([(header::CONTENT_TYPE, CONTENT_TYPE)], with_extras(&text, &extras)).into_response(),
         Err(error) => panic!("text cannot be written into memory: {error}"),
     }
 }

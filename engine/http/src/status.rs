@@ -41,6 +41,8 @@ pub struct Status {
     quarantine: Option<String>,
     /// What an operator was told last, the newest last.
     alarms: Vec<Alarm>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kafka: Option<serde_json::Value>,
     cores: Vec<CoreStatus>,
     shards: Vec<ShardStatus>,
     domains: Vec<DomainStatus>,
@@ -177,6 +179,7 @@ impl Status {
             ballot_round: control.ballot_round,
             quarantine: news.quarantine,
             alarms: news.alarms.into(),
+            kafka: news.kafka.map(|kafka| kafka.status()),
             slots: Slots {
                 formed: control.formed,
                 accepted: control.accepted,

@@ -15,6 +15,7 @@
 
 mod board;
 mod exposition;
+mod extra;
 mod metrics;
 mod numbers;
 mod process;
@@ -23,6 +24,7 @@ mod state;
 
 pub use board::{Board, DomainName, DomainReadings, LOGS, Readings};
 pub use exposition::{CONTENT_TYPE, Identity, PLAIN_CONTENT_TYPE, exposition, plain};
+pub use extra::{Extra, with_extras};
 pub use metrics::{Kind, METRICS, Metric, Scrape};
 pub use numbers::{ControlNumbers, CoreNumbers, DomainNumbers, LogNumbers, ShardNumbers};
 pub use process::ProcessNumbers;

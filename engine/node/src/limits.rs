@@ -32,6 +32,8 @@ pub struct UsherLimits {
     pub event_payload_bytes_max: usize,
     /// Entities of one event.
     pub event_entities_max: usize,
+    /// What each event may take in the outcome stream beside its outcome.
+    pub annex_bytes: u64,
 }
 
 /// The outcome stream is appended to its log in chunks of about this many bytes; fewer where segments are small, or

@@ -153,6 +153,8 @@ pub enum CoreMessage {
         /// Where the walk stands.
         from: u32,
     },
+    /// From the shell: outcomes after this stream time stay, also beyond the TTL (K22).
+    HoldOutcomes(StreamTime),
     /// From the shell: the latencies of what was accepted so far are of no interest.
     Measure,
     /// From the shell: admit nothing more, finish what is under way.

@@ -24,6 +24,8 @@ pub(crate) struct Standing {
     pub(crate) stream_time: StreamTime,
     /// How far the clock that clients are told is ahead of this replica's own, which alone may be wrong.
     pub(crate) clock_ahead_ns: i64,
+    /// Later outcomes stay beyond the TTL (K22).
+    pub(crate) outcomes_held_after: StreamTime,
     /// The last slot that this core knows chosen.
     pub(crate) chosen: Slot,
     /// Under which this replica leads and admits events, or [`Ballot::NONE`].

@@ -104,7 +104,7 @@ impl Core {
         let CoreStart { logs, index, stored, retention, checkpoints, tip, stripes, accepts, mark } = start;
         let segment_bytes = logs.outcomes.identity().segment_bytes;
         // A stripe of many small events must not have more outcomes than a record of the outcome stream holds.
-        let stripe_events = limits.stripe_events.min(stripe_events_max(segment_bytes));
+        let stripe_events = limits.stripe_events.min(stripe_events_max(segment_bytes, limits.annex_bytes));
         let limits = UsherLimits { stripe_events, ..limits };
         let room = Room::new(&limits, shards.len(), layout.shards(), control.is_some(), segment_bytes);
         let outcomes = OutcomeStream::new(logs.outcomes, index, stored, greeting.warden_ttl_ns);
@@ -157,6 +157,7 @@ impl Core {
                 now: Now::default(),
                 stream_time: tip.time,
                 clock_ahead_ns: 0,
+                outcomes_held_after: assize_wire::StreamTime(u64::MAX),
                 chosen: tip.slot,
                 ballot: Ballot::NONE,
                 leader: None,

@@ -54,12 +54,14 @@ pub(super) struct CoreThread {
     pub(super) notices: Sender<Notice>,
     /// Where it writes what it is at.
     pub(super) board: Arc<Board>,
+    /// What keeps outcomes beyond the TTL.
+    pub(super) hold: Arc<crate::hold::Hold>,
 }
 
 impl CoreThread {
     /// Starts it.
     pub(super) fn start(self, plan: CorePlan) -> io::Result<JoinHandle<()>> {
-        let CoreThread { cpu, data, device, inbox, parker, peers, notices, board, .. } = self;
+        let CoreThread { cpu, data, device, inbox, parker, peers, notices, board, hold, .. } = self;
         let (listener, peer_listener) = (self.listener, self.peer_listener);
         let (dialer, dialed) = (self.dialer, self.dialed);
         let id = plan.id;
@@ -97,6 +99,7 @@ impl CoreThread {
                 notices,
                 idle,
                 board,
+                hold,
             });
         })
     }
@@ -133,6 +136,7 @@ impl CorePlan {
         let quarantine = self.superblock.quarantine;
         let routing = agreed.routing();
         let guard: Arc<dyn assize_shards::PanicGuard> = Arc::new(CatchUnwind);
+        let detail = config.detail();
         let shards = owned
             .iter()
             .map(|shard| {
@@ -140,7 +144,7 @@ impl CorePlan {
                 let (domains, guard) = (Arc::clone(&domains), Arc::clone(&guard));
                 let checkpoint = recovered.checkpoint.as_ref();
                 restore_shard(&mut directory, identity, checkpoint, config, domains, guard)
-                    .map(|shard| shard.with_declared_faults(&recovered.declared))
+                    .map(|shard| shard.with_declared_faults(&recovered.declared).with_detail(detail))
             })
             .collect::<Result<Vec<Shard>, ReadError>>()?;
         let control = (layout.control == id).then(|| {
@@ -177,7 +181,7 @@ impl CorePlan {
             inside_events_min: assize_node::INSIDE_EVENTS_MIN,
             event_payload_bytes_max: agreed.event_payload_bytes_max as usize,
             event_entities_max: agreed.event_entities_max as usize,
-            ..config.limits.of_usher()
+            ..config.usher_limits()
         };
         Ok(Core::new(CoreConfig {
             id,

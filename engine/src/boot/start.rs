@@ -29,6 +29,7 @@ use super::recover::recover;
 use super::replay::{ReplayPlan, Replayer};
 use crate::config::{Agreed, AgreedError, Config, ConfigFile};
 use crate::doctor;
+use crate::hold::Hold;
 use crate::reactor::{DialEnd, Dialer, Listener, Mailbox, Notice, mailbox};
 use crate::scanner::Scanner;
 
@@ -55,6 +56,7 @@ pub struct Replica {
     /// What was published before, for whoever gives it out.
     pub outcomes: Option<OutcomesStart>,
     pub(crate) scanner: Arc<Scanner>,
+    hold: Arc<Hold>,
     control: Mailbox,
     replayer: Replayer,
     threads: Vec<JoinHandle<()>>,
@@ -89,6 +91,17 @@ impl Replica {
         move |ask, to| {
             control.post(CoreMessage::Control(ToControl::Switch { ask, to }));
             control.wake();
+        }
+    }
+
+    /// Kafka has the outcomes through this time: the cores may give them up after their TTL.
+    pub(crate) fn release_outcomes(&self, written: StreamTime) {
+        match self.hold.advance(written, self.agreed.warden_ttl_ns, &self.board.read()) {
+            Ok(true) => self.tell_all(&CoreMessage::HoldOutcomes(self.hold.after())),
+            Ok(false) => {}
+            Err(error) => {
+                tracing::error!(%error, "cannot note which outcomes Kafka has, so all of them stay")
+            }
         }
     }
 
@@ -339,11 +352,10 @@ fn run(
     let dialer = Dialer::start(config.replica_id(), &config.federation.replicas, dial_ends);
     let dialer = dialer.map_err(|error| BootError::Io("starting the threads that dial peers", error))?;
     let replay_through = recovered.accepted_through;
-    let outcomes = stored_outcomes(config, &directory, &superblock, &recovered, (&agreed, &domains));
+    let mut outcomes = stored_outcomes(config, &directory, &superblock, &recovered, (&agreed, &domains));
+    let hold = hold(config, &mut outcomes)?;
     let recovered = Arc::new(recovered);
-    let names = agreed.domains.iter().map(|domain| DomainName { id: domain.id.0, name: domain.name.clone() });
-    let board = Board::new(cores.len(), layout.shards().into()).with_domains(names.collect());
-    let board = Arc::new(board);
+    let board = board(&agreed, cores.len());
     let mut threads = Vec::new();
     for (index, (end, listener)) in ends.into_iter().zip(listeners).enumerate() {
         let (receiver, parker, peer_listener, dialed) = end;
@@ -376,6 +388,7 @@ fn run(
             dialed,
             notices: notices.clone(),
             board: Arc::clone(&board),
+            hold: Arc::clone(&hold),
         };
         threads.push(thread.start(plan).map_err(|error| BootError::Io("starting a core's thread", error))?);
     }
@@ -402,9 +415,26 @@ fn run(
         domains,
         outcomes,
         replayer,
+        hold,
         threads,
         _directory: directory,
     })
+}
+
+fn board(agreed: &Agreed, cores: usize) -> Arc<Board> {
+    let names = agreed.domains.iter().map(|domain| DomainName { id: domain.id.0, name: domain.name.clone() });
+    Arc::new(Board::new(cores, agreed.shard_count.into()).with_domains(names.collect()))
+}
+
+/// Opens the hold on outcomes, and tells `stored` what that has kept.
+fn hold(config: &Config, stored: &mut Option<OutcomesStart>) -> Result<Arc<Hold>, BootError> {
+    let mut nothing = StreamTime(0);
+    let old =
+        stored.as_mut().and_then(|stored| stored.checkpoint.as_mut()).map_or(&mut nothing, |(_, old)| old);
+    let hold = Hold::open(&config.data_directory, config.detail() != assize_wire::annex::Detail::None, *old);
+    let hold = hold.map_err(|error| BootError::Io("noting which outcomes are kept", error))?;
+    *old = hold.after().min(*old);
+    Ok(Arc::new(hold))
 }
 
 /// What clients are told who connect.

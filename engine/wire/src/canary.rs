@@ -128,6 +128,12 @@ pub enum Canary {
     RepairedByAccept,
     /// R3: a replica with an empty disk has its vote at once.
     VoteAfterEmptyDisk,
+    /// K2: a source takes a number that is not its next.
+    GapTaken,
+    /// K4: a source takes events of a sender that was replaced.
+    OldSenderTaken,
+    /// K2: a start forgets how far the sources are.
+    TakenNotRestored,
 }
 
 impl Canary {
@@ -193,6 +199,9 @@ impl Canary {
         Canary::ChainIgnored,
         Canary::RepairedByAccept,
         Canary::VoteAfterEmptyDisk,
+        Canary::GapTaken,
+        Canary::OldSenderTaken,
+        Canary::TakenNotRestored,
     ];
 }
 

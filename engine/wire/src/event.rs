@@ -22,6 +22,12 @@ pub struct EventHeader {
     payload_bytes: U32,
 }
 
+impl EventHeader {
+    fn payload_len(&self) -> usize {
+        (self.payload_bytes.get() & !NUMBERED) as usize
+    }
+}
+
 /// One event, read in place.
 #[derive(Clone, Copy)]
 pub struct Event<'a> {
@@ -38,7 +44,7 @@ impl<'a> Event<'a> {
     pub fn parse(bytes: &'a [u8]) -> Result<(Event<'a>, &'a [u8]), EventError> {
         let (header, rest) = EventHeader::ref_from_prefix(bytes)
             .map_err(|_| EventError::Truncated { have: bytes.len(), need: EVENT_HEADER_BYTES })?;
-        let payload = header.payload_bytes.get() as usize;
+        let payload = header.payload_len();
         if payload > EVENT_PAYLOAD_BYTES_MAX {
             return Err(EventError::PayloadTooLong { bytes: payload });
         }
@@ -65,6 +71,18 @@ impl<'a> Event<'a> {
         StreamTime(self.header.deadline.get())
     }
 
+    /// Its number, if it comes from an ordered source (K1). Then it has no deadline, and its key names its sender.
+    #[must_use]
+    pub fn number(&self) -> Option<u64> {
+        (self.header.payload_bytes.get() & NUMBERED != 0).then(|| self.header.deadline.get())
+    }
+
+    /// A key that tells it from the other events of its sender, too.
+    #[must_use]
+    pub fn unique_key(&self) -> EventKey {
+        EventKey(self.key().0 ^ u128::from(self.number().unwrap_or(0)))
+    }
+
     /// The domain that evaluates it.
     #[must_use]
     pub fn domain(&self) -> DomainId {
@@ -80,7 +98,7 @@ impl<'a> Event<'a> {
     /// The payload, without its padding.
     #[must_use]
     pub fn payload(&self) -> &'a [u8] {
-        &self.bytes[EVENT_HEADER_BYTES..EVENT_HEADER_BYTES + self.header.payload_bytes.get() as usize]
+        &self.bytes[EVENT_HEADER_BYTES..EVENT_HEADER_BYTES + self.header.payload_len()]
     }
 
     /// Header, payload and padding.
@@ -136,6 +154,24 @@ pub fn encode_event(
     Ok(())
 }
 
+/// Appends an event of an ordered source.
+///
+/// # Errors
+/// As [`encode_event`].
+pub fn encode_numbered(
+    out: &mut Vec<u8>,
+    key: EventKey,
+    number: u64,
+    domain: DomainId,
+    version: u16,
+    payload: &[u8],
+) -> Result<(), EventError> {
+    let last_of_header = out.len() + EVENT_HEADER_BYTES - 1;
+    encode_event(out, key, StreamTime(number), domain, version, payload)?;
+    out[last_of_header] |= (NUMBERED >> 24) as u8;
+    Ok(())
+}
+
 /// What is wrong with an event's bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EventError {
@@ -176,6 +212,9 @@ impl core::error::Error for EventError {}
 
 /// Bytes of [`EventHeader`].
 pub const EVENT_HEADER_BYTES: usize = size_of::<EventHeader>();
+
+/// This bit of the payload's length marks an event of a source. The first release refuses such a length.
+const NUMBERED: u32 = 1 << 31;
 
 /// Where domain, version and payload begin.
 const BODY_OFFSET: usize = 24;

@@ -107,6 +107,8 @@ pub struct Outcome<'a> {
     pub original_slot: Slot,
     /// For a duplicate the index of the first submission; else `index`. The shard is the same by construction.
     pub original_index: u32,
+    /// Its number in its ordered source; else 0.
+    pub number: u64,
     /// What the domain returns. Empty for a duplicate: the first response is filled in at publish (W2).
     pub response: &'a [u8],
 }
@@ -130,7 +132,7 @@ impl<'a> Outcome<'a> {
             original_index: U32::new(self.original_index),
             response_bytes: U16::new(length as u16),
             domain: U16::new(self.domain.0),
-            reserved: [0; 8],
+            number: U64::new(self.number),
         };
         out.extend_from_slice(header.as_bytes());
         out.extend_from_slice(self.response);
@@ -145,7 +147,7 @@ impl<'a> Outcome<'a> {
     pub fn parse(bytes: &'a [u8]) -> Result<(Outcome<'a>, &'a [u8]), OutcomeError> {
         let (header, rest) = OutcomeHeader::ref_from_prefix(bytes).map_err(|_| OutcomeError::Truncated)?;
         let length = header.response_bytes.get() as usize;
-        if length > RESPONSE_BYTES_MAX || header.reserved != [0; 8] {
+        if length > RESPONSE_BYTES_MAX {
             return Err(OutcomeError::Malformed);
         }
         if rest.len() < padded(length) {
@@ -164,6 +166,7 @@ impl<'a> Outcome<'a> {
             index: header.index.get(),
             original_slot: Slot(header.original_slot.get()),
             original_index: header.original_index.get(),
+            number: header.number.get(),
             response: &body[..length],
         };
         Ok((outcome, after))
@@ -202,7 +205,7 @@ struct OutcomeHeader {
     original_index: U32,
     response_bytes: U16,
     domain: U16,
-    reserved: [u8; 8],
+    number: U64,
 }
 
 /// Bytes of an outcome before its response.
@@ -225,6 +228,7 @@ mod tests {
             index: 7,
             original_slot: Slot(3),
             original_index: 1,
+            number: 3,
             response: &[1, 2, 3],
         };
         let mut bytes = Vec::new();

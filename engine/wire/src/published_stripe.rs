@@ -1,11 +1,13 @@
 //! The payload of an outcome-stream record: for each of a shard's published stripes, in slot order, a 64-byte entry and
-//! then its outcomes.
+//! then its outcomes and its annex.
 
+use alloc::vec::Vec;
 use core::fmt;
 
 use zerocopy::little_endian::{U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
+use crate::annex::Annex;
 use crate::outcome::{Outcome, OutcomeError};
 use crate::{Hash, Slot, StreamTime};
 
@@ -22,9 +24,24 @@ pub struct PublishedStripe<'a> {
     pub events: u32,
     /// The outcomes, one after the other (see [`crate::outcome`]).
     pub outcomes: &'a [u8],
+    /// What else is kept about its events.
+    pub annex: Annex<'a>,
 }
 
 impl<'a> PublishedStripe<'a> {
+    /// Appends the whole entry.
+    pub fn encode(&self, out: &mut Vec<u8>) {
+        for part in [&self.header(), self.outcomes, self.annex.touched, self.annex.submitters] {
+            out.extend_from_slice(part);
+        }
+    }
+
+    /// Its bytes after the header.
+    #[must_use]
+    pub fn body_bytes(&self) -> usize {
+        self.outcomes.len() + self.annex.touched.len() + self.annex.submitters.len()
+    }
+
     /// The entry's header, to be followed by the outcomes' bytes.
     #[must_use]
     pub fn header(&self) -> [u8; PUBLISHED_HEADER_BYTES] {
@@ -34,7 +51,8 @@ impl<'a> PublishedStripe<'a> {
             digest: self.digest.0,
             events: U32::new(self.events),
             outcomes_bytes: U32::new(self.outcomes.len() as u32),
-            reserved: [0; 8],
+            touched_bytes: U32::new(self.annex.touched.len() as u32),
+            submitters_bytes: U32::new(self.annex.submitters.len() as u32),
         };
         let mut bytes = [0; PUBLISHED_HEADER_BYTES];
         bytes.copy_from_slice(header.as_bytes());
@@ -47,20 +65,16 @@ impl<'a> PublishedStripe<'a> {
     /// [`PublishedError`]
     pub fn parse(bytes: &'a [u8]) -> Result<(PublishedStripe<'a>, &'a [u8]), PublishedError> {
         let (header, rest) = Header::ref_from_prefix(bytes).map_err(|_| PublishedError::Truncated)?;
-        if header.reserved != [0; 8] {
-            return Err(PublishedError::UnknownContent);
-        }
-        let length = header.outcomes_bytes.get() as usize;
-        if rest.len() < length {
-            return Err(PublishedError::Truncated);
-        }
-        let (outcomes, after) = rest.split_at(length);
+        let mut after = rest;
+        let mut take =
+            |length: U32| after.split_off(..length.get() as usize).ok_or(PublishedError::Truncated);
         let entry = PublishedStripe {
             slot: Slot(header.slot.get()),
             time: StreamTime(header.time.get()),
             digest: Hash(header.digest),
             events: header.events.get(),
-            outcomes,
+            outcomes: take(header.outcomes_bytes)?,
+            annex: Annex { touched: take(header.touched_bytes)?, submitters: take(header.submitters_bytes)? },
         };
         Ok((entry, after))
     }
@@ -86,8 +100,6 @@ impl<'a> PublishedStripe<'a> {
 pub enum PublishedError {
     /// It ends before what it names does.
     Truncated,
-    /// Bytes that this version leaves zero are not.
-    UnknownContent,
     /// An outcome in it is not one, or the one asked for is not there.
     Outcome(OutcomeError),
 }
@@ -96,9 +108,6 @@ impl fmt::Display for PublishedError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             PublishedError::Truncated => f.write_str("an entry of the outcome stream ends early"),
-            PublishedError::UnknownContent => {
-                f.write_str("an entry of the outcome stream has content that this version does not know")
-            }
             PublishedError::Outcome(error) => write!(f, "in the outcome stream: {error}"),
         }
     }
@@ -114,7 +123,8 @@ struct Header {
     digest: [u8; 32],
     events: U32,
     outcomes_bytes: U32,
-    reserved: [u8; 8],
+    touched_bytes: U32,
+    submitters_bytes: U32,
 }
 
 /// Bytes of an entry before its outcomes.

@@ -103,6 +103,7 @@ fn seeds() -> Vec<Vec<u8>> {
         index: 0,
         original_slot: Slot(4),
         original_index: 0,
+        number: 0,
         response: &[7; 16],
     }
     .encode(&mut outcomes);
@@ -112,6 +113,7 @@ fn seeds() -> Vec<Vec<u8>> {
         digest: Hash::of(b"digest"),
         events: 1,
         outcomes: &outcomes,
+        annex: Default::default(),
     };
     let submit = [Submit::header(3).as_slice(), &events].concat();
     let mut seeds = vec![

@@ -98,6 +98,7 @@ fn every_accepted_bit_of_outcomes_is_part_of_the_value() {
         digest: Hash::of(b"digest"),
         events: 2,
         outcomes: &outcomes,
+        annex: Default::default(),
     };
     let bytes = [entry.header().as_slice(), &outcomes].concat();
     let (whole, _) = PublishedStripe::parse(&bytes).unwrap();
@@ -164,6 +165,7 @@ fn outcomes() -> Vec<u8> {
             index: index as u32,
             original_slot: Slot(4),
             original_index: index as u32,
+            number: 0,
             response,
         };
         outcome.encode(&mut bytes);

@@ -103,3 +103,21 @@ mod tests {
         assert!(EngineReason::BadEntities.words().contains(&limit));
     }
 }
+
+crate::reasons! {
+    /// The engine's reasons for events of ordered sources.
+    SourceReason {
+        /// K4.
+        OtherSender = 0xff10, "another sender has the source, or it was removed";
+        /// K2.
+        Gap = 0xff11, "its number is not the next one of its source";
+        /// K4.
+        OtherOrigin = 0xff12, "the source's numbers count something else";
+        /// The key is not one for this name, or another name has the same id.
+        OtherName = 0xff13, "the key does not belong to this name of a source";
+        /// K4.
+        TooMany = 0xff14, "the shard has 1,024 sources already";
+        /// A rejection, which takes its number.
+        Bad = 0xff15, "its sender found that the input is no event";
+    }
+}

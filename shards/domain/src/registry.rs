@@ -7,7 +7,7 @@ use core::fmt;
 use assize_wire::limits::{DOMAINS_MAX, ENTITY_STATE_BYTES_MAX, PEER_LOGIC_MAX};
 use assize_wire::{DomainId, LogicVersion, LogicVersions, Speaks};
 
-use crate::{Domain, ENGINE_REASONS, EngineReason, Notation};
+use crate::{Domain, ENGINE_REASONS, EngineReason, Notation, SourceReason};
 
 /// Every version of every domain's logic that a replica has. More than one of a domain is needed while a running
 /// cluster switches from one to the other (R5).
@@ -108,7 +108,8 @@ impl DomainRegistry {
     #[must_use]
     pub fn reason(&self, domain: DomainId, reason: u16) -> Option<&'static str> {
         if reason >= ENGINE_REASONS {
-            return EngineReason::from_number(reason).map(EngineReason::words);
+            let of_source = SourceReason::from_number(reason).map(SourceReason::words);
+            return EngineReason::from_number(reason).map(EngineReason::words).or(of_source);
         }
         self.iter().filter(|known| known.id() == domain).filter_map(|known| known.reason(reason)).last()
     }

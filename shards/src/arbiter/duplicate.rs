@@ -17,15 +17,16 @@ use crate::{DuplicateResponse, FirstResponse, OrderedSlot};
 pub(super) fn settle(
     ordered: &OrderedSlot,
     (bytes, step, index): (&[u8], &Step, u32),
+    replies: &[[u8; 24]],
     warden: &mut Warden,
     checked: bool,
     out: &mut Vec<u8>,
 ) -> (Status, Option<DuplicateResponse>) {
-    let (key, domain) = match step.decision {
-        Decision::Unreadable => (EventKey(0), DomainId(0)),
+    let (key, domain, number) = match step.decision {
+        Decision::Unreadable => (EventKey(0), DomainId(0), 0),
         _ => {
             let (event, _) = Event::parse(&bytes[step.offset as usize..]).expect("it was read before");
-            (event.key(), event.domain())
+            (event.key(), event.domain(), event.number().unwrap_or(0))
         }
     };
     let slot = ordered.manifest.slot;
@@ -39,10 +40,11 @@ pub(super) fn settle(
         index,
         original_slot: slot,
         original_index: index,
+        number,
         response: &[],
     };
     match step.decision {
-        Decision::Evaluate(_) => panic!("event {index} of slot {slot} is to be evaluated"),
+        Decision::Evaluate(_) | Decision::Next => panic!("event {index} of slot {slot} is to be evaluated"),
         Decision::Fault(seen) => {
             outcome.status = Status::Fault;
             warden.decide(seen, Status::Fault, 0, &[], checked);
@@ -55,6 +57,10 @@ pub(super) fn settle(
             outcome.original_index = first.index;
             outcome.first_status = first.status;
             response = Some(DuplicateResponse { index, first: first.response });
+        }
+        Decision::OfSource((status, reason), reply) => {
+            (outcome.status, outcome.first_status, outcome.reason) = (status, status, reason);
+            outcome.response = reply.map_or(&[], |at| &replies[usize::from(at)]);
         }
         Decision::Conflict => outcome.status = Status::Conflict,
         Decision::Full => outcome.status = Status::Full,

@@ -16,8 +16,9 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use assize_domain::{Cell, Domain, ENGINE_REASONS, EngineReason, Event, Response, States, Verdict};
+use assize_wire::annex::{Change, Detail, Touched};
 use assize_wire::canary::{self, Canary};
-use assize_wire::limits::EVENT_ENTITIES_MAX;
+use assize_wire::limits::{EVENT_ENTITIES_MAX, padded};
 use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Outcome, Status};
 use assize_wire::{EngineVersion, EntityId, Hash, LogicVersions, Speaks};
 
@@ -53,6 +54,7 @@ pub(crate) struct Executed {
     pub(crate) outcomes: Outcomes,
     pub(crate) duplicate_responses: Vec<DuplicateResponse>,
     pub(crate) evaluated: Evaluated,
+    pub(crate) touched: Vec<u8>,
     /// How its events ended, by [`Status`].
     pub(crate) endings: Endings,
     /// Of those, what their domains decided.
@@ -99,10 +101,10 @@ impl Arbiter {
         warden: &mut Warden,
         stock: Stock<'_>,
     ) -> Executed {
-        let Plan { ordered, bytes, logic, steps, ids, refs, loans, .. } = plan;
+        let Plan { ordered, bytes, logic, steps, replies, ids, refs, loans, .. } = plan;
         let bytes: &[u8] = (**bytes).as_ref();
         let mut bench = Bench { rules, ordered, bytes, logic, ids, refs, loans, stock };
-        self.compose(rules, (ordered, *logic), bytes, steps, warden, |arbiter, index, out| {
+        self.compose(rules, (ordered, *logic), bytes, (steps, replies, ids), warden, |arbiter, index, out| {
             let step = &steps[index as usize];
             // A stripe's records are more than the cache keeps since they were looked up.
             let later = step.uses().filter_map(|at| refs.get(at + AHEAD)?.place().ok());
@@ -128,11 +130,18 @@ impl Arbiter {
     /// Digests a plan whose events have all run.
     pub(crate) fn assemble(&mut self, rules: &Rules, plan: &Plan, warden: &mut Warden) -> Executed {
         let bytes: &[u8] = (*plan.bytes).as_ref();
-        self.compose(rules, (&plan.ordered, plan.logic), bytes, &plan.steps, warden, |_, index, out| {
-            let (piece, ending) = plan.pieces.get(index);
-            out.extend_from_slice(piece);
-            ending
-        })
+        self.compose(
+            rules,
+            (&plan.ordered, plan.logic),
+            bytes,
+            (&plan.steps, &plan.replies, &plan.ids),
+            warden,
+            |_, index, out| {
+                let (piece, ending) = plan.pieces.get(index);
+                out.extend_from_slice(piece);
+                ending
+            },
+        )
     }
 
     /// By how much the number of this shard's own entities has changed since this was last asked.
@@ -158,7 +167,7 @@ impl Arbiter {
         rules: &Rules,
         (ordered, logic): (&OrderedSlot, LogicVersions),
         bytes: &[u8],
-        steps: &[Step],
+        (steps, replies, ids): (&[Step], &[[u8; 24]], &[EntityId]),
         warden: &mut Warden,
         mut evaluated: impl FnMut(&mut Arbiter, u32, &mut Vec<u8>) -> Ending,
     ) -> Executed {
@@ -175,6 +184,7 @@ impl Arbiter {
             outcomes: Outcomes::with_capacity(steps.len() * self.outcome_bytes),
             duplicate_responses: Vec::new(),
             evaluated: Evaluated::default(),
+            touched: Vec::new(),
             endings: Endings::default(),
             domains: DomainEndings::default(),
         };
@@ -183,25 +193,38 @@ impl Arbiter {
         for (index, step) in steps.iter().enumerate() {
             let index = index as u32;
             let from = digested.len();
-            let to = if let Decision::Evaluate(seen) = step.decision {
+            let to = if let Decision::Evaluate(_) | Decision::Next = step.decision {
                 let ending = evaluated(self, index, &mut digested);
                 if core::mem::take(&mut self.wrong_outcome) {
                     change_outcome(&mut digested[from..]);
                 }
-                let response = ending.response(&digested[from..]);
-                warden.decide(seen, ending.status, ending.reason, response, checked);
+                if let Decision::Evaluate(seen) = step.decision {
+                    warden.decide(
+                        seen,
+                        ending.status,
+                        ending.reason,
+                        ending.response(&digested[from..]),
+                        checked,
+                    );
+                }
                 executed.endings.note(ending.status);
                 executed.domains.note(step.domain, ending.status);
                 from + ending.outcome_bytes()
             } else {
                 let (status, response) =
-                    settle(ordered, (bytes, step, index), warden, checked, &mut digested);
+                    settle(ordered, (bytes, step, index), replies, warden, checked, &mut digested);
                 executed.endings.note(status);
                 executed.duplicate_responses.extend(response);
-                from + OUTCOME_HEADER_BYTES
+                let replied = matches!(step.decision, Decision::OfSource(_, Some(_)));
+                from + OUTCOME_HEADER_BYTES + if replied { padded(size_of_val(&replies[0])) } else { 0 }
             };
             executed.outcomes.push_encoded(&digested[from..to]);
+            if rules.detail != Detail::None {
+                let changes = (rules.detail == Detail::States).then(|| changes_in(&digested[to + 1..]));
+                Touched::encode(ids[step.uses()].first().copied(), changes, &mut executed.touched);
+            }
         }
+        executed.touched.resize(padded(executed.touched.len()), 0);
         self.outcome_bytes = executed.outcomes.bytes().len() / steps.len().max(1) + 1;
         executed.digest = Hash::of(&digested);
         if rules.keeps_pieces {
@@ -231,6 +254,7 @@ impl Arbiter {
             index,
             original_slot: slot,
             original_index: index,
+            number: event.number().unwrap_or(0),
             response,
         }
         .encode(out);
@@ -252,9 +276,10 @@ impl Arbiter {
         }
         let (now, response) = (bench.ordered.manifest.time, &mut self.response);
         let mut verdict = None;
-        let completed = bench.rules.guard.evaluate(bench.ordered.manifest.slot, event.key(), &mut || {
-            verdict = Some(domain.evaluate(event, now, &mut States::new(cells), response));
-        });
+        let completed =
+            bench.rules.guard.evaluate(bench.ordered.manifest.slot, event.unique_key(), &mut || {
+                verdict = Some(domain.evaluate(event, now, &mut States::new(cells), response));
+            });
         match verdict.filter(|_| completed) {
             Some(Verdict::Applied) => self.admit_changes(domain, refs, bench),
             Some(Verdict::Rejected(reason)) if (1..ENGINE_REASONS).contains(&reason) => {
@@ -308,6 +333,15 @@ impl Arbiter {
             }
         }
     }
+}
+
+/// The changes that [`Arbiter::write_back`] appended.
+fn changes_in(mut bytes: &[u8]) -> impl Iterator<Item = Change<'_>> {
+    core::iter::from_fn(move || {
+        let [_, _, id @ .., present, length]: [u8; 20] = bytes.split_off(..20)?.try_into().ok()?;
+        let state = bytes.split_off(..usize::from(length))?;
+        Some((EntityId(u128::from_le_bytes(id)), (present == 1).then_some(state)))
+    })
 }
 
 fn state_of<'a>(entity: EntityRef, entities: &'a Entities, loans: &'a Loans) -> Option<&'a [u8]> {

@@ -7,12 +7,16 @@
 
 use assize_domain::{EVENT_ENTITIES_MAX, EngineReason, Entities as EntityList, Event};
 use assize_wire::canary::{self, Canary};
+use assize_wire::outcome::Status;
 use assize_wire::routing::body_hash;
+use assize_wire::source::{COMMAND_VERSION, Command, SourceId};
 use assize_wire::stripe::{STRIPE_HEADER_BYTES, Stripe};
+use assize_wire::version::ENGINE;
 use assize_wire::{DomainId, LogicVersions, ShardId};
 
 use super::plan::Step;
 use super::{Decision, EntityRef, Plan, Rules};
+use crate::sources::Sources;
 use crate::warden::{Look, Refusal, Vacancy, Warden};
 
 /// An event that was read, before the Warden is asked.
@@ -26,7 +30,13 @@ struct Read<'a> {
 
 impl Rules {
     /// Fills a plan that was reset to a chosen slot. `entities` is scratch.
-    pub(crate) fn examine(&self, plan: &mut Plan, warden: &mut Warden, entities: &mut EntityList) {
+    pub(crate) fn examine(
+        &self,
+        plan: &mut Plan,
+        warden: &mut Warden,
+        sources: &mut Sources,
+        entities: &mut EntityList,
+    ) {
         let ordered = plan.ordered.clone();
         let bytes = plan.bytes.clone();
         let manifest = &ordered.manifest;
@@ -67,6 +77,9 @@ impl Rules {
             warden.touch_oldest(count);
             for read in &block[..count] {
                 let step = match read {
+                    Some(read) if read.event.number().is_some() => {
+                        self.decide_numbered(read, plan, sources, entities, named.home_mask)
+                    }
                     Some(read) => self.decide(read, plan, warden, entities, named.home_mask),
                     None => Step::UNREADABLE,
                 };
@@ -84,13 +97,7 @@ impl Rules {
         mask: u64,
     ) -> Step {
         let key = read.event.key();
-        let mut step = Step {
-            offset: read.offset,
-            entities_from: plan.ids.len() as u32,
-            entities: 0,
-            domain: read.event.domain(),
-            decision: Decision::Unreadable,
-        };
+        let mut step = Step::of(read, plan);
         step.decision = if self.routing.shard_of_key(key) != self.shard {
             Decision::Invalid(EngineReason::WrongShard as u16)
         } else {
@@ -137,22 +144,73 @@ impl Rules {
                 Decision::Fault(seen)
             }
             Ok(seen) => {
-                step.entities = entities.as_slice().len() as u8;
-                plan.ids.extend_from_slice(entities.as_slice());
-                for (id, home) in entities.as_slice().iter().zip(&homes) {
-                    plan.refs.push(if *home == self.shard {
-                        EntityRef::LOCAL
-                    } else {
-                        EntityRef::loan(plan.loans.need(step.domain, *id, *home))
-                    });
-                }
+                self.note_entities(&mut step, plan, entities, &homes);
                 Decision::Evaluate(seen)
             }
         };
         step
     }
 
+    /// An event of an ordered source. The Warden, the deadline and the TTL play no part (K2).
+    #[inline(never)]
+    fn decide_numbered(
+        &self,
+        read: &Read<'_>,
+        plan: &mut Plan,
+        sources: &mut Sources,
+        entities: &mut EntityList,
+        mask: u64,
+    ) -> Step {
+        let (event, mut step) = (&read.event, Step::of(read, plan));
+        let (key, number) = (event.key(), event.deadline().0);
+        let ends = |decision| Step { decision, ..step };
+        if SourceId::in_key(key).0.shard(self.routing.shards) != self.shard {
+            return ends(Decision::Invalid(EngineReason::WrongShard as u16));
+        }
+        if event.domain() == ENGINE {
+            let Some(command) =
+                Command::parse(event.payload()).filter(|_| event.version() == COMMAND_VERSION)
+            else {
+                return ends(Decision::Invalid(EngineReason::Unreadable as u16));
+            };
+            let ending = sources.command(key, number, read.body, command);
+            let reply = matches!(command, Command::Open { .. }).then_some(plan.replies.len() as u16);
+            plan.replies.extend(reply.map(|_| sources.progress(key).encode()));
+            return ends(Decision::OfSource(ending, reply));
+        }
+        let source = match sources.expecting(key, number, read.body) {
+            Ok(source) => source,
+            Err(ending) => return ends(Decision::OfSource(ending, None)),
+        };
+        let mut homes = [ShardId(0); EVENT_ENTITIES_MAX];
+        let named = self.name_entities(event, &plan.logic, entities, &mut homes, mask);
+        if let Err(Unnamed::Invalid(reason)) = named {
+            return ends(Decision::Invalid(reason));
+        }
+        source.take(number, read.body);
+        if named.is_err() || self.declared.contains(&(plan.slot(), event.unique_key())) {
+            return ends(Decision::OfSource((Status::Fault, 0), None));
+        }
+        self.note_entities(&mut step, plan, entities, &homes);
+        Step { decision: Decision::Next, ..step }
+    }
+
+    /// Adds the entities of an event that is to be evaluated to the plan.
+    #[inline(always)]
+    fn note_entities(&self, step: &mut Step, plan: &mut Plan, entities: &EntityList, homes: &[ShardId]) {
+        step.entities = entities.as_slice().len() as u8;
+        plan.ids.extend_from_slice(entities.as_slice());
+        for (id, home) in entities.as_slice().iter().zip(homes) {
+            plan.refs.push(if *home == self.shard {
+                EntityRef::LOCAL
+            } else {
+                EntityRef::loan(plan.loans.need(step.domain, *id, *home))
+            });
+        }
+    }
+
     /// Lists the entities of an event and their homes, all within the mask (X6).
+    #[inline(always)]
     fn name_entities(
         &self,
         event: &Event<'_>,
@@ -203,6 +261,15 @@ enum Unnamed {
 }
 
 impl Step {
+    fn of(read: &Read<'_>, plan: &Plan) -> Step {
+        Step {
+            offset: read.offset,
+            entities_from: plan.ids.len() as u32,
+            domain: read.event.domain(),
+            ..Step::UNREADABLE
+        }
+    }
+
     const UNREADABLE: Step = Step {
         offset: 0,
         entities_from: 0,

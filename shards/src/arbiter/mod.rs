@@ -48,6 +48,8 @@ pub(crate) struct Rules {
     pub(crate) guard: Arc<dyn PanicGuard>,
     /// Whether what each event came to is kept, for a peer that differs (C6).
     pub(crate) keeps_pieces: bool,
+    /// What the outcome stream gets about each event's entities.
+    pub(crate) detail: assize_wire::annex::Detail,
     /// Events that end as `fault` without being evaluated, as an operator has declared (D4).
     pub(crate) declared: Vec<(Slot, EventKey)>,
 }

@@ -8,6 +8,7 @@ use assize_wire::{DomainId, EntityId, LogicVersions, Slot};
 use super::Loans;
 use super::pieces::Pieces;
 use super::uses::Uses;
+use crate::sources::Ending;
 use crate::warden::Seen;
 use crate::{OrderedSlot, StripeBytes};
 
@@ -18,6 +19,8 @@ pub(crate) struct Plan {
     /// What evaluates it, whatever is in force when that is done (P12).
     pub(crate) logic: LogicVersions,
     pub(crate) steps: Vec<Step>,
+    /// Responses to those who open sources.
+    pub(crate) replies: Vec<[u8; 24]>,
     /// The entities of the events to be evaluated, one after the other.
     pub(crate) ids: Vec<EntityId>,
     /// Where each of `ids` is.
@@ -50,6 +53,10 @@ pub(crate) enum Decision {
     Evaluate(Seen),
     /// The domain panicked when it was asked for the entities; seen under this entry.
     Fault(Seen),
+    /// To be evaluated: it is the next of its source.
+    Next,
+    /// Of a source, and not evaluated: its status, its reason, and the place of its response in `replies`.
+    OfSource(Ending, Option<u16>),
     /// The first submission is this entry.
     Duplicate(Seen),
     Conflict,
@@ -100,6 +107,7 @@ impl Plan {
             bytes,
             logic,
             steps: Vec::new(),
+            replies: Vec::new(),
             ids: Vec::new(),
             refs: Vec::new(),
             loans,
@@ -125,6 +133,7 @@ impl Plan {
         self.bytes = bytes;
         self.logic = logic;
         self.steps.clear();
+        self.replies.clear();
         self.ids.clear();
         self.refs.clear();
         self.loans.clear();

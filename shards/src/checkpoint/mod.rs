@@ -71,6 +71,8 @@ pub(crate) struct Taking {
     keys: KeyNumbers,
     /// What evaluates the slot after it.
     logic: LogicVersions,
+    /// The sources after its slot that are still to be written, and how many there are in all.
+    sources: (Vec<Vec<u8>>, u64),
     /// Room in the slots above and the number of entities, once the slot is finished.
     finished: Option<(u8, u64)>,
     records: u64,
@@ -132,6 +134,9 @@ impl Shard {
         let pre_images = bytes / CHECKPOINT_STEP_PRE_IMAGE_BYTES as u64 + 1;
         let keys = self.warden.unwritten();
         let keys_together = CHECKPOINT_STEP_KEYS.min((bytes_max / SAVED_KEY_BYTES) as u64);
+        let sources = self.sources.len();
+        let (bytes, walked) =
+            (bytes + (sources * SOURCE_BYTES_MAX) as u64, walked + sources.div_ceil(SOURCES_TOGETHER) as u64);
         PartSize {
             entities: (bytes + PART_HEAD_BYTES as u64, walked + pre_images + 1),
             keys: (keys * SAVED_KEY_BYTES as u64, keys.div_ceil(keys_together)),
@@ -161,7 +166,11 @@ impl Shard {
         let from = out.len();
         let entity_bytes = ENTITY_HEAD_BYTES + self.state_bytes_max;
         let entities = CHECKPOINT_STEP_ENTITIES.min((bytes_max / entity_bytes) as u32);
-        if let Some(saved) = self.entities.save_next(entities, out) {
+        let sources = taking.sources.0.len().min(SOURCES_TOGETHER);
+        out.extend(taking.sources.0.drain(..sources).flatten());
+        if let Some(saved) =
+            (sources > 0).then_some(sources as u64).or_else(|| self.entities.save_next(entities, out))
+        {
             let number = taking.records;
             taking.entities += saved;
             taking.records += u64::from(saved > 0);
@@ -230,6 +239,7 @@ impl Shard {
             SavedEntity { domain, id, state }.encode(&mut encoded);
             add_entities(&mut digest, &encoded);
         }
+        add_entities(&mut digest, &self.sources.saved().concat());
         StateDigest {
             shard: self.rules.shard,
             slot: self.executed(),
@@ -280,6 +290,7 @@ impl Shard {
             slot,
             keys,
             logic: self.logic,
+            sources: (self.sources.saved(), self.sources.len() as u64),
             finished: None,
             records: 0,
             entities: 0,
@@ -304,7 +315,7 @@ impl Shard {
     pub(crate) fn checkpoint_finished(&mut self, slot: Slot) {
         let (rooms, count) = (self.rooms_above(slot), self.entities_executed);
         if let Some(taking) = self.taking.as_mut().filter(|taking| taking.slot == slot) {
-            taking.finished = Some((rooms, count));
+            taking.finished = Some((rooms, count + taking.sources.1));
         }
     }
 
@@ -323,5 +334,8 @@ pub(crate) fn add_entities(digest: &mut SumDigest, mut encoded: &[u8]) {
         encoded = after;
     }
 }
+
+const SOURCE_BYTES_MAX: usize = ENTITY_HEAD_BYTES + assize_wire::limits::ENTITY_STATE_BYTES_MAX;
+const SOURCES_TOGETHER: usize = CHECKPOINT_RECORD_BYTES_MIN / SOURCE_BYTES_MAX;
 
 const _: () = assert!(WINDOW_SLOTS_MAX == 8, "a head has one bit for each slot of the window");

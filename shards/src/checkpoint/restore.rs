@@ -62,6 +62,12 @@ impl ShardRestore {
             self.digest.add(own);
             self.entities += 1;
             let (domain, id) = (saved.domain, saved.id);
+            if domain == assize_wire::version::ENGINE {
+                if !self.shard.sources.restore(id, saved.state) {
+                    return Err(RestoreError::EntityTwice { domain, entity: id });
+                }
+                continue;
+            }
             if saved.state.len() > self.shard.state_bytes_max {
                 return Err(RestoreError::StateTooLong { domain, entity: id, bytes: saved.state.len() });
             }
@@ -97,7 +103,7 @@ impl ShardRestore {
         if found != head.keys_next {
             return Err(RestoreError::MissingKeys { shard: head.shard, found, expected: head.keys_next });
         }
-        self.shard.entities_executed = entities;
+        self.shard.entities_executed = self.shard.entities.present();
         self.shard.count();
         Ok(self.shard)
     }

@@ -28,6 +28,8 @@ fn own(slot: u64, digest: u8) -> Published {
         outcomes: Outcomes::default(),
         duplicate_responses: vec![],
         evaluated: crate::Evaluated::default(),
+        touched: Vec::new(),
+        submitters: Vec::new(),
     }
 }
 

@@ -281,7 +281,8 @@ impl Shard {
     fn hand_over_first(&mut self, executed: Executed) {
         let OwnStripe { mut plan, turn, .. } = self.own.pop_front().expect("a stripe is under way");
         let (slot, time) = (plan.slot(), plan.ordered.manifest.time);
-        let Executed { digest, outcomes, duplicate_responses, evaluated, endings, domains } = executed;
+        let Executed { digest, outcomes, duplicate_responses, evaluated, touched, endings, domains } =
+            executed;
         if let Some(turn) = turn {
             self.turns.end(turn);
         }
@@ -300,6 +301,8 @@ impl Shard {
             outcomes,
             duplicate_responses,
             evaluated,
+            touched,
+            submitters: alloc::vec::Vec::new(),
         });
         let outbox = &mut self.outbox;
         plan.loans.take_returns(slot, |home, returned| {

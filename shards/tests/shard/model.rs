@@ -148,6 +148,7 @@ impl Model {
                 index,
                 original_slot: first.as_ref().map_or(number, |first| first.slot),
                 original_index: first.as_ref().map_or(index, |first| first.index),
+                number: 0,
                 response: &ended.response,
             }
             .encode(&mut encoded);

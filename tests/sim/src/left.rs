@@ -58,10 +58,13 @@ impl LeftCheckpoint {
             let mut rest = record.payload();
             while !rest.is_empty() {
                 let (entity, _, after) = SavedEntity::parse(rest).unwrap();
+                rest = after;
+                if entity.domain == assize_wire::version::ENGINE {
+                    continue;
+                }
                 let balance = u64::from_le_bytes(entity.state.try_into().unwrap());
                 let twice = left.balances.insert(entity.id.0, balance);
                 assert_eq!(twice, None, "[checkpoint] account {} is there twice", entity.id);
-                rest = after;
             }
         }
         left

@@ -15,6 +15,7 @@ mod hand_overs;
 pub mod history;
 pub mod left;
 pub mod model;
+mod model_sources;
 mod operator;
 pub mod options;
 pub mod outward;

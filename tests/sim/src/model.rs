@@ -14,6 +14,7 @@ use assize_wire::{Control, EngineVersion, EntityId, EventKey, Hash, Position, Sh
 
 use crate::bank::{BANK, INSUFFICIENT, NEXT_VERSION, NO_ACCOUNT, Op, UNREADABLE, VERSION};
 use crate::left::LoggedSlot;
+use crate::model_sources::ModelSources;
 use crate::shape::Agreed;
 
 /// How an event of the log ended.
@@ -72,6 +73,7 @@ pub struct Model {
     /// The hash and the stream time of the last slot.
     tip: (Hash, u64),
     warden: Vec<Warden>,
+    sources: ModelSources,
     /// By account the stripes that changed it, ascending.
     changed: HashMap<u128, Vec<(Slot, ShardId)>>,
     balances: Arc<BTreeMap<u128, u64>>,
@@ -119,6 +121,7 @@ impl Model {
             deposited: 0,
             tip: (Hash::ZERO, 0),
             warden: (0..shards).map(|_| Warden::default()).collect(),
+            sources: ModelSources::default(),
             changed: HashMap::new(),
             balances: Arc::default(),
             at_home: vec![0; shards],
@@ -223,7 +226,7 @@ impl Model {
                 "an event in another shard's stripe"
             );
             let (ended, changes) = self.submit(&event, time, position);
-            let duplicate = ended.status == Status::Duplicate;
+            let duplicate = ended.status == Status::Duplicate && event.number().is_none();
             let mut encoded = Vec::new();
             Outcome {
                 key: EventKey(ended.key),
@@ -234,6 +237,7 @@ impl Model {
                 index: position.index,
                 original_slot: ended.position.slot,
                 original_index: ended.position.index,
+                number: event.number().unwrap_or(0),
                 response: if duplicate { &[] } else { &ended.response },
             }
             .encode(&mut encoded);
@@ -261,6 +265,14 @@ impl Model {
         position: Position,
     ) -> (Ended, Vec<(u128, Option<u64>)>) {
         let key = event.key().0;
+        if let Some(number) = event.number() {
+            return match self.sources.submit(event, number) {
+                Some((status, reason, response)) => {
+                    (ended(key, status, reason, position, &response), Vec::new())
+                }
+                None => self.apply(key, &Op::decode(event.payload()).unwrap(), position),
+            };
+        }
         let nothing = |status, reason: u16| (ended(key, status, reason, position, &[]), Vec::new());
         let warden = &self.warden[usize::from(position.shard.0)];
         if let Some(seen) = warden.live.get(&key) {
@@ -286,20 +298,24 @@ impl Model {
         if warden.live.len() >= self.agreed.warden_capacity as usize {
             return nothing(Status::Full, 0);
         }
-        let Evaluated { status, reason, response, changes } = self.evaluate(&op);
-        self.store(&op, &changes);
+        let (ended, changes) = self.apply(key, &op, position);
+        let recorded = Recorded { body: event.body().to_vec(), time, ended: ended.clone() };
+        let warden = &mut self.warden[usize::from(position.shard.0)];
+        warden.live.insert(key, recorded);
+        warden.recorded.push_back((time, key));
+        (ended, changes)
+    }
+
+    fn apply(&mut self, key: u128, op: &Op, position: Position) -> (Ended, Vec<(u128, Option<u64>)>) {
+        let Evaluated { status, reason, response, changes } = self.evaluate(op);
+        self.store(op, &changes);
         for (account, _) in &changes {
             let stripes = self.changed.entry(*account).or_default();
             if stripes.last() != Some(&(position.slot, position.shard)) {
                 stripes.push((position.slot, position.shard));
             }
         }
-        let ended = ended(key, status, reason, position, &response);
-        let recorded = Recorded { body: event.body().to_vec(), time, ended: ended.clone() };
-        let warden = &mut self.warden[usize::from(position.shard.0)];
-        warden.live.insert(key, recorded);
-        warden.recorded.push_back((time, key));
-        (ended, changes)
+        (ended(key, status, reason, position, &response), changes)
     }
 
     fn evaluate(&self, op: &Op) -> Evaluated {

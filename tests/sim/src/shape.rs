@@ -309,6 +309,7 @@ pub fn build_core(
             connections_max: shape.connections_max,
             event_payload_bytes_max: 4096,
             event_entities_max: 16,
+            annex_bytes: 0,
         },
         greeting: Greeting {
             cluster: CLUSTER,

@@ -51,6 +51,9 @@ const CAUGHT: &[Row] = &[
 const CAUGHT_IN_A_CLUSTER: &[(Canary, &[&str])] = &[
     (Canary::LogicNotRestored, &["outputs", "copies", "assertion"]),
     (Canary::ActivateUncompared, &["compared"]),
+    (Canary::GapTaken, &["outputs"]),
+    (Canary::OldSenderTaken, &["outputs"]),
+    (Canary::TakenNotRestored, &["outputs", "copies", "compared", "exactly once", "assertion", "liveness"]),
     (Canary::CopyTooFew, &["copies"]),
     (Canary::ServeUnready, &["reads", "linearizable", "assertion"]),
     (Canary::StripeByPosition, &["outputs", "assertion"]),
@@ -113,7 +116,9 @@ fn each_canary_of_clusters_is_found_out() {
     let mut wrong = Vec::new();
     for (canary, checkers) in CAUGHT_IN_A_CLUSTER.iter().filter(|(canary, _)| is_wanted(*canary)) {
         let kind = match canary {
-            Canary::ActivateUncompared | Canary::LogicNotRestored => cluster::Kind::Checkpoints,
+            Canary::ActivateUncompared | Canary::LogicNotRestored | Canary::TakenNotRestored => {
+                cluster::Kind::Checkpoints
+            }
             Canary::VoteAfterEmptyDisk => cluster::Kind::Rejoin,
             _ => cluster::Kind::Swarm,
         };

@@ -23,8 +23,8 @@ use crate::sites::Sites;
 #[derive(Debug)]
 pub struct Client {
     core: Core,
-    shell: Shell,
-    options: Options,
+    pub(crate) shell: Shell,
+    pub(crate) options: Options,
     keys: Keys,
     domains: Arc<DomainRegistry>,
 }

@@ -18,9 +18,11 @@ mod finder;
 mod inbox;
 mod lane;
 mod options;
+mod sender;
 mod session;
 mod shell;
 mod sites;
+mod source;
 mod unfinished;
 
 pub use blocking::Client;
@@ -31,9 +33,11 @@ pub use error::{ClientError, SessionError};
 pub use event::{AnswerOwned, Completion, EntityRead, NewEvent, Outcome, Ticket};
 pub use finder::{Finder, FinderCounts, Found, SiteAction, SiteId};
 pub use options::Options;
+pub use sender::{Sender, SourceError};
 pub use session::{Session, SessionEvent};
 pub use shell::Waker;
 pub use sites::Sites;
+pub use source::Source;
 
 /// Compiles the example of the page.
 #[cfg(doctest)]

@@ -24,7 +24,7 @@ pub(super) struct Shell {
     pub woken: bool,
     events: Events,
     streams: Vec<Option<TcpStream>>,
-    sites: Sites,
+    pub sites: Sites,
     start: Instant,
     /// What the last failed attempt met, for people.
     pub last: String,

@@ -7,6 +7,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use assize_wire::annex::Touched;
 use assize_wire::outcome::Outcome;
 use assize_wire::published_stripe::{PUBLISHED_HEADER_BYTES, PublishedError, PublishedStripe};
 use assize_wire::{Position, ShardId, Slot};
@@ -110,7 +111,7 @@ impl Merge {
             if stripe.slot >= slot {
                 return Ok(Lane::Next(Found { shard, slot: stripe.slot, chunk: Arc::clone(chunk), at }));
             }
-            at += PUBLISHED_HEADER_BYTES + stripe.outcomes.len();
+            at += PUBLISHED_HEADER_BYTES + stripe.body_bytes();
         }
         Ok(Lane::Unknown(slot))
     }
@@ -124,17 +125,18 @@ impl Found {
     pub(super) fn outcomes(
         &self,
         after: After,
-        mut give: impl FnMut(&PublishedStripe<'_>, Position, &Outcome<'_>) -> bool,
+        mut give: impl FnMut(&PublishedStripe<'_>, Position, &Outcome<'_>, Touched<'_>) -> bool,
     ) -> Result<(), ChunkError> {
         let (shard, slot) = (self.shard, self.slot);
         let malformed = |error| ChunkError::Malformed { shard, error };
         let (stripe, _) = PublishedStripe::parse(&self.chunk[self.at..]).map_err(malformed)?;
-        let mut rest = stripe.outcomes;
+        let (mut rest, mut annex) = (stripe.outcomes, stripe.annex);
         while !rest.is_empty() {
             let (outcome, behind) =
                 Outcome::parse(rest).map_err(|error| malformed(PublishedError::Outcome(error)))?;
             let position = Position { slot, shard, index: outcome.index };
-            if after.is_before(position) && !give(&stripe, position, &outcome) {
+            let touched = Touched::take(&mut annex.touched).unwrap_or_default();
+            if after.is_before(position) && !give(&stripe, position, &outcome, touched) {
                 break;
             }
             rest = behind;

@@ -3,13 +3,14 @@
 use assize_domain::DomainRegistry;
 use assize_domain::notation::moment;
 use assize_wire::Position;
+use assize_wire::annex::{Change, Touched};
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::published_stripe::PublishedStripe;
 use serde::Serialize;
 use serde_json::Value;
 
 use super::After;
-use crate::notation::{base64, domain_name, response_shown};
+use crate::notation::{base64, domain_name, entity_name, response_shown, state_shown};
 
 /// An outcome, on a line of its own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -45,6 +46,22 @@ pub struct OutcomeLine {
     response: Value,
     /// The same in bytes, in base64.
     response_bytes: String,
+    /// Its number in its ordered source.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    number: Option<u64>,
+    /// The first entity that it names, and what it changed, where the replica keeps that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    entity: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    changes: Option<Vec<ChangeLine>>,
+}
+
+/// An entity's new state; both forms are `null` if it is gone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+struct ChangeLine {
+    entity: String,
+    state: Option<Value>,
+    state_bytes: Option<String>,
 }
 
 impl OutcomeLine {
@@ -53,13 +70,19 @@ impl OutcomeLine {
         stripe: &PublishedStripe<'_>,
         at: Position,
         outcome: &Outcome<'_>,
+        touched: Touched<'_>,
     ) -> OutcomeLine {
         let Position { slot, shard, index } = at;
         let Outcome { domain, reason, response, .. } = *outcome;
-        let duplicate = (outcome.status == Status::Duplicate).then(|| {
+        let duplicate = (outcome.status == Status::Duplicate && outcome.number == 0).then(|| {
             let (slot, index) = (outcome.original_slot, outcome.original_index);
             After::Outcome(Position { slot, shard, index }).to_string()
         });
+        let change = |(id, state): Change<'_>| ChangeLine {
+            entity: entity_name(domains, domain, id),
+            state: state.and_then(|state| state_shown(domains, domain, id, state)),
+            state_bytes: state.map(base64),
+        };
         OutcomeLine {
             position: After::Outcome(at).to_string(),
             slot: slot.0,
@@ -77,6 +100,9 @@ impl OutcomeLine {
             response: response_shown(domains, domain, (outcome.status, reason), None, response)
                 .unwrap_or_default(),
             response_bytes: base64(response),
+            number: Some(outcome.number).filter(|number| *number > 0),
+            entity: touched.first.map(|id| entity_name(domains, domain, id)),
+            changes: touched.changes.map(|changes| changes.into_iter().map(change).collect()),
         }
     }
 }

@@ -41,12 +41,20 @@ fn stripe(out: &mut Vec<u8>, shard: u16, slot: u64, events: u32) {
             index,
             original_slot: Slot(slot),
             original_index: index,
+            number: 0,
             response: &[7; 5],
         }
         .encode(&mut outcomes);
     }
     let (slot, time) = (Slot(slot), StreamTime(slot));
-    let stripe = PublishedStripe { slot, time, digest: Hash::ZERO, events, outcomes: &outcomes };
+    let stripe = PublishedStripe {
+        slot,
+        time,
+        digest: Hash::ZERO,
+        events,
+        outcomes: &outcomes,
+        annex: Default::default(),
+    };
     out.extend_from_slice(&stripe.header());
     out.extend_from_slice(&outcomes);
 }
@@ -73,7 +81,7 @@ fn merged(chunks: &Chunks, mut after: After, through: u64, batch: usize) -> Vec<
                     merge.supply(shard, chunk.map(|(.., chunk)| chunk)).expect("it is a chunk");
                 }
                 Step::Stripe(found) => found
-                    .outcomes(after, |_, position, _| {
+                    .outcomes(after, |_, position, _, _| {
                         all.push(place(position));
                         all.len() < begun + batch
                     })

@@ -8,6 +8,9 @@ use assize_wire::event::Event;
 use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Answer, Answers, Submit};
 use assize_wire::outcome::Status;
+use assize_wire::source::Command;
+use assize_wire::stripe::STRIPE_HEADER_BYTES;
+use assize_wire::version::ENGINE;
 use assize_wire::{LogicVersion, LogicVersions, Position, ShardId, StreamTime};
 
 use super::Usher;
@@ -301,6 +304,14 @@ fn validate(
     mask: &mut u64,
 ) -> Result<(), u16> {
     let domain = event.domain();
+    if domain == ENGINE && event.number().is_some() {
+        // Small stripes must hold it, too.
+        let fits = STRIPE_HEADER_BYTES + event.bytes().len() <= limits.stripe_bytes;
+        return Command::parse(event.payload())
+            .filter(|_| fits)
+            .map(drop)
+            .ok_or(EngineReason::Unreadable as u16);
+    }
     let version = logic.get(domain).ok_or(EngineReason::UnknownDomain as u16)?;
     let logic = LogicVersion { domain, version };
     let domain = domains.get(logic).ok_or(EngineReason::UnknownDomain as u16)?;

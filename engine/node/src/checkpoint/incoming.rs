@@ -206,6 +206,7 @@ mod tests {
             digest: Hash::ZERO,
             events: 0,
             outcomes: &[],
+            annex: Default::default(),
         };
         let bytes: Vec<u8> = slots.iter().flat_map(|slot| stripe(slot).header()).collect();
         let mut buffer = BlockBuffer::for_record(bytes.len());

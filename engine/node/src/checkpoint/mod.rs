@@ -398,7 +398,7 @@ impl Checkpoints {
             log.cut(durable.min(Option::unwrap_or(wanted, durable)).min(sent))
         };
         // Somebody may read what is old: who was a duplicate before its key ran out.
-        let young = retention.first_of_outcomes(slot, oldest);
+        let young = retention.first_of_outcomes(slot, oldest.min(at.outcomes_held_after));
         let first_read = young.into_iter().chain(outcomes.first_read()).min();
         let first_of_part = taking.parts.iter().filter_map(Part::first_segment).min();
         let cuts = Vec::from([

@@ -166,6 +166,7 @@ mod tests {
         connections_max: 1,
         event_payload_bytes_max: 1024,
         event_entities_max: 16,
+        annex_bytes: 0,
     };
 
     const SECOND: u64 = 1_000_000_000;

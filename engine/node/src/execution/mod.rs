@@ -186,9 +186,7 @@ impl Execution {
             return true;
         }
         let running = self.running.iter().flatten().map(|stripe| stripe.events);
-        let all = running.chain(next.stripes.iter().map(|stripe| stripe.events));
-        let (events, stripes) = all.fold((0, 0), |sum, events| (sum.0 + u64::from(events), sum.1 + 1));
-        room.takes_outcomes(events, stripes)
+        room.takes_outcomes(running.chain(next.stripes.iter().map(|stripe| stripe.events)))
     }
 
     /// Gives the shards a slot. They take their part of a checkpoint after it if it says so.

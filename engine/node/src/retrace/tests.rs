@@ -142,7 +142,14 @@ fn l6_w2_what_was_evaluated_is_founded_on_an_empty_device() {
     let mut founding = Founding::new(&mut device, identity);
     for Published { slot, shard, digest, time, outcomes, .. } in &outcomes {
         let (digest, events) = (*digest, outcomes.count());
-        let stripe = PublishedStripe { slot: *slot, time: *time, digest, events, outcomes: outcomes.bytes() };
+        let stripe = PublishedStripe {
+            slot: *slot,
+            time: *time,
+            digest,
+            events,
+            outcomes: outcomes.bytes(),
+            annex: Default::default(),
+        };
         let payload = [&stripe.header()[..], stripe.outcomes].concat();
         founding.outcomes(*shard, (*slot, *slot), *time, &payload).expect("space");
     }

@@ -155,8 +155,7 @@ impl<T: Copy> OutcomeStream<T> {
             hurried: false,
         });
         (chunk.last, chunk.time) = (stripe.slot, stripe.time);
-        chunk.buffer.extend_from_slice(&stripe.header());
-        chunk.buffer.extend_from_slice(stripe.outcomes);
+        stripe.encode(&mut chunk.buffer);
         if chunk.buffer.len() >= chunk_bytes {
             let opened = chunk.opened;
             self.unflushed_since.get_or_insert(opened);
@@ -529,6 +528,7 @@ mod tests {
             digest: Hash::ZERO,
             events: 0,
             outcomes: &[],
+            annex: Default::default(),
         };
         for slot in [10, 11] {
             stream.append(SHARD, &stripe(slot), 0);
@@ -564,7 +564,14 @@ mod tests {
             let (slot, time, digest) = (Slot(slot), StreamTime(slot), Hash::ZERO);
             stream.append(
                 SHARD,
-                &PublishedStripe { slot, time, digest, events: 1, outcomes: &outcomes },
+                &PublishedStripe {
+                    slot,
+                    time,
+                    digest,
+                    events: 1,
+                    outcomes: &outcomes,
+                    annex: Default::default(),
+                },
                 now,
             );
             now += 10_000_000;
@@ -589,7 +596,14 @@ mod tests {
         assert_eq!(written(&stream), 30);
         let append = |stream: &mut OutcomeStream<()>, slot| {
             let (slot, time) = (Slot(slot), StreamTime(slot));
-            let stripe = PublishedStripe { slot, time, digest: Hash::ZERO, events: 0, outcomes: &[] };
+            let stripe = PublishedStripe {
+                slot,
+                time,
+                digest: Hash::ZERO,
+                events: 0,
+                outcomes: &[],
+                annex: Default::default(),
+            };
             stream.append(SHARD, &stripe, 0);
         };
         append(&mut stream, 9);
@@ -636,12 +650,20 @@ mod tests {
                     index,
                     original_slot: Slot(slot),
                     original_index: index,
+                    number: 0,
                     response: &response,
                 }
                 .encode(&mut outcomes);
             }
             let (slot, time) = (Slot(slot), StreamTime(slot));
-            let stripe = PublishedStripe { slot, time, digest: Hash::ZERO, events: 3, outcomes: &outcomes };
+            let stripe = PublishedStripe {
+                slot,
+                time,
+                digest: Hash::ZERO,
+                events: 3,
+                outcomes: &outcomes,
+                annex: Default::default(),
+            };
             chunk.extend_from_slice(&stripe.header());
             chunk.extend_from_slice(&outcomes);
         }

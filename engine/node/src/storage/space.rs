@@ -33,6 +33,9 @@ pub(crate) struct Room {
     stripe_record_bytes: usize,
     /// The largest record of the outcome stream.
     chunk_record_bytes: usize,
+    /// The most that one event takes in the outcome stream, and the most events that a record then holds.
+    event_bytes: u64,
+    events_max: u32,
     /// Stripes of this core's shards that may wait to be sealed, and as many that may be held.
     stripes: u64,
     /// What the accept records of all that may be under way in the whole replica take of the Docket's log.
@@ -70,13 +73,18 @@ impl Room {
         segment_bytes: u64,
     ) -> Room {
         let window = limits.window as u64;
-        let chunk_bytes = chunk_bytes(segment_bytes) + stripe_outcome_bytes(limits.stripe_events);
+        let event_bytes = OUTCOME_BYTES_MAX + limits.annex_bytes;
+        let chunk_bytes = chunk_bytes(segment_bytes)
+            + u64::from(limits.stripe_events) * event_bytes
+            + RECORD_OVERHEAD_BYTES;
         // When the Docket's core says that its log is short, each shard has at most a window of stripes offered; the
         // slots it was told of before may free as many places, and as many again wait to be sealed.
         let slots = 3 * window * u64::from(all_shards);
         let mut room = Room {
             stripe_record_bytes: BlockBuffer::record_bytes(limits.stripe_bytes),
             chunk_record_bytes: BlockBuffer::record_bytes(chunk_bytes as usize),
+            event_bytes,
+            events_max: limits.stripe_events,
             stripes: window * own_shards as u64,
             accepts: slots * SLOT_BLOCKS * BLOCK_BYTES as u64,
             runs_docket,
@@ -195,9 +203,16 @@ impl Room {
         self.docket_open && !log_short && !outcomes_short
     }
 
-    /// Whether the outcome stream surely takes the outcomes of so many events in so many stripes, which are to run.
-    pub(crate) fn takes_outcomes(&mut self, events: u64, stripes: u64) -> bool {
-        let takes = events * OUTCOME_BYTES_MAX + stripes * RECORD_OVERHEAD_BYTES <= self.outcomes;
+    /// What a stripe of so many events may take in the outcome stream. A leader with other limits may seal a larger one
+    /// than this core would: that keeps its annex only where its outcomes leave room.
+    pub(crate) fn outcome_bytes(&self, events: u32) -> u64 {
+        (u64::from(events.min(self.events_max)) * self.event_bytes).max(u64::from(events) * OUTCOME_BYTES_MAX)
+    }
+
+    /// Whether the outcome stream surely takes stripes of so many events each, which are to run.
+    pub(crate) fn takes_outcomes(&mut self, stripes: impl Iterator<Item = u32>) -> bool {
+        let takes = stripes.map(|events| self.outcome_bytes(events) + RECORD_OVERHEAD_BYTES).sum::<u64>()
+            <= self.outcomes;
         self.wanted |= !takes && self.outcomes_at_limit;
         self.outcomes_missed |= !takes;
         takes
@@ -239,7 +254,7 @@ impl Room {
     fn outcomes_wanted(&self, promised: Promised, events: u64) -> u64 {
         // Each stripe may come to a chunk of its own, and one chunk a shard is open.
         let chunks = 3 * self.stripes * RECORD_OVERHEAD_BYTES;
-        (promised.events + events) * OUTCOME_BYTES_MAX + chunks
+        (promised.events + events) * self.event_bytes + chunks
     }
 }
 
@@ -254,7 +269,7 @@ pub fn segments_ahead_min(
     segment_bytes: u64,
     reserve_bytes: u64,
 ) -> Option<u64> {
-    let stripe_events = limits.stripe_events.min(stripe_events_max(segment_bytes));
+    let stripe_events = limits.stripe_events.min(stripe_events_max(segment_bytes, limits.annex_bytes));
     let limits = UsherLimits { stripe_events, ..*limits };
     let room = Room::new(&limits, own_shards, all_shards, runs_docket, segment_bytes);
     room.segments_ahead_min(&limits, segment_bytes, reserve_bytes)
@@ -267,9 +282,9 @@ pub(crate) fn chunk_bytes(segment_bytes: u64) -> u64 {
 }
 
 /// The events that a stripe may have so that its outcomes fit a chunk's record.
-pub(crate) fn stripe_events_max(segment_bytes: u64) -> u32 {
-    let record = segment_bytes.min(assize_wal::limits::RECORD_BYTES_MAX as u64);
-    ((record - chunk_bytes(segment_bytes) - RECORD_OVERHEAD_BYTES) / OUTCOME_BYTES_MAX) as u32
+pub(crate) fn stripe_events_max(segment_bytes: u64, annex_bytes: u64) -> u32 {
+    let record = segment_bytes.min(assize_wire::limits::PEER_PART_BYTES_MAX as u64);
+    ((record - chunk_bytes(segment_bytes) - RECORD_OVERHEAD_BYTES) / (OUTCOME_BYTES_MAX + annex_bytes)) as u32
 }
 
 const SPARE_BYTES: u64 = SPARE_BLOCKS * BLOCK_BYTES as u64;
@@ -280,10 +295,6 @@ fn accept_record_bytes(shards: u16) -> u64 {
     let stripes = usize::from(shards) * MANIFEST_STRIPE_BYTES;
     let manifest = MANIFEST_HEADER_BYTES + stripes + MANIFEST_CONTROLS_BYTES_MAX;
     2 * BlockBuffer::record_bytes(ACCEPT_HEADER_BYTES + manifest) as u64
-}
-
-fn stripe_outcome_bytes(events: u32) -> u64 {
-    u64::from(events) * OUTCOME_BYTES_MAX + RECORD_OVERHEAD_BYTES
 }
 
 #[cfg(test)]
@@ -304,6 +315,7 @@ mod tests {
         connections_max: 1,
         event_payload_bytes_max: 1024,
         event_entities_max: 16,
+        annex_bytes: 0,
     };
 
     fn room(log: u64, outcomes: u64) -> Room {

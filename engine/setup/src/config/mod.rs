@@ -11,6 +11,7 @@
 //! | `error.rs` | the refusal: line, found, accepted |
 //! | `format_args.rs` | the options of `format` that make the agreed parameters (`engine/node/src/agreed.rs`) |
 //! | `federation.rs` | the other replicas, and the secret that all share |
+//! | `kafka.rs` | topics to read and to write |
 //! | `http.rs` | bounds of the HTTP server |
 //! | `address.rs`, `units.rs` | listen addresses, sizes and durations |
 //! | `example.toml` | every key with its default, as `assize config --example` prints it |
@@ -20,6 +21,7 @@ mod error;
 mod federation;
 mod format_args;
 mod http;
+mod kafka;
 mod units;
 mod validate;
 
@@ -29,6 +31,7 @@ pub use error::{ConfigError, Source};
 pub use federation::{FederationSection, SecretError, create_secret};
 pub use format_args::{Entropy, FormatArgs};
 pub use http::HttpSection;
+pub use kafka::{Kafka, KafkaInput, KafkaOutput, KafkaSasl, KafkaTls, RecordFormat};
 pub use units::{UnitError, bytes, count, duration_ns, show_bytes, show_duration_ns};
 
 use assize_node::UsherLimits;
@@ -113,6 +116,8 @@ pub struct Config {
     pub rehearsal: Rehearsal,
     /// By domain: the version of its logic that the cluster is to switch to, once every replica has it (rule R5).
     pub logic: BTreeMap<String, u16>,
+    /// Topics to read and to write.
+    pub kafka: Option<Kafka>,
 }
 
 impl Config {
@@ -123,6 +128,12 @@ impl Config {
             "" => format!("replica {}", self.replica),
             name => name.to_owned(),
         }
+    }
+
+    /// The limits of each core.
+    #[must_use]
+    pub fn usher_limits(&self) -> UsherLimits {
+        UsherLimits { annex_bytes: self.detail().bytes_max(), ..self.limits.of_usher() }
     }
 
     /// The configured identity.
@@ -147,6 +158,7 @@ impl Default for Config {
             logging: Logging::default(),
             rehearsal: Rehearsal::default(),
             logic: BTreeMap::new(),
+            kafka: None,
         }
     }
 }
@@ -285,6 +297,7 @@ impl Limits {
             connections_max: self.connections_max as usize,
             event_payload_bytes_max: usize::MAX,
             event_entities_max: usize::MAX,
+            annex_bytes: 0,
         }
     }
 }

@@ -30,6 +30,7 @@ impl ConfigFile {
         self.check_federation(agreed)?;
         self.check_ports_apart()?;
         self.check_http()?;
+        self.check_kafka()?;
         self.check_limits(agreed)?;
         self.check_log(agreed)
     }
@@ -237,7 +238,7 @@ impl ConfigFile {
     /// A core takes only events for which its logs have room, whatever comes: with too few segments prepared ahead, or
     /// too small ones, it would say `busy` for ever.
     fn check_segments_ahead(&self) -> Result<(), ConfigError> {
-        let Config { cores, limits, log, .. } = &self.config;
+        let Config { cores, log, .. } = &self.config;
         let (ahead, all_shards) = (u64::from(log.segments_ahead), cores.shard_count() as u16);
         let control = cores.control_core().is_none().then_some((0, true));
         let owned = cores
@@ -248,7 +249,7 @@ impl ConfigFile {
             let least = |segment_bytes| {
                 let log = Log { segment_bytes, ..log.clone() };
                 let reserve = log.reserve_bytes();
-                let usher = limits.of_usher();
+                let usher = self.config.usher_limits();
                 assize_node::segments_ahead_min(
                     &usher,
                     own_shards,

@@ -38,7 +38,11 @@ impl ExactlyOnce {
                 let left = self.submitted.get_mut(event.bytes()).filter(|left| **left > 0);
                 hold!("exactly once", left.is_some(), "more often in the log than submitted: {position:?}");
                 left.into_iter().for_each(|left| *left -= 1);
-                self.submissions.insert(position, (event.key().0, event.deadline().0));
+                // A source's number counts once, whoever sent it. Opening has none, and may be repeated.
+                let key = if event.number().is_some() { event.key().0 >> 64 << 64 } else { event.key().0 };
+                if event.number() != Some(0) {
+                    self.submissions.insert(position, (key, event.deadline().0));
+                }
                 self.evaluate(position, model.ended[&position].status);
             }
         }

@@ -27,6 +27,7 @@ pub mod options;
 mod peers;
 pub mod runner;
 pub mod scenario;
+mod senders;
 mod set_back;
 mod spoil;
 pub mod world;

@@ -10,6 +10,7 @@ use super::clients::Clients;
 use super::faults::Faults;
 use super::library::Library;
 use super::options::ClusterOptions;
+use super::senders::Senders;
 use crate::checkers::{Budget, Checkers, hold, owed};
 use crate::disk::Down;
 use crate::history::History;
@@ -24,6 +25,7 @@ pub struct ClusterWorld {
     pub checkers: Checkers,
     pub(super) clients: Clients,
     library: Library,
+    senders: Senders,
     pub(super) faults: Faults,
     marks: Vec<assize_consensus::Watermarks>,
 }
@@ -39,6 +41,7 @@ impl ClusterWorld {
             checkers: Checkers::new(shape.agreed(), replicas).with(shape.copies, shape.clock_skew_ns),
             clients: Clients::new(clients, mix, patience_ns, shape.ttl_ns, seed),
             library: Library::new(replicas.into(), seed),
+            senders: Senders::new(seed),
             faults: Faults::new(options.faults, replicas, options.spoiler, seed),
             marks: vec![assize_consensus::Watermarks::default(); replicas.into()],
         }
@@ -78,6 +81,7 @@ impl ClusterWorld {
             self.clients.act(&mut self.cluster, &mut self.checkers);
         }
         self.library.act(&self.clients.mix, &self.cluster);
+        self.senders.act(&mut self.cluster, &mut self.checkers);
         self.go_wrong();
         self.step();
     }

@@ -120,11 +120,8 @@ impl Chunk {
     }
 
     fn add(&mut self, published: &Published) {
-        let (slot, time) = (published.slot, published.time);
-        let (digest, events) = (published.digest, published.outcomes.count());
-        let stripe = PublishedStripe { slot, time, digest, events, outcomes: published.outcomes.bytes() };
-        self.add_bytes(slot, time, &stripe.header());
-        self.payload.extend_from_slice(stripe.outcomes);
+        self.add_bytes(published.slot, published.time, &[]);
+        published.entry().encode(&mut self.payload);
     }
 
     fn add_bytes(&mut self, slot: Slot, time: StreamTime, bytes: &[u8]) {

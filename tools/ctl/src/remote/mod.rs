@@ -31,13 +31,13 @@ mod status;
 mod upgrade;
 
 use std::cell::{Cell, RefCell};
-use std::io::ErrorKind;
 use std::time::Duration;
 
 use assize_tools::shown::shortened;
+use assize_tools::web::{Web, in_words};
 use serde_json::Value;
+use ureq::Body;
 use ureq::http::{Response, StatusCode};
-use ureq::{Agent, Body};
 
 pub(crate) use divergence::divergence;
 pub(crate) use entity::{get, list};
@@ -53,7 +53,7 @@ use crate::exit::Ended;
 
 /// Replicas, in the order in which they are asked.
 pub(crate) struct Cluster {
-    agent: Agent,
+    web: Web,
     addresses: Vec<String>,
     /// Asking begins with the one that answered last: whoever hangs is waited for once.
     first: Cell<usize>,
@@ -83,16 +83,8 @@ impl Cluster {
                 "--http {address}: accepted is HOST:PORT, such as localhost:7600"
             )));
         }
-        let config = Agent::config_builder()
-            // What a replica says is told in its words, whatever its status.
-            .http_status_as_error(false)
-            // No replica sends anybody elsewhere.
-            .max_redirects(0)
-            .timeout_resolve(Some(at.timeout))
-            .timeout_connect(Some(at.timeout))
-            .user_agent(concat!("assizectl/", env!("CARGO_PKG_VERSION")));
         Ok(Cluster {
-            agent: config.build().new_agent(),
+            web: Web::new(at.timeout),
             addresses: at.http.clone(),
             first: Cell::new(0),
             within: at.timeout,
@@ -171,7 +163,7 @@ impl Cluster {
     }
 
     fn document_of(&self, address: &str, path: &str, within: Duration) -> Result<Value, Failure> {
-        let asked = self.agent.get(format!("http://{address}{path}")).config();
+        let asked = self.web.get(address, path).config();
         let asked = asked.timeout_recv_response(Some(within)).timeout_recv_body(Some(within)).build();
         read_document(asked.call().map_err(|error| Failure::PassedOver(in_words(&error, within)))?)
     }
@@ -180,7 +172,7 @@ impl Cluster {
     /// the time.
     fn stream(&self, path: &str) -> Result<Response<Body>, Ended> {
         self.ask(|address| {
-            let asked = self.agent.get(format!("http://{address}{path}")).header("accept", EVENTS).config();
+            let asked = self.web.get(address, path).header("accept", EVENTS).config();
             let asked = asked.timeout_recv_response(Some(self.within)).timeout_per_read(Some(HEARD_WITHIN));
             let response =
                 asked.build().call().map_err(|error| Failure::PassedOver(in_words(&error, self.within)))?;
@@ -199,7 +191,7 @@ impl Cluster {
     /// replica, is to be found out before.
     fn post_to(&self, address: &str, path: &str, body: &[u8]) -> Result<Value, Failure> {
         self.check_that_it_answers(address)?;
-        let asked = self.agent.post(format!("http://{address}{path}")).content_type("application/json");
+        let asked = self.web.post(address, path);
         let answer = asked.config().timeout_global(Some(ANSWERED_WITHIN)).build().send(body);
         let answer = answer.map_err(|error| match is_reached(&error) {
             true => Failure::Final(in_words(&error, ANSWERED_WITHIN)),
@@ -282,32 +274,6 @@ fn is_reached(error: &ureq::Error) -> bool {
 fn is_refused(error: &ureq::Error) -> bool {
     matches!(error, ureq::Error::Io(error) if error.kind() == std::io::ErrorKind::ConnectionRefused)
         || matches!(error, ureq::Error::Timeout(ureq::Timeout::Connect | ureq::Timeout::Resolve))
-}
-
-/// Why there is no answer, so that an operator knows where to look.
-fn in_words(error: &ureq::Error, within: Duration) -> String {
-    let within = within.as_secs_f64();
-    match error {
-        ureq::Error::Timeout(ureq::Timeout::Resolve) => {
-            format!("its name was not resolved within {within} s")
-        }
-        ureq::Error::Timeout(ureq::Timeout::Connect) => format!("no connection within {within} s"),
-        ureq::Error::Timeout(_) => format!("connected, and no answer within {within} s"),
-        ureq::Error::HostNotFound => "no such host".to_owned(),
-        ureq::Error::ConnectionFailed => "no connection".to_owned(),
-        ureq::Error::Protocol(_) => {
-            "it answers, but not in HTTP: give the port of its `[listen] http`".to_owned()
-        }
-        ureq::Error::Io(error) => match error.kind() {
-            ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => {
-                format!(
-                    "connected, and closed without an answer ({error}); is it the port of its `[listen] http`?"
-                )
-            }
-            _ => error.to_string(),
-        },
-        other => other.to_string(),
-    }
 }
 
 /// Whoever takes something in answers within its `[http] request_timeout`, or says that it could not.

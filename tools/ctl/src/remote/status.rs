@@ -157,6 +157,17 @@ fn notes_of(number: &str, replica: &Value) -> Vec<String> {
              run out"
         ));
     }
+    let kafka = if replica["reached"] == true { &replica["status"]["kafka"] } else { &Value::Null };
+    if kafka["silent"] == true {
+        notes.push(format!("replica {number}: assize-kafka does not report"));
+    }
+    for task in kafka["tasks"].as_array().into_iter().flatten() {
+        let [name, rate, lag, bad] = ["name", "rate", "lag", "bad"].map(|member| shown(&task[member]));
+        let state = if task["stopped"] == true { "STOPPED" } else { "last error" };
+        let error =
+            task["last_error"].as_str().map(|error| format!("; {state}: {error}")).unwrap_or_default();
+        notes.push(format!("replica {number}: kafka {name}: {rate}/s, lag {lag}, {bad} bad{error}"));
+    }
     let told = replica["status"]["alarms"].as_array();
     for alarm in told.into_iter().flatten().rev().take(ALARMS_SHOWN) {
         notes.push(format!("replica {number} told: {}", alarms::shown(alarm)));

@@ -1,0 +1,171 @@
+//! `[kafka]`: what `assize-kafka` reads and writes. The engine only looks whether there is an `out`.
+
+use std::path::PathBuf;
+
+use assize_wire::annex::Detail;
+use serde::{Deserialize, Serialize};
+
+use super::{Address, Config, ConfigError, ConfigFile};
+
+/// `[kafka]`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Kafka {
+    /// Some brokers, to find the others by.
+    pub brokers: Vec<Address>,
+    /// The consumer group; by default `assize-` and the cluster's id.
+    pub group: Option<String>,
+    /// TLS to the brokers.
+    pub tls: Option<KafkaTls>,
+    /// A login at the brokers.
+    pub sasl: Option<KafkaSasl>,
+    /// The topic for records that are no events.
+    pub bad_records: Option<String>,
+    /// The topics that events come from.
+    #[serde(default, rename = "in")]
+    pub inputs: Vec<KafkaInput>,
+    /// The topics that outcomes go to.
+    pub out: Option<KafkaOutput>,
+}
+
+/// `kafka.tls`: files in PEM.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct KafkaTls {
+    /// The brokers' authority; by default those of the system.
+    pub ca_file: Option<PathBuf>,
+    /// A client certificate, if the brokers ask for one.
+    pub certificate_file: Option<PathBuf>,
+    /// Its key.
+    pub key_file: Option<PathBuf>,
+}
+
+/// `kafka.sasl`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct KafkaSasl {
+    /// `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`.
+    pub mechanism: String,
+    /// The user's name.
+    pub user: String,
+    /// A file with the password.
+    pub password_file: PathBuf,
+}
+
+/// `[[kafka.in]]`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct KafkaInput {
+    /// Its name.
+    pub topic: String,
+    /// The domain of its events.
+    pub domain: String,
+    /// How they are written.
+    #[serde(default)]
+    pub format: RecordFormat,
+    /// The layout version of binary events.
+    pub version: Option<u16>,
+}
+
+/// How a record holds an event.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RecordFormat {
+    /// In the domain's JSON form.
+    #[default]
+    Json,
+    /// In the domain's own bytes.
+    Binary,
+}
+
+/// `[kafka.out]`. `{domain}` in the first two gives each domain its own topic.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct KafkaOutput {
+    /// One record for each decided event.
+    pub outcomes: String,
+    /// One record for each changed entity.
+    pub states: Option<String>,
+    /// How far both are written.
+    pub positions: String,
+}
+
+impl Config {
+    /// What the outcome stream must hold for `[kafka.out]`.
+    #[must_use]
+    pub fn detail(&self) -> Detail {
+        match self.kafka.as_ref().and_then(|kafka| kafka.out.as_ref()) {
+            None => Detail::None,
+            Some(KafkaOutput { states: None, .. }) => Detail::Entity,
+            Some(_) => Detail::States,
+        }
+    }
+}
+
+impl ConfigFile {
+    /// The rules of `[kafka]`.
+    ///
+    /// # Errors
+    /// The first that is broken.
+    pub fn check_kafka(&self) -> Result<(), ConfigError> {
+        let Some(kafka) = &self.config.kafka else { return Ok(()) };
+        let refuse = |key: &str, found: &str, accepted: &str| {
+            Err(self.source.refuse(key, found.into(), accepted.into()))
+        };
+        if self.config.listen.http.as_ref().is_none_or(|http| http.port == 0) {
+            return refuse(
+                "listen.http",
+                "no fixed port",
+                "\"host:port\": assize-kafka finds the cluster there",
+            );
+        }
+        if kafka.brokers.is_empty() {
+            return refuse("kafka.brokers", "none", "at least one \"host:port\"");
+        }
+        if kafka.inputs.is_empty() && kafka.out.is_none() {
+            return refuse("kafka", "nothing to do", "a [[kafka.in]], a [kafka.out], or both");
+        }
+        if !kafka.inputs.is_empty() && kafka.bad_records.is_none() {
+            return refuse("kafka.bad_records", "none", "the topic for records that are no events");
+        }
+        if let Some(sasl) = kafka.sasl.as_ref().filter(|sasl| !MECHANISMS.contains(&sasl.mechanism.as_str()))
+        {
+            return refuse("kafka.sasl.mechanism", &sasl.mechanism, &MECHANISMS.join(", "));
+        }
+        let mut topics = vec![("kafka.bad_records".to_owned(), kafka.bad_records.clone())];
+        for (at, input) in kafka.inputs.iter().enumerate() {
+            if input.version.is_some() != (input.format == RecordFormat::Binary) {
+                return refuse(
+                    &format!("kafka.in[{at}]"),
+                    "a format and a version that do not fit",
+                    "a version with \"binary\" only",
+                );
+            }
+            topics.push((format!("kafka.in[{at}].topic"), Some(input.topic.clone())));
+        }
+        if let Some(KafkaOutput { outcomes, states, positions }) = &kafka.out {
+            let filled = |topic: &String| topic.replace("{domain}", "domain");
+            let named = [
+                ("outcomes", Some(filled(outcomes))),
+                ("states", states.as_ref().map(filled)),
+                ("positions", Some(positions.clone())),
+            ];
+            topics.extend(named.map(|(key, topic)| (format!("kafka.out.{key}"), topic)));
+        }
+        for (at, (key, topic)) in topics.iter().enumerate() {
+            let Some(name) = topic else { continue };
+            let is_name = (1..250).contains(&name.len())
+                && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+            if !is_name || topics[..at].iter().any(|(_, other)| other == topic) {
+                return refuse(
+                    key,
+                    name,
+                    "a topic that is named only here, in letters, digits, '.', '_' and '-'",
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+const MECHANISMS: [&str; 3] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"];

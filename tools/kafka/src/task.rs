@@ -1,0 +1,101 @@
+//! A task is the reader of one partition, or the writer. It has a thread, and begins again after any failure (K19).
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+use assize_domain::notation::moment;
+use assize_tools::aside;
+use serde::Serialize;
+
+use crate::Failure;
+
+/// What a task's thread shares with the others.
+#[derive(Default)]
+pub(crate) struct Task {
+    over: AtomicBool,
+    figures: Mutex<Figures>,
+}
+
+/// What the replica is told of a task.
+#[derive(Clone, Default, Serialize)]
+pub(crate) struct Figures {
+    name: String,
+    pub(crate) records: u64,
+    pub(crate) bad: u64,
+    rate: u64,
+    pub(crate) lag: u64,
+    pub(crate) stopped: bool,
+    last_error: Option<String>,
+    /// A reader's next offset, or the slot that the writer has reached.
+    #[serde(skip)]
+    pub(crate) reached: Option<u64>,
+    /// The writer has written all outcomes through this stream time.
+    #[serde(skip)]
+    pub(crate) written_ns: Option<u64>,
+    #[serde(skip)]
+    reported: Option<(Instant, u64)>,
+}
+
+impl Task {
+    pub(crate) fn named(name: String) -> Arc<Task> {
+        Arc::new(Task { figures: Mutex::new(Figures { name, ..Figures::default() }), ..Task::default() })
+    }
+
+    /// Runs `work` until the task is over.
+    pub(crate) fn start(
+        name: String,
+        mut work: impl FnMut(&Task) -> Result<(), Failure> + Send + 'static,
+    ) -> Arc<Task> {
+        let task = Task::named(name);
+        let own = Arc::clone(&task);
+        thread::spawn(move || {
+            while own.goes_on() {
+                if let Err(failure) = work(&own) {
+                    own.fail(&failure);
+                    // Long enough to hear from the group that another one has the task, and not to take it back.
+                    thread::sleep(Duration::from_secs(2));
+                }
+            }
+        });
+        task
+    }
+
+    pub(crate) fn end(&self) {
+        self.over.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn goes_on(&self) -> bool {
+        !self.over.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn figures(&self) -> MutexGuard<'_, Figures> {
+        self.figures.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn fail(&self, failure: &Failure) {
+        let mut figures = self.figures();
+        if !figures.stopped || figures.last_error.as_ref() != Some(&failure.0) {
+            let now = moment::to_text(UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos() as u64);
+            aside::say(format_args!("{now} {}: {failure}", figures.name));
+        }
+        (figures.stopped, figures.last_error) = (true, Some(failure.0.clone()));
+    }
+
+    /// Something is wrong that stops nothing.
+    pub(crate) fn note_bad(&self, count: u64, what: String) {
+        let mut figures = self.figures();
+        (figures.bad, figures.last_error) = (figures.bad + count, Some(what));
+    }
+
+    /// Its figures, with the rate since the last call.
+    pub(crate) fn report(&self) -> Figures {
+        let mut figures = self.figures();
+        let records = figures.records;
+        if let Some((then, before)) = figures.reported.replace((Instant::now(), records)) {
+            figures.rate = ((records - before) as f64 / then.elapsed().as_secs_f64()) as u64;
+        }
+        figures.clone()
+    }
+}

@@ -1,0 +1,95 @@
+//! How the tools speak HTTP to a replica.
+
+use std::io::ErrorKind;
+use std::time::Duration;
+
+use serde_json::Value;
+use ureq::typestate::{WithBody, WithoutBody};
+use ureq::{Agent, RequestBuilder};
+
+/// A client for any replica.
+#[derive(Debug)]
+pub struct Web {
+    agent: Agent,
+    within: Duration,
+}
+
+impl Web {
+    /// One that waits so long for a connection.
+    #[must_use]
+    pub fn new(within: Duration) -> Web {
+        let config = Agent::config_builder()
+            // A replica explains its errors in the body.
+            .http_status_as_error(false)
+            .max_redirects(0)
+            .timeout_resolve(Some(within))
+            .timeout_connect(Some(within))
+            .user_agent(concat!("assize/", env!("CARGO_PKG_VERSION")));
+        Web { agent: config.build().new_agent(), within }
+    }
+
+    /// Begins a `GET`.
+    pub fn get(&self, address: &str, path: &str) -> RequestBuilder<WithoutBody> {
+        self.agent.get(format!("http://{address}{path}"))
+    }
+
+    /// Begins a `POST` of JSON.
+    pub fn post(&self, address: &str, path: &str) -> RequestBuilder<WithBody> {
+        self.agent.post(format!("http://{address}{path}")).content_type("application/json")
+    }
+
+    /// The JSON at a path, or the answer to posting `body` there.
+    ///
+    /// # Errors
+    /// Why there is none, in words.
+    pub fn document(&self, address: &str, path: &str, body: Option<&Value>) -> Result<Value, String> {
+        let within = Some(self.within);
+        let answer = match body {
+            None => self.get(address, path).config().timeout_global(within).build().call(),
+            Some(body) => {
+                self.post(address, path).config().timeout_global(within).build().send(body.to_string())
+            }
+        };
+        let (head, mut body) = answer.map_err(|error| self.in_words(&error))?.into_parts();
+        let body = body.read_to_vec().map_err(|error| self.in_words(&error))?;
+        let document: Value = serde_json::from_slice(&body).map_err(|_| "it is no Assize replica")?;
+        if head.status.is_success() {
+            Ok(document)
+        } else {
+            Err(document["detail"].as_str().unwrap_or("it is no Assize replica").to_owned())
+        }
+    }
+
+    /// Why there is no answer.
+    #[must_use]
+    pub fn in_words(&self, error: &ureq::Error) -> String {
+        in_words(error, self.within)
+    }
+}
+
+/// Why there is no answer, so that an operator knows where to look.
+#[must_use]
+pub fn in_words(error: &ureq::Error, within: Duration) -> String {
+    let within = within.as_secs_f64();
+    match error {
+        ureq::Error::Timeout(ureq::Timeout::Resolve) => {
+            format!("its name was not resolved within {within} s")
+        }
+        ureq::Error::Timeout(ureq::Timeout::Connect) => format!("no connection within {within} s"),
+        ureq::Error::Timeout(_) => format!("connected, and no answer within {within} s"),
+        ureq::Error::HostNotFound => "no such host".to_owned(),
+        ureq::Error::ConnectionFailed => "no connection".to_owned(),
+        ureq::Error::Protocol(_) => {
+            "it answers, but not in HTTP: give the port of its `[listen] http`".to_owned()
+        }
+        ureq::Error::Io(error) => match error.kind() {
+            ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => {
+                format!(
+                    "connected, and closed without an answer ({error}); is it the port of its `[listen] http`?"
+                )
+            }
+            _ => error.to_string(),
+        },
+        other => other.to_string(),
+    }
+}
