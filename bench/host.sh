@@ -28,7 +28,7 @@ describe_host() {
         --arg kernel "$(uname -r)" \
         --arg filesystem "$(stat -f -c %T "$1")" \
         --arg write_cache "$(cat "/sys/dev/block/$device/queue/write_cache" 2> /dev/null || echo unknown)" \
-        --arg profile "lto=${CARGO_PROFILE_RELEASE_LTO:-default}" \
+        --arg profile "lto=${CARGO_PROFILE_DIST_LTO:-default}" \
         '{commit: $commit, cpu: $cpu, cpus: $cpus, kernel: $kernel, filesystem: $filesystem, write_cache: $write_cache,
           profile: $profile}'
 }

@@ -38,3 +38,8 @@ groups:
         for: 1m
       - alert: OpenFiles
         expr: process_open_fds / process_max_fds > 0.8
+      - alert: KafkaStopped
+        expr: assize_kafka_up == 0 or assize_kafka_stopped == 1
+        for: 1m
+      - alert: KafkaBadRecords
+        expr: rate(assize_kafka_bad_total[5m]) > 0

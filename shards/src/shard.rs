@@ -403,7 +403,7 @@ impl Shard {
         &self.counters
     }
 
-    /// Raises the capacity for entities, from the next slot on. Only a restore may: all replicas must do it at one slot.
+    /// Raises the entity capacity, from the next slot on. Only a restore may: all replicas must do it at one slot.
     pub fn raise_entity_capacity(&mut self, capacity: u64) {
         if capacity > self.entity_capacity {
             self.entity_capacity = capacity;

@@ -342,21 +342,18 @@ fn run(
     let (notices, inbox): (Sender<Notice>, Receiver<Notice>) = unbounded();
     let (mut mailboxes, mut ends, mut dial_ends) = (Vec::new(), Vec::new(), Vec::new());
     for peer_listener in peer_listeners {
-        let (sender, receiver, parker) =
-            mailbox().map_err(|error| BootError::Io("creating an eventfd", error))?;
+        let (sender, receiver, parker) = mailbox().map_err(failed("creating an eventfd"))?;
         let (dial_end, dialed) = DialEnd::new(sender.waker());
         mailboxes.push(sender);
         dial_ends.push(dial_end);
         ends.push((receiver, parker, peer_listener, dialed));
     }
     let dialer = Dialer::start(config.replica_id(), &config.federation.replicas, dial_ends);
-    let dialer = dialer.map_err(|error| BootError::Io("starting the threads that dial peers", error))?;
-    let replay_through = recovered.accepted_through;
+    let dialer = dialer.map_err(failed("starting the threads that dial peers"))?;
     let mut outcomes = stored_outcomes(config, &directory, &superblock, &recovered, (&agreed, &domains));
     let hold = hold(config, &mut outcomes)?;
     let recovered = Arc::new(recovered);
-    let board = board(&agreed, cores.len());
-    let mut threads = Vec::new();
+    let (board, mut threads) = (board(&agreed, cores.len()), Vec::new());
     for (index, (end, listener)) in ends.into_iter().zip(listeners).enumerate() {
         let (receiver, parker, peer_listener, dialed) = end;
         let id = CoreId(index as u16);
@@ -390,12 +387,12 @@ fn run(
             board: Arc::clone(&board),
             hold: Arc::clone(&hold),
         };
-        threads.push(thread.start(plan).map_err(|error| BootError::Io("starting a core's thread", error))?);
+        threads.push(thread.start(plan).map_err(failed("starting a core's thread"))?);
     }
     let replayer = Replayer::start(ReplayPlan {
         directory: directory.clone(),
         identity: log_identity(&superblock),
-        recovered,
+        recovered: Arc::clone(&recovered),
         control: mailboxes[usize::from(control.0)].clone(),
         window: u64::from(config.limits.window),
         notices,
@@ -409,7 +406,7 @@ fn run(
         addresses,
         http,
         agreed,
-        replay_through,
+        replay_through: recovered.accepted_through,
         durable,
         board,
         domains,
@@ -419,6 +416,10 @@ fn run(
         threads,
         _directory: directory,
     })
+}
+
+fn failed(doing: &'static str) -> impl Fn(std::io::Error) -> BootError {
+    move |error| BootError::Io(doing, error)
 }
 
 fn board(agreed: &Agreed, cores: usize) -> Arc<Board> {

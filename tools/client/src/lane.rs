@@ -15,7 +15,7 @@ pub(super) struct Lane {
     pub site: SiteId,
     /// The port at the replica's host.
     pub port: u16,
-    /// The leader does not answer at that port from here, as behind `docker -p` or `ssh -L`. The lane takes the site's own
+    /// The leader does not answer at that port, as behind `docker -p` or `ssh -L`. The lane takes the site's own
     /// address, whose core passes events on.
     pub detour: bool,
     pub part: Part,

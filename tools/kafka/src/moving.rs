@@ -56,7 +56,10 @@ impl Move {
                 to.ok_or_else(|| format!("{topic}/{partition}: --to takes start, end, or {low} to {high}"))?;
             let (from, to) = (source.numbered(), to.cast_unsigned());
             if to < from && !self.repeat {
-                return Err(format!("{topic}/{partition} was read to offset {from}. To take the offsets from {to} again, add --repeat").into());
+                return Err(format!(
+                    "{topic}/{partition} was read to offset {from}. To go back to {to}, add --repeat"
+                )
+                .into());
             }
             source.move_to(to)?;
             aside::say(format_args!("{topic}/{partition} goes on at offset {to}, instead of {from}"));

@@ -71,7 +71,8 @@ pub(crate) fn write(bridge: &Bridge, task: &Task) -> Result<(), Failure> {
                     Followed::Failed(failure) => return Err(failure),
                     Followed::Gone(oldest) => {
                         writer.send_missing(bridge, &position, &oldest)?;
-                        task.note_bad(1, format!("no replica has the outcomes after {} through slot {oldest} any more; states may be old", position.after));
+                        let lost = format!("the outcomes after {} through slot {oldest}", position.after);
+                        task.note_bad(1, format!("no replica has {lost} any more; states may be old"));
                         position.after = oldest;
                     }
                     Followed::Outcome(line) => {

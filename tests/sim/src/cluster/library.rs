@@ -76,7 +76,7 @@ impl Library {
         self.submit(&ops, cluster);
     }
 
-    /// Whether the library can know stream time well enough. While that is ahead of the clocks it moves only with slots,
+    /// Whether the library can know stream time. While that is ahead of the clocks it moves only with slots,
     /// and a deadline leaves an eighth of the TTL for the error: half for the pause, half for the last answer's age.
     pub(super) fn knows_the_time(&self, cluster: &Cluster) -> bool {
         self.core

@@ -1,0 +1,80 @@
+import java.time.Duration;
+import java.util.*;
+import java.util.concurrent.locks.LockSupport;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.*;
+
+/** Sends the same events to Assize and to Kafka Streams in turn, and times them to their committed outcomes. */
+final class StreamsBeside {
+    private static final int ITEMS = 10_000;
+    private final String name, topic;
+    private final KafkaProducer<String, String> producer;
+    private final KafkaConsumer<String, String> outcomes;
+    private final List<double[]> rounds = new ArrayList<>();
+    private final int[] stock = new int[ITEMS];
+
+    private StreamsBeside(Site site, String name, String in, String out) {
+        this.name = name;
+        topic = in;
+        producer = site.producer(Map.of("batch.size", 131072));
+        outcomes = site.consumer(out);
+    }
+
+    public static void main(String[] arguments) throws Exception {
+        int events = Integer.parseInt(arguments[0]);
+        var site = new Site(1);
+        site.startBrokers("");
+        site.startReplicas(site.plainBrokers(), "", "512MiB");
+        site.start("bridge0");
+        var sides = new ArrayList<>(List.of(new StreamsBeside(site, "Assize", "orders", "outcomes")));
+        for (int interval : new int[] {100, 10}) {
+            String name = "streams" + interval;
+            site.create(name + "-in", Map.of());
+            site.create(name + "-out", Map.of());
+            site.start(name, Site.java("StreamsStock " + site.servers() + " " + interval));
+            sides.add(new StreamsBeside(site, "Kafka Streams, commits every " + interval + " ms", name + "-in", name + "-out"));
+        }
+        // The JVMs compile during this run.
+        sides.forEach(side -> side.latencies(2 * events, 0));
+        for (int round = 0; round < 3; round++) {
+            for (var side : sides) {
+                double rate = events * 1e9 / side.latencies(events, 0)[events - 1];
+                long[] paced = side.latencies(10_000, 500_000);
+                side.rounds.add(new double[] {rate, paced[5000] / 1e6, paced[9900] / 1e6});
+            }
+        }
+        System.out.println("| | events/s | p50 at 2,000/s | p99 |\n|---|---|---|---|");
+        sides.forEach(side ->
+            System.out.printf("| %s | %,.0f | %.0f ms | %.0f ms |%n", side.name, side.median(0), side.median(1), side.median(2)));
+        System.exit(0);
+    }
+
+    /** Sorted, from the time when each event was due. An item's outcomes come in order, which tells whose they are. */
+    private long[] latencies(int events, long gapNs) {
+        long began = System.nanoTime();
+        new Thread(() -> {
+            for (int n = 0; n < events; n++) {
+                while (System.nanoTime() - began < n * gapNs) {
+                    LockSupport.parkNanos(began + n * gapNs - System.nanoTime());
+                }
+                String item = "item:1:" + n % ITEMS;
+                producer.send(new ProducerRecord<>(topic, item, Books.adjust(item, 1)));
+            }
+        }).start();
+        long[] latencies = new long[events];
+        int[] before = stock.clone();
+        for (int seen = 0; seen < events;) {
+            for (var record : outcomes.poll(Duration.ofSeconds(1))) {
+                int item = Integer.parseInt(record.key().substring("item:1:".length()));
+                latencies[seen++] = System.nanoTime() - began - ((stock[item] - before[item]) * ITEMS + item) * gapNs;
+                Site.require(record.value().contains("[" + ++stock[item] + "]"), record);
+            }
+        }
+        Arrays.sort(latencies);
+        return latencies;
+    }
+
+    private double median(int figure) {
+        return rounds.stream().mapToDouble(round -> round[figure]).sorted().toArray()[rounds.size() / 2];
+    }
+}
