@@ -106,7 +106,7 @@ final class Books {
         }
         String from = event.at("/transfer/source").asText(), to = event.at("/transfer/destination").asText();
         long quantity = event.at("/transfer/quantity").asLong();
-        if (stock.getOrDefault(from, 0L) < quantity) {
+        if (stock.getOrDefault(from, 0L) < quantity || !stock.containsKey(to)) {
             return "rejected";
         }
         return "[" + add(from, -quantity, position) + "," + add(to, quantity, position) + "]";

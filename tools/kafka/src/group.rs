@@ -72,7 +72,9 @@ impl Member {
                 Err(failure)
                     if Some(*topic) == positions && failure == RDKafkaErrorCode::UnknownTopic.into() =>
                 {
-                    brokers.create_positions(topic)?
+                    brokers.create_positions(topic)?;
+                    // The brokers learn of it a moment later. Until then a subscription fails.
+                    thread::sleep(SECOND);
                 }
                 found => drop(found.map_err(|failure| format!("{topic}: {failure}"))?),
             }

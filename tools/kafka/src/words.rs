@@ -57,6 +57,7 @@ impl From<Code> for Failure {
             Code::Fenced | Code::ProducerFenced | Code::InvalidProducerEpoch => {
                 "another writer has taken over"
             }
+            Code::PurgeQueue | Code::PurgeInflight => "Kafka has ended the transaction; it is begun again",
             Code::AutoOffsetReset | Code::OffsetOutOfRange => "the next record is no longer in the topic",
             Code::OperationTimedOut
             | Code::MessageTimedOut
