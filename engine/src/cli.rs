@@ -32,19 +32,19 @@ pub struct Cli {
 pub enum Command {
     /// Prepare a replica's data directory and fix the agreed parameters
     Format(FormatCommand),
-    /// Have a replica's state replaced by that of the others: of one that is quarantined, or lost what it evaluated
+    /// Replace the state of a quarantined or damaged replica with that of its peers
     Rebuild(RebuildCommand),
-    /// Have an event end as `fault` that kills every process which evaluates it. Run it on every replica
+    /// Give the outcome `fault` to an event that crashes the process. Run it on every replica
     DeclareFault(DeclareFaultCommand),
     /// Run a replica until SIGTERM
     Serve(ServeCommand),
     /// Format, serve and load a cluster in one go, check its books, report latencies
     Demo(DemoCommand),
-    /// Check this host: what would keep a replica from serving, or slow it down, and what mends it
+    /// Check this host, and say how to mend what stops or slows a replica
     Doctor(DoctorCommand),
     /// Print a commented configuration
     Config(ConfigCommand),
-    /// Draw the secret that the replicas of a cluster share
+    /// Generate the secret that the replicas of a cluster share
     Secret(SecretCommand),
     /// Read events from Kafka and write outcomes to it: runs assize-kafka
     #[command(disable_help_flag = true)]

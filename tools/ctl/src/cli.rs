@@ -9,12 +9,11 @@ use clap_complete::Shell;
 
 use crate::exit;
 
-/// Asks a running cluster, looks into a stopped replica's directory, which it never writes to, or formats an empty one
-/// for a replica whose disk was lost.
+/// Queries and operates a running cluster, and inspects a stopped replica.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "assizectl", version, arg_required_else_help = true, after_help = exit::TABLE)]
 pub struct Cli {
-    /// Answer programs: one JSON document to a line
+    /// Print one JSON document on each line
     #[arg(long, global = true)]
     pub json: bool,
 
@@ -28,7 +27,7 @@ pub struct Cli {
 pub enum Command {
     /// Ask all replicas how they are
     Status(StatusCommand),
-    /// Submit events, each once however often this is repeated under its key
+    /// Submit events. A repeat under the same key has no second effect
     Submit(SubmitCommand),
     /// Read an entity's state
     Get(GetCommand),
@@ -36,29 +35,29 @@ pub enum Command {
     List(ListCommand),
     /// Follow what is published
     Tail(TailCommand),
-    /// Have another replica lead: the one that is named, or the first that could
+    /// Move the leadership to the named replica, or to the first that can lead
     TransferLeadership(TransferLeadershipCommand),
-    /// Have the cluster switch to a newer version of the engine, once every replica has a program with it
+    /// Switch to a newer engine version, once every replica's program has it
     Upgrade(UpgradeCommand),
-    /// Latencies of each stage, as the replica that leads measured them
+    /// Show the leader's latencies for each stage
     Latency(LatencyCommand),
-    /// A stopped replica's logs: their records, and whether all of them are whole
+    /// List or verify the logs of a stopped replica
     Wal(WalCommand),
-    /// A stopped replica's active checkpoint, and whether it is what its digests say
+    /// Show or verify the active checkpoint of a stopped replica
     Checkpoint(CheckpointCommand),
-    /// Evaluate a stopped replica's slots again, and tell what the states are after one
+    /// Replay a stopped replica's log, and show the state after a slot
     Replay(ReplayCommand),
-    /// Every event that changed an entity, with its state before and after
+    /// Show each event that changed an entity, with the state before and after
     History(HistoryCommand),
-    /// What a stopped replica's entities come to: equal on all replicas at the same slot
+    /// Print a stopped replica's state digest. All replicas have the same at one slot
     Digest(DigestCommand),
-    /// What a cluster agreed on, as the options of `assize format` that mean it: by a replica's directory
+    /// Print the cluster's agreed parameters as options of `assize format`
     Agreed(AgreedCommand),
-    /// Format an empty disk for a replica whose disk was lost, so that it comes back when it is started
+    /// Format a new disk for a replica that lost its own
     Rejoin(RejoinCommand),
-    /// Which replicas computed something else than the others, and what an operator was told of it
+    /// Show which replicas computed a different result
     Divergence(DivergenceCommand),
-    /// Copies of a running replica that a cluster can begin from again
+    /// Take and check backups
     Backup(BackupCommand),
     /// Make a replica of a new cluster from a backup
     Restore(RestoreCommand),
@@ -69,11 +68,11 @@ pub enum Command {
 /// Which cluster is asked.
 #[derive(Clone, Debug, Args)]
 pub struct Where {
-    /// Where replicas are asked by HTTP, one or more; the first that answers is enough
+    /// HTTP addresses of one or more replicas; it uses the first that answers
     #[arg(long, value_name = "HOST:PORT,...", default_value = "localhost:7600", value_delimiter = ',')]
     pub http: Vec<String>,
 
-    /// How long each of them may leave unanswered what it knows by itself, before the next one is asked
+    /// How long to wait for a replica before trying the next
     #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = seconds)]
     pub timeout: Duration,
 }
@@ -114,7 +113,7 @@ pub struct SubmitCommand {
     #[arg(long, value_name = "TEXT")]
     pub key: Option<String>,
 
-    /// Return once the events are taken in, before anything became of them
+    /// Return once the events are accepted, without their outcomes
     #[arg(long)]
     pub accepted: bool,
 }
@@ -156,11 +155,11 @@ pub struct ListCommand {
 /// How a state is read (C8).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Consistency {
-    /// Of the leader: every event that was answered before is seen
+    /// The leader answers. It includes every event that was answered before
     Linearizable,
-    /// Of the replica that is asked, as of a slot that it has published
+    /// The asked replica answers, and may be behind
     Local,
-    /// By an event in the log, whose outcome enough replicas computed alike
+    /// The read is an event, so replicas compare its result
     Verified,
 }
 
@@ -171,7 +170,7 @@ pub struct TailCommand {
     #[command(flatten)]
     pub at: Where,
 
-    /// Behind which place: SLOT.SHARD.INDEX, SLOT, oldest or now
+    /// Start after this position: SLOT.SHARD.INDEX, SLOT, oldest or now
     #[arg(long, value_name = "PLACE", default_value = "now")]
     pub from: String,
 
@@ -179,8 +178,7 @@ pub struct TailCommand {
     #[arg(long, value_name = "N")]
     pub limit: Option<u64>,
 
-    /// The events that were submitted, in JSON or in a file: their outcomes are told with the keys that they were
-    /// given, and with what they touch
+    /// The submitted events, as JSON or a file. Their outcomes then show your keys and entities
     #[arg(long, value_name = "FILE|JSON")]
     pub events: Option<String>,
 
@@ -232,7 +230,7 @@ pub struct LatencyCommand {
     #[arg(long, value_name = "DIR")]
     pub hgrm: Option<PathBuf>,
 
-    /// Of what happens within so many seconds from now, instead of since the replica's start
+    /// Measure the next so many seconds, instead of the time since the start
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub over: Option<Duration>,
 }
@@ -265,7 +263,7 @@ pub enum Wal {
         #[arg(long, value_name = "N")]
         log: Option<u16>,
     },
-    /// Read all logs as a start would, and say what it would make of them
+    /// Read all logs as a start does, and report any damage
     Verify {
         /// Which replica.
         #[command(flatten)]
@@ -379,7 +377,7 @@ pub struct DivergenceCommand {
 /// What about a divergence.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Divergence {
-    /// Tell whether there is one: of a running cluster, or of a stopped replica
+    /// Show the divergences of a running cluster or a stopped replica
     Show {
         /// Which cluster.
         #[command(flatten)]
@@ -452,7 +450,7 @@ pub struct RestoreCommand {
     /// Raise the idempotency keys that one shard remembers [default: as in the backup]
     #[arg(long, value_name = "COUNT", value_parser = assize_setup::config::count)]
     pub warden_capacity: Option<u64>,
-    /// With everything through this slot, and nothing after it [default: the last of the last backup]
+    /// Restore through this slot only [default: the last of the last backup]
     #[arg(long, value_name = "SLOT", value_parser = slot)]
     pub to: Option<u64>,
 }

@@ -25,9 +25,9 @@ pub struct Cli {
 /// What to do instead of a load.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Command {
-    /// Put two reports side by side: what was found, every percentile, and what the set-ups do not have in common
+    /// Compare two reports: results, percentiles, and differences of the set-up
     Compare(CompareCommand),
-    /// Replay a file of events against a cluster, and hold what becomes of them against what their lines expect
+    /// Replay a file of events, and check each outcome against its line's `expect`
     Replay(Box<ReplayCommand>),
     /// Write a retailer's day to the standard output, as a file for `replay`: the same for the same numbers
     SampleDay(SampleDayCommand),
@@ -54,7 +54,7 @@ pub struct CompareCommand {
     /// A report, as --json writes it
     #[arg(value_name = "A.json")]
     pub a: PathBuf,
-    /// The report that is held against it: ratios are its numbers divided by A's
+    /// The second report. Ratios are B divided by A
     #[arg(value_name = "B.json")]
     pub b: PathBuf,
     /// Write both latency curves here, in one plot, as SVG; `-` is the standard output, and then the only thing there
@@ -97,7 +97,7 @@ pub struct ReplayCommand {
     /// Requests under way on one connection [default: 1 in closed loop, else 1024]
     #[arg(long, value_name = "N")]
     pub depth: Option<usize>,
-    /// Seconds that what is unanswered may take
+    /// Seconds to wait for the last answers
     #[arg(long, default_value_t = 60.0, value_name = "SECONDS")]
     pub drain: f64,
     /// Where the report goes.

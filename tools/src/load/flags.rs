@@ -59,7 +59,7 @@ pub struct LoadFlags {
     /// The warehouse whose items, and the device whose sensors are used [default: random, so that runs do not meet]
     #[arg(long, value_name = "N")]
     pub warehouse: Option<u64>,
-    /// Seconds that what is unanswered at the end may take
+    /// Seconds to wait for the last answers
     #[arg(long, default_value_t = 60.0, value_name = "SECONDS")]
     pub drain: f64,
 }
