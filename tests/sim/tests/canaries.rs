@@ -171,6 +171,9 @@ fn provoke(canary: Canary, mut options: ClusterOptions) -> ClusterOptions {
         options.faults.damage_percent = 100;
         options.faults.down_one_in = 500;
     }
+    if canary == Canary::OwnClock {
+        (options.faults.skew_one_in, options.faults.skew_ns) = (300, 5_000_000_000);
+    }
     if canary == Canary::LeadsAfterHandover {
         options.faults.hand_over_one_in = 150;
         // Somebody reads just when the lead goes from one to the next.

@@ -190,8 +190,8 @@ mod tests {
             "cluster": "c1", "copies": 2, "leader": 0, "state": "leading", "ready": true, "divergences": 0,
             "slots": {"chosen": 9, "published": 8, "checkpoint": 4}, "quarantine": null, "alarms": [],
             "shards": [
-                {"shard": 0, "events": 5, "live_keys": 3, "keys_capacity": 8, "entities": 2},
-                {"shard": 1, "events": 6, "live_keys": 1, "keys_capacity": 8, "entities": 1},
+                {"shard": 0, "events": 5, "live_keys": 3, "keys_capacity": 8, "entities": 2, "entities_capacity": 32},
+                {"shard": 1, "events": 6, "live_keys": 1, "keys_capacity": 8, "entities": 1, "entities_capacity": 32},
             ],
             "cores": [{"connections": 7}],
         });
@@ -207,8 +207,8 @@ mod tests {
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines[0], "cluster c1, copies 2, replica 0 leads, version 6 in force, 12 events/s");
         let cells = |line: &str| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>().join(" ");
-        assert_eq!(cells(lines[2]), "0 leading 9 8 4 4/16 3 7 0 6 a:9");
-        assert_eq!(cells(lines[3]), "1 not reached - - - -/- - - - - b:1");
+        assert_eq!(cells(lines[2]), "0 leading 9 8 4 4/16 3/64 7 0 6 a:9");
+        assert_eq!(cells(lines[3]), "1 not reached - - - -/- -/- - - - b:1");
         assert_eq!(lines[4], "replica 1 is not reached: refused");
     }
 
