@@ -98,10 +98,11 @@ mod tests {
                 *items.entry(item.to_owned()).or_default() += 1;
             }
         }
-        for outcome in ["applied", "duplicate", "conflict"] {
+        // Where the versions of the logic give different reasons, a rejection names none.
+        for outcome in ["applied", "duplicate", "conflict", "rejected"] {
             assert!(outcomes.get(outcome).is_some_and(|count| *count >= 5), "{outcome}: {outcomes:?}");
         }
-        for reason in [1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12] {
+        for reason in [1, 2, 4, 5, 6, 7, 8, 12] {
             assert!(outcomes.contains_key(&format!("rejected {reason}")), "{reason}: {outcomes:?}");
         }
         assert!(outcomes["applied"] > lines.len() / 2, "{outcomes:?}");
