@@ -167,6 +167,7 @@ fn is_wanted(canary: Canary) -> bool {
 
 /// What a fault needs to show is made likely.
 fn provoke(canary: Canary, mut options: ClusterOptions) -> ClusterOptions {
+    options.senders = matches!(canary, Canary::GapTaken | Canary::OldSenderTaken | Canary::TakenNotRestored);
     if canary == Canary::DamageHidden {
         options.faults.damage_percent = 100;
         options.faults.down_one_in = 500;

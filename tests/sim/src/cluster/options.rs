@@ -40,6 +40,8 @@ pub struct ClusterOptions {
     pub set_back: Option<(usize, u64)>,
     /// How many clients.
     pub clients: usize,
+    /// Whether ordered sources may send beside them.
+    pub senders: bool,
     /// How long a client waits for an answer.
     pub patience_ns: u64,
     /// What they do.
@@ -49,6 +51,11 @@ pub struct ClusterOptions {
 }
 
 impl ClusterOptions {
+    /// Senders keep a leader busy, and only an idle one outlives its lease. So runs that look for that have none.
+    pub(super) fn has_senders(&self) -> bool {
+        self.senders && !(self.faults.depose_one_in > 0 && self.clients > 1 && self.shapes[0].leases.reads)
+    }
+
     /// Replicas of this shape, and nothing out of the ordinary.
     #[must_use]
     pub fn calm(replicas: u8, shape: Shape) -> ClusterOptions {
@@ -76,6 +83,7 @@ impl ClusterOptions {
             clocks_apart: false,
             set_back: None,
             clients: 1,
+            senders: true,
             patience_ns: 2_000_000_000,
             mix: Mix::CALM,
             invariants_every_steps: 32,

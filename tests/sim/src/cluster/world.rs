@@ -25,7 +25,7 @@ pub struct ClusterWorld {
     pub checkers: Checkers,
     pub(super) clients: Clients,
     library: Library,
-    senders: Senders,
+    senders: Option<Senders>,
     pub(super) faults: Faults,
     marks: Vec<assize_consensus::Watermarks>,
 }
@@ -41,7 +41,7 @@ impl ClusterWorld {
             checkers: Checkers::new(shape.agreed(), replicas).with(shape.copies, shape.clock_skew_ns),
             clients: Clients::new(clients, mix, patience_ns, shape.ttl_ns, seed),
             library: Library::new(replicas.into(), seed),
-            senders: Senders::new(seed),
+            senders: options.has_senders().then(|| Senders::new(seed)),
             faults: Faults::new(options.faults, replicas, options.spoiler, seed),
             marks: vec![assize_consensus::Watermarks::default(); replicas.into()],
         }
@@ -81,7 +81,9 @@ impl ClusterWorld {
             self.clients.act(&mut self.cluster, &mut self.checkers);
         }
         self.library.act(&self.clients.mix, &self.cluster);
-        self.senders.act(&mut self.cluster, &mut self.checkers);
+        if let Some(senders) = &mut self.senders {
+            senders.act(&mut self.cluster, &mut self.checkers);
+        }
         self.go_wrong();
         self.step();
     }
