@@ -41,7 +41,7 @@ fn with_checkpoints_nothing_is_found_broken() {
 /// wrong. Nobody relies on it, and whoever has it in its logs gets the right one in the end.
 #[test]
 fn what_comes_of_a_checkpoint_with_wrong_bits_is_never_relied_upon() {
-    let summary = run(Kind::Spoiled, 0..60);
+    let summary = run(Kind::Spoiled, 0..140);
     assert!(summary.sent_wrong > 5 && summary.taken_over > 5, "{summary:?}");
 }
 
