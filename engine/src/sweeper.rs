@@ -90,4 +90,5 @@ impl Sweeper {
     }
 }
 
+/// Nothing wakes the sweeper when its replica begins to lead, so it looks this often.
 const BETWEEN_PASSES: Duration = Duration::from_secs(1);

@@ -105,6 +105,7 @@ impl Source {
                     ClientError::TimedOut { waited, unanswered, last, completions: Vec::new() }.into()
                 );
             }
+            // Without a pause, retries would spin during an election.
             thread::sleep(pause);
             match self.exchange() {
                 Ok(answers) => self.sender.handle_answers(answers, &mut self.decided)?,
