@@ -46,6 +46,10 @@ pub enum Command {
     Config(ConfigCommand),
     /// Generate the secret that the replicas of a cluster share
     Secret(SecretCommand),
+    /// Make an authority and the certificates of replicas, an operator and a client; later, renew them or add clients
+    Certificates(CertificatesCommand),
+    /// Generate a bearer token for HTTP, and its line for the access list
+    Token,
     /// Read events from Kafka and write outcomes to it: runs assize-kafka
     #[command(disable_help_flag = true)]
     Kafka {
@@ -70,6 +74,26 @@ pub struct FormatCommand {
     /// What all replicas agree on.
     #[command(flatten)]
     pub agreed: FormatArgs,
+}
+
+/// `assize certificates`.
+#[derive(Clone, Debug, PartialEq, Args)]
+pub struct CertificatesCommand {
+    /// The authority's directory. A new one gets all that a cluster needs
+    #[arg(value_name = "DIR", default_value = "tls")]
+    pub directory: PathBuf,
+    /// The host of each replica, as clients name it; join further names of one with + [default: three on localhost]
+    #[arg(long, value_name = "HOST,...", value_delimiter = ',')]
+    pub replicas: Vec<String>,
+    /// Issue NAME.pem for a client or an operator
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
+    pub client: Vec<String>,
+    /// The cluster's name in the replicas' certificates [default: as before, or main]
+    #[arg(long, value_name = "NAME")]
+    pub cluster: Option<String>,
+    /// How long the certificates are valid
+    #[arg(long, value_name = "N", default_value_t = 400, value_parser = clap::value_parser!(u64).range(1..=3650))]
+    pub days: u64,
 }
 
 /// `assize rebuild`.
@@ -138,6 +162,10 @@ pub struct DemoCommand {
     /// and the others go on
     #[arg(long, value_name = "FAULT@SLOT", value_parser = fault, conflicts_with = "kill")]
     pub fault: Option<Rehearsal>,
+
+    /// Run without TLS, to see what it costs
+    #[arg(long)]
+    pub no_tls: bool,
 
     /// Shards of each replica [default: chosen for this host]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=64))]

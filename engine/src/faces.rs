@@ -40,10 +40,11 @@ pub(crate) fn serve(
     };
     let address = http.address();
     let limits = limits(&file.config.http);
-    let gateway = Gateway::start(
+    let gateway = Gateway::new(
         agreed.cluster,
         Arc::clone(&replica.domains),
         Arc::clone(bulletin),
+        Arc::clone(&replica.gate),
         limits.waiting_max,
     );
     let hand_over = replica.hand_over();
@@ -62,10 +63,11 @@ pub(crate) fn serve(
         bulletin: Arc::clone(bulletin),
         domains: Arc::clone(&replica.domains),
         neighbours: Neighbours::default(),
-        gateway: gateway?,
+        gateway,
+        gate: Arc::clone(&replica.gate),
         leadership: leadership.clone(),
         upgrade: upgrade.clone(),
-        local: LocalReader::new(agreed.cluster, reachable(replica.addresses[0])),
+        local: LocalReader::new(agreed.cluster, reachable(replica.addresses[0]), Arc::clone(&replica.gate)),
         outcomes: outcomes.transpose()?,
         limits,
     })?;
@@ -150,10 +152,15 @@ fn limits(http: &HttpSection) -> HttpLimits {
 
 /// Where the replicas are: this one as it listens, the others on the hosts that the configuration names.
 pub(crate) fn bulletin(file: &ConfigFile, replica: &Replica) -> Arc<Bulletin> {
-    let own = file.config.replica;
+    let (own, has_tls) = (file.config.replica, file.config.tls().is_some());
     let hosts = (0..replica.agreed.replicas).map(|number| {
         match file.config.federation.replicas.get(usize::from(number)) {
             Some(address) if number != own => address.host.clone(),
+            // With TLS a caller needs a name that the certificate has.
+            Some(address) if has_tls && replica.addresses[0].ip().is_unspecified() => address.host.clone(),
+            _ if has_tls && !replica.addresses[0].ip().is_unspecified() => {
+                file.config.listen.client.host.clone()
+            }
             _ => reachable(replica.addresses[0]).ip().to_string(),
         }
     });

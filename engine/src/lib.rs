@@ -16,12 +16,14 @@
 
 mod addresses;
 pub mod boot;
+mod certificates;
 pub mod cli;
 mod demo;
 mod doctor;
 mod entity_alarm;
 mod exit;
 mod faces;
+mod gate_watch;
 mod hold;
 mod huge_pages;
 mod last_event;

@@ -21,6 +21,7 @@ use crate::config::{Agreed, ConfigFile};
 use crate::entity_alarm::EntityAlarm;
 use crate::exit::{Exit, complain};
 use crate::faces;
+use crate::gate_watch::{self, GateWatch};
 use crate::logging;
 use crate::peer_log::PeerLog;
 use crate::reactor::{Failure, Notice, StageHistograms};
@@ -78,10 +79,15 @@ fn run(
     let (mut end, mut serving, mut halted) = (Exit::Success, 0, 0);
     let mut stages = StageHistograms::default();
     let mut digests = Vec::new();
-    let mut peers = PeerLog::new(&replica.agreed);
+    let (mut peers, mut gate) = (PeerLog::new(&replica.agreed), GateWatch::default());
+    let post = |notice: &Notice| {
+        faces::post(&bulletin, notice);
+        gate_watch::post(&replica.gate, notice);
+    };
     while halted < replica.mailboxes.len() {
         select! {
             recv(seconds) -> _ => {
+                gate.look(&replica.gate, &bulletin);
                 entities.look(&replica.board, &bulletin);
                 if let Some(kafka) = bulletin.read().kafka {
                     replica.release_outcomes(assize_wire::StreamTime(kafka.written_ns));
@@ -95,7 +101,7 @@ fn run(
                 }
                 Err(_) => return complain(&"the signal thread has ended without a word", Exit::Internal),
             },
-            recv(replica.notices) -> notice => match notice.inspect(|notice| faces::post(&bulletin, notice)) {
+            recv(replica.notices) -> notice => match notice.inspect(post) {
                 Ok(Notice::Serving(_)) => {
                     serving += 1;
                     if serving == replica.mailboxes.len() {
@@ -113,7 +119,7 @@ fn run(
                 }
                 Ok(Notice::Peer(notice)) => peers.log(&notice),
                 Ok(Notice::Alarm(text, _)) => tracing::error!("{text}"),
-                Ok(Notice::Over(_)) => {}
+                Ok(Notice::Over(_) | Notice::Denied(_) | Notice::PeerTls(_)) => {}
                 Ok(Notice::ClockContradicted(contradicted)) => log_clock(contradicted),
                 Ok(Notice::Quarantined(quarantine)) => log_quarantine(&quarantine),
                 Ok(Notice::Rejoin(notice)) => tracing::warn!("{notice}"),
@@ -134,6 +140,7 @@ fn run(
             }
         }
     }
+    replica.gate.flush();
     replica.join();
     tell_digest(&digests);
     tracing::info!("stopped: what was answered is durable");
@@ -155,7 +162,7 @@ fn log_recovered(file: &ConfigFile, replica: &Replica) {
 
 /// Whatever ends the process from within says why.
 fn watch_failures() {
-    logging::abort_on_panic(|| false);
+    logging::abort_on_panic(assize_gate::is_in_handshake);
     crate::last_event::tell_at_abort();
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use assize_client::{AnswerOwned, Client, NewEvent, Options};
+use assize_client::{AnswerOwned, Client, Identity, NewEvent, Options};
 use assize_domain::{Domain, Payload, Sweep};
 use assize_wire::{EntityId, ShardId};
 
@@ -20,6 +20,7 @@ struct Sweeper {
     scanner: Arc<Scanner>,
     agreed: Agreed,
     address: SocketAddr,
+    identity: Option<Identity>,
 }
 
 /// Starts a thread for each version in `[logic]` that sweeps. It ends when nothing is left.
@@ -33,6 +34,7 @@ pub(crate) fn start(config: &Config, replica: &Replica) -> io::Result<()> {
         let sweeper = Sweeper {
             scanner: Arc::clone(&replica.scanner),
             agreed: replica.agreed.clone(),
+            identity: replica.gate.engine_identity(),
             address: reachable(replica.addresses[0]),
         };
         thread::Builder::new().name("sweeper".to_owned()).spawn(move || {
@@ -86,7 +88,7 @@ impl Sweeper {
 
     fn connect(&self) -> Option<Client> {
         let options = Options { cluster: self.agreed.cluster, ..Options::default() };
-        Client::connect(&[self.address.to_string()], options).ok()
+        Client::connect_as(&[self.address.to_string()], options, self.identity.clone()).ok()
     }
 }
 

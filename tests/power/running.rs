@@ -150,7 +150,7 @@ fn run(
                 }
                 Notice::Replayed(slot) => replica.handle_replayed(slot),
                 Notice::Checkpoint(end) => drop(end.result.expect("a checkpoint is taken")),
-                Notice::Peer(_)
+                Notice::Peer(_) | Notice::PeerTls(_) | Notice::Denied(_)
                 | Notice::Alarm(_, _)
                 | Notice::ClockContradicted(_)
                 | Notice::Quarantined(_)

@@ -171,7 +171,7 @@ fn every_route_is_on_its_page() {
         .collect();
     let there = ROUTES
         .iter()
-        .flat_map(|(path, methods)| methods.split([',', ' ']).map(move |method| format!("{method} {path}")));
+        .flat_map(|(path, methods, _)| methods.split([',', ' ']).map(move |method| format!("{method} {path}")));
     let there: BTreeSet<String> = there.filter(|route| !route.starts_with(' ')).collect();
     let mut findings = differences(HTTP_PAGE, &described, &there);
     let headings: BTreeSet<String> =

@@ -10,5 +10,6 @@ pub mod events;
 pub mod load;
 pub mod shown;
 pub mod web;
+mod web_tls;
 
 pub use assize_client as client;

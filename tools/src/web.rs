@@ -3,21 +3,43 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
+use assize_tls::Identity;
 use serde_json::Value;
+use ureq::http::HeaderValue;
 use ureq::typestate::{WithBody, WithoutBody};
+use ureq::unversioned::resolver::DefaultResolver;
+use ureq::unversioned::transport::{ConnectProxyConnector, Connector, TcpConnector};
 use ureq::{Agent, RequestBuilder};
+
+use crate::web_tls::WithIdentity;
 
 /// A client for any replica.
 #[derive(Debug)]
 pub struct Web {
     agent: Agent,
     within: Duration,
+    identity: Option<Identity>,
+    bearer: Option<HeaderValue>,
 }
 
 impl Web {
-    /// One that waits so long for a connection.
-    #[must_use]
-    pub fn new(within: Duration) -> Web {
+    /// One that waits so long for a connection. It speaks TLS with the identity in these files or in `ASSIZE_IDENTITY`,
+    /// and shows the token in `ASSIZE_TOKEN`.
+    ///
+    /// # Errors
+    /// What is wrong with them.
+    pub fn new(within: Duration, identity: Option<&str>) -> Result<Web, String> {
+        let identity = Identity::chosen(identity).map_err(|error| error.to_string())?;
+        let token = std::env::var("ASSIZE_TOKEN").ok().filter(|token| !token.is_empty());
+        if token.is_some() && identity.is_none() {
+            return Err(
+                "ASSIZE_TOKEN is sent over TLS only: name the authority with --identity authority.pem".into(),
+            );
+        }
+        let bearer = token.map(|token| HeaderValue::try_from(format!("Bearer {}", token.trim()))).transpose();
+        let mut bearer =
+            bearer.map_err(|_| "ASSIZE_TOKEN must be the first line that `assize token` printed")?;
+        bearer.iter_mut().for_each(|bearer| bearer.set_sensitive(true));
         let config = Agent::config_builder()
             // A replica explains its errors in the body.
             .http_status_as_error(false)
@@ -25,17 +47,46 @@ impl Web {
             .timeout_resolve(Some(within))
             .timeout_connect(Some(within))
             .user_agent(concat!("assize/", env!("CARGO_PKG_VERSION")));
-        Web { agent: config.build().new_agent(), within }
+        let below = ConnectProxyConnector::default();
+        let agent = match identity.clone().map(WithIdentity) {
+            Some(tls) => Agent::with_parts(
+                config.build(),
+                ().chain(below).chain(TcpConnector::default()).chain(tls),
+                DefaultResolver::default(),
+            ),
+            None => config.build().new_agent(),
+        };
+        Ok(Web { agent, within, identity, bearer })
+    }
+
+    /// Who it is, if it speaks TLS.
+    #[must_use]
+    pub fn identity(&self) -> Option<&Identity> {
+        self.identity.as_ref()
+    }
+
+    fn begin<B>(
+        &self,
+        address: &str,
+        path: &str,
+        method: impl Fn(&Agent, String) -> RequestBuilder<B>,
+    ) -> RequestBuilder<B> {
+        let scheme = if self.identity.is_some() { "https" } else { "http" };
+        let request = method(&self.agent, format!("{scheme}://{address}{path}"));
+        match &self.bearer {
+            Some(bearer) => request.header("authorization", bearer),
+            None => request,
+        }
     }
 
     /// Begins a `GET`.
     pub fn get(&self, address: &str, path: &str) -> RequestBuilder<WithoutBody> {
-        self.agent.get(format!("http://{address}{path}"))
+        self.begin(address, path, Agent::get)
     }
 
     /// Begins a `POST` of JSON.
     pub fn post(&self, address: &str, path: &str) -> RequestBuilder<WithBody> {
-        self.agent.post(format!("http://{address}{path}")).content_type("application/json")
+        self.begin(address, path, Agent::post).content_type("application/json")
     }
 
     /// The JSON at a path, or the answer to posting `body` there.

@@ -94,7 +94,8 @@ impl Replica {
         };
         replica.run();
         for core in 0..replica.cores.len() {
-            let client = replica.cores[core].handle_opened();
+            let client = replica.cores[core]
+                .handle_opened(assize_node::access::Caller::trusted([127, 0, 0, 1].into()));
             replica.clients.push(client);
             let hello = frame(FrameKind::Hello, 0, |out| Hello { cluster: ClusterId(0) }.encode(out));
             replica.receive(core, &hello);
@@ -252,6 +253,7 @@ impl Replica {
                 self.counted.messages[usize::from(!matches!(message, CoreMessage::Exchange { .. }))] += 1;
                 self.counted(to.0.into(), |core| core.handle_message(message));
             }
+            Output::Denied(denied) => panic!("denied: {denied:?}"),
             Output::Refused(refused) => panic!("refused: {refused:?}"),
             Output::OutcomesFull { log, .. } => panic!("log {log} is full"),
             Output::Diverged { slot, .. } => panic!("slot {slot} diverged"),

@@ -7,6 +7,7 @@ import { Model } from "./model.js";
 import { banners, summary } from "./notices.js";
 import { poll } from "./poll.js";
 import { isQuarantined, withoutOwn } from "./states.js";
+import { showLogin } from "./token.js";
 import { Disks } from "./view_disks.js";
 import { Domains } from "./view_domains.js";
 import { showKafka } from "./view_kafka.js";
@@ -32,7 +33,9 @@ let chosen = null;
 let lost = null;
 let chronicle = [];
 
-function take({ document: cluster, problem }) {
+function take({ document: cluster, refused, problem }) {
+  showLogin(refused);
+  if (refused) return;
   const now_ms = Date.now();
   if (cluster) {
     if (lost && model.cluster) note({ at_ms: now_ms, replica: cluster.seen_by, tone: "good", text: "answers this page again" });

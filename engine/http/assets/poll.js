@@ -1,7 +1,9 @@
 // Asks one address each second, while somebody looks.
 
+import { authorization } from "./token.js";
+
 /**
- * Calls `take` with { document } or { problem } after every question, and asks again a second after the last one was
+ * Calls `take` with { document }, { refused } or { problem } after every question, and asks again a second after the last one was
  * asked, or at once if its answer took longer. Stops while the page is hidden.
  */
 export function poll(address, every_ms, timeout_ms, take) {
@@ -26,7 +28,9 @@ export function poll(address, every_ms, timeout_ms, take) {
 
 async function answer(address, timeout_ms) {
   try {
-    const response = await fetch(address, { cache: "no-store", signal: AbortSignal.timeout(timeout_ms) });
+    const signal = AbortSignal.timeout(timeout_ms);
+    const response = await fetch(address, { cache: "no-store", headers: authorization(), signal });
+    if ([401, 403].includes(response.status)) return { refused: await response.json() };
     if (!response.ok) return { problem: `it answered ${response.status}` };
     return { document: await response.json() };
   } catch (error) {

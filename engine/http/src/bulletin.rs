@@ -70,6 +70,8 @@ pub enum Passing {
     Entities,
     /// No checkpoint becomes active.
     Checkpoint,
+    /// A certificate, the access list or the audit log: the number of the alarm.
+    Gate(u64),
 }
 
 impl Bulletin {

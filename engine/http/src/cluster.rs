@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use assize_gate::Gate;
 use axum::Json;
 use axum::extract::State;
 use http_body_util::{BodyExt, Empty, Limited};
@@ -14,7 +15,6 @@ use hyper::{Request, StatusCode, header};
 use hyper_util::rt::TokioIo;
 use serde::Serialize;
 use serde_json::Value;
-use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -116,9 +116,10 @@ impl Seen {
             if replica == usize::from(faces.about.replica) {
                 continue;
             }
+            let gate = Arc::clone(&faces.gate);
             match (http, place.ports) {
                 (Some((host, port)), _) => drop(asked.spawn(async move {
-                    let answer = timeout(ANSWERED_WITHIN, ask(&host, port)).await;
+                    let answer = timeout(ANSWERED_WITHIN, ask(&gate, replica, &host, port)).await;
                     (replica, answer.unwrap_or_else(|_| Err(format!("no answer within {ANSWERED_WITHIN:?}"))))
                 })),
                 (None, Some(_)) => last.problem = Some("it is not asked by HTTP ([listen] http)".to_owned()),
@@ -140,9 +141,9 @@ impl Seen {
 }
 
 /// One question on a connection of its own.
-async fn ask(host: &str, port: u16) -> Result<Value, String> {
+async fn ask(gate: &Gate, replica: usize, host: &str, port: u16) -> Result<Value, String> {
     let failed = |error: io::Error| error.to_string();
-    let stream = TcpStream::connect((host, port)).await.map_err(failed)?;
+    let stream = gate.dial_http(replica, (host, port)).await.map_err(failed)?;
     let broken = |error: hyper::Error| error.to_string();
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
     let connection = tokio::spawn(connection);

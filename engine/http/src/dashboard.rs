@@ -27,6 +27,7 @@ const ASSETS: &[Asset] = &[
     script("poll.js", include_str!("../assets/poll.js")),
     script("scale.js", include_str!("../assets/scale.js")),
     script("states.js", include_str!("../assets/states.js")),
+    script("token.js", include_str!("../assets/token.js")),
     script("view_disks.js", include_str!("../assets/view_disks.js")),
     script("view_domains.js", include_str!("../assets/view_domains.js")),
     script("view_kafka.js", include_str!("../assets/view_kafka.js")),

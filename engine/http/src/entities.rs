@@ -6,13 +6,14 @@ use assize_domain::{DomainRegistry, Payload};
 use assize_wire::{DomainId, EntityId, Slot};
 use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::gateway::Order;
+use crate::guard::Acting;
 use crate::notation::{
     base64, domain_name, domain_of, entity_name, entity_of, inspected, inspection_of, state_shown,
 };
@@ -76,7 +77,7 @@ impl EntityAnswer {
 }
 
 pub(crate) async fn read(
-    State(faces): State<Faces>,
+    Acting(faces, _): Acting,
     path: Result<Path<(String, String)>, PathRejection>,
     query: Result<Query<ReadQuery>, QueryRejection>,
 ) -> Response {
@@ -88,7 +89,7 @@ pub(crate) async fn read(
 
 /// A verified read: it puts an event into the log, and its key is known for as long as any. What only reads does not.
 pub(crate) async fn verify(
-    State(faces): State<Faces>,
+    Acting(faces, _): Acting,
     path: Result<Path<(String, String)>, PathRejection>,
 ) -> Response {
     match answer(&faces, path, Ok(Query(ReadQuery { consistency: ReadConsistency::Verified }))).await {

@@ -7,6 +7,7 @@
 //! takes effect once.
 
 use assize_domain::notation::moment;
+use assize_node::access::{Caller, Right};
 use std::fmt;
 
 use assize_client::NewEvent;
@@ -18,8 +19,8 @@ use assize_wire::outcome::Status;
 use assize_wire::{EventKey, StreamTime};
 use axum::Json;
 use axum::body::Bytes;
+use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
@@ -31,6 +32,7 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::gateway::{Accepted, Order, Submitted};
+use crate::guard::{Acting, require};
 use crate::notation::{base64, domain_of, event_of, response_shown};
 use crate::whole::{Named, Whole, perhaps_number};
 use crate::{Faces, Problem};
@@ -140,17 +142,24 @@ struct Taken {
 }
 
 /// Judges events, and submits nothing.
-pub(crate) async fn check(State(faces): State<Faces>, headers: HeaderMap, body: Bytes) -> Response {
-    match taken(&faces, &headers, &body) {
+pub(crate) async fn check(Acting(faces, caller): Acting, headers: HeaderMap, body: Bytes) -> Response {
+    match allowed(&faces, &caller, &headers, &body) {
         Ok(Taken { events, .. }) => Json(CheckAnswer { events: events.len() }).into_response(),
         Err(problem) => problem.into_response(),
     }
 }
 
+/// The events of a request, if the caller may submit all of them.
+fn allowed(faces: &Faces, caller: &Caller, headers: &HeaderMap, body: &Bytes) -> Result<Taken, Problem> {
+    let taken = taken(faces, headers, body)?;
+    taken.events.iter().try_for_each(|event| require(&faces.gate, caller, Right::Submit(event.domain)))?;
+    Ok(taken)
+}
+
 /// Submits, and waits for the outcome. What a domain decided is an answer, whatever it was; what was not evaluated is a
 /// problem, if it was alone.
 pub(crate) async fn submit(
-    State(faces): State<Faces>,
+    Acting(faces, caller): Acting,
     headers: HeaderMap,
     query: Result<Query<SubmitQuery>, QueryRejection>,
     body: Bytes,
@@ -159,7 +168,7 @@ pub(crate) async fn submit(
         Ok(query) => query,
         Err(error) => return Problem::malformed(error.body_text()).into_response(),
     };
-    let Taken { events, alone } = match taken(&faces, &headers, &body) {
+    let Taken { events, alone } = match allowed(&faces, &caller, &headers, &body) {
         Ok(taken) => taken,
         Err(problem) => return problem.into_response(),
     };

@@ -1,17 +1,20 @@
 //! The way from HTTP into the engine: a thread that submits what came as any client does, over the wire protocol, under
-//! the caller's keys, to whichever replica leads. A shard's core sees one connection more, and nothing else.
+//! the caller's keys, to whichever replica leads. A connection has one identity, so each identity gets a thread (S5).
 
 use std::collections::{BTreeMap, VecDeque};
-use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use assize_client::{AnswerOwned, Client, Completion, EntityRead, NewEvent, Options, Outcome, Ticket, Waker};
+use assize_client::{
+    AnswerOwned, Client, ClientError, Completion, EntityRead, NewEvent, Options, Outcome, Ticket, Waker,
+};
 use assize_domain::DomainRegistry;
+use assize_gate::Gate;
 use assize_wire::event::EventError;
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
+use assize_wire::submitters::Submitter;
 use assize_wire::{ClusterId, DomainId, EntityId, EventKey, StreamTime};
 use serde::Deserialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
@@ -21,12 +24,33 @@ use crate::bulletin::{Bulletin, Place};
 /// Where events and reads go that came by HTTP.
 #[derive(Clone, Debug)]
 pub struct Gateway {
-    requests: Sender<Request>,
-    /// There once the thread has a client, which it makes when the first request comes.
-    waker: Arc<OnceLock<Waker>>,
+    by: Submitter,
+    shared: Arc<Shared>,
     /// A permit for each event and read that is not decided.
     room: Arc<Semaphore>,
     waiting_max: usize,
+}
+
+#[derive(Debug)]
+struct Shared {
+    cluster: ClusterId,
+    domains: Arc<DomainRegistry>,
+    bulletin: Arc<Bulletin>,
+    gate: Arc<Gate>,
+    threads: Mutex<BTreeMap<Submitter, Way>>,
+}
+
+impl Shared {
+    fn threads(&self) -> MutexGuard<'_, BTreeMap<Submitter, Way>> {
+        self.threads.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// To the thread of one identity.
+#[derive(Debug)]
+struct Way {
+    requests: Sender<Request>,
+    waker: Waker,
 }
 
 /// What one caller wants.
@@ -86,6 +110,11 @@ pub struct Submitted {
 pub enum GatewayError {
     /// An event is larger than the protocol allows. None of them was submitted.
     Event(EventError),
+    /// No thread is left for another identity.
+    Identities {
+        /// How many have one.
+        max: usize,
+    },
     /// Too much is waited for already.
     Full {
         /// Events and reads that may be waited for.
@@ -94,33 +123,22 @@ pub enum GatewayError {
 }
 
 impl Gateway {
-    /// Starts the thread, which looks for the cluster's replicas, as the bulletin says where they are, once there is
-    /// something to submit.
-    ///
-    /// # Errors
-    /// The thread cannot be started.
-    pub fn start(
+    /// Looks for the cluster's replicas, as the bulletin says where they are, once there is something to submit.
+    #[must_use]
+    pub fn new(
         cluster: ClusterId,
         domains: Arc<DomainRegistry>,
         bulletin: Arc<Bulletin>,
+        gate: Arc<Gate>,
         waiting_max: usize,
-    ) -> io::Result<Gateway> {
-        let (requests, received) = channel();
-        let waker = Arc::new(OnceLock::new());
-        let of_thread = Arc::clone(&waker);
-        let run = move || {
-            // A replica to which nobody submits by HTTP has no connection of this, and no question who leads.
-            let Ok(first) = received.recv() else { return };
-            let mut state = Loop::new(cluster, domains, bulletin, received);
-            match state.client.waker() {
-                Ok(waker) => drop(of_thread.set(waker)),
-                Err(error) => panic!("the gateway cannot be woken: {error}"),
-            }
-            state.early.push_back(first);
-            state.run();
-        };
-        thread::Builder::new().name("gateway".to_owned()).spawn(run)?;
-        Ok(Gateway { requests, waker, room: Arc::new(Semaphore::new(waiting_max)), waiting_max })
+    ) -> Gateway {
+        let shared = Arc::new(Shared { cluster, domains, bulletin, gate, threads: Mutex::default() });
+        Gateway { by: Submitter::default(), shared, room: Arc::new(Semaphore::new(waiting_max)), waiting_max }
+    }
+
+    /// The same in this identity's name.
+    pub(crate) fn acting_for(&self, by: Submitter) -> Gateway {
+        Gateway { by, ..self.clone() }
     }
 
     /// Submits events and waits until all of them are decided. Dropping the future gives them up: what is under way may
@@ -131,7 +149,7 @@ impl Gateway {
     pub async fn submit(&self, events: Vec<NewEvent>, order: Order) -> Result<Vec<Submitted>, GatewayError> {
         let (decided, outcomes) = oneshot::channel();
         let accepted = self.take(events, order, Some(decided))?;
-        // The thread ends with the process only; and it says so much before it says what became of them.
+        // The thread says so much before it says what became of them.
         drop(accepted);
         Ok(outcomes.await.unwrap_or_else(|_| panic!("the gateway's thread has ended")))
     }
@@ -164,7 +182,7 @@ impl Gateway {
             let mut reads = Vec::new();
             for entity in some {
                 let (answer, read) = oneshot::channel();
-                self.send(Request::Read { domain, entity: *entity, answer, room: self.room_for(1)? });
+                self.send(Request::Read { domain, entity: *entity, answer, room: self.room_for(1)? })?;
                 reads.push(read);
             }
             for read in reads {
@@ -185,7 +203,7 @@ impl Gateway {
         }
         let room = self.room_for(events.len())?;
         let (accepted, told) = oneshot::channel();
-        self.send(Request::Submit(Submission { events, order, accepted, decided, room }));
+        self.send(Request::Submit(Submission { events, order, accepted, decided, room }))?;
         Ok(told)
     }
 
@@ -195,19 +213,27 @@ impl Gateway {
         Arc::clone(&self.room).try_acquire_many_owned(permits).map_err(|_| full)
     }
 
-    fn send(&self, request: Request) {
-        // The thread ends with the process only.
-        let _ = self.requests.send(request);
-        if let Some(waker) = self.waker.get() {
-            waker.wake();
+    fn send(&self, request: Request) -> Result<(), GatewayError> {
+        let mut threads = self.shared.threads();
+        if !threads.contains_key(&self.by) {
+            let max = threads.len();
+            let way =
+                (max < IDENTITIES_MAX).then(|| Loop::start(Arc::clone(&self.shared), self.by)).flatten();
+            threads.insert(self.by, way.ok_or(GatewayError::Identities { max })?);
         }
+        let Way { requests, waker } = &threads[&self.by];
+        // A thread ends only under this lock.
+        let _ = requests.send(request);
+        waker.wake();
+        Ok(())
     }
 }
 
 /// The thread's state.
 struct Loop {
     client: Client,
-    bulletin: Arc<Bulletin>,
+    shared: Arc<Shared>,
+    by: Submitter,
     /// Where the client was told that the replicas are.
     places: Vec<Place>,
     received: Receiver<Request>,
@@ -230,20 +256,17 @@ struct Open {
 }
 
 impl Loop {
-    fn new(
-        cluster: ClusterId,
-        domains: Arc<DomainRegistry>,
-        bulletin: Arc<Bulletin>,
-        received: Receiver<Request>,
-    ) -> Loop {
-        let options = Options { cluster, ..Options::default() };
-        let nowhere = vec![None; bulletin.read().places.len()];
-        let mut client = Client::of_replicas(&nowhere, options)
-            .unwrap_or_else(|error| panic!("the gateway cannot wait for sockets: {error}"));
-        client.set_domains(domains);
-        Loop {
+    /// None if the host has no thread or descriptor left.
+    fn start(shared: Arc<Shared>, by: Submitter) -> Option<Way> {
+        let options = Options { cluster: shared.cluster, ..Options::default() };
+        let nowhere = vec![None; shared.bulletin.read().places.len()];
+        let mut client = Client::of_replicas_as(&nowhere, options, shared.gate.acting_for(by)).ok()?;
+        client.set_domains(Arc::clone(&shared.domains));
+        let ((requests, received), waker) = (channel(), client.waker().ok()?);
+        let state = Loop {
             client,
-            bulletin,
+            shared,
+            by,
             places: Vec::new(),
             received,
             early: VecDeque::new(),
@@ -251,14 +274,24 @@ impl Loop {
             of_tickets: BTreeMap::new(),
             reads: BTreeMap::new(),
             submissions: 0,
-        }
+        };
+        thread::Builder::new().name("gateway".to_owned()).spawn(move || state.run()).ok()?;
+        Some(Way { requests, waker })
+    }
+
+    /// Waits for a request. If none comes for long, the thread gives up its place and its connections.
+    fn next_request(&self) -> Option<Request> {
+        self.received.recv_timeout(IDLE).ok().or_else(|| {
+            let mut threads = self.shared.threads();
+            self.received.try_recv().inspect_err(|_| drop(threads.remove(&self.by))).ok()
+        })
     }
 
     fn run(mut self) {
         loop {
             if self.open.is_empty() && self.reads.is_empty() && self.early.is_empty() {
                 // Its client looks for a leader as long as it is asked to wait: not for nobody.
-                let Ok(request) = self.received.recv() else { return };
+                let Some(request) = self.next_request() else { return };
                 self.early.push_back(request);
             }
             self.early.extend(self.received.try_iter());
@@ -270,6 +303,9 @@ impl Loop {
             }
             match self.client.poll(TURN) {
                 Ok(done) => done.into_iter().for_each(|completion| self.complete(completion)),
+                Err(ClientError::Refused(why)) => {
+                    self.shared.gate.trouble(format!("the leader refuses this replica: {why}"))
+                }
                 Err(error) => panic!("the gateway cannot wait for sockets: {error}"),
             }
             while let Some((number, states)) = self.client.poll_read() {
@@ -288,7 +324,7 @@ impl Loop {
 
     /// Tells the client where replicas are that have said so, or that are elsewhere now.
     fn follow_places(&mut self) {
-        let places = self.bulletin.read().places;
+        let places = self.shared.bulletin.read().places;
         if places == self.places {
             return;
         }
@@ -390,6 +426,9 @@ impl Loop {
         });
     }
 }
+
+const IDLE: Duration = Duration::from_secs(60);
+const IDENTITIES_MAX: usize = 128;
 
 /// A wake that came to nothing is made up for after so long; so is a caller that went.
 const TURN: Duration = Duration::from_millis(100);

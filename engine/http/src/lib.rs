@@ -22,6 +22,7 @@
 //! | `dashboard.rs` | `GET /`: the live dashboard, whose files are in `assets/` |
 //! | `problem.rs` | errors, as RFC 9457 has them |
 //! | `limits.rs`, `bounded.rs`, `silence.rs` | how much of anybody's asking is put up with |
+//! | `guard.rs` | who calls and whether it may; `GET /v1/whoami` |
 //! | `hosts.rs` | whom a request is for |
 //! | `negotiation.rs` | what a caller would rather have |
 //! | `server.rs` | the thread that serves them |
@@ -38,6 +39,7 @@ mod dashboard;
 mod entities;
 mod events;
 mod gateway;
+mod guard;
 mod hosts;
 mod kafka;
 mod leadership;
@@ -69,6 +71,7 @@ pub use cluster::{ClusterStatus, Neighbours, ReplicaSeen};
 pub use entities::{EntityAnswer, ReadConsistency, ReadQuery};
 pub use events::{AcceptedAnswer, CheckAnswer, EventAnswer, EventBody, SubmitQuery, Wait};
 pub use gateway::{Accepted, Gateway, GatewayError, Submitted};
+pub use guard::Needs;
 pub use hosts::Hosts;
 pub use kafka::KafkaNews;
 pub use leadership::{Leadership, LeadershipAnswer, LeadershipBody, LeadershipProblem};
@@ -107,6 +110,8 @@ pub struct Faces {
     pub local: LocalReader,
     /// Where what was published is read; none if it is not given out.
     pub outcomes: Option<Outcomes>,
+    /// Who may call.
+    pub gate: Arc<assize_gate::Gate>,
     /// Whom requests may be for.
     pub hosts: Arc<Hosts>,
     /// How much is put up with.

@@ -9,13 +9,14 @@ use assize_domain::notation::DomainName;
 use assize_wire::{DomainId, EntityId, ShardId};
 use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use crate::entities::{EntityAnswer, ReadConsistency};
+use crate::guard::Acting;
 use crate::notation::{domain_of, entity_of};
 use crate::{Faces, Problem};
 
@@ -33,7 +34,7 @@ pub(crate) struct ListQuery {
 }
 
 pub(crate) async fn list(
-    State(faces): State<Faces>,
+    Acting(faces, _): Acting,
     path: Result<Path<String>, PathRejection>,
     query: Result<Query<ListQuery>, QueryRejection>,
 ) -> Result<Json<Value>, Problem> {

@@ -6,24 +6,24 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use assize_client::{EntityRead, Session, SessionError, SessionEvent};
+use assize_gate::{Gate, Io};
 use assize_wire::message::{Consistency, EntityRef};
 use assize_wire::{ClusterId, DomainId, EntityId};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
 /// Reads of this replica.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct LocalReader {
     cluster: ClusterId,
     address: SocketAddr,
+    gate: Arc<Gate>,
     /// Connections that nobody uses now.
     idle: Arc<Mutex<Vec<Connection>>>,
 }
 
-#[derive(Debug)]
 struct Connection {
-    stream: TcpStream,
+    stream: Box<dyn Io>,
     session: Session,
 }
 
@@ -49,8 +49,8 @@ impl fmt::Display for LocalError {
 impl LocalReader {
     /// Of the replica of this cluster whose clients connect there.
     #[must_use]
-    pub fn new(cluster: ClusterId, address: SocketAddr) -> LocalReader {
-        LocalReader { cluster, address, idle: Arc::default() }
+    pub fn new(cluster: ClusterId, address: SocketAddr, gate: Arc<Gate>) -> LocalReader {
+        LocalReader { cluster, address, gate, idle: Arc::default() }
     }
 
     /// An entity as of the last slot that this replica has published, or a later one.
@@ -77,8 +77,7 @@ impl LocalReader {
     }
 
     async fn connect(&self) -> Result<Connection, LocalError> {
-        let stream = TcpStream::connect(self.address).await.map_err(LocalError::Io)?;
-        stream.set_nodelay(true).map_err(LocalError::Io)?;
+        let stream = self.gate.dial_own(self.address).await.map_err(LocalError::Io)?;
         Ok(Connection { stream, session: Session::new(self.cluster) })
     }
 }
@@ -96,6 +95,7 @@ impl Connection {
                 let written = self.stream.write(self.session.output()).await.map_err(LocalError::Io)?;
                 self.session.handle_written(written);
             }
+            self.stream.flush().await.map_err(LocalError::Io)?;
             let read = self.stream.read(self.session.space()).await.map_err(LocalError::Io)?;
             if read == 0 {
                 return Err(LocalError::Io(io::ErrorKind::UnexpectedEof.into()));

@@ -36,7 +36,7 @@ mod tests {
         for (path, operations) in members(&document["paths"]) {
             described.extend(members(operations).map(|(method, _)| (path.clone(), method.to_uppercase())));
         }
-        let served = ROUTES.iter().map(|(path, method)| ((*path).to_owned(), (*method).to_owned()));
+        let served = ROUTES.iter().map(|(path, method, _)| ((*path).to_owned(), (*method).to_owned()));
         assert_eq!(described, served.collect());
     }
 

@@ -43,6 +43,16 @@ impl Problem {
         Problem { kind, status, title, detail, slot: None, leader: None, oldest: None }
     }
 
+    /// The caller has proved no identity.
+    pub(crate) fn unidentified(why: String) -> Problem {
+        Problem::new(401, "Not identified", why)
+    }
+
+    /// The caller lacks a right.
+    pub(crate) fn denied(why: String) -> Problem {
+        Problem::new(403, "Missing right", why)
+    }
+
     /// Nothing is at this path.
     #[must_use]
     pub(crate) fn no_such_path(path: &str) -> Problem {
@@ -161,6 +171,12 @@ impl Problem {
     pub(crate) fn of_gateway(error: GatewayError) -> Problem {
         match error {
             GatewayError::Event(error) => Problem::malformed(error.to_string()),
+            GatewayError::Identities { max } => {
+                let detail = format!(
+                    "a replica acts for at most {max} identities at once: ask another one, or wait a minute"
+                );
+                Problem::new(503, "Too many identities", detail)
+            }
             GatewayError::Full { max } => {
                 let detail = format!(
                     "{max} events and reads are waited for already ([http] waiting_max): send less at once, or try again \

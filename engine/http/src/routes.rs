@@ -3,6 +3,7 @@
 use std::time::SystemTime;
 
 use assize_metrics::{CONTENT_TYPE, Identity, PLAIN_CONTENT_TYPE, Scrape, exposition, plain, with_extras};
+use assize_node::access::Right;
 use axum::extract::{DefaultBodyLimit, State};
 use axum::http::{HeaderMap, HeaderValue, Method, Uri, header};
 use axum::middleware::{from_fn_with_state, map_response};
@@ -11,6 +12,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 
 use crate::bounded::bounded;
+use crate::guard::{Needs, audited, guard, whoami};
 use crate::hosts::meant;
 use crate::negotiation::prefers;
 use crate::{
@@ -18,29 +20,31 @@ use crate::{
     outcomes, process, upgrade,
 };
 
-/// Every path that is served, each with the methods that it takes.
-pub const ROUTES: &[(&str, &str)] = &[
-    ("/", "GET"),
-    ("/assets/{name}", "GET"),
-    ("/healthz", "GET"),
-    ("/readyz", "GET"),
-    ("/metrics", "GET"),
-    ("/v1/openapi.json", "GET"),
-    ("/v1/status", "GET"),
-    ("/v1/cluster", "GET"),
-    ("/v1/leadership", "POST"),
-    ("/v1/engine", "POST"),
-    ("/v1/kafka", "POST"),
-    ("/v1/events", "POST"),
-    ("/v1/events/check", "POST"),
-    ("/v1/entities/{domain}", "GET"),
-    ("/v1/entities/{domain}/{entity}", "GET"),
-    ("/v1/entities/{domain}/{entity}", "POST"),
-    ("/v1/outcomes", "GET"),
+/// Every path that is served, with a method that it takes and what it needs. Each event needs its domain's right, too.
+pub const ROUTES: &[(&str, &str, Needs)] = &[
+    ("/", "GET", Needs::Tls),
+    ("/assets/{name}", "GET", Needs::Tls),
+    ("/healthz", "GET", Needs::Nothing),
+    ("/readyz", "GET", Needs::Nothing),
+    ("/metrics", "GET", Needs::Right(Right::Watch)),
+    ("/v1/openapi.json", "GET", Needs::Tls),
+    ("/v1/whoami", "GET", Needs::Identity),
+    ("/v1/status", "GET", Needs::Right(Right::Watch)),
+    ("/v1/cluster", "GET", Needs::Right(Right::Watch)),
+    ("/v1/leadership", "POST", Needs::Right(Right::Operate)),
+    ("/v1/engine", "POST", Needs::Right(Right::Operate)),
+    ("/v1/kafka", "POST", Needs::Right(Right::Operate)),
+    ("/v1/events", "POST", Needs::Identity),
+    ("/v1/events/check", "POST", Needs::Identity),
+    ("/v1/entities/{domain}", "GET", Needs::Right(Right::Read)),
+    ("/v1/entities/{domain}/{entity}", "GET", Needs::Right(Right::Read)),
+    ("/v1/entities/{domain}/{entity}", "POST", Needs::Right(Right::Read)),
+    ("/v1/outcomes", "GET", Needs::Right(Right::Follow)),
 ];
 
 /// All of them.
 pub(crate) fn router(faces: Faces) -> Router {
+    let audited = from_fn_with_state(faces.clone(), audited);
     Router::new()
         .route("/", get(dashboard::page))
         .route("/assets/{name}", get(dashboard::asset))
@@ -48,10 +52,11 @@ pub(crate) fn router(faces: Faces) -> Router {
         .route("/readyz", get(readyz))
         .route("/metrics", get(metrics))
         .route("/v1/openapi.json", get(openapi::document))
+        .route("/v1/whoami", get(whoami))
         .route("/v1/status", get(status))
         .route("/v1/cluster", get(cluster::cluster))
-        .route("/v1/leadership", post(leadership::hand_over))
-        .route("/v1/engine", post(upgrade::switch))
+        .route("/v1/leadership", post(leadership::hand_over).route_layer(audited.clone()))
+        .route("/v1/engine", post(upgrade::switch).route_layer(audited))
         .route("/v1/kafka", post(crate::kafka::report))
         .route("/v1/events", post(events::submit))
         .route("/v1/events/check", post(events::check))
@@ -65,6 +70,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         // What stands above it has taken bodies in, and refused those that are too long for the configuration.
         .layer(DefaultBodyLimit::disable())
         .layer(from_fn_with_state(faces.limits, bounded))
+        .layer(from_fn_with_state(faces.clone(), guard))
         .layer(from_fn_with_state(faces.clone(), meant))
         .layer(map_response(fresh))
         .with_state(faces)
@@ -89,7 +95,8 @@ async fn metrics(State(faces): State<Faces>, headers: HeaderMap) -> Response {
     let About { cluster, replica, replicas, copies, version, began, .. } = (*faces.about).clone();
     let identity = Identity { cluster, replica, replicas, copies, version };
     let process = process::numbers(SystemTime::now() - began.elapsed());
-    let extras = faces.bulletin.read().kafka.map(|kafka| kafka.metrics()).unwrap_or_default();
+    let mut extras = faces.bulletin.read().kafka.map(|kafka| kafka.metrics()).unwrap_or_default();
+    extras.extend(faces.gate.metrics());
     match exposition(Scrape { identity, process, readings: faces.board.read() }) {
         Ok(text) if prefers(&headers, "text/plain", "application/openmetrics-text") => {
             ([(header::CONTENT_TYPE, PLAIN_CONTENT_TYPE)], with_extras(&plain(&text), &extras))

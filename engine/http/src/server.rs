@@ -2,11 +2,14 @@
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
+use std::pin::pin;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
+use assize_gate::{Io, Lobby, Port, Proof};
 use axum::Router;
+use futures_util::future::select;
 use hyper::Request;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -16,9 +19,10 @@ use hyper_util::service::TowerToHyperService;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
+use crate::guard::Visit;
 use crate::hosts::Reached;
 use crate::routes::router;
 use crate::silence::Silence;
@@ -73,10 +77,12 @@ async fn accept(listener: TcpListener, faces: Faces) {
     let limits = faces.limits;
     let room = Arc::new(Semaphore::new(limits.connections_max));
     let room_to_tell = Arc::new(Semaphore::new(TOLD_AT_ONCE_MAX));
+    let (gate, mut lobby) = (Arc::clone(&faces.gate), Lobby::new(Port::Http));
+    gate.leave_pinned_cpus();
     let router = router(faces);
     loop {
-        let stream = match listener.accept().await {
-            Ok((stream, _)) => stream,
+        let (stream, from) = match listener.accept().await {
+            Ok((stream, from)) => (stream, from.ip().to_canonical()),
             Err(error) => {
                 // A connection that broke before it was accepted, or no descriptor left for another one.
                 tracing::warn!(%error, "an HTTP connection cannot be accepted");
@@ -84,34 +90,64 @@ async fn accept(listener: TcpListener, faces: Faces) {
                 continue;
             }
         };
-        match Arc::clone(&room).try_acquire_owned() {
-            Ok(place) => drop(tokio::spawn(serve(stream, router.clone(), limits, place))),
-            Err(_) => {
-                // Whoever comes while many are being told is closed without a word.
-                if let Ok(place) = Arc::clone(&room_to_tell).try_acquire_owned() {
-                    drop(tokio::spawn(async move {
-                        // So is whoever does not listen.
-                        let _ = timeout(TOLD_WITHIN, turn_away(stream, limits.connections_max)).await;
-                        drop(place);
-                    }));
-                }
-            }
+        let (room, gate, router, reached) =
+            (Arc::clone(&room), Arc::clone(&gate), router.clone(), tune(&stream, limits));
+        if gate.has_tls() {
+            let seat = lobby.enter(&gate, from);
+            tokio::spawn(async move {
+                let seat = seat?;
+                let visited = async {
+                    let (proof, stream) = gate.accept_http(stream, from, Arc::clone(&seat)).await?;
+                    let visit = Arc::new(Visit::new(from, proof, Arc::clone(&seat), room));
+                    select(
+                        pin!(serve(stream, router, limits, reached, Arc::clone(&visit))),
+                        pin!(visit.cut_off(&gate)),
+                    )
+                    .await;
+                    Some(())
+                };
+                seat.during(visited).await
+            });
+            // Callers who are here come before new handshakes.
+            tokio::task::yield_now().await;
+            continue;
+        }
+        let visit = Visit::new(from, Proof::Plain, Arc::default(), room);
+        if visit.take_place() {
+            tokio::spawn(serve(Box::new(stream), router, limits, reached, Arc::new(visit)));
+        } else if let Ok(place) = Arc::clone(&room_to_tell).try_acquire_owned() {
+            // Whoever comes while many are being told is closed without a word, and so is whoever does not listen.
+            tokio::spawn(async move {
+                let _ = timeout(TOLD_WITHIN, turn_away(stream, limits.connections_max)).await;
+                drop(place);
+            });
         }
     }
 }
 
-async fn serve(stream: TcpStream, router: Router, limits: HttpLimits, place: OwnedSemaphorePermit) {
+/// Sets a socket's options, and says which address of this machine it reached.
+fn tune(stream: &TcpStream, limits: HttpLimits) -> Option<Reached> {
     // Small answers must not wait for the acknowledgement of earlier ones. Whoever takes nothing of an answer for so
     // long is gone, or keeps a place from others. A socket that cannot be told so still works.
     let _ = stream.set_nodelay(true);
     let unread_ms = u32::try_from(limits.idle_timeout.as_millis()).unwrap_or(u32::MAX);
-    let _ = set_tcp_user_timeout(&stream, unread_ms);
-    // Whoever is reached here is not always whom a request is for.
-    let (reached, service) = (stream.local_addr().ok().map(Reached), TowerToHyperService::new(router));
+    let _ = set_tcp_user_timeout(stream, unread_ms);
+    stream.local_addr().ok().map(Reached)
+}
+
+async fn serve(
+    stream: Box<dyn Io>,
+    router: Router,
+    limits: HttpLimits,
+    reached: Option<Reached>,
+    visit: Arc<Visit>,
+) {
+    let service = TowerToHyperService::new(router);
     let service = service_fn(move |mut request: Request<Incoming>| {
         if let Some(reached) = reached {
             request.extensions_mut().insert(reached);
         }
+        request.extensions_mut().insert(Arc::clone(&visit));
         service.call(request)
     });
     let mut server = http1::Builder::new();
@@ -124,7 +160,6 @@ async fn serve(stream: TcpStream, router: Router, limits: HttpLimits, place: Own
     if let Err(error) = served {
         tracing::debug!(%error, "an HTTP connection ended early");
     }
-    drop(place);
 }
 
 /// There are too many connections: says so, and waits until the other side closes. One that is closed with a request

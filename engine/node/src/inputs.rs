@@ -7,8 +7,9 @@ use assize_shards::Shard;
 use assize_wire::ReplicaId;
 use assize_wire::peer::Lane;
 
+use crate::access::Caller;
 use crate::core::Core;
-use crate::federation::{Dial, Landing, LinkId};
+use crate::federation::{Dial, Landing, LinkId, LinkProofs};
 use crate::limits::IDLE_MARK_NS;
 use crate::messages::{ConnectionId, CoreMessage};
 use crate::notices::Output;
@@ -29,8 +30,8 @@ impl Core {
     }
 
     /// A client connected. One too many is told so and closed.
-    pub fn handle_opened(&mut self) -> ConnectionId {
-        self.clients.open(self.standing.now.monotonic_ns)
+    pub fn handle_opened(&mut self, caller: Caller) -> ConnectionId {
+        self.clients.open(caller, self.standing.now.monotonic_ns)
     }
 
     /// The socket of a connection is gone.
@@ -72,6 +73,11 @@ impl Core {
     /// A dial of [`Core::poll_dial`] succeeded.
     pub fn handle_peer_dialed(&mut self, peer: ReplicaId, lane: Lane) -> LinkId {
         self.federation.handle_dialed(peer, lane, self.standing.now.monotonic_ns)
+    }
+
+    /// What a new link must prove, if that is more or newer than the secret of the start. Comes before its first bytes.
+    pub fn handle_peer_proofs(&mut self, link: LinkId, proofs: LinkProofs) {
+        self.federation.handle_proofs(link, proofs);
     }
 
     /// A dial of [`Core::poll_dial`] failed.

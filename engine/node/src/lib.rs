@@ -24,6 +24,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+pub mod access;
 mod admission;
 pub mod agreed;
 pub mod boot;
@@ -56,7 +57,7 @@ pub use control::{
 };
 pub use core::Core;
 pub use execution::{DivergenceReport, StripePayload};
-pub use federation::{Dial, FederationConfig, Landing, LinkId, RefusedPeer, Secret};
+pub use federation::{Dial, FederationConfig, Landing, LinkId, LinkProofs, RefusedPeer, Secret};
 pub use gauges::{ControlGauges, CoreGauges, LogGauges, ShardGauges};
 pub use layout::Layout;
 pub use limits::{INSIDE_EVENTS_MIN, KEYS_TOGETHER, PEERS_WAIT_NS, UsherLimits};

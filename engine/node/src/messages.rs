@@ -11,6 +11,7 @@ use assize_wire::checkpoint::PartHead;
 use assize_wire::manifest::Ordered;
 use assize_wire::message::Consistency;
 use assize_wire::peer::Generations;
+use assize_wire::submitters::Submitter;
 use assize_wire::{
     Ballot, CoreId, DomainId, EngineVersion, Hash, ReplicaId, ShardId, Slot, StreamTime, StripeId,
 };
@@ -22,6 +23,8 @@ pub enum CoreMessage {
     Generations(Generations),
     /// Usher to Usher: events whose key another core's shard owns.
     Forward {
+        /// Who submitted them.
+        by: Submitter,
         /// The shard, owned by the receiver.
         shard: ShardId,
         /// Who is to be answered.

@@ -35,6 +35,8 @@ pub enum Output {
     Measure,
     /// A client was refused and its connection is closed, for the operator.
     Refused(Refused),
+    /// A client lacks a right and its connection is closed, for the audit log.
+    Denied(crate::access::Denied),
     /// The control core: replayed slots are published through this one; more may be given.
     Replayed(Slot),
     /// Clients may connect from now on. They are served, or told who leads.

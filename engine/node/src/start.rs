@@ -141,7 +141,7 @@ impl Core {
             out.tell(Output::Listen);
         }
         Core {
-            clients: Clients::new(&limits),
+            clients: Clients::new(&limits, Arc::clone(&domains)),
             admission: Usher::new(id, Arc::clone(&layout), routing, domains, guard, logic, limits),
             checkpoints: Checkpoints::new(checkpoints, shards.len(), config.keys_together, &storage.keys),
             execution: Execution::new(shards, tip.slot, rehearsal, &limits),

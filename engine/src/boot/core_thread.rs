@@ -25,7 +25,7 @@ use crossbeam_channel::{Receiver, Sender};
 use super::guard::CatchUnwind;
 use super::logic::Logic;
 use crate::config::{Agreed, Config, Idle};
-use crate::reactor::{self, DISK_TAG, Dialed, Dialer, Failure, IdlePolicy, Listener};
+use crate::reactor::{self, DISK_TAG, Failure, IdlePolicy, Network};
 use crate::reactor::{Mailbox, Notice, Parker, ReactorParts};
 
 /// What a core's thread is given.
@@ -42,14 +42,8 @@ pub(super) struct CoreThread {
     pub(super) parker: Parker,
     /// The mailboxes of all cores, by number.
     pub(super) peers: Vec<Mailbox>,
-    /// Where its clients connect.
-    pub(super) listener: Listener,
-    /// Where its peers connect.
-    pub(super) peer_listener: Option<Listener>,
-    /// Makes connections to peers.
-    pub(super) dialer: Dialer,
-    /// Where they come.
-    pub(super) dialed: Receiver<Dialed>,
+    /// Where its connections come from.
+    pub(super) network: Network,
     /// What the process is told.
     pub(super) notices: Sender<Notice>,
     /// Where it writes what it is at.
@@ -61,9 +55,7 @@ pub(super) struct CoreThread {
 impl CoreThread {
     /// Starts it.
     pub(super) fn start(self, plan: CorePlan) -> io::Result<JoinHandle<()>> {
-        let CoreThread { cpu, data, device, inbox, parker, peers, notices, board, hold, .. } = self;
-        let (listener, peer_listener) = (self.listener, self.peer_listener);
-        let (dialer, dialed) = (self.dialer, self.dialed);
+        let CoreThread { cpu, data, device, inbox, parker, peers, notices, board, hold, network } = self;
         let id = plan.id;
         let cores = &plan.config.cores;
         let spin = match cores.idle {
@@ -92,10 +84,7 @@ impl CoreThread {
                 inbox,
                 parker,
                 peers,
-                listener,
-                peer_listener,
-                dialer,
-                dialed,
+                network,
                 notices,
                 idle,
                 board,

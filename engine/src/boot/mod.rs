@@ -20,6 +20,7 @@ mod guard;
 mod listen;
 mod logic;
 mod peers;
+mod ports;
 mod rebuild;
 mod recover;
 mod replay;

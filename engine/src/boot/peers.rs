@@ -1,4 +1,4 @@
-//! What the cores need for talking to the other replicas: the secret, random bytes, a port.
+//! What the cores need for talking to the other replicas: the secret, random bytes, who this one is.
 
 use std::io;
 use std::sync::Arc;
@@ -11,9 +11,7 @@ use assize_wire::CoreId;
 use assize_wire::peer::{PeerIdentity, PeerPorts};
 
 use super::BootError;
-use super::listen::bind;
-use crate::config::{Agreed, Config, ConfigFile};
-use crate::reactor::Listener;
+use crate::config::{Agreed, Config};
 
 /// What one start draws or reads for it. A cluster of one has nothing of it.
 pub(super) struct Peers(Option<Drawn>);
@@ -24,27 +22,15 @@ struct Drawn {
 }
 
 impl Peers {
-    /// Reads the cluster's secret and draws random bytes, if there are peers.
-    pub(super) fn read(file: &ConfigFile, agreed: &Agreed) -> Result<Peers, BootError> {
+    /// Draws random bytes, if there are peers.
+    pub(super) fn draw(secret: Secret, agreed: &Agreed) -> Result<Peers, BootError> {
         if agreed.replicas == 1 {
             return Ok(Peers(None));
         }
-        let secret = file.secret()?;
         let mut entropy = [0; 32];
         getrandom::fill(&mut entropy)
             .map_err(|error| BootError::Io("drawing nonces", io::Error::other(error.to_string())))?;
         Ok(Peers(Some(Drawn { secret, entropy })))
-    }
-
-    /// Where the peers of each core connect.
-    pub(super) fn bind(&self, config: &Config, cores: usize) -> Result<Vec<Option<Listener>>, BootError> {
-        match self.0 {
-            None => Ok((0..cores).map(|_| None).collect()),
-            Some(_) => {
-                let listeners = bind("[listen] federation", &config.listen.federation, cores)?;
-                Ok(listeners.into_iter().map(Some).collect())
-            }
-        }
     }
 
     /// What one core's Federation is told.

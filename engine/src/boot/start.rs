@@ -6,6 +6,7 @@ use std::thread::JoinHandle;
 
 use assize_device::{DataDirectory, DeviceOptions, quickest};
 use assize_domain::DomainRegistry;
+use assize_gate::{Gate, Port};
 use assize_http::{Bound, OutcomesStart};
 use assize_metrics::{Board, DomainName};
 use assize_node::boot::{begin_incarnation, newest_engine, peers_of};
@@ -22,15 +23,15 @@ use crossbeam_channel::{Receiver, Sender, unbounded};
 
 use super::BootError;
 use super::core_thread::{CorePlan, CoreThread, log_identity};
-use super::listen::{bind, bind_http};
 use super::logic::{self, Logic};
 use super::peers::{Peers, identity};
+use super::ports::{Ports, check_exposed};
 use super::recover::recover;
 use super::replay::{ReplayPlan, Replayer};
 use crate::config::{Agreed, AgreedError, Config, ConfigFile};
 use crate::doctor;
 use crate::hold::Hold;
-use crate::reactor::{DialEnd, Dialer, Listener, Mailbox, Notice, mailbox};
+use crate::reactor::{Mailbox, Notice, mailbox};
 use crate::scanner::Scanner;
 
 /// A replica whose cores run.
@@ -56,6 +57,7 @@ pub struct Replica {
     /// What was published before, for whoever gives it out.
     pub outcomes: Option<OutcomesStart>,
     pub(crate) scanner: Arc<Scanner>,
+    pub(crate) gate: Arc<Gate>,
     hold: Arc<Hold>,
     control: Mailbox,
     replayer: Replayer,
@@ -181,7 +183,11 @@ pub fn start_on(
         Ok(()) => {}
     }
     let wanted = logic::wanted(file, &domains)?;
-    let peers = Peers::read(file, &agreed)?;
+    if let Some(text) = check_exposed(file)? {
+        tracing::warn!("{text}");
+    }
+    let domains = Arc::new(domains);
+    let gate = Gate::open(file, agreed.replicas, Arc::clone(&domains))?;
     give_up_pins(&directory);
 
     let repair = peers_of(agreed.replicas.into());
@@ -205,8 +211,7 @@ pub fn start_on(
     let superblock = begin(&directory, found, &recovered, config, locked)?;
     let mut config = config.clone();
     config.limits.connections_max = connections_max(&config, &agreed, &host.open_files);
-    let domains = Arc::new(domains);
-    run(&config, agreed, peers, domains, directory, recovered, superblock, device, rehearsal, logic)
+    run(&config, agreed, gate, domains, directory, recovered, superblock, device, rehearsal, logic)
 }
 
 /// A backup that was killed leaves segments pinned, which take space for as long as nobody takes another one.
@@ -249,7 +254,11 @@ fn connections_max(config: &Config, agreed: &Agreed, open_files: &doctor::Limit)
     let wanted = config.limits.connections_max;
     // To each peer one for each lane, and as many again while they are replaced.
     let of_peers = 2 * u64::from(agreed.replicas - 1) * (u64::from(agreed.shard_count) + 1);
-    let of_clients = open_files.soft.map(|soft| soft.saturating_sub(doctor::FILES_OWN + of_peers));
+    let of_strangers =
+        config.tls().map_or(0, |_| Port::Client.seats() + Port::Federation.seats() + Port::Http.seats())
+            as u64;
+    let of_clients =
+        open_files.soft.map(|soft| soft.saturating_sub(doctor::FILES_OWN + of_peers + of_strangers));
     let of_core = of_clients.map_or(wanted.into(), |files| files / core_count(config) as u64);
     let allowed = u32::try_from(of_core).unwrap_or(u32::MAX).clamp(1, wanted);
     if allowed < wanted {
@@ -320,7 +329,7 @@ fn core_map(config: &Config) -> (Vec<Vec<ShardId>>, Vec<u32>, CoreId) {
 fn run(
     config: &Config,
     agreed: Agreed,
-    peers: Peers,
+    gate: Arc<Gate>,
     domains: Arc<DomainRegistry>,
     directory: DataDirectory,
     recovered: Recovered,
@@ -331,31 +340,24 @@ fn run(
 ) -> Result<Replica, BootError> {
     let (cores, cpus, control) = core_map(config);
     let layout = Arc::new(Layout::new(&cores, control));
-    let listeners = bind("[listen] client", &config.listen.client, cores.len())?;
-    let peer_listeners = peers.bind(config, cores.len())?;
-    let http = config.listen.http.as_ref().map(bind_http).transpose()?;
-    let addresses: Vec<SocketAddr> = listeners.iter().map(Listener::address).collect();
+    let (mut mailboxes, mut ends) = (Vec::new(), Vec::new());
+    for _ in &cores {
+        let (sender, receiver, parker) = mailbox().map_err(failed("creating an eventfd"))?;
+        mailboxes.push(sender);
+        ends.push((receiver, parker));
+    }
+    let Ports { networks, addresses, http } = Ports::bind(config, &gate, &mailboxes)?;
+    let peers = Peers::draw(gate.secret(), &agreed)?;
     let durable = !doctor::filesystem(&config.data_directory).is_memory;
     let greeting = greeting(config, &agreed, &layout, &addresses, durable);
     let ports = PeerPorts { client: addresses[0].port(), http: http.as_ref().map_or(0, Bound::port) };
     let identity = identity(&agreed, &superblock, config, &domains, ports);
     let (notices, inbox): (Sender<Notice>, Receiver<Notice>) = unbounded();
-    let (mut mailboxes, mut ends, mut dial_ends) = (Vec::new(), Vec::new(), Vec::new());
-    for peer_listener in peer_listeners {
-        let (sender, receiver, parker) = mailbox().map_err(failed("creating an eventfd"))?;
-        let (dial_end, dialed) = DialEnd::new(sender.waker());
-        mailboxes.push(sender);
-        dial_ends.push(dial_end);
-        ends.push((receiver, parker, peer_listener, dialed));
-    }
-    let dialer = Dialer::start(config.replica_id(), &config.federation.replicas, dial_ends);
-    let dialer = dialer.map_err(failed("starting the threads that dial peers"))?;
     let mut outcomes = stored_outcomes(config, &directory, &superblock, &recovered, (&agreed, &domains));
     let hold = hold(config, &mut outcomes)?;
     let recovered = Arc::new(recovered);
     let (board, mut threads) = (board(&agreed, cores.len()), Vec::new());
-    for (index, (end, listener)) in ends.into_iter().zip(listeners).enumerate() {
-        let (receiver, parker, peer_listener, dialed) = end;
+    for (index, ((receiver, parker), network)) in ends.into_iter().zip(networks).enumerate() {
         let id = CoreId(index as u16);
         let plan = CorePlan {
             id,
@@ -379,10 +381,7 @@ fn run(
             inbox: receiver,
             parker,
             peers: mailboxes.clone(),
-            listener,
-            peer_listener,
-            dialer: dialer.clone(),
-            dialed,
+            network,
             notices: notices.clone(),
             board: Arc::clone(&board),
             hold: Arc::clone(&hold),
@@ -413,6 +412,7 @@ fn run(
         outcomes,
         replayer,
         hold,
+        gate,
         threads,
         _directory: directory,
     })

@@ -9,6 +9,7 @@
 //! | `sizing.rs` | directory and capacities for this host and this run, in numbers that are told |
 //! | `cpus.rs`, `ports.rs` | which CPUs and ports each replica has |
 //! | `replicas.rs`, `child.rs` | the replicas as a cluster; one replica's process |
+//! | `tls.rs` | their certificates |
 //! | `status.rs` | what replicas say of themselves: whether all are as far as any |
 //! | `rehearsal.rs` | one of them is killed in the middle of the load, if asked for |
 //! | `fault.rs` | whether one that was to do something wrong was found out |
@@ -22,6 +23,7 @@ mod replicas;
 mod served;
 mod sizing;
 mod status;
+mod tls;
 mod workload;
 
 use std::fs::{self, File};
@@ -124,6 +126,7 @@ fn load(
     let mut replicas = Replicas::start(sizing, domains, command.fault)?;
     let live = LiveLine::new(io::stderr(), io::stderr().is_terminal());
     let plan = LoadPlan {
+        identity: replicas.identity.clone(),
         workload,
         duration: Duration::from_secs(seconds.into()),
         ..plan(command, sizing, replicas.addresses().to_vec(), stop)

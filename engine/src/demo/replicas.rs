@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use assize_client::{Client, Options};
+use assize_client::{Client, Identity, Options};
 use assize_domain::DomainRegistry;
 use assize_shards::Rehearsal;
 use assize_wire::ReplicaId;
@@ -25,6 +25,8 @@ pub(super) struct Replicas {
     addresses: Vec<String>,
     /// Where each says over HTTP how far it is.
     http: Vec<Address>,
+    /// Who their clients are.
+    pub(super) identity: Option<Identity>,
 }
 
 impl Replicas {
@@ -35,6 +37,8 @@ impl Replicas {
         domains: &DomainRegistry,
         fault: Option<Rehearsal>,
     ) -> Result<Replicas, Ended> {
+        let identity = super::tls::issue(sizing)
+            .map_err(|error| (format!("making certificates: {error}"), Exit::Host))?;
         let files = format(sizing, domains, fault.is_some())?;
         let mut children = Vec::new();
         for (at, (config, stages)) in files.iter().enumerate() {
@@ -43,7 +47,7 @@ impl Replicas {
         }
         let addresses = wait_until_serving(&mut children)?;
         let http = sizing.configs.iter().filter_map(|config| config.listen.http.clone()).collect();
-        Ok(Replicas { children, files, addresses, http })
+        Ok(Replicas { children, files, addresses, http, identity })
     }
 
     /// Where they serve.
@@ -81,7 +85,8 @@ impl Replicas {
     pub(super) fn leader(&self) -> Result<ReplicaId, Ended> {
         let fail = |error: &dyn std::fmt::Display| (format!("asking who leads: {error}"), Exit::Internal);
         let options = Options { connect_timeout: LEADER_WITHIN, ..Options::default() };
-        let mut client = Client::connect(&self.addresses, options).map_err(|error| fail(&error))?;
+        let mut client = Client::connect_as(&self.addresses, options, self.identity.clone())
+            .map_err(|error| fail(&error))?;
         let until = Instant::now() + LEADER_WITHIN;
         while Instant::now() < until {
             if let Some(leader) = client.leader() {

@@ -11,7 +11,8 @@ use super::ports::free_ports;
 use super::workload::Part;
 use crate::cli::{DemoCommand, Rate};
 use crate::config::{
-    Address, Config, Cores, FederationSection, Level, Limits, Listen, Log, Logging, show_bytes,
+    Address, Config, Cores, FederationSection, Level, Limits, Listen, Log, Logging, WithoutCertificate,
+    show_bytes,
 };
 use crate::doctor;
 use crate::exit::Exit;
@@ -102,7 +103,10 @@ impl Sizing {
             },
             ..Config::default()
         };
-        let configs = cluster(of_all, &shares, &directory, command.http)?;
+        let mut configs = cluster(of_all, &shares, &directory, command.http)?;
+        if !command.no_tls {
+            configs.iter_mut().for_each(|config| super::tls::switch_on(config, &directory));
+        }
         Ok(Sizing {
             durable: !filesystem.is_memory,
             filesystem: filesystem.name,
@@ -172,6 +176,8 @@ fn cluster(
                 client: address(replica),
                 federation: address(count + replica),
                 http: Some(http(replica)),
+                // A browser would warn of the demo's authority.
+                without_certificate: Some(WithoutCertificate::Loopback),
             },
             federation: FederationSection {
                 replicas: if count > 1 { peers.clone() } else { Vec::new() },
@@ -228,6 +234,13 @@ impl fmt::Display for Sizing {
         }
         let bytes_max = show_bytes(self.configs[0].log.bytes_max);
         writeln!(f, "  logs    up to {bytes_max} each; a full log answers `busy`")?;
+        match self.configs[0].tls() {
+            Some(_) => writeln!(
+                f,
+                "  TLS     between the replicas and for the load; this machine may also call without it"
+            )?,
+            None => writeln!(f, "  TLS     off")?,
+        }
         for config in &self.configs {
             writeln!(
                 f,

@@ -1,4 +1,4 @@
-//! Connections to peers, made off the cores: finding the address of a host name may block, and so may connecting.
+//! Connections to peers, made off the cores: finding the address of a host name may block, and so may a handshake.
 //!
 //! One thread for each peer that this replica dials, so that one that is gone holds up nobody else's. It hands a core
 //! connected sockets and wakes it.
@@ -6,40 +6,18 @@
 use std::fmt;
 use std::io;
 use std::net::{TcpStream, ToSocketAddrs};
-use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
+use assize_gate::Gate;
 use assize_node::Dial;
+use assize_tls::TlsError;
 use assize_wire::{CoreId, ReplicaId};
 use crossbeam_channel::{Receiver, Sender, unbounded};
 
+use super::{Arrival, Entrance};
 use crate::config::Address;
-
-/// How a dial ended.
-#[derive(Debug)]
-pub struct Dialed {
-    /// What was asked for.
-    pub dial: Dial,
-    /// The connected socket; or nobody is there, which the thread has said if it is news.
-    pub socket: Option<OwnedFd>,
-}
-
-/// Where a core takes in its dials, and how it is woken for them.
-pub struct DialEnd {
-    sender: Sender<Dialed>,
-    wake: Arc<dyn Fn() + Send + Sync>,
-}
-
-impl DialEnd {
-    /// The end that the threads have, and the one that the core has.
-    #[must_use]
-    pub fn new(wake: Arc<dyn Fn() + Send + Sync>) -> (DialEnd, Receiver<Dialed>) {
-        let (sender, receiver) = unbounded();
-        (DialEnd { sender, wake }, receiver)
-    }
-}
 
 /// Asks the threads that dial; each core has one.
 #[derive(Clone, Default)]
@@ -53,7 +31,12 @@ impl Dialer {
     ///
     /// # Errors
     /// The host has no thread left.
-    pub fn start(own: ReplicaId, replicas: &[Address], ends: Vec<DialEnd>) -> io::Result<Dialer> {
+    pub fn start(
+        own: ReplicaId,
+        replicas: &[Address],
+        gate: &Arc<Gate>,
+        ends: Vec<Entrance>,
+    ) -> io::Result<Dialer> {
         let ends = Arc::new(ends);
         let peer = |(index, address): (usize, &Address)| {
             let peer = ReplicaId(index as u8);
@@ -61,14 +44,14 @@ impl Dialer {
                 return Ok(None);
             }
             let (sender, requests) = unbounded();
-            let (address, ends) = (address.clone(), Arc::clone(&ends));
+            let (address, gate, ends) = (address.clone(), Arc::clone(gate), Arc::clone(&ends));
             let thread = thread::Builder::new().name(format!("dial-{peer}"));
-            thread.spawn(move || dial_all(peer, &address, &requests, &ends)).map(|_| Some(sender))
+            thread.spawn(move || dial_all(peer, &address, &requests, &gate, &ends)).map(|_| Some(sender))
         };
         Ok(Dialer { peers: replicas.iter().enumerate().map(peer).collect::<io::Result<_>>()? })
     }
 
-    /// Asks for a connection. The answer comes to the core's [`DialEnd`].
+    /// Asks for a connection. The answer comes to the core's [`Entrance`].
     ///
     /// # Panics
     /// When this replica does not dial that peer: the caller's own broken promise.
@@ -87,11 +70,25 @@ impl fmt::Debug for Dialer {
     }
 }
 
-fn dial_all(peer: ReplicaId, address: &Address, requests: &Receiver<(CoreId, Dial)>, ends: &[DialEnd]) {
+fn dial_all(
+    peer: ReplicaId,
+    address: &Address,
+    requests: &Receiver<(CoreId, Dial)>,
+    gate: &Arc<Gate>,
+    ends: &[Entrance],
+) {
+    gate.leave_pinned_cpus();
     // An operator is told when it begins and when it ends, not at each try.
     let mut unreachable = false;
     for (core, dial) in requests {
-        let connected = connect(address, dial.core_offset);
+        let connected = gate.dial(peer, || connect(address, dial.core_offset));
+        match connected.as_ref().err().and_then(TlsError::inside) {
+            Some(TlsError::Plain) => {
+                gate.trouble(format!("no TLS with replica {peer} at {address}: give it [tls], too"))
+            }
+            Some(why) => gate.trouble(format!("no TLS with replica {peer} at {address}: {why}")),
+            None => {}
+        }
         match &connected {
             Ok(_) if unreachable => {
                 tracing::info!(peer = peer.0, %address, "the replica can be reached again")
@@ -102,15 +99,12 @@ fn dial_all(peer: ReplicaId, address: &Address, requests: &Receiver<(CoreId, Dia
             _ => {}
         }
         unreachable = connected.is_err();
-        let end = &ends[usize::from(core.0)];
-        // A core that is gone needs no connection.
-        let _ = end.sender.send(Dialed { dial, socket: connected.ok() });
-        (end.wake)();
+        ends[usize::from(core.0)].deliver(Arrival::Dialed(dial, connected.ok()));
     }
 }
 
 /// Connects to any address of the host: the name may mean another than last time.
-fn connect(address: &Address, core_offset: u16) -> io::Result<OwnedFd> {
+fn connect(address: &Address, core_offset: u16) -> io::Result<TcpStream> {
     let address = address.of_core(core_offset.into());
     let address = address.ok_or_else(|| io::Error::other("the core's port is above 65535"))?;
     let mut last = io::Error::other("the name has no address");
@@ -120,7 +114,7 @@ fn connect(address: &Address, core_offset: u16) -> io::Result<OwnedFd> {
             Ok(stream) if stream.local_addr()? == stream.peer_addr()? => {
                 last = io::Error::from(io::ErrorKind::ConnectionRefused);
             }
-            Ok(stream) => return Ok(stream.into()),
+            Ok(stream) => return Ok(stream),
             Err(error) => last = error,
         }
     }

@@ -25,7 +25,6 @@ use io_uring::{EnterFlags, IoUring, squeue};
 /// User data begins with one of these; the rest is what it stands for.
 pub(super) const TAG_DISK: u8 = 1;
 pub(super) const TAG_WAKE: u8 = 2;
-pub(super) const TAG_ACCEPT: u8 = 3;
 pub(super) const TAG_RECEIVE: u8 = 4;
 pub(super) const TAG_SEND: u8 = 5;
 

@@ -1,10 +1,13 @@
 //! One socket of a core, a client's or a peer's: its buffers, and what is in flight on it.
 
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::io;
+use std::os::fd::AsRawFd;
+use std::sync::Arc;
 
+use assize_gate::Pass;
 use assize_node::{Again, ConnectionId, Core, Landing, LinkId};
+use assize_tls::Records;
 use io_uring::{opcode, squeue, types};
-use socket2::SockRef;
 
 use super::ring::{TAG_RECEIVE, TAG_SEND};
 
@@ -50,7 +53,8 @@ impl Owner {
 
 /// One socket. Its buffers' addresses are the kernel's while something is in flight.
 pub(super) struct Socket {
-    pub(super) descriptor: OwnedFd,
+    pub(super) pass: Arc<Pass>,
+    tls: Option<Box<Tls>>,
     pub(super) owner: Owner,
     /// Received and not consumed: `input[consumed..filled]`.
     input: Vec<u8>,
@@ -72,10 +76,19 @@ pub(super) struct Socket {
     pub(super) dead: bool,
 }
 
+/// With TLS the kernel sees only sealed bytes: it receives into `records`, and sends the socket's `output`.
+struct Tls {
+    records: Records,
+    /// What the core gave and is not sealed yet: `plain[sealed..]`.
+    plain: Vec<u8>,
+    sealed: usize,
+}
+
 impl Socket {
-    pub(super) fn new(descriptor: OwnedFd, owner: Owner) -> Socket {
+    pub(super) fn new(pass: Arc<Pass>, records: Option<Records>, owner: Owner) -> Socket {
         Socket {
-            descriptor,
+            pass,
+            tls: records.map(|records| Box::new(Tls { records, plain: Vec::new(), sealed: 0 })),
             owner,
             input: vec![0; INPUT_BYTES],
             filled: 0,
@@ -96,8 +109,33 @@ impl Socket {
         self.receiving || self.sending
     }
 
-    /// Takes in bytes that came, and gives them to the core if there are enough.
+    /// Takes in bytes that came.
     pub(super) fn take(&mut self, bytes: usize, core: &mut Core) {
+        match &mut self.tls {
+            Some(tls) => tls.records.handle_received(bytes),
+            None => self.take_plain(bytes, core),
+        }
+    }
+
+    /// Opens the records that are there, for as long as the core takes more. It comes before each receive (S11).
+    pub(super) fn open_records(&mut self, core: &mut Core) -> io::Result<()> {
+        while self.is_open()
+            && let Some(tls) = &mut self.tls
+        {
+            self.input.resize(self.input.len().max(self.needed).max(self.filled + 1), 0);
+            match tls
+                .records
+                .open(self.landing.as_mut().map_or(&mut self.input[self.filled..], Landing::rest))?
+            {
+                0 => break,
+                bytes => self.take_plain(bytes, core),
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives bytes to the core if there are enough.
+    fn take_plain(&mut self, bytes: usize, core: &mut Core) {
         if let Some(landing) = &mut self.landing {
             if landing.handle_received(bytes)
                 && let (Owner::Peer(id), Some(landing)) = (self.owner, self.landing.take())
@@ -142,9 +180,13 @@ impl Socket {
     /// The entry that receives what comes next.
     pub(super) fn receive_entry(&mut self, place: u32) -> squeue::Entry {
         self.receiving = true;
+        if let Some(tls) = &mut self.tls {
+            let space = tls.records.space();
+            return receive(&self.pass, space.as_mut_ptr(), space.len(), 0, place);
+        }
         if let Some(landing) = &mut self.landing {
             let rest = landing.rest();
-            return receive(&self.descriptor, rest.as_mut_ptr(), rest.len(), libc::MSG_WAITALL, place);
+            return receive(&self.pass, rest.as_mut_ptr(), rest.len(), libc::MSG_WAITALL, place);
         }
         if self.input.len() < self.needed {
             self.input.resize(self.needed, 0);
@@ -158,7 +200,7 @@ impl Socket {
             (self.input.len() - self.filled, 0)
         };
         let pointer = self.input[self.filled..].as_mut_ptr();
-        receive(&self.descriptor, pointer, room, flags, place)
+        receive(&self.pass, pointer, room, flags, place)
     }
 
     /// Takes in bytes that went.
@@ -171,13 +213,13 @@ impl Socket {
         if self.sent == self.output.len() {
             self.output.clear();
             self.sent = 0;
-            self.closing |= self.owner.take_bytes(core, &mut self.output);
+            self.fill_output(core);
         }
         if self.output.is_empty() {
             return None;
         }
         let rest = &self.output[self.sent..];
-        let descriptor = types::Fd(self.descriptor.as_raw_fd());
+        let descriptor = types::Fd(self.pass.socket.as_raw_fd());
         let entry = opcode::Send::new(descriptor, rest.as_ptr(), rest.len() as u32)
             .flags(libc::MSG_NOSIGNAL | libc::MSG_WAITALL)
             .build()
@@ -186,20 +228,41 @@ impl Socket {
         Some(entry)
     }
 
+    fn fill_output(&mut self, core: &mut Core) {
+        let Some(Tls { records, plain, sealed }) = self.tls.as_deref_mut() else {
+            self.closing |= self.owner.take_bytes(core, &mut self.output);
+            return;
+        };
+        if *sealed == plain.len() {
+            plain.clear();
+            *sealed = 0;
+            self.closing |= self.owner.take_bytes(core, plain);
+        }
+        let piece = &plain[*sealed..plain.len().min(*sealed + SEALED_AT_ONCE_BYTES)];
+        records.seal(piece, &mut self.output);
+        *sealed += piece.len();
+        if self.closing && piece.is_empty() {
+            records.close(&mut self.output);
+        }
+    }
+
     /// It is of no more use: ends an operation in flight, if there is one.
     pub(super) fn shut_down(&mut self) {
         self.dead = true;
         // An error says that it is down already.
-        let _ = SockRef::from(&self.descriptor).shutdown(std::net::Shutdown::Both);
+        let _ = self.pass.socket.shutdown(std::net::Shutdown::Both);
     }
 }
 
-fn receive(descriptor: &OwnedFd, to: *mut u8, bytes: usize, flags: i32, place: u32) -> squeue::Entry {
-    opcode::Recv::new(types::Fd(descriptor.as_raw_fd()), to, bytes as u32)
+fn receive(pass: &Pass, to: *mut u8, bytes: usize, flags: i32, place: u32) -> squeue::Entry {
+    opcode::Recv::new(types::Fd(pass.socket.as_raw_fd()), to, bytes as u32)
         .flags(flags)
         .build()
         .user_data(u64::from(TAG_RECEIVE) << 56 | u64::from(place))
 }
+
+/// Sealing more would hold the core up for over a millisecond.
+const SEALED_AT_ONCE_BYTES: usize = 4 << 20;
 
 /// What one connection may receive at once before a larger frame is announced.
 const INPUT_BYTES: usize = 16 << 10;

@@ -2,21 +2,23 @@
 //!
 //! Invariant: a socket and its buffers live until no operation on it is in flight; the kernel holds their addresses.
 
-use std::io;
-use std::os::fd::OwnedFd;
+use std::sync::Arc;
 
+use assize_gate::{Admitted, Pass, Port};
 use assize_node::LinkId;
 use assize_node::{ConnectionId, Core};
+use assize_tls::{Records, TlsError};
 use socket2::SockRef;
 
-use super::listener::{Acceptor, Audience, Listener};
+use super::Arrival;
 use super::ring::Ring;
 use super::socket::{Owner, Socket};
 
 /// All sockets of a core.
+#[derive(Default)]
 pub(super) struct Sockets {
-    clients: Acceptor,
-    peers: Acceptor,
+    /// Why TLS with a peer failed, until the process is told.
+    pub(super) peer_failure: Option<String>,
     places: Vec<Option<Socket>>,
     free: Vec<u32>,
     /// By the index of a connection: its place here.
@@ -28,50 +30,24 @@ pub(super) struct Sockets {
 }
 
 impl Sockets {
-    pub(super) fn new(clients: Listener, peers: Option<Listener>) -> Sockets {
-        Sockets {
-            clients: Acceptor::new(Audience::Clients, Some(clients)),
-            peers: Acceptor::new(Audience::Peers, peers),
-            places: Vec::new(),
-            free: Vec::new(),
-            by_connection: Vec::new(),
-            by_link: Vec::new(),
-            sending: 0,
-        }
-    }
-
     pub(super) fn is_sending(&self) -> bool {
         self.sending > 0
     }
 
-    pub(super) fn listen(&mut self, audience: Audience, ring: &mut Ring) -> io::Result<()> {
-        self.acceptor(audience).listen(ring)
-    }
-
-    pub(super) fn stop_accepting(&mut self) {
-        self.clients.stop();
-        self.peers.stop();
-    }
-
-    pub(super) fn accept(&mut self, audience: Audience, now: u64, core: &mut Core, ring: &mut Ring) {
-        for descriptor in self.acceptor(audience).accept(now, ring) {
-            let owner = match audience {
-                Audience::Clients => Owner::Client(core.handle_opened()),
-                Audience::Peers => Owner::Peer(core.handle_peer_accepted()),
-            };
-            self.open(descriptor, owner, ring);
-        }
-    }
-
-    /// When to call [`Sockets::handle_time`].
-    pub(super) fn next_due(&self) -> Option<u64> {
-        [self.clients.due(), self.peers.due()].into_iter().flatten().min()
-    }
-
-    /// Accepts again after a shortage.
-    pub(super) fn handle_time(&mut self, now: u64, ring: &mut Ring) {
-        self.clients.handle_time(now, ring);
-        self.peers.handle_time(now, ring);
+    /// Takes in a connection from another thread.
+    pub(super) fn arrive(&mut self, arrival: Arrival, core: &mut Core, ring: &mut Ring) {
+        let (link, Admitted { pass, records, proofs, .. }) = match arrival {
+            Arrival::Accepted(Port::Federation, admitted, _) => (core.handle_peer_accepted(), admitted),
+            Arrival::Accepted(_, Admitted { pass, records, caller, .. }, _) => {
+                return self.open(pass, records, Owner::Client(core.handle_opened(caller)), core, ring);
+            }
+            Arrival::Dialed(dial, Some(admitted)) => {
+                (core.handle_peer_dialed(dial.peer, dial.lane), admitted)
+            }
+            Arrival::Dialed(dial, None) => return core.handle_peer_dial_failed(dial.peer, dial.lane),
+        };
+        core.handle_peer_proofs(link, proofs);
+        self.open(pass, records, Owner::Peer(link), core, ring);
     }
 
     pub(super) fn received(&mut self, place: u32, result: i32, core: &mut Core, ring: &mut Ring) {
@@ -84,7 +60,7 @@ impl Sockets {
         if result > 0 {
             socket.take(result as usize, core);
         }
-        self.receive(place, ring);
+        self.receive(place, core, ring);
     }
 
     pub(super) fn sent(&mut self, place: u32, result: i32, core: &mut Core, ring: &mut Ring) {
@@ -105,7 +81,7 @@ impl Sockets {
             any = true;
             let place = self.by_connection[id.index as usize];
             self.socket(place).give(core);
-            self.receive(place, ring);
+            self.receive(place, core, ring);
         }
         any
     }
@@ -121,8 +97,15 @@ impl Sockets {
     }
 
     /// Takes a connected socket in.
-    pub(super) fn open(&mut self, descriptor: OwnedFd, owner: Owner, ring: &mut Ring) {
-        let options = SockRef::from(&descriptor);
+    fn open(
+        &mut self,
+        pass: Arc<Pass>,
+        records: Option<Records>,
+        owner: Owner,
+        core: &mut Core,
+        ring: &mut Ring,
+    ) {
+        let options = SockRef::from(&pass.socket);
         // Both are advice: a socket without them still works, and a dead one shows at its first use.
         let _ = options.set_tcp_nodelay(true);
         let _ = options.set_keepalive(true);
@@ -130,7 +113,7 @@ impl Sockets {
             self.places.push(None);
             self.places.len() as u32 - 1
         });
-        self.places[place as usize] = Some(Socket::new(descriptor, owner));
+        self.places[place as usize] = Some(Socket::new(pass, records, owner));
         let (places, index) = match owner {
             Owner::Client(id) => (&mut self.by_connection, id.index as usize),
             Owner::Peer(id) => (&mut self.by_link, id.index as usize),
@@ -139,7 +122,7 @@ impl Sockets {
             places.resize(index + 1, u32::MAX);
         }
         places[index] = place;
-        self.receive(place, ring);
+        self.receive(place, core, ring);
     }
 
     fn flush_place(&mut self, place: u32, owner: Owner, core: &mut Core, ring: &mut Ring) {
@@ -157,8 +140,17 @@ impl Sockets {
         self.send(place, core, ring);
     }
 
-    fn receive(&mut self, place: u32, ring: &mut Ring) {
+    fn receive(&mut self, place: u32, core: &mut Core, ring: &mut Ring) {
         let socket = self.socket(place);
+        if let Err(error) = socket.open_records(core) {
+            // In TLS 1.3 a dialer hears only now that its certificate was refused.
+            if let (Owner::Peer(_), Some(why), Ok(peer)) =
+                (socket.owner, TlsError::inside(&error), socket.pass.socket.peer_addr())
+            {
+                self.peer_failure = Some(format!("no TLS with the replica at {}: {why}", peer.ip()));
+            }
+            return self.end(place, core);
+        }
         if !socket.is_open() {
             return;
         }
@@ -193,13 +185,6 @@ impl Sockets {
         match &mut self.places[place as usize] {
             Some(socket) => socket,
             None => panic!("an operation on place {place}, where no socket is"),
-        }
-    }
-
-    fn acceptor(&mut self, audience: Audience) -> &mut Acceptor {
-        match audience {
-            Audience::Clients => &mut self.clients,
-            Audience::Peers => &mut self.peers,
         }
     }
 }

@@ -134,6 +134,10 @@ pub enum Canary {
     OldSenderTaken,
     /// K2: a start forgets how far the sources are.
     TakenNotRestored,
+    /// S8: a private key is answered to every identity.
+    NameNotHashed,
+    /// S9: an identity's retry of a key that is not private reads `conflict`.
+    SharedKeyMissed,
 }
 
 impl Canary {
@@ -202,6 +206,8 @@ impl Canary {
         Canary::GapTaken,
         Canary::OldSenderTaken,
         Canary::TakenNotRestored,
+        Canary::NameNotHashed,
+        Canary::SharedKeyMissed,
     ];
 }
 

@@ -42,6 +42,16 @@ impl<'a> PublishedStripe<'a> {
         self.outcomes.len() + self.annex.touched.len() + self.annex.submitters.len()
     }
 
+    /// Leaves out parts of the annex until the body has at most so many bytes. The submitters go last.
+    pub fn shrink_to(&mut self, bytes: usize) {
+        if self.body_bytes() > bytes {
+            self.annex.touched = &[];
+        }
+        if self.body_bytes() > bytes {
+            self.annex.submitters = &[];
+        }
+    }
+
     /// The entry's header, to be followed by the outcomes' bytes.
     #[must_use]
     pub fn header(&self) -> [u8; PUBLISHED_HEADER_BYTES] {

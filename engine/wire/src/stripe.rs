@@ -1,4 +1,4 @@
-//! The layout of a stripe: a 48-byte header, then its events one after the other.
+//! The layout of a stripe: a 48-byte header, its events one after the other, and who submitted them.
 //!
 //! Ballot and counter stand in the header, so that no two stripes have the same bytes, and so the same identity.
 
@@ -32,6 +32,12 @@ impl StripeHead {
     /// The header's bytes.
     #[must_use]
     pub fn encode(&self) -> [u8; STRIPE_HEADER_BYTES] {
+        self.encode_with_submitters(0)
+    }
+
+    /// The same for a stripe that ends with a list of submitters of this length.
+    #[must_use]
+    pub fn encode_with_submitters(&self, submitters_bytes: usize) -> [u8; STRIPE_HEADER_BYTES] {
         let header = StripeHeader {
             magic: U32::new(MAGIC),
             version: U16::new(VERSION),
@@ -41,7 +47,8 @@ impl StripeHead {
             home_mask: U64::new(self.home_mask),
             events: U32::new(self.events),
             events_bytes: U32::new(self.events_bytes),
-            reserved: [0; 8],
+            submitters_bytes: U32::new(submitters_bytes as u32),
+            reserved: [0; 4],
         };
         let mut bytes = [0; STRIPE_HEADER_BYTES];
         bytes.copy_from_slice(header.as_bytes());
@@ -54,6 +61,8 @@ impl StripeHead {
 pub struct Stripe<'a> {
     /// Its header.
     pub head: StripeHead,
+    /// See [`crate::submitters`].
+    pub submitters: &'a [u8],
     events: &'a [u8],
 }
 
@@ -68,7 +77,7 @@ impl<'a> Stripe<'a> {
         }
         let (header, events) = StripeHeader::ref_from_prefix(bytes)
             .map_err(|_| StripeError::Truncated { bytes: bytes.len() })?;
-        if header.magic.get() != MAGIC || header.version.get() != VERSION || header.reserved != [0; 8] {
+        if header.magic.get() != MAGIC || header.version.get() != VERSION || header.reserved != [0; 4] {
             return Err(StripeError::NotAStripe { magic: header.magic.get(), version: header.version.get() });
         }
         let head = StripeHead {
@@ -85,10 +94,12 @@ impl<'a> Stripe<'a> {
         if head.events as usize > STRIPE_EVENTS_MAX {
             return Err(StripeError::TooManyEvents { events: head.events });
         }
-        if head.events_bytes as usize != events.len() {
-            return Err(StripeError::LengthMismatch { named: head.events_bytes, found: events.len() });
+        let named = head.events_bytes.saturating_add(header.submitters_bytes.get());
+        if named as usize != events.len() {
+            return Err(StripeError::LengthMismatch { named, found: events.len() });
         }
-        Ok(Stripe { head, events })
+        let (events, submitters) = events.split_at(head.events_bytes as usize);
+        Ok(Stripe { head, submitters, events })
     }
 
     /// Its events in order, exactly `head.events` items. Once one cannot be read, where the next begins is
@@ -207,7 +218,8 @@ struct StripeHeader {
     home_mask: U64,
     events: U32,
     events_bytes: U32,
-    reserved: [u8; 8],
+    submitters_bytes: U32,
+    reserved: [u8; 4],
 }
 
 /// Bytes of the header; the first event begins there.

@@ -11,6 +11,7 @@ use assize_wire::outcome::Status;
 use assize_wire::routing::body_hash;
 use assize_wire::source::{COMMAND_VERSION, Command, SourceId};
 use assize_wire::stripe::{STRIPE_HEADER_BYTES, Stripe};
+use assize_wire::submitters::{self, Submitter};
 use assize_wire::version::ENGINE;
 use assize_wire::{DomainId, LogicVersions, ShardId};
 
@@ -25,7 +26,10 @@ struct Read<'a> {
     event: Event<'a>,
     offset: u32,
     hash: u64,
+    /// The hash of its body as a new key records it.
     body: u64,
+    /// The other seed under which its submitter may have recorded the key (S9).
+    other_seed: u64,
 }
 
 impl Rules {
@@ -48,8 +52,8 @@ impl Rules {
             }
         }
         let stripe = Stripe::parse((*bytes).as_ref()).ok();
-        let events = match stripe.filter(|stripe| stripe.head.events == named.events) {
-            Some(stripe) => stripe.events(),
+        let stripe = match stripe.filter(|stripe| stripe.head.events == named.events) {
+            Some(stripe) => stripe,
             // Not the stripe that was ordered: as many unreadable events as the manifest counted, on every replica.
             None => {
                 plan.steps.resize(named.events as usize, Step::UNREADABLE);
@@ -57,15 +61,19 @@ impl Rules {
             }
         };
         let mut offset = STRIPE_HEADER_BYTES as u32;
-        let mut events = events.fuse();
+        let seeds = submitters::runs(stripe.submitters)
+            .flat_map(|(by, events)| core::iter::repeat_n(self.seeds(by), events));
+        let mut events = stripe.events().zip(seeds).fuse();
         let mut block: [Option<Read<'_>>; BLOCK_EVENTS] = [None; BLOCK_EVENTS];
         loop {
             let mut count = 0;
-            for (read, event) in block.iter_mut().zip(&mut events) {
+            for (read, (event, (seed, other_seed))) in block.iter_mut().zip(&mut events) {
                 *read = event.ok().map(|event| {
                     let (hash, at) = (warden.hash(event.key()), offset);
                     offset += event.bytes().len() as u32;
-                    Read { event, offset: at, hash, body: body_hash(&event, self.body_seed) }
+                    // A source belongs to whoever opened it last, and its duplicates have no response.
+                    let seed = if event.number().is_some() { self.body_seed } else { seed };
+                    Read { event, offset: at, hash, body: body_hash(&event, seed), other_seed }
                 });
                 count += 1;
             }
@@ -88,6 +96,12 @@ impl Rules {
         }
     }
 
+    /// The seed under which a submitter's new keys are recorded, and the other one that it is answered under (S8, S9).
+    fn seeds(&self, by: Submitter) -> (u64, u64) {
+        let (own, shared) = (by.body_seed(self.body_seed), self.body_seed);
+        if by.private_keys && !canary::armed(Canary::NameNotHashed) { (own, shared) } else { (shared, own) }
+    }
+
     fn decide(
         &self,
         read: &Read<'_>,
@@ -108,7 +122,14 @@ impl Rules {
                     }
                     Decision::Duplicate(first)
                 }
-                Look::Conflict => Decision::Conflict,
+                Look::Conflict => {
+                    match warden.look(read.hash, key, body_hash(&read.event, read.other_seed)) {
+                        Look::Duplicate(first) if !canary::armed(Canary::SharedKeyMissed) => {
+                            Decision::Duplicate(first)
+                        }
+                        _ => Decision::Conflict,
+                    }
+                }
                 Look::Absent(vacancy) => {
                     return self.decide_absent(read, step, vacancy, plan, warden, entities, mask);
                 }

@@ -96,6 +96,11 @@ impl EntityRef {
 }
 
 impl Plan {
+    /// The list with which its stripe ends (S7).
+    pub(crate) fn submitters(&self) -> &[u8] {
+        assize_wire::stripe::Stripe::parse((*self.bytes).as_ref()).map_or(&[], |stripe| stripe.submitters)
+    }
+
     pub(crate) fn new(
         ordered: Arc<OrderedSlot>,
         bytes: StripeBytes,

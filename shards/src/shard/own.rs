@@ -302,7 +302,7 @@ impl Shard {
             duplicate_responses,
             evaluated,
             touched,
-            submitters: alloc::vec::Vec::new(),
+            submitters: plan.submitters().to_vec(),
         });
         let outbox = &mut self.outbox;
         plan.loans.take_returns(slot, |home, returned| {

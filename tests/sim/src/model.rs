@@ -9,6 +9,7 @@ use assize_domain::EngineReason;
 use assize_wire::event::Event;
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::stripe::Stripe;
+use assize_wire::submitters::{self, Submitter};
 use assize_wire::version::ENGINE;
 use assize_wire::{Control, EngineVersion, EntityId, EventKey, Hash, Position, ShardId, Slot};
 
@@ -41,6 +42,8 @@ pub struct Ran {
     pub digest: Hash,
     /// The outcomes, encoded.
     pub outcomes: Vec<u8>,
+    /// Who submitted the events.
+    pub submitters: Vec<u8>,
 }
 
 /// The accounts after a stripe.
@@ -92,6 +95,7 @@ struct Warden {
 
 struct Recorded {
     body: Vec<u8>,
+    by: Submitter,
     time: u64,
     ended: Ended,
 }
@@ -217,7 +221,7 @@ impl Model {
         }
         let mut outcomes = Vec::new();
         let stripe = Stripe::parse(bytes).unwrap();
-        for (index, event) in stripe.events().enumerate() {
+        for (index, (event, by)) in stripe.events().zip(submitters::each(stripe.submitters)).enumerate() {
             let event = event.unwrap();
             let position = Position { slot, shard, index: index as u32 };
             assert_eq!(
@@ -225,7 +229,7 @@ impl Model {
                 shard,
                 "an event in another shard's stripe"
             );
-            let (ended, changes) = self.submit(&event, time, position);
+            let (ended, changes) = self.submit(&event, by, time, position);
             let duplicate = ended.status == Status::Duplicate && event.number().is_none();
             let mut encoded = Vec::new();
             Outcome {
@@ -250,7 +254,10 @@ impl Model {
             }
             self.ended.insert(position, ended);
         }
-        self.ran.insert((slot, shard), Ran { digest: Hash::of(&digested), outcomes });
+        self.ran.insert(
+            (slot, shard),
+            Ran { digest: Hash::of(&digested), outcomes, submitters: stripe.submitters.to_vec() },
+        );
     }
 
     fn snapshot(&mut self, slot: Slot, shard: ShardId) {
@@ -261,6 +268,7 @@ impl Model {
     fn submit(
         &mut self,
         event: &Event<'_>,
+        by: Submitter,
         time: u64,
         position: Position,
     ) -> (Ended, Vec<(u128, Option<u64>)>) {
@@ -276,7 +284,8 @@ impl Model {
         let nothing = |status, reason: u16| (ended(key, status, reason, position, &[]), Vec::new());
         let warden = &self.warden[usize::from(position.shard.0)];
         if let Some(seen) = warden.live.get(&key) {
-            return match seen.body == event.body() {
+            let is_its = !seen.by.private_keys || seen.by.name() == by.name();
+            return match is_its && seen.body == event.body() {
                 true => (Ended { status: Status::Duplicate, ..seen.ended.clone() }, Vec::new()),
                 false => nothing(Status::Conflict, 0),
             };
@@ -299,7 +308,7 @@ impl Model {
             return nothing(Status::Full, 0);
         }
         let (ended, changes) = self.apply(key, &op, position);
-        let recorded = Recorded { body: event.body().to_vec(), time, ended: ended.clone() };
+        let recorded = Recorded { body: event.body().to_vec(), by, time, ended: ended.clone() };
         let warden = &mut self.warden[usize::from(position.shard.0)];
         warden.live.insert(key, recorded);
         warden.recorded.push_back((time, key));

@@ -38,6 +38,8 @@ pub struct Stored {
     pub digest: Hash,
     /// The outcomes, encoded.
     pub outcomes: Vec<u8>,
+    /// Who submitted the events.
+    pub submitters: Vec<u8>,
 }
 
 /// An accept record as it was handed to the disk.
@@ -387,7 +389,13 @@ impl Recorder {
                 while !rest.is_empty() {
                     let (stripe, after) = PublishedStripe::parse(rest).expect("a chunk of published stripes");
                     let PublishedStripe { slot, digest, outcomes, .. } = stripe;
-                    self.stored.push_back(Stored { slot, shard, digest, outcomes: outcomes.to_vec() });
+                    self.stored.push_back(Stored {
+                        slot,
+                        shard,
+                        digest,
+                        outcomes: outcomes.to_vec(),
+                        submitters: stripe.annex.submitters.to_vec(),
+                    });
                     rest = after;
                 }
             }

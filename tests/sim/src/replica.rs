@@ -467,6 +467,7 @@ impl Replica {
                 Output::Alarm(alarm) => self.alarmed(&alarm),
                 Output::Peer(notice) => self.noticed(notice),
                 other @ (Output::Refused(_)
+                | Output::Denied(_)
                 | Output::ClockContradicted(_)
                 | Output::ClocksApart(_)
                 | Output::ClocksTogether

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use assize_node::access::Caller;
 use assize_node::{Again, ConnectionId};
 
 use crate::replica::Replica;
@@ -27,8 +28,13 @@ pub(crate) struct Socket {
 impl Replica {
     /// A client connects to a core.
     pub fn connect(&mut self, core: usize) -> usize {
+        self.connect_as(core, Caller::trusted([127, 0, 0, 1].into()))
+    }
+
+    /// A client connects that has proved who it is.
+    pub fn connect_as(&mut self, core: usize, caller: Caller) -> usize {
         self.touch(core);
-        let id = self.cores[core].handle_opened();
+        let id = self.cores[core].handle_opened(caller);
         self.sockets.push(Socket {
             core,
             id,

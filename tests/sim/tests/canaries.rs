@@ -51,6 +51,8 @@ const CAUGHT: &[Row] = &[
 const CAUGHT_IN_A_CLUSTER: &[(Canary, &[&str])] = &[
     (Canary::LogicNotRestored, &["outputs", "copies", "assertion"]),
     (Canary::ActivateUncompared, &["compared"]),
+    (Canary::NameNotHashed, &["outputs"]),
+    (Canary::SharedKeyMissed, &["outputs"]),
     (Canary::GapTaken, &["outputs"]),
     (Canary::OldSenderTaken, &["outputs"]),
     (Canary::TakenNotRestored, &["outputs", "copies", "compared", "exactly once", "assertion", "liveness"]),
@@ -167,6 +169,7 @@ fn is_wanted(canary: Canary) -> bool {
 
 /// What a fault needs to show is made likely.
 fn provoke(canary: Canary, mut options: ClusterOptions) -> ClusterOptions {
+    options.identities = matches!(canary, Canary::NameNotHashed | Canary::SharedKeyMissed);
     options.senders = matches!(canary, Canary::GapTaken | Canary::OldSenderTaken | Canary::TakenNotRestored);
     if canary == Canary::DamageHidden {
         options.faults.damage_percent = 100;

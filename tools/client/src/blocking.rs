@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use assize_domain::DomainRegistry;
+use assize_tls::Identity;
 use assize_wire::limits::READ_ENTITIES_MAX;
 use assize_wire::message::{EntityRef, Welcome};
 use assize_wire::{DomainId, EntityId, EventKey, ReplicaId, StreamTime};
@@ -12,7 +13,7 @@ use assize_wire::{DomainId, EntityId, EventKey, ReplicaId, StreamTime};
 use crate::clock::Tick;
 use crate::core::{Core, check_lengths};
 use crate::dependencies::bundled_domains;
-use crate::error::ClientError;
+use crate::error::{ClientError, SessionError};
 use crate::event::{AnswerOwned, Completion, EntityRead, NewEvent, Outcome, Ticket};
 use crate::finder::{FinderCounts, SiteId};
 use crate::options::Options;
@@ -31,14 +32,27 @@ pub struct Client {
 
 impl Client {
     /// Connects to the cluster whose replicas are at `addresses` (`host:port`, names allowed; one or more of them).
-    /// Done when the first welcomes us; which of them leads is found out meanwhile.
+    /// Done when the first welcomes us; which of them leads is found out meanwhile. It speaks TLS if the environment
+    /// variable `ASSIZE_IDENTITY` names an [`Identity`].
     ///
     /// # Errors
     /// [`ClientError::Address`], [`ClientError::NotConnected`] after `options.connect_timeout`, or
     /// [`ClientError::Refused`] when the replica is not one that this client can use.
     pub fn connect<A: AsRef<str>>(addresses: &[A], options: Options) -> Result<Client, ClientError> {
+        Client::connect_as(addresses, options, identity_of_environment()?)
+    }
+
+    /// The same over TLS as this identity, or without TLS, whatever the environment says.
+    ///
+    /// # Errors
+    /// As [`Client::connect`].
+    pub fn connect_as<A: AsRef<str>>(
+        addresses: &[A],
+        options: Options,
+        identity: Option<Identity>,
+    ) -> Result<Client, ClientError> {
         let names: Vec<String> = addresses.iter().map(|address| address.as_ref().to_owned()).collect();
-        let mut client = Client::new(Sites::new(&names)?, options)?;
+        let mut client = Client::new(Sites::new(&names)?.with_identity(identity), options)?;
         let until = client.shell.now().after(client.options.connect_timeout);
         while client.core.welcome().is_none() {
             if let Some(error) = client.shell.refused() {
@@ -47,7 +61,7 @@ impl Client {
             if client.shell.now() >= until {
                 return Err(ClientError::NotConnected {
                     waited: client.options.connect_timeout,
-                    last: client.shell.last,
+                    last: client.shell.last(),
                 });
             }
             client.shell.turn(&mut client.core, until)?;
@@ -62,7 +76,19 @@ impl Client {
     /// # Errors
     /// [`ClientError::Poll`]
     pub fn of_replicas(addresses: &[Option<SocketAddr>], options: Options) -> Result<Client, ClientError> {
-        Client::new(Sites::told(addresses), options)
+        Client::of_replicas_as(addresses, options, identity_of_environment()?)
+    }
+
+    /// The same over TLS as this identity, or without TLS, whatever the environment says.
+    ///
+    /// # Errors
+    /// [`ClientError::Poll`]
+    pub fn of_replicas_as(
+        addresses: &[Option<SocketAddr>],
+        options: Options,
+        identity: Option<Identity>,
+    ) -> Result<Client, ClientError> {
+        Client::new(Sites::told(addresses).with_identity(identity), options)
     }
 
     fn new(sites: Sites, options: Options) -> Result<Client, ClientError> {
@@ -167,7 +193,14 @@ impl Client {
         let mut done: Vec<Option<Completion>> = vec![None; tickets.len()];
         let (mut missing, mut others) = (tickets.len(), Vec::new());
         while missing > 0 && self.shell.now() < until {
-            self.shell.turn(&mut self.core, until)?;
+            if let Err(error) = self.shell.turn(&mut self.core, until) {
+                tickets.iter().for_each(|ticket| self.core.forget(*ticket));
+                others.extend(
+                    std::iter::from_fn(|| self.core.poll_completion()).filter(|done| done.ticket < first),
+                );
+                self.core.return_completions(others);
+                return Err(error);
+            }
             while let Some(completion) = self.core.poll_completion() {
                 // Tickets of one call are consecutive; earlier ones belong to `enqueue` and wait for `poll`.
                 match completion.ticket.0.checked_sub(first.0).map(|at| at as usize) {
@@ -248,7 +281,7 @@ impl Client {
     /// enqueued stays so until its answer or its deadline.
     ///
     /// # Errors
-    /// [`ClientError::Poll`]
+    /// [`ClientError::Poll`]; [`ClientError::Refused`] while something is enqueued for which the right is missing.
     pub fn poll(&mut self, timeout: Duration) -> Result<Vec<Completion>, ClientError> {
         let mut until = self.shell.now().after(timeout);
         loop {
@@ -309,7 +342,7 @@ impl Client {
                 self.core.forget_read(number);
                 return Err(self.timed_out(missing, Vec::new()));
             }
-            self.shell.turn(&mut self.core, until)?;
+            self.shell.turn(&mut self.core, until).inspect_err(|_| self.core.forget_read(number))?;
         }
     }
 
@@ -317,10 +350,15 @@ impl Client {
         ClientError::TimedOut {
             waited: self.options.call_timeout,
             unanswered,
-            last: self.shell.last.clone(),
+            last: self.shell.last(),
             completions,
         }
     }
+}
+
+fn identity_of_environment() -> Result<Option<Identity>, ClientError> {
+    Identity::chosen(None)
+        .map_err(|error| ClientError::Refused(SessionError::denied(format!("ASSIZE_IDENTITY: {error}"))))
 }
 
 /// Random keys, drawn from the system in pages: a call for each would cost more than the rest of sending an event.

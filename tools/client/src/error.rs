@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use assize_wire::event::EventError;
 use assize_wire::frame::{FrameError, FrameKind};
-use assize_wire::message::{MessageError, Refused};
+use assize_wire::message::{MessageError, Refused, RefusedCode};
 
 use crate::event::Completion;
 
@@ -38,6 +38,19 @@ pub enum SessionError {
     OtherCluster,
 }
 
+impl SessionError {
+    /// A certificate is wrong. It takes the form of a refusal, so that this enum stays as it was released.
+    pub(crate) fn denied(text: String) -> SessionError {
+        SessionError::Refused(Refused { code: RefusedCode::Denied, retry_after_us: 0, text })
+    }
+
+    /// Whether a certificate is wrong or a right is missing.
+    #[must_use]
+    pub fn is_denied(&self) -> bool {
+        matches!(self, SessionError::Refused(Refused { code: RefusedCode::Denied, .. }))
+    }
+}
+
 impl fmt::Display for SessionError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -52,6 +65,7 @@ impl fmt::Display for SessionError {
             SessionError::TooManyAnswers { number } => {
                 write!(f, "the replica answered more of request {number} than was open")
             }
+            SessionError::Refused(refused) if self.is_denied() => f.write_str(&refused.text),
             SessionError::Refused(refused) => write!(f, "refused ({:?}): {}", refused.code, refused.text),
             SessionError::OtherCluster => f.write_str("the replica belongs to another cluster"),
         }
@@ -77,7 +91,8 @@ pub enum ClientError {
         /// What the last attempt met.
         last: String,
     },
-    /// The replica cannot serve this client, now or later: another cluster, another protocol.
+    /// The replica cannot serve this client, now or later: another cluster, another protocol, a wrong certificate or a
+    /// missing right. Events of the call that were sent before may have taken effect.
     Refused(SessionError),
     /// The call's time is over. Its events' fate is open: `completions` holds what was answered, and only the same
     /// keys with the same deadlines are safe to submit again.
@@ -118,6 +133,7 @@ impl fmt::Display for ClientError {
                 f,
                 "no replica answered within {waited:?}; the last attempt: {last}. Is `assize serve` running there?"
             ),
+            ClientError::Refused(error) if error.is_denied() => error.fmt(f),
             ClientError::Refused(error) => write!(f, "the replica cannot serve this client: {error}"),
             ClientError::TimedOut { waited, unanswered, last, .. } => {
                 write!(

@@ -25,6 +25,7 @@ mod sites;
 mod source;
 mod unfinished;
 
+pub use assize_tls::{Identity, Stream, TlsError};
 pub use blocking::Client;
 pub use clock::{StreamClock, Tick};
 pub use core::{Core, LaneAction, LaneId};

@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use assize_tls::{Stream, TlsError};
+use assize_wire::message::RefusedCode::{BadFrame, Denied, OtherCluster};
 use mio::net::TcpStream;
 use mio::{Events, Interest, Poll, Token};
 
@@ -23,13 +25,17 @@ pub(super) struct Shell {
     /// Somebody called [`Waker::wake`], and no [`crate::Client::poll`] has ended for it yet.
     pub woken: bool,
     events: Events,
-    streams: Vec<Option<TcpStream>>,
+    streams: Vec<Option<Stream<TcpStream>>>,
     pub sites: Sites,
     start: Instant,
     /// What the last failed attempt met, for people.
-    pub last: String,
+    last: String,
     /// For each site why it refused us for good, if it did.
     refused: Vec<Option<SessionError>>,
+    /// For each site whether the last attempt failed.
+    failed: Vec<bool>,
+    /// The leader has denied a request in this turn.
+    denied: Option<SessionError>,
 }
 
 impl Shell {
@@ -45,6 +51,8 @@ impl Shell {
             start: Instant::now(),
             last: String::new(),
             refused: vec![None; sites.count()],
+            failed: vec![false; sites.count()],
+            denied: None,
             sites,
         })
     }
@@ -64,9 +72,20 @@ impl Shell {
         self.sites.count()
     }
 
-    /// Why no replica will ever serve us, if all have refused us for good.
+    /// Why no replica will ever serve us, if all have refused us for good. An address where nobody listens does not hold
+    /// up a refusal of who we are: `localhost` often has one.
     pub(super) fn refused(&self) -> Option<&SessionError> {
-        self.refused.iter().all(Option::is_some).then(|| self.refused.first()?.as_ref()).flatten()
+        let mut refusals = self.refused.iter().flatten();
+        if self.refused.iter().all(Option::is_some) {
+            return refusals.next();
+        }
+        let is_about_us = |error: &&SessionError| matches!(error, SessionError::Refused(refused) if refused.code != OtherCluster);
+        refusals.find(is_about_us).filter(|_| self.failed.iter().all(|failed| *failed))
+    }
+
+    /// What went wrong last. A refusal says more than the lost connections after it.
+    pub(super) fn last(&self) -> String {
+        self.refused.iter().flatten().next().map_or_else(|| self.last.clone(), ToString::to_string)
     }
 
     pub(super) fn now(&self) -> Tick {
@@ -100,6 +119,15 @@ impl Shell {
             self.read(core, lane);
             self.write(core, lane);
         }
+        if let Some(denied) = self.denied.take() {
+            // Another lane may carry a part of the same call, and its refusal must not fail the next call.
+            for lane in self.sites.count()..self.streams.len() {
+                if self.streams[lane].is_some() {
+                    self.close(core, LaneId(lane));
+                }
+            }
+            return Err(ClientError::Refused(denied));
+        }
         core.handle_timeout(self.now());
         for lane in (0..self.streams.len()).map(LaneId) {
             self.write(core, lane);
@@ -112,17 +140,17 @@ impl Shell {
         let connected = address.and_then(TcpStream::connect).and_then(|mut stream| {
             let interest = Interest::READABLE | Interest::WRITABLE;
             self.poll.registry().register(&mut stream, Token(lane.0), interest)?;
-            Ok(stream)
+            self.sites.stream(to.0, stream)
         });
         match connected {
             Ok(stream) => {
                 // Small requests must not wait for the acknowledgement of earlier ones; a socket that cannot be told
                 // so still works.
-                let _ = stream.set_nodelay(true);
+                let _ = stream.socket.set_nodelay(true);
                 self.streams[lane.0] = Some(stream);
                 core.handle_connected(lane, now);
             }
-            Err(error) => self.lose(core, lane, error.to_string()),
+            Err(error) => self.fail(core, lane, &error),
         }
     }
 
@@ -148,11 +176,14 @@ impl Shell {
                         self.note_refusal(lane, error);
                         return self.lose(core, lane, why);
                     }
+                    if lane.0 < self.sites.count() {
+                        (self.refused[lane.0], self.failed[lane.0]) = (None, false);
+                    }
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == io::ErrorKind::NotConnected => return,
-                Err(error) => return self.lose(core, lane, error.to_string()),
+                Err(error) => return self.fail(core, lane, &error),
             }
         }
     }
@@ -171,9 +202,17 @@ impl Shell {
                 {
                     return;
                 }
-                Err(error) => return self.lose(core, lane, error.to_string()),
+                Err(error) => return self.fail(core, lane, &error),
             }
         }
+    }
+
+    fn fail(&mut self, core: &mut Core, lane: LaneId, error: &io::Error) {
+        if TlsError::inside(error).is_some() && lane.0 < self.sites.count() {
+            let site = self.sites.name(SiteId(lane.0));
+            self.note_refusal(lane, SessionError::denied(format!("{site}: {error}")));
+        }
+        self.lose(core, lane, error.to_string());
     }
 
     /// A lane's connection failed.
@@ -182,19 +221,21 @@ impl Shell {
         self.last = why;
         core.handle_lost(lane, self.now());
         if lane.0 < self.sites.count() {
+            self.failed[lane.0] = true;
             self.sites.handle_unreachable();
         }
     }
 
     fn note_refusal(&mut self, lane: LaneId, error: SessionError) {
-        use assize_wire::message::RefusedCode::{BadFrame, OtherCluster};
         let for_good = match &error {
             SessionError::OtherCluster => true,
-            SessionError::Refused(refused) => matches!(refused.code, OtherCluster | BadFrame),
+            SessionError::Refused(refused) => matches!(refused.code, OtherCluster | BadFrame | Denied),
             _ => false,
         };
         if for_good && let Some(refused) = self.refused.get_mut(lane.0) {
             *refused = Some(error);
+        } else if error.is_denied() {
+            self.denied = Some(error);
         }
     }
 }

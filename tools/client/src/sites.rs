@@ -4,6 +4,8 @@ use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
+use assize_tls::{Identity, Protocol, Stream};
+
 use crate::error::ClientError;
 use crate::finder::SiteId;
 
@@ -13,6 +15,7 @@ use crate::finder::SiteId;
 pub struct Sites {
     sites: Vec<Site>,
     resolved: Instant,
+    identity: Option<Identity>,
 }
 
 #[derive(Clone, Debug)]
@@ -50,13 +53,38 @@ impl Sites {
                 source: io::Error::new(io::ErrorKind::InvalidInput, "no address"),
             }));
         }
-        Ok(Sites { sites, resolved: Instant::now() })
+        Ok(Sites { sites, resolved: Instant::now(), identity: None })
     }
 
     /// One for each address; those that are not known yet are told later.
     pub(crate) fn told(addresses: &[Option<SocketAddr>]) -> Sites {
         let sites = addresses.iter().map(|address| Site { name: None, address: *address }).collect();
-        Sites { sites, resolved: Instant::now() }
+        Sites { sites, resolved: Instant::now(), identity: None }
+    }
+
+    /// The same sites, reached over TLS as this identity, or without TLS.
+    #[must_use]
+    pub fn with_identity(self, identity: Option<Identity>) -> Sites {
+        Sites { identity, ..self }
+    }
+
+    /// What to read and write on a socket to a site. With TLS the replica must prove the host as it was given.
+    ///
+    /// # Errors
+    /// No certificate can name that host.
+    pub fn stream<S: io::Read + io::Write>(&self, site: SiteId, socket: S) -> io::Result<Stream<S>> {
+        let Some(identity) = &self.identity else { return Ok(Stream::plain(socket)) };
+        let name = self.name(site);
+        Stream::tls(socket, identity, (site.0, name.rsplit_once(':').unwrap_or_default().0), Protocol::Client)
+    }
+
+    /// A site's `host:port`, as it was given.
+    pub(crate) fn name(&self, site: SiteId) -> String {
+        let Site { name, address } = &self.sites[site.0];
+        name.as_ref()
+            .map(|(name, _)| name.clone())
+            .or(address.map(|address| address.to_string()))
+            .unwrap_or_default()
     }
 
     /// A site is there from now on.

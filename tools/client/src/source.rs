@@ -10,7 +10,10 @@ use assize_wire::routing::Routing;
 use assize_wire::source::Command;
 
 use crate::sender::{Sender, SourceError};
-use crate::{AnswerOwned, Client, ClientError, NewEvent, Options, Session, SessionEvent, SiteId, Sites};
+use crate::{
+    AnswerOwned, Client, ClientError, NewEvent, Options, Session, SessionError, SessionEvent, SiteId, Sites,
+    Stream,
+};
 
 /// An open source. Its events take effect in the order of their numbers, each once, however long it is away.
 #[derive(Debug)]
@@ -20,7 +23,7 @@ pub struct Source {
     options: Options,
     /// The site that is tried as the leader.
     site: usize,
-    connection: Option<(TcpStream, Session)>,
+    connection: Option<(Stream<TcpStream>, Session)>,
     decided: Vec<AnswerOwned>,
 }
 
@@ -111,6 +114,9 @@ impl Source {
                 Ok(answers) => self.sender.handle_answers(answers, &mut self.decided)?,
                 Err(error) => {
                     last = error.to_string();
+                    if let Some(denied) = error.downcast().ok().filter(SessionError::is_denied) {
+                        return Err(ClientError::Refused(denied).into());
+                    }
                     self.site = (self.site + 1) % self.sites.count();
                     self.sites.handle_unreachable();
                 }
@@ -165,13 +171,13 @@ impl Source {
         }
     }
 
-    fn connect(&self) -> io::Result<(TcpStream, Session)> {
+    fn connect(&self) -> io::Result<(Stream<TcpStream>, Session)> {
         let address = self.sites.address(SiteId(self.site), None)?;
         let stream = TcpStream::connect_timeout(&address, self.options.request_timeout)?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(self.options.silence_timeout))?;
         stream.set_write_timeout(Some(self.options.silence_timeout))?;
-        Ok((stream, Session::new(self.options.cluster)))
+        Ok((self.sites.stream(SiteId(self.site), stream)?, Session::new(self.options.cluster)))
     }
 }
 

@@ -75,6 +75,10 @@ pub struct Where {
     /// How long to wait for a replica before trying the next
     #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = seconds)]
     pub timeout: Duration,
+
+    /// Speak TLS with this key, certificate and authority [default: $ASSIZE_IDENTITY]
+    #[arg(long, value_name = "FILE")]
+    pub identity: Option<String>,
 }
 
 /// `assizectl status`.
@@ -360,6 +364,10 @@ pub struct RejoinCommand {
     /// Where the other replicas are asked by HTTP first: of which cluster they are, and whether the replica is gone
     #[arg(long, value_name = "HOST:PORT,...", value_delimiter = ',')]
     pub http: Vec<String>,
+
+    /// Speak TLS with this key, certificate and authority [default: $ASSIZE_IDENTITY]
+    #[arg(long, value_name = "FILE")]
+    pub identity: Option<String>,
 
     /// Then wait until it was started, has its vote, and stands where the others do
     #[arg(long, requires = "http")]

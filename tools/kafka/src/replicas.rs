@@ -8,6 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use assize_client::{Client, Options};
+use assize_setup::config::WithoutCertificate::{Everybody, Loopback};
 use assize_setup::config::{Address, Config};
 use assize_tools::web::Web;
 use assize_wire::ClusterId;
@@ -45,9 +46,19 @@ impl Replicas {
     pub(crate) fn new(config: &Config) -> Result<Replicas, Failure> {
         let mut own: Address = config.listen.http.clone().ok_or("the replica has no `[listen] http`")?;
         if own.host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_unspecified()) {
-            own.host = "localhost".to_owned();
+            // A certificate need not name localhost.
+            let named = config.tls().and(config.federation.replicas.get(usize::from(config.replica)));
+            own.host = named.map_or("localhost".to_owned(), |address| address.host.clone());
         }
-        Ok(Replicas { web: Web::new(WITHIN), own: own.to_string(), known: Mutex::default() })
+        let web = Web::new(WITHIN, config.kafka.as_ref().and_then(|kafka| kafka.identity.as_deref()))?;
+        let needs_none = matches!(config.listen.without_certificate, Some(Everybody | Loopback));
+        if config.tls().is_some() && web.identity().is_none() && !needs_none {
+            return Err(
+                "the replica has [tls], so [kafka] needs an `identity`: `assize certificates --client kafka`"
+                    .into(),
+            );
+        }
+        Ok(Replicas { web, own: own.to_string(), known: Mutex::default() })
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -116,7 +127,8 @@ impl Replicas {
             ClusterId(u128::from_str_radix(&self.cluster()?, 16).map_err(|_| "the cluster has no id")?);
         let addresses: Vec<String> =
             self.known().places.values().filter_map(|[_, client]| client.clone()).collect();
-        Ok(Client::connect(&addresses, Options { cluster, call_timeout: 4 * WITHIN, ..Options::default() })?)
+        let options = Options { cluster, call_timeout: 4 * WITHIN, ..Options::default() };
+        Ok(Client::connect_as(&addresses, options, self.web.identity().cloned())?)
     }
 
     /// Gives the own replica the figures, and tells all how far Kafka has the outcomes. The next report repeats both.

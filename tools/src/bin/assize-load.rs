@@ -60,6 +60,8 @@ impl Failed {
 
 fn load(command: &LoadCommand) -> Result<ExitCode, Failed> {
     let mut plan = command.load.plan(command.cluster.addresses.clone()).map_err(Failed::usage)?;
+    plan.identity =
+        assize_client::Identity::chosen(command.cluster.identity.as_deref()).map_err(Failed::usage)?;
     let _reserved = reserve(&command.output)?;
     plan.stop = Some(ends_by_ctrl_c().map_err(Failed::internal)?);
     let report = below_the_live_line(|live| run(&plan, live)).map_err(Failed::internal)?;

@@ -142,6 +142,10 @@ pub struct ClusterArguments {
     /// Where the replicas of a cluster listen, host:port, one or more; the leader is found among them
     #[arg(default_value = "localhost:7400", value_name = "ADDRESS,...", value_delimiter = ',', value_parser = address)]
     pub addresses: Vec<String>,
+
+    /// Speak TLS with this key, certificate and authority [default: $ASSIZE_IDENTITY]
+    #[arg(long, value_name = "FILE")]
+    pub identity: Option<String>,
 }
 
 /// Where a report goes, besides the standard output.

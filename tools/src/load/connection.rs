@@ -14,7 +14,7 @@ use mio::{Interest, Registry, Token};
 
 use super::batch::{Batch, BatchState};
 use super::worker::Context;
-use assize_client::{Session, SessionError, SessionEvent, SiteId, Tick};
+use assize_client::{Session, SessionError, SessionEvent, SiteId, Sites, Stream, Tick};
 
 /// One connection to the leader, up or down.
 pub(super) struct Connection {
@@ -31,7 +31,7 @@ pub(super) struct Connection {
     /// The shards whose keys this connection carries, in turn, each with the lane that they make.
     shards: Vec<(u16, usize)>,
     next_shard: usize,
-    stream: Option<TcpStream>,
+    stream: Option<Stream<TcpStream>>,
     session: Option<Session>,
     batches: Vec<Batch>,
     free: Vec<usize>,
@@ -122,13 +122,19 @@ impl Connection {
     }
 
     /// Connects and sends again what is due. Returns when it next needs attention.
-    pub(super) fn attend(&mut self, registry: &Registry, context: &mut Context<'_>, now: u64) -> u64 {
+    pub(super) fn attend(
+        &mut self,
+        registry: &Registry,
+        sites: &Sites,
+        context: &mut Context<'_>,
+        now: u64,
+    ) -> u64 {
         if self.stream.is_none() {
             // A lost one is made again only after the leader was heard of: it may be gone.
             let confirmed = context.finder.leader().is_some_and(|found| found.confirmed_at >= self.lost_at);
             return match self.to {
-                Some((_, address)) if confirmed && self.connect_at <= now => {
-                    self.connect(registry, address, context, now);
+                Some(to) if confirmed && self.connect_at <= now => {
+                    self.connect(registry, sites, to, context, now);
                     if self.stream.is_none() { self.connect_at } else { u64::MAX }
                 }
                 Some(_) if confirmed => self.connect_at,
@@ -235,14 +241,21 @@ impl Connection {
         true
     }
 
-    fn connect(&mut self, registry: &Registry, address: SocketAddr, context: &mut Context<'_>, now: u64) {
+    fn connect(
+        &mut self,
+        registry: &Registry,
+        sites: &Sites,
+        (site, address): (SiteId, SocketAddr),
+        context: &mut Context<'_>,
+        now: u64,
+    ) {
         let address = self.detour.filter(|_| self.attempts % 2 == 1).unwrap_or(address);
         self.attempts += 1;
         let connected = TcpStream::connect(address).and_then(|mut stream| {
             registry.register(&mut stream, self.token, Interest::READABLE | Interest::WRITABLE)?;
             // Without it a small request waits for the acknowledgement of the one before.
             stream.set_nodelay(true)?;
-            Ok(stream)
+            sites.stream(site, stream)
         });
         match connected {
             Ok(stream) => {
@@ -306,11 +319,17 @@ impl Connection {
                 }
                 Err(error) => return Err(error.to_string()),
             };
+            let is_drained = count < room && stream.is_drained();
             session.handle_received(count);
             self.last_heard = now;
-            self.read_events(context, now).map_err(|error| error.to_string())?;
+            self.read_events(context, now).map_err(|error| {
+                if error.is_denied() {
+                    context.shared.denied.get_or_init(|| error.clone());
+                }
+                error.to_string()
+            })?;
             // A short read emptied the socket; what comes later, an end included, is a new edge.
-            if count < room && !context.closing {
+            if is_drained && !context.closing {
                 return Ok(());
             }
         }

@@ -15,6 +15,8 @@ use super::workload::Workload;
 pub struct LoadPlan {
     /// Where the replicas of one cluster listen, `host:port`; one or more of them.
     pub addresses: Vec<String>,
+    /// Who sends, over TLS.
+    pub identity: Option<assize_client::Identity>,
     /// Open loop at a rate, or closed loop.
     pub rate: Rate,
     /// Events in one request, 1 to 8,190.
@@ -103,6 +105,7 @@ impl LoadPlan {
     pub fn new(addresses: Vec<String>) -> LoadPlan {
         LoadPlan {
             addresses,
+            identity: None,
             rate: Rate::Max,
             batch: 1,
             connections: 1,

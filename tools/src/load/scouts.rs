@@ -6,12 +6,12 @@ use assize_wire::message::Welcome;
 use mio::net::TcpStream;
 use mio::{Interest, Registry, Token};
 
-use assize_client::{Finder, SiteAction, SiteId, Sites, Tick};
+use assize_client::{Finder, SiteAction, SiteId, Sites, Stream, Tick};
 
 /// One thread's.
 pub(super) struct Scouts {
     pub sites: Sites,
-    streams: Vec<Option<TcpStream>>,
+    streams: Vec<Option<Stream<TcpStream>>>,
     /// What the last failed attempt met, for people.
     pub last: String,
 }
@@ -57,11 +57,12 @@ impl Scouts {
         }
     }
 
-    fn connect(&self, registry: &Registry, site: SiteId) -> io::Result<TcpStream> {
+    fn connect(&self, registry: &Registry, site: SiteId) -> io::Result<Stream<TcpStream>> {
         let mut stream = TcpStream::connect(self.sites.address(site, None)?)?;
         let interest = Interest::READABLE | Interest::WRITABLE;
         registry.register(&mut stream, Token(FIRST_TOKEN + site.0), interest)?;
-        Ok(stream)
+        stream.set_nodelay(true)?;
+        self.sites.stream(site, stream)
     }
 
     fn exchange(&mut self, finder: &mut Finder, site: SiteId, now: Tick) -> Result<Option<Welcome>, String> {

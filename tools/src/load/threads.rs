@@ -31,7 +31,7 @@ pub(super) fn connect(plan: &LoadPlan) -> Result<Client, LoadError> {
         call_timeout: plan.drain_limit,
         ..Options::default()
     };
-    Client::connect(&plan.addresses, options)
+    Client::connect_as(&plan.addresses, options, plan.identity.clone())
         .map_err(|source| LoadError::Client { doing: "connecting", source })
 }
 
@@ -218,7 +218,7 @@ pub(super) fn drive(
             measure_to: 0,
         };
         let connections = connections_of(plan, welcome, thread);
-        let scouts = Scouts::new(sites.clone());
+        let scouts = Scouts::new(sites.clone().with_identity(plan.identity.clone()));
         let worker = Worker::new(context, connections, scouts, thread, sender.clone())
             .map_err(io_error("setting up epoll and a timer"))?;
         workers.push(worker);
@@ -246,6 +246,12 @@ pub(super) fn drive(
         }
         Ok(())
     });
+    if let Some(denied) = shared.denied.get() {
+        return Err(LoadError::Client {
+            doing: "submitting",
+            source: assize_client::ClientError::Refused(denied.clone()),
+        });
+    }
     ended?;
     ran.answered_for_ns = shared.last_decided() - shared.begin.load(Ordering::Relaxed);
     (ran.longest_gap, ran.gaps) = (shared.longest_closed_gap(), shared.noted_gaps());

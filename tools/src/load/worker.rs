@@ -27,6 +27,8 @@ use assize_client::{AnswerOwned, Finder, FinderCounts, StreamClock, Tick};
 pub(super) struct Shared {
     pub base: Instant,
     pub barrier: Barrier,
+    /// A right is missing, which ends the run.
+    pub denied: std::sync::OnceLock<assize_client::SessionError>,
     /// When the load began, on `base`'s clock; set between the barrier's two uses.
     pub begin: AtomicU64,
     /// When an event was last decided.
@@ -44,6 +46,7 @@ impl Shared {
     pub(super) fn new(base: Instant, threads: usize) -> Shared {
         Shared {
             base,
+            denied: Default::default(),
             barrier: Barrier::new(threads + 1),
             begin: AtomicU64::new(0),
             last_decided: AtomicU64::new(0),
@@ -424,7 +427,12 @@ impl<'a> Worker<'a> {
         self.context.attention = false;
         for connection in &mut self.connections {
             if connection.needs_attention() {
-                next = next.min(connection.attend(self.poll.registry(), &mut self.context, now));
+                next = next.min(connection.attend(
+                    self.poll.registry(),
+                    &self.scouts.sites,
+                    &mut self.context,
+                    now,
+                ));
                 self.context.attention |= connection.needs_attention();
             }
         }
@@ -458,6 +466,9 @@ impl<'a> Worker<'a> {
 
     /// Waits until `wake` at most and takes in what happened. In closed loop (`refill`) answers make new requests.
     pub(super) fn wait(&mut self, wake: u64, refill: bool) -> io::Result<()> {
+        if self.context.shared.denied.get().is_some() {
+            return Err(io::ErrorKind::PermissionDenied.into());
+        }
         let now = self.context.shared.now();
         let mut wake = wake;
         while let Some(at) = self.context.to_flush.pop() {

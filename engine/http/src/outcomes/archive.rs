@@ -192,8 +192,8 @@ impl Archive {
                     Err(ended) => return Err(ended),
                 },
                 Step::Stripe(found) => {
-                    let given = found.outcomes(after, |stripe, position, outcome, touched| {
-                        let line = OutcomeLine::new(&self.domains, stripe, position, outcome, touched);
+                    let given = found.outcomes(after, |stripe, position, outcome, touched, by| {
+                        let line = OutcomeLine::new(&self.domains, stripe, position, outcome, touched, by);
                         form.outcome(&line, &mut batch.bytes);
                         batch.outcomes += 1;
                         batch.after = After::Outcome(position);

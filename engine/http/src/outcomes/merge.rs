@@ -10,6 +10,7 @@ use std::sync::Arc;
 use assize_wire::annex::Touched;
 use assize_wire::outcome::Outcome;
 use assize_wire::published_stripe::{PUBLISHED_HEADER_BYTES, PublishedError, PublishedStripe};
+use assize_wire::submitters::{self, Submitter};
 use assize_wire::{Position, ShardId, Slot};
 
 use super::After;
@@ -125,18 +126,20 @@ impl Found {
     pub(super) fn outcomes(
         &self,
         after: After,
-        mut give: impl FnMut(&PublishedStripe<'_>, Position, &Outcome<'_>, Touched<'_>) -> bool,
+        mut give: impl FnMut(&PublishedStripe<'_>, Position, &Outcome<'_>, Touched<'_>, Submitter) -> bool,
     ) -> Result<(), ChunkError> {
         let (shard, slot) = (self.shard, self.slot);
         let malformed = |error| ChunkError::Malformed { shard, error };
         let (stripe, _) = PublishedStripe::parse(&self.chunk[self.at..]).map_err(malformed)?;
         let (mut rest, mut annex) = (stripe.outcomes, stripe.annex);
+        let mut submitters = submitters::each(annex.submitters);
         while !rest.is_empty() {
             let (outcome, behind) =
                 Outcome::parse(rest).map_err(|error| malformed(PublishedError::Outcome(error)))?;
             let position = Position { slot, shard, index: outcome.index };
             let touched = Touched::take(&mut annex.touched).unwrap_or_default();
-            if after.is_before(position) && !give(&stripe, position, &outcome, touched) {
+            let by = submitters.next().unwrap_or_default();
+            if after.is_before(position) && !give(&stripe, position, &outcome, touched, by) {
                 break;
             }
             rest = behind;

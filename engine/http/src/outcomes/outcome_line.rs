@@ -6,6 +6,7 @@ use assize_wire::Position;
 use assize_wire::annex::{Change, Touched};
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::published_stripe::PublishedStripe;
+use assize_wire::submitters::Submitter;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -29,6 +30,9 @@ pub struct OutcomeLine {
     /// The event's domain, by its name if this program knows one; none of an event that cannot be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     domain: Option<String>,
+    /// The identity that submitted it, if there was one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    by: Option<String>,
     /// How it ended.
     status: String,
     /// Of a duplicate: how the first submission ended, and where it is. Its response is there.
@@ -71,6 +75,7 @@ impl OutcomeLine {
         at: Position,
         outcome: &Outcome<'_>,
         touched: Touched<'_>,
+        by: Submitter,
     ) -> OutcomeLine {
         let Position { slot, shard, index } = at;
         let Outcome { domain, reason, response, .. } = *outcome;
@@ -92,6 +97,7 @@ impl OutcomeLine {
             time: moment::to_text(stripe.time.0),
             key: format!("{:032x}", outcome.key.0),
             domain: (domain.0 > 0).then(|| domain_name(domains, domain)),
+            by: by.name().map(str::to_owned),
             status: outcome.status.to_string(),
             first_status: duplicate.as_ref().map(|_| outcome.first_status.to_string()),
             original: duplicate,

@@ -81,7 +81,7 @@ fn merged(chunks: &Chunks, mut after: After, through: u64, batch: usize) -> Vec<
                     merge.supply(shard, chunk.map(|(.., chunk)| chunk)).expect("it is a chunk");
                 }
                 Step::Stripe(found) => found
-                    .outcomes(after, |_, position, _, _| {
+                    .outcomes(after, |_, position, _, _, _| {
                         all.push(place(position));
                         all.len() < begun + batch
                     })

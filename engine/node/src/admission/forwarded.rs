@@ -3,12 +3,13 @@
 use alloc::vec::Vec;
 
 use assize_wire::event::Event;
+use assize_wire::submitters::Submitter;
 
 use super::open_stripe::Batch;
 
 impl Batch {
     /// From the bytes of events that were validated where they came in, back to back.
-    pub(crate) fn forwarded(indexes: Vec<u32>, home_mask: u64, events: Vec<u8>) -> Batch {
+    pub(crate) fn forwarded(indexes: Vec<u32>, home_mask: u64, events: Vec<u8>, by: Submitter) -> Batch {
         let mut ends = Vec::with_capacity(indexes.len());
         let mut rest = &events[..];
         while !rest.is_empty() {
@@ -19,6 +20,6 @@ impl Batch {
             ends.push((events.len() - rest.len()) as u32);
         }
         assert_eq!(ends.len(), indexes.len(), "events forwarded and their indexes");
-        Batch { indexes, ends, bytes: events, home_mask }
+        Batch { indexes, ends, bytes: events, home_mask, by }
     }
 }

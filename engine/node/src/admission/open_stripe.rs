@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 
 use assize_wal::BlockBuffer;
 use assize_wire::stripe::STRIPE_HEADER_BYTES;
+use assize_wire::submitters::{Submitter, SubmitterList};
 
 use crate::messages::ConnectionRef;
 
@@ -31,6 +32,8 @@ pub(crate) struct Batch {
     pub(crate) bytes: Vec<u8>,
     /// The homes they touch.
     pub(crate) home_mask: u64,
+    /// Who submitted them.
+    pub(crate) by: Submitter,
 }
 
 impl Batch {
@@ -50,6 +53,7 @@ pub(crate) struct OpenStripe {
     pub(crate) events: u32,
     pub(crate) home_mask: u64,
     pub(crate) runs: Vec<Run>,
+    pub(crate) submitters: SubmitterList,
     /// When its first event came.
     pub(crate) accepted: u64,
 }
@@ -57,7 +61,14 @@ pub(crate) struct OpenStripe {
 impl OpenStripe {
     pub(crate) fn new(mut buffer: BlockBuffer, now: u64) -> OpenStripe {
         buffer.extend_from_slice(&[0; STRIPE_HEADER_BYTES]);
-        OpenStripe { buffer, events: 0, home_mask: 0, runs: Vec::new(), accepted: now }
+        OpenStripe {
+            buffer,
+            events: 0,
+            home_mask: 0,
+            runs: Vec::new(),
+            submitters: SubmitterList::default(),
+            accepted: now,
+        }
     }
 
     /// How many of the events that end at `ends` (from `start` in their bytes) still fit.

@@ -7,6 +7,7 @@ use assize_consensus::Offer;
 use assize_wal::{BlockBuffer, BufferPool};
 use assize_wire::manifest::StripeRef;
 use assize_wire::stripe::{STRIPE_HEADER_BYTES, StripeHead};
+use assize_wire::submitters::Submitter;
 use assize_wire::{Ballot, Hash, ShardId, StripeId};
 
 use super::held::{HeldStripe, HeldStripes};
@@ -25,7 +26,7 @@ use crate::storage::Promised;
 pub(crate) struct Seat {
     pub(crate) shard: ShardId,
     waiting: VecDeque<OpenStripe>,
-    /// Event bytes of `waiting`.
+    /// Bytes of the events and submitters of `waiting`.
     waiting_bytes: u64,
     /// Events of `waiting`.
     waiting_events: u64,
@@ -83,6 +84,11 @@ impl Seat {
         runs.map(|run| (run.connection, run.events)).chain(queued)
     }
 
+    /// Whether the next events of this submitter go into a list of submitters.
+    pub(crate) fn lists(&self, by: Submitter) -> bool {
+        !by.is_nobody() || self.waiting.back().is_some_and(|open| open.submitters.bytes() > 0)
+    }
+
     pub(crate) fn is_drained(&self) -> bool {
         self.waiting.is_empty() && self.queue.is_empty() && self.held.len() == 0
     }
@@ -104,12 +110,14 @@ impl Seat {
         mut start: u32,
         bytes: &[u8],
         mask: u64,
+        by: Submitter,
         now: u64,
     ) -> usize {
         let mut taken = 0;
         while taken < indexes.len() {
             let fits = self.waiting.back().map_or(0, |open| {
-                open.fitting(&ends[taken..], start, limits.stripe_bytes, limits.stripe_events)
+                let bytes_max = limits.stripe_bytes.saturating_sub(open.submitters.bytes_with(by));
+                open.fitting(&ends[taken..], start, bytes_max, limits.stripe_events)
             });
             if fits == 0 {
                 if self.waiting.len() == limits.window {
@@ -122,7 +130,9 @@ impl Seat {
             let Some(open) = self.waiting.back_mut() else { break };
             let part = &bytes[start as usize..end as usize];
             open.append(connection, request, &indexes[taken..taken + fits], part, mask);
-            self.waiting_bytes += part.len() as u64;
+            let listed = open.submitters.bytes();
+            open.submitters.push(by, fits as u16);
+            self.waiting_bytes += (part.len() + open.submitters.bytes() - listed) as u64;
             self.waiting_events += fits as u64;
             taken += fits;
             start = end;
@@ -149,15 +159,19 @@ impl Seat {
         if self.waiting.is_empty() || self.held.len() >= window || (!full && gathers) {
             return None;
         }
-        let OpenStripe { mut buffer, events, home_mask, runs, accepted } = self.waiting.pop_front()?;
+        let OpenStripe { mut buffer, events, home_mask, runs, submitters, accepted } =
+            self.waiting.pop_front()?;
         assert!(events > 0, "an empty stripe of shard {}", self.shard);
         let events_bytes = (buffer.payload_len() - STRIPE_HEADER_BYTES) as u32;
-        self.waiting_bytes -= u64::from(events_bytes);
+        let submitters = submitters.finish();
+        buffer.extend_from_slice(&submitters);
+        self.waiting_bytes -= u64::from(events_bytes) + submitters.len() as u64;
         self.waiting_events -= u64::from(events);
         self.counter += 1;
         let head =
             StripeHead { shard: self.shard, ballot, counter: self.counter, home_mask, events, events_bytes };
-        buffer.payload_mut()[..STRIPE_HEADER_BYTES].copy_from_slice(&head.encode());
+        buffer.payload_mut()[..STRIPE_HEADER_BYTES]
+            .copy_from_slice(&head.encode_with_submitters(submitters.len()));
         let id = StripeId { shard: self.shard, hash: Hash::of(buffer.payload()) };
         let stages = StripeStages { events, accepted, sealed: now, ..StripeStages::default() };
         self.held.push_sealed(HeldStripe { id, runs, stages, durable: false, slot: None });

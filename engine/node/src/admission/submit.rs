@@ -10,6 +10,7 @@ use assize_wire::message::{Answer, Answers, Submit};
 use assize_wire::outcome::Status;
 use assize_wire::source::Command;
 use assize_wire::stripe::STRIPE_HEADER_BYTES;
+use assize_wire::submitters::{RUN_BYTES_MAX, Submitter};
 use assize_wire::version::ENGINE;
 use assize_wire::{LogicVersion, LogicVersions, Position, ShardId, StreamTime};
 
@@ -38,6 +39,7 @@ pub(crate) struct Piece<'a> {
     pub(crate) events: &'a [u8],
     /// Whether they are all of the request.
     pub(crate) whole: bool,
+    pub(crate) by: Submitter,
 }
 
 impl Usher {
@@ -58,6 +60,7 @@ impl Usher {
         for shard in 0..self.layout.shards() {
             let mut batch = core::mem::take(&mut self.batches[usize::from(shard)]);
             if !batch.indexes.is_empty() {
+                batch.by = piece.by;
                 let bytes = if one_shard { &piece.events[..length] } else { &batch.bytes };
                 self.place(ShardId(shard), origin, piece.request, &batch, bytes, room, at, &mut turned);
             }
@@ -165,6 +168,7 @@ impl Usher {
                 indexes: batch.indexes.clone(),
                 home_mask: batch.home_mask,
                 events: bytes.to_vec(),
+                by: batch.by,
             };
             self.outgoing.push_back((self.layout.owner(shard), message));
             return;
@@ -187,6 +191,7 @@ impl Usher {
             indexes: batch.indexes.clone(),
             ends: batch.ends.clone(),
             bytes: bytes.to_vec(),
+            by: batch.by,
             home_mask: batch.home_mask,
         };
         self.seats[seat].queue.push(Queued { connection: origin, request, batch, placed }, now);
@@ -206,7 +211,12 @@ impl Usher {
         now: u64,
     ) -> usize {
         let start = placed.checked_sub(1).map_or(0, |last| batch.ends[last]);
-        let fitting = room.fitting(self.promised(), start, &batch.ends[placed..]);
+        let mut promised = self.promised();
+        if self.seats[seat].lists(batch.by) {
+            // The batch may begin a run in each stripe that waits.
+            promised.waiting_bytes += (self.limits.window * RUN_BYTES_MAX) as u64;
+        }
+        let fitting = room.fitting(promised, start, &batch.ends[placed..]);
         if fitting == 0 {
             return 0;
         }
@@ -222,6 +232,7 @@ impl Usher {
             start,
             bytes,
             batch.home_mask,
+            batch.by,
             now,
         );
         if taken > 0 {

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Refused, RefusedCode};
 
+use crate::access::Caller;
 use crate::limits::{HELLO_NS, PARTIAL_FRAME_NS, UNSENT_BYTES_MAX};
 use crate::messages::ConnectionId;
 
@@ -26,6 +27,7 @@ pub(crate) struct HeldRequest {
 /// One connection.
 #[derive(Debug)]
 pub(crate) struct Connection {
+    pub(crate) caller: Caller,
     pub(crate) greeted: bool,
     /// Events that were taken and not answered yet; at most the credit.
     pub(crate) unanswered: u32,
@@ -65,13 +67,14 @@ struct Place {
 }
 
 impl Connections {
-    pub(crate) fn open(&mut self, now: u64) -> ConnectionId {
+    pub(crate) fn open(&mut self, caller: Caller, now: u64) -> ConnectionId {
         let index = self.free.pop().unwrap_or_else(|| {
             self.places.push(Place { generation: 0, connection: None });
             self.places.len() as u32 - 1
         });
         let place = &mut self.places[index as usize];
         place.connection = Some(Connection {
+            caller,
             greeted: false,
             unanswered: 0,
             held: None,

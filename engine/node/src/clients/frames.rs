@@ -11,6 +11,7 @@ use assize_wire::outcome::Status;
 
 use super::Clients;
 use super::connections::HeldRequest;
+use crate::access::{Caller, Denied, Right};
 use crate::admission::{Turned, check_form, write_turned};
 use crate::limits::RETRY_AFTER_US;
 use crate::messages::ConnectionId;
@@ -75,6 +76,7 @@ impl Clients {
                 self.refuse_and_close(id, frame.request, RefusedCode::HelloExpected, text, out);
             }
             FrameKind::Submit => match Submit::parse(frame.payload) {
+                Ok(submit) if self.denies(id, frame, |caller| caller.check_events(submit.events), out) => {}
                 Ok(submit) => {
                     let begun = self.begin_request(id, frame.request, &submit, frame_bytes, full, at);
                     return begun.map_or(Request::Done(frame_bytes), Request::Submit);
@@ -84,6 +86,7 @@ impl Clients {
                 }
             },
             FrameKind::Read => match Read::parse(frame.payload) {
+                Ok(_) if self.denies(id, frame, |caller| caller.check(Right::Read), out) => {}
                 Ok(read) => return Request::Read(frame.request, read, frame_bytes),
                 Err(error) => {
                     self.refuse_and_close(id, frame.request, RefusedCode::BadMessage, error.to_string(), out);
@@ -102,6 +105,24 @@ impl Clients {
             }
         }
         Request::Done(frame_bytes)
+    }
+
+    /// Refuses a request for which the caller lacks a right (S4). Closing makes each further try cost a handshake.
+    fn denies(
+        &mut self,
+        id: ConnectionId,
+        frame: &Frame<'_>,
+        check: impl Fn(&Caller) -> Result<(), Denied>,
+        out: &mut Outbox,
+    ) -> bool {
+        let Some(Err(denied)) = self.connections.get(id).map(|connection| check(&connection.caller)) else {
+            return false;
+        };
+        let refused =
+            Refused { code: RefusedCode::Denied, retry_after_us: 0, text: denied.in_words(&self.domains) };
+        self.connections.refuse(id, frame.request, &refused, true);
+        out.tell(Output::Denied(denied));
+        true
     }
 
     /// Looks at a request before the first of its events is taken.

@@ -14,9 +14,12 @@ mod connections;
 mod frames;
 mod turns;
 
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use assize_domain::DomainRegistry;
 use assize_wire::message::{Refused, RefusedCode};
+use assize_wire::submitters::Submitter;
 
 pub(crate) use answers::Unfilled;
 use connections::Connections;
@@ -24,6 +27,7 @@ pub(crate) use connections::HeldRequest;
 pub(crate) use frames::Request;
 use turns::Turns;
 
+use crate::access::Caller;
 use crate::limits::UsherLimits;
 use crate::messages::ConnectionId;
 use crate::standing::Standing;
@@ -42,6 +46,8 @@ pub enum Again {
 pub(crate) struct Clients {
     connections: Connections,
     turns: Turns,
+    /// For the names of rights.
+    domains: Arc<DomainRegistry>,
     /// Events that a client may have under way.
     credit_events: u32,
     connections_max: usize,
@@ -49,10 +55,11 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
-    pub(crate) fn new(limits: &UsherLimits) -> Clients {
+    pub(crate) fn new(limits: &UsherLimits, domains: Arc<DomainRegistry>) -> Clients {
         Clients {
             connections: Connections::default(),
             turns: Turns::new(limits),
+            domains,
             credit_events: limits.credit_events,
             connections_max: limits.connections_max,
             stalled_checked: 0,
@@ -60,8 +67,8 @@ impl Clients {
     }
 
     /// A client connected. One too many is told so and closed.
-    pub(crate) fn open(&mut self, now: u64) -> ConnectionId {
-        let id = self.connections.open(now);
+    pub(crate) fn open(&mut self, caller: Caller, now: u64) -> ConnectionId {
+        let id = self.connections.open(caller, now);
         let max = self.connections_max;
         if self.connections.len() > max {
             let text = alloc::format!("this core serves {max} connections and no more");
@@ -69,6 +76,11 @@ impl Clients {
             self.connections.refuse(id, 0, &refused, true);
         }
         id
+    }
+
+    /// Whose events come on a connection.
+    pub(crate) fn submitter(&mut self, id: ConnectionId) -> Submitter {
+        self.connections.get(id).map(|connection| connection.caller.by).unwrap_or_default()
     }
 
     /// The socket of a connection is gone.

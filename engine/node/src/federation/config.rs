@@ -54,6 +54,15 @@ impl FederationConfig {
     }
 }
 
+/// What the two ends of one connection must prove to each other (S3).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LinkProofs {
+    /// This replica proves the first, and accepts any. Over TLS they are derived for this connection alone.
+    pub secrets: Vec<Secret>,
+    /// The replica whose certificate the other end showed.
+    pub certified: Option<ReplicaId>,
+}
+
 /// The secret of a cluster. It is never shown.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(pub [u8; 32]);

@@ -14,12 +14,23 @@ use assize_wire::peer::{
 };
 use assize_wire::{CoreId, Incarnation, ReplicaId};
 
-use super::Federation;
 use super::link::{LinkId, Stage};
 use super::outputs::{FederationEvent, Loss};
 use super::places::Established;
+use super::{Federation, LinkProofs, Secret};
 
 impl Federation {
+    pub(crate) fn handle_proofs(&mut self, id: LinkId, proofs: LinkProofs) {
+        if let Some(link) = self.links.get(id) {
+            link.proofs = Some(proofs);
+        }
+    }
+
+    fn proofs(&mut self, id: LinkId) -> LinkProofs {
+        let told = self.links.get(id).and_then(|link| link.proofs.clone());
+        told.unwrap_or_else(|| LinkProofs { secrets: [self.config.secret.clone()].into(), certified: None })
+    }
+
     /// The first frame that the acceptor reads.
     pub(super) fn take_hello(&mut self, id: LinkId, frame: &PeerFrame<'_>, now: u64) {
         let hello = match frame.kind {
@@ -31,7 +42,8 @@ impl Federation {
             Err(error) => return self.refuse_message(id, &error, None, now),
         };
         let (peer, lane) = (hello.identity.replica, hello.lane);
-        if let Err(refused) = self.judge_hello(&hello) {
+        let LinkProofs { secrets, certified } = self.proofs(id);
+        if let Err(refused) = self.judge_hello(&hello, certified) {
             return self.refuse(id, refused, Some(peer), Some(lane), now);
         }
         let owner = self.owner(lane);
@@ -49,7 +61,7 @@ impl Federation {
             nonce: self.entropy.nonce(),
             proof: PeerProof([0; 32]),
         };
-        welcome.proof = PeerProof::of_acceptor(&self.config.secret.0, &hello, &welcome);
+        welcome.proof = PeerProof::of_acceptor(&secrets[0].0, &hello, &welcome);
         self.links.write(id, PeerKind::Welcome, |out| welcome.encode(out), now);
         self.set_stage(id, Stage::Welcomed { place, hello, welcome: Box::new(welcome) });
     }
@@ -74,7 +86,9 @@ impl Federation {
             Ok(welcome) => welcome,
             Err(error) => return self.refuse_message(id, &error, Some((peer, lane)), now),
         };
-        let secret = &self.config.secret.0;
+        let secrets = self.proofs(id).secrets;
+        let is_proved =
+            |Secret(secret): &Secret| welcome.proof.matches(&PeerProof::of_acceptor(secret, hello, &welcome));
         let judged = self.judge_identity(&welcome.identity).and_then(|()| {
             let (own, found) = (hello.identity.replica, welcome.identity.replica);
             if found != peer {
@@ -84,7 +98,7 @@ impl Federation {
                 );
                 return Err(PeerRefused { code: PeerRefusal::OtherReplica, text });
             }
-            match welcome.proof.matches(&PeerProof::of_acceptor(secret, hello, &welcome)) {
+            match secrets.iter().any(is_proved) {
                 true => Ok(()),
                 false => Err(wrong_secret(peer, own)),
             }
@@ -92,7 +106,7 @@ impl Federation {
         if let Err(refused) = judged {
             return self.refuse(id, refused, Some(peer), Some(lane), now);
         }
-        let proof = PeerProof::of_dialer(secret, hello, &welcome);
+        let proof = PeerProof::of_dialer(&secrets[0].0, hello, &welcome);
         self.links.write(id, PeerKind::Proof, |out| proof.encode(out), now);
         self.establish(id, place, hello.incarnation, &welcome.identity, now);
     }
@@ -112,8 +126,9 @@ impl Federation {
             PeerKind::Refused => return self.take_refused(id, frame, Some(peer), Some(lane), now),
             kind => Err(PeerMessageError::NotAMessage { kind }),
         };
+        let expected = |Secret(secret): &Secret| PeerProof::of_dialer(secret, hello, welcome);
         match proof {
-            Ok(proof) if proof.matches(&PeerProof::of_dialer(&self.config.secret.0, hello, welcome)) => {
+            Ok(proof) if self.proofs(id).secrets.iter().any(|secret| proof.matches(&expected(secret))) => {
                 self.establish_newest(id, place, hello, now);
             }
             Ok(_) => {
@@ -209,9 +224,13 @@ impl Federation {
         self.events.push_back(event);
     }
 
-    fn judge_hello(&self, hello: &PeerHello) -> Result<(), PeerRefused> {
+    fn judge_hello(&self, hello: &PeerHello, certified: Option<ReplicaId>) -> Result<(), PeerRefused> {
         self.judge_identity(&hello.identity)?;
         let (own, peer) = (self.config.identity.replica, hello.identity.replica);
+        if let Some(other) = certified.filter(|certified| *certified != peer) {
+            let text = format!("replica {peer} shows the certificate of replica {other}: check tls.identity");
+            return Err(PeerRefused { code: PeerRefusal::OtherReplica, text });
+        }
         if hello.to != own {
             let text = format!(
                 "replica {peer} dialed replica {} and replica {own} answered: federation.replicas of replica {peer} has an \

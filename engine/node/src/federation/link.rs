@@ -40,6 +40,7 @@ pub(super) enum Stage {
 #[derive(Debug)]
 pub(super) struct Link {
     pub(super) stage: Stage,
+    pub(super) proofs: Option<super::LinkProofs>,
     /// What messages are said in, once it is established (V1).
     pub(super) version: EngineVersion,
     /// Counts the links of this core: which of two was made later.
@@ -122,6 +123,7 @@ impl Links {
         let entry = &mut self.entries[index as usize];
         entry.link = Some(Link {
             stage,
+            proofs: None,
             version: EngineVersion::THIS,
             order: self.opened,
             out: Vec::new(),

@@ -78,11 +78,11 @@ impl ConfigFile {
         Err(self.source.refuse("listen.federation", found, accepted))
     }
 
-    /// Reads the cluster's secret.
+    /// Reads the cluster's secret, and a second one while it is being replaced.
     ///
     /// # Errors
     /// It cannot be read, others may read it, or it is not 64 hexadecimal digits.
-    pub fn secret(&self) -> Result<Secret, ConfigError> {
+    pub fn secrets(&self) -> Result<Vec<Secret>, ConfigError> {
         let path = &self.config.federation.secret_file;
         read_secret(path).map_err(|error| {
             let accepted = "a file with 64 hexadecimal digits, the same for all replicas and readable by nobody else; \
@@ -117,20 +117,22 @@ impl fmt::Display for SecretError {
             SecretError::Open { mode } => {
                 write!(f, "others may use it (mode {mode:o}): `chmod 600` it")
             }
-            SecretError::Malformed => f.write_str("not 64 hexadecimal digits"),
+            SecretError::Malformed => f.write_str("not 64 hexadecimal digits on each of one or two lines"),
         }
     }
 }
 
 impl std::error::Error for SecretError {}
 
-fn read_secret(path: &Path) -> Result<Secret, SecretError> {
+fn read_secret(path: &Path) -> Result<Vec<Secret>, SecretError> {
     let mode = fs::metadata(path).map_err(SecretError::Io)?.mode() & 0o777;
     if mode & 0o007 != 0 {
         return Err(SecretError::Open { mode });
     }
     let text = fs::read_to_string(path).map_err(SecretError::Io)?;
-    parse_secret(text.trim()).ok_or(SecretError::Malformed)
+    let secrets: Option<Vec<Secret>> =
+        text.trim_start_matches('\u{feff}').split_whitespace().map(parse_secret).collect();
+    secrets.filter(|secrets| matches!(secrets.len(), 1 | 2)).ok_or(SecretError::Malformed)
 }
 
 fn parse_secret(text: &str) -> Option<Secret> {
@@ -187,7 +189,7 @@ mod tests {
         }
         fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
         let text = format!("[federation]\nsecret_file = {path:?}\n");
-        let error = ConfigFile::parse(&text, "r0.toml").unwrap().secret().unwrap_err();
+        let error = ConfigFile::parse(&text, "r0.toml").unwrap().secrets().unwrap_err();
         assert!(error.line == Some(2) && error.found.contains("mode 644"), "{error}");
     }
 

@@ -15,6 +15,8 @@ pub struct Kafka {
     pub brokers: Vec<Address>,
     /// The consumer group; by default `assize-` and the cluster's id.
     pub group: Option<String>,
+    /// Who `assize-kafka` is to a cluster with TLS.
+    pub identity: Option<String>,
     /// TLS to the brokers.
     pub tls: Option<KafkaTls>,
     /// A login at the brokers.

@@ -11,6 +11,7 @@
 //! | `error.rs` | the refusal: line, found, accepted |
 //! | `format_args.rs` | the options of `format` that make the agreed parameters (`engine/node/src/agreed.rs`) |
 //! | `federation.rs` | the other replicas, and the secret that all share |
+//! | `tls.rs` | certificates, and who may connect without one |
 //! | `kafka.rs` | topics to read and to write |
 //! | `http.rs` | bounds of the HTTP server |
 //! | `address.rs`, `units.rs` | listen addresses, sizes and durations |
@@ -22,6 +23,7 @@ mod federation;
 mod format_args;
 mod http;
 mod kafka;
+mod tls;
 mod units;
 mod validate;
 
@@ -32,6 +34,7 @@ pub use federation::{FederationSection, SecretError, create_secret};
 pub use format_args::{Entropy, FormatArgs};
 pub use http::HttpSection;
 pub use kafka::{Kafka, KafkaInput, KafkaOutput, KafkaSasl, KafkaTls, RecordFormat};
+pub use tls::{TlsSection, WithoutCertificate};
 pub use units::{UnitError, bytes, count, duration_ns, show_bytes, show_duration_ns};
 
 use assize_node::UsherLimits;
@@ -102,6 +105,8 @@ pub struct Config {
     pub cores: Cores,
     /// Addresses.
     pub listen: Listen,
+    /// Certificates and rights.
+    pub tls: TlsSection,
     /// The other replicas.
     pub federation: FederationSection,
     /// Bounds of the HTTP server.
@@ -133,7 +138,8 @@ impl Config {
     /// The limits of each core.
     #[must_use]
     pub fn usher_limits(&self) -> UsherLimits {
-        UsherLimits { annex_bytes: self.detail().bytes_max(), ..self.limits.of_usher() }
+        let submitter = self.tls().map_or(0, |_| assize_wire::submitters::RUN_BYTES_MAX as u64);
+        UsherLimits { annex_bytes: self.detail().bytes_max() + submitter, ..self.limits.of_usher() }
     }
 
     /// The configured identity.
@@ -151,6 +157,7 @@ impl Default for Config {
             failure_domain: String::new(),
             cores: Cores::default(),
             listen: Listen::default(),
+            tls: TlsSection::default(),
             federation: FederationSection::default(),
             http: HttpSection::default(),
             limits: Limits::default(),
@@ -258,12 +265,14 @@ pub struct Listen {
     /// Where people and other systems ask by HTTP; nowhere if it is empty.
     #[serde(deserialize_with = "http_from", serialize_with = "http_to")]
     pub http: Option<Address>,
+    /// Who needs no proof. A configuration of the first release does not say.
+    pub without_certificate: Option<WithoutCertificate>,
 }
 
 impl Default for Listen {
     fn default() -> Listen {
         let local = |port| Address { host: "localhost".to_owned(), port };
-        Listen { client: local(7400), federation: local(7500), http: None }
+        Listen { client: local(7400), federation: local(7500), http: None, without_certificate: None }
     }
 }
 
@@ -369,6 +378,8 @@ pub struct Logging {
     pub level: Level,
     /// Lines for people or JSON objects for machines.
     pub format: LogFormat,
+    /// The audit log. Empty: standard error with TLS, and none without.
+    pub audit: PathBuf,
 }
 
 /// Severity of a message.

@@ -32,6 +32,8 @@ fn the_example_holds_the_defaults() {
     // Who begins with the example can ask the replica by HTTP. Without the key nothing is served there.
     defaults.listen.http.clone_from(&example.config.listen.http);
     assert!(example.config.listen.http.is_some());
+    // This key tells a new configuration from one of the first release.
+    defaults.listen.without_certificate = Some(WithoutCertificate::Auto);
     assert_eq!(example.config, defaults);
     assert_eq!(example.validate(&host(1), Some(&agreed(1))), Ok(()));
     assert_eq!(ConfigFile::parse("", "empty.toml").unwrap().config, Config::default());
@@ -39,7 +41,8 @@ fn the_example_holds_the_defaults() {
 
 #[test]
 fn the_example_names_every_key() {
-    let defaults = toml::Table::try_from(Config::default()).unwrap();
+    let listen = Listen { without_certificate: Some(WithoutCertificate::Auto), ..Listen::default() };
+    let defaults = toml::Table::try_from(Config { listen, ..Config::default() }).unwrap();
     let example: toml::Table = EXAMPLE.parse().unwrap();
     let keys = |table: &toml::Table| -> BTreeSet<String> {
         let inner = |name: &String, value: &toml::Value| match value.as_table() {
@@ -56,7 +59,7 @@ fn a_written_configuration_reads_back() {
     let mut config = Config::default();
     config.cores.assignments.push(Assignment { cpu: Cpu(3), shards: vec![ShardId(1), ShardId(2)] });
     config.listen.client = "[::1]:9".parse().unwrap();
-    config.logging = Logging { level: Level::Debug, format: LogFormat::Json };
+    config.logging = Logging { level: Level::Debug, format: LogFormat::Json, audit: "audit".into() };
     let text = toml::to_string(&config).unwrap();
     assert_eq!(ConfigFile::parse(&text, "x").unwrap().config, config);
 }

@@ -29,6 +29,7 @@ impl ConfigFile {
         self.check_listen()?;
         self.check_federation(agreed)?;
         self.check_ports_apart()?;
+        self.check_tls(agreed)?;
         self.check_http()?;
         self.check_kafka()?;
         self.check_limits(agreed)?;

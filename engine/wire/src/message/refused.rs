@@ -30,6 +30,9 @@ pub enum RefusedCode {
         /// Who leads, as far as this replica knows; itself never.
         leader: Option<ReplicaId>,
     },
+    /// The caller has no identity here, or lacks a right. Nothing of the request was admitted, and the connection is
+    /// closed. It comes over TLS only.
+    Denied,
 }
 
 impl RefusedCode {
@@ -46,6 +49,7 @@ impl RefusedCode {
             RefusedCode::Busy => 7,
             RefusedCode::TimedOut => 8,
             RefusedCode::NotLeader { .. } => 9,
+            RefusedCode::Denied => 10,
         }
     }
 
@@ -60,6 +64,7 @@ impl RefusedCode {
             7 => RefusedCode::Busy,
             8 => RefusedCode::TimedOut,
             9 => RefusedCode::NotLeader { leader: leader_of_byte(leader) },
+            10 => RefusedCode::Denied,
             found => return Err(MessageError::UnknownCode { found }),
         })
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::stripe::Stripe;
+use assize_wire::submitters::{self, Submitter};
 use assize_wire::{Position, ShardId, Slot};
 
 use super::hold;
@@ -14,8 +15,8 @@ use crate::recorder::Stored;
 
 #[derive(Default)]
 pub(super) struct ExactlyOnce {
-    /// How often which event was submitted, less how often the log has it.
-    submitted: HashMap<Vec<u8>, u64>,
+    /// How often who submitted which event (S6), less how often the log has it.
+    submitted: HashMap<(Submitter, Vec<u8>), u64>,
     /// Key and deadline of every event in the log.
     submissions: BTreeMap<Position, (u128, u64)>,
     /// Where a submission was evaluated, by what the model, the outcome stream and clients were told.
@@ -25,17 +26,18 @@ pub(super) struct ExactlyOnce {
 }
 
 impl ExactlyOnce {
-    pub(super) fn submitted(&mut self, event: &[u8]) {
-        *self.submitted.entry(event.to_vec()).or_default() += 1;
+    pub(super) fn submitted(&mut self, by: Submitter, event: &[u8]) {
+        *self.submitted.entry((by, event.to_vec())).or_default() += 1;
     }
 
     pub(super) fn slot(&mut self, slot: &LoggedSlot, model: &Model) {
         for (shard, bytes) in &slot.stripes {
             let number = slot.ordered.manifest.slot;
-            for (index, event) in Stripe::parse(bytes).unwrap().events().enumerate() {
+            let stripe = Stripe::parse(bytes).unwrap();
+            for (index, (event, by)) in stripe.events().zip(submitters::each(stripe.submitters)).enumerate() {
                 let event = event.unwrap();
                 let position = Position { slot: number, shard: *shard, index: index as u32 };
-                let left = self.submitted.get_mut(event.bytes()).filter(|left| **left > 0);
+                let left = self.submitted.get_mut(&(by, event.bytes().to_vec())).filter(|left| **left > 0);
                 hold!("exactly once", left.is_some(), "more often in the log than submitted: {position:?}");
                 left.into_iter().for_each(|left| *left -= 1);
                 // A source's number counts once, whoever sent it. Opening has none, and may be repeated.

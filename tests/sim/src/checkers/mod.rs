@@ -21,6 +21,7 @@ use std::sync::Arc;
 
 use assize_consensus::Watermarks;
 use assize_wire::event::Event;
+use assize_wire::submitters::Submitter;
 use assize_wire::{Ballot, Hash, Slot};
 
 pub use liveness::Budget;
@@ -196,7 +197,12 @@ impl Checkers {
 
     /// A client submits an event.
     pub fn submitted(&mut self, event: &[u8]) {
-        self.exactly_once.submitted(event);
+        self.submitted_by(Submitter::default(), event);
+    }
+
+    /// The same of an identity.
+    pub fn submitted_by(&mut self, by: Submitter, event: &[u8]) {
+        self.exactly_once.submitted(by, event);
         self.linearizable.submitted(event);
     }
 

@@ -21,12 +21,17 @@ pub(super) struct Outputs {
 
 impl Outputs {
     pub(super) fn stored(&mut self, stored: &Stored, model: &Model) {
-        let Stored { slot, shard, digest, outcomes } = stored;
+        let Stored { slot, shard, digest, outcomes, submitters } = stored;
         let first = *self.digests.entry((*slot, *shard)).or_insert(*digest);
         hold!("outputs", first == *digest, "C4: slot {slot} of shard {shard} has two digests");
         let Some(ran) = model.ran.get(&(*slot, *shard)) else {
             panic!("[outputs] shard {shard} stores outcomes of slot {slot}, in which it has no stripe");
         };
+        hold!(
+            "outputs",
+            ran.submitters == *submitters,
+            "S7: slot {slot} of shard {shard} has other submitters"
+        );
         let same = ran.outcomes == *outcomes;
         hold!("outputs", same, "D1: the outcomes of slot {slot} of shard {shard} are not the model's");
         hold!("outputs", ran.digest == *digest, "D1: the digest of slot {slot} of shard {shard} is another");

@@ -4,10 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use assize_node::access::Caller;
 use assize_wal::memory::Random;
 use assize_wire::event::Event;
 use assize_wire::message::RefusedCode;
 use assize_wire::outcome::Status;
+use assize_wire::submitters::Submitter;
 use assize_wire::{ReplicaId, Slot};
 
 use super::Cluster;
@@ -42,6 +44,7 @@ pub(super) struct Clients {
     /// What the reads told that were sent last.
     pub(super) last_read: BTreeMap<u128, Option<u64>>,
     ttl_ns: u64,
+    identities: bool,
 }
 
 struct Client {
@@ -65,7 +68,14 @@ struct ReadUnderWay {
 }
 
 impl Clients {
-    pub(super) fn new(count: usize, mix: Mix, patience_ns: u64, ttl_ns: u64, seed: u64) -> Clients {
+    pub(super) fn new(
+        count: usize,
+        mix: Mix,
+        patience_ns: u64,
+        ttl_ns: u64,
+        identities: bool,
+        seed: u64,
+    ) -> Clients {
         let client = |_| Client {
             leader: 0,
             connection: None,
@@ -88,6 +98,7 @@ impl Clients {
             redirected: 0,
             last_read: BTreeMap::new(),
             ttl_ns,
+            identities,
         }
     }
 
@@ -218,10 +229,17 @@ impl Clients {
             return false;
         }
         let core = listening[self.random.below(listening.len() as u64) as usize];
-        let socket = cluster.replicas[leader].connect(core);
+        let caller = Caller { by: self.identity(at, leader), ..Caller::trusted([127, 0, 0, 1].into()) };
+        let socket = cluster.replicas[leader].connect_as(core, caller);
         cluster.replicas[leader].send(socket, &hello());
         self.clients[at].connection = Some((leader, socket));
         true
+    }
+
+    /// Clients retry each other's events. Replica 1 still trusts its network, so keys are private under the others only.
+    fn identity(&self, at: usize, replica: usize) -> Submitter {
+        let name = ["a", "a-name-of-the-greatest-length-32", "", "a"][at % 4];
+        Submitter::named(if self.identities { name } else { "" }).unwrap().with_private_keys(replica != 1)
     }
 
     fn misbehave(&mut self, at: usize, cluster: &mut Cluster) {
@@ -242,7 +260,7 @@ impl Clients {
     fn submit(&mut self, at: usize, events: Vec<Vec<u8>>, cluster: &mut Cluster, checkers: &mut Checkers) {
         let Some((replica, socket)) = self.clients[at].connection else { return };
         let from = self.history.events.len();
-        events.iter().for_each(|event| checkers.submitted(event));
+        events.iter().for_each(|event| checkers.submitted_by(self.identity(at, replica), event));
         let client = &mut self.clients[at];
         client.next_request += 1;
         cluster.replicas[replica].send(socket, &submit(client.next_request, &events));

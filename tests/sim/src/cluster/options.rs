@@ -42,6 +42,8 @@ pub struct ClusterOptions {
     pub clients: usize,
     /// Whether ordered sources may send beside them.
     pub senders: bool,
+    /// Whether clients have names, under every other seed.
+    pub identities: bool,
     /// How long a client waits for an answer.
     pub patience_ns: u64,
     /// What they do.
@@ -84,6 +86,7 @@ impl ClusterOptions {
             set_back: None,
             clients: 1,
             senders: true,
+            identities: true,
             patience_ns: 2_000_000_000,
             mix: Mix::CALM,
             invariants_every_steps: 32,

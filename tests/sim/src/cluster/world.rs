@@ -39,7 +39,14 @@ impl ClusterWorld {
         ClusterWorld {
             cluster: Cluster::format(options, seed),
             checkers: Checkers::new(shape.agreed(), replicas).with(shape.copies, shape.clock_skew_ns),
-            clients: Clients::new(clients, mix, patience_ns, shape.ttl_ns, seed),
+            clients: Clients::new(
+                clients,
+                mix,
+                patience_ns,
+                shape.ttl_ns,
+                options.identities && seed % 2 == 1,
+                seed,
+            ),
             library: Library::new(replicas.into(), seed),
             senders: options.has_senders().then(|| Senders::new(seed)),
             faults: Faults::new(options.faults, replicas, options.spoiler, seed),

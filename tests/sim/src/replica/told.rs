@@ -44,7 +44,7 @@ impl Replica {
     /// What an operator is told: counted, and wrong only where nothing was made wrong on purpose.
     pub(super) fn told_operator(&mut self, output: Output) {
         match output {
-            Output::Refused(_) => self.seen.refused += 1,
+            Output::Refused(_) | Output::Denied(_) => self.seen.refused += 1,
             Output::ClockContradicted(contradicted) => {
                 self.seen.contradicted += u64::from(contradicted);
             }

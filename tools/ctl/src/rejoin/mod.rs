@@ -29,7 +29,7 @@ pub(crate) fn rejoin(command: &RejoinCommand, printer: &mut Printer<'_>) -> Resu
     let agreed = agreed(command)?;
     let others = match command.http.is_empty() {
         true => None,
-        false => Some(Others::at(&command.http, file.config.replica, &agreed)?),
+        false => Some(Others::at(&command.http, command.identity.as_deref(), file.config.replica, &agreed)?),
     };
     if command.watch && file.config.listen.http.is_none() {
         let path = command.config.display();

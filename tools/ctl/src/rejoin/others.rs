@@ -22,9 +22,18 @@ pub(super) struct Others {
 }
 
 impl Others {
-    pub(super) fn at(http: &[String], replica: u8, agreed: &Agreed) -> Result<Others, Ended> {
+    pub(super) fn at(
+        http: &[String],
+        identity: Option<&str>,
+        replica: u8,
+        agreed: &Agreed,
+    ) -> Result<Others, Ended> {
         let one = |address: &String| {
-            let at = Where { http: vec![address.clone()], timeout: ANSWERED_WITHIN };
+            let at = Where {
+                http: vec![address.clone()],
+                timeout: ANSWERED_WITHIN,
+                identity: identity.map(str::to_owned),
+            };
             Ok((address.clone(), Cluster::at(&at)?))
         };
         let each = http.iter().map(one).collect::<Result<_, Ended>>()?;

@@ -133,7 +133,7 @@ pub(super) fn file_of(events: &str, table: &TableFlags) -> Result<EventFile, End
 /// A run that is sent again must not be older than its keys live: they would be new ones.
 fn not_outlived(run: &Run, cluster: &Cluster) -> Result<Run, Ended> {
     let Some(age) = run.age(SystemTime::now()) else { return Ok(run.clone()) };
-    let live = cluster.document("/v1/status")?["keys_live_ms"].as_u64().map(Duration::from_millis);
+    let live = cluster.document(cluster.about())?["keys_live_ms"].as_u64().map(Duration::from_millis);
     match live {
         Some(live) if age >= live => Err(Ended::Usage(format!(
             "{} began {} s ago, and keys live for {} s: its events may be forgotten, and would take effect again. See \

@@ -84,7 +84,7 @@ impl Cluster {
             )));
         }
         Ok(Cluster {
-            web: Web::new(at.timeout),
+            web: Web::new(at.timeout, at.identity.as_deref()).map_err(Ended::Usage)?,
             addresses: at.http.clone(),
             first: Cell::new(0),
             within: at.timeout,
@@ -112,6 +112,11 @@ impl Cluster {
             }
         }
         Err(not_now.unwrap_or(Ended::Unanswered(said)))
+    }
+
+    /// Where a replica says who it is. The status needs a right, and the first release has nothing else.
+    fn about(&self) -> &'static str {
+        if self.web.identity().is_some() { "/v1/whoami" } else { "/v1/status" }
     }
 
     /// Where the last answer came from.
@@ -146,7 +151,7 @@ impl Cluster {
     /// Whether a replica is there, and of the same cluster as those before it: behind a published port another one may
     /// listen where a replica says that its leader is.
     fn check_that_it_answers(&self, address: &str) -> Result<(), Failure> {
-        let status = self.document_of(address, "/v1/status", self.within)?;
+        let status = self.document_of(address, self.about(), self.within)?;
         if !status["replica"].is_u64() {
             return Err(Failure::PassedOver("it answers HTTP, but is no Assize replica".to_owned()));
         }
@@ -345,7 +350,7 @@ mod tests {
     }
 
     fn at(http: &[&str], timeout: Duration) -> Cluster {
-        let at = Where { http: http.iter().map(ToString::to_string).collect(), timeout };
+        let at = Where { http: http.iter().map(ToString::to_string).collect(), timeout, identity: None };
         Cluster::at(&at).expect("addresses")
     }
 

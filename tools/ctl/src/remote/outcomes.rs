@@ -26,7 +26,10 @@ pub(crate) fn tail(
         None => Given::default(),
     };
     let cluster = Cluster::at(&command.at)?;
-    let status = cluster.document("/v1/status")?;
+    let mut status = cluster.document(cluster.about())?;
+    if status["may"].as_array().is_some_and(|may| may.contains(&"watch".into())) {
+        status = cluster.document("/v1/status")?;
+    }
     if let Some(ahead) = ahead(&command.from, &status, command.no_follow) {
         aside::say(format_args!("assizectl: {ahead}"));
     }
@@ -171,6 +174,9 @@ fn text(outcome: &Value) -> String {
         (Some(reason), Some(words)) => text.push_str(&format!(", {} (reason {reason})", shown(words))),
         (Some(reason), None) => text.push_str(&format!(", reason {reason}")),
         (None, _) => {}
+    }
+    if let Some(by) = outcome["by"].as_str() {
+        text.push_str(&format!(", by {by}"));
     }
     let response = Some(&outcome["response"]).filter(|response| !response.is_null());
     // Where its domain has no notation, the bytes are shown.

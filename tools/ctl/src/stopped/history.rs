@@ -5,6 +5,7 @@ use std::sync::Arc;
 use assize_domain::{DomainId, DomainRegistry, EntityId};
 use assize_shards::{Piece, Published};
 use assize_wire::stripe::Stripe;
+use assize_wire::submitters::{self, Submitter};
 use serde_json::{Value, json};
 
 use super::replay::or_absent;
@@ -32,16 +33,17 @@ pub(crate) fn history(
     let told = |stripe: &Stripe<'_>, published: &Published| {
         for change in changes(stripe, published, domain, id, &domains) {
             changed = true;
-            let Change { index, key, event, after } = change;
+            let Change { index, key, by, event, after } = change;
             let position = format!("{}.{}.{index}", published.slot, published.shard);
             let before = std::mem::replace(&mut known, after);
             let value = json!({
                 "position": position, "time_ns": published.time.0, "key": key, "event": event, "before": before,
-                "after": known,
+                "after": known, "by": by.name(),
             });
             printer.answer(&value, || {
+                let by = by.name().map(|name| format!("\n  by      {name}")).unwrap_or_default();
                 format!(
-                    "{position}  {key}  {event}\n  before  {}\n  after   {}",
+                    "{position}  {key}  {event}{by}\n  before  {}\n  after   {}",
                     or_absent(&before),
                     or_absent(&known)
                 )
@@ -63,6 +65,7 @@ pub(crate) fn history(
 struct Change {
     index: usize,
     key: String,
+    by: Submitter,
     event: Value,
     after: Value,
 }
@@ -74,8 +77,12 @@ fn changes(
     id: EntityId,
     domains: &DomainRegistry,
 ) -> Vec<Change> {
-    let pieces = published.evaluated.pieces().zip(stripe.events()).enumerate();
-    let changed = pieces.filter_map(|(index, (piece, event))| {
+    let pieces = published
+        .evaluated
+        .pieces()
+        .zip(stripe.events().zip(submitters::each(stripe.submitters)))
+        .enumerate();
+    let changed = pieces.filter_map(|(index, (piece, (event, by)))| {
         // What is no event is invalid and changed nothing.
         let event = event.ok()?;
         let (piece, _) =
@@ -85,6 +92,7 @@ fn changes(
         Some(Change {
             index,
             key: piece.outcome.key.to_string(),
+            by,
             event: entity::event(&event, domains),
             after: entity::state(domain, id, *state, domains),
         })

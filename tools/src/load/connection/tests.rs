@@ -87,7 +87,7 @@ fn welcomed(context: &mut Context<'_>, listener: &TcpListener, poll: &Poll) -> C
     adopt(&mut context.finder, 0);
     let to = Some((SITE, listener.local_addr().unwrap()));
     connection.follow(context.finder.term(), to, context, 0);
-    connection.attend(poll.registry(), context, 0);
+    connection.attend(poll.registry(), &plain(), context, 0);
     hears(&mut connection, context, &welcome(), 0);
     assert!(connection.has_room(context));
     connection
@@ -130,13 +130,13 @@ fn only_an_answer_that_decides_an_event_ends_a_gap() {
     assert_eq!((shared.last_leading(), shared.last_decided()), (SECOND, 0));
 
     // Sent again, and refused as a whole.
-    connection.attend(poll.registry(), &mut context, 2 * SECOND);
+    connection.attend(poll.registry(), &plain(), &mut context, 2 * SECOND);
     let refused = Refused { code: RefusedCode::Busy, retry_after_us: 0, text: String::new() };
     let refused = frame(FrameKind::Refused, 2, |out| refused.encode(out));
     hears(&mut connection, &mut context, &refused, 3 * SECOND);
     assert_eq!((connection.answered_at, shared.last_decided()), (3 * SECOND, 0));
 
-    connection.attend(poll.registry(), &mut context, 4 * SECOND);
+    connection.attend(poll.registry(), &plain(), &mut context, 4 * SECOND);
     hears(&mut connection, &mut context, &answer(3, Status::Rejected), 5 * SECOND);
     assert_eq!(shared.last_decided(), 5 * SECOND);
     assert_eq!(shared.longest_closed_gap(), Gap { began_s: 0.0, length_ms: 5000.0 });
@@ -159,7 +159,7 @@ fn latency_counts_from_when_a_request_was_due_whatever_held_it_up() {
     let (due, sent) = (SECOND, 3 * SECOND);
     connection.start(&mut context, due, sent);
     hears(&mut connection, &mut context, &answer(1, Status::Busy), 6 * SECOND);
-    connection.attend(poll.registry(), &mut context, 7 * SECOND);
+    connection.attend(poll.registry(), &plain(), &mut context, 7 * SECOND);
     hears(&mut connection, &mut context, &answer(2, Status::Rejected), 9 * SECOND);
     let (_, second) = context.stats.end_interval(9 * SECOND);
     assert_eq!((second.latency_ns.len(), second.latency_ns.max() / 10_000_000), (1, 800));
@@ -176,7 +176,7 @@ fn a_connection_lost_before_the_thread_follows_a_leader_that_leads_again_is_made
     let mut connection = Connection::new(Token(0), ClusterId(1), vec![(0, 0)]);
     adopt(&mut context.finder, 10);
     connection.follow(context.finder.term(), to, &mut context, 20);
-    connection.attend(poll.registry(), &mut context, 20);
+    connection.attend(poll.registry(), &plain(), &mut context, 20);
     assert!(connection.stream.is_some());
     // It ceases to lead, which this thread takes in; it leads again, and the connection breaks, which it takes in
     // in this order, in one turn.
@@ -185,7 +185,7 @@ fn a_connection_lost_before_the_thread_follows_a_leader_that_leads_again_is_made
     adopt(&mut context.finder, 2_000_000_000);
     connection.lose(&mut context, 2_000_000_001, "it broke".into());
     connection.follow(context.finder.term(), to, &mut context, 2_000_000_002);
-    connection.attend(poll.registry(), &mut context, 2_000_000_002);
+    connection.attend(poll.registry(), &plain(), &mut context, 2_000_000_002);
     assert!(connection.stream.is_some(), "it waits for a leader that nobody asks");
 }
 
@@ -208,4 +208,8 @@ fn small_requests_of_one_turn_leave_together_at_its_end() {
     assert_eq!(context.to_flush, [0]);
     connection.flush(&mut context, 0);
     assert_eq!(unsent(&connection), Some(0));
+}
+
+fn plain() -> Sites {
+    Sites::new(&["127.0.0.1:0".to_owned()]).unwrap()
 }

@@ -51,6 +51,8 @@ use super::threads::{connect, drive};
 pub struct ReplayPlan {
     /// Where the replicas of one cluster listen, `host:port`; one or more of them.
     pub addresses: Vec<String>,
+    /// Who sends, over TLS.
+    pub identity: Option<assize_client::Identity>,
     /// How fast.
     pub speed: Speed,
     /// In which order.
@@ -75,6 +77,7 @@ impl ReplayPlan {
     pub fn new(addresses: Vec<String>) -> ReplayPlan {
         ReplayPlan {
             addresses,
+            identity: None,
             speed: Speed::Times(1.0),
             order: Order::Entities,
             again: false,
@@ -97,6 +100,7 @@ impl ReplayPlan {
     /// As the threads know it.
     fn load_plan(&self) -> LoadPlan {
         let mut plan = LoadPlan::new(self.addresses.clone());
+        plan.identity.clone_from(&self.identity);
         plan.batch = self.batch;
         plan.connections = self.connections;
         plan.depth = self.depth.or((self.speed != Speed::Max).then_some(PACED_DEPTH));

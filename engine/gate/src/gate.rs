@@ -1,0 +1,163 @@
+//! What all doors of a replica share.
+
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, Weak};
+
+use assize_domain::DomainRegistry;
+use assize_node::Secret;
+use assize_node::access::{Caller, Denied, Right};
+use assize_setup::config::{ConfigError, ConfigFile, Cores};
+use rustix::thread::{sched_getaffinity, sched_setaffinity};
+use serde::Serialize;
+
+use crate::audit::Audit;
+use crate::trust::Trust;
+use crate::watch::{Files, Seen};
+use crate::{Entry, Happened, Pass, Proof, locked};
+
+/// One of a replica's three doors, by its key in `[listen]`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Port {
+    /// For clients.
+    Client,
+    /// For the other replicas.
+    Federation,
+    /// For HTTP.
+    Http,
+}
+
+/// Decides who somebody is, and keeps the audit log.
+pub struct Gate {
+    pub(crate) domains: Arc<DomainRegistry>,
+    pub(crate) trust: Mutex<Arc<Trust>>,
+    pub(crate) files: Mutex<Files>,
+    /// The connections that cores have.
+    pub(crate) passes: Mutex<Vec<Weak<Pass>>>,
+    pub(crate) seen: Mutex<Seen>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) replica: u8,
+    cores: Cores,
+}
+
+impl Gate {
+    /// Reads the files that a valid configuration names, for a cluster of so many replicas.
+    ///
+    /// # Errors
+    /// One of them cannot be used.
+    ///
+    /// # Panics
+    /// If the system has no random numbers.
+    pub fn open(
+        file: &ConfigFile,
+        replicas: u8,
+        domains: Arc<DomainRegistry>,
+    ) -> Result<Arc<Gate>, ConfigError> {
+        let config = &file.config;
+        // A cluster of one has no file for it, and proves it only to itself.
+        let mut secret = [0; 32];
+        getrandom::fill(&mut secret).expect("the system has random numbers");
+        let without_certificate = config.listen.without_certificate.unwrap_or_default();
+        let mut trust =
+            Trust { own: None, list: Arc::default(), secrets: vec![Secret(secret)], without_certificate };
+        let files = Files::read(file, replicas, &domains, &mut trust)?;
+        let audit = Audit::start(config).map_err(|error| {
+            file.source.refuse(
+                "logging.audit",
+                error.to_string(),
+                "a file that this replica may append to".into(),
+            )
+        })?;
+        let logic = config.logic.iter().map(|(domain, version)| format!("; asks for {domain} {version}"));
+        let list =
+            trust.own.as_ref().map_or("no TLS".to_owned(), |_| format!("access list {}", trust.list.hash));
+        audit.note(Entry::of_replica(Happened::Start, list + &logic.collect::<String>()));
+        Ok(Arc::new(Gate {
+            domains,
+            trust: Mutex::new(Arc::new(trust)),
+            files: Mutex::new(files),
+            passes: Mutex::default(),
+            seen: Mutex::default(),
+            audit,
+            replica: config.replica,
+            cores: config.cores.clone(),
+        }))
+    }
+
+    pub(crate) fn trust(&self) -> Arc<Trust> {
+        Arc::clone(&locked(&self.trust))
+    }
+
+    /// Whether the replica has `[tls]`.
+    pub fn has_tls(&self) -> bool {
+        self.trust().own.is_some()
+    }
+
+    /// The secret that this replica proves to its peers.
+    pub fn secret(&self) -> Secret {
+        self.trust().secrets[0].clone()
+    }
+
+    /// Who shows this proof from that address, by the files as they are now.
+    ///
+    /// # Errors
+    /// Why it stands for nobody.
+    pub fn identify(&self, proof: &Proof, from: IpAddr) -> Result<Caller, String> {
+        self.trust().identify(proof, from)
+    }
+
+    /// Notes that a caller has come in.
+    pub fn login(&self, port: Port, caller: &Caller, proof: &Proof) {
+        let is_replica = caller.check(Right::Replicate).is_ok();
+        let detail = match proof {
+            // Replicas ask each other for their status several times a second while a dashboard is open.
+            _ if is_replica && port == Port::Http => return,
+            Proof::Plain | Proof::Nothing => "no proof".to_owned(),
+            Proof::Token(hash) => format!("token sha256:{}...", &hash[..8]),
+            Proof::Certificate(shown) => {
+                if self.trust().replica(proof).is_none() {
+                    locked(&self.seen).note_certificate(caller.by, &shown.certificate);
+                }
+                format!("certificate sha256:{}", shown.certificate.fingerprint)
+            }
+        };
+        self.note(Entry::of(Happened::Login, port, caller, detail));
+    }
+
+    /// Notes that a caller lacks a right, and returns the words for it.
+    pub fn deny(&self, port: Port, denied: &Denied) -> String {
+        let words = denied.in_words(&self.domains);
+        self.note(Entry { by: denied.by, ..Entry::refusal(port, denied.from, &words) });
+        words
+    }
+
+    /// Adds a line to the audit log. It never waits for the disk.
+    pub fn note(&self, entry: Entry) {
+        self.audit.note(entry);
+    }
+
+    /// Writes what the audit log still holds, before the process ends.
+    pub fn flush(&self) {
+        self.audit.write(true);
+    }
+
+    /// Keeps the calling thread off the CPUs of the pinned cores, if the host has others.
+    pub fn leave_pinned_cpus(&self) {
+        let Some(mut cpus) = sched_getaffinity(None).ok().filter(|_| self.cores.pin && self.has_tls()) else {
+            return;
+        };
+        let pinned = self.cores.assignments.iter().map(|core| core.cpu).chain([self.cores.control]);
+        pinned
+            .map(|cpu| cpu.0 as usize)
+            .filter(|cpu| *cpu < rustix::thread::CpuSet::MAX_CPU)
+            .for_each(|cpu| cpus.unset(cpu));
+        // The kernel refuses an empty set, and then the thread runs where it did.
+        let _ = sched_setaffinity(None, &cpus);
+    }
+}
+
+impl std::fmt::Debug for Gate {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Gate(replica {})", self.replica)
+    }
+}

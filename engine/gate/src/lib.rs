@@ -1,0 +1,36 @@
+//! Who may connect to a replica, and what is noted of it. All of it runs off the pinned cores (S10).
+//!
+//! | file | is |
+//! |---|---|
+//! | `gate.rs` | [`Gate`]: what all doors of a replica share |
+//! | `trust.rs` | from a proof to a caller, by the files as they are now |
+//! | `list.rs` | the access list |
+//! | `watch.rs` | new files, cutting off, alarms and metrics |
+//! | `lobby.rs` | the bounds on whoever has proved nothing yet |
+//! | `accept.rs` | the handshake of a connection that comes in |
+//! | `dial.rs` | the handshake of a connection to another replica |
+//! | `audit.rs` | the audit log |
+//! | `issue.rs` | a small authority, and tokens |
+
+#![forbid(unsafe_code)]
+
+mod accept;
+mod audit;
+mod dial;
+mod gate;
+pub mod issue;
+mod list;
+mod lobby;
+mod trust;
+mod watch;
+
+pub use accept::{Admitted, Io, Pass, is_in_handshake};
+pub use audit::{Entry, Happened};
+pub use gate::{Gate, Port};
+pub use lobby::{Lobby, Seat};
+pub use trust::{Proof, Shown};
+
+/// Nothing here panics between two changes that belong together.
+fn locked<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

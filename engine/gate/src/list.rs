@@ -1,0 +1,174 @@
+//! The access list: which proofs stand for which identity, and what it may do (S1).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use assize_domain::DomainRegistry;
+use assize_node::access::Right;
+use assize_tls::{Certificate, read_text, sha256};
+use assize_wire::submitters::Submitter;
+use rustls::pki_types::DnsName;
+use serde::Deserialize;
+
+/// The name under which the engine submits events of its own.
+pub(crate) const ENGINE_NAME: &str = "assize";
+
+#[derive(Debug, Default)]
+pub(crate) struct AccessList {
+    pub(crate) rights: BTreeMap<Submitter, Vec<Right>>,
+    pub(crate) names: BTreeMap<String, Submitter>,
+    /// By their hashes, so the time of a look-up tells nothing about a token.
+    pub(crate) tokens: BTreeMap<String, Submitter>,
+    pub(crate) revoked: BTreeSet<String>,
+    /// Equal for two files that mean the same.
+    pub(crate) hash: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a section with `may`, and `certificates` or `tokens`")]
+struct Section {
+    #[serde(default)]
+    certificates: Vec<String>,
+    #[serde(default)]
+    tokens: Vec<String>,
+    #[serde(default)]
+    revoked: Vec<String>,
+    may: Vec<String>,
+}
+
+impl AccessList {
+    pub(crate) fn read(path: &Path, domains: &DomainRegistry) -> Result<AccessList, String> {
+        let text = read_text(path).map_err(|error| error.to_string());
+        text.and_then(|text| AccessList::parse(&text, domains))
+            .map_err(|why| format!("{}: {why}", path.display()))
+    }
+
+    fn parse(text: &str, domains: &DomainRegistry) -> Result<AccessList, String> {
+        let sections: BTreeMap<String, Section> = toml::from_str(text).map_err(|error| {
+            let line = text
+                .bytes()
+                .take(error.span().unwrap_or_default().start)
+                .filter(|byte| *byte == b'\n')
+                .count()
+                + 1;
+            // A value is not repeated: somebody may have pasted a token.
+            let words: String = error.message().split('"').step_by(2).collect();
+            format!("line {line}: {}", words.replace(" ,", ","))
+        })?;
+        let mut list = AccessList::default();
+        for (name, section) in sections {
+            list.add(&name, section, domains).map_err(|why| format!("[{}]: {why}", name.escape_debug()))?;
+        }
+        list.hash = sha256(format!("{list:?}").as_bytes())[..16].to_owned();
+        Ok(list)
+    }
+
+    fn add(&mut self, name: &str, section: Section, domains: &DomainRegistry) -> Result<(), String> {
+        let by = identity_named(name)?;
+        let rights: BTreeSet<Right> =
+            section.may.iter().map(|text| right(text, domains)).collect::<Result<_, _>>()?;
+        self.rights.insert(by, rights.into_iter().collect());
+        for name in section.certificates {
+            DnsName::try_from(name.as_str())
+                .map_err(|_| format!("{name:?} is no DNS name; wildcards do not count"))?;
+            if let Some(other) = self.names.insert(name.to_ascii_lowercase(), by) {
+                return Err(format!("{name} is listed for {other} already"));
+            }
+        }
+        for token in section.tokens {
+            let hash = token.strip_prefix("sha256:").and_then(digest);
+            let hash = hash.ok_or(
+                "`tokens` takes the hash that `assize token` prints (\"sha256:...\"), not the token",
+            )?;
+            if let Some(other) = self.tokens.insert(hash, by) {
+                return Err(format!("a token is listed for {other} already"));
+            }
+        }
+        for fingerprint in section.revoked {
+            let fingerprint = digest(fingerprint.trim_start_matches("sha256:"));
+            self.revoked.insert(fingerprint.ok_or("`revoked` takes SHA-256 fingerprints of certificates")?);
+        }
+        Ok(())
+    }
+
+    /// The one identity that lists a name of this certificate.
+    pub(crate) fn holder(&self, certificate: &Certificate) -> Result<Submitter, String> {
+        let mut holders = certificate.names.iter().filter_map(|name| self.names.get(name));
+        let Some(first) = holders.next() else {
+            return Err(match certificate.names.first() {
+                Some(name) => format!(
+                    "no identity lists the certificate {name}: add it to the access list of every replica"
+                ),
+                None => {
+                    "the certificate has no DNS name in subjectAltName, and the common name does not count"
+                        .into()
+                }
+            });
+        };
+        match holders.find(|other| *other != first) {
+            Some(other) => {
+                Err(format!("the certificate fits both {first} and {other}: list its names for one of them"))
+            }
+            None => Ok(*first),
+        }
+    }
+}
+
+/// An identity that a list may have.
+pub(crate) fn identity_named(name: &str) -> Result<Submitter, String> {
+    let is_replica = name.strip_prefix("replica-").is_some_and(|number| number.parse::<u8>().is_ok());
+    if is_replica || [ENGINE_NAME, "nobody"].contains(&name) {
+        return Err(format!("the name {name} is the engine's own"));
+    }
+    let by = Submitter::named(name).filter(|by| !by.is_nobody());
+    by.ok_or_else(|| "a name has 1 to 32 ASCII letters, digits and `-_.@`".to_owned())
+}
+
+fn right(text: &str, domains: &DomainRegistry) -> Result<Right, String> {
+    let of_domains = domains.iter().map(|domain| Right::Submit(domain.id()));
+    let all: BTreeMap<String, Right> =
+        of_domains.chain(Right::OF_CLIENTS).map(|right| (right.name(domains), right)).collect();
+    all.get(text).copied().ok_or_else(|| format!("{text:?} is no right; there are {:?}", all.keys()))
+}
+
+/// As `sha256sum` or `openssl x509 -fingerprint` prints it.
+fn digest(text: &str) -> Option<String> {
+    let digits = text.replace(':', "").to_ascii_lowercase();
+    (digits.len() == 64 && digits.bytes().all(|digit| digit.is_ascii_hexdigit())).then_some(digits)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(text: &str) -> Result<AccessList, String> {
+        let mut domains = DomainRegistry::new();
+        domains.register(assize_inventory::InventoryDomain).unwrap();
+        AccessList::parse(text, &domains)
+    }
+
+    #[test]
+    fn s1_mistakes_are_named_and_tokens_are_not_repeated() {
+        for (text, words) in [
+            ("[a]\nmay = ['write']", "\"submit inventory\""),
+            ("[a]\nmay = ['replicate']", "no right"),
+            ("[a]\nmay = []\ntokens = ['SECRET']", "not the token"),
+            ("[a]\nmay = []\ntokens = 'SECRET'", "line 3"),
+            ("[a]\nmay = []\ncertificates = ['*.example']", "wildcards"),
+            ("[a]\nmay = []\ncertificates = ['x']\n[b]\nmay = []\ncertificates = ['X']", "for a already"),
+            ("[replica-1]\nmay = []", "the engine's own"),
+            ("['']\nmay = []", "1 to 32"),
+            ("[a]\nmay = []\nrevoked = ['a.example']", "fingerprints"),
+        ] {
+            let said = parse(text).unwrap_err();
+            assert!(said.contains(words) && !said.contains("SECRET"), "{text}: {said}");
+        }
+    }
+
+    #[test]
+    fn s19_the_hash_is_of_the_meaning() {
+        let hash = |text| parse(text).unwrap().hash;
+        assert_eq!(hash("[a]\nmay = ['read', 'watch']"), hash("# both\na.may = ['watch', 'read']"));
+        assert_ne!(hash("[a]\nmay = ['read', 'watch']"), hash("[a]\nmay = ['read']"));
+    }
+}

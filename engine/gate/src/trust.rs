@@ -1,0 +1,191 @@
+//! From a proof to a caller, by the files as they were last read.
+
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
+
+use assize_node::Secret;
+use assize_node::access::{Caller, Right};
+use assize_setup::config::{TlsSection, WithoutCertificate};
+use assize_tls::{Certificate, Keys, sha256};
+use assize_wire::ReplicaId;
+use assize_wire::submitters::Submitter;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::{CommonState, Connection, ConnectionCommon};
+
+use crate::list::AccessList;
+use crate::locked;
+
+/// What somebody has shown.
+#[derive(Clone, Debug)]
+pub enum Proof {
+    /// Nothing, and without TLS.
+    Plain,
+    /// Nothing, over TLS.
+    Nothing,
+    /// A certificate that rustls has verified.
+    Certificate(Arc<Shown>),
+    /// The hash of a token.
+    Token(String),
+}
+
+/// The certificate of the other end of a connection.
+#[derive(Debug)]
+pub struct Shown {
+    pub(crate) certificate: Certificate,
+    chain: Vec<CertificateDer<'static>>,
+    at: UnixTime,
+    /// The last authorities that vouched for it.
+    verified_by: Mutex<Option<Arc<Keys>>>,
+}
+
+impl Proof {
+    /// What a finished handshake showed, and with which keys it was verified, if that is known.
+    pub(crate) fn of(connection: &CommonState, keys: Option<Arc<Keys>>) -> Proof {
+        let chain = connection.peer_certificates().unwrap_or_default().to_vec();
+        chain.first().and_then(|leaf| Certificate::parse(leaf)).map_or(Proof::Nothing, |certificate| {
+            Proof::Certificate(Arc::new(Shown {
+                certificate,
+                chain,
+                at: UnixTime::now(),
+                verified_by: Mutex::new(keys),
+            }))
+        })
+    }
+
+    /// The proof of an HTTP request on a connection with this one. A bearer token counts over TLS only (S20).
+    #[must_use]
+    pub fn with_authorization(&self, header: Option<&[u8]>) -> Proof {
+        match header.and_then(|header| header.split_at_checked("Bearer ".len())) {
+            Some((scheme, token))
+                if scheme.eq_ignore_ascii_case(b"Bearer ") && !matches!(self, Proof::Plain) =>
+            {
+                Proof::Token(sha256(token.trim_ascii()))
+            }
+            _ => self.clone(),
+        }
+    }
+}
+
+/// This replica's keys, and the names in the certificates of all replicas.
+#[derive(Clone, Debug)]
+pub(crate) struct Own {
+    pub(crate) keys: Arc<Keys>,
+    pub(crate) replicas: Vec<String>,
+}
+
+impl Own {
+    pub(crate) fn read(tls: &TlsSection, own: u8, count: u8) -> Result<Own, String> {
+        let keys = Keys::read(&tls.identity).and_then(|keys| keys.verify_own().map(|()| keys));
+        let keys = Arc::new(keys.map_err(|error| error.to_string())?);
+        let names = keys.own.as_ref().map_or(&[][..], |own| &own.names);
+        let mut replicas: Vec<String> = tls.replicas.iter().map(|name| name.to_ascii_lowercase()).collect();
+        if replicas.is_empty() {
+            let cluster = names
+                .iter()
+                .find_map(|name| name.strip_prefix("replica-")?.strip_suffix(".assize")?.split_once('.'));
+            let cluster = cluster.map_or("CLUSTER", |(_, cluster)| cluster);
+            replicas.extend((0..count).map(|replica| replica_name(replica.into(), cluster)));
+        }
+        let (file, wanted) = (&tls.identity, &replicas[usize::from(own)]);
+        match (0..count).find(|other| *other != own && names.contains(&replicas[usize::from(*other)])) {
+            Some(other) => Err(format!("this is replica {own}, and {file} belongs to replica {other}")),
+            None if names.contains(wanted) => Ok(Own { keys, replicas }),
+            None => Err(format!(
+                "{file} is for {names:?}, and this replica needs {wanted}: issue that, or set tls.replicas"
+            )),
+        }
+    }
+}
+
+/// S2. A cluster has a name here and not its id, because a restored cluster has a new id.
+pub(crate) fn replica_name(replica: usize, cluster: &str) -> String {
+    format!("replica-{replica}.{cluster}.assize")
+}
+
+/// All that decides who somebody is.
+#[derive(Clone, Debug)]
+pub(crate) struct Trust {
+    pub(crate) own: Option<Own>,
+    pub(crate) list: Arc<AccessList>,
+    pub(crate) secrets: Vec<Secret>,
+    pub(crate) without_certificate: WithoutCertificate,
+}
+
+impl Trust {
+    pub(crate) fn identify(&self, proof: &Proof, from: IpAddr) -> Result<Caller, String> {
+        let by = match proof {
+            Proof::Plain | Proof::Nothing if self.needs_no_proof(from) => return Ok(Caller::trusted(from)),
+            Proof::Plain => {
+                Err("this port speaks TLS: use --identity FILE or ASSIZE_IDENTITY, and https:// in a URL")?
+            }
+            Proof::Nothing => {
+                Err("this port wants a certificate (--identity FILE), or over HTTP a token (ASSIZE_TOKEN)")?
+            }
+            Proof::Token(hash) => {
+                *self.list.tokens.get(hash).ok_or("no identity in the access list has this token")?
+            }
+            Proof::Certificate(shown) => {
+                self.verify(shown)?;
+                if let Some(replica) = self.replica(proof) {
+                    let by = Submitter::named(&format!("replica-{replica}")).unwrap_or_default();
+                    return Ok(Caller { by, from, may: vec![Right::Watch, Right::Replicate] });
+                }
+                self.list.holder(&shown.certificate)?
+            }
+        };
+        Ok(Caller { by: self.submitter(by), from, may: self.list.rights[&by].clone() })
+    }
+
+    /// S9: while an application may still have instances without a certificate, they must share its keys.
+    pub(crate) fn submitter(&self, by: Submitter) -> Submitter {
+        by.with_private_keys(!self.is_open())
+    }
+
+    /// Whether everybody who reaches a port is let in. Without TLS it is the addresses of the ports that limit that.
+    pub(crate) fn is_open(&self) -> bool {
+        self.own.is_none() || self.without_certificate == WithoutCertificate::Everybody
+    }
+
+    pub(crate) fn needs_no_proof(&self, from: IpAddr) -> bool {
+        self.is_open() || self.without_certificate == WithoutCertificate::Loopback && from.is_loopback()
+    }
+
+    /// The one replica that a certificate names.
+    pub(crate) fn replica(&self, proof: &Proof) -> Option<ReplicaId> {
+        let Proof::Certificate(shown) = proof else { return None };
+        let mut named = (0..)
+            .zip(&self.own.as_ref()?.replicas)
+            .filter(|(_, name)| shown.certificate.names.contains(name));
+        named.next().filter(|_| named.next().is_none()).map(|(replica, _)| ReplicaId(replica))
+    }
+
+    /// S18: a connection outlives its certificate's date, but not its authority.
+    fn verify(&self, shown: &Shown) -> Result<(), String> {
+        if self.list.revoked.contains(&shown.certificate.fingerprint) {
+            return Err("the access list has revoked the certificate: issue a new one".into());
+        }
+        let keys = &self.own.as_ref().ok_or("this replica has no [tls]")?.keys;
+        let mut verified_by = locked(&shown.verified_by);
+        if !verified_by.as_ref().is_some_and(|by| Arc::ptr_eq(by, keys)) {
+            keys.verify(&shown.chain, shown.at).map_err(|error| error.to_string())?;
+            *verified_by = Some(Arc::clone(keys));
+        }
+        Ok(())
+    }
+
+    /// S3: what the cluster's secrets come to on this connection. Whoever stands between two replicas has two
+    /// connections, and cannot pass a proof from one to the other.
+    pub(crate) fn secrets_on(&self, connection: &Connection) -> Vec<Secret> {
+        match connection {
+            Connection::Client(side) => self.secrets_on_side(side),
+            Connection::Server(side) => self.secrets_on_side(side),
+        }
+    }
+
+    pub(crate) fn secrets_on_side<Side>(&self, connection: &ConnectionCommon<Side>) -> Vec<Secret> {
+        let derive = |secret: &Secret| {
+            connection.export_keying_material([0; 32], b"EXPORTER-assize-secret", Some(&secret.0))
+        };
+        self.secrets.iter().map(|secret| Secret(derive(secret).expect("the handshake is over"))).collect()
+    }
+}

@@ -1,0 +1,202 @@
+//! Who calls, and whether it may (S4). This comes before a request's body is read.
+
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use assize_gate::{Entry, Gate, Happened, Port, Proof, Seat};
+use assize_node::access::{Caller, Right};
+use axum::body::{Body, to_bytes};
+use axum::extract::{FromRequestParts, MatchedPath, Request, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use http_body_util::BodyExt;
+use serde_json::{Value, json};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{sleep, timeout};
+
+use crate::{Faces, Problem, ROUTES};
+
+/// What a route asks of its caller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Needs {
+    /// Nothing, not even TLS: a load balancer asks this.
+    Nothing,
+    /// No identity, but TLS: the page asks for a token.
+    Tls,
+    /// Any identity.
+    Identity,
+    /// This right.
+    Right(Right),
+}
+
+/// One connection.
+pub(crate) struct Visit {
+    from: IpAddr,
+    proof: Proof,
+    /// Its place among the strangers, and then among the `connections_max` of `room`.
+    seat: Arc<Seat>,
+    room: Arc<Semaphore>,
+    place: OnceLock<OwnedSemaphorePermit>,
+    /// Who made the last request.
+    last: Mutex<Option<(Proof, Caller)>>,
+}
+
+impl Visit {
+    pub(crate) fn new(from: IpAddr, proof: Proof, seat: Arc<Seat>, room: Arc<Semaphore>) -> Visit {
+        Visit { from, proof, seat, room, place: OnceLock::new(), last: Mutex::default() }
+    }
+
+    /// Moves it from the strangers to the connections that count; false if those are too many.
+    pub(crate) fn take_place(&self) -> bool {
+        if self.place.get().is_none()
+            && let Ok(place) = Arc::clone(&self.room).try_acquire_owned()
+        {
+            self.place.get_or_init(|| place);
+            self.seat.leave();
+        }
+        self.place.get().is_some()
+    }
+
+    /// Ends when its caller has lost a right, since a stream of outcomes would go on for ever (S18).
+    pub(crate) async fn cut_off(&self, gate: &Gate) {
+        loop {
+            // The gate reads its files no more often than this.
+            sleep(Duration::from_secs(1)).await;
+            let Some((proof, was)) = self.last.lock().unwrap_or_else(PoisonError::into_inner).clone() else {
+                continue;
+            };
+            let why = match gate.identify(&proof, self.from) {
+                Ok(now) if was.may.iter().all(|right| now.check(*right).is_ok()) => continue,
+                Ok(_) => "it has lost a right".to_owned(),
+                Err(why) => why,
+            };
+            return gate.note(Entry::of(Happened::Cut, Port::Http, &was, why));
+        }
+    }
+
+    /// The caller of a request; none for a stranger on a route that needs none.
+    fn admit(&self, faces: &Faces, request: &Parts) -> Result<Option<Caller>, Problem> {
+        let (gate, needs) = (&faces.gate, needs(request));
+        let proof = self
+            .proof
+            .with_authorization(request.headers.get(header::AUTHORIZATION).map(HeaderValue::as_bytes));
+        let caller = match gate.identify(&proof, self.from) {
+            Ok(caller) => caller,
+            Err(_) if needs == Needs::Nothing || needs == Needs::Tls && !matches!(proof, Proof::Plain) => {
+                return Ok(None);
+            }
+            Err(why) => {
+                gate.note(Entry::refusal(Port::Http, self.from, &why));
+                return Err(Problem::unidentified(why));
+            }
+        };
+        if !self.take_place() {
+            return Err(Problem::too_many_connections(faces.limits.connections_max));
+        }
+        if matches!(needs, Needs::Nothing | Needs::Tls) {
+            return Ok(Some(caller));
+        }
+        let before =
+            self.last.lock().unwrap_or_else(PoisonError::into_inner).replace((proof.clone(), caller.clone()));
+        if before.is_none_or(|(_, before)| before.by != caller.by) {
+            gate.login(Port::Http, &caller, &proof);
+        }
+        if caller.by.is_nobody() {
+            gate.count_anonymous_request();
+        }
+        if let Needs::Right(right) = needs {
+            require(gate, &caller, right)?;
+        }
+        Ok(Some(caller))
+    }
+}
+
+fn needs(request: &Parts) -> Needs {
+    let Some(matched) = request.extensions.get::<MatchedPath>() else { return Needs::Identity };
+    // A route that somebody forgot to list is for nobody.
+    ROUTES
+        .iter()
+        .find(|(path, ..)| *path == matched.as_str())
+        .map_or(Needs::Right(Right::Replicate), |(.., needs)| *needs)
+}
+
+pub(crate) fn require(gate: &Gate, caller: &Caller, right: Right) -> Result<(), Problem> {
+    caller.check(right).map_err(|denied| Problem::denied(gate.deny(Port::Http, &denied)))
+}
+
+pub(crate) async fn guard(
+    State(faces): State<Faces>,
+    Extension(visit): Extension<Arc<Visit>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let (mut head, mut body) = request.into_parts();
+    let mut response = match visit.admit(&faces, &head) {
+        Ok(Some(caller)) => {
+            head.extensions.insert(caller);
+            return next.run(Request::from_parts(head, body)).await;
+        }
+        Ok(None) => next.run(Request::from_parts(head, Body::empty())).await,
+        Err(problem) => {
+            // A connection that is closed with bytes unread takes the answer with it. A stranger's seat bounds this.
+            if !head.headers.contains_key(header::EXPECT) {
+                let _ =
+                    timeout(Duration::from_secs(1), async { while let Some(Ok(_)) = body.frame().await {} })
+                        .await;
+            }
+            ((problem.status == 401).then_some([(header::WWW_AUTHENTICATE, "Bearer")]), problem)
+                .into_response()
+        }
+    };
+    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    response
+}
+
+/// Notes an operator's order before it is carried out, and how it ended (S24).
+pub(crate) async fn audited(Acting(faces, caller): Acting, request: Request, next: Next) -> Response {
+    // Both bodies are in memory already.
+    let (head, body) = request.into_parts();
+    let (path, order) = (head.uri.path().to_owned(), to_bytes(body, usize::MAX).await.unwrap_or_default());
+    let to = serde_json::from_slice::<Value>(&order).ok().and_then(|order| order["to"].as_u64());
+    let what = format!("POST {path}{}", to.map(|to| format!(" to {to}")).unwrap_or_default());
+    faces.gate.note(Entry::of(Happened::Command, Port::Http, &caller, what.clone()));
+    // A task of its own notes the end, also if the caller hangs up.
+    let carried_out = tokio::spawn(async move {
+        let response = next.run(Request::from_parts(head, order.into())).await;
+        faces.gate.note(Entry::of(
+            Happened::Result,
+            Port::Http,
+            &caller,
+            format!("{what}: {}", response.status()),
+        ));
+        response
+    });
+    carried_out.await.expect("a panic ends the process")
+}
+
+/// A request's caller, and the faces with a gateway that acts for it.
+pub(crate) struct Acting(pub(crate) Faces, pub(crate) Caller);
+
+impl FromRequestParts<Faces> for Acting {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(request: &mut Parts, faces: &Faces) -> Result<Acting, Infallible> {
+        let caller: &Caller = request.extensions.get().expect("the route needs an identity");
+        Ok(Acting(Faces { gateway: faces.gateway.acting_for(caller.by), ..faces.clone() }, caller.clone()))
+    }
+}
+
+/// `GET /v1/whoami`: the caller, and the little that every tool must know of the replica.
+pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
+    let may: Vec<String> = caller.may.iter().map(|right| right.name(&faces.domains)).collect();
+    let about = &faces.about;
+    Json(json!({
+        "identity": caller.by.name(), "may": may, "cluster": about.cluster, "replica": about.replica,
+        "keys_live_ms": about.keys_live.as_millis() as u64,
+    }))
+}

@@ -1,0 +1,132 @@
+//! Who may do what. [`Caller::check`] decides for every door (S4).
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use assize_domain::DomainRegistry;
+use assize_wire::DomainId;
+use assize_wire::event::Event;
+use assize_wire::submitters::Submitter;
+use assize_wire::version::ENGINE;
+
+/// Something that an identity may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Right {
+    /// Submit events of one domain.
+    Submit(DomainId),
+    /// Submit events of every domain.
+    SubmitAll,
+    /// Use ordered sources. It is a right of its own, since moving a source back lets events take effect again.
+    Sources,
+    /// Read entities.
+    Read,
+    /// Follow the outcomes.
+    Follow,
+    /// See status and metrics.
+    Watch,
+    /// Give orders to the cluster.
+    Operate,
+    /// Take part as a replica. No list can grant it.
+    Replicate,
+}
+
+impl Right {
+    /// All that a client can have.
+    pub const OF_CLIENTS: [Right; 6] =
+        [Right::SubmitAll, Right::Sources, Right::Read, Right::Follow, Right::Watch, Right::Operate];
+
+    /// As the access list spells it.
+    #[must_use]
+    pub fn name(self, domains: &DomainRegistry) -> String {
+        match self {
+            Right::Submit(domain) => match domains.newest_of(domain) {
+                Some(domain) => return format!("submit {}", domain.name()),
+                None => "submit *",
+            },
+            Right::SubmitAll => "submit *",
+            Right::Sources => "sources",
+            Right::Read => "read",
+            Right::Follow => "follow",
+            Right::Watch => "watch",
+            Right::Operate => "operate",
+            Right::Replicate => "replicate",
+        }
+        .into()
+    }
+}
+
+/// Who is at the other end of a connection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Caller {
+    /// Its identity.
+    pub by: Submitter,
+    /// Its address.
+    pub from: IpAddr,
+    /// Its rights.
+    pub may: Vec<Right>,
+}
+
+/// A caller lacks a right.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Denied {
+    /// Who.
+    pub by: Submitter,
+    /// From where.
+    pub from: IpAddr,
+    /// Which.
+    pub lacks: Right,
+}
+
+impl Caller {
+    /// Somebody on a trusted network, who proved nothing and may do everything.
+    #[must_use]
+    pub fn trusted(from: IpAddr) -> Caller {
+        Caller { by: Submitter::default(), from, may: Right::OF_CLIENTS.into() }
+    }
+
+    /// Whether it has a right.
+    ///
+    /// # Errors
+    /// It has not.
+    pub fn check(&self, right: Right) -> Result<(), Denied> {
+        let grants =
+            |has: &Right| *has == right || matches!((has, right), (Right::SubmitAll, Right::Submit(_)));
+        if self.may.iter().any(grants) {
+            Ok(())
+        } else {
+            Err(Denied { by: self.by, from: self.from, lacks: right })
+        }
+    }
+
+    /// Whether it may submit all of these events. Admission refuses a request with bytes that are no event.
+    pub(crate) fn check_events(&self, mut events: &[u8]) -> Result<(), Denied> {
+        if self.check(Right::SubmitAll).and(self.check(Right::Sources)).is_ok() {
+            return Ok(());
+        }
+        while let Ok((event, rest)) = Event::parse(events) {
+            if event.number().is_some() {
+                self.check(Right::Sources)?;
+            }
+            if event.number().is_none() || event.domain() != ENGINE {
+                self.check(Right::Submit(event.domain()))?;
+            }
+            events = rest;
+        }
+        Ok(())
+    }
+}
+
+impl Denied {
+    /// For the caller and for the audit log.
+    #[must_use]
+    pub fn in_words(&self, domains: &DomainRegistry) -> String {
+        let Denied { by, lacks, .. } = self;
+        let advice = match lacks {
+            Right::Replicate => "only a replica's certificate has it",
+            _ => "add it to `may` in the access list of every replica",
+        };
+        format!("{by} lacks the right `{}`: {advice}", lacks.name(domains))
+    }
+}
