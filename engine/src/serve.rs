@@ -44,7 +44,14 @@ pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
         tracing::warn!(%fault, "this replica is going to be wrong on purpose");
     }
     watch_failures();
+    // Before the wait for an address that would be refused anyway. The start checks again, for names that come late.
+    let warn = |text: &String| tracing::warn!("{text}");
+    let warned = match boot::check_exposed(&file) {
+        Ok(warning) => warning.inspect(warn).is_some(),
+        Err(error) => return complain(&error, error.exit()),
+    };
     addresses::wait(&file.config);
+    boot::check_exposed(&file).ok().flatten().filter(|_| !warned).inspect(warn);
     let (asked, requests) = unbounded();
     let watched = watch_signals(asked.clone());
     let watched = watched.and_then(|()| if command.until_stdin_closes { watch_stdin(asked) } else { Ok(()) });

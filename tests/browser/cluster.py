@@ -79,6 +79,17 @@ class Cluster:
         """Runs a command of `assize` to its end."""
         done = subprocess.run([self.programs / "assize", *arguments], capture_output=True, text=True, check=False)
         assert done.returncode == 0, f"assize {' '.join(arguments)}: {done.stdout}{done.stderr}"
+        return done.stdout
+
+    def secure(self):
+        """Gives replica 0 TLS, and returns a token that may watch."""
+        tls = self.folder / "tls"
+        self.tell("certificates", str(tls))
+        token, line = self.tell("token").splitlines()
+        (tls / "access.toml").write_text(f'[screen]\n{line}\nmay = ["watch"]\n')
+        with self.config(0).open("a") as config:
+            config.write(f'[tls]\nidentity = "{tls}/replica-0.pem"\naccess = "{tls}/access.toml"\n')
+        return token
 
     def start(self, replica, *options):
         """Starts a replica and waits until it may be asked by HTTP."""

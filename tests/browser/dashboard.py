@@ -211,6 +211,26 @@ def single(test, cluster):
     test.step("a cluster of one")
 
 
+def closed(test, cluster):
+    page = test.page
+    token = cluster.secure()
+    cluster.start(0)
+    # This browser has not been given the cluster's authority.
+    page.call("Security.setIgnoreCertificateErrors", ignore=True)
+    page.open(cluster.http(0).replace("http:", "https:"))
+    page.until("document.activeElement.id === 'token'", "it asks for a token")
+    for text, said in (("guessed", "no identity in the access list has this token"), (token, "In order")):
+        page.call("Input.insertText", text=text)
+        page.evaluate("document.querySelector('#login button').click()")
+        page.until(f"document.body.innerText.includes('{said}')", said)
+        assert page.evaluate("document.querySelector('main').checkVisibility()") == (text == token)
+        if test.screens:
+            page.save(test.screens / f"sign-in-{'right' if text == token else 'wrong'}.png")
+    page.complaints.clear()
+    test.check("signed-in")
+    test.step("a closed cluster asks for a token")
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--programs", type=pathlib.Path, required=True, help="the folder with assize and assize-load")
@@ -236,6 +256,8 @@ def main():
                     sys.exit(f"{error}\n{cluster.said()}")
             with Cluster(options.programs, folder / "one", 1) as cluster:
                 single(test, cluster)
+            with Cluster(options.programs, folder / "closed", 1) as cluster:
+                closed(test, cluster)
         finally:
             browser.close()
     print("the dashboard does what it should")

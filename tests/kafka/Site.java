@@ -92,17 +92,24 @@ final class Site {
 
     /** Keys live for two seconds. `kafka` and `out` are further lines of those sections. */
     void startReplicas(String kafka, String out, String checkpoint) throws Exception {
-        run(0, assize("secret assize-secret"));
+        run(0, assize("certificates tls --client kafka"));
+        write("tls/access.toml", """
+            [kafka]
+            certificates = ["kafka.client.assize"]
+            may = ["submit inventory", "sources", "follow", "watch", "operate"]
+            """);
         String same = "", peers = joined(3, n -> '"' + address("peer" + n) + '"');
         for (int n = 0; n < 3; n++) {
             write(n + ".toml", """
                 replica = %d
                 data_directory = "replica%1$d"
                 cores = { assignments = [{ cpu = 0, shards = [0, 1] }], pin = false }
-                listen = { client = "%s", federation = "%s", http = "%s" }
-                federation = { replicas = [%s], secret_file = "assize-secret" }
+                listen = { client = "%s", federation = "%s", http = "%s", without_certificate = "loopback" }
+                federation = { replicas = [%s], secret_file = "tls/assize-secret" }
+                tls = { identity = "tls/replica-%1$d.pem" }
                 log = { segment_bytes = "16MiB", bytes_max = "2GiB", checkpoint_bytes = "%s" }
                 [kafka]
+                identity = "tls/kafka.pem"
                 %s
                 bad_records = "bad"
                 [[kafka.in]]

@@ -42,7 +42,7 @@ pub(crate) fn ask_with(engine: &Engine, method: &str, path: &str, headers: &str,
 }
 
 /// What comes until the other side closes.
-pub(crate) fn read_answer(stream: &mut TcpStream) -> Answer {
+pub(crate) fn read_answer(stream: &mut impl Read) -> Answer {
     let mut answer = String::new();
     stream.read_to_string(&mut answer).expect("an answer");
     let (head, body) = answer.split_once("\r\n\r\n").expect("a head");

@@ -10,6 +10,7 @@
 //! | `cluster/` | what holds of three replicas under load when they are killed, cut off, or their disks fail |
 //! | `ctl/` | what `assizectl` tells of a running cluster, and of a stopped replica |
 //! | `federation.rs` | do three processes find each other by themselves, and refuse whom they do not know |
+//! | `secure/` | TLS, rights, replaced secrets and strangers |
 //! | `faces.rs` | what it says of itself by HTTP |
 //! | `metrics/` | is every metric moved by something, and is who looks on free of charge |
 //! | `outcomes.rs` | is everything that was answered in the outcomes that it gives out, once and in order |
@@ -43,5 +44,6 @@ mod quarantine;
 mod raw;
 mod replay;
 mod rng;
+mod secure;
 mod site;
 mod start;

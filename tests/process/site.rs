@@ -108,6 +108,8 @@ pub(crate) struct Site {
     pub trial_version: Cell<bool>,
     /// Whether it is started with the program that one kind of event ends.
     pub deadly: Cell<bool>,
+    /// That key of `[listen]`.
+    pub without_certificate: Cell<Option<&'static str>>,
     /// Further sections of its configuration.
     pub more: RefCell<String>,
 }
@@ -125,6 +127,7 @@ impl Site {
             next_logic: Cell::new(false),
             trial_version: Cell::new(false),
             deadly: Cell::new(false),
+            without_certificate: Cell::default(),
             more: RefCell::default(),
         }
     }
@@ -215,6 +218,12 @@ impl Site {
         let replica =
             peers.as_ref().map_or_else(String::new, |peers| format!("replica = {}\n", peers.replica));
         let (listen, federation) = peers.as_ref().map_or_else(Default::default, Peers::config_text);
+        let listen = listen
+            + &self
+                .without_certificate
+                .get()
+                .map(|who| format!("without_certificate = {who:?}\n"))
+                .unwrap_or_default();
         format!(
             "{replica}data_directory = {data:?}\n\
              [cores]\nassignments = [{assignments}]\npin = false\n{control}\

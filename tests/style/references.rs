@@ -169,9 +169,9 @@ fn every_route_is_on_its_page() {
         .into_iter()
         .map(|row| format!("{} {}", ticked(row[0]), ticked(row[1])))
         .collect();
-    let there = ROUTES
-        .iter()
-        .flat_map(|(path, methods, _)| methods.split([',', ' ']).map(move |method| format!("{method} {path}")));
+    let there = ROUTES.iter().flat_map(|(path, methods, _)| {
+        methods.split([',', ' ']).map(move |method| format!("{method} {path}"))
+    });
     let there: BTreeSet<String> = there.filter(|route| !route.starts_with(' ')).collect();
     let mut findings = differences(HTTP_PAGE, &described, &there);
     let headings: BTreeSet<String> =

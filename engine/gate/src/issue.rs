@@ -69,7 +69,7 @@ impl Order {
             let mut params = params(&names[0], &names, &self.valid)?;
             params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
             (params.is_ca, params.extended_key_usages) = (IsCa::ExplicitNoCa, uses.to_vec());
-            let key = KeyPair::generate()?;
+            let key = new_key()?;
             Ok::<_, IssueError>(key.serialize_pem() + &params.signed_by(&key, &issuer)?.pem() + &authority)
         };
         let cluster = self.cluster.clone().or_else(|| cluster_in(directory)).unwrap_or("main".to_owned());
@@ -146,7 +146,7 @@ impl Made<'_> {
             ))?;
         }
         DirBuilder::new().recursive(true).mode(0o750).create(self.directory)?;
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         // While one authority replaces another, messages must tell them apart.
         let name = format!("Assize authority {}", &sha256(key.der_bytes())[..8]);
         let mut params = params(&name, &[], &Order::for_days(3_650).valid)?;
@@ -192,6 +192,11 @@ impl Made<'_> {
         self.files.push((path, purpose.to_owned()));
         Ok(())
     }
+}
+
+/// ring has fast code for this curve, and not for rcgen's default, P-384.
+fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }
 
 fn params(

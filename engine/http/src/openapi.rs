@@ -45,6 +45,8 @@ mod tests {
     fn its_parts_fit() {
         let document = read();
         let mut referred = BTreeSet::new();
+        let schemes = document["security"].as_array().unwrap().iter().flat_map(members);
+        referred.extend(schemes.map(|(name, _)| format!("/components/securitySchemes/{name}")));
         let mut unseen = Vec::from([&document]);
         while let Some(value) = unseen.pop() {
             if let Some(reference) = value.get("$ref").and_then(Value::as_str) {

@@ -246,7 +246,11 @@ impl Problem {
         };
         let (status, title, detail) = match answer.first_status {
             Status::Applied | Status::Rejected | Status::Duplicate => return None,
-            Status::Conflict => (422, "Key in use", "this key is live with another event: draw a new one"),
+            Status::Conflict => (
+                422,
+                "Key in use",
+                "this key is live with another event or for another identity: draw a new one",
+            ),
             Status::Full => {
                 let detail = "as many keys are live as may be, each for one TTL after its event (`assizectl agreed` \
                     tells it): try again when some have run out, under the same key";

@@ -46,7 +46,7 @@ impl Ports {
 
 /// S20: refuses an address that is not loopback unless the configuration allows it. Returns a warning if strangers
 /// can come in there.
-pub(super) fn check_exposed(file: &ConfigFile) -> Result<Option<String>, BootError> {
+pub(crate) fn check_exposed(file: &ConfigFile) -> Result<Option<String>, BootError> {
     let Config { listen, federation, .. } = &file.config;
     let peers = (federation.replicas.len() > 1).then_some(&listen.federation);
     for (key, address) in [

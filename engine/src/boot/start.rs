@@ -183,9 +183,7 @@ pub fn start_on(
         Ok(()) => {}
     }
     let wanted = logic::wanted(file, &domains)?;
-    if let Some(text) = check_exposed(file)? {
-        tracing::warn!("{text}");
-    }
+    check_exposed(file)?;
     let domains = Arc::new(domains);
     let gate = Gate::open(file, agreed.replicas, Arc::clone(&domains))?;
     give_up_pins(&directory);

@@ -121,6 +121,8 @@ pub(crate) fn closed() -> io::Error {
     io::Error::new(io::ErrorKind::UnexpectedEof, "the other side closed the connection")
 }
 
-const RECORD_BYTES: usize = 16 << 10;
+/// Not a whole number of pages. rustls copies each record to five bytes behind the start of a page, and from the start
+/// of another page that copy is several times slower on AMD Zen.
+const RECORD_BYTES: usize = (16 << 10) - 64;
 const INPUT_BYTES_MIN: usize = 4 << 10;
 const INPUT_BYTES_MAX: usize = 1 << 20;

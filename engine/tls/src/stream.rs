@@ -27,6 +27,8 @@ struct Tls {
     sent: usize,
     /// The caller's bytes in `output`. They count as written once all is sent, so no caller has to flush.
     taken: usize,
+    /// Something was read since the last write.
+    answered: bool,
 }
 
 impl<S: Read + Write> Stream<S> {
@@ -53,13 +55,25 @@ impl<S: Read + Write> Stream<S> {
         let (records, introducing) = (Records::new(connection.into(), keys), Some(identity.clone()));
         Ok(Stream {
             socket,
-            tls: Some(Box::new(Tls { records, introducing, output: Vec::new(), sent: 0, taken: 0 })),
+            tls: Some(Box::new(Tls {
+                records,
+                introducing,
+                output: Vec::new(),
+                sent: 0,
+                taken: 0,
+                answered: false,
+            })),
         })
     }
 
     /// After a read that did not fill its buffer: whether the socket was empty.
     pub fn is_drained(&self) -> bool {
         self.tls.as_ref().is_none_or(|tls| !tls.records.was_filled())
+    }
+
+    /// Whether another connection would cost a handshake, and the other side has answered the last write.
+    pub fn is_worth_keeping(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| tls.answered)
     }
 
     /// Ends the handshake on a blocking socket, for somebody who does the further I/O.
@@ -119,7 +133,10 @@ impl Tls {
         loop {
             match self.records.open(plain)? {
                 0 if !plain.is_empty() => self.receive(socket)?,
-                bytes => return Ok(bytes),
+                bytes => {
+                    self.answered = true;
+                    return Ok(bytes);
+                }
             }
         }
     }
@@ -140,6 +157,7 @@ impl<S: Read + Write> Write for Stream<S> {
     fn write(&mut self, plain: &[u8]) -> io::Result<usize> {
         let Some(tls) = &mut self.tls else { return self.socket.write(plain) };
         tls.shake_hands(&mut self.socket)?;
+        tls.answered = false;
         if tls.taken == 0 {
             tls.taken = plain.len().min(SEALED_AT_ONCE_BYTES);
             tls.records.seal(&plain[..tls.taken], &mut tls.output);

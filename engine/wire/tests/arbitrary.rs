@@ -78,7 +78,8 @@ fn seeds() -> Vec<Vec<u8>> {
         events: 3,
         events_bytes: events.len() as u32,
     };
-    let stripe = [head.encode().as_slice(), &events].concat();
+    let stripe =
+        [head.encode_with_submitters(16).as_slice(), &events, b"\x01\0\x86orders\x02\0\x04till"].concat();
     let manifest = Manifest {
         slot: Slot(4),
         time: StreamTime(9),

@@ -1,12 +1,14 @@
 //! The inventory's parser on any bytes: it returns, and an event it accepts has that one encoding.
 
+#![allow(unreachable_pub, reason = "the fuzz targets reach it, and a test includes the file")]
+
 use assize_domain::{Domain, Entities};
 use assize_inventory::{
     Inspected, InventoryDomain, InventoryEvent, ItemState, Quantities, ReservationState, VERSION,
 };
 
 /// A payload, and the same bytes as states and as a response.
-pub(crate) fn inventory(data: &[u8]) {
+pub fn inventory(data: &[u8]) {
     if let Ok(event) = InventoryEvent::parse(data) {
         let mut again = Vec::new();
         event.encode_payload(&mut again);

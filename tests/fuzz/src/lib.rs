@@ -2,4 +2,5 @@
 
 pub mod inventory;
 pub mod telemetry;
+pub mod tls;
 pub mod wire;

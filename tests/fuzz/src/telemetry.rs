@@ -1,12 +1,14 @@
 //! The telemetry's parsers on any bytes: they return, and what they accept has that one encoding.
 
+#![allow(unreachable_pub, reason = "the fuzz targets reach it, and a test includes the file")]
+
 use assize_domain::{Domain, Entities, Response};
 use assize_telemetry::{
     CommandState, SensorState, TelemetryAnswer, TelemetryDomain, TelemetryEvent, VERSION,
 };
 
 /// A payload, and the same bytes as states and as a response.
-pub(crate) fn telemetry(data: &[u8]) {
+pub fn telemetry(data: &[u8]) {
     if let Ok(event) = TelemetryEvent::parse(data) {
         let mut again = Vec::new();
         event.encode_payload(&mut again);

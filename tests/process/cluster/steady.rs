@@ -7,6 +7,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use assize_client::Identity;
 use assize_inventory::{INVENTORY, ItemState, item_id};
 use assize_tools::load::{LoadPlan, LoadReport, Mix, Phase, Progress, ProgressLine, Rate, run};
 use assize_wire::EntityId;
@@ -52,16 +53,28 @@ struct Answered {
 impl Steady {
     /// Sends `events` events, 64 in a request, at a rate; and more while something is done to the replicas.
     pub(crate) fn start(cluster: &Cluster, events: u64) -> Steady {
-        Steady::of(cluster, events, Rate::PerSecond(RATE_PER_S), 64)
+        Steady::of(cluster, events, Rate::PerSecond(RATE_PER_S), 64, None, WAREHOUSE)
+    }
+
+    /// The same over TLS, in another warehouse.
+    pub(crate) fn start_as(cluster: &Cluster, events: u64, identity: Identity) -> Steady {
+        Steady::of(cluster, events, Rate::PerSecond(RATE_PER_S / 4.0), 64, Some(identity), WAREHOUSE + 1)
     }
 
     /// Each as soon as another one is answered, one in a request: all that the replicas can take, in many slots of few
     /// events.
     pub(crate) fn one_by_one(cluster: &Cluster, events: u64) -> Steady {
-        Steady::of(cluster, events, Rate::Max, 1)
+        Steady::of(cluster, events, Rate::Max, 1, None, WAREHOUSE)
     }
 
-    fn of(cluster: &Cluster, events: u64, rate: Rate, batch: usize) -> Steady {
+    fn of(
+        cluster: &Cluster,
+        events: u64,
+        rate: Rate,
+        batch: usize,
+        identity: Option<Identity>,
+        warehouse: u64,
+    ) -> Steady {
         let shared = Arc::new(Shared::default());
         let plan = LoadPlan {
             rate,
@@ -74,7 +87,8 @@ impl Steady {
             mix: Mix::Mixed,
             duplicates: 5.0,
             duration: Duration::from_secs(24 * 3600),
-            warehouse: Some(WAREHOUSE),
+            warehouse: Some(warehouse),
+            identity,
             drain_limit: DEADLINE,
             journal: true,
             stop: Some(Arc::clone(&shared.stop)),

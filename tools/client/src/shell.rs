@@ -26,6 +26,8 @@ pub(super) struct Shell {
     pub woken: bool,
     events: Events,
     streams: Vec<Option<Stream<TcpStream>>>,
+    /// By site: a connection with TLS that was welcomed, kept for the next question while nobody leads (S16).
+    spares: Vec<Option<Stream<TcpStream>>>,
     pub sites: Sites,
     start: Instant,
     /// What the last failed attempt met, for people.
@@ -48,6 +50,7 @@ impl Shell {
             woken: false,
             events: Events::with_capacity(64),
             streams: Vec::new(),
+            spares: (0..sites.count()).map(|_| None).collect(),
             start: Instant::now(),
             last: String::new(),
             refused: vec![None; sites.count()],
@@ -83,6 +86,11 @@ impl Shell {
         refusals.find(is_about_us).filter(|_| self.failed.iter().all(|failed| *failed))
     }
 
+    /// Sites that deny us. Once they are a majority, no election will help.
+    fn denials(&self) -> usize {
+        self.refused.iter().flatten().filter(|error| error.is_denied()).count()
+    }
+
     /// What went wrong last. A refusal says more than the lost connections after it.
     pub(super) fn last(&self) -> String {
         self.refused.iter().flatten().next().map_or_else(|| self.last.clone(), ToString::to_string)
@@ -105,6 +113,9 @@ impl Shell {
             }
             self.write(core, lane);
         }
+        if core.leader().is_some() {
+            self.spares.fill_with(|| None);
+        }
         let now = self.now();
         // Rounded up by epoll to its milliseconds; a wait that is over is not waited for.
         let wait = core.next_timeout(now).min(until).since(now);
@@ -118,6 +129,12 @@ impl Shell {
         for lane in ready {
             self.read(core, lane);
             self.write(core, lane);
+        }
+        if core.welcome().is_some_and(|welcome| self.denials() > usize::from(welcome.replicas / 2))
+            && let Some(denied) = self.refused()
+        {
+            self.denied = Some(denied.clone());
+            self.refused.fill(None);
         }
         if let Some(denied) = self.denied.take() {
             // Another lane may carry a part of the same call, and its refusal must not fail the next call.
@@ -137,10 +154,16 @@ impl Shell {
 
     fn connect(&mut self, core: &mut Core, lane: LaneId, to: (SiteId, Option<u16>), now: Tick) {
         let address = self.sites.address(to.0, to.1);
-        let connected = address.and_then(TcpStream::connect).and_then(|mut stream| {
-            let interest = Interest::READABLE | Interest::WRITABLE;
-            self.poll.registry().register(&mut stream, Token(lane.0), interest)?;
-            self.sites.stream(to.0, stream)
+        let (registry, interest) = (self.poll.registry(), Interest::READABLE | Interest::WRITABLE);
+        let connected = address.and_then(|address| {
+            let leads_there =
+                |spare: &mut Stream<TcpStream>| spare.socket.peer_addr().is_ok_and(|peer| peer == address);
+            if let Some(mut spare) = self.spares[to.0.0].take_if(leads_there) {
+                return registry.reregister(&mut spare.socket, Token(lane.0), interest).map(|()| spare);
+            }
+            let mut socket = TcpStream::connect(address)?;
+            registry.register(&mut socket, Token(lane.0), interest)?;
+            self.sites.stream(to.0, socket)
         });
         match connected {
             Ok(stream) => {
@@ -159,7 +182,10 @@ impl Shell {
         if core.is_silent(lane) {
             self.last = "the connection fell silent".into();
         }
-        self.streams[lane.0] = None;
+        let stream = self.streams[lane.0].take();
+        if let Some(spare) = self.spares.get_mut(lane.0) {
+            *spare = stream.filter(Stream::is_worth_keeping);
+        }
         core.handle_lost(lane, self.now());
     }
 

@@ -38,6 +38,11 @@ impl Senders {
         Senders { programs: Default::default(), random: Random(seed ^ 0x50c3), heard: BTreeMap::new() }
     }
 
+    /// All of them close their connections.
+    pub(super) fn hang_up(&mut self, cluster: &mut Cluster) {
+        self.programs.iter_mut().for_each(|program| program.hang_up(cluster));
+    }
+
     /// Perhaps one program does the next thing.
     pub(super) fn act(&mut self, cluster: &mut Cluster, checkers: &mut Checkers) {
         let Senders { programs, random, heard } = self;

@@ -211,6 +211,7 @@ impl ClusterWorld {
 
     /// The same, but for one replica of which nothing is expected.
     pub fn finish_without(&mut self, out: Option<usize>) {
+        self.senders.iter_mut().for_each(|senders| senders.hang_up(&mut self.cluster));
         self.clients.rude = false;
         // Who sends the same again before it can be answered may do so for ever.
         self.clients.patience_ns = self.clients.patience_ns.max(PATIENCE_NS);
@@ -218,7 +219,16 @@ impl ClusterWorld {
         let mut ended = self.ended();
         loop {
             let under_way = self.clients.unanswered() + self.library.unanswered();
-            let open = !self.clients.again.is_empty() || under_way > 0;
+            // A sender's last events may still be on their way, and would change the books while they are counted.
+            let sent = self.senders.is_some()
+                && self.cluster.replicas.iter().enumerate().any(|(at, replica)| {
+                    out != Some(at)
+                        && replica
+                            .cores
+                            .iter()
+                            .any(|core| core.leads() != assize_wire::Ballot::NONE && core.inside() > 0)
+                });
+            let open = !self.clients.again.is_empty() || under_way > 0 || sent;
             let chosen = self.checkers.log().len() as u64;
             let behind = self.cluster.replicas.iter().enumerate().any(|(at, replica)| {
                 let behind = replica.watermarks().published.0 < chosen;

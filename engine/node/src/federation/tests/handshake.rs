@@ -294,3 +294,17 @@ fn r3_a_disk_in_place_of_a_lost_one_is_taken_and_the_lost_one_is_dropped() {
     assert!(net.serving().is_empty(), "a connection stays open");
     assert!(net.refusals(0).is_empty(), "what lingers is nobody's fault");
 }
+
+#[test]
+fn s3_a_hello_must_be_of_the_replica_whose_certificate_was_shown() {
+    for (certified, answer) in [(1, PeerKind::Welcome), (2, PeerKind::Refused)] {
+        let (mut net, mut hello) = (Net::new(vec![simple(0, 3)]), Vec::new());
+        let (link, now) = (net.stranger(0), net.now);
+        let proofs =
+            crate::LinkProofs { secrets: vec![Secret([1; 32])], certified: Some(ReplicaId(certified)) };
+        net.federation(0).handle_proofs(link, proofs);
+        hello_of(&simple(1, 3), SHARD).encode(&mut hello);
+        net.federation(0).handle_received(link, &framed(PeerKind::Hello, &hello), now);
+        assert_eq!(said(&mut net, 0, link).0[0].0, answer);
+    }
+}
