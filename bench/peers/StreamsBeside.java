@@ -24,6 +24,7 @@ final class StreamsBeside {
         int events = Integer.parseInt(arguments[0]);
         var site = new Site(1);
         site.startBrokers("");
+        site.tls = false;
         site.startReplicas(site.plainBrokers(), "", "512MiB");
         site.start("bridge0");
         var sides = new ArrayList<>(List.of(new StreamsBeside(site, "Assize", "orders", "outcomes")));

@@ -43,3 +43,10 @@ groups:
         for: 1m
       - alert: KafkaBadRecords
         expr: rate(assize_kafka_bad_total[5m]) > 0
+      - alert: CertificateExpires
+        expr: assize_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+      - alert: AccessFilesWrong
+        expr: count by (job) (count by (job, hash) (assize_access_list)) > 1 or assize_access_files_unusable > 0
+        for: 1m
+      - alert: AuditLosesLines
+        expr: increase(assize_audit_lost_total[5m]) > 0

@@ -90,6 +90,9 @@ final class Site {
         }
     }
 
+    /** Whether the replicas and their connectors speak TLS to each other. */
+    boolean tls = true;
+
     /** Keys live for two seconds. `kafka` and `out` are further lines of those sections. */
     void startReplicas(String kafka, String out, String checkpoint) throws Exception {
         run(0, assize("certificates tls --client kafka"));
@@ -106,7 +109,7 @@ final class Site {
                 cores = { assignments = [{ cpu = 0, shards = [0, 1] }], pin = false }
                 listen = { client = "%s", federation = "%s", http = "%s", without_certificate = "loopback" }
                 federation = { replicas = [%s], secret_file = "tls/assize-secret" }
-                tls = { identity = "tls/replica-%1$d.pem" }
+                tls.identity = "tls/replica-%1$d.pem"
                 log = { segment_bytes = "16MiB", bytes_max = "2GiB", checkpoint_bytes = "%s" }
                 [kafka]
                 identity = "tls/kafka.pem"
@@ -119,7 +122,8 @@ final class Site {
                 outcomes = "outcomes"
                 positions = "positions"
                 %s
-                """.formatted(n, address("client" + n), address("peer" + n), address("http" + n), peers, checkpoint, kafka, out));
+                """.formatted(n, address("client" + n), address("peer" + n), address("http" + n), peers, checkpoint, kafka, out)
+                .replaceAll(".*identity = .*", tls ? "$0" : ""));
             String printed = run(0, assize("format --config " + n + ".toml --replicas 3 --warden-ttl 2s " + same)).strip();
             same = n == 0 ? printed.substring(printed.lastIndexOf("--cluster")) : same;
             start("replica" + n, assize("serve --config " + n + ".toml"));

@@ -17,7 +17,7 @@ use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Refused, RefusedCode};
 use assize_wire::peer::{PeerKind, PeerProof, PeerRefusal, PeerRefused, write_peer_frame};
 use assize_wire::submitters::{NAME_BYTES_MAX, Submitter};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Interest};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -201,6 +201,8 @@ impl Gate {
         if first != [HANDSHAKE_RECORD] {
             return Some(Greeted::Plain(socket));
         }
+        // Whoever gave up in the backlog gets no handshake, or those behind would wait until they give up, too.
+        socket.0.ready(Interest::READABLE).await.ok().filter(|ready| !ready.is_read_closed())?;
         socket.0.set_nodelay(true).ok()?;
         let protocols: &[Protocol] = match port {
             Port::Client => &[Protocol::Client, Protocol::Gateway],

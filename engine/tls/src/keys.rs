@@ -192,5 +192,7 @@ fn provider() -> Arc<CryptoProvider> {
     )]
     let mut provider = ring::default_provider();
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
+    // P-384 costs ring milliseconds, and a stranger could ask for it.
+    provider.kx_groups = vec![ring::kx_group::X25519, ring::kx_group::SECP256R1];
     Arc::new(provider)
 }

@@ -1,6 +1,7 @@
 //! A client's socket, blocking or not, with TLS or without.
 
 use std::io::{self, ErrorKind, Read, Write};
+use std::time::{Duration, Instant};
 
 use rustls::ClientConnection;
 use rustls::pki_types::ServerName;
@@ -29,6 +30,7 @@ struct Tls {
     taken: usize,
     /// Something was read since the last write.
     answered: bool,
+    began: Instant,
 }
 
 impl<S: Read + Write> Stream<S> {
@@ -62,6 +64,7 @@ impl<S: Read + Write> Stream<S> {
                 sent: 0,
                 taken: 0,
                 answered: false,
+                began: Instant::now(),
             })),
         })
     }
@@ -71,9 +74,12 @@ impl<S: Read + Write> Stream<S> {
         self.tls.as_ref().is_none_or(|tls| !tls.records.was_filled())
     }
 
-    /// Whether another connection would cost a handshake, and the other side has answered the last write.
+    /// Whether it can stand in for a new connection, and saves a handshake: the last write was answered, or none was sent
+    /// yet. A busy replica never finishes a handshake with clients that begin again after each time-out.
     pub fn is_worth_keeping(&self) -> bool {
-        self.tls.as_ref().is_some_and(|tls| tls.answered)
+        self.tls.as_ref().is_some_and(|tls| {
+            tls.answered || tls.introducing.is_some() && tls.began.elapsed() < HANDSHAKE_WITHIN
+        })
     }
 
     /// Ends the handshake on a blocking socket, for somebody who does the further I/O.
@@ -174,6 +180,8 @@ impl<S: Read + Write> Write for Stream<S> {
         self.socket.flush()
     }
 }
+
+const HANDSHAKE_WITHIN: Duration = Duration::from_secs(10);
 
 /// The replica opens one piece while the next is sealed.
 const SEALED_AT_ONCE_BYTES: usize = 256 << 10;

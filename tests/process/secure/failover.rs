@@ -35,6 +35,8 @@ fn s16_a_search_for_the_leader_takes_few_handshakes() {
     let began = thread::scope(|scope| {
         for client in &mut clients {
             scope.spawn(|| {
+                // On every CPU, so many threads would leave the replicas no time.
+                core_affinity::set_for_current(core_affinity::get_core_ids().unwrap()[0]);
                 killed.wait();
                 client.submit(&[adjust(1, 1)]).unwrap();
             });

@@ -26,7 +26,7 @@ pub(super) struct Shell {
     pub woken: bool,
     events: Events,
     streams: Vec<Option<Stream<TcpStream>>>,
-    /// By site: a connection with TLS that was welcomed, kept for the next question while nobody leads (S16).
+    /// By site: a connection with TLS, kept for the next question while nobody leads (S16).
     spares: Vec<Option<Stream<TcpStream>>>,
     pub sites: Sites,
     start: Instant,
