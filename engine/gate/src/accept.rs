@@ -88,6 +88,11 @@ impl Greeted {
         }
     }
 
+    fn is_gateway(&self) -> bool {
+        let Greeted::Tls(stream, _) = self else { return false };
+        stream.get_ref().1.alpn_protocol() == Some(Protocol::Gateway.name())
+    }
+
     fn into_io(self) -> Box<dyn Io> {
         match self {
             Greeted::Plain(stream) => Box::new(stream),
@@ -118,7 +123,7 @@ impl Gate {
     ) -> Option<Admitted> {
         let greeted = self.contain(self.greet(port, Metered(socket, seat), from)).await?;
         let (trust, proof) = (self.trust(), greeted.proof());
-        let is_gateway = matches!(&greeted, Greeted::Tls(stream, _) if stream.get_ref().1.alpn_protocol() == Some(Protocol::Gateway.name()));
+        let is_gateway = greeted.is_gateway();
         let caller = trust.identify(&proof, from).and_then(|caller| match caller.check(Right::Replicate) {
             Err(denied)
                 if is_gateway || port == Port::Federation && !(caller.by.is_nobody() && trust.is_open()) =>

@@ -78,7 +78,7 @@ impl Own {
         let keys = Keys::read(&tls.identity).and_then(|keys| keys.verify_own().map(|()| keys));
         let keys = Arc::new(keys.map_err(|error| error.to_string())?);
         let names = keys.own.as_ref().map_or(&[][..], |own| &own.names);
-        let mut replicas: Vec<String> = tls.replicas.iter().map(|name| name.to_ascii_lowercase()).collect();
+        let mut replicas: Vec<String> = tls.names.iter().map(|name| name.to_ascii_lowercase()).collect();
         if replicas.is_empty() {
             let cluster = names
                 .iter()
@@ -91,7 +91,7 @@ impl Own {
             Some(other) => Err(format!("this is replica {own}, and {file} belongs to replica {other}")),
             None if names.contains(wanted) => Ok(Own { keys, replicas }),
             None => Err(format!(
-                "{file} is for {names:?}, and this replica needs {wanted}: issue that, or set tls.replicas"
+                "{file} is for {names:?}, and this replica needs {wanted}: issue that, or set tls.names"
             )),
         }
     }

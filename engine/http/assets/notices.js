@@ -42,7 +42,7 @@ function lostBanner(cluster, { since_ms, problem }) {
        answered.`,
     ],
     commands: [],
-    links: others.map((other) => ({ text: `Look at it from replica ${other.replica}`, to: `${globalThis.location?.protocol === "https:" ? "https" : "http"}://${other.http}/` })),
+    links: others.map((other) => ({ text: `Look at it from replica ${other.replica}`, to: `//${other.http}/` })),
   };
 }
 

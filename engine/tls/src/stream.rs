@@ -74,7 +74,7 @@ impl<S: Read + Write> Stream<S> {
         self.tls.as_ref().is_none_or(|tls| !tls.records.was_filled())
     }
 
-    /// Whether it can stand in for a new connection, and saves a handshake: the last write was answered, or none was sent
+    /// Whether it can replace a new connection and save a handshake: the last write was answered, or none was sent
     /// yet. A busy replica never finishes a handshake with clients that begin again after each time-out.
     pub fn is_worth_keeping(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| {

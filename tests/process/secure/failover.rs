@@ -50,5 +50,5 @@ fn s16_a_search_for_the_leader_takes_few_handshakes() {
     println!("{count} clients were answered after {:?} and {handshakes} handshakes", began.elapsed());
     assert_eq!(quantities_of(&mut clients[0], &[1]), [2 * count as u64]);
     // Two replicas to ask and one core to send to, and as many again if a second election follows.
-    assert!(handshakes <= 6 * count);
+    assert!(handshakes <= 6 * count, "{handshakes} handshakes");
 }

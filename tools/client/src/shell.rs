@@ -75,7 +75,7 @@ impl Shell {
         self.sites.count()
     }
 
-    /// Why no replica will ever serve us, if all have refused us for good. An address where nobody listens does not hold
+    /// Why no replica will ever serve us, if all have refused us for good. A dead address does not hold
     /// up a refusal of who we are: `localhost` often has one.
     pub(super) fn refused(&self) -> Option<&SessionError> {
         let mut refusals = self.refused.iter().flatten();

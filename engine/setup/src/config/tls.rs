@@ -16,12 +16,12 @@ pub struct TlsSection {
     /// The access list.
     pub access: PathBuf,
     /// By replica: the DNS name in its certificate. Empty for `replica-N.CLUSTER.assize`.
-    pub replicas: Vec<String>,
+    pub names: Vec<String>,
 }
 
 impl Default for TlsSection {
     fn default() -> TlsSection {
-        TlsSection { identity: String::new(), access: "tls/access.toml".into(), replicas: Vec::new() }
+        TlsSection { identity: String::new(), access: "tls/access.toml".into(), names: Vec::new() }
     }
 }
 
@@ -62,9 +62,9 @@ impl ConfigFile {
             }
             return Ok(());
         }
-        let names = tls.replicas.len();
+        let names = tls.names.len();
         if names > 0 && agreed.is_some_and(|agreed| usize::from(agreed.replicas) != names) {
-            return refuse("tls.replicas", format!("{names} names"), "one for each replica, or none");
+            return refuse("tls.names", format!("{names} names"), "one for each replica, or none");
         }
         if limits.stripe_bytes < 8 << 10 {
             let accepted =

@@ -236,7 +236,7 @@ impl Clients {
         true
     }
 
-    /// Clients retry each other's events. Replica 1 still trusts its network, so keys are private under the others only.
+    /// Clients retry each other's events. Replica 1 still trusts its network, so it makes no key private.
     fn identity(&self, at: usize, replica: usize) -> Submitter {
         let name = ["a", "a-name-of-the-greatest-length-32", "", "a"][at % 4];
         Submitter::named(if self.identities { name } else { "" }).unwrap().with_private_keys(replica != 1)
