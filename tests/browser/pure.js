@@ -124,7 +124,7 @@
   equal("who is lost, is told", summary(two, null), { tone: "bad", text: "Unreachable: replicas 1, 2" });
   const lost = { since_ms: 1000, problem: "no connection" };
   equal("a lost page is told", titles(good, lost), ["Replica 0, which serves this page, does not answer"]);
-  equal("with ways to the others", banners(good, lost, 0)[0].links.map(({ to }) => to), ["http://h:1/", "http://h:2/"]);
+  equal("with ways to the others", banners(good, lost, 0)[0].links.map(({ to }) => to), ["//h:1/", "//h:2/"]);
   equal("before the first answer", [titles(null, null), summary(null, null).text, titles(null, lost).length], [[], "Asking", 1]);
 
   // What happened.

@@ -4,7 +4,8 @@ import { authorization } from "./token.js";
 
 /**
  * Calls `take` with { document }, { refused } or { problem } after every question, and asks again a second after the last one was
- * asked, or at once if its answer took longer. Stops while the page is hidden.
+ * asked, or at once if its answer took longer. Stops while the page is hidden, and after a refusal until a token is entered:
+ * each try is a line in the audit log.
  */
 export function poll(address, every_ms, timeout_ms, take) {
   let asking = false;
@@ -14,15 +15,17 @@ export function poll(address, every_ms, timeout_ms, take) {
     asking = true;
     clearTimeout(timer);
     const began = performance.now();
+    const answered = await answer(address, timeout_ms);
     try {
-      take(await answer(address, timeout_ms));
+      take(answered);
     } finally {
       // A fault in what is shown shows in the console, and the next answer may be shown.
       asking = false;
-      timer = setTimeout(ask, Math.max(0, began + every_ms - performance.now()));
+      if (!answered.refused) timer = setTimeout(ask, Math.max(0, began + every_ms - performance.now()));
     }
   };
   document.addEventListener("visibilitychange", ask);
+  document.addEventListener("submit", ask);
   ask();
 }
 

@@ -142,8 +142,8 @@ mod tests {
                 assert!(ASSETS.iter().any(|other| other.name == path), "{} needs {path}", asset.name);
                 missing.retain(|name| *name != path);
             }
-            // A namespace is a name, and other replicas' addresses come from the one that serves this.
-            let elsewhere = asset.text.replace("http://www.w3.org/2000/svg", "").replace("http://${", "");
+            // A namespace is only a name.
+            let elsewhere = asset.text.replace("http://www.w3.org/2000/svg", "");
             assert!(!elsewhere.contains("://"), "{} names another server", asset.name);
         }
         assert_eq!(missing, [""; 0], "nobody needs them");
