@@ -89,6 +89,7 @@ fn s14_s15_keys_change_on_the_way_and_no_session_is_resumed() {
             assert_eq!(back, [round]);
             stream.conn.refresh_traffic_keys().unwrap();
         }
+        assert_eq!(stream.conn.tls13_tickets_received(), 0);
         stream.conn.handshake_kind()
     };
     for _ in 0..2 {
