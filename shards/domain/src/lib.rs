@@ -15,11 +15,12 @@ pub mod notation;
 mod reasons;
 mod registry;
 mod states;
+pub mod text_id;
 
 pub use assize_wire::event::Event;
 pub use assize_wire::limits::{ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, RESPONSE_BYTES_MAX};
 pub use assize_wire::{DomainId, EntityId, LogicVersion, LogicVersions, StreamTime};
-pub use notation::{Notation, NotationError, Payload};
+pub use notation::{Mention, Notation, NotationError, Payload};
 pub use reasons::{ENGINE_REASONS, EngineReason, SourceReason};
 pub use registry::{DomainRegistry, RegistryError};
 pub use states::{CALLS_MAX, Cell, Entities, Response, States};

@@ -1,13 +1,16 @@
 //! The domains that this engine was started with.
 
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
 use assize_wire::limits::{DOMAINS_MAX, ENTITY_STATE_BYTES_MAX, PEER_LOGIC_MAX};
-use assize_wire::{DomainId, LogicVersion, LogicVersions, Speaks};
+use assize_wire::outcome::Status;
+use assize_wire::{DomainId, EntityId, LogicVersion, LogicVersions, Speaks};
+use serde_json::Value;
 
-use crate::{Domain, ENGINE_REASONS, EngineReason, Notation, SourceReason};
+use crate::{Domain, ENGINE_REASONS, EngineReason, Mention, Notation, SourceReason, Verdict};
 
 /// Every version of every domain's logic that a replica has. More than one of a domain is needed while a running
 /// cluster switches from one to the other (R5).
@@ -15,13 +18,15 @@ pub struct DomainRegistry {
     speaks: Speaks,
     /// By domain and version ascending.
     domains: Vec<(LogicVersion, Box<dyn Domain>)>,
+    /// Those of them that a later `register` replaces.
+    defaults: Vec<LogicVersion>,
 }
 
 impl DomainRegistry {
     /// None yet.
     #[must_use]
     pub fn new() -> DomainRegistry {
-        DomainRegistry { speaks: Speaks::THIS, domains: Vec::new() }
+        DomainRegistry { speaks: Speaks::THIS, domains: Vec::new(), defaults: Vec::new() }
     }
 
     /// The versions of the engine that the program has.
@@ -69,12 +74,27 @@ impl DomainRegistry {
             return Err(RegistryError::TooMany);
         }
         match self.domains.binary_search_by_key(&logic, |(known, _)| *known) {
+            Ok(at) if self.defaults.contains(&logic) => {
+                self.defaults.retain(|default| *default != logic);
+                self.domains[at].1 = Box::new(domain);
+                Ok(())
+            }
             Ok(_) => Err(RegistryError::VersionTwice { domain: domain.name(), version: logic.version }),
             Err(at) => {
                 self.domains.insert(at, (logic, Box::new(domain)));
                 Ok(())
             }
         }
+    }
+
+    /// Adds a version that gives way if the program registers one of the same number. A library adds its new versions
+    /// so, because a program may have used that number for its own logic, and its logs need that logic.
+    ///
+    /// # Errors
+    /// As [`DomainRegistry::register`].
+    pub fn register_default(&mut self, domain: impl Domain) -> Result<(), RegistryError> {
+        let logic = LogicVersion { domain: domain.id(), version: domain.version() };
+        self.register(domain).map(|()| self.defaults.push(logic))
     }
 
     /// A version of a domain's logic.
@@ -102,6 +122,45 @@ impl DomainRegistry {
     #[must_use]
     pub fn notation(&self, domain: DomainId) -> Option<&dyn Notation> {
         self.iter().filter(|known| known.id() == domain).filter_map(Domain::notation).last()
+    }
+
+    /// A domain's notations, the oldest first. Events are written by the oldest, so that a retry has the same bytes
+    /// after an upgrade. States and responses are shown by the newest that can read them.
+    pub fn notations(&self, domain: DomainId) -> impl DoubleEndedIterator<Item = &dyn Notation> {
+        let versions = self.domains.iter().filter(move |(logic, _)| logic.domain == domain);
+        versions.filter_map(|(_, known)| known.notation())
+    }
+
+    /// What people call an entity: the name that one of `mentions` holds, or else the text of its id. `None` if its
+    /// domain has no notation.
+    #[must_use]
+    pub fn entity_name<'a>(
+        &self,
+        domain: DomainId,
+        entity: EntityId,
+        mentions: impl IntoIterator<Item = Mention<'a>>,
+    ) -> Option<String> {
+        let notation = self.notations(domain).next_back()?;
+        let name = mentions.into_iter().find_map(|mention| notation.name_in(entity, mention));
+        Some(name.unwrap_or_else(|| notation.entity_to_text(entity)))
+    }
+
+    /// What an event returned, in JSON, if the domain evaluated it and can say it. The event helps, where it is at
+    /// hand.
+    #[must_use]
+    pub fn response_to_json(
+        &self,
+        domain: DomainId,
+        (status, reason): (Status, u16),
+        event: Option<(u16, &[u8])>,
+        response: &[u8],
+    ) -> Option<Value> {
+        let verdict = match status {
+            Status::Applied => Verdict::Applied,
+            Status::Rejected => Verdict::Rejected(reason),
+            _ => return None,
+        };
+        self.notations(domain).rev().find_map(|notation| notation.response_to_json(verdict, event, response))
     }
 
     /// A reason in words: the engine's own, or what the newest version of the domain that knows it says.
@@ -327,6 +386,15 @@ mod tests {
             domains.register(domain).unwrap();
         }
         domains
+    }
+
+    #[test]
+    fn a_programs_own_version_replaces_a_default_once() {
+        let mut domains = DomainRegistry::new();
+        domains.register_default(Idle(3, "idle", 3)).unwrap();
+        assert_eq!(domains.register(Idle(3, "idle", 3)), Ok(()));
+        assert_eq!(domains.versions().count(), 1);
+        assert!(domains.register(Idle(3, "idle", 3)).is_err());
     }
 
     #[test]

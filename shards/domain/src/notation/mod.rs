@@ -50,6 +50,13 @@ pub trait Notation: Send + Sync {
     /// The name of an entity. Every id has one, also an id that no event would accept.
     fn entity_to_text(&self, entity: EntityId) -> String;
 
+    /// The name of an entity whose id is [a hash of its name](crate::text_id), if `mention` holds that name. It may
+    /// need percent-encoding in a URL. With `None`, [`Notation::entity_to_text`] names the entity.
+    fn name_in(&self, entity: EntityId, mention: Mention<'_>) -> Option<String> {
+        let _ = (entity, mention);
+        None
+    }
+
     /// The state of an entity that exists. Nothing if the bytes are not one.
     fn state_to_json(&self, entity: EntityId, state: &[u8]) -> Option<Value>;
 
@@ -82,6 +89,18 @@ pub trait Notation: Send + Sync {
         let _ = response;
         None
     }
+}
+
+/// Something that may hold an entity's name: see [`Notation::name_in`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Mention<'a> {
+    /// The entity's state.
+    State(&'a [u8]),
+    /// The response of an event that touched the entity.
+    Response(&'a [u8]),
+    /// The text by which somebody asked for the entity.
+    Text(&'a str),
 }
 
 /// An event's own bytes, and the version of their layout.
@@ -119,6 +138,12 @@ impl NotationError {
         NotationError { path, ..self }
     }
 
+    /// The same, followed by a sentence that says what to do.
+    #[must_use]
+    pub fn with_advice(self, advice: &str) -> NotationError {
+        NotationError { detail: format!("{}. {advice}", self.detail), ..self }
+    }
+
     /// The same, of an element of a list.
     #[must_use]
     pub fn within_element(self, at: usize) -> NotationError {
@@ -149,6 +174,12 @@ impl<'a> Members<'a> {
     /// # Errors
     /// [`NotationError`] when it is not an object, or has one member more or less than `accepted`.
     pub fn of(json: &'a Value, accepted: &[&str]) -> Result<Members<'a>, NotationError> {
+        let members = json.as_object().filter(|members| members.len() == accepted.len());
+        if let Some(members) =
+            members.filter(|members| members.keys().all(|name| accepted.contains(&&**name)))
+        {
+            return Ok(Members { members });
+        }
         let names = accepted.join(", ");
         let Value::Object(members) = json else {
             return Err(NotationError::new(format!(
@@ -209,13 +240,14 @@ impl<'a> Members<'a> {
 /// # Errors
 /// [`NotationError`] when it is not such an object.
 pub fn only_member<'a>(json: &'a Value, accepted: &[&str]) -> Result<(&'a str, &'a Value), NotationError> {
-    let names = accepted.join(", ");
     let members = json.as_object().filter(|members| members.len() == 1);
     let Some((name, value)) = members.and_then(|members| members.iter().next()) else {
+        let names = accepted.join(", ");
         let detail = format!("{} is not an object with one member; accepted is one of {names}", shown(json));
         return Err(NotationError::new(detail));
     };
     if !accepted.contains(&name.as_str()) {
+        let names = accepted.join(", ");
         return Err(NotationError::new(format!("'{name}' is not known here; accepted is one of {names}")));
     }
     Ok((name, value))
@@ -243,7 +275,13 @@ pub fn number_from_json<T: WholeNumber>(json: &Value) -> Result<T, NotationError
         Value::String(text) => digits(text),
         _ => None,
     };
-    number.ok_or_else(|| not_a_number::<T>(&shown(json)))
+    number.ok_or_else(|| match json.as_f64() {
+        Some(double) if double.fract() != 0.0 => {
+            let (least, most) = T::RANGE;
+            NotationError::new(format!("{json} is not a whole number from {least} to {most}"))
+        }
+        _ => not_a_number::<T>(&shown(json)),
+    })
 }
 
 /// A whole number of decimal digits, or of `0x` and hexadecimal ones, with a `-` before it where it is negative.

@@ -248,7 +248,7 @@ fn move_stock(
 }
 
 #[inline]
-fn load(states: &States<'_>, index: usize) -> Option<ItemState> {
+pub(crate) fn load(states: &States<'_>, index: usize) -> Option<ItemState> {
     states
         .get(index)
         .map(|bytes| ItemState::parse(bytes).expect("the state is an item's, and its invariants hold"))

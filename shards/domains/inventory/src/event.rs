@@ -357,14 +357,14 @@ struct LimitsTail {
 /// Lines that one `TransferLines` may have: two distinct items each is what one event may touch.
 pub const LINES_MAX: usize = 8;
 
-const ADJUST: u16 = 1;
-const SET_LIMITS: u16 = 2;
-const TRANSFER: u16 = 3;
-const TRANSFER_LINES: u16 = 4;
+pub(crate) const ADJUST: u16 = 1;
+pub(crate) const SET_LIMITS: u16 = 2;
+pub(crate) const TRANSFER: u16 = 3;
+pub(crate) const TRANSFER_LINES: u16 = 4;
 const RESERVE: u16 = 5;
 const CONFIRM: u16 = 6;
-const RELEASE: u16 = 7;
-const INSPECT: u16 = 8;
+pub(crate) const RELEASE: u16 = 7;
+pub(crate) const INSPECT: u16 = 8;
 
 const _: () = assert!(LINES_MAX * 2 <= assize_domain::EVENT_ENTITIES_MAX);
 const _: () = assert!(LINES_MAX * 16 <= assize_domain::RESPONSE_BYTES_MAX);

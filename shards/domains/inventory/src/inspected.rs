@@ -49,9 +49,9 @@ pub(crate) fn push(response: &mut Response, entity: EntityId, state: Option<&[u8
     response.extend_from_slice(state);
 }
 
-const ABSENT: u8 = 0;
-const ITEM: u8 = 1;
-const RESERVATION: u8 = 2;
+pub(crate) const ABSENT: u8 = 0;
+pub(crate) const ITEM: u8 = 1;
+pub(crate) const RESERVATION: u8 = 2;
 
 /// The longest of them.
 const BYTES_MAX: usize = TAG_BYTES

@@ -106,6 +106,17 @@ impl ItemState {
         ItemState { reserved: self.reserved - quantity, ..self }
     }
 
+    /// After a count found `quantity`, reserved stock included.
+    ///
+    /// # Errors
+    /// Those of [`ItemState::take`] and [`ItemState::put`], for the difference.
+    pub fn counted(self, quantity: u64) -> Result<ItemState, Reason> {
+        match quantity.checked_sub(self.quantity) {
+            Some(more) => self.put(more),
+            None => self.take(self.quantity - quantity),
+        }
+    }
+
     /// Under new limits.
     ///
     /// # Errors

@@ -15,6 +15,8 @@
 //! | `notation` | events, states and answers in JSON |
 //! | [`evaluate`] | the domain itself |
 //! | `second`, `second_event` | version 2 of its logic, and the events that it adds |
+//! | `third`, `third_event` | version 3, and the events that it adds |
+//! | `name`, `named_state`, `named_response` | text names, and the states and responses that hold them |
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -26,20 +28,30 @@ pub mod event;
 pub mod ids;
 pub mod inspected;
 pub mod item;
+mod name;
+mod named_response;
+mod named_state;
 mod notation;
 pub mod quantities;
 pub mod reason;
 pub mod reservation;
 mod second;
 mod second_event;
+mod third;
+mod third_event;
 
 pub use evaluate::{INVENTORY, InventoryDomain, VERSION};
 pub use event::{InventoryEvent, LINES_MAX, Line};
 pub use ids::{item_id, reservation_id};
 pub use inspected::Inspected;
 pub use item::{ItemState, NO_CEILING};
+pub use name::{HOLD_BYTES_MAX, ITEM_NAME_BYTES_MAX, Named};
+pub use named_response::NamedResponse;
+pub use named_state::{NamedHold, NamedItem};
 pub use quantities::{Quantities, rejected_line};
-pub use reason::{Malformed, Reason};
+pub use reason::{Malformed, NameReason, Reason};
 pub use reservation::{ReservationState, Settlement};
 pub use second::SecondInventory;
 pub use second_event::{SECOND_VERSION, SecondEvent};
+pub use third::ThirdInventory;
+pub use third_event::{Action, THIRD_VERSION, ThirdEvent};

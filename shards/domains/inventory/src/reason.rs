@@ -36,7 +36,8 @@ reasons! {
     /// Why bytes are not an event of this domain. Apart from [`Reason`]'s numbers, so that one number names one thing.
     Malformed {
         /// The event names a version of the layout that is not spoken here.
-        UnknownVersion = 256, "the version of the event's layout is not 1; layout 2 needs `[logic] inventory = 2`";
+        UnknownVersion = 256, "the cluster's inventory is too old for this event: text names, `create` and `count` \
+            need `[logic] inventory = 3`, and layout 2 needs `inventory = 2`";
         /// No such kind of event.
         UnknownKind = 257, "no such kind of event";
         /// The payload is not as long as its kind demands.
@@ -49,6 +50,22 @@ reasons! {
         NotAnItem = 261, "the id in an item's place is not an item's";
         /// An item's id where a reservation's must be.
         NotAReservation = 262, "the id in a reservation's place is not a reservation's";
+    }
+}
+
+reasons! {
+    /// The reasons that version 3 adds. They stand apart because programs match the other two enums exhaustively.
+    NameReason {
+        /// A rejection (O4).
+        OtherName = 13, "the entity with this id has another name";
+        /// The event is invalid.
+        BadName = 263, "a name is too long, is no UTF-8, lacks its warehouse or SKU, or is a plain number";
+    }
+}
+
+impl From<NameReason> for InvalidEvent {
+    fn from(reason: NameReason) -> InvalidEvent {
+        InvalidEvent { reason: reason.number() }
     }
 }
 

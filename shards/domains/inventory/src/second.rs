@@ -61,19 +61,9 @@ impl Domain for SecondInventory {
         out: &mut Response,
     ) -> Verdict {
         let applied = if event.version() == SECOND_VERSION {
-            match SecondEvent::parse(event.payload()).expect("its entities were read") {
-                SecondEvent::ConfirmPart { item, quantity, .. } => settle(item, Some(quantity), states, out),
-                SecondEvent::Forget { .. } => {
-                    forget(states, out);
-                    Ok(())
-                }
-            }
+            apply_second(&SecondEvent::parse(event.payload()).expect("its entities were read"), states, out)
         } else {
-            match read(event).expect("its entities were read") {
-                InventoryEvent::Confirm { item, .. } => settle(item, None, states, out),
-                InventoryEvent::Release { item, .. } => settle(item, Some(0), states, out),
-                other => apply(&other, states, out),
-            }
+            apply_first(&read(event).expect("its entities were read"), states, out)
         };
         applied.map_or_else(|reason| Verdict::Rejected(reason.number()), |()| Verdict::Applied)
     }
@@ -100,6 +90,35 @@ impl Sweep for SecondInventory {
         assert!(entities.len() <= EVENT_ENTITIES_MAX, "{} entities in one event", entities.len());
         let ids: Vec<[u8; 16]> = entities.iter().map(|id| id.0.to_le_bytes()).collect();
         SecondEvent::Forget { reservations: &ids }.payload()
+    }
+}
+
+/// An event of layout 1, by the rules of version 2.
+#[inline]
+pub(crate) fn apply_first(
+    event: &InventoryEvent<'_>,
+    states: &mut States<'_>,
+    out: &mut Response,
+) -> Result<(), Reason> {
+    match *event {
+        InventoryEvent::Confirm { item, .. } => settle(item, None, states, out),
+        InventoryEvent::Release { item, .. } => settle(item, Some(0), states, out),
+        _ => apply(event, states, out),
+    }
+}
+
+/// An event of layout 2.
+pub(crate) fn apply_second(
+    event: &SecondEvent<'_>,
+    states: &mut States<'_>,
+    out: &mut Response,
+) -> Result<(), Reason> {
+    match *event {
+        SecondEvent::ConfirmPart { item, quantity, .. } => settle(item, Some(quantity), states, out),
+        SecondEvent::Forget { .. } => {
+            forget(states, out);
+            Ok(())
+        }
     }
 }
 

@@ -80,5 +80,5 @@ fn id(bytes: &[u8; 16]) -> EntityId {
 /// The version of these layouts, and of the logic that reads them.
 pub const SECOND_VERSION: u16 = 2;
 
-const CONFIRM_PART: u16 = 9;
+pub(crate) const CONFIRM_PART: u16 = 9;
 const FORGET: u16 = 10;

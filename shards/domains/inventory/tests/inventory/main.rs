@@ -11,3 +11,4 @@ mod properties;
 mod protocol;
 mod rules;
 mod second;
+mod third;

@@ -136,7 +136,7 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
         let error = notation().event_from_json(&json).unwrap_err().to_string();
         assert_eq!(error, words, "{json}");
     };
-    let kinds = "adjust, set_limits, transfer, transfer_lines, reserve, confirm, release, inspect, forget";
+    let kinds = "adjust, set_limits, transfer, transfer_lines, reserve, confirm, release, inspect, forget, create, count";
     says(json!({"adjuts": {}}), &format!("'adjuts' is not known here; accepted is one of {kinds}"));
     says(
         json!("adjust"),
@@ -161,11 +161,12 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
             {"source": "item:1:1", "destination": "reservation:1", "quantity": 1},
         ]}}),
         "transfer_lines.lines[1].destination: reservation:1 is not an item; accepted is item:WAREHOUSE:SKU, such as \
-         item:1:1001",
+         item:1:1001 (with text: sku:1:85123A)",
     );
     says(
         json!({"confirm": {"item": "item:1:1", "reservation": "item:1:2"}}),
-        "confirm.reservation: item:1:2 is not a reservation; accepted is reservation:NUMBER, such as reservation:77",
+        "confirm.reservation: item:1:2 is not a reservation; accepted is reservation:NUMBER, such as reservation:77 \
+         (with text: hold:536365/1)",
     );
     says(
         json!({"transfer_lines": {"lines": []}}),
@@ -185,16 +186,22 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
 #[test]
 fn a_text_that_names_no_entity_is_refused_and_any_id_has_one_text() {
     let error = |text: &str| notation().entity_from_text(text).unwrap_err().to_string();
-    let forms =
-        "accepted are item:WAREHOUSE:SKU, such as item:1:1001 and reservation:NUMBER, such as reservation:77";
-    for text in ["", "item", "item:1", "item:1:2:3", "Item:1:2", "reservation", "reservation:1:2", "17"] {
+    let forms = "accepted are item:WAREHOUSE:SKU, such as item:1:1001 (with text: sku:1:85123A) and reservation:NUMBER, such \
+         as reservation:77 (with text: hold:536365/1)";
+    for text in ["", "item", "item:1", "Item:1:2", "reservation", "id:7:a", "17"] {
         assert_eq!(error(text), format!("'{text}' names no entity of the inventory; {forms}"));
     }
-    assert_eq!(error("item:9223372036854775808:1"), "warehouse: 9223372036854775808 is not below 2^63");
+    assert!(
+        error("item:1:2:3").ends_with("write sku:1:2:3")
+            && error("reservation:1:2").ends_with("write hold:1:2")
+    );
+    assert!(
+        error("item:9223372036854775808:1").starts_with("warehouse: 9223372036854775808 is not below 2^63")
+    );
     assert!(error("item:1:18446744073709551616").starts_with("sku: "));
     assert!(error("item::1").starts_with("warehouse: ") && error("item:1: 2").starts_with("sku: "));
     let large = format!("reservation:{}", 1u128 << 127);
-    assert_eq!(error(&large), format!("number: {} is not below 2^127", 1u128 << 127));
+    assert!(error(&large).starts_with(&format!("number: {} is not below 2^127", 1u128 << 127)));
     let read = |text: &str| -> Result<EntityId, NotationError> { notation().entity_from_text(text) };
     assert_eq!(read("item:0x7:0x10"), Ok(item_id(7, 16)));
     for id in
