@@ -22,6 +22,8 @@ pub(crate) struct HeldRequest {
     pub(crate) next: u32,
     /// Events of the request.
     pub(crate) events: u32,
+    /// How many events the core had told `busy` when it took the first of these.
+    pub(crate) told_busy: u64,
 }
 
 /// One connection.

@@ -148,7 +148,7 @@ impl Clients {
             return None;
         }
         let at = frame_bytes - submit.events.len();
-        Some(HeldRequest { request, frame_bytes, at, next: 0, events: submit.count })
+        Some(HeldRequest { request, frame_bytes, at, next: 0, events: submit.count, told_busy: 0 })
     }
 
     /// Whether a request may come in at all, now or at its turn.
@@ -211,8 +211,18 @@ impl Clients {
             self.connections.refuse(id, held.request, &at.not_admitting(), false);
             return;
         }
-        let indexes = held.next..held.events;
-        let turned = indexes.map(|index| Turned { index, status: Status::NotLeader, reason: 0 });
+        self.turn_rest_away(id, held, Status::NotLeader, at);
+    }
+
+    /// Answers the events of a request that were not taken yet.
+    pub(crate) fn turn_rest_away(
+        &mut self,
+        id: ConnectionId,
+        held: &HeldRequest,
+        status: Status,
+        at: &Standing,
+    ) {
+        let turned = (held.next..held.events).map(|index| Turned { index, status, reason: 0 });
         let turned: Vec<Turned> = turned.collect();
         self.connections.write(id, |out| write_turned(out, held.request, &turned, at.stream_time));
     }

@@ -124,3 +124,41 @@ fn b17_whoever_waits_at_a_stop_is_told() {
         assert!(refused > 0, "nobody waited");
     });
 }
+
+/// A stalled disk makes the queued events of a request `busy`, while its rest still waits for a turn. A client sends
+/// events that depend on each other in one request, so that rest must not find room when the disk goes on.
+#[test]
+fn n16_the_rest_of_a_request_does_not_overtake_what_heard_busy() {
+    let shape = Shape {
+        shards: 1,
+        window: 2,
+        stripe_events: 20,
+        stripe_bytes: 1 << 16,
+        credit_events: 500,
+        connections_max: 64,
+        ttl_ns: 2 * HOUR_NS,
+        warden_capacity: 1 << 16,
+        ..Shape::smallest()
+    };
+    let mut replica = Replica::serving(shape, 1);
+    let sockets = clients(&mut replica, &shape);
+    replica.disk.hung = true;
+    for (client, events) in [(0, 19), (1, 200)] {
+        replica.send(sockets[client], &request(client, events));
+        replica.run_until("the request has arrived", |replica| replica.has_arrived(sockets[client]));
+        replica.pass(1000);
+    }
+    replica.pass(1_100_000_000);
+    replica.disk.hung = false;
+    let mut statuses = std::collections::BTreeMap::new();
+    while statuses.len() < 200 {
+        replica.step();
+        for said in parse_frames(&mut replica.receive(sockets[1])) {
+            let Said::Answers { answers, .. } = said else { panic!("{said:?}") };
+            statuses.extend(answers.iter().map(|(index, ended)| (*index, ended.status)));
+        }
+    }
+    let mut statuses: Vec<Status> = statuses.into_values().collect();
+    statuses.dedup();
+    assert_eq!(statuses, [Status::Applied, Status::Busy]);
+}
