@@ -3,17 +3,17 @@
 //! The next version of the inventory turns down adjustments of more than a million units, which are typing errors,
 //! and does everything else as before. The program has the cluster's other domain as well. To bring a cluster to it:
 //!
-//! 1. Stop and start one replica after the other with this program and `[logic] inventory = 3` in its configuration.
+//! 1. Stop and start one replica after the other with this program and `[logic] inventory = 4` in its configuration.
 //! 2. When the last of them has it, the leader orders the switch, in one slot of the log: what comes before that slot
-//!    is evaluated by the old version on every replica, what comes after it by version 3.
+//!    is evaluated by the old version on every replica, what comes after it by version 4.
 //! 3. A later program may leave older versions out, once every replica has a checkpoint above that slot.
 
 use assize_domain::{
     Domain, DomainId, Entities, Event, InvalidEvent, Notation, Response, States, StreamTime, Verdict,
 };
-use assize_inventory::{InventoryEvent, SecondInventory};
+use assize_inventory::{Action, InventoryEvent, ThirdEvent, ThirdInventory};
 
-/// Version 3, by way of version 2.
+/// Version 4, by way of version 3.
 struct NextInventory;
 
 /// Why an adjustment of more than [`UNITS_MAX`] units is rejected.
@@ -23,28 +23,28 @@ const UNITS_MAX: u64 = 1_000_000;
 
 impl Domain for NextInventory {
     fn id(&self) -> DomainId {
-        SecondInventory.id()
+        ThirdInventory.id()
     }
 
     fn name(&self) -> &'static str {
-        SecondInventory.name()
+        ThirdInventory.name()
     }
 
     fn version(&self) -> u16 {
-        SecondInventory.version() + 1
+        ThirdInventory.version() + 1
     }
 
     /// Clients need not know of it: events keep their form.
     fn reads(&self, version: u16) -> bool {
-        SecondInventory.reads(version)
+        ThirdInventory.reads(version)
     }
 
     fn state_bytes_max(&self) -> usize {
-        SecondInventory.state_bytes_max()
+        ThirdInventory.state_bytes_max()
     }
 
     fn entities(&self, event: &Event<'_>, entities: &mut Entities) -> Result<(), InvalidEvent> {
-        SecondInventory.entities(event, entities)
+        ThirdInventory.entities(event, entities)
     }
 
     fn evaluate(
@@ -54,24 +54,25 @@ impl Domain for NextInventory {
         states: &mut States<'_>,
         response: &mut Response,
     ) -> Verdict {
-        match InventoryEvent::parse(event.payload()) {
-            Ok(InventoryEvent::Adjust { delta, .. }) if delta.unsigned_abs() > UNITS_MAX => {
+        let read = ThirdEvent::parse(event.version(), event.payload(), &mut Entities::new());
+        match read.map(|read| read.action) {
+            Ok(Action::First(InventoryEvent::Adjust { delta, .. })) if delta.unsigned_abs() > UNITS_MAX => {
                 Verdict::Rejected(TOO_MANY_UNITS)
             }
-            _ => SecondInventory.evaluate(event, now, states, response),
+            _ => ThirdInventory.evaluate(event, now, states, response),
         }
     }
 
     fn reason(&self, reason: u16) -> Option<&'static str> {
         match reason {
             TOO_MANY_UNITS => Some("more than a million units at once"),
-            _ => SecondInventory.reason(reason),
+            _ => ThirdInventory.reason(reason),
         }
     }
 
     /// In JSON they keep it as well.
     fn notation(&self) -> Option<&dyn Notation> {
-        SecondInventory.notation()
+        ThirdInventory.notation()
     }
 }
 

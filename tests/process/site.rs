@@ -214,7 +214,7 @@ impl Site {
             .map(|(cpu, shards)| format!("{{ cpu = {cpu}, shards = {shards:?} }}"))
             .collect();
         let control = if *control_apart { "control = 99\n" } else { "" };
-        let logic = if self.next_logic.get() { "[logic]\ninventory = 3\n" } else { "" };
+        let logic = if self.next_logic.get() { "[logic]\ninventory = 4\n" } else { "" };
         let replica =
             peers.as_ref().map_or_else(String::new, |peers| format!("replica = {}\n", peers.replica));
         let (listen, federation) = peers.as_ref().map_or_else(Default::default, Peers::config_text);
@@ -285,7 +285,10 @@ pub(crate) fn program_with_trial_version() -> PathBuf {
 
 /// `assizectl`, to be run.
 pub(crate) fn assizectl() -> Command {
-    Command::new(built("assizectl"))
+    let mut command = Command::new(built("assizectl"));
+    // Notes of unfinished runs stay out of the home folder.
+    command.env("XDG_STATE_HOME", env!("CARGO_TARGET_TMPDIR"));
+    command
 }
 
 /// `assize-load`, to be run.

@@ -12,7 +12,7 @@ use assize_wire::{DomainId, EntityId, EventKey, ReplicaId, StreamTime};
 
 use crate::clock::Tick;
 use crate::core::{Core, check_lengths};
-use crate::dependencies::bundled_domains;
+use crate::dependencies::{Sequence, bundled_domains};
 use crate::error::{ClientError, SessionError};
 use crate::event::{AnswerOwned, Completion, EntityRead, NewEvent, Outcome, Ticket};
 use crate::finder::{FinderCounts, SiteId};
@@ -183,6 +183,23 @@ impl Client {
     pub fn enqueue_in_order(&mut self, events: &[NewEvent]) -> Result<Vec<Ticket>, ClientError> {
         let Client { core, shell, keys, domains, .. } = self;
         core.enqueue_in_order(events, domains, shell.now(), || keys.draw())
+    }
+
+    /// The same for a stream of any length: these events also come after those that `sequence` has had before. So a
+    /// program can enqueue the next events while earlier ones are under way, and keep their number bounded.
+    ///
+    /// Once an event of the sequence has ended without a decision, all that are enqueued later end as
+    /// [`Outcome::Unknown`].
+    ///
+    /// # Errors
+    /// As [`Client::enqueue_in_order`].
+    pub fn enqueue_in_sequence(
+        &mut self,
+        sequence: &mut Sequence,
+        events: &[NewEvent],
+    ) -> Result<Vec<Ticket>, ClientError> {
+        let Client { core, shell, keys, domains, .. } = self;
+        core.enqueue_in_sequence(sequence, events, domains, shell.now(), || keys.draw())
     }
 
     fn await_answers(&mut self, tickets: &[Ticket]) -> Result<Vec<AnswerOwned>, ClientError> {

@@ -13,6 +13,7 @@
 
 mod answers;
 mod in_order;
+mod round;
 
 pub(crate) use in_order::check_lengths;
 
@@ -20,13 +21,14 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use assize_wire::event::{Event, EventError, encode_event};
-use assize_wire::limits::STRIPE_EVENTS_MAX;
+use assize_wire::event::{EVENT_HEADER_BYTES, Event, EventError, encode_event};
+use assize_wire::limits::{STRIPE_EVENTS_MAX, padded};
 use assize_wire::message::{Consistency, EntityRef, Welcome};
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
 use assize_wire::{EventKey, ReplicaId, Slot, StreamTime};
 
+use self::round::Round;
 use crate::clock::{StreamClock, Tick};
 use crate::error::SessionError;
 use crate::event::{Completion, EntityRead, NewEvent, Outcome, Ticket};
@@ -34,7 +36,7 @@ use crate::finder::{Finder, FinderCounts, Found, SiteAction, SiteId};
 use crate::lane::{InFlight, Lane, Part};
 use crate::options::Options;
 use crate::session::Session;
-use crate::unfinished::{FirstSent, Job, Pending, PendingEvent, PendingRead, Turn};
+use crate::unfinished::{FirstSent, Job, Pending, PendingEvent, PendingRead, Tickets, Turn};
 
 /// One of a client's connections, up or down; the first ones are those that look for the leader, by site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,6 +72,8 @@ pub struct Core {
     pending: Pending,
     /// Events that wait for a leader, in the order in which they are to be sent.
     homeless: VecDeque<u64>,
+    /// Events whose predecessors are decided, and that wait for the rest of their round.
+    round: Round,
     reads: VecDeque<u64>,
     next_id: u64,
     /// Requests sent so far.
@@ -94,6 +98,7 @@ impl Core {
             lane_of_shard: Vec::new(),
             pending: Pending::default(),
             homeless: VecDeque::new(),
+            round: Round::default(),
             reads: VecDeque::new(),
             next_id: 0,
             requests: 0,
@@ -161,6 +166,14 @@ impl Core {
         others: &[Ticket],
         now: Tick,
     ) -> Result<Ticket, EventError> {
+        let pending = self.prepare(event, key, now)?;
+        let ticket = Ticket(self.draw_id());
+        self.take_in(ticket, pending, others);
+        Ok(ticket)
+    }
+
+    /// Gives an event its deadline and its bytes.
+    fn prepare(&self, event: &NewEvent, key: EventKey, now: Tick) -> Result<PendingEvent, EventError> {
         let (Some(routing), Some(welcome)) = (self.routing, &self.welcome) else {
             panic!("an event before the first welcome");
         };
@@ -170,11 +183,10 @@ impl Core {
         // Who submits after the deadline asks what became of the key: it can have no effect any more, but the log
         // knows.
         let lives_until = self.clock.tick_of(if deadline > self.clock.now(now) { deadline } else { fresh });
-        let mut bytes = Vec::new();
+        let mut bytes = Vec::with_capacity(EVENT_HEADER_BYTES + padded(event.payload.len()));
         encode_event(&mut bytes, key, deadline, event.domain, event.version, &event.payload)?;
         let shard = routing.shard_of_key(key);
-        let ticket = self.draw_id();
-        let mut pending = PendingEvent {
+        Ok(PendingEvent {
             key,
             deadline,
             deadline_known: AtomicBool::new(event.deadline.is_some()),
@@ -187,21 +199,21 @@ impl Core {
             attempts: 0,
             copies: 0,
             first_sent: FirstSent::default(),
-            after: Vec::new(),
-            followers: Vec::new(),
+            after: Tickets::new(),
+            followers: Tickets::new(),
             parked: false,
             stranded: false,
+            sequence: None,
             request: 0,
-        };
+        })
+    }
+
+    fn take_in(&mut self, Ticket(ticket): Ticket, mut event: PendingEvent, others: &[Ticket]) {
         for Ticket(other) in others {
-            if let Some(other_event) = self.pending.events.get_mut(other) {
-                other_event.followers.push(ticket);
-                pending.after.push(*other);
-            }
+            self.pending.put_after(ticket, &mut event, *other);
         }
-        self.pending.insert_event(ticket, pending);
+        self.pending.insert_event(ticket, event);
         self.requeue(Job::Event(ticket));
-        Ok(Ticket(ticket))
     }
 
     /// Takes a read in; its states come from [`Core::poll_read`] under the number returned.
@@ -215,7 +227,7 @@ impl Core {
     /// Key and deadline of an event that is not done with. Once it was asked for the deadline does not change.
     #[must_use]
     pub fn pending(&self, ticket: Ticket) -> Option<(EventKey, StreamTime)> {
-        let event = self.pending.events.get(&ticket.0)?;
+        let event = self.pending.events.get(ticket.0)?;
         event.deadline_known.store(true, Ordering::Relaxed);
         Some((event.key, event.deadline))
     }
@@ -247,6 +259,7 @@ impl Core {
         self.watch_lanes(now);
         self.finder.handle_timeout(now);
         self.follow_leader(now);
+        self.end_round(now);
         for lane in 0..self.lanes.len() {
             self.flush_events(lane, now);
         }
@@ -276,7 +289,7 @@ impl Core {
             closes.min(self.connect_at(lane).unwrap_or(Tick::NEVER))
         };
         let lanes = self.lanes.iter().map(of_lane).min().unwrap_or(Tick::NEVER);
-        self.pending.next().min(lanes).min(self.finder.next_timeout(now))
+        self.pending.next().min(self.round.ends_at()).min(lanes).min(self.finder.next_timeout(now))
     }
 
     /// What is to be done for a lane.
@@ -480,7 +493,7 @@ impl Core {
     fn requeue(&mut self, job: Job) {
         match job {
             Job::Event(ticket) => {
-                if let Some(event) = self.pending.events.get(&ticket) {
+                if let Some(event) = self.pending.events.get(ticket) {
                     match self.lane_of_shard.get(usize::from(event.shard.0)) {
                         Some(lane) => self.lanes[*lane].queue.push_back(ticket),
                         None => self.homeless.push_back(ticket),
@@ -511,31 +524,34 @@ impl Core {
                 }
                 continue;
             }
-            let events: Vec<&[u8]> =
-                tickets.iter().map(|ticket| self.pending.events[ticket].bytes.as_slice()).collect();
+            let events: Vec<&[u8]> = tickets
+                .iter()
+                .map(|ticket| self.pending.events.get(*ticket).expect("it was just taken").bytes.as_slice())
+                .collect();
             let lane = &mut self.lanes[at];
             let count = events.len() as u32;
             let tag = lane.track(InFlight::Events(tickets), now);
+            lane.note_request(tag, self.requests);
             let session = lane.session.as_mut().expect("the lane is ready");
             session.submit(tag, count, events.into_iter());
         }
     }
 
     /// Takes events off a lane's queue for the next request. One that must wait for another is taken off, too, and
-    /// comes back when that one is decided.
+    /// comes back when that one is sent to the same shard, or decided.
     fn fill_request(&mut self, at: usize, room: usize, now: Tick) -> Vec<u64> {
         self.requests += 1;
         let first_sent = FirstSent { at: now, time: self.clock.now(now), decided: self.decided };
         let (mut tickets, mut bytes) = (Vec::new(), 0);
         while tickets.len() < room && bytes < REQUEST_BYTES {
             let Some(ticket) = self.lanes[at].queue.pop_front() else { break };
-            let Some(event) = self.pending.events.get(&ticket) else { continue };
+            let Some(event) = self.pending.events.get(ticket) else { continue };
             let turn = self.pending.turn_of(event, self.requests);
             if turn == Turn::Never {
                 self.complete(ticket, Outcome::Unknown);
                 continue;
             }
-            let Some(event) = self.pending.events.get_mut(&ticket) else { continue };
+            let Some(event) = self.pending.events.get_mut(ticket) else { continue };
             if turn == Turn::Later {
                 event.parked = true;
                 continue;
@@ -547,6 +563,7 @@ impl Core {
             event.request = self.requests;
             bytes += event.bytes.len();
             tickets.push(ticket);
+            self.pending.unpark_followers(ticket, &mut self.lanes[at].queue);
         }
         tickets
     }
@@ -583,8 +600,11 @@ impl Core {
     /// Forgets an event, and lets those go that waited for it.
     fn remove(&mut self, ticket: u64, decided: bool) -> Option<PendingEvent> {
         let event = self.pending.remove_event(ticket)?;
-        for follower in self.pending.free_followers(ticket, &event, decided) {
-            self.requeue(Job::Event(follower));
+        let freed = self.pending.free_followers(ticket, &event, decided);
+        match decided {
+            true => self.round.hold(freed, self.requests),
+            // They only have to hear that they are not sent.
+            false => freed.into_iter().for_each(|follower| self.requeue(Job::Event(follower))),
         }
         Some(event)
     }
@@ -604,7 +624,7 @@ impl Core {
     /// Gives an event of which no copy can run any more another deadline: the one that it has was set by a clock that
     /// was wrong, or stream time has jumped since.
     fn renew(&mut self, ticket: u64, now: Tick) {
-        let (Some(welcome), Some(event)) = (&self.welcome, self.pending.events.get_mut(&ticket)) else {
+        let (Some(welcome), Some(event)) = (&self.welcome, self.pending.events.get_mut(ticket)) else {
             return;
         };
         let rest = event.lives_until.since(now);

@@ -1,16 +1,18 @@
-//! Which events of one request must take effect one after the other: those that share an entity or a key. The others
-//! are free, so that independent events cost nothing but the look-up.
+//! Which events must take effect one after the other: those that share an entity or a key. The others are free, so that
+//! independent events cost nothing but the look-up.
 
-use std::collections::HashMap;
+use std::num::NonZeroU64;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use assize_domain::{Domain, DomainRegistry, Entities};
-use assize_inventory::{InventoryDomain, SecondInventory};
+use assize_inventory::{InventoryDomain, SecondInventory, ThirdInventory};
 use assize_telemetry::TelemetryDomain;
-use assize_wire::event::{Event, EventError, encode_event};
-use assize_wire::{DomainId, EntityId, EventKey, StreamTime};
+use assize_wire::event::Event;
+use assize_wire::{DomainId, EntityId, EventKey};
+use smallvec::SmallVec;
 
-use crate::event::{NewEvent, Ticket};
+use crate::event::Ticket;
+use crate::unfinished::Map;
 
 /// The domains that come with the engine.
 #[must_use]
@@ -19,6 +21,7 @@ pub fn bundled_domains() -> DomainRegistry {
     let registered = domains
         .register(InventoryDomain)
         .and_then(|()| domains.register(SecondInventory))
+        .and_then(|()| domains.register_default(ThirdInventory))
         .and_then(|()| domains.register(TelemetryDomain));
     if let Err(error) = registered {
         panic!("the bundled domains go together: {error}");
@@ -26,91 +29,81 @@ pub fn bundled_domains() -> DomainRegistry {
     domains
 }
 
-/// The events of one request so far.
-pub(super) struct Sequence<'a> {
-    domains: &'a DomainRegistry,
-    /// For each thing the last event that touches it, of those since `wall`.
-    last: HashMap<Thing, Ticket>,
+/// Events that keep their order where they share something, also across calls: see
+/// [`Client::enqueue_in_sequence`](crate::Client::enqueue_in_sequence). It belongs to one client.
+#[derive(Debug, Default)]
+pub struct Sequence {
+    /// For each entity and each key the last event that has it, of those since `wall`. Apart, the few entities stay in
+    /// the cache while the keys pass.
+    last_of_entity: Map<(DomainId, EntityId), Ticket>,
+    last_of_key: Map<EventKey, Ticket>,
     /// The last event of which nobody knows what it touches: it comes after all before it and before all after it.
     wall: Option<Ticket>,
     since_wall: Vec<Ticket>,
+    /// What the client knows it by, unless it ends with one call.
+    pub(super) number: Option<NonZeroU64>,
+    /// Scratch of one event.
+    touched: Vec<EntityId>,
     entities: Entities,
-    bytes: Vec<u8>,
 }
 
-/// What two events can have in common.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Thing {
-    Key(EventKey),
-    Entity(DomainId, EntityId),
-}
-
-/// What an event touches.
-pub(super) enum Touched {
-    These(Vec<Thing>),
-    Anything,
-}
-
-impl<'a> Sequence<'a> {
-    pub(super) fn new(domains: &'a DomainRegistry) -> Sequence<'a> {
-        Sequence {
-            domains,
-            last: HashMap::new(),
-            wall: None,
-            since_wall: Vec::new(),
-            entities: Entities::new(),
-            bytes: Vec::new(),
-        }
-    }
-
-    /// What an event touches, by every version of its domain's logic, since any may be in force.
-    pub(super) fn touched(&mut self, event: &NewEvent) -> Result<Touched, EventError> {
-        self.bytes.clear();
-        let key = event.key.unwrap_or(EventKey(0));
-        encode_event(&mut self.bytes, key, StreamTime(0), event.domain, event.version, &event.payload)?;
-        let (parsed, _) = Event::parse(&self.bytes)?;
-        let mut things: Vec<Thing> = event.key.map(Thing::Key).into_iter().collect();
-        let mut known = false;
-        for domain in self.domains.iter().filter(|domain| domain.id() == event.domain) {
-            known = true;
-            let Some(entities) = entities_of(domain, &parsed, &mut self.entities) else {
-                return Ok(Touched::Anything);
-            };
-            things.extend(entities.iter().map(|entity| Thing::Entity(event.domain, *entity)));
-        }
-        Ok(if known { Touched::These(things) } else { Touched::Anything })
-    }
-
-    /// The events after which one must come that touches this, the nearest first. Each of them comes after the earlier
-    /// ones that it shares something with.
-    pub(super) fn before(&self, touched: &Touched) -> Vec<Ticket> {
-        let mut before: Vec<Ticket> = match touched {
-            Touched::These(things) => {
-                things.iter().filter_map(|thing| self.last.get(thing)).copied().collect()
+impl Sequence {
+    /// Adds the next event, with its key if the caller chose that. Returns the events after which it must come, the
+    /// nearest first. Each of them comes after the earlier ones that it shares something with.
+    pub(super) fn push(
+        &mut self,
+        ticket: Ticket,
+        event: &Event<'_>,
+        key: Option<EventKey>,
+        domains: &DomainRegistry,
+    ) -> SmallVec<[Ticket; 2]> {
+        let (mut before, wall) = (SmallVec::<[Ticket; 2]>::new(), self.wall);
+        if self.find_entities(event, domains) {
+            before.extend(key.and_then(|key| self.last_of_key.insert(key, ticket)));
+            for entity in &self.touched {
+                before.extend(self.last_of_entity.insert((event.domain(), *entity), ticket));
             }
-            Touched::Anything => self.since_wall.clone(),
-        };
+            self.since_wall.push(ticket);
+        } else {
+            before.extend(self.since_wall.drain(..));
+            self.wall = Some(ticket);
+            self.last_of_entity.clear();
+            self.last_of_key.clear();
+        }
         if before.is_empty() {
-            before.extend(self.wall);
+            before.extend(wall);
         }
         before.sort_unstable_by(|one, other| other.cmp(one));
         before.dedup();
         before
     }
 
-    /// The next event of the request, and what it touches.
-    pub(super) fn push(&mut self, ticket: Ticket, touched: Touched) {
-        match touched {
-            Touched::These(things) => {
-                self.since_wall.push(ticket);
-                self.last.extend(things.into_iter().map(|thing| (thing, ticket)));
-            }
-            Touched::Anything => {
-                self.wall = Some(ticket);
-                self.since_wall.clear();
-                self.last.clear();
+    /// Forgets events that are done with, once they outnumber the `open` ones.
+    pub(super) fn prune(&mut self, open: usize, is_open: impl Fn(Ticket) -> bool) {
+        if self.since_wall.len() > 2 * open + 4096 {
+            self.since_wall.retain(|ticket| is_open(*ticket));
+            self.last_of_entity.retain(|_, ticket| is_open(*ticket));
+            self.last_of_key.retain(|_, ticket| is_open(*ticket));
+        }
+    }
+
+    /// Lists what an event touches, by every version of its domain's logic that reads it, since any may be in force.
+    /// False if nobody here knows.
+    fn find_entities(&mut self, event: &Event<'_>, domains: &DomainRegistry) -> bool {
+        self.touched.clear();
+        let mut known = false;
+        for domain in
+            domains.iter().filter(|known| known.id() == event.domain() && known.reads(event.version()))
+        {
+            known = true;
+            let Some(entities) = entities_of(domain, event, &mut self.entities) else { return false };
+            for entity in entities {
+                if !self.touched.contains(entity) {
+                    self.touched.push(*entity);
+                }
             }
         }
+        known
     }
 }
 
@@ -128,8 +121,11 @@ fn entities_of<'e>(
 #[cfg(test)]
 mod tests {
     use assize_inventory::{INVENTORY, InventoryEvent, VERSION, item_id};
+    use assize_wire::StreamTime;
+    use assize_wire::event::encode_event;
 
     use super::*;
+    use crate::event::NewEvent;
 
     fn adjust(sku: u64) -> NewEvent {
         let mut payload = Vec::new();
@@ -140,11 +136,13 @@ mod tests {
     /// For each event those after which it comes.
     fn order(events: &[NewEvent]) -> Vec<Vec<u64>> {
         let domains = bundled_domains();
-        let mut sequence = Sequence::new(&domains);
+        let mut sequence = Sequence::default();
         let next = |(at, event): (usize, &NewEvent)| {
-            let touched = sequence.touched(event).expect("it fits");
-            let before = sequence.before(&touched);
-            sequence.push(Ticket(at as u64), touched);
+            let mut bytes = Vec::new();
+            encode_event(&mut bytes, EventKey(0), StreamTime(0), event.domain, event.version, &event.payload)
+                .unwrap();
+            let before =
+                sequence.push(Ticket(at as u64), &Event::parse(&bytes).unwrap().0, event.key, &domains);
             before.into_iter().map(|ticket| ticket.0).collect()
         };
         events.iter().enumerate().map(next).collect()
@@ -165,6 +163,13 @@ mod tests {
         let events = [adjust(1), adjust(2), unknown.clone(), adjust(1), adjust(2), unknown.clone(), unknown];
         let expected: [Vec<u64>; 7] = [vec![], vec![], vec![1, 0], vec![2], vec![2], vec![4, 3], vec![5]];
         assert_eq!(order(&events), expected);
+    }
+
+    /// OrderWithinARequest: the cluster may have a newer logic than the client.
+    #[test]
+    fn an_event_of_an_unknown_layout_may_touch_anything() {
+        let newer = NewEvent::new(INVENTORY, 99, vec![1]);
+        assert_eq!(order(&[adjust(1), newer, adjust(2)]), [vec![], vec![0], vec![1]]);
     }
 
     #[test]

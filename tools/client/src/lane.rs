@@ -23,6 +23,8 @@ pub(super) struct Lane {
     /// Tickets to be sent; none unless the lane is [`Part::Current`].
     pub queue: VecDeque<u64>,
     pub in_flight: Vec<Option<InFlight>>,
+    /// By tag, the client's number of each request of events.
+    requests: Vec<u64>,
     /// Places in `in_flight` to be used again.
     free: Vec<usize>,
     /// While down: not to connect before.
@@ -72,6 +74,7 @@ impl Lane {
             session: None,
             queue: VecDeque::new(),
             in_flight: Vec::new(),
+            requests: Vec::new(),
             free: Vec::new(),
             connect_at: now,
             lost_at: Tick::default(),
@@ -99,6 +102,19 @@ impl Lane {
         });
         self.in_flight[at] = Some(request);
         at as u64
+    }
+
+    /// The events under this tag are the client's request of this number.
+    pub(super) fn note_request(&mut self, tag: u64, number: u64) {
+        self.requests.resize(self.in_flight.len(), 0);
+        self.requests[tag as usize] = number;
+    }
+
+    /// Whether the leader owes answers here to a request up to this number.
+    pub(super) fn owes_through(&self, number: u64) -> bool {
+        let mut requests = self.in_flight.iter().zip(&self.requests);
+        self.part == Part::Current
+            && requests.any(|(request, sent)| matches!(request, Some(InFlight::Events(_))) && *sent <= number)
     }
 
     /// The request is over: its tag may be used again.

@@ -9,6 +9,7 @@
 #![warn(missing_docs)]
 
 mod blocking;
+mod by_ticket;
 mod clock;
 mod core;
 mod dependencies;
@@ -29,7 +30,7 @@ pub use assize_tls::{Identity, Stream, TlsError};
 pub use blocking::Client;
 pub use clock::{StreamClock, Tick};
 pub use core::{Core, LaneAction, LaneId};
-pub use dependencies::bundled_domains;
+pub use dependencies::{Sequence, bundled_domains};
 pub use error::{ClientError, SessionError};
 pub use event::{AnswerOwned, Completion, EntityRead, NewEvent, Outcome, Ticket};
 pub use finder::{Finder, FinderCounts, Found, SiteAction, SiteId};

@@ -2,15 +2,24 @@
 
 use std::cmp::Reverse;
 use std::collections::hash_map::Entry;
-use std::collections::{BinaryHeap, HashMap};
+use std::collections::{BTreeSet, BinaryHeap, HashMap, VecDeque};
+use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use assize_wire::message::EntityRef;
 use assize_wire::{EventKey, ShardId, Slot, StreamTime};
+use smallvec::SmallVec;
 
+use crate::by_ticket::ByTicket;
 use crate::clock::Tick;
 use crate::event::EntityRead;
+
+/// Every event passes several of these tables, so they use a fast hash.
+pub(super) type Map<K, V> = HashMap<K, V, ahash::RandomState>;
+
+/// Most events have one or two neighbours, which need no allocation.
+pub(super) type Tickets = SmallVec<[u64; 2]>;
 
 /// One event without an answer. While any copy of it may still be evaluated its bytes do not change: a retry is the
 /// same key with the same bytes.
@@ -35,13 +44,15 @@ pub(super) struct PendingEvent {
     /// What was known when it was first sent.
     pub first_sent: FirstSent,
     /// Earlier events of its request that are not decided and after which it must come.
-    pub after: Vec<u64>,
+    pub after: Tickets,
     /// Later ones that must come after it.
-    pub followers: Vec<u64>,
+    pub followers: Tickets,
     /// It is in no queue: it waits until one of `after` is done with.
     pub parked: bool,
     /// One of those before it may still take effect: it is not sent any more.
     pub stranded: bool,
+    /// The number of its sequence, if later calls may add to that.
+    pub sequence: Option<NonZeroU64>,
     /// The last request in which it was sent.
     pub request: u64,
 }
@@ -56,6 +67,12 @@ pub(super) enum Expired {
 }
 
 impl PendingEvent {
+    /// Gives an event that was never sent another key.
+    pub(super) fn rekey(&mut self, key: EventKey, shard: ShardId) {
+        (self.key, self.shard) = (key, shard);
+        self.bytes[..size_of::<EventKey>()].copy_from_slice(&key.0.to_le_bytes());
+    }
+
     /// A slot of this time found it expired.
     ///
     /// That proves nothing where other copies may be under way:
@@ -130,10 +147,15 @@ pub(super) enum Job {
 /// Events by ticket, reads by number. An id in a queue or a heap whose entry here is gone is skipped.
 #[derive(Debug, Default)]
 pub(super) struct Pending {
-    pub events: HashMap<u64, PendingEvent>,
+    pub events: ByTicket<PendingEvent>,
     pub reads: HashMap<u64, PendingRead>,
     /// The keys of `events`.
-    keys: HashMap<EventKey, KeyUse>,
+    keys: Map<EventKey, KeyUse>,
+    /// Events that were done with before some of those that they came after. Whatever follows one of them later must
+    /// still come after these.
+    overtaken: Map<u64, Tickets>,
+    /// Sequences of which an event has ended without a decision. No later one of theirs may be sent.
+    pub broken: BTreeSet<NonZeroU64>,
     give_ups: BinaryHeap<Reverse<(Tick, u64)>>,
     retries: BinaryHeap<Reverse<(Tick, Job)>>,
 }
@@ -161,7 +183,7 @@ impl Pending {
     /// order, and judges equal deadlines alike.
     pub(super) fn turn_of(&self, event: &PendingEvent, request: u64) -> Turn {
         let goes_before = |before: &u64| {
-            self.events.get(before).is_none_or(|before| {
+            self.events.get(*before).is_none_or(|before| {
                 (before.request, before.shard, before.deadline) == (request, event.shard, event.deadline)
             })
         };
@@ -172,24 +194,66 @@ impl Pending {
         }
     }
 
+    /// Whether a later event may still have to wait because of this one.
+    pub(super) fn is_open(&self, ticket: u64) -> bool {
+        self.events.get(ticket).is_some() || self.overtaken.contains_key(&ticket)
+    }
+
+    /// Makes a new event come after `other`, or after what that one left undecided.
+    pub(super) fn put_after(&mut self, ticket: u64, event: &mut PendingEvent, other: u64) {
+        let (mut next, mut more) = (Some(other), Vec::new());
+        while let Some(other) = next {
+            match self.events.get_mut(other) {
+                Some(before) if before.followers.last() == Some(&ticket) => {}
+                Some(before) => {
+                    before.followers.push(ticket);
+                    event.after.push(other);
+                }
+                None => more.extend(self.overtaken.get(&other).into_iter().flatten()),
+            }
+            next = more.pop();
+        }
+    }
+
+    /// An event was written into a request. Those that wait for it and have its shard may follow it there.
+    pub(super) fn unpark_followers(&mut self, ticket: u64, queue: &mut VecDeque<u64>) {
+        let mut at = 0;
+        while let Some(sent) = self.events.get(ticket)
+            && let Some(&follower) = sent.followers.get(at)
+        {
+            let fate = (sent.shard, sent.deadline);
+            if let Some(event) = self.events.get_mut(follower)
+                && (event.shard, event.deadline) == fate
+                && std::mem::take(&mut event.parked)
+            {
+                queue.push_back(follower);
+            }
+            at += 1;
+        }
+    }
+
     /// An event was removed. Returns those that waited for it and may be sent now, or given up if it was not `decided`.
     ///
     /// They come after what it had to come after, too. An invalid event is answered at once, while one before it may
     /// still be under way.
-    pub(super) fn free_followers(&mut self, ticket: u64, removed: &PendingEvent, decided: bool) -> Vec<u64> {
-        let mut freed = Vec::new();
+    pub(super) fn free_followers(&mut self, ticket: u64, removed: &PendingEvent, decided: bool) -> Tickets {
+        self.broken.extend(removed.sequence.filter(|_| !decided));
+        if !removed.after.is_empty() && decided {
+            self.overtaken.insert(ticket, removed.after.clone());
+        }
+        let mut freed = Tickets::new();
         for follower in &removed.followers {
-            let Some(event) = self.events.get_mut(follower) else { continue };
+            let Some(event) = self.events.get_mut(*follower) else { continue };
             event.after.retain(|before| *before != ticket);
             event.stranded |= !decided;
             if std::mem::take(&mut event.parked) {
                 freed.push(*follower);
             }
             let inherited = removed.after.iter().filter(|before| !event.after.contains(before));
-            let inherited: Vec<u64> = inherited.copied().collect();
-            event.after.extend(&inherited);
+            let inherited: Tickets = inherited.copied().collect();
+            event.after.extend_from_slice(&inherited);
             for before in inherited {
-                if let Some(before) = self.events.get_mut(&before) {
+                if let Some(before) = self.events.get_mut(before) {
                     before.followers.push(*follower);
                 }
             }
@@ -199,19 +263,19 @@ impl Pending {
 
     /// Whether this event is the first submission of its key, of those that are under way: only one is told so.
     pub(super) fn take_first(&mut self, ticket: u64) -> bool {
-        let key = self.events.get(&ticket).and_then(|event| self.keys.get_mut(&event.key));
+        let key = self.events.get(ticket).and_then(|event| self.keys.get_mut(&event.key));
         key.is_some_and(|key| !std::mem::replace(&mut key.told_first, true))
     }
 
     pub(super) fn insert_event(&mut self, ticket: u64, event: PendingEvent) {
         self.keys.entry(event.key).or_default().events += 1;
         self.give_ups.push(Reverse((event.give_up_at, ticket)));
-        self.events.insert(ticket, event);
+        self.events.push(ticket, event);
     }
 
     /// Forgets an event; the caller learned its fate or gave it up.
     pub(super) fn remove_event(&mut self, ticket: u64) -> Option<PendingEvent> {
-        let removed = self.events.remove(&ticket);
+        let removed = self.events.remove(ticket);
         if let Some(event) = &removed
             && let Entry::Occupied(mut key) = self.keys.entry(event.key)
         {
@@ -223,7 +287,8 @@ impl Pending {
         // Answered events leave their entries behind; clear them before they outnumber the living.
         if self.give_ups.len() > 2 * self.events.len() + 1024 {
             let events = &self.events;
-            self.give_ups.retain(|Reverse((_, ticket))| events.contains_key(ticket));
+            self.give_ups.retain(|Reverse((_, ticket))| events.get(*ticket).is_some());
+            self.overtaken.retain(|ticket, _| *ticket > events.floor());
         }
         removed
     }
@@ -231,7 +296,7 @@ impl Pending {
     /// A job was told to come back: after `hint`, or later if it was told so before.
     pub(super) fn retry_later(&mut self, job: Job, now: Tick, hint: Duration, min: Duration, max: Duration) {
         let attempts = match job {
-            Job::Event(ticket) => self.events.get_mut(&ticket).map(|event| &mut event.attempts),
+            Job::Event(ticket) => self.events.get_mut(ticket).map(|event| &mut event.attempts),
             Job::Read(read) => self.reads.get_mut(&read).map(|read| &mut read.attempts),
         };
         let Some(attempts) = attempts else { return };
@@ -256,7 +321,7 @@ impl Pending {
                 return None;
             }
             self.give_ups.pop();
-            if self.events.contains_key(&ticket) {
+            if self.events.get(ticket).is_some() {
                 return Some(ticket);
             }
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use assize_client::{Core, LaneAction, LaneId, NewEvent, Options, Outcome, SiteId, Tick};
+use assize_client::{Core, LaneAction, LaneId, NewEvent, Options, Outcome, Sequence, SiteId, Tick};
 use assize_wire::event::Event;
 use assize_wire::frame::{Frame, FrameKind, FrameWriter, Parsed};
 use assize_wire::message::{Answer, Answers, Submit, Welcome};
@@ -464,5 +464,69 @@ fn what_must_follow_an_event_that_may_still_take_effect_is_not_sent() {
         assert_eq!(pair.turn(1), []);
         assert_eq!(pair.outcomes(), [(1, true), (2, false), (3, false)]);
         assert_eq!(pair.core.unanswered(), 0);
+    }
+}
+
+/// Adds events of an unknown domain, each of which follows the one before it.
+fn append(pair: &mut Pair, sequence: &mut Sequence, keys: &[u128], ms: u64) {
+    let events: Vec<NewEvent> =
+        keys.iter().map(|key| NewEvent::new(DomainId(77), 1, vec![0]).with_key(EventKey(*key))).collect();
+    let domains = assize_client::bundled_domains();
+    pair.core.enqueue_in_sequence(sequence, &events, &domains, Tick(ms * MS), || unreachable!()).unwrap();
+}
+
+/// SendInOrder
+#[test]
+fn a_later_call_of_a_sequence_waits_once_and_then_goes_in_one_request() {
+    let (mut pair, mut sequence) = (Pair::open(Options::default()), Sequence::default());
+    append(&mut pair, &mut sequence, &[1], 0);
+    let first = pair.turn(0);
+    append(&mut pair, &mut sequence, &[2, 3, 4], 1);
+    assert_eq!(pair.turn(1), []);
+    pair.answer(first[0].1, &[Status::Applied], 0, 2);
+    assert_eq!(pair.turn(2)[0].2.len(), 3);
+}
+
+/// SendInOrder
+#[test]
+fn a_later_call_does_not_pass_the_event_before_an_invalid_one() {
+    let (mut pair, mut sequence) = (Pair::open(Options::default()), Sequence::default());
+    append(&mut pair, &mut sequence, &[1, 2], 0);
+    let sent = pair.turn(0);
+    pair.answer_one(sent[0].1, 1, Status::Invalid, 1);
+    append(&mut pair, &mut sequence, &[3], 1);
+    assert_eq!(pair.turn(1), []);
+    pair.answer_one(sent[0].1, 0, Status::Applied, 2);
+    assert_eq!(pair.turn(2)[0].2.len(), 1);
+}
+
+/// StrandFollowers
+#[test]
+fn a_sequence_sends_nothing_after_an_event_without_a_decision() {
+    let (mut pair, mut sequence) = (Pair::open(Options::default()), Sequence::default());
+    append(&mut pair, &mut sequence, &[1], 0);
+    let sent = pair.turn(0);
+    pair.answer(sent[0].1, &[Status::Full], 0, 1);
+    append(&mut pair, &mut sequence, &[2], 1);
+    assert_eq!((pair.turn(1), pair.outcomes()), (vec![], vec![(1, true), (2, false)]));
+    append(&mut pair, &mut Sequence::default(), &[3], 2);
+    assert_eq!(pair.turn(2)[0].2.len(), 1, "another sequence is not held up");
+}
+
+#[test]
+fn followers_wait_briefly_for_the_rest_of_their_round() {
+    for (other_is_answered, goes_at) in [(true, 2), (false, 6)] {
+        let (mut pair, mut sequence) = (Pair::open(Options::default()), Sequence::default());
+        append(&mut pair, &mut sequence, &[1], 0);
+        pair.enqueue(9, 0);
+        let sent = pair.turn(0);
+        append(&mut pair, &mut sequence, &[2], 1);
+        assert_eq!(pair.turn(1), []);
+        pair.answer_one(sent[0].1, 0, Status::Applied, 1);
+        assert_eq!((pair.turn(1), pair.core.next_timeout(Tick(MS))), (vec![], Tick(6 * MS)));
+        if other_is_answered {
+            pair.answer_one(sent[0].1, 1, Status::Applied, 2);
+        }
+        assert_eq!(pair.turn(goes_at)[0].2.len(), 1);
     }
 }

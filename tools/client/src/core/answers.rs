@@ -117,7 +117,7 @@ impl Core {
 
     /// The log decided a copy of an event, in a slot of this stream time.
     fn handle_decided(&mut self, ticket: u64, answer: &Answer<'_>, time: StreamTime, now: Tick) {
-        let Some(event) = self.pending.events.get(&ticket) else { return };
+        let Some(event) = self.pending.events.get(ticket) else { return };
         let (sent, own) = (event.first_sent.at, event.is_own_duplicate(answer.position.slot));
         // Whether an event is invalid may be found before it has a slot.
         if answer.status != Status::Invalid {
@@ -134,7 +134,7 @@ impl Core {
             self.complete(ticket, Outcome::Answered(answer));
             return;
         }
-        let Some(event) = self.pending.events.get(&ticket) else { return };
+        let Some(event) = self.pending.events.get(ticket) else { return };
         let ttl = self.welcome.as_ref().map_or(0, |welcome| welcome.warden_ttl_ns);
         match event.after_expired(time, ttl) {
             Expired::Open => self.complete(ticket, Outcome::Unknown),

@@ -1,9 +1,11 @@
-//! Requests whose events take effect in their order where they share something.
+//! Events that take effect in their order where they share something.
+
+use std::num::NonZeroU64;
 
 use assize_domain::DomainRegistry;
-use assize_wire::EventKey;
-use assize_wire::event::EventError;
+use assize_wire::event::{Event, EventError};
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
+use assize_wire::{EventKey, ShardId};
 
 use super::Core;
 use crate::clock::Tick;
@@ -25,27 +27,74 @@ impl Core {
         events: &[NewEvent],
         domains: &DomainRegistry,
         now: Tick,
+        draw: impl FnMut() -> Result<EventKey, ClientError>,
+    ) -> Result<Vec<Ticket>, ClientError> {
+        self.enqueue_ordered(&mut Sequence::default(), events, domains, now, draw)
+    }
+
+    /// The same, and after the events that `sequence` has had before.
+    ///
+    /// # Errors
+    /// As [`Core::enqueue_in_order`].
+    ///
+    /// # Panics
+    /// Before the first welcome.
+    pub fn enqueue_in_sequence(
+        &mut self,
+        sequence: &mut Sequence,
+        events: &[NewEvent],
+        domains: &DomainRegistry,
+        now: Tick,
+        draw: impl FnMut() -> Result<EventKey, ClientError>,
+    ) -> Result<Vec<Ticket>, ClientError> {
+        sequence.number = sequence.number.or_else(|| NonZeroU64::new(self.draw_id()));
+        self.enqueue_ordered(sequence, events, domains, now, draw)
+    }
+
+    fn enqueue_ordered(
+        &mut self,
+        sequence: &mut Sequence,
+        events: &[NewEvent],
+        domains: &DomainRegistry,
+        now: Tick,
         mut draw: impl FnMut() -> Result<EventKey, ClientError>,
     ) -> Result<Vec<Ticket>, ClientError> {
         check_lengths(events)?;
-        let (mut sequence, mut tickets) = (Sequence::new(domains), Vec::with_capacity(events.len()));
-        for event in events {
-            let touched = sequence.touched(event).map_err(ClientError::Event)?;
-            let before = sequence.before(&touched);
-            let mut key = event.key.map_or_else(&mut draw, Ok)?;
-            // Drawn so that one shard owns it and the key of the event before it: both can go in one request.
-            let nearest = before.first().and_then(|nearest| self.pending.events.get(&nearest.0));
-            let shard = nearest.map(|nearest| nearest.shard).filter(|_| event.key.is_none());
-            while shard.is_some_and(|shard| self.routing.is_some_and(|to| to.shard_of_key(key) != shard)) {
-                key = draw()?;
+        let routing = self.routing.expect("an event before the first welcome");
+        sequence.prune(self.pending.events.len(), |Ticket(ticket)| self.pending.is_open(ticket));
+        let (is_broken, mut tickets) = (
+            sequence.number.is_some_and(|number| self.pending.broken.contains(&number)),
+            Vec::with_capacity(events.len()),
+        );
+        for block in events.chunks(DRAWN_KEYS_OF_ONE_SHARD) {
+            let mut shard_of_block: Option<ShardId> = None;
+            for event in block {
+                let key = event.key.map_or_else(&mut draw, Ok)?;
+                let mut pending = self.prepare(event, key, now).map_err(ClientError::Event)?;
+                let ticket = Ticket(self.draw_id());
+                let (parsed, _) = Event::parse(&pending.bytes).expect("the event was encoded here");
+                let before = sequence.push(ticket, &parsed, event.key, domains);
+                if event.key.is_none() {
+                    // Events of one shard can follow each other in one request.
+                    let nearest = before.first().and_then(|nearest| self.pending.events.get(nearest.0));
+                    let follows = nearest.filter(|nearest| !nearest.key_drawn).map(|nearest| nearest.shard);
+                    let shard = follows.unwrap_or(*shard_of_block.get_or_insert(pending.shard));
+                    let mut keys = (0..).map(|step| EventKey(key.0.wrapping_add(step << 64)));
+                    let key = keys.find(|key| routing.shard_of_key(*key) == shard);
+                    pending.rekey(key.expect("every shard owns keys"), shard);
+                }
+                (pending.stranded, pending.sequence) = (is_broken, sequence.number);
+                self.take_in(ticket, pending, &before);
+                tickets.push(ticket);
             }
-            let ticket = self.enqueue_after(event, key, &before, now).map_err(ClientError::Event)?;
-            sequence.push(ticket, touched);
-            tickets.push(ticket);
         }
         Ok(tickets)
     }
 }
+
+/// One shard owns this many drawn keys in a row, and then chance picks another. Each change costs a round trip. Without
+/// changes, a long request would fill one shard's table of keys and leave the others empty.
+const DRAWN_KEYS_OF_ONE_SHARD: usize = 4096;
 
 /// Whether all of them can be sent.
 pub(crate) fn check_lengths(events: &[NewEvent]) -> Result<(), ClientError> {
