@@ -36,6 +36,7 @@ pub(crate) fn serve(
         version: env!("CARGO_PKG_VERSION"),
         engine: [speaks.lowest.0, speaks.highest.0],
         keys_live: Duration::from_nanos(agreed.warden_ttl_ns),
+        routing: agreed.routing(),
         began,
     };
     let address = http.address();

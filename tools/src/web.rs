@@ -65,6 +65,12 @@ impl Web {
         self.identity.as_ref()
     }
 
+    /// Whether it shows a token.
+    #[must_use]
+    pub fn has_token(&self) -> bool {
+        self.bearer.is_some()
+    }
+
     fn begin<B>(
         &self,
         address: &str,

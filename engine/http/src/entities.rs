@@ -2,7 +2,7 @@
 
 use assize_client::{EntityRead, NewEvent};
 use assize_domain::notation::DomainName;
-use assize_domain::{DomainRegistry, Payload};
+use assize_domain::{DomainRegistry, Mention, Payload};
 use assize_wire::{DomainId, EntityId, Slot};
 use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
@@ -67,7 +67,7 @@ impl EntityAnswer {
     ) -> EntityAnswer {
         EntityAnswer {
             domain: domain_name(domains, domain),
-            entity: entity_name(domains, domain, entity),
+            entity: entity_name(domains, domain, entity, [Mention::State(state)]),
             consistency,
             slot: slot.0,
             state: state_shown(domains, domain, entity, state).unwrap_or_default(),
@@ -103,11 +103,11 @@ async fn answer(
     path: Result<Path<(String, String)>, PathRejection>,
     query: Result<Query<ReadQuery>, QueryRejection>,
 ) -> Result<EntityAnswer, Problem> {
-    let Path((domain, entity)) = path.map_err(|error| Problem::malformed(error.body_text()))?;
+    let Path((domain, asked)) = path.map_err(|error| Problem::malformed(error.body_text()))?;
     let Query(ReadQuery { consistency }) = query.map_err(|error| Problem::malformed(error.body_text()))?;
     let domains = &faces.domains;
     let domain = domain_of(domains, &DomainName::Name(domain))?;
-    let entity = entity_of(domains, domain, &entity)?;
+    let entity = entity_of(domains, domain, &asked)?;
     let within = faces.limits.request_timeout;
     let read = match consistency {
         ReadConsistency::Linearizable => {
@@ -125,8 +125,8 @@ async fn answer(
         ReadConsistency::Verified => verified(faces, domain, entity).await?,
     };
     let EntityRead { slot, state } = read;
-    let name = entity_name(domains, domain, entity);
     let Some(bytes) = state else {
+        let name = entity_name(domains, domain, entity, [Mention::Text(&asked)]);
         return Err(Problem::no_such_entity(&domain_name(domains, domain), &name, slot));
     };
     Ok(EntityAnswer::new(domains, (domain, entity), (consistency, slot), &bytes))

@@ -1,5 +1,4 @@
-//! `POST /v1/events`: submits one event or several, and answers with what was published. `POST /v1/events/check` only
-//! says whether they could be submitted.
+//! `POST /v1/events`: submits one event or several, and answers with what was published.
 //!
 //! An event is what its domain calls it in JSON, or its domain's bytes, in base64, as the wire carries them. One takes
 //! its idempotency key from the header `Idempotency-Key` (draft-ietf-httpapi-idempotency-key-header), each of several
@@ -33,7 +32,7 @@ use tokio::time::timeout;
 
 use crate::gateway::{Accepted, Order, Submitted};
 use crate::guard::{Acting, require};
-use crate::notation::{base64, domain_of, event_of, response_shown};
+use crate::notation::{base64, domain_of, event_of};
 use crate::whole::{Named, Whole, perhaps_number};
 use crate::{Faces, Problem};
 
@@ -86,13 +85,6 @@ pub enum Wait {
     Accepted,
 }
 
-/// Events that could be submitted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct CheckAnswer {
-    /// How many they are.
-    events: usize,
-}
-
 /// An event that was taken in, and is not decided yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AcceptedAnswer {
@@ -135,22 +127,19 @@ pub struct EventAnswer {
 
 /// What a body holds, read to its end.
 #[derive(Debug, Default)]
-struct Taken {
-    events: Vec<NewEvent>,
+pub(crate) struct Taken {
+    pub(crate) events: Vec<NewEvent>,
     /// It is one event, and not a list.
     alone: bool,
 }
 
-/// Judges events, and submits nothing.
-pub(crate) async fn check(Acting(faces, caller): Acting, headers: HeaderMap, body: Bytes) -> Response {
-    match allowed(&faces, &caller, &headers, &body) {
-        Ok(Taken { events, .. }) => Json(CheckAnswer { events: events.len() }).into_response(),
-        Err(problem) => problem.into_response(),
-    }
-}
-
 /// The events of a request, if the caller may submit all of them.
-fn allowed(faces: &Faces, caller: &Caller, headers: &HeaderMap, body: &Bytes) -> Result<Taken, Problem> {
+pub(crate) fn allowed(
+    faces: &Faces,
+    caller: &Caller,
+    headers: &HeaderMap,
+    body: &Bytes,
+) -> Result<Taken, Problem> {
     let taken = taken(faces, headers, body)?;
     taken.events.iter().try_for_each(|event| require(&faces.gate, caller, Right::Submit(event.domain)))?;
     Ok(taken)
@@ -419,7 +408,7 @@ fn answer(domains: &DomainRegistry, event: &NewEvent, submitted: &Submitted) -> 
     };
     let of = Some((event.version, &event.payload[..]));
     let verdict = (answer.first_status, answer.reason);
-    let response = response_shown(domains, event.domain, verdict, of, &answer.response);
+    let response = domains.response_to_json(event.domain, verdict, of, &answer.response);
     EventAnswer {
         key,
         deadline_ns,

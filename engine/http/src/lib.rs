@@ -34,6 +34,7 @@
 mod asking;
 mod bounded;
 mod bulletin;
+mod check;
 mod cluster;
 mod dashboard;
 mod entities;
@@ -67,9 +68,10 @@ use assize_metrics::Board;
 
 pub use assize_domain::notation::DomainName;
 pub use bulletin::{ALARMS_MAX, Alarm, Bulletin, News, Passing, Place};
+pub use check::CheckAnswer;
 pub use cluster::{ClusterStatus, Neighbours, ReplicaSeen};
 pub use entities::{EntityAnswer, ReadConsistency, ReadQuery};
-pub use events::{AcceptedAnswer, CheckAnswer, EventAnswer, EventBody, SubmitQuery, Wait};
+pub use events::{AcceptedAnswer, EventAnswer, EventBody, SubmitQuery, Wait};
 pub use gateway::{Accepted, Gateway, GatewayError, Submitted};
 pub use guard::Needs;
 pub use hosts::Hosts;
@@ -135,6 +137,8 @@ pub struct About {
     pub engine: [u16; 2],
     /// How long a key is known after its event.
     pub keys_live: Duration,
+    /// Which shard owns a key.
+    pub routing: assize_wire::routing::Routing,
     /// When the program began.
     pub began: Instant,
 }

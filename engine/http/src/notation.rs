@@ -6,8 +6,7 @@
 //! is shown is read by whichever of them can, the newest first.
 
 use assize_domain::notation::DomainName;
-use assize_domain::{Domain, DomainRegistry, Notation, Payload, Verdict};
-use assize_wire::outcome::Status;
+use assize_domain::{Domain, DomainRegistry, Mention, Notation, Payload};
 use assize_wire::{DomainId, EntityId};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -59,9 +58,13 @@ pub(crate) fn entity_of(domains: &DomainRegistry, domain: DomainId, text: &str) 
 }
 
 /// What to call an entity.
-pub(crate) fn entity_name(domains: &DomainRegistry, domain: DomainId, entity: EntityId) -> String {
-    let named = domains.notation(domain).map(|notation| notation.entity_to_text(entity));
-    named.unwrap_or_else(|| format!("{:032x}", entity.0))
+pub(crate) fn entity_name<'a>(
+    domains: &DomainRegistry,
+    domain: DomainId,
+    entity: EntityId,
+    mentions: impl IntoIterator<Item = Mention<'a>>,
+) -> String {
+    domains.entity_name(domain, entity, mentions).unwrap_or_else(|| format!("{:032x}", entity.0))
 }
 
 /// A state, if its domain can say it.
@@ -72,22 +75,6 @@ pub(crate) fn state_shown(
     state: &[u8],
 ) -> Option<Value> {
     newest_first(domains, domain).find_map(|notation| notation.state_to_json(entity, state))
-}
-
-/// What an event returned, if its domain can say it. The event helps, where it is at hand.
-pub(crate) fn response_shown(
-    domains: &DomainRegistry,
-    domain: DomainId,
-    (status, reason): (Status, u16),
-    event: Option<(u16, &[u8])>,
-    response: &[u8],
-) -> Option<Value> {
-    let verdict = match status {
-        Status::Applied => Verdict::Applied,
-        Status::Rejected => Verdict::Rejected(reason),
-        _ => return None,
-    };
-    newest_first(domains, domain).find_map(|notation| notation.response_to_json(verdict, event, response))
 }
 
 /// An event that reads an entity and changes nothing, if its domain has one (C8).
@@ -112,15 +99,9 @@ pub(crate) fn base64(bytes: &[u8]) -> String {
 }
 
 fn oldest(domains: &DomainRegistry, domain: DomainId) -> Option<&dyn Notation> {
-    of(domains, domain).next()
+    domains.notations(domain).next()
 }
 
 fn newest_first(domains: &DomainRegistry, domain: DomainId) -> impl Iterator<Item = &dyn Notation> {
-    let all: Vec<&dyn Notation> = of(domains, domain).collect();
-    all.into_iter().rev()
-}
-
-/// By version.
-fn of(domains: &DomainRegistry, domain: DomainId) -> impl Iterator<Item = &dyn Notation> {
-    domains.iter().filter(move |known| known.id() == domain).filter_map(Domain::notation)
+    domains.notations(domain).rev()
 }

@@ -59,7 +59,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         .route("/v1/engine", post(upgrade::switch).route_layer(audited))
         .route("/v1/kafka", post(crate::kafka::report))
         .route("/v1/events", post(events::submit))
-        .route("/v1/events/check", post(events::check))
+        .route("/v1/events/check", post(crate::check::check))
         .route("/v1/entities/{domain}/{entity}", get(entities::read).post(entities::verify))
         .route("/v1/entities/{domain}", get(listing::list))
         .route("/v1/outcomes", get(outcomes::follow))

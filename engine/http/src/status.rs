@@ -149,7 +149,8 @@ impl Status {
     }
 
     fn new(about: &About, readings: &Readings, news: News) -> Status {
-        let About { cluster, replica, replicas, copies, version, engine, keys_live, began } = about.clone();
+        let About { cluster, replica, replicas, copies, version, engine, keys_live, began, .. } =
+            about.clone();
         let control = &readings.control;
         let [log, outcomes] = ["stripes", "outcomes"].map(place_of);
         let cores = readings.cores.iter().zip(&readings.logs).enumerate();
@@ -280,6 +281,7 @@ mod tests {
 
     fn status_of(board: &Board) -> Value {
         let about = About {
+            routing: assize_wire::routing::Routing { seed: 1, shards: 1 },
             cluster: "c1".to_owned(),
             replica: 1,
             replicas: 3,

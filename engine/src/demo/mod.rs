@@ -71,10 +71,14 @@ pub(crate) fn demo(command: &DemoCommand, domains: &DomainRegistry) -> Exit {
     if let Err(error) = stop_on_signals(&stop, part) {
         return complain(&error, Exit::Host);
     }
-    let sizing = match Sizing::of(command, part) {
+    let mut sizing = match Sizing::of(command, part) {
         Ok(sizing) => sizing,
         Err((error, exit)) => return complain(&error, exit),
     };
+    if let Part::Serve(_) = part {
+        // People bring their own events, as they would to the example configuration.
+        sizing.configs.iter_mut().for_each(|config| config.logic = crate::run::newest_logic(domains));
+    }
     println!("{sizing}");
     let ran = match part {
         Part::Load(workload, seconds) => load(command, &sizing, domains, (workload, seconds), stop),

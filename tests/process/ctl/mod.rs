@@ -9,6 +9,7 @@
 //! | `running.rs` | what it tells of a running cluster |
 //! | `backup.rs` | backups under load, and what they are restored to |
 //! | `damaged.rs` | what it tells and refuses where slots are damaged that were chosen |
+//! | `import.rs` | a shop's tables: text names, long files, interruptions |
 //! | `stock.rs` | lists of entities, and tables that fill up |
 //! | `stopped.rs` | what it tells of a stopped replica, which it must leave as it is |
 
@@ -16,6 +17,7 @@ mod agreed;
 mod asking;
 mod backup;
 mod damaged;
+mod import;
 mod rejoin;
 mod running;
 mod stock;

@@ -100,8 +100,8 @@ pub struct SubmitCommand {
     #[command(flatten)]
     pub at: Where,
 
-    /// Events in JSON, or a file of them: one, an array, one to a line, or a table (CSV) with --each-row; - reads
-    /// standard input
+    /// Events in JSON, or a file of them: one, an array, one to a line, or a table (CSV) with --each-row. The file may
+    /// be packed with gzip; - reads standard input
     #[arg(value_name = "FILE|JSON|-")]
     pub events: String,
 
@@ -109,7 +109,8 @@ pub struct SubmitCommand {
     #[command(flatten)]
     pub table: TableFlags,
 
-    /// Go on with an earlier run: events without a key have those that they had then [default: a run of its own]
+    /// Reuse the keys of that run for events without a key [default: the run that this command left unfinished, or
+    /// else a new one]
     #[arg(long, value_name = "NAME", value_parser = Run::named)]
     pub run: Option<Run>,
 

@@ -62,6 +62,9 @@ pub fn run(domains: DomainRegistry) -> ExitCode {
         }
     };
     let mut printer = Printer::new(io::stdout().lock(), cli.json);
+    if !only_lists(&cli.command) {
+        printer.go_on_unread();
+    }
     let ended = carry_out(cli.command, Arc::new(domains), &mut printer);
     match ended.and_then(|exit| printer.finish().map(|()| exit)) {
         Ok(exit) => exit.into(),
@@ -74,6 +77,15 @@ pub fn run(domains: DomainRegistry) -> ExitCode {
             aside::say(format_args!("assizectl: {error}"));
             error.exit().into()
         }
+    }
+}
+
+/// Whether a command's whole job is to print, perhaps without end. Only such a one stops when nobody reads.
+fn only_lists(command: &Command) -> bool {
+    match command {
+        Command::Status(command) => command.watch.is_some(),
+        Command::Wal(command) => matches!(command.what, cli::Wal::Dump { .. }),
+        other => matches!(other, Command::List(_) | Command::Tail(_) | Command::History(_)),
     }
 }
 

@@ -1,6 +1,7 @@
 //! The same answer for people and for programs: words and tables, or with `--json` one JSON document to a line.
 
 use assize_domain::notation::moment;
+use std::borrow::Cow;
 use std::io::{self, Write};
 
 use assize_tools::shown::harmless;
@@ -12,12 +13,23 @@ use crate::exit::Ended;
 pub(crate) struct Printer<'a> {
     out: io::BufWriter<Box<dyn Write + 'a>>,
     json: bool,
+    /// A closed pipe does not end the command.
+    goes_on_unread: bool,
 }
 
 impl<'a> Printer<'a> {
     /// To `out`, as JSON or not.
     pub(crate) fn new(out: impl Write + 'a, json: bool) -> Printer<'a> {
-        Printer { out: io::BufWriter::new(Box::new(out)), json }
+        Printer {
+            out: io::BufWriter::with_capacity(BUFFER_BYTES, Box::new(out)),
+            json,
+            goes_on_unread: false,
+        }
+    }
+
+    /// From here on it drops what nobody reads. For commands whose work or exit code counts, whoever listens.
+    pub(crate) fn go_on_unread(&mut self) {
+        self.goes_on_unread = true;
     }
 
     /// Whether programs read it.
@@ -37,21 +49,51 @@ impl<'a> Printer<'a> {
             false => text(),
         };
         // Whatever others wrote, no terminal obeys it.
-        told(writeln!(self.out, "{}", harmless(&line)))
+        match self.json {
+            true => self.line(&line),
+            false => {
+                let written = writeln!(self.out, "{}", harmless(&line));
+                self.told(written)
+            }
+        }
+    }
+
+    /// One answer that is one line, whatever it holds.
+    pub(crate) fn line(&mut self, line: &str) -> Result<(), Ended> {
+        let written = match line.bytes().fold(true, |plain, byte| plain & (b' '..=b'~').contains(&byte)) {
+            true => self.out.write_all(line.as_bytes()).and_then(|()| self.out.write_all(b"\n")),
+            false => writeln!(self.out, "{}", harmless(&on_one_line(line))),
+        };
+        self.told(written)
     }
 
     /// What was answered so far is to be seen now.
     pub(crate) fn finish(&mut self) -> Result<(), Ended> {
-        told(self.out.flush())
+        let flushed = self.out.flush();
+        self.told(flushed)
+    }
+
+    fn told(&mut self, written: io::Result<()>) -> Result<(), Ended> {
+        match written {
+            Ok(()) => Ok(()),
+            Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+                Err(Ended::Io("writing to standard output".to_owned(), error))
+            }
+            Err(_) if self.goes_on_unread => {
+                self.out = io::BufWriter::new(Box::new(io::sink()));
+                Ok(())
+            }
+            Err(_) => Err(Ended::NobodyReads),
+        }
     }
 }
 
-fn told(written: io::Result<()>) -> Result<(), Ended> {
-    written.map_err(|error| match error.kind() {
-        io::ErrorKind::BrokenPipe => Ended::NobodyReads,
-        _ => Ended::Io("writing to standard output".to_owned(), error),
-    })
+/// A name or a key within a line: a line end in it must not pass for the next answer.
+pub(crate) fn on_one_line(text: &str) -> Cow<'_, str> {
+    if text.contains('\n') { text.replace('\n', "\\u000a").into() } else { text.into() }
 }
+
+const BUFFER_BYTES: usize = 128 << 10;
 
 /// A moment in milliseconds since the Unix epoch, as people write it: to the second, in UTC.
 pub(crate) fn utc(ms: u64) -> String {
@@ -123,6 +165,13 @@ mod tests {
         Printer::new(&mut out, true).answer(&[1, 2], || "words".to_owned()).expect("a line");
         Printer::new(&mut out, false).answer(&[1, 2], || "words".to_owned()).expect("a line");
         assert_eq!(String::from_utf8(out).expect("text"), "[1,2]\nwords\n");
+    }
+
+    #[test]
+    fn a_line_end_in_a_name_begins_no_answer() {
+        let mut out = Vec::new();
+        Printer::new(&mut out, false).line("sku:1:a\nb  applied").expect("a line");
+        assert_eq!(out, b"sku:1:a\\u000ab  applied\n");
     }
 
     #[test]

@@ -15,7 +15,7 @@ pub enum Decimal {
 }
 
 impl Decimal {
-    fn mark(self) -> char {
+    pub(super) fn mark(self) -> char {
         match self {
             Decimal::Comma => ',',
             Decimal::Point => '.',
@@ -24,20 +24,15 @@ impl Decimal {
 }
 
 /// A cell as a member of an event. Nothing is guessed: what may be two numbers is refused, unless `decimal` decides.
-/// What is no number stays the text that it is, and an empty cell is `null`.
-pub(super) fn value(cell: &str, decimal: Option<Decimal>) -> Result<Value, String> {
+/// What is no number stays the text that it is, and an empty cell is `null`. A number is multiplied by `factor`.
+pub(super) fn value(cell: &str, decimal: Option<Decimal>, factor: i64) -> Result<Value, String> {
     let cell = cell.trim();
     if cell.is_empty() {
         return Ok(Value::Null);
     }
     match with_exponent(cell) {
-        Some(Some(number)) => return Ok(number),
-        Some(None) => {
-            return Err(format!(
-                "{} has lost its last digits in the spreadsheet: give the column a format without exponents, and save again",
-                shown(cell)
-            ));
-        }
+        Some(Some((sign, whole, fraction))) => return number(sign, &whole, fraction, factor),
+        Some(None) => return Err(lost_digits(cell)),
         None => {}
     }
     // As statements write it, the sign may follow, or be brackets.
@@ -51,7 +46,7 @@ pub(super) fn value(cell: &str, decimal: Option<Decimal>) -> Result<Value, Strin
         && digits.ends_with(|c: char| c.is_ascii_digit())
         && digits.chars().all(|c| c.is_ascii_digit() || c == '.' || c == ',' || GROUPS.contains(&c));
     if !is_number {
-        return Ok(cell.into());
+        return text(cell, factor);
     }
     let sign = if negative { "-" } else { "" };
     let (whole, fraction) = match digits.rfind(['.', ',']) {
@@ -64,20 +59,62 @@ pub(super) fn value(cell: &str, decimal: Option<Decimal>) -> Result<Value, Strin
     let Some(whole) = ungrouped(whole, (!fraction.is_empty()).then(|| &digits[whole.len()..][..1])) else {
         return match decimal {
             // Such as a date, or the number of a version.
-            None => Ok(cell.into()),
+            None => text(cell, factor),
             Some(_) => Err(format!("{} is no number with this decimal mark", shown(cell))),
         };
     };
-    Ok(number(sign, &whole, fraction))
+    number(sign, &whole, fraction, factor)
 }
 
-/// Digits are kept as they are, however many: a text of them is a number wherever one is wanted.
-fn number(sign: &str, whole: &str, fraction: &str) -> Value {
+/// Whether a spreadsheet wrote the cell with an exponent.
+pub(super) fn has_exponent(cell: &str) -> bool {
+    cell.contains('+') && with_exponent(cell).is_some()
+}
+
+/// Whether a cell is digits with marks between their thousands.
+pub(super) fn is_grouped(cell: &str) -> bool {
+    let mark = cell.chars().find(|c| !c.is_ascii_digit());
+    mark.is_some_and(|mark| GROUPS.contains(&mark) || ".,".contains(mark))
+        && !cell.starts_with('0')
+        && ungrouped(cell, None).is_some()
+}
+
+pub(super) fn lost_digits(cell: &str) -> String {
+    format!(
+        "{} has lost its last digits in the spreadsheet: give the column a format without exponents, and save again",
+        shown(cell)
+    )
+}
+
+/// A minus may stand before what only a domain reads as a number, such as `0x10`.
+fn text(cell: &str, factor: i64) -> Result<Value, String> {
+    match factor {
+        1 => Ok(cell.into()),
+        -1 => Ok(format!("-{cell}").into()),
+        _ => Err(format!("{} is no number, so it cannot be scaled", shown(cell))),
+    }
+}
+
+/// Digits are kept as they are, however many: a text of them is a number wherever one is wanted. Scaling computes in
+/// decimal digits, since 1.15 times 100 is not 115 in a double.
+fn number(sign: &str, whole: &str, fraction: &str, factor: i64) -> Result<Value, String> {
+    let sign = if sign.is_empty() == (factor < 0) { "-" } else { "" };
+    let fraction = fraction.trim_end_matches('0');
+    let mut digits = [whole, fraction].concat();
+    if factor.unsigned_abs() != 1 {
+        let scaled =
+            digits.parse().ok().and_then(|digits: u128| digits.checked_mul(factor.unsigned_abs().into()));
+        let scaled = scaled.ok_or_else(|| format!("{} has too many digits to be scaled", shown(&digits)))?;
+        digits = format!("{scaled:0width$}", width = fraction.len() + 1);
+    }
+    let (whole, fraction) = digits.split_at(digits.len() - fraction.len());
     if fraction.bytes().all(|digit| digit == b'0') {
-        return format!("{sign}{whole}").into();
+        return Ok(format!("{sign}{whole}").into());
     }
     let text = format!("{sign}{whole}.{fraction}");
-    text.parse().ok().and_then(Number::from_f64).map_or_else(|| text.into(), Value::Number)
+    // A double that has lost the fraction would pass for a whole number.
+    let double = text.parse().ok().filter(|double: &f64| double.fract() != 0.0);
+    Ok(double.and_then(Number::from_f64).map_or_else(|| text.into(), Value::Number))
 }
 
 /// Whether the last mark of these digits, which is there, begins their decimals.
@@ -96,9 +133,10 @@ fn is_decimal(digits: &str, at: usize, decimal: Option<Decimal>) -> Result<bool,
     match may_be_a_group {
         false => Ok(true),
         true => Err(format!(
-            "{} may be {before} or {before}{after}: say which mark begins the decimals, with --decimal comma or \
+            "{} may be {} or {before}{after}: say which mark begins the decimals, with --decimal comma or \
              --decimal point",
-            shown(digits)
+            shown(digits),
+            format!("{before}.{after}").trim_end_matches('0').trim_end_matches('.')
         )),
     }
 }
@@ -116,9 +154,9 @@ fn ungrouped(digits: &str, decimal: Option<&str>) -> Option<String> {
     (whole && is_other && first.bytes().all(|digit| digit.is_ascii_digit())).then(|| digits.replace(mark, ""))
 }
 
-/// A number such as `1,25E+02`: the number that it is, or nothing within if the spreadsheet has cut it to what the
+/// A number such as `1,25E+02`: its sign and digits, or nothing within if the spreadsheet has cut it to what the
 /// cell had room for, such as `4,00638E+12`.
-fn with_exponent(cell: &str) -> Option<Option<Value>> {
+fn with_exponent(cell: &str) -> Option<Option<(&str, String, &str)>> {
     let (mantissa, exponent) = cell.split_once(['E', 'e'])?;
     let exponent: usize = exponent.strip_prefix('+')?.parse().ok()?;
     let (sign, digits) = mantissa.strip_prefix('-').map_or(("", mantissa), |digits| ("-", digits));
@@ -127,7 +165,7 @@ fn with_exponent(cell: &str) -> Option<Option<Value>> {
         return None;
     }
     let split = fraction.split_at_checked(exponent);
-    Some(split.map(|(above, below)| number(sign, &format!("{whole}{above}"), below)))
+    Some(split.map(|(above, below)| (sign, format!("{whole}{above}"), below)))
 }
 
 /// What stands between thousands where neither point nor comma does.
@@ -138,6 +176,28 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    fn value(cell: &str, decimal: Option<Decimal>) -> Result<Value, String> {
+        super::value(cell, decimal, 1)
+    }
+
+    #[test]
+    fn a_factor_is_exact_and_a_minus_negates() {
+        for (cell, factor, is) in [
+            ("2.7500", 1000, json!("2750")),
+            ("1.15", 100, json!("115")),
+            ("0,0015", 1000, json!(1.5)),
+            ("3.00", -1, json!("-3")),
+            ("-1", -1, json!("1")),
+            ("(2,5)", -12, json!("30")),
+            ("1.5E+01", -2, json!("-30")),
+            ("4503599627370497.5", 1, json!("4503599627370497.5")),
+        ] {
+            assert_eq!(super::value(cell, None, factor), Ok(is), "{cell}");
+        }
+        assert!(super::value("2 kg", None, 1000).unwrap_err().contains("cannot be scaled"));
+        assert!(value("2.500", None).unwrap_err().contains("may be 2.5 or 2500"));
+    }
 
     #[test]
     fn a_number_is_the_same_however_a_spreadsheet_writes_it() {

@@ -3,13 +3,13 @@
 use assize_domain::notation::ExactJson;
 use serde_json::Value;
 
+use super::text::{Text, Window};
 use crate::shown::shown;
 
-/// Reads one object at a time, so that a long file costs no more memory than its text.
+/// Reads one object at a time, so that a long file costs no more memory than a short one.
 pub(super) struct Documents<'a> {
-    text: &'a str,
-    /// Where the rest begins, and on which line.
-    at: usize,
+    window: Window<'a>,
+    /// The line on which the rest begins.
     line: u64,
     /// The last line on which something ended.
     ended_on: u64,
@@ -27,14 +27,14 @@ enum List {
 }
 
 impl<'a> Documents<'a> {
-    pub(super) fn new(text: &'a str) -> Documents<'a> {
-        Documents { text, at: 0, line: 1, ended_on: 1, list: List::Outside }
+    pub(super) fn new(text: &'a Text) -> Documents<'a> {
+        Documents { window: text.window(), line: 1, ended_on: 1, list: List::Outside }
     }
 
     /// The next object, and the line on which it begins. An error says on which line, and what is wrong there.
-    fn read(&mut self) -> Result<Option<(u64, Value)>, (u64, String)> {
+    pub(super) fn read(&mut self) -> Result<Option<(u64, Value)>, (u64, String)> {
         loop {
-            let next = self.skip_space();
+            let next = self.skip_space()?;
             let line = self.line;
             match (next, self.list) {
                 (None, List::Outside) => return Ok(None),
@@ -50,7 +50,7 @@ impl<'a> Documents<'a> {
                 }
                 (Some(','), List::Inside) => {
                     self.pass(1);
-                    if self.skip_space() == Some(']') {
+                    if self.skip_space()? == Some(']') {
                         return Err((line, "a comma stands before the end of the list".to_owned()));
                     }
                     self.list = List::Begun;
@@ -107,40 +107,35 @@ impl<'a> Documents<'a> {
                 (false, _) => {}
             }
         }
-        Ok(self.rest().len())
+        match self.window.has_end() {
+            true => Ok(self.rest().len()),
+            false => Err((self.line, "the event does not end within 1 MiB: a `}` may be missing".to_owned())),
+        }
     }
 
     /// What comes next that is no space. The mark of another file that was appended is none, either.
-    fn skip_space(&mut self) -> Option<char> {
-        let rest = self.rest();
-        let next = rest.find(|c: char| !(c.is_ascii_whitespace() || c == '\u{feff}')).unwrap_or(rest.len());
-        let lines = newlines(&rest[..next]);
-        self.at += next;
-        self.line += lines;
-        self.rest().chars().next()
+    fn skip_space(&mut self) -> Result<Option<char>, (u64, String)> {
+        loop {
+            self.window.fill().map_err(|why| (self.line, why))?;
+            let rest = self.rest();
+            let next =
+                rest.find(|c: char| !(c.is_ascii_whitespace() || c == '\u{feff}')).unwrap_or(rest.len());
+            if next == 0 {
+                return Ok(rest.chars().next());
+            }
+            self.line += newlines(&rest[..next]);
+            self.window.pass(next);
+        }
     }
 
     fn pass(&mut self, length: usize) {
         self.line += newlines(&self.rest()[..length]);
-        self.at += length;
+        self.window.pass(length);
         self.ended_on = self.line;
     }
 
-    fn rest(&self) -> &'a str {
-        &self.text[self.at..]
-    }
-}
-
-impl Iterator for Documents<'_> {
-    type Item = Result<(u64, Value), (u64, String)>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let read = self.read().transpose();
-        if matches!(read, Some(Err(_))) {
-            // Whatever follows a mistake is not looked at.
-            (self.at, self.list) = (self.text.len(), List::Outside);
-        }
-        read
+    fn rest(&self) -> &str {
+        self.window.rest()
     }
 }
 
@@ -175,12 +170,28 @@ fn newlines(text: &str) -> u64 {
 mod tests {
     use super::*;
 
+    fn read(text: &str) -> Result<Vec<u64>, (u64, String)> {
+        let text = Text::read(text.as_bytes(), None)?;
+        let mut documents = Documents::new(&text);
+        std::iter::from_fn(|| documents.read().transpose()).map(|read| read.map(|(line, _)| line)).collect()
+    }
+
     fn lines(text: &str) -> Vec<u64> {
-        Documents::new(text).map(|read| read.expect("an object").0).collect()
+        read(text).expect("objects")
     }
 
     fn wrong(text: &str) -> (u64, String) {
-        Documents::new(text).find_map(Result::err).unwrap_or_else(|| panic!("{text:?} is read"))
+        read(text).expect_err(text)
+    }
+
+    #[test]
+    fn a_list_on_one_line_is_whole_across_windows() {
+        let list = format!(
+            "[{}{{}}{}]",
+            format!("{{\"a\": \"{}\"}},", "ä".repeat(500)).repeat(5000),
+            " ".repeat(4 << 20)
+        );
+        assert_eq!(lines(&list).len(), 5001);
     }
 
     #[test]

@@ -1,6 +1,9 @@
 //! One event of a file, with what its file says of it.
 
 use assize_domain::notation::{DomainName, WholeNumber, number_from_json};
+use assize_domain::{DomainId, DomainRegistry, Payload};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 
 use crate::shown::shown;
@@ -80,6 +83,27 @@ impl GivenEvent {
         })
     }
 
+    /// Its domain and its bytes, as a replica with these domains writes them.
+    ///
+    /// # Errors
+    /// What is wrong with it, and what is accepted.
+    pub fn encode(&self, domains: &DomainRegistry) -> Result<(DomainId, Payload), String> {
+        let domain = self.domain.find(domains).map_err(|error| format!("\"domain\": {error}"))?;
+        let payload = match (&self.what, domains.notations(domain).next()) {
+            (What::Event(event), Some(oldest)) => {
+                oldest.event_from_json(event).map_err(|error| format!("event: {error}"))
+            }
+            (What::Event(_), None) => Err(format!(
+                "\"domain\": events of {domain} have no form in JSON: give \"version\" and \"payload\", in base64"
+            )),
+            (What::Payload(version, payload), _) => match STANDARD.decode(payload) {
+                Ok(bytes) => Ok(Payload { version: *version, bytes }),
+                Err(error) => Err(format!("\"payload\" is not base64: {error}")),
+            },
+        };
+        Ok((domain, payload?))
+    }
+
     /// As `POST /v1/events` takes it, with this key if it has none.
     #[must_use]
     pub fn body(&self, key: Option<&str>) -> Value {
@@ -110,7 +134,7 @@ fn whole<T: WholeNumber>(name: &str, value: &Value) -> Result<T, String> {
     number_from_json(value).map_err(|error| format!("\"{name}\": {error}"))
 }
 
-fn text(name: &str, value: Option<Value>) -> Result<Option<String>, String> {
+pub(super) fn text(name: &str, value: Option<Value>) -> Result<Option<String>, String> {
     match value {
         None => Ok(None),
         Some(Value::String(text)) => Ok(Some(text)),
@@ -120,7 +144,7 @@ fn text(name: &str, value: Option<Value>) -> Result<Option<String>, String> {
     }
 }
 
-fn at_ms(value: Value) -> Result<f64, String> {
+pub(super) fn at_ms(value: Value) -> Result<f64, String> {
     let number = value.as_f64().or_else(|| value.as_str()?.trim().parse().ok());
     number.filter(|number| (0.0..=AT_MS_MAX).contains(number)).ok_or_else(|| {
         format!("\"at_ms\" is {}; accepted are 0 to {AT_MS_MAX} milliseconds", shown(&value.to_string()))

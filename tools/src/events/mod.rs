@@ -2,22 +2,34 @@
 //!
 //! | file | is |
 //! |---|---|
-//! | `text.rs` | the text, however it was saved |
+//! | `spool.rs`, `text.rs` | a private copy of the file, and its text, however it was saved |
 //! | `documents.rs` | its JSON objects |
 //! | `given.rs` | an event, with what its file says of it |
-//! | `table.rs`, `rows.rs`, `cells.rs` | events of a table: columns, rows, and numbers as spreadsheets write them |
+//! | `encoder.rs` | its bytes |
+//! | `table_flags.rs` | how a table is to be read |
+//! | `table.rs`, `header.rs`, `rows.rs` | events of a table, its columns, and its rows |
+//! | `shape.rs` | rows whose cells have slipped |
+//! | `member.rs`, `cells.rs` | members from cells, and numbers as spreadsheets write them |
+//! | `spellings.rs` | which entities events name, and two names for one |
 //! | `run_keys.rs` | keys for events that have none, the same each time |
 
 mod cells;
 mod documents;
+mod encoder;
 mod given;
+mod header;
+mod member;
 mod rows;
 mod run_keys;
+mod shape;
+mod spellings;
+mod spool;
 mod table;
+mod table_flags;
 mod text;
 
 use std::fmt;
-use std::fs;
+use std::fs::File;
 use std::io::{self, Read};
 
 use assize_wire::Hash;
@@ -25,40 +37,41 @@ use serde_json::Value;
 
 pub use self::cells::Decimal;
 use self::documents::Documents;
+pub use self::encoder::{Encoded, EncodedEvent, Encoder};
 pub use self::given::{EVENT_MEMBERS, GivenEvent, What};
-pub use self::run_keys::Run;
+pub use self::run_keys::{BLOCK_EVENTS, Keys, Place, Run};
+pub use self::spellings::{Mentions, Spellings};
 use self::table::Table;
-pub use self::table::{RowEvent, Setting, TableFlags};
+pub use self::table_flags::{RowEvent, Setting, TableFlags};
+use self::text::Text;
 use crate::shown::{harmless, shortened};
 
+/// A line, or 0 for the whole file, and what is wrong there.
+type Mistake = (u64, String);
+
 /// A file, read. Its events are made out of its text one after the other, as often as they are asked for.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct EventFile {
     /// What to call it.
     pub name: String,
     /// Of its bytes.
     pub hash: Hash,
-    text: String,
+    text: Text,
     table: TableFlags,
 }
 
 impl EventFile {
-    /// Reads a file; `-` is the standard input.
+    /// Reads a file, which may be packed with gzip; `-` is the standard input.
     ///
     /// # Errors
     /// [`FileError`] says why it cannot be read.
     pub fn read(path: &str, table: &TableFlags) -> Result<EventFile, FileError> {
-        let (name, bytes) = match path {
-            "-" => {
-                let mut bytes = Vec::new();
-                ("standard input", io::stdin().lock().read_to_end(&mut bytes).map(|_| bytes))
-            }
-            path => (path, fs::read(path)),
-        };
-        match bytes {
-            Ok(bytes) => EventFile::of(name, bytes, table),
-            Err(error) => Err(FileError::new(name, 0, format!("it cannot be read: {error}"))),
+        if path == "-" {
+            return EventFile::from("standard input", io::stdin().lock(), table);
         }
+        let file = File::open(path)
+            .map_err(|error| FileError::new(path, 0, format!("it cannot be read: {error}")))?;
+        EventFile::from(path, file, table)
     }
 
     /// What these bytes are, under this name.
@@ -66,46 +79,125 @@ impl EventFile {
     /// # Errors
     /// [`FileError`] names the line that is no text.
     pub fn of(name: &str, bytes: Vec<u8>, table: &TableFlags) -> Result<EventFile, FileError> {
-        let hash = Hash::of(&bytes);
-        let text = text::decode(bytes).map_err(|(line, why)| FileError::new(name, line, why))?;
-        Ok(EventFile { name: name.to_owned(), hash, text, table: table.clone() })
+        EventFile::from(name, &bytes[..], table)
+    }
+
+    fn from(name: &str, input: impl Read, table: &TableFlags) -> Result<EventFile, FileError> {
+        let text =
+            Text::read(input, table.encoding).map_err(|(line, why)| FileError::new(name, line, why))?;
+        Ok(EventFile { name: name.to_owned(), hash: text.hash, text, table: table.clone() })
+    }
+
+    /// Reads its events in their order, and lends each: a row of a table allocates nothing.
+    ///
+    /// # Errors
+    /// [`FileError`] when it is no file of events at all.
+    pub fn reader(&self) -> Result<Reader<'_>, FileError> {
+        let format = match (&self.table.each_row, self.text.guessed_from) {
+            (Some(row_event), _) => {
+                Table::new(&self.text, row_event, &self.table).map(Box::new).map(Format::Table)
+            }
+            (None, _) if self.looks_like_a_table() => Err((0, A_TABLE.to_owned())),
+            (None, Some(line)) => {
+                Err((line, format!("it has characters in an old code page: {CODE_PAGE_ADVICE}")))
+            }
+            (None, None) => Ok(Format::Json(Documents::new(&self.text), Box::new(None))),
+        };
+        let format = format.map_err(|(line, why)| FileError::new(&self.name, line, why))?;
+        Ok(Reader { name: &self.name, format })
     }
 
     /// Its events, in its order. What is wrong with one ends them.
     pub fn events(&self) -> impl Iterator<Item = Result<GivenEvent, FileError>> + '_ {
-        let events: Box<dyn Iterator<Item = Result<GivenEvent, (u64, String)>> + '_> = match &self
-            .table
-            .each_row
-        {
-            Some(row_event) => match Table::new(&self.text, row_event, &self.table) {
-                Ok(table) => Box::new(table),
-                Err(error) => Box::new(std::iter::once(Err(error))),
-            },
-            None if self.looks_like_a_table() => Box::new(std::iter::once(Err((0, A_TABLE.to_owned())))),
-            None => Box::new(Documents::new(&self.text).map(|document| match document? {
-                (line, Value::Object(members)) => GivenEvent::of(line, members).map_err(|why| (line, why)),
-                (_, other) => unreachable!("{other} is no object"),
-            })),
-        };
-        let (mut line, mut on_line, mut ended) = (0, 0, false);
-        events.map_while(move |event| {
-            if std::mem::replace(&mut ended, event.is_err()) {
-                return None;
-            }
-            Some(event.map_err(|(line, why)| FileError::new(&self.name, line, why)).map(|mut event| {
-                on_line = if event.line == line { on_line + 1 } else { 0 };
-                (line, event.before_on_line) = (event.line, on_line);
-                event
-            }))
+        let mut reader = Some(self.reader());
+        std::iter::from_fn(move || {
+            let event = match reader.as_mut()? {
+                Ok(reader) => reader.read().map(Option::<&GivenEvent>::cloned).transpose(),
+                Err(error) => Some(Err(error.clone())),
+            };
+            reader.take_if(|_| !matches!(event, Some(Ok(_))));
+            event
         })
+    }
+
+    /// Tells apart what differs in its bytes, or in how it is read.
+    #[must_use]
+    pub fn fingerprint(&self) -> String {
+        format!("{}\n{}", self.hash, self.table.fingerprint())
+    }
+
+    /// A domain's refusal of one of its events, and the option that would mend it.
+    #[must_use]
+    pub fn with_advice(&self, event: &GivenEvent, refusal: &str) -> String {
+        match table::advice_on_numbers(&self.table, event)
+            .filter(|_| refusal.contains("is not a whole number"))
+        {
+            Some(advice) => format!("{refusal}. {advice}"),
+            None => refusal.to_owned(),
+        }
     }
 
     /// Whether its first line is no JSON, and has cells.
     fn looks_like_a_table(&self) -> bool {
-        let first = self.text.trim_start();
+        let mut window = self.text.window();
+        let first = window.fill().map_or("", |()| window.rest().trim_start());
         !first.starts_with(['{', '['])
             && first.lines().next().is_some_and(|line| line.contains([';', ',', '\t']))
     }
+}
+
+/// One pass over the events of a file.
+pub struct Reader<'a> {
+    name: &'a str,
+    format: Format<'a>,
+}
+
+enum Format<'a> {
+    Table(Box<Table<'a>>),
+    /// With the last event.
+    Json(Documents<'a>, Box<Option<GivenEvent>>),
+}
+
+impl Reader<'_> {
+    /// The next event; `None` at the end.
+    ///
+    /// # Errors
+    /// [`FileError`] names the line. Nothing after it is to be read.
+    pub fn read(&mut self) -> Result<Option<&GivenEvent>, FileError> {
+        let event = match &mut self.format {
+            Format::Table(table) => table.read(),
+            Format::Json(documents, last) => read_json(documents, last),
+        };
+        event.map_err(|(line, why)| FileError::new(self.name, line, why))
+    }
+
+    /// The same in its bytes.
+    ///
+    /// # Errors
+    /// As [`Reader::read`].
+    pub fn read_encoded<'e>(
+        &'e mut self,
+        encoder: &'e mut Encoder<'_>,
+    ) -> Result<Option<EncodedEvent<'e>>, FileError> {
+        let event = match &mut self.format {
+            Format::Table(table) => table.read_encoded(encoder),
+            Format::Json(documents, last) => {
+                read_json(documents, last).map(|event| event.map(|event| encoder.encode(event, None)))
+            }
+        };
+        event.map_err(|(line, why)| FileError::new(self.name, line, why))
+    }
+}
+
+fn read_json<'e>(
+    documents: &mut Documents<'_>,
+    last: &'e mut Option<GivenEvent>,
+) -> Result<Option<&'e GivenEvent>, Mistake> {
+    let Some((line, Value::Object(members))) = documents.read()? else { return Ok(None) };
+    let mut event = GivenEvent::of(line, members).map_err(|why| (line, why))?;
+    event.before_on_line =
+        last.take().filter(|last| last.line == line).map_or(0, |last| last.before_on_line + 1);
+    Ok(Some(last.insert(event)))
 }
 
 /// Why a file is refused: where, and what is accepted.
@@ -142,3 +234,6 @@ impl std::error::Error for FileError {}
 /// What a file says that is no JSON, and was not said to be a table.
 const A_TABLE: &str =
     "this is no JSON, and looks like a table: say what each row is, as in --each-row inventory/adjust";
+
+const CODE_PAGE_ADVICE: &str = "save the file as UTF-8, which a spreadsheet calls \"CSV UTF-8\", or name its code page, as in \
+    --encoding windows-1252";

@@ -1,110 +1,146 @@
 //! The rows of a table as spreadsheets save it (CSV): cells between separators, in quotes where need be.
 
-/// A row that is not empty.
-#[derive(Clone, Debug, PartialEq, Eq)]
+use super::Mistake;
+use super::text::{Text, Window};
+
+/// A row that is not empty. One value serves for all rows of a table.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Row {
     /// The line on which it begins.
     pub(super) line: u64,
-    pub(super) cells: Vec<String>,
+    /// How many line ends stand in its cells.
+    pub(super) inner_lines: u64,
+    /// Whether a line end follows it. Only the last row may lack one.
+    pub(super) is_ended: bool,
+    /// Its cells, with one byte between two, and where each ends.
+    text: String,
+    ends: Vec<usize>,
 }
 
 impl Row {
+    pub(super) fn len(&self) -> usize {
+        self.ends.len()
+    }
+
+    /// A cell without the space around it; empty if the row is shorter.
+    pub(super) fn cell(&self, at: usize) -> &str {
+        let Some(end) = self.ends.get(at) else { return "" };
+        let cell = &self.text[at.checked_sub(1).map_or(0, |before| self.ends[before] + 1)..*end];
+        match cell.as_bytes() {
+            [b'!'..=b'~'] | [b'!'..=b'~', .., b'!'..=b'~'] => cell,
+            _ => cell.trim(),
+        }
+    }
+
+    pub(super) fn cells(&self) -> impl Iterator<Item = &str> {
+        (0..self.len()).map(|at| self.cell(at))
+    }
+
     /// How many of its cells say something.
     pub(super) fn filled(&self) -> usize {
-        self.cells.iter().filter(|cell| !cell.trim().is_empty()).count()
+        self.cells().filter(|cell| !cell.is_empty()).count()
+    }
+
+    /// Reads the row at the front of `text`, and returns what follows it.
+    fn read<'t>(&mut self, text: &'t str, separator: char) -> Result<&'t str, Mistake> {
+        self.text.clear();
+        self.ends.clear();
+        self.inner_lines = 0;
+        // A file that was appended to another brings its mark along.
+        let mut rest = text.strip_prefix('\u{feff}').unwrap_or(text);
+        if let Some(after) = self.read_plain(rest, separator) {
+            return Ok(after);
+        }
+        loop {
+            let begin = self.text.len();
+            if let Some(quoted) = rest.trim_start_matches(|c| c == ' ' && c != separator).strip_prefix('"') {
+                let unclosed = "a cell begins with a `\"` that is nowhere closed";
+                rest =
+                    unquote(quoted, &mut self.text).ok_or_else(|| (self.last_line(), unclosed.to_owned()))?;
+                self.inner_lines += self.text[begin..].matches('\n').count() as u64;
+            }
+            let (plain, after) = rest.split_at(rest.find([separator, '\n']).unwrap_or(rest.len()));
+            if self.text.len() == begin {
+                self.text.push_str(plain.trim_end_matches('\r'));
+            } else if !plain.trim().is_empty() {
+                return Err((self.last_line(), "something follows the closing `\"` of a cell".to_owned()));
+            }
+            self.ends.push(self.text.len());
+            self.text.push(' ');
+            match after.strip_prefix(separator) {
+                Some(more) => rest = more,
+                None => {
+                    self.is_ended = !after.is_empty();
+                    return Ok(after.get(1..).unwrap_or_default());
+                }
+            }
+        }
+    }
+
+    /// The same for the usual row, which has a line end and no quotes.
+    fn read_plain<'t>(&mut self, text: &'t str, separator: char) -> Option<&'t str> {
+        let separator = u8::try_from(separator).ok().filter(u8::is_ascii)?;
+        let end =
+            memchr::memchr2(b'\n', b'"', text.as_bytes()).filter(|end| text.as_bytes()[*end] == b'\n')?;
+        self.text.push_str(&text[..end]);
+        self.ends.extend(memchr::memchr_iter(separator, self.text.as_bytes()));
+        self.ends.push(end);
+        self.is_ended = true;
+        Some(&text[end + 1..])
+    }
+
+    fn last_line(&self) -> u64 {
+        self.line + self.inner_lines
     }
 }
 
 /// Reads one row at a time.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Rows<'a> {
-    rest: &'a str,
+    window: Window<'a>,
     line: u64,
     separator: char,
 }
 
 impl<'a> Rows<'a> {
-    pub(super) fn new(text: &'a str, separator: char) -> Rows<'a> {
-        match named_separator(text) {
-            Some((_, rest)) => Rows { rest, line: 2, separator },
-            None => Rows { rest: text, line: 1, separator },
-        }
+    pub(super) fn new(text: &'a Text, separator: char) -> Result<Rows<'a>, Mistake> {
+        let mut window = text.window();
+        window.fill().map_err(|why| (0, why))?;
+        let named = named_separator(window.rest()).map(|(_, rest)| window.rest().len() - rest.len());
+        window.pass(named.unwrap_or(0));
+        Ok(Rows { window, line: 1 + u64::from(named.is_some()), separator })
     }
 
-    fn row(&mut self) -> Result<Row, (u64, String)> {
-        let (line, mut cells) = (self.line, Vec::new());
+    /// Reads the next row into `row`. False at the end.
+    pub(super) fn read(&mut self, row: &mut Row) -> Result<bool, Mistake> {
         loop {
-            let (cell, more) = self.cell()?;
-            cells.push(cell);
-            if !more {
-                return Ok(Row { line, cells });
+            self.window.fill().map_err(|why| (self.line, why))?;
+            let text = self.window.rest();
+            if text.is_empty() {
+                return Ok(false);
+            }
+            row.line = self.line;
+            let length = text.len() - row.read(text, self.separator)?.len();
+            if !row.is_ended && !self.window.has_end() {
+                return Err((row.line, "the row is longer than 1 MiB".to_owned()));
+            }
+            self.window.pass(length);
+            self.line = row.last_line() + 1;
+            if row.cells().any(|cell| !cell.is_empty()) {
+                return Ok(true);
             }
         }
-    }
-
-    /// The next cell, and whether the row has more.
-    fn cell(&mut self) -> Result<(String, bool), (u64, String)> {
-        let separator = self.separator;
-        let begin = self.rest.trim_start_matches(|c| c == ' ' && c != separator);
-        let mut cell = match begin.strip_prefix('"') {
-            None => String::new(),
-            Some(quoted) => {
-                let (inside, after) = unquoted(quoted).ok_or_else(|| {
-                    (self.line, "a cell begins with a `\"` that is nowhere closed".to_owned())
-                })?;
-                self.line += inside.matches('\n').count() as u64;
-                self.rest = after;
-                inside
-            }
-        };
-        let end = self.rest.find([separator, '\n']).unwrap_or(self.rest.len());
-        let (plain, rest) = self.rest.split_at(end);
-        if cell.is_empty() {
-            cell.push_str(plain.trim_end_matches('\r'));
-        } else if !plain.trim().is_empty() {
-            return Err((self.line, "something follows the closing `\"` of a cell".to_owned()));
-        }
-        let more = rest.starts_with(separator);
-        if !more && !rest.is_empty() {
-            self.line += 1;
-        }
-        self.rest = rest.get(if more { separator.len_utf8() } else { 1 }..).unwrap_or_default();
-        Ok((cell, more))
     }
 }
 
-impl Iterator for Rows<'_> {
-    type Item = Result<Row, (u64, String)>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        while !self.rest.is_empty() {
-            match self.row() {
-                Ok(row) if row.filled() == 0 => {}
-                Ok(row) => return Some(Ok(row)),
-                Err(error) => {
-                    // Whatever follows a mistake is not looked at.
-                    self.rest = "";
-                    return Some(Err(error));
-                }
-            }
-        }
-        None
-    }
-}
-
-/// What a quoted cell says, and what follows its closing quote. Nothing if there is none.
-fn unquoted(quoted: &str) -> Option<(String, &str)> {
-    let (mut cell, mut rest) = (String::new(), quoted);
+/// Appends what a quoted cell says, and returns what follows its closing quote. Nothing if there is none.
+fn unquote<'t>(mut quoted: &'t str, cell: &mut String) -> Option<&'t str> {
     loop {
-        let (part, after) = rest.split_once('"')?;
+        let (part, after) = quoted.split_once('"')?;
         cell.push_str(part);
-        match after.strip_prefix('"') {
-            None => return Some((cell, after)),
-            Some(more) => {
-                cell.push('"');
-                rest = more;
-            }
-        }
+        let Some(more) = after.strip_prefix('"') else { return Some(after) };
+        cell.push('"');
+        quoted = more;
     }
 }
 
@@ -120,8 +156,28 @@ pub(super) fn named_separator(text: &str) -> Option<(char, &str)> {
 mod tests {
     use super::*;
 
+    fn read(text: &str) -> Result<Vec<(u64, Vec<String>)>, Mistake> {
+        let text = Text::read(text.as_bytes(), None)?;
+        let (mut rows, mut row, mut all) = (Rows::new(&text, ';')?, Row::default(), Vec::new());
+        while rows.read(&mut row)? {
+            all.push((row.line, row.cells().map(str::to_owned).collect()));
+        }
+        Ok(all)
+    }
+
     fn rows(text: &str) -> Vec<(u64, Vec<String>)> {
-        Rows::new(text, ';').map(|row| row.expect("a row")).map(|Row { line, cells }| (line, cells)).collect()
+        read(text).expect("rows")
+    }
+
+    #[test]
+    fn rows_are_whole_across_windows_up_to_their_limit() {
+        let many = rows(&"a;\"b\nc\";d\n".repeat(500_000));
+        assert_eq!((many.len(), many[499_999].0), (500_000, 999_999));
+        assert!(many.iter().all(|(_, cells)| cells == &["a", "b\nc", "d"]));
+        assert_eq!(
+            read(&format!("a\n{}\n", "b".repeat(5 << 20))),
+            Err((2, "the row is longer than 1 MiB".to_owned()))
+        );
     }
 
     #[test]
@@ -136,7 +192,7 @@ mod tests {
 
     #[test]
     fn a_quote_that_is_not_closed_is_named_where_it_begins() {
-        let wrong = |text: &str| Rows::new(text, ';').find_map(Result::err).expect("a mistake");
+        let wrong = |text: &str| read(text).expect_err("a mistake");
         assert_eq!(wrong("a;b\nc;\"d\ne;f\n").0, 2);
         let (line, words) = wrong("a\n\"b\"c\n");
         assert!(line == 2 && words.contains("follows the closing"), "{words}");

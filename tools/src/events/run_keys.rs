@@ -1,7 +1,17 @@
 //! Keys for events that have none. They follow from the name of a run and from the event's line: whoever sends a file
 //! again under the same name sends the same events again, and each takes effect once.
+//!
+//! Events that depend on each other travel in one request only if one shard owns their keys. So the name of a drawn run
+//! may hold the cluster's routing. Its keys are `NAME/#1`, `NAME/#2` and so on, and each block of events takes the next
+//! ones that one shard owns. Blocks go round the shards, so every key that is hashed gets used. The name and the file
+//! alone decide the keys: a run goes on with the same ones by the wire protocol, by HTTP, or after a restore.
 
+use std::collections::VecDeque;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use assize_wire::EventKey;
+use assize_wire::limits::SHARDS_MAX;
+use assize_wire::routing::Routing;
 
 use super::given::GivenEvent;
 
@@ -11,6 +21,8 @@ pub struct Run {
     name: String,
     /// Nobody else knows the name yet.
     drawn: bool,
+    /// If the name holds a routing: that, and the shard of the first block.
+    routed: Option<(Routing, u64)>,
 }
 
 impl Run {
@@ -21,7 +33,7 @@ impl Run {
     pub fn named(name: &str) -> Result<Run, String> {
         match name.trim().is_empty() {
             true => Err("accepted is any text but an empty one".to_owned()),
-            false => Ok(Run { name: name.to_owned(), drawn: false }),
+            false => Ok(Run { name: name.to_owned(), drawn: false, routed: routing_in(name) }),
         }
     }
 
@@ -30,8 +42,18 @@ impl Run {
     /// # Errors
     /// The system's random numbers are not to be had.
     pub fn begun(now: SystemTime) -> Result<Run, getrandom::Error> {
+        Run::begun_for(now, Routing { seed: 0, shards: 1 })
+    }
+
+    /// The same, with keys that keep the events of a block together in a cluster with this routing.
+    ///
+    /// # Errors
+    /// As [`Run::begun`].
+    pub fn begun_for(now: SystemTime, Routing { seed, shards }: Routing) -> Result<Run, getrandom::Error> {
         let seconds = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-        Ok(Run { name: format!("run-{:016x}-{seconds}", getrandom::u64()?), drawn: true })
+        let routing = if shards > 1 { format!("{seed:016x}{shards:02x}") } else { String::new() };
+        let name = format!("run-{:016x}{routing}-{seconds}", getrandom::u64()?);
+        Ok(Run { routed: routing_in(&name), name, drawn: true })
     }
 
     /// Whether its name was drawn, so that nothing was sent under it before.
@@ -56,19 +78,110 @@ impl Run {
     pub fn age(&self, now: SystemTime) -> Option<Duration> {
         let (drawn, seconds) = self.name.strip_prefix("run-")?.split_once('-')?;
         let began = UNIX_EPOCH.checked_add(Duration::from_secs(seconds.parse().ok()?))?;
-        (drawn.len() == 16).then(|| now.duration_since(began).unwrap_or_default())
+        (drawn.len() == 16 || self.routed.is_some()).then(|| now.duration_since(began).unwrap_or_default())
     }
 
-    /// The key of an event: its own, or the one of its place.
+    /// Whether its keys follow the cluster's routing, and not the lines of the file.
     #[must_use]
-    pub fn key_of(&self, event: &GivenEvent) -> String {
-        match (&event.key, event.before_on_line) {
-            (Some(key), _) => key.clone(),
-            (None, 0) => format!("{}/{}", self.name, event.line),
-            (None, before) => format!("{}/{}.{before}", self.name, event.line),
+    pub fn is_routed(&self) -> bool {
+        self.routed.is_some()
+    }
+
+    /// The keys for one pass over a file.
+    #[must_use]
+    pub fn keys(&self) -> Keys<'_> {
+        let shards = self.routed.map_or(0, |(routing, _)| routing.shards);
+        Keys { run: self, events: 0, hashed: 0, spare: vec![VecDeque::new(); shards.into()] }
+    }
+}
+
+/// What an event's key follows from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Place<'a> {
+    /// The line on which it begins.
+    pub line: u64,
+    /// How many events begin there before it.
+    pub before_on_line: u64,
+    /// Its own key.
+    pub key: Option<&'a str>,
+}
+
+impl<'a> From<&'a GivenEvent> for Place<'a> {
+    fn from(event: &'a GivenEvent) -> Place<'a> {
+        Place { line: event.line, before_on_line: event.before_on_line, key: event.key.as_deref() }
+    }
+}
+
+/// Gives each event of a file its key. It must be asked for all of them, in their order.
+#[derive(Debug)]
+pub struct Keys<'a> {
+    run: &'a Run,
+    events: u64,
+    /// Of a routed run: how many keys were hashed, and by shard those that no event has yet.
+    hashed: u64,
+    spare: Vec<VecDeque<(u64, EventKey)>>,
+}
+
+impl Keys<'_> {
+    /// The text of the next event's key: its own, or the one of its place.
+    pub fn next(&mut self, event: &GivenEvent) -> String {
+        let mut text = String::new();
+        self.write_next(event.into(), &mut text);
+        text
+    }
+
+    /// Appends that text, and returns the key.
+    pub fn write_next(&mut self, event: Place<'_>, out: &mut String) -> EventKey {
+        let (begin, block) = (out.len(), self.events / BLOCK_EVENTS);
+        self.events += 1;
+        if let Some(key) = event.key {
+            out.push_str(key);
+            return EventKey::of_text(key);
+        }
+        out.push_str(&self.run.name);
+        let Some((routing, first)) = self.run.routed else {
+            push_number(out, "/", event.line);
+            if event.before_on_line > 0 {
+                push_number(out, ".", event.before_on_line);
+            }
+            return EventKey::of_text(&out[begin..]);
+        };
+        let shard = ((first + block) % u64::from(routing.shards)) as usize;
+        loop {
+            if let Some((number, key)) = self.spare[shard].pop_front() {
+                push_number(out, "/#", number);
+                return key;
+            }
+            self.hashed += 1;
+            push_number(out, "/#", self.hashed);
+            let key = EventKey::of_text(&out[begin..]);
+            self.spare[usize::from(routing.shard_of_key(key).0)].push_back((self.hashed, key));
+            out.truncate(begin + self.run.name.len());
         }
     }
 }
+
+fn push_number(out: &mut String, before: &str, number: u64) {
+    out.push_str(before);
+    out.push_str(itoa::Buffer::new().format(number));
+}
+
+/// The routing in a name that [`Run::begun_for`] drew, and the shard of the first block.
+fn routing_in(name: &str) -> Option<(Routing, u64)> {
+    let (digits, seconds) = name.strip_prefix("run-")?.split_once('-')?;
+    if digits.len() != 34
+        || !digits.bytes().all(|digit| digit.is_ascii_hexdigit())
+        || seconds.parse::<u64>().is_err()
+    {
+        return None;
+    }
+    let number = |digits: &str| u64::from_str_radix(digits, 16).ok();
+    let shards = number(&digits[32..]).filter(|shards| (2..=SHARDS_MAX as u64).contains(shards))?;
+    Some((Routing { seed: number(&digits[16..32])?, shards: shards as u16 }, number(&digits[..16])? % shards))
+}
+
+/// The events in a row whose keys one shard owns, in a routed run. The keys depend on it, so it never changes.
+pub const BLOCK_EVENTS: u64 = 4096;
 
 /// A word as a shell takes it.
 fn quoted(word: String) -> String {
@@ -91,7 +204,8 @@ mod tests {
             {\"domain\": 1, \"event\": 1, \"key\": \"mine\"}\n{\"domain\": 1, \"event\": 1}";
         let file = EventFile::of("f", text.into(), &TableFlags::default()).expect("text");
         let keys = |run: &Run| -> Vec<String> {
-            file.events().map(|event| run.key_of(&event.expect("an event"))).collect()
+            let mut keys = run.keys();
+            file.events().map(|event| keys.next(&event.expect("an event"))).collect()
         };
         assert_eq!(
             keys(&Run::named("monday").expect("a name")),
@@ -101,6 +215,36 @@ mod tests {
         let begun = Run::begun(now).expect("random numbers");
         assert_eq!(keys(&begun), keys(&Run::named(begun.name()).expect("a name")));
         assert_ne!(keys(&begun), keys(&Run::begun(now).expect("random numbers")));
+    }
+
+    /// KeysFollow. A run that goes on must find the keys that it had, so they are pinned.
+    #[test]
+    fn a_block_of_a_routed_run_has_keys_of_one_shard_and_older_names_keep_theirs() {
+        let file = EventFile::of(
+            "f",
+            "{\"domain\": 1, \"event\": 1}\n".repeat(12_287).into(),
+            &TableFlags::default(),
+        );
+        let events: Vec<GivenEvent> = file.unwrap().events().map(Result::unwrap).collect();
+        let routing = Routing { seed: 7, shards: 3 };
+        let run = Run::begun_for(UNIX_EPOCH, routing).unwrap();
+        let again = Run::named(run.name()).unwrap();
+        let all = |run: &Run| {
+            events.iter().scan(run.keys(), |keys, event| Some(keys.next(event))).collect::<Vec<_>>()
+        };
+        let mut shards: Vec<u16> =
+            all(&again).iter().map(|key| routing.shard_of_key(EventKey::of_text(key)).0).collect();
+        shards.dedup();
+        shards.sort_unstable();
+        assert_eq!((shards, again.age(UNIX_EPOCH)), (vec![0, 1, 2], Some(Duration::ZERO)));
+        assert_eq!(all(&run).into_iter().collect::<std::collections::BTreeSet<_>>().len(), events.len());
+        let ends =
+            |name: &str| [0, 1, 2, 5000].map(|at| all(&Run::named(name).unwrap())[at].replace(name, ""));
+        assert_eq!(ends("run-0123456789abcdef-1795786486"), ["/1", "/2", "/3", "/5001"]);
+        assert_eq!(
+            ends("run-0123456789abcdef000000000000000703-1795786486"),
+            ["/#2", "/#3", "/#5", "/#2719"]
+        );
     }
 
     #[test]

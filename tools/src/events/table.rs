@@ -1,269 +1,179 @@
-//! Each row of a table as an event: which line is the header, what separates cells, and which column is what.
+//! Each row of a table as an event.
 
-use std::cmp::Reverse;
+use serde_json::{Map, Value, json};
 
-use clap::Args;
-use serde_json::{Map, Value};
-
-use super::cells::{Decimal, value};
-use super::given::GivenEvent;
-use super::rows::{Row, Rows, named_separator};
+use super::Mistake;
+use super::encoder::{EncodedEvent, Encoder};
+use super::given::{self, GivenEvent, What};
+use super::header::Header;
+use super::member::{KEY, Member};
+use super::rows::{Row, Rows};
+use super::shape::Shape;
+use super::table_flags::{RowEvent, Setting, TableFlags};
+use super::text::Text;
 use crate::shown::shown;
-
-/// How a table is read: on the command line of whatever reads events.
-#[derive(Args, Clone, Debug, Default)]
-pub struct TableFlags {
-    /// The file is a table (CSV), and each row is this event, such as inventory/adjust
-    #[arg(long, value_name = "DOMAIN/EVENT", value_parser = row_event)]
-    pub each_row: Option<RowEvent>,
-
-    /// Which column is what, once for each member: {COLUMN} stands for what the row has there, as in item=item:1:{SKU}
-    /// [default: each column is the member of its name]
-    #[arg(long, value_name = "MEMBER=TEXT", value_parser = setting, requires = "each_row")]
-    pub set: Vec<Setting>,
-
-    /// Which mark begins the decimals in the table, where a number such as 1.000 leaves it open
-    #[arg(long, value_enum, requires = "each_row")]
-    pub decimal: Option<Decimal>,
-}
-
-/// What a row is.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RowEvent {
-    /// The domain's name or number.
-    pub domain: String,
-    /// What the domain calls the event.
-    pub event: String,
-}
-
-/// What a member is made of.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Setting {
-    member: String,
-    parts: Vec<Part>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Part {
-    Text(String),
-    Column(String),
-}
 
 /// The events of a table.
 pub(super) struct Table<'a> {
     rows: Rows<'a>,
-    columns: Vec<String>,
-    row_event: RowEvent,
-    /// With the places of their columns.
-    members: Vec<(Setting, Vec<usize>)>,
-    decimal: Option<Decimal>,
+    shape: Shape,
+    row: Row,
+    /// The members of the domain's event, in the order in which `event` has them.
+    of_event: Vec<Member>,
+    /// Those that say something about the event: see [`OF_THE_ROW`].
+    of_row: Vec<Member>,
+    /// Each row is written over the last, so that none builds a tree of JSON.
+    event: GivenEvent,
+    /// The columns of `of_event`, and scratch for their cells.
+    places: Vec<usize>,
+    cells: Vec<u8>,
 }
 
 impl<'a> Table<'a> {
-    /// Finds the header, which may stand below a title. The error says which line is wrong, if it is about one.
     pub(super) fn new(
-        text: &'a str,
+        text: &'a Text,
         row_event: &RowEvent,
         flags: &TableFlags,
-    ) -> Result<Table<'a>, (u64, String)> {
-        let candidates = match named_separator(text) {
-            Some((separator, _)) => vec![separator],
-            None => SEPARATORS.to_vec(),
-        };
-        let mut found: Vec<Header> =
-            candidates.iter().filter_map(|separator| Header::find(text, *separator, &flags.set)).collect();
-        found.sort_by_key(|header| Reverse(header.rank()));
-        if let [first, second, ..] = &found[..]
-            && first.rank() == second.rank()
-            && first.row.cells.len() > 1
-        {
-            let why = format!(
-                "cells may be separated by {:?} or by {:?}: begin the file with a line sep={}",
-                first.separator, second.separator, first.separator
-            );
-            return Err((first.row.line, why));
-        }
-        let Some(Header { row, separator, .. }) = found.into_iter().next() else {
-            return Err((0, no_header(&flags.set)));
-        };
-        let columns: Vec<String> = row.cells.iter().map(|cell| cell.trim().to_owned()).collect();
-        let settings = match flags.set.is_empty() {
-            false => flags.set.clone(),
-            true => {
-                columns.iter().filter(|column| !column.is_empty()).map(|column| Setting::of(column)).collect()
-            }
-        };
-        let members = settings.into_iter().map(|setting| {
-            let places = setting.columns().map(|column| place(&columns, column)).collect::<Result<_, _>>();
-            places.map(|places| (setting, places)).map_err(|why| (row.line, why))
-        });
-        let members = members.collect::<Result<_, _>>()?;
-        let mut rows = Rows::new(text, separator);
-        rows.find(|before| before.as_ref().is_ok_and(|before| before.line == row.line));
-        Ok(Table { rows, columns, row_event: row_event.clone(), members, decimal: flags.decimal })
+    ) -> Result<Table<'a>, Mistake> {
+        let header = Header::find(text, &flags.set)?;
+        let members =
+            members(&header, flags, text.guessed_from.is_some()).map_err(|why| (header.row().line, why))?;
+        let shape = Shape::of(&header, members.iter().flat_map(Member::places).collect())?;
+        let (of_row, of_event): (Vec<Member>, Vec<Member>) =
+            members.into_iter().partition(|member| OF_THE_ROW.contains(&member.name.as_str()));
+        let empty: Map<String, Value> =
+            of_event.iter().map(|member| (member.name.clone(), Value::Null)).collect();
+        let event = [("domain", json!(row_event.domain)), ("event", json!({&row_event.event: empty}))];
+        let event = event.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+        let event = GivenEvent::of(0, event).map_err(|why| (0, why))?;
+        let (mut rows, mut row) = (Rows::new(text, header.separator)?, Row::default());
+        while row.line < header.row().line && rows.read(&mut row)? {}
+        let places = of_event.iter().flat_map(Member::places).collect();
+        Ok(Table { rows, shape, row, of_event, of_row, event, places, cells: Vec::new() })
     }
 
-    fn event(&self, row: &Row) -> Result<GivenEvent, String> {
-        if row.cells.iter().skip(self.columns.len()).any(|cell| !cell.trim().is_empty()) {
+    /// The event of the next row; `None` at the end.
+    pub(super) fn read(&mut self) -> Result<Option<&GivenEvent>, Mistake> {
+        if !self.advance()? {
+            return Ok(None);
+        }
+        self.fill_event().map(|()| Some(&self.event))
+    }
+
+    /// The same in its bytes. A row whose cells the encoder knows is not made into an event again.
+    pub(super) fn read_encoded<'e>(
+        &'e mut self,
+        encoder: &'e mut Encoder<'_>,
+    ) -> Result<Option<EncodedEvent<'e>>, Mistake> {
+        if !self.advance()? {
+            return Ok(None);
+        }
+        self.cells.clear();
+        for place in &self.places {
+            self.cells.extend_from_slice(self.row.cell(*place).as_bytes());
+            // UTF-8 never has this byte.
+            self.cells.push(0xff);
+        }
+        match encoder.find(&self.cells) {
+            Some(found) => Ok(Some(encoder.recall(&self.event, found))),
+            None => self.fill_event().map(|()| Some(encoder.encode(&self.event, Some(&self.cells)))),
+        }
+    }
+
+    /// Goes to the next row of data, and takes what it says about its event. False at the end.
+    fn advance(&mut self) -> Result<bool, Mistake> {
+        while self.rows.read(&mut self.row)? {
+            if !self.shape.is_header(&self.row) {
+                return self.fill_rest().map(|()| true).map_err(|why| (self.row.line, why));
+            }
+        }
+        Ok(false)
+    }
+
+    fn fill_event(&mut self) -> Result<(), Mistake> {
+        let What::Event(Value::Object(kinds)) = &mut self.event.what else {
+            unreachable!("a row is an object")
+        };
+        let values = kinds.values_mut().filter_map(Value::as_object_mut).flat_map(Map::values_mut);
+        let filled =
+            self.of_event.iter().zip(values).try_for_each(|(member, value)| member.fill(&self.row, value));
+        filled.map_err(|why| (self.row.line, why))
+    }
+
+    fn fill_rest(&mut self) -> Result<(), String> {
+        let Table { shape, row, event, .. } = self;
+        shape.check(row)?;
+        event.line = row.line;
+        for member in &self.of_row {
+            let used = if member.name == KEY { event.key.take() } else { None };
+            let mut value = used.map_or(Value::Null, Value::String);
+            member.fill(row, &mut value)?;
+            let value = Some(value).filter(|value| !value.is_null());
+            match member.name.as_str() {
+                KEY => event.key = given::text(KEY, value)?,
+                "expect" => event.expect = given::text("expect", value)?,
+                _ => event.at_ms = value.map(given::at_ms).transpose()?,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// All members, by name. An option that would have no effect is refused.
+fn members(header: &Header, flags: &TableFlags, is_ascii_only: bool) -> Result<Vec<Member>, String> {
+    let settings = match flags.set.is_empty() {
+        false => flags.set.clone(),
+        true => header.row().cells().filter(|column| !column.is_empty()).map(Setting::of).collect(),
+    };
+    let members = settings.iter().map(|setting| Member::of(setting, header, flags, is_ascii_only));
+    let mut members = members.collect::<Result<Vec<Member>, String>>()?;
+    members.sort_by(|one, other| one.name.cmp(&other.name));
+    if let Some(pair) = members.windows(2).find(|pair| pair[0].name == pair[1].name) {
+        return Err(format!("the member {} is set twice", shown(&pair[0].name)));
+    }
+    let mut named = Vec::new();
+    for column in flags.scale.iter().map(|(column, _)| column).chain(&flags.text) {
+        let place = header.place(column)?;
+        if !members.iter().any(|member| member.places().contains(&place)) {
             return Err(format!(
-                "it has {} cells, and the header {}: a cell that holds a separator stands in quotes",
-                row.cells.len(),
-                self.columns.len()
+                "--scale or --text names the column {}, and no --set uses it",
+                shown(column)
             ));
         }
-        let (mut members, mut of_event) = (Map::new(), Map::new());
-        for (setting, places) in &self.members {
-            let value =
-                self.member(row, setting, places).map_err(|why| format!("{}: {why}", setting.member))?;
-            match OF_THE_ROW.contains(&setting.member.as_str()) {
-                true => members.insert(setting.member.clone(), value),
-                false => of_event.insert(setting.member.clone(), value),
-            };
+        if named.contains(&place) {
+            return Err(format!("--scale or --text names the column {} twice", shown(column)));
         }
-        let event = Map::from_iter([(self.row_event.event.clone(), Value::Object(of_event))]);
-        members.insert("domain".to_owned(), self.row_event.domain.as_str().into());
-        members.insert("event".to_owned(), Value::Object(event));
-        GivenEvent::of(row.line, members)
+        named.push(place);
     }
-
-    fn member(&self, row: &Row, setting: &Setting, places: &[usize]) -> Result<Value, String> {
-        let cell = |place: usize| row.cells.get(place).map_or("", |cell| cell.trim());
-        if let ([Part::Column(_)], [place]) = (&setting.parts[..], places) {
-            return match setting.member == "key" {
-                // Any text is one, also one that looks like a number.
-                true => Ok(Some(cell(*place)).filter(|key| !key.is_empty()).into()),
-                false => value(cell(*place), self.decimal),
-            };
-        }
-        let (mut text, mut places) = (String::new(), places.iter());
-        for part in &setting.parts {
-            match (part, places.as_slice()) {
-                (Part::Text(fixed), _) => text.push_str(fixed),
-                (Part::Column(column), [place, ..]) if !cell(*place).is_empty() => {
-                    text.push_str(cell(*place));
-                    places.next();
-                }
-                (Part::Column(column), _) => return Err(format!("the column {} is empty", shown(column))),
-            }
-        }
-        Ok(if text.is_empty() { Value::Null } else { text.into() })
-    }
+    Ok(members)
 }
 
-impl Iterator for Table<'_> {
-    type Item = Result<GivenEvent, (u64, String)>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let row = self.rows.next()?;
-        Some(row.and_then(|row| self.event(&row).map_err(|why| (row.line, why))))
-    }
-}
-
-/// A row that may be the header, if this is what separates cells.
-struct Header {
-    row: Row,
-    separator: char,
-    /// Whether the rows below it have as many cells.
-    is_matched: bool,
-}
-
-impl Header {
-    /// The first row with all the columns that are wanted; if none are named, with more than one cell, or the first one
-    /// of a table with one column.
-    fn find(text: &str, separator: char, settings: &[Setting]) -> Option<Header> {
-        let rows: Vec<Row> = Rows::new(text, separator).map_while(Result::ok).take(ROWS_LOOKED_AT).collect();
-        let wanted: Vec<&str> = settings.iter().flat_map(Setting::columns).collect();
-        let has = |row: &Row, column: &str| row.cells.iter().any(|cell| is_column(cell.trim(), column));
-        let at = match wanted.is_empty() {
-            false => rows.iter().position(|row| wanted.iter().all(|column| has(row, column)))?,
-            true => rows.iter().position(|row| row.filled() > 1).unwrap_or(0),
-        };
-        let row = rows.get(at)?.clone();
-        let is_matched = rows[at..].iter().all(|other| other.cells.len() == row.cells.len());
-        Some(Header { row, separator, is_matched })
-    }
-
-    /// Of several the greatest is right.
-    fn rank(&self) -> (bool, bool, Reverse<u64>, usize) {
-        let count = self.row.cells.len();
-        (count > 1, self.is_matched, Reverse(self.row.line), count)
-    }
-}
-
-impl Setting {
-    /// A column that is called as its member.
-    fn of(column: &str) -> Setting {
-        let member = column.to_lowercase().replace([' ', '-'], "_");
-        Setting { member, parts: vec![Part::Column(column.to_owned())] }
-    }
-
-    fn columns(&self) -> impl Iterator<Item = &str> {
-        self.parts.iter().filter_map(|part| match part {
-            Part::Column(column) => Some(column.as_str()),
-            Part::Text(_) => None,
-        })
-    }
-}
-
-/// Where a column is.
-fn place(columns: &[String], wanted: &str) -> Result<usize, String> {
-    let exact = columns.iter().filter(|column| *column == wanted).count() == 1;
-    let is_it = |column: &String| if exact { column == wanted } else { is_column(column, wanted) };
-    let mut places = columns.iter().enumerate().filter(|(_, column)| is_it(column));
-    match (places.next(), places.next()) {
-        (Some((place, _)), None) => Ok(place),
-        (None, _) => Err(format!("there is no column {}", shown(wanted))),
-        (Some(_), Some(_)) => Err(format!("the column {} is there twice", shown(wanted))),
-    }
-}
-
-fn is_column(column: &str, wanted: &str) -> bool {
-    column.to_lowercase() == wanted.to_lowercase()
-}
-
-fn no_header(settings: &[Setting]) -> String {
-    let columns: Vec<String> = settings.iter().flat_map(Setting::columns).map(shown).collect();
-    match columns.is_empty() {
-        true => "there is no row in it".to_owned(),
-        false => {
-            format!("no line has all of the columns {}: they are named as in its header", columns.join(", "))
-        }
-    }
-}
-
-fn row_event(text: &str) -> Result<RowEvent, String> {
-    let parts = text.split_once('/').filter(|(domain, event)| !domain.is_empty() && !event.is_empty());
-    let (domain, event) = parts.ok_or("accepted is DOMAIN/EVENT, such as inventory/adjust")?;
-    Ok(RowEvent { domain: domain.to_owned(), event: event.to_owned() })
-}
-
-fn setting(text: &str) -> Result<Setting, String> {
-    let accepted = "accepted is MEMBER=TEXT, such as delta={Quantity} or item=item:1:{SKU}";
-    let (member, mut rest) = text.split_once('=').filter(|(member, _)| !member.is_empty()).ok_or(accepted)?;
-    let mut parts = Vec::new();
-    while let Some((before, column)) = rest.split_once('{') {
-        let (column, after) = column.split_once('}').ok_or(accepted)?;
-        parts.extend((!before.is_empty()).then(|| Part::Text(before.to_owned())));
-        parts.push(Part::Column(column.trim().to_owned()));
-        rest = after;
-    }
-    parts.extend((!rest.is_empty()).then(|| Part::Text(rest.to_owned())));
-    Ok(Setting { member: member.trim().to_owned(), parts })
+/// What to do about the first member of a row's event that is a fraction, or empty.
+pub(super) fn advice_on_numbers(flags: &TableFlags, event: &GivenEvent) -> Option<String> {
+    let What::Event(json) = &event.what else { return None };
+    let members = json.get(&flags.each_row.as_ref()?.event)?.as_object()?;
+    let fraction = members.iter().find(|(_, value)| value.is_number());
+    let (member, value) = fraction.or_else(|| members.iter().find(|(_, value)| value.is_null()))?;
+    let setting = flags.set.iter().find(|setting| setting.member == *member);
+    let column = setting.and_then(|setting| setting.columns().next()).unwrap_or(member);
+    let Some(number) = value.as_f64() else { return Some(format!("The column {} is empty", shown(column))) };
+    let given = flags
+        .scale
+        .iter()
+        .find(|(other, _)| other.eq_ignore_ascii_case(column))
+        .map_or(1, |(_, factor)| *factor);
+    let zeros = "0".repeat(number.to_string().split_once('.')?.1.len());
+    Some(format!("To count in smaller units, multiply the column: --scale {column}={given}{zeros}"))
 }
 
 /// Members that are not the event's own.
-const OF_THE_ROW: [&str; 3] = ["key", "at_ms", "expect"];
-
-const SEPARATORS: [char; 4] = [';', '\t', ',', '|'];
-
-/// The header is looked for among them, and the separator by them.
-const ROWS_LOOKED_AT: usize = 100;
+const OF_THE_ROW: [&str; 3] = [KEY, "at_ms", "expect"];
 
 #[cfg(test)]
 mod tests {
     use clap::Parser;
-    use serde_json::json;
 
+    use super::super::EventFile;
     use super::*;
 
     #[derive(Parser)]
@@ -272,14 +182,100 @@ mod tests {
         table: TableFlags,
     }
 
-    fn read(text: &str, settings: &[&str]) -> Result<Vec<(u64, Value)>, (u64, String)> {
-        let settings = settings.iter().flat_map(|setting| ["--set", setting]);
-        let line = ["test", "--each-row", "inventory/adjust"].into_iter().chain(settings);
+    fn file(bytes: &[u8], options: &[&str]) -> EventFile {
+        let line = ["test", "--each-row", "inventory/adjust"].iter().chain(options);
         let flags = Flags::try_parse_from(line).unwrap_or_else(|error| panic!("{error}")).table;
-        let row_event = flags.each_row.clone().expect("an event");
-        Table::new(text, &row_event, &flags)?
-            .map(|event| event.map(|event| (event.line, event.body(None))))
-            .collect()
+        EventFile::of("f", bytes.to_vec(), &flags).expect("text")
+    }
+
+    fn read(text: &str, settings: &[&str]) -> Result<Vec<(u64, Value)>, (u64, String)> {
+        let settings: Vec<&str> = settings.iter().flat_map(|setting| ["--set", setting]).collect();
+        let events: Result<Vec<GivenEvent>, _> = file(text.as_bytes(), &settings).events().collect();
+        let events = events.map_err(|error| (error.line, error.why))?;
+        Ok(events.iter().map(|event| (event.line, event.body(None))).collect())
+    }
+
+    /// `SKU=DELTA` of each row of sales, or `LINE: WHY`.
+    fn sales(bytes: &[u8], options: &[&str]) -> String {
+        let options = [&["--set", "item=sku:1:{SKU}", "--set", "delta=-{Qty}"], options].concat();
+        let sale = |event: GivenEvent| {
+            let adjust = &event.body(None)["event"]["adjust"];
+            format!("{}={}", adjust["item"], adjust["delta"]).replace("sku:1:", "").replace('"', "")
+        };
+        match file(bytes, &options).events().map(|event| event.map(sale)).collect::<Result<Vec<_>, _>>() {
+            Ok(sales) => sales.join(" "),
+            Err(error) => format!("{}: {}", error.line, error.why),
+        }
+    }
+
+    #[test]
+    fn tables_as_people_save_them_give_what_they_say() {
+        for (bytes, options, is) in [
+            (&b"SKU,Qty\n32,3.00\n32,-1\n"[..], &[][..], "32=-3 32=1"),
+            (b"SKU,Qty\n4200,5\n04200,7\n=\"007\",1", &[], "4200=-5 04200=-7 007=-1"),
+            (b"SKU,Qty\n41,2.7500\n", &["--scale", "qty=1000"], "41=-2750"),
+            (b"SKU;Name;Qty\r\n51;K\xe4se;1\xa0005\r\n", &[], "51=-1005"),
+            (b"SKU;Qty\nK\x8ase;5\n", &["--encoding", "macintosh"], "Käse=-5"),
+            (b"SKU,Qty,Note\n11,1,x,\n12,7,,\n", &[], "11=-1 12=-7"),
+            (b"SKU,Qty,Note\nA1,5,x\n4200,7\n", &[], "A1=-5 4200=-7"),
+            (b"SKU,Qty\n1,1\n\xef\xbb\xbfSKU,Qty\n2,2\n", &[], "1=-1 2=-2"),
+            (b"SKU,Qty,Note\n1,1,\"a, b\nc\"\n", &[], "1=-1"),
+            (b"SKU,Qty\nTotal,1\n1.0,2\n", &["--text", "SKU"], "Total=-1 1.0=-2"),
+            (b"SKU,Qty\n4200.0,2\n", &["--scale", "SKU=1"], "4200=-2"),
+        ] {
+            assert_eq!(sales(bytes, options), is);
+        }
+    }
+
+    #[test]
+    fn a_table_that_would_give_wrong_stock_is_refused_by_its_line() {
+        for (bytes, options, begins) in [
+            (&b"SKU,Qty,Note\n11,1,200,\n12,7,\n"[..], &[][..], "2: it has 4 cells, and the header 3"),
+            (b"SKU,Qty,Note\n11,1,200,\n", &[], "2: \"1,200\" may be one number or two cells"),
+            (b"SKU,Qty,Note\n12,7\n11,1,200\n", &[], "3: \"1,200\" may be one number"),
+            (b"SKU,Qty,\n12,7,\n11,1,200\n", &[], "3: \"1,200\" may be one number"),
+            (b"SKU,Qty,Name\n21,120,Bolt\n22,12", &[], "3: the last row has 2 of 3 cells and no line end"),
+            (
+                b"SKU,Name,Qty,Price\n20,Nut,5,2\n21,120,3\n",
+                &[],
+                "3: it has 3 cells, and the header 4: a cell is missing",
+            ),
+            (
+                b"SKU,Name,Qty\n1,\"big,5\n2,b,6\n3,pipe 3\",7\n",
+                &[],
+                "2: a `\"` joins this line and the next 2",
+            ),
+            (b"10,5\nSKU,Qty\nX1,7\n", &[], "1: this row stands above the header in line 2"),
+            (b"SKU,Qty\n1,5\nTotal:,5\n", &[], "3: item: \"Total:\" looks like a row of totals"),
+            (b"SKU,Qty\n#N/A,5\n", &[], "2: item: \"#N/A\" looks like a missing value"),
+            (b"SKU,Qty\n4200.0,5\n", &[], "2: item: \"4200.0\" looks like a whole number"),
+            (b"SKU,Qty\n71\xc2\xa0053,5\n", &[], "2: item: \"71\u{a0}053\" looks like a number with marks"),
+            (b"SKU,Qty\n4.00638E+12,5\n", &[], "2: item: \"4.00638E+12\" has lost its last digits"),
+            (b"SKU,Qty\nA\xe2\x80\x8b,5\n", &[], "2: item: \"A\u{200b}\" has an invisible"),
+            (b"SKU;Qty\nK\xe4se;5\n", &[], "2: item: \"Käse\" has a letter in an old code page"),
+            (b"SKU,Qty\n1,\n", &[], "2: delta: the column \"Qty\" is empty"),
+            (b"SKU,Qty,W\n1,1,a:b\n", &["--set", "to=sku:{W}:{SKU}"], "2: to: \"a:b\" has a colon"),
+            (b"SKU,Qty\n1,1\n", &["--set", "delta=1"], "1: the member \"delta\" is set twice"),
+            (
+                b"SKU,Qty,Kg\n1,1,1\n",
+                &["--scale", "Kg=1000"],
+                "1: --scale or --text names the column \"Kg\", and no",
+            ),
+        ] {
+            let said = sales(bytes, options);
+            assert!(said.starts_with(begins), "{said}");
+        }
+    }
+
+    #[test]
+    fn the_refusal_of_a_fraction_names_the_scale() {
+        let file = file(
+            b"SKU,Qty\n41,2.7500\n",
+            &["--set", "item=sku:1:{SKU}", "--set", "delta={Qty}", "--set", "reason=0"],
+        );
+        let event = file.events().next().unwrap().unwrap();
+        let said = file.with_advice(&event, &event.encode(&assize_client::bundled_domains()).unwrap_err());
+        assert!(said.ends_with("--scale Qty=100") && !said.contains("large"), "{said}");
     }
 
     fn adjust(event: Value) -> Value {

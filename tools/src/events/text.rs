@@ -1,59 +1,212 @@
-//! The text of a file, however it was saved.
+//! The text of a file, however it was saved, and a window that moves over it. Memory does not grow with the file.
 
-/// What a file's bytes say, in UTF-8 and without a byte order mark. UTF-16 is known by its mark, or by the zeros of its
-/// first character. A lone carriage return ends a line, as on old systems.
-///
-/// # Errors
-/// The line whose bytes are no text, and why.
-pub(super) fn decode(bytes: Vec<u8>) -> Result<String, (u64, String)> {
-    let text = match bytes[..] {
-        [0xff, 0xfe, ..] => utf_16(&bytes[2..], u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] => utf_16(&bytes[2..], u16::from_be_bytes)?,
-        [first, 0, second, 0, ..] if first != 0 && second != 0 => utf_16(&bytes, u16::from_le_bytes)?,
-        [0, first, 0, second, ..] if first != 0 && second != 0 => utf_16(&bytes, u16::from_be_bytes)?,
-        _ => utf_8(bytes)?,
-    };
-    match text.contains('\r') && !text.contains('\n') {
-        true => Ok(text.replace('\r', "\n")),
-        false => Ok(text),
-    }
+use std::io::{self, Read};
+
+use assize_wire::Hash;
+use encoding_rs::{DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use flate2::read::MultiGzDecoder;
+
+use super::Mistake;
+use super::spool::Spool;
+
+/// What a file says, in UTF-8 and without a byte order mark.
+#[derive(Debug)]
+pub(super) struct Text {
+    spool: Spool,
+    /// Where in it the text begins.
+    begin: u64,
+    /// Of the file's bytes, unpacked.
+    pub(super) hash: Hash,
+    /// The first line that is no UTF-8, if the text was read as Windows-1252 for want of better knowledge. Only its
+    /// ASCII is certain then.
+    pub(super) guessed_from: Option<u64>,
+    /// A lone carriage return ends a line, as on old systems.
+    lines_end_with_return: bool,
 }
 
-fn utf_8(mut bytes: Vec<u8>) -> Result<String, (u64, String)> {
-    if bytes.starts_with(b"\xef\xbb\xbf") {
-        bytes.drain(..3);
-    }
-    String::from_utf8(bytes).map_err(|error| {
-        let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        (line_at(before), NOT_TEXT.to_owned())
-    })
-}
-
-fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, (u64, String)> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let mut text = String::with_capacity(bytes.len() / 2);
-    for character in char::decode_utf16(pairs.iter().map(|pair| unit(*pair))) {
-        match character {
-            Ok(character) => text.push(character),
-            Err(_) => return Err((line_at(text.as_bytes()), "it is not whole UTF-16".to_owned())),
+impl Text {
+    /// Reads all of `input`, which may be packed with gzip. UTF-16 is known by its mark, or by the zeros of its first
+    /// characters. A mark outranks `encoding`.
+    pub(super) fn read(input: impl Read, encoding: Option<&'static Encoding>) -> Result<Text, Mistake> {
+        let (bytes, hash) = copy(input).map_err(|why| (0, why))?;
+        let mut head = Vec::new();
+        bytes.read(0, 8, &mut head).map_err(|why| (0, why))?;
+        if let Some((_, what)) = NO_TEXT.iter().find(|(magic, _)| head.starts_with(magic)) {
+            return Err((0, (*what).to_owned()));
         }
+        let known = match head[..] {
+            [0xef, 0xbb, 0xbf, ..] => None,
+            [0xff, 0xfe, ..] | [1..=0xff, 0, 1..=0xff, 0, ..] => Some(UTF_16LE),
+            [0xfe, 0xff, ..] | [0, 1..=0xff, 0, 1..=0xff, ..] => Some(UTF_16BE),
+            _ => encoding,
+        };
+        // The decoder would follow the mark of UTF-8 even where the file breaks that promise.
+        let begin = if head.starts_with(b"\xef\xbb\xbf") { 3 } else { 0 };
+        let (decoded, guessed_from) = match (decode(&bytes, begin, known.unwrap_or(UTF_8))?, known) {
+            (Err(line), None) => (decode(&bytes, begin, WINDOWS_1252)?, Some(line)),
+            (decoded, _) => (decoded, None),
+        };
+        let name = known.unwrap_or(UTF_8).name();
+        let Decoded { copy, lines_end_with_return } = decoded
+            .map_err(|line| (line, format!("it is not whole {name}: the file is damaged or cut off")))?;
+        let (spool, begin) = copy.map_or((bytes, begin), |copy| (copy, 0));
+        Ok(Text { spool, begin, hash, guessed_from, lines_end_with_return })
     }
-    match rest {
-        [] => Ok(text),
-        _ => Err((line_at(text.as_bytes()), "it is UTF-16, and its last character is cut off".to_owned())),
+
+    /// A window at its start.
+    pub(super) fn window(&self) -> Window<'_> {
+        Window { text: self, read: self.begin, bytes: Vec::new(), seen: String::new(), at: 0, has_end: false }
     }
 }
 
-fn line_at(before: &[u8]) -> u64 {
-    1 + before.iter().filter(|byte| **byte == b'\n').count() as u64
+/// The part of a text that a reader sees.
+#[derive(Debug)]
+pub(super) struct Window<'a> {
+    text: &'a Text,
+    /// Bytes of the text that were taken into `seen`.
+    read: u64,
+    bytes: Vec<u8>,
+    seen: String,
+    /// Where in `seen` the rest begins.
+    at: usize,
+    has_end: bool,
 }
 
-const NOT_TEXT: &str = "it has characters in an old code page: save the file as UTF-8, which a spreadsheet calls \
-    \"CSV UTF-8\"";
+impl Window<'_> {
+    /// Moves on, so that the rest has at least [`RECORD_BYTES_MAX`], or reaches to the end.
+    pub(super) fn fill(&mut self) -> Result<(), String> {
+        if self.has_end || self.seen.len() - self.at >= RECORD_BYTES_MAX {
+            return Ok(());
+        }
+        self.seen.drain(..std::mem::take(&mut self.at));
+        self.text.spool.read(self.read, 2 * RECORD_BYTES_MAX, &mut self.bytes)?;
+        self.has_end = self.bytes.len() < 2 * RECORD_BYTES_MAX;
+        // The last character may be cut. It comes whole the next time.
+        let last = self.bytes.iter().rposition(|byte| byte & 0xc0 != 0x80).filter(|_| !self.has_end);
+        let whole = &self.bytes[..last.unwrap_or(self.bytes.len())];
+        let whole = str::from_utf8(whole).map_err(|error| error.to_string())?;
+        self.read += whole.len() as u64;
+        match self.text.lines_end_with_return {
+            true => self.seen.push_str(&whole.replace('\r', "\n")),
+            false => self.seen.push_str(whole),
+        }
+        Ok(())
+    }
+
+    pub(super) fn rest(&self) -> &str {
+        &self.seen[self.at..]
+    }
+
+    /// Whether the rest reaches to the end of the text.
+    pub(super) fn has_end(&self) -> bool {
+        self.has_end
+    }
+
+    pub(super) fn pass(&mut self, bytes: usize) {
+        self.at += bytes;
+    }
+}
+
+/// Unpacks and hashes.
+fn copy(mut input: impl Read) -> Result<(Spool, Hash), String> {
+    let unreadable = |error: io::Error| format!("it cannot be read: {error}");
+    let mut chunk = Vec::new();
+    input.by_ref().take(GZIP.len() as u64).read_to_end(&mut chunk).map_err(unreadable)?;
+    let is_packed = chunk == GZIP;
+    let input = io::Cursor::new(chunk.clone()).chain(input);
+    let mut input: Box<dyn Read> =
+        if is_packed { Box::new(MultiGzDecoder::new(input)) } else { Box::new(input) };
+    let (mut spool, mut hasher) = (Spool::new(), blake3::Hasher::new());
+    loop {
+        chunk.clear();
+        match input.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut chunk) {
+            Ok(0) => return Ok((spool, Hash(*hasher.finalize().as_bytes()))),
+            Ok(_) => spool.append(&chunk)?,
+            Err(error) if is_packed => return Err(format!("its gzip is damaged or cut off: {error}")),
+            Err(error) => return Err(unreadable(error)),
+        }
+        hasher.update(&chunk);
+    }
+}
+
+struct Decoded {
+    /// None if the bytes are UTF-8 already.
+    copy: Option<Spool>,
+    lines_end_with_return: bool,
+}
+
+/// The text of the bytes from `at` on, or the first line that is not of this encoding.
+fn decode(bytes: &Spool, mut at: u64, encoding: &'static Encoding) -> Result<Result<Decoded, u64>, Mistake> {
+    let (mut decoder, mut copy) = (encoding.new_decoder(), (encoding != UTF_8).then(Spool::new));
+    let (mut chunk, mut text) = (Vec::new(), String::with_capacity(4 * CHUNK_BYTES));
+    let (mut feeds, mut has_return) = (0, false);
+    loop {
+        bytes.read(at, CHUNK_BYTES, &mut chunk).map_err(|why| (0, why))?;
+        at += chunk.len() as u64;
+        text.clear();
+        let (result, _) = decoder.decode_to_string_without_replacement(&chunk, &mut text, chunk.is_empty());
+        let nul = memchr::memchr(0, text.as_bytes());
+        feeds += memchr::memchr_iter(b'\n', &text.as_bytes()[..nul.unwrap_or(text.len())]).count() as u64;
+        if nul.is_some() {
+            return Err((
+                feeds + 1,
+                "it has NUL bytes: the file is no text, or was not written to its end".to_owned(),
+            ));
+        }
+        if result != DecoderResult::InputEmpty {
+            return Ok(Err(feeds + 1));
+        }
+        if chunk.is_empty() {
+            return Ok(Ok(Decoded { copy, lines_end_with_return: has_return && feeds == 0 }));
+        }
+        has_return |= feeds == 0 && text.contains('\r');
+        copy.iter_mut().try_for_each(|copy| copy.append(text.as_bytes())).map_err(|why| (0, why))?;
+    }
+}
+
+/// The most that one row, or one event in JSON, is sure to be read with.
+pub(super) const RECORD_BYTES_MAX: usize = 1 << 20;
+
+const CHUNK_BYTES: usize = 128 << 10;
+
+const GZIP: [u8; 2] = [0x1f, 0x8b];
+
+/// How files begin that people give by mistake.
+const NO_TEXT: [(&[u8], &str); 8] = [
+    (b"PK\x03\x04", "it is a workbook (xlsx, ods) or a zip archive: save the sheet as CSV, or unpack it"),
+    (b"\xd0\xcf\x11\xe0", "it is an Excel workbook (xls): save the sheet as CSV"),
+    (b"\x28\xb5\x2f\xfd", "it is packed with zstd: unpack it into a pipe, and give - as the file"),
+    (b"\xfd7zXZ", "it is packed with xz: unpack it into a pipe, and give - as the file"),
+    (b"BZh91AY&", "it is packed with bzip2: unpack it into a pipe, and give - as the file"),
+    (b"PAR1\x15", "it is Parquet: export it as CSV"),
+    (b"\xff\xfe\0\0", "it is UTF-32: save it as UTF-8"),
+    (b"\0\0\xfe\xff", "it is UTF-32: save it as UTF-8"),
+];
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write;
+
+    use flate2::write::GzEncoder;
+
     use super::*;
+
+    fn decode(bytes: &[u8]) -> Result<String, Mistake> {
+        let text = Text::read(bytes, None)?;
+        let (mut window, mut all) = (text.window(), String::new());
+        while !window.has_end() {
+            window.fill().unwrap();
+            all.push_str(window.rest());
+            window.pass(window.rest().len());
+        }
+        Ok(all)
+    }
+
+    fn packed(bytes: &[u8]) -> Vec<u8> {
+        let mut encoder = GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        encoder.write_all(bytes).unwrap();
+        encoder.finish().unwrap()
+    }
 
     #[test]
     fn a_text_is_the_same_however_it_was_saved() {
@@ -68,17 +221,33 @@ mod tests {
             little(&format!("\u{feff}{text}")),
             big(&format!("\u{feff}{text}")),
             text.replace('\n', "\r").into_bytes(),
+            packed(&little(text)),
+            [packed(&text.as_bytes()[..8]), packed(&text.as_bytes()[8..])].concat(),
         ] {
-            assert_eq!(decode(bytes.clone()).as_deref(), Ok(text), "{bytes:?}");
+            assert_eq!(decode(&bytes).as_deref(), Ok(text), "{bytes:?}");
         }
-        assert_eq!(decode(Vec::new()).as_deref(), Ok(""));
+        assert_eq!(decode(&[]).as_deref(), Ok(""));
+    }
+
+    #[test]
+    fn a_text_on_the_disk_is_whole_wherever_a_window_cuts_a_character() {
+        let text = "€\n𝄞".repeat(1_200_001);
+        assert!(decode(format!("a{text}").as_bytes()).unwrap()[1..] == text);
     }
 
     #[test]
     fn the_line_that_is_no_text_is_named() {
-        assert_eq!(decode(b"{}\n{}\nK\xe4se".to_vec()).unwrap_err().0, 3);
-        let odd = decode(b"\xff\xfe{\0\n\0}".to_vec()).unwrap_err();
-        assert_eq!(odd, (2, "it is UTF-16, and its last character is cut off".to_owned()));
-        assert_eq!(decode(b"\xff\xfe\x00\xd8{\0".to_vec()).unwrap_err().0, 1);
+        assert_eq!(Text::read(&b"{}\n{}\nK\xe4se"[..], None).unwrap().guessed_from, Some(3));
+        let whole = packed(b"SKU,Qty\n1,2\n");
+        for (bytes, line, words) in [
+            (&b"\xff\xfe{\0\n\0}"[..], 2, "not whole UTF-16"),
+            (b"\xff\xfe\x00\xd8{\0", 1, "not whole UTF-16"),
+            (b"SKU,Qty\n1,2\0\0\0", 2, "NUL"),
+            (&whole[..whole.len() - 5], 0, "gzip is damaged or cut off"),
+            (b"PK\x03\x04....", 0, "workbook"),
+        ] {
+            let (found, said) = decode(bytes).unwrap_err();
+            assert!(found == line && said.contains(words), "line {found}: {said}");
+        }
     }
 }

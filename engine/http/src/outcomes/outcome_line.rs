@@ -1,7 +1,7 @@
 //! One outcome as JSON.
 
-use assize_domain::DomainRegistry;
 use assize_domain::notation::moment;
+use assize_domain::{DomainRegistry, Mention};
 use assize_wire::Position;
 use assize_wire::annex::{Change, Touched};
 use assize_wire::outcome::{Outcome, Status};
@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::After;
-use crate::notation::{base64, domain_name, entity_name, response_shown, state_shown};
+use crate::notation::{base64, domain_name, entity_name, state_shown};
 
 /// An outcome, on a line of its own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -83,8 +83,12 @@ impl OutcomeLine {
             let (slot, index) = (outcome.original_slot, outcome.original_index);
             After::Outcome(Position { slot, shard, index }).to_string()
         });
+        let name = |id, state: Option<&[u8]>| {
+            let mentions = state.map(Mention::State).into_iter().chain([Mention::Response(response)]);
+            entity_name(domains, domain, id, mentions)
+        };
         let change = |(id, state): Change<'_>| ChangeLine {
-            entity: entity_name(domains, domain, id),
+            entity: name(id, state),
             state: state.and_then(|state| state_shown(domains, domain, id, state)),
             state_bytes: state.map(base64),
         };
@@ -103,11 +107,12 @@ impl OutcomeLine {
             original: duplicate,
             reason: Some(reason).filter(|reason| *reason > 0),
             reason_text: domains.reason(domain, reason),
-            response: response_shown(domains, domain, (outcome.status, reason), None, response)
+            response: domains
+                .response_to_json(domain, (outcome.status, reason), None, response)
                 .unwrap_or_default(),
             response_bytes: base64(response),
             number: Some(outcome.number).filter(|number| *number > 0),
-            entity: touched.first.map(|id| entity_name(domains, domain, id)),
+            entity: touched.first.map(|id| name(id, None)),
             changes: touched.changes.map(|changes| changes.into_iter().map(change).collect()),
         }
     }
@@ -181,5 +186,61 @@ impl Form {
 fn json(value: &impl Serialize, out: &mut Vec<u8>) {
     if let Err(error) = serde_json::to_writer(out, value) {
         panic!("a line cannot be written into memory: {error}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use assize_domain::{Cell, Domain, Event, Notation, Response, States};
+    use assize_inventory::{INVENTORY, InventoryDomain, Named, ThirdInventory};
+    use assize_wire::event::encode_event;
+    use assize_wire::{EventKey, Hash, Slot, StreamTime};
+    use serde_json::json;
+
+    use super::*;
+
+    /// Kafka's key for the hold's tombstone is this name. With another one, compaction would keep the hold.
+    #[test]
+    fn o5_a_hold_that_is_gone_is_named_by_the_response() {
+        let (mut cells, mut response) = ([Cell::absent(), Cell::absent()], Response::new());
+        for (event, entities) in [
+            (json!({"count": {"item": "sku:1:a", "quantity": 5}}), 1),
+            (json!({"reserve": {"item": "sku:1:a", "reservation": "hold:h", "quantity": 5}}), 2),
+            (json!({"release": {"item": "sku:1:a", "reservation": "hold:h"}}), 2),
+        ] {
+            let (payload, mut bytes) = (InventoryDomain.event_from_json(&event).unwrap(), Vec::new());
+            encode_event(&mut bytes, EventKey(1), StreamTime(1), INVENTORY, payload.version, &payload.bytes)
+                .unwrap();
+            response.clear();
+            let mut states = States::new(&mut cells[..entities]);
+            ThirdInventory.evaluate(
+                &Event::parse(&bytes).unwrap().0,
+                StreamTime(0),
+                &mut states,
+                &mut response,
+            );
+        }
+        let ids = ["sku:1:a", "hold:h"].map(|text| Named::parse(text).unwrap().id);
+        let touched =
+            Touched { first: Some(ids[0]), changes: Some(vec![(ids[0], cells[0].get()), (ids[1], None)]) };
+        let outcome = Outcome {
+            key: EventKey(1),
+            domain: INVENTORY,
+            status: Status::Applied,
+            first_status: Status::Applied,
+            reason: 0,
+            index: 0,
+            original_slot: Slot(1),
+            original_index: 0,
+            number: 0,
+            response: response.as_slice(),
+        };
+        let (slot, time, annex) = (Slot(1), StreamTime(0), Default::default());
+        let stripe = PublishedStripe { slot, time, digest: Hash::ZERO, events: 1, outcomes: &[], annex };
+        let domains = assize_client::bundled_domains();
+        let line =
+            OutcomeLine::new(&domains, &stripe, Position::default(), &outcome, touched, Submitter::default());
+        let changed: Vec<&str> = line.changes.iter().flatten().map(|change| &change.entity[..]).collect();
+        assert_eq!((line.entity.as_deref(), changed), (Some("sku:1:a"), vec!["sku:1:a", "hold:h"]));
     }
 }

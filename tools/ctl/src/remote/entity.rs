@@ -7,7 +7,7 @@ use super::{Cluster, in_path, shown};
 use crate::cli::{Consistency, GetCommand, ListCommand};
 use crate::exit::{Ended, Exit};
 use crate::ids::without_prefix;
-use crate::print::Printer;
+use crate::print::{Printer, on_one_line};
 
 /// An entity that is absent ends it with [`Exit::No`].
 pub(crate) fn get(
@@ -54,7 +54,9 @@ pub(crate) fn list(
         let page = cluster.document_in_time(&path)?;
         for entity in page["entities"].as_array().into_iter().flatten() {
             let state = if entity["state"].is_null() { "state_bytes" } else { "state" };
-            printer.answer(entity, || format!("{}  {}", shown(&entity["entity"]), shown(&entity[state])))?;
+            printer.answer(entity, || {
+                format!("{}  {}", on_one_line(&shown(&entity["entity"])), shown(&entity[state]))
+            })?;
         }
         next = page["next"].as_str().map(|from| format!("{first}&from={}", in_path(from)));
     }
@@ -65,13 +67,15 @@ fn text(state: &Value) -> String {
     let head = format!(
         "{} {}, after slot {}",
         shown(&state["domain"]),
-        shown(&state["entity"]),
+        on_one_line(&shown(&state["entity"])),
         shown(&state["slot"])
     );
     match state["state"].as_object() {
         Some(members) => {
             let widest = members.keys().map(String::len).max().unwrap_or_default();
-            let member = |(name, value): (&String, &Value)| format!("\n  {name:<widest$}  {}", shown(value));
+            let member = |(name, value): (&String, &Value)| {
+                format!("\n  {name:<widest$}  {}", on_one_line(&shown(value)))
+            };
             head + &members.iter().map(member).collect::<String>()
         }
         None => format!("{head}\n  {}", shown(&state["state_bytes"])),

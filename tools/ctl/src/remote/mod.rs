@@ -5,9 +5,7 @@
 //! |---|---|
 //! | `mod.rs` | which replica is asked, and what became of it |
 //! | `status.rs` | `status` |
-//! | `events.rs` | `submit` |
-//! | `batching.rs` | how many events go at once |
-//! | `interrupted.rs` | what is said to whoever interrupts them |
+//! | `submit/` | `submit` |
 //! | `entity.rs` | `get`, `list` |
 //! | `outcomes.rs` | `tail` |
 //! | `leader.rs` | what only the leader does |
@@ -18,16 +16,14 @@
 //! | `alarms.rs` | what an operator was told, on lines |
 
 mod alarms;
-mod batching;
 mod divergence;
 mod entity;
-mod events;
-mod interrupted;
 mod latency;
 mod leader;
 mod leadership;
 mod outcomes;
 mod status;
+mod submit;
 mod upgrade;
 
 use std::cell::{Cell, RefCell};
@@ -41,11 +37,11 @@ use ureq::http::{Response, StatusCode};
 
 pub(crate) use divergence::divergence;
 pub(crate) use entity::{get, list};
-pub(crate) use events::submit;
 pub(crate) use latency::latency;
 pub(crate) use leadership::transfer_leadership;
 pub(crate) use outcomes::tail;
 pub(crate) use status::status;
+pub(crate) use submit::submit;
 pub(crate) use upgrade::upgrade;
 
 use crate::cli::Where;
@@ -219,16 +215,15 @@ fn read_document(mut response: Response<Body>) -> Result<Value, Failure> {
         let words = format!("it answers HTTP, but is no Assize replica (status {})", status.as_u16());
         return Err(Failure::PassedOver(words));
     }
-    let body = response.body_mut().with_config().limit(DOCUMENT_BYTES_MAX).reader();
-    match serde_json::from_reader::<_, Value>(body) {
+    let body = response.body_mut().with_config().limit(DOCUMENT_BYTES_MAX).read_to_vec();
+    let body =
+        body.map_err(|error| Failure::PassedOver(format!("its answer did not come whole: {error}")))?;
+    match serde_json::from_slice::<Value>(&body) {
         Ok(document) if status.is_success() => Ok(document),
         Ok(problem) => {
             let ended = Box::new(problem_of(status.as_u16(), problem));
             let not_now = status == StatusCode::SERVICE_UNAVAILABLE;
             Err(if not_now { Failure::NotNow(ended) } else { Failure::Ended(ended) })
-        }
-        Err(error) if error.is_io() => {
-            Err(Failure::PassedOver(format!("its answer did not come whole: {error}")))
         }
         Err(error) => Err(Failure::PassedOver(format!("what it answers is no JSON: {error}"))),
     }
@@ -295,13 +290,13 @@ const DOCUMENT_BYTES_MAX: u64 = 64 << 20;
 
 #[cfg(test)]
 mod tests {
-    use std::io::{BufRead, BufReader, Write};
+    use std::io::{BufRead, BufReader, Read, Write};
     use std::net::TcpListener;
     use std::sync::mpsc;
 
     use assize_tools::events::{EventFile, TableFlags};
 
-    use super::batching::{Piece, Pieces};
+    use super::submit::pieces::{Piece, Pieces};
     use super::*;
 
     #[test]
@@ -332,8 +327,10 @@ mod tests {
                 let mut head = BufReader::new(stream.try_clone().expect("the same"));
                 head.read_line(&mut line).expect("a request");
                 // What is left unread of it would take the answer with it.
-                let rest = head.lines().take_while(|line| line.as_ref().is_ok_and(|line| !line.is_empty()));
-                assert!(rest.count() > 0, "{line}");
+                let rest = (&mut head).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
+                let length =
+                    rest.filter_map(|line| line.strip_prefix("content-length: ")?.parse().ok()).last();
+                head.read_exact(&mut vec![0; length.unwrap_or(0)]).expect("the body");
                 let answer = answers.iter().find(|(path, _)| line.contains(path)).map(|(_, answer)| *answer);
                 let _ = sender.send(line);
                 let _ = stream.write_all(answer.unwrap_or_default().as_bytes());
@@ -460,12 +457,12 @@ mod tests {
         let refused = "HTTP/1.1 500 Internal Server Error\r\ncontent-type: application/problem+json\r\n\
             connection: close\r\n\r\n{\"title\":\"Domain fault\",\"detail\":\"it failed\"}";
         let (replica, asked) = stub(vec![("/v1/status", STATUS), ("/v1/events", refused)]);
-        let text = "{\"domain\": 1, \"event\": {}}\n".repeat(2500);
+        let text = "{\"domain\": 1, \"event\": {}}\n".repeat(9000);
         let file = EventFile::of("f", text.into_bytes(), &TableFlags::default()).expect("text");
-        let (cluster, mut pieces) = (at(&[&replica], LONG), Pieces::new("/v1/events", "f", false));
+        let (cluster, mut pieces) = (at(&[&replica], LONG), Pieces::new("/v1/events", &file, false));
         let mut tell = |_: &Piece, _: Vec<Value>| panic!("there are no answers");
         let ended = file.events().try_for_each(|event| {
-            pieces.add(&event.expect("an event"), String::new(), Vec::new(), &cluster, &mut tell)
+            pieces.add(&event.expect("an event"), String::new(), String::new(), &cluster, &mut tell)
         });
         assert_eq!(ended.expect_err("refused").to_string(), "Domain fault: it failed");
         assert_eq!(asked.try_iter().filter(|line| line.starts_with("POST")).count(), 1);

@@ -5,11 +5,11 @@ use std::io::{BufRead, BufReader, ErrorKind};
 
 use assize_domain::DomainRegistry;
 use assize_tools::aside;
-use assize_tools::events::{EventFile, Run};
+use assize_tools::events::{EventFile, Mentions, Run};
 use assize_wire::EventKey;
 use serde_json::Value;
 
-use super::events::{entities_of, file_of, malformed};
+use super::submit::{file_of, malformed};
 use super::{Cluster, HEARD_WITHIN, in_path, problem_of, shown};
 use crate::cli::TailCommand;
 use crate::exit::{Ended, Exit};
@@ -84,12 +84,13 @@ struct Given(HashMap<String, (String, Vec<String>)>);
 
 impl Given {
     fn read(file: &EventFile, run: Option<&Run>, domains: &DomainRegistry) -> Result<Given, Ended> {
-        let mut given = HashMap::new();
+        let (mut given, mut mentions) = (HashMap::new(), Mentions::new(domains));
+        let mut keys = run.map(Run::keys);
         for event in file.events() {
             let event = event.map_err(|error| malformed(&error))?;
             // Without a run nobody knows the key of an event that has none.
-            if let Some(key) = event.key.clone().or_else(|| run.map(|run| run.key_of(&event))) {
-                let entities = entities_of(&event, domains);
+            if let Some(key) = keys.as_mut().map(|keys| keys.next(&event)).or_else(|| event.key.clone()) {
+                let entities = mentions.of(&event);
                 given.insert(EventKey::of_text(&key).to_string(), (key, entities));
             }
         }

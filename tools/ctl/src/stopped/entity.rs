@@ -1,6 +1,6 @@
 //! An entity as the command line names it, and its state in words.
 
-use assize_domain::{DomainId, DomainRegistry, EntityId};
+use assize_domain::{DomainId, DomainRegistry, EntityId, Mention};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
@@ -31,13 +31,17 @@ pub(super) fn parse(text: &str, domains: &DomainRegistry) -> Result<(DomainId, E
     }
 }
 
-/// A name for people and programs: `DOMAIN/ENTITY`.
-pub(super) fn name(domain: DomainId, entity: EntityId, domains: &DomainRegistry) -> String {
+/// A name for people and programs: `DOMAIN/ENTITY`. `asked` is what [`parse`] read.
+pub(super) fn name(
+    (domain, entity): (DomainId, EntityId),
+    asked: &str,
+    state: Option<&[u8]>,
+    domains: &DomainRegistry,
+) -> String {
     let of = domains.newest_of(domain).map_or_else(|| domain.0.to_string(), |known| known.name().to_owned());
-    match domains.notation(domain) {
-        Some(notation) => format!("{of}/{}", notation.entity_to_text(entity)),
-        None => format!("{of}/{entity}"),
-    }
+    let asked = asked.split_once('/').map(|(_, entity)| Mention::Text(entity));
+    let name = domains.entity_name(domain, entity, asked.into_iter().chain(state.map(Mention::State)));
+    format!("{of}/{}", name.unwrap_or_else(|| entity.to_string()))
 }
 
 /// A state in its domain's words, or in base64 where it has none; `null` for an entity that is absent.

@@ -30,10 +30,10 @@ pub(crate) fn replay(
     let (slot, digest) = states.digest().unwrap_or_else(|| panic!("a replica without shards"));
     let (present, keys) = states.counts();
     let mut found = Map::new();
-    for (domain, id) in entities {
+    for ((domain, id), asked) in entities.into_iter().zip(&command.entity) {
         let state = states.state(&replica.agreed, domain, id);
-        let state = entity::state(domain, id, state.as_deref(), &domains);
-        found.insert(entity::name(domain, id, &domains), state);
+        let name = entity::name((domain, id), asked, state.as_deref(), &domains);
+        found.insert(name, entity::state(domain, id, state.as_deref(), &domains));
     }
     let from = recovered.checkpoint.as_ref().map_or(0, |checkpoint| checkpoint.at.slot.0);
     let lacking = Lacking::of(&recovered, &replica.agreed);

@@ -1,14 +1,11 @@
 //! One event of a file, in the bytes that a client submits, with its time, its key and what is expected of it.
 
-use assize_domain::{Domain, DomainRegistry, Entities, Payload};
+use assize_domain::{DomainRegistry, Entities, Payload};
 use assize_wire::event::{Event, encode_event};
 use assize_wire::{DomainId, EntityId, EventKey, StreamTime};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use serde_json::Value;
 
 use super::expected::Expected;
-use crate::events::{GivenEvent, Run, What};
+use crate::events::{GivenEvent, Run};
 
 /// A line, read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,18 +34,15 @@ pub struct Line {
 
 impl Line {
     /// An event of a file under this key; the error says what is wrong, and what is accepted.
-    pub(super) fn of(given: GivenEvent, run: &Run, domains: &DomainRegistry) -> Result<Line, String> {
-        let key_text = run.key_of(&given);
+    pub(super) fn of(
+        given: &GivenEvent,
+        key_text: String,
+        run: &Run,
+        domains: &DomainRegistry,
+    ) -> Result<Line, String> {
         let key = EventKey::of_text(&key_text);
         let is_known = given.key.is_some() || !run.is_drawn();
-        let domain = given.domain.find(domains).map_err(|error| format!("\"domain\": {error}"))?;
-        let Payload { version, bytes } = match &given.what {
-            What::Event(event) => event_of(domains, domain, event)?,
-            What::Payload(version, payload) => match STANDARD.decode(payload) {
-                Ok(bytes) => Payload { version: *version, bytes },
-                Err(error) => return Err(format!("\"payload\" is not base64: {error}")),
-            },
-        };
+        let (domain, Payload { version, bytes }) = given.encode(domains)?;
         let mut line = Line {
             number: given.line,
             at_ns: (given.at_ms.unwrap_or_default() * NS_PER_MS).round() as u64,
@@ -85,17 +79,6 @@ impl Line {
         let read = reading.next().is_some_and(|domain| domain.entities(&event, &mut entities).is_ok());
         Ok(if read { entities.as_slice().to_vec() } else { Vec::new() })
     }
-}
-
-/// An event's bytes. What the oldest version of a domain reads, every version that may be in force reads.
-fn event_of(domains: &DomainRegistry, domain: DomainId, event: &Value) -> Result<Payload, String> {
-    let notation = domains.iter().filter(|known| known.id() == domain).find_map(Domain::notation);
-    let notation = notation.ok_or_else(|| {
-        format!(
-            "\"domain\": events of {domain} have no form in JSON: give \"version\" and \"payload\", in base64"
-        )
-    })?;
-    notation.event_from_json(event).map_err(|error| format!("event: {error}"))
 }
 
 const NS_PER_MS: f64 = 1e6;

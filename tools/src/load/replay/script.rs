@@ -6,7 +6,7 @@ use assize_domain::DomainRegistry;
 use assize_wire::{EventKey, Hash};
 
 use super::event_line::Line;
-use crate::events::{EventFile, FileError, Run};
+use crate::events::{EventFile, FileError, Run, Spellings};
 
 /// The events of a file, in its order.
 #[derive(Clone, Debug)]
@@ -29,10 +29,13 @@ impl Script {
     pub fn of(file: &EventFile, run: &Run, domains: &DomainRegistry) -> Result<Script, FileError> {
         let fail = |line, why: String| FileError::new(&file.name, line, why);
         let mut lines: Vec<Line> = Vec::new();
-        for given in file.events() {
-            let given = given?;
+        let (mut reader, mut spellings) = (file.reader()?, Spellings::of(file, domains));
+        let mut keys = run.keys();
+        while let Some(given) = reader.read()? {
+            spellings.note(given);
             let (number, at_ms) = (given.line, given.at_ms);
-            let mut line = Line::of(given, run, domains).map_err(|why| fail(number, why))?;
+            let mut line = Line::of(given, keys.next(given), run, domains)
+                .map_err(|why| fail(number, file.with_advice(given, &why)))?;
             match (lines.last(), at_ms) {
                 // One that does not say when goes right after the one before it.
                 (Some(before), None) => line.at_ns = before.at_ns,
@@ -47,6 +50,7 @@ impl Script {
             }
             lines.push(line);
         }
+        spellings.finish()?;
         match lines.len() {
             0 => Err(fail(0, "there is no event in it".to_owned())),
             count if count > LINES_MAX => {

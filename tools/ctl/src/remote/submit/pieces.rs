@@ -1,37 +1,46 @@
 //! Events go to a replica in pieces, one after the other: each is as large as the replica takes.
 
-use assize_tools::events::GivenEvent;
+use assize_tools::events::{BLOCK_EVENTS, EventFile, GivenEvent};
 use serde_json::Value;
 
-use super::Cluster;
+use super::report::Asked;
 use crate::exit::Ended;
+use crate::remote::Cluster;
 
 /// Events that go in one request.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Piece {
+pub(crate) struct Piece {
     pub(super) events: Vec<Sent>,
     bytes: usize,
 }
 
 /// One of them.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Sent {
-    pub(super) line: u64,
-    pub(super) key: String,
-    pub(super) expect: Option<String>,
+    line: u64,
+    key: String,
+    expect: Option<String>,
+    reason: Option<u16>,
+    pub(super) has_deadline: bool,
     /// What it touches, in its own words.
-    pub(super) entities: Vec<String>,
+    entities: String,
     text: String,
 }
 
+impl Sent {
+    pub(super) fn asked(&self) -> Asked<'_> {
+        let Sent { line, key, expect, reason, entities, .. } = self;
+        Asked { line: *line, key, entities, expect: expect.as_deref(), reason: *reason }
+    }
+}
+
 /// What is told of the answers to a piece.
-pub(super) type Tell<'a> = dyn FnMut(&Piece, Vec<Value>) -> Result<(), Ended> + 'a;
+pub(crate) type Tell<'a> = dyn FnMut(&Piece, Vec<Value>) -> Result<(), Ended> + 'a;
 
 /// Fills pieces and sends them.
-pub(super) struct Pieces<'a> {
-    path: &'static str,
-    /// What the file is called.
-    file: &'a str,
+pub(crate) struct Pieces<'a> {
+    pub(super) path: &'static str,
+    file: &'a EventFile,
     /// The only event goes as an object, and not in a list.
     is_alone: bool,
     piece: Piece,
@@ -41,16 +50,16 @@ pub(super) struct Pieces<'a> {
 }
 
 impl<'a> Pieces<'a> {
-    pub(super) fn new(path: &'static str, file: &'a str, is_alone: bool) -> Pieces<'a> {
+    pub(crate) fn new(path: &'static str, file: &'a EventFile, is_alone: bool) -> Pieces<'a> {
         Pieces { path, file, is_alone, piece: Piece::default(), events_max: EVENTS_MAX, is_unknown: false }
     }
 
     /// The next event; those before it are sent if it has no room beside them.
-    pub(super) fn add(
+    pub(crate) fn add(
         &mut self,
         event: &GivenEvent,
         key: String,
-        entities: Vec<String>,
+        entities: String,
         cluster: &Cluster,
         tell: &mut Tell<'_>,
     ) -> Result<(), Ended> {
@@ -58,32 +67,40 @@ impl<'a> Pieces<'a> {
             return Ok(());
         }
         let text = event.body(Some(&key)).to_string();
-        let piece = &self.piece;
-        if !piece.events.is_empty()
-            && (piece.events.len() >= self.events_max || piece.bytes + text.len() > BYTES_MAX)
-        {
+        if self.piece.events.len() >= self.events_max || self.piece.bytes + text.len() > BYTES_MAX {
             self.finish(cluster, tell)?;
         }
         self.piece.bytes += text.len();
-        self.piece.events.push(Sent { line: event.line, key, expect: event.expect.clone(), entities, text });
+        let (line, expect, reason) = (event.line, event.expect.clone(), event.reason);
+        let has_deadline = event.deadline_ns.is_some();
+        self.piece.events.push(Sent { line, key, expect, reason, has_deadline, entities, text });
         Ok(())
     }
 
     /// Sends what was not sent yet.
     pub(super) fn finish(&mut self, cluster: &Cluster, tell: &mut Tell<'_>) -> Result<(), Ended> {
-        let mut left = vec![std::mem::take(&mut self.piece)];
+        let (mut left, mut others) = (vec![std::mem::take(&mut self.piece)], cluster.addresses.len() - 1);
         while let Some(mut piece) = left.pop().filter(|piece| !piece.events.is_empty()) {
             match cluster.post(self.path, self.body(&piece).as_bytes()) {
                 Ok(Value::Array(answers)) => tell(&piece, answers)?,
                 Ok(answer) => tell(&piece, vec![answer])?,
-                Err(Ended::Problem { status: 404, .. }) if self.path.ends_with("/check") => {
+                Err(Ended::Problem { status: 404, .. }) if self.path.contains("/check") => {
                     self.is_unknown = true;
                     return Ok(());
                 }
                 Err(ended) if is_too_much(&ended) && piece.events.len() > 1 => {
-                    let rest = Piece { events: piece.events.split_off(piece.events.len() / 2), bytes: 0 };
+                    let rest =
+                        Piece { events: piece.events.split_off(piece.events.len() / 2), ..Piece::default() };
                     self.events_max = piece.events.len();
                     left.extend([rest, piece]);
+                }
+                // Each event has its key, and each replica keeps a request's order: another one may get the piece.
+                Err(Ended::Unanswered(_) | Ended::Problem { status: 503 | 504, .. })
+                    if !self.is_alone && others > 0 =>
+                {
+                    others -= 1;
+                    cluster.turn();
+                    left.push(piece);
                 }
                 Err(ended) => return Err(with_line(ended, self.file, &piece)),
             }
@@ -112,21 +129,23 @@ fn is_too_much(ended: &Ended) -> bool {
 }
 
 /// `event 7: ...` counts within a request, from 0: the event is named by its line.
-fn with_line(ended: Ended, file: &str, piece: &Piece) -> Ended {
+fn with_line(ended: Ended, file: &EventFile, piece: &Piece) -> Ended {
     let Ended::Problem { status, text, document } = ended else { return ended };
     let named = text.split_once(": event ").and_then(|(_, rest)| {
         let (number, detail) = rest.split_once(": ")?;
         let line = piece.events.get(number.parse::<usize>().ok()?)?.line;
-        Some(format!("{file}, line {line}: {detail}"))
+        let event = file.events().map_while(Result::ok).find(|event| event.line == line);
+        let detail = event.map_or_else(|| detail.to_owned(), |event| file.with_advice(&event, detail));
+        Some(format!("{}, line {line}: {detail}", file.name))
     });
     Ended::Problem { status, text: named.unwrap_or(text), document }
 }
 
 /// Far less than the 4 MiB that a replica takes, unless `[http] body_bytes_max` says less.
-const BYTES_MAX: usize = 256 << 10;
+const BYTES_MAX: usize = 1 << 20;
 
 /// All of them are waited for at once: `[http] waiting_max` is 16384 unless it is configured.
-const EVENTS_MAX: usize = 1000;
+const EVENTS_MAX: usize = BLOCK_EVENTS as usize;
 
 #[cfg(test)]
 mod tests {
@@ -134,12 +153,12 @@ mod tests {
 
     #[test]
     fn what_a_replica_says_of_an_event_is_said_of_its_line() {
-        let sent =
-            |line| Sent { line, key: String::new(), expect: None, entities: Vec::new(), text: String::new() };
-        let piece = Piece { events: (1..=4).map(|number| sent(7 * number)).collect(), bytes: 0 };
+        let events = (1..=4).map(|number| Sent { line: 7 * number, ..Sent::default() }).collect();
+        let piece = Piece { events, ..Piece::default() };
+        let file = EventFile::of("a.csv", Vec::new(), &Default::default()).expect("text");
         let problem =
             |text: &str| Ended::Problem { status: 400, text: text.to_owned(), document: Value::Null };
-        let told = |text: &str| with_line(problem(text), "a.csv", &piece).to_string();
+        let told = |text: &str| with_line(problem(text), &file, &piece).to_string();
         assert_eq!(told("Malformed request: event 3: no domain stocks"), "a.csv, line 28: no domain stocks");
         assert_eq!(told("Body too long: send less"), "Body too long: send less");
     }

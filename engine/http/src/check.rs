@@ -1,0 +1,104 @@
+//! `POST /v1/events/check`: says whether events could be submitted, and submits nothing.
+
+use assize_client::NewEvent;
+use assize_domain::{Domain, LogicVersion};
+use assize_metrics::Readings;
+use axum::Json;
+use axum::body::Bytes;
+use axum::extract::Query;
+use axum::extract::rejection::QueryRejection;
+use axum::http::HeaderMap;
+use serde::{Deserialize, Serialize};
+
+use crate::events::allowed;
+use crate::guard::Acting;
+use crate::notation::base64;
+use crate::{Faces, Problem};
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+pub(crate) struct CheckQuery {
+    #[serde(default)]
+    details: bool,
+}
+
+/// Events that could be submitted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct CheckAnswer {
+    /// How many they are.
+    events: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    details: Option<Details>,
+}
+
+/// What a sender of many events needs in order to send them by the wire protocol, or under keys of one shard.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+struct Details {
+    cluster: String,
+    shards: u16,
+    /// In hexadecimal.
+    routing_seed: String,
+    /// Where the replicas take clients, as far as this one knows.
+    replicas: Vec<ClientPort>,
+    encoded: Vec<Encoded>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+struct ClientPort {
+    host: String,
+    port: u16,
+}
+
+/// An event as this replica would submit it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+struct Encoded {
+    domain: u16,
+    version: u16,
+    payload: String,
+    /// The line of `[logic]` without which it would be invalid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    needs_logic: Option<String>,
+}
+
+pub(crate) async fn check(
+    Acting(faces, caller): Acting,
+    headers: HeaderMap,
+    query: Result<Query<CheckQuery>, QueryRejection>,
+    body: Bytes,
+) -> Result<Json<CheckAnswer>, Problem> {
+    let Query(query) = query.map_err(|error| Problem::malformed(error.body_text()))?;
+    let events = allowed(&faces, &caller, &headers, &body)?.events;
+    Ok(Json(CheckAnswer { events: events.len(), details: query.details.then(|| details(&faces, &events)) }))
+}
+
+fn details(faces: &Faces, events: &[NewEvent]) -> Details {
+    let (readings, places) = (faces.board.read(), faces.bulletin.read().places);
+    let replicas = places
+        .into_iter()
+        .filter_map(|place| Some(ClientPort { port: place.ports?.client, host: place.host }));
+    let encoded = events.iter().map(|event| Encoded {
+        domain: event.domain.0,
+        version: event.version,
+        payload: base64(&event.payload),
+        needs_logic: needed(faces, &readings, event)
+            .map(|logic| format!("{} = {}", logic.name(), logic.version())),
+    });
+    Details {
+        cluster: faces.about.cluster.clone(),
+        shards: faces.about.routing.shards,
+        routing_seed: format!("{:016x}", faces.about.routing.seed),
+        replicas: replicas.collect(),
+        encoded: encoded.collect(),
+    }
+}
+
+/// The first later logic that reads an event which the one in force does not.
+fn needed<'a>(faces: &'a Faces, readings: &Readings, event: &NewEvent) -> Option<&'a dyn Domain> {
+    let in_force = readings.domains.iter().find(|read| read.domain.id == event.domain.0)?.numbers.version;
+    let in_force =
+        faces.domains.get(LogicVersion { domain: event.domain, version: in_force.try_into().ok()? })?;
+    let mut later = faces
+        .domains
+        .iter()
+        .filter(|logic| logic.id() == event.domain && logic.version() > in_force.version());
+    later.find(|logic| logic.reads(event.version)).filter(|_| !in_force.reads(event.version))
+}

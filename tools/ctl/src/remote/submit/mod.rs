@@ -1,0 +1,193 @@
+//! `assizectl submit`: the events of a file. All are checked before the first is sent.
+//!
+//! | file | is |
+//! |---|---|
+//! | `survey.rs` | the first pass: what the file holds |
+//! | `check.rs` | what a replica says of it |
+//! | `unfinished.rs` | the run that the same command left unfinished |
+//! | `pipeline.rs` | many events go by the wire protocol, where that is possible |
+//! | `pieces.rs` | all others go by HTTP |
+//! | `report.rs` | answers, progress, and the last line |
+//! | `interrupted.rs` | what is said to whoever interrupts it |
+
+mod check;
+mod interrupted;
+pub(super) mod pieces;
+mod pipeline;
+mod report;
+mod survey;
+mod unfinished;
+
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use assize_domain::DomainRegistry;
+use assize_tools::aside;
+use assize_tools::events::{Encoder, EventFile, FileError, Mentions, Run, TableFlags};
+use assize_wire::routing::Routing;
+use serde_json::{Value, json};
+
+use self::interrupted::tell_when_interrupted;
+use self::pieces::{Piece, Pieces};
+use self::report::Report;
+use self::survey::Survey;
+use self::unfinished::Unfinished;
+use super::Cluster;
+use crate::cli::SubmitCommand;
+use crate::exit::{Ended, Exit};
+use crate::print::Printer;
+
+/// Whether all came to what they should is the exit code.
+pub(crate) fn submit(
+    command: &SubmitCommand,
+    domains: &Arc<DomainRegistry>,
+    printer: &mut Printer<'_>,
+) -> Result<Exit, Ended> {
+    let file = file_of(&command.events, &command.table)?;
+    let mut encoder = Encoder::new(domains);
+    let survey = Survey::of(&file, command, domains, &mut encoder)?;
+    let cluster = Cluster::at(&command.at)?;
+    let checked = check::check(&file, &survey, &cluster)?;
+    let is_long = survey.count > BY_HTTP_MAX;
+    let has_run = survey.count > 1 && survey.without_key > 0;
+    let mut unfinished = has_run.then(|| Unfinished::of(&file, &cluster, checked.routing)).flatten();
+    let run = run_of(command, checked.routing.filter(|_| is_long), &cluster, unfinished.as_mut())?;
+    let goes_on = match survey.without_key > 0 && command.run.is_none() {
+        false => "the same command goes on, and does nothing twice".to_owned(),
+        true => format!("this goes on, and does nothing twice:\n  {}", run.goes_on_with(std::env::args())),
+    };
+    if has_run && run.is_drawn() {
+        aside::say(format_args!(
+            "assizectl: events without a key have one of {}. If it is interrupted, {goes_on}",
+            run.name()
+        ));
+    }
+    let mut report = Report::new(printer, survey.count, run.is_routed());
+    tell_when_interrupted(goes_on.clone(), report.progress())?;
+    let import = Import { file: &file, run: &run, domains };
+    let by_wire = match checked.wire.as_ref().filter(|_| is_long && !command.accepted) {
+        Some(wire) => pipeline::send(import, encoder, wire, &cluster, &mut report),
+        None => Ok(()),
+    };
+    let sent = by_wire.and_then(|()| send_rest(import, command, &survey, &cluster, &mut report));
+    report.sum_up();
+    match sent {
+        Ok(()) => {
+            unfinished.into_iter().for_each(|unfinished| unfinished.finish(&run));
+            Ok(if report.is_as_expected() { Exit::Success } else { Exit::No })
+        }
+        Err(why) if survey.is_alone && survey.without_key == 0 => Err(why),
+        Err(why) => {
+            Err(Ended::Partly { done: format!("{}; {goes_on}", report.progress()), why: Box::new(why) })
+        }
+    }
+}
+
+/// What is sent.
+#[derive(Clone, Copy)]
+struct Import<'a> {
+    file: &'a EventFile,
+    run: &'a Run,
+    domains: &'a Arc<DomainRegistry>,
+}
+
+/// Sends by HTTP what has no answer yet. Each event has its key, so it does no harm if some went another way before.
+fn send_rest(
+    Import { file, run, domains }: Import<'_>,
+    command: &SubmitCommand,
+    survey: &Survey,
+    cluster: &Cluster,
+    report: &mut Report<'_, '_>,
+) -> Result<(), Ended> {
+    let mut answered = report.answered();
+    if answered == survey.count {
+        return Ok(());
+    }
+    let (mut pieces, mut mentions) =
+        (Pieces::new("/v1/events", file, survey.is_alone), Mentions::new(domains));
+    let mut tell = |piece: &Piece, answers: Vec<Value>| report.tell_piece(piece, answers, command.accepted);
+    let mut reader = file.reader().map_err(|error| malformed(&error))?;
+    let mut keys = run.keys();
+    while let Some(event) = reader.read().map_err(|error| malformed(&error))? {
+        let key = keys.next(event);
+        if let Some(fewer) = answered.checked_sub(1) {
+            answered = fewer;
+            continue;
+        }
+        let (key, entities) = (command.key.clone().unwrap_or(key), mentions.joined(event));
+        pieces.add(event, key, entities, cluster, &mut tell)?;
+    }
+    if command.accepted {
+        // Only the last piece: a replica keeps no order between two requests that it has merely accepted.
+        pieces.path = "/v1/events?wait=accepted";
+    }
+    pieces.finish(cluster, &mut tell)
+}
+
+/// The run that was named, or the one that this command left unfinished, or a new one.
+fn run_of(
+    command: &SubmitCommand,
+    routing: Option<Routing>,
+    cluster: &Cluster,
+    unfinished: Option<&mut Unfinished>,
+) -> Result<Run, Ended> {
+    if let Some(run) = &command.run {
+        return not_outlived(run, cluster, "");
+    }
+    if let Some((run, path)) = unfinished.as_ref().and_then(|left| Some((left.run()?, left.path().display())))
+    {
+        let run = not_outlived(&run, cluster, &format!(". To send all of it as new events, delete {path}"))?;
+        aside::say(format_args!(
+            "assizectl: this command left {} unfinished, and goes on with it. No event takes effect twice",
+            run.name()
+        ));
+        return Ok(run);
+    }
+    let now = SystemTime::now();
+    let run = routing.map_or_else(|| Run::begun(now), |routing| Run::begun_for(now, routing));
+    let run =
+        run.map_err(|error| Ended::Io("drawing the name of a run".to_owned(), io::Error::other(error)))?;
+    unfinished.into_iter().for_each(|unfinished| unfinished.begin(&run));
+    Ok(run)
+}
+
+/// A run that is sent again must not be older than its keys live: they would be new ones.
+fn not_outlived(run: &Run, cluster: &Cluster, advice: &str) -> Result<Run, Ended> {
+    let Some(age) = run.age(SystemTime::now()) else { return Ok(run.clone()) };
+    let live = cluster.document(cluster.about())?["keys_live_ms"].as_u64().map(Duration::from_millis);
+    match live {
+        Some(live) if age >= live => Err(Ended::Usage(format!(
+            "{} began {} s ago, and keys live for {} s: its events may be forgotten, and would take effect again. See \
+             with `assizectl get` what is missing, and send that alone{advice}",
+            run.name(),
+            age.as_secs(),
+            live.as_secs()
+        ))),
+        _ => Ok(run.clone()),
+    }
+}
+
+/// Programs are told of an event that cannot be read as a replica tells of it.
+pub(super) fn malformed(error: &FileError) -> Ended {
+    let document = json!({"status": 400, "title": "Malformed request", "detail": error.why});
+    Ended::Problem { status: 400, text: error.to_string(), document }
+}
+
+/// JSON, a file's name, or standard input.
+pub(super) fn file_of(events: &str, table: &TableFlags) -> Result<EventFile, Ended> {
+    let file = match events {
+        "" => {
+            let why = "there is nothing to submit: accepted are JSON, a file's name, or - for standard input";
+            return Err(Ended::Usage(why.to_owned()));
+        }
+        text if text.trim_start().starts_with(['{', '[']) => {
+            EventFile::of("what is submitted", text.into(), table)
+        }
+        path => EventFile::read(path, table),
+    };
+    file.map_err(|error| Ended::Usage(error.to_string()))
+}
+
+/// So few events are answered before a second kind of connection, or keys of one shard, would pay.
+const BY_HTTP_MAX: u64 = 1000;

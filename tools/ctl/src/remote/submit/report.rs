@@ -1,0 +1,368 @@
+//! What `submit` tells: a line for each event, its progress on a terminal, and a last line that counts the outcomes.
+
+use std::fmt::{self, Write as _};
+use std::io::{self, IsTerminal, Write as _};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+use assize_tools::aside;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::pieces::Piece;
+use crate::exit::Ended;
+use crate::print::{Printer, utc};
+
+/// What the file says of an event.
+#[derive(Default)]
+pub(super) struct Asked<'a> {
+    pub(super) line: u64,
+    pub(super) key: &'a str,
+    /// Each with a NUL after it.
+    pub(super) entities: &'a str,
+    pub(super) expect: Option<&'a str>,
+    pub(super) reason: Option<u16>,
+}
+
+impl<'a> Asked<'a> {
+    pub(super) fn entities(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        self.entities.split_terminator('\0')
+    }
+}
+
+/// What became of an event.
+pub(super) struct Answer<'a> {
+    /// None if it is only accepted.
+    pub(super) status: Option<&'a str>,
+    pub(super) duplicate: bool,
+    pub(super) slot: Option<u64>,
+    pub(super) reason: Option<u64>,
+    pub(super) reason_text: Option<&'a str>,
+    pub(super) response: &'a Value,
+    pub(super) deadline_ns: Option<u64>,
+}
+
+impl<'a> Answer<'a> {
+    fn of(json: &'a Value) -> Answer<'a> {
+        Answer {
+            status: json["status"].as_str(),
+            duplicate: json["duplicate"] == true,
+            slot: json["slot"].as_u64(),
+            reason: json["reason"].as_u64(),
+            reason_text: json["reason_text"].as_str(),
+            response: &json["response"],
+            deadline_ns: json["deadline_ns"].as_u64(),
+        }
+    }
+
+    /// An accepted event has no status yet. One that says nothing is to be applied.
+    fn is_as_expected(&self, asked: &Asked<'_>) -> bool {
+        match (self.status, asked.expect) {
+            (None, _) => true,
+            (Some(status), None) => status == "applied",
+            (_, Some("duplicate")) => self.duplicate,
+            (status, expected) => {
+                status == expected && asked.reason.is_none_or(|reason| self.reason == Some(reason.into()))
+            }
+        }
+    }
+
+    fn write(&self, asked: &Asked<'_>, out: &mut String) -> fmt::Result {
+        for name in [asked.key].into_iter().chain(asked.entities()) {
+            out.push_str(name);
+            out.push_str("  ");
+        }
+        let Some(status) = self.status else {
+            let until = self.deadline_ns.map_or_else(|| "?".to_owned(), |ns| utc(ns / 1_000_000));
+            return write!(out, "accepted; its outcome comes under the same key until {until}");
+        };
+        out.push_str(status);
+        if self.duplicate {
+            out.push_str(" before");
+        }
+        if let Some(slot) = self.slot {
+            push_number(out, " in slot ", slot);
+        }
+        if let Some(reason) = self.reason {
+            out.extend([": ", self.reason_text.unwrap_or("-")]);
+            push_number(out, " (reason ", reason);
+            out.push(')');
+        }
+        if !self.response.is_null() {
+            out.extend(["  ", &serde_json::to_string(self.response).map_err(|_| fmt::Error)?]);
+        }
+        match (asked.expect.filter(|_| !self.is_as_expected(asked)), asked.reason) {
+            (None, _) => Ok(()),
+            (Some(expect), None) => write!(out, "  expected was {expect}"),
+            (Some(expect), Some(reason)) => write!(out, "  expected was {expect} (reason {reason})"),
+        }
+    }
+}
+
+fn push_number(out: &mut String, before: &str, number: u64) {
+    out.extend([before, itoa::Buffer::new().format(number)]);
+}
+
+/// Takes the answers in the file's order.
+pub(super) struct Report<'a, 'p> {
+    printer: &'a mut Printer<'p>,
+    progress: Progress,
+    /// The keys do not say the line, so an answer that somebody has to look at does.
+    names_lines: bool,
+    began: Instant,
+    status_line: StatusLine,
+    /// How many ended how.
+    outcomes: Vec<(String, u64)>,
+    duplicates: u64,
+    /// The first line that did not end as it should.
+    unexpected_from: Option<u64>,
+    text: String,
+}
+
+impl<'a, 'p> Report<'a, 'p> {
+    /// Of a file with this many events.
+    pub(super) fn new(printer: &'a mut Printer<'p>, count: u64, names_lines: bool) -> Report<'a, 'p> {
+        Report {
+            names_lines,
+            printer,
+            progress: Progress { answered: Arc::default(), count },
+            began: Instant::now(),
+            status_line: StatusLine::new(),
+            outcomes: Vec::new(),
+            duplicates: 0,
+            unexpected_from: None,
+            text: String::new(),
+        }
+    }
+
+    /// The next answer. Programs get `document`.
+    pub(super) fn tell<D: Serialize>(
+        &mut self,
+        asked: &Asked<'_>,
+        answer: &Answer<'_>,
+        document: impl FnOnce() -> D,
+    ) -> Result<(), Ended> {
+        self.status_line.clear();
+        let status = answer.status.unwrap_or("accepted");
+        match self.outcomes.iter_mut().find(|(known, _)| known == status) {
+            Some((_, count)) => *count += 1,
+            None => self.outcomes.push((status.to_owned(), 1)),
+        }
+        self.duplicates += u64::from(answer.duplicate);
+        let is_unexpected = !answer.is_as_expected(asked);
+        if is_unexpected {
+            self.unexpected_from.get_or_insert(asked.line);
+        }
+        if self.printer.is_json() {
+            return self.printer.answer(&document(), String::new);
+        }
+        self.text.clear();
+        // Writing to a string cannot fail.
+        let _ = answer.write(asked, &mut self.text);
+        if is_unexpected && self.names_lines {
+            push_number(&mut self.text, "  line ", asked.line);
+        }
+        self.printer.line(&self.text)
+    }
+
+    /// The answers of one HTTP request. After an event that may still take effect, nothing more may be sent: the next
+    /// piece would overtake it.
+    pub(super) fn tell_piece(
+        &mut self,
+        piece: &Piece,
+        answers: Vec<Value>,
+        only_accepted: bool,
+    ) -> Result<(), Ended> {
+        let mut undecided = None;
+        for (sent, mut json) in piece.events.iter().zip(answers) {
+            let (asked, answer) = (sent.asked(), Answer::of(&json));
+            let why = match answer.status {
+                _ if answer.is_as_expected(&asked) => None,
+                Some("full") => Some("the cluster's table of keys is full"),
+                Some("unknown") => Some("the event was not decided"),
+                Some("expired") if !sent.has_deadline => Some("the event was not decided in time"),
+                _ => None,
+            };
+            if let (None, Some(why)) = (&undecided, why) {
+                self.flush()?;
+                undecided = Some((self.answered(), format!("stopped at line {}: {why}", asked.line)));
+            }
+            if let (true, None, Some(members)) = (only_accepted, why, json.as_object_mut()) {
+                members.retain(|member, _| ["key", "deadline", "deadline_ns"].contains(&member.as_str()));
+            }
+            self.tell(&asked, &Answer::of(&json), || {
+                let mut document = json.clone();
+                document["line"] = asked.line.into();
+                document["key_text"] = asked.key.into();
+                document["entities"] = asked.entities().collect();
+                document
+            })?;
+        }
+        self.flush()?;
+        match undecided {
+            Some((answered, why)) if self.progress.count > 1 => {
+                self.progress.answered.store(answered, Ordering::Relaxed);
+                Err(Ended::No(why))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whatever becomes of the next events, those so far are known to be answered.
+    pub(super) fn flush(&mut self) -> Result<(), Ended> {
+        self.printer.finish()?;
+        let (answered, count) = (self.told(), self.progress.count);
+        self.progress.answered.store(answered, Ordering::Relaxed);
+        if answered < count {
+            let rate = answered as f64 / self.began.elapsed().as_secs_f64();
+            let percent = 100 * answered / count;
+            self.status_line.show(format_args!(
+                "{answered} of {count} events answered ({percent} %), {rate:.0} a second"
+            ));
+        }
+        Ok(())
+    }
+
+    fn told(&self) -> u64 {
+        self.outcomes.iter().map(|(_, count)| count).sum()
+    }
+
+    pub(super) fn answered(&self) -> u64 {
+        self.progress.answered.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn progress(&self) -> Progress {
+        self.progress.clone()
+    }
+
+    pub(super) fn is_as_expected(&self) -> bool {
+        self.unexpected_from.is_none()
+    }
+
+    /// Counts the outcomes on standard error, so that standard output keeps one line for each event.
+    pub(super) fn sum_up(&mut self) {
+        self.status_line.clear();
+        if self.progress.count > 1 && !self.outcomes.is_empty() {
+            aside::say(format_args!("assizectl: {}", self.summary()));
+        }
+    }
+
+    fn summary(&mut self) -> String {
+        self.outcomes.sort_unstable();
+        let outcomes: Vec<String> =
+            self.outcomes.iter().map(|(status, count)| format!("{count} {status}")).collect();
+        let mut summary = format!("{} events: {}", self.progress.count, outcomes.join(", "));
+        let open = self.progress.count - self.told();
+        if open > 0 {
+            summary.push_str(&format!(", {open} without an answer"));
+        }
+        if self.duplicates > 0 {
+            summary.push_str(&format!(
+                "; {} of them had been sent before, and had no new effect",
+                self.duplicates
+            ));
+        }
+        if let Some(line) = self.unexpected_from {
+            summary.push_str(&format!("; the first to look at is line {line}"));
+        }
+        summary
+    }
+}
+
+/// How far the answers have come, for any thread.
+#[derive(Clone)]
+pub(super) struct Progress {
+    answered: Arc<AtomicU64>,
+    count: u64,
+}
+
+impl fmt::Display for Progress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.answered.load(Ordering::Relaxed) {
+            0 => f.write_str("No answer was printed, and some events may have taken effect"),
+            answered => write!(f, "The first {answered} of {} events were answered", self.count),
+        }
+    }
+}
+
+/// One line on standard error that the next one replaces, if that is a terminal.
+pub(super) struct StatusLine {
+    is_terminal: bool,
+    is_shown: bool,
+}
+
+impl StatusLine {
+    pub(super) fn new() -> StatusLine {
+        StatusLine { is_terminal: io::stderr().is_terminal(), is_shown: false }
+    }
+
+    pub(super) fn show(&mut self, words: fmt::Arguments<'_>) {
+        if self.is_terminal {
+            // Nobody needs to see it.
+            let _ = io::stderr().write_all(format!("\r\x1b[K{words}").as_bytes());
+            self.is_shown = true;
+        }
+    }
+
+    fn clear(&mut self) {
+        if std::mem::take(&mut self.is_shown) {
+            let _ = io::stderr().write_all(b"\r\x1b[K");
+        }
+    }
+}
+
+impl Drop for StatusLine {
+    fn drop(&mut self) {
+        self.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn text_of(answer: &Value, asked: &Asked<'_>) -> String {
+        let mut text = String::new();
+        Answer::of(answer).write(asked, &mut text).expect("a string takes it");
+        text
+    }
+
+    #[test]
+    fn an_answer_is_a_line_with_the_key_as_it_was_given() {
+        let applied =
+            json!({"status": "applied", "duplicate": false, "slot": 3, "response": {"quantity": 5}});
+        let asked = Asked { key: "order-1", entities: "item:1:7\0sku:1:a\0", ..Asked::default() };
+        assert_eq!(
+            text_of(&applied, &asked),
+            "order-1  item:1:7  sku:1:a  applied in slot 3  {\"quantity\":5}"
+        );
+        let rejected = json!({"status": "rejected", "duplicate": true, "slot": 3, "reason": 2,
+            "reason_text": "too little", "response": null});
+        let asked = Asked { key: "k", ..Asked::default() };
+        assert_eq!(text_of(&rejected, &asked), "k  rejected before in slot 3: too little (reason 2)");
+        let told = "k  accepted; its outcome comes under the same key until 2026-11-27T13:34:46Z";
+        assert_eq!(text_of(&json!({"deadline_ns": 1_795_786_486_506_360_621_u64}), &asked), told);
+        let expecting = Asked { expect: Some("applied"), ..asked };
+        assert!(text_of(&rejected, &expecting).ends_with("(reason 2)  expected was applied"));
+    }
+
+    #[test]
+    fn an_event_is_to_be_applied_unless_its_file_expects_something_else() {
+        let rejected = json!({"status": "rejected", "duplicate": true, "reason": 2});
+        for (expect, reason, is) in [
+            (None, None, false),
+            (Some("applied"), None, false),
+            (Some("rejected"), None, true),
+            (Some("rejected"), Some(2), true),
+            (Some("rejected"), Some(1), false),
+            (Some("duplicate"), None, true),
+        ] {
+            let asked = Asked { expect, reason, ..Asked::default() };
+            assert_eq!(Answer::of(&rejected).is_as_expected(&asked), is, "{expect:?}");
+        }
+        assert!(Answer::of(&json!({"key": "k"})).is_as_expected(&Asked::default()));
+    }
+}
