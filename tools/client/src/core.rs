@@ -191,6 +191,7 @@ impl Core {
             deadline,
             deadline_known: AtomicBool::new(event.deadline.is_some()),
             key_drawn: event.key.is_none(),
+            shares_key: false,
             lives_until,
             // The log must be asked after the deadline to say that the event will never take effect.
             give_up_at: lives_until.after(self.options.answer_timeout.min(ttl / ASKED_PART)),

@@ -42,12 +42,20 @@ pub struct Sequence {
     since_wall: Vec<Ticket>,
     /// What the client knows it by, unless it ends with one call.
     pub(super) number: Option<NonZeroU64>,
+    is_total: bool,
     /// Scratch of one event.
     touched: Vec<EntityId>,
     entities: Entities,
 }
 
 impl Sequence {
+    /// One in which each event comes after the one before it, whatever they share. That costs the client least where
+    /// long stretches of keys belong to one shard, and a round trip for each change of shard or deadline.
+    #[must_use]
+    pub fn total() -> Sequence {
+        Sequence { is_total: true, ..Sequence::default() }
+    }
+
     /// Adds the next event, with its key if the caller chose that. Returns the events after which it must come, the
     /// nearest first. Each of them comes after the earlier ones that it shares something with.
     pub(super) fn push(
@@ -58,7 +66,7 @@ impl Sequence {
         domains: &DomainRegistry,
     ) -> SmallVec<[Ticket; 2]> {
         let (mut before, wall) = (SmallVec::<[Ticket; 2]>::new(), self.wall);
-        if self.find_entities(event, domains) {
+        if !self.is_total && self.find_entities(event, domains) {
             before.extend(key.and_then(|key| self.last_of_key.insert(key, ticket)));
             for entity in &self.touched {
                 before.extend(self.last_of_entity.insert((event.domain(), *entity), ticket));

@@ -31,6 +31,8 @@ pub(super) struct PendingEvent {
     pub deadline_known: AtomicBool,
     /// The library drew the key: nobody else has it.
     pub key_drawn: bool,
+    /// It counts in the table of shared keys.
+    pub shares_key: bool,
     /// Until then an event whose deadline the library chose may be given another one.
     pub lives_until: Tick,
     /// Until then an answer is waited for.
@@ -149,8 +151,10 @@ pub(super) enum Job {
 pub(super) struct Pending {
     pub events: ByTicket<PendingEvent>,
     pub reads: HashMap<u64, PendingRead>,
-    /// The keys of `events`.
-    keys: Map<EventKey, KeyUse>,
+    /// The last event under each key. Those that are done with leave in bulk.
+    last_of_key: Map<EventKey, u64>,
+    /// The keys that several of `events` have, or had.
+    shared_keys: Map<EventKey, KeyUse>,
     /// Events that were done with before some of those that they came after. Whatever follows one of them later must
     /// still come after these.
     overtaken: Map<u64, Tickets>,
@@ -263,12 +267,22 @@ impl Pending {
 
     /// Whether this event is the first submission of its key, of those that are under way: only one is told so.
     pub(super) fn take_first(&mut self, ticket: u64) -> bool {
-        let key = self.events.get(ticket).and_then(|event| self.keys.get_mut(&event.key));
-        key.is_some_and(|key| !std::mem::replace(&mut key.told_first, true))
+        self.events.get(ticket).is_some_and(|event| {
+            let shared = event.shares_key.then(|| self.shared_keys.get_mut(&event.key)).flatten();
+            shared.is_none_or(|key| !std::mem::replace(&mut key.told_first, true))
+        })
     }
 
-    pub(super) fn insert_event(&mut self, ticket: u64, event: PendingEvent) {
-        self.keys.entry(event.key).or_default().events += 1;
+    pub(super) fn insert_event(&mut self, ticket: u64, mut event: PendingEvent) {
+        if let Some(last) = self.last_of_key.insert(event.key, ticket) {
+            if let Some(other) = self.events.get_mut(last).filter(|other| !other.shares_key) {
+                other.shares_key = true;
+                self.shared_keys.entry(event.key).or_default().events += 1;
+            }
+            if let Some(key) = self.shared_keys.get_mut(&event.key) {
+                (key.events, event.shares_key) = (key.events + 1, true);
+            }
+        }
         self.give_ups.push(Reverse((event.give_up_at, ticket)));
         self.events.push(ticket, event);
     }
@@ -276,8 +290,8 @@ impl Pending {
     /// Forgets an event; the caller learned its fate or gave it up.
     pub(super) fn remove_event(&mut self, ticket: u64) -> Option<PendingEvent> {
         let removed = self.events.remove(ticket);
-        if let Some(event) = &removed
-            && let Entry::Occupied(mut key) = self.keys.entry(event.key)
+        if let Some(event) = removed.as_ref().filter(|event| event.shares_key)
+            && let Entry::Occupied(mut key) = self.shared_keys.entry(event.key)
         {
             key.get_mut().events -= 1;
             if key.get().events == 0 {
@@ -285,9 +299,11 @@ impl Pending {
             }
         }
         // Answered events leave their entries behind; clear them before they outnumber the living.
-        if self.give_ups.len() > 2 * self.events.len() + 1024 {
+        if self.give_ups.len() > 2 * self.events.len() + 8192 {
             let events = &self.events;
             self.give_ups.retain(|Reverse((_, ticket))| events.get(*ticket).is_some());
+            let shared = &self.shared_keys;
+            self.last_of_key.retain(|key, ticket| events.get(*ticket).is_some() || shared.contains_key(key));
             self.overtaken.retain(|ticket, _| *ticket > events.floor());
         }
         removed

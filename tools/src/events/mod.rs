@@ -37,7 +37,7 @@ use serde_json::Value;
 
 pub use self::cells::Decimal;
 use self::documents::Documents;
-pub use self::encoder::{Encoded, EncodedEvent, Encoder};
+pub use self::encoder::{EncodedEvent, Encoder};
 pub use self::given::{EVENT_MEMBERS, GivenEvent, What};
 pub use self::run_keys::{BLOCK_EVENTS, Keys, Place, Run};
 pub use self::spellings::{Mentions, Spellings};

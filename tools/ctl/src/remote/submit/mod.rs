@@ -65,12 +65,12 @@ pub(crate) fn submit(
     }
     let mut report = Report::new(printer, survey.count, run.is_routed());
     tell_when_interrupted(goes_on.clone(), report.progress())?;
-    let import = Import { file: &file, run: &run, domains };
+    let import = Import { file: &file, survey: &survey, run: &run, domains };
     let by_wire = match checked.wire.as_ref().filter(|_| is_long && !command.accepted) {
         Some(wire) => pipeline::send(import, encoder, wire, &cluster, &mut report),
         None => Ok(()),
     };
-    let sent = by_wire.and_then(|()| send_rest(import, command, &survey, &cluster, &mut report));
+    let sent = by_wire.and_then(|()| send_rest(import, command, &cluster, &mut report));
     report.sum_up();
     match sent {
         Ok(()) => {
@@ -88,15 +88,15 @@ pub(crate) fn submit(
 #[derive(Clone, Copy)]
 struct Import<'a> {
     file: &'a EventFile,
+    survey: &'a Survey,
     run: &'a Run,
     domains: &'a Arc<DomainRegistry>,
 }
 
 /// Sends by HTTP what has no answer yet. Each event has its key, so it does no harm if some went another way before.
 fn send_rest(
-    Import { file, run, domains }: Import<'_>,
+    Import { file, survey, run, domains }: Import<'_>,
     command: &SubmitCommand,
-    survey: &Survey,
     cluster: &Cluster,
     report: &mut Report<'_, '_>,
 ) -> Result<(), Ended> {

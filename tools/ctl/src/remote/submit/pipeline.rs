@@ -12,13 +12,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use assize_domain::notation::moment;
-use assize_domain::{DomainRegistry, Payload, StreamTime};
+use assize_domain::{DomainRegistry, StreamTime};
 use assize_tools::client::{
     AnswerOwned, Client, Completion, NewEvent, Options, Outcome, Sequence, Ticket, Waker,
 };
 use assize_tools::events::{BLOCK_EVENTS, EncodedEvent, Encoder};
 use assize_wire::outcome::Status;
-use assize_wire::routing::Routing;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
@@ -49,13 +48,6 @@ impl Block {
             (Vec::with_capacity(BLOCK_EVENTS as usize), Vec::with_capacity(BLOCK_EVENTS as usize));
         Block { events, rows, texts: String::with_capacity(text_bytes + text_bytes / 8), ..Block::default() }
     }
-
-    /// Whether its events can all go in one request.
-    fn is_of_one_shard(&self, routing: Routing) -> bool {
-        let mut shards =
-            self.events.iter().filter_map(|event| event.key).map(|key| routing.shard_of_key(key));
-        shards.next().is_none_or(|first| shards.all(|shard| shard == first))
-    }
 }
 
 /// What the report needs of an event.
@@ -81,7 +73,7 @@ pub(super) fn send(
     let ((to_send, read), (to_print, answered)) = (sync_channel(2), sync_channel(4));
     thread::scope(|scope| {
         scope.spawn(move || read_blocks(import, encoder, &to_send, &waker));
-        scope.spawn(move || exchange(client, &read, &to_print));
+        scope.spawn(move || exchange(client, import, &read, &to_print));
         // An error drops the receiver, which ends the other two.
         answered.into_iter().try_for_each(|block| print(&block, import.domains, report))
     })
@@ -117,12 +109,13 @@ fn read_blocks(
             waker.wake();
             bytes = 0;
         }
-        let EncodedEvent { place, deadline_ns, expect: (expect, reason), encoded, .. } = event;
-        let (domain, Payload { version, bytes: payload }) = encoded.bytes.clone().ok()?;
+        let EncodedEvent { place, deadline_ns, expect: (expect, reason), payload, entities, .. } = event;
+        let (domain, version, payload) =
+            payload.map(|(domain, version, bytes)| (domain, version, bytes.to_vec()))?;
         (count, bytes) = (count + 1, bytes + payload.len());
         let key = Some(keys.write_next(place, &mut block.texts));
         let key_end = block.texts.len();
-        block.texts.push_str(&encoded.entities);
+        block.texts.push_str(entities);
         block.events.push(NewEvent { key, deadline: deadline_ns.map(StreamTime), domain, version, payload });
         let expect = expect.map(str::to_owned);
         block.rows.push(Row { line: place.line, ends: (key_end, block.texts.len()), expect, reason });
@@ -133,11 +126,20 @@ fn read_blocks(
 }
 
 /// Keeps a window of blocks under way, and passes each on when all its events are decided.
-fn exchange(mut client: Client, read: &Receiver<Block>, out: &SyncSender<Block>) -> Option<()> {
-    let (mut sequence, mut window) = (Sequence::default(), VecDeque::<Block>::new());
-    let routing =
-        Routing { seed: client.welcome().routing_seed, shards: client.welcome().ports.len() as u16 };
-    let (mut heard_at, mut blocks_max) = (Instant::now(), NARROW_BLOCKS);
+fn exchange(
+    mut client: Client,
+    Import { survey, run, .. }: Import<'_>,
+    read: &Receiver<Block>,
+    out: &SyncSender<Block>,
+) -> Option<()> {
+    let is_of_one_shard =
+        client.welcome().ports.len() == 1 || run.is_routed() && survey.without_key == survey.count;
+    let (mut sequence, blocks_max) = match is_of_one_shard && !survey.has_deadlines {
+        // Each block is one request anyway. The next one is made ready meanwhile.
+        true => (Sequence::total(), 2),
+        false => (Sequence::default(), WINDOW_BLOCKS),
+    };
+    let (mut window, mut heard_at) = (VecDeque::<Block>::new(), Instant::now());
     loop {
         let next = match window.len() {
             0 => Ok(read.recv().ok()?),
@@ -147,7 +149,6 @@ fn exchange(mut client: Client, read: &Receiver<Block>, out: &SyncSender<Block>)
         let wait = if next.is_ok() { Duration::ZERO } else { SILENT_MAX / 10 };
         if let Ok(mut block) = next {
             block.first = client.enqueue_in_sequence(&mut sequence, &block.events).ok()?.first()?.0;
-            blocks_max = if block.is_of_one_shard(routing) { NARROW_BLOCKS } else { WIDE_BLOCKS };
             block.open = block.events.len();
             block.answers.resize(block.open, None);
             window.push_back(block);
@@ -248,10 +249,7 @@ struct Document<'a> {
 
 /// Under the caller's keys, an item that many rows touch needs a round trip for most of them. All other rows of the
 /// window travel meanwhile, so a wider one saves round trips, until that item alone sets the pace.
-const WIDE_BLOCKS: usize = 6;
-
-/// Blocks of one shard each need only their predecessor's answers. A wider window would cut them into small stripes.
-const NARROW_BLOCKS: usize = 2;
+const WINDOW_BLOCKS: usize = 6;
 
 const BLOCK_BYTES_MAX: usize = 2 << 20;
 

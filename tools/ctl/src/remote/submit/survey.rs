@@ -12,6 +12,8 @@ use crate::exit::Ended;
 pub(super) struct Survey {
     pub(super) count: u64,
     pub(super) without_key: u64,
+    /// Whether any event brings its own deadline.
+    pub(super) has_deadlines: bool,
     /// It goes by itself, and what was not evaluated is a problem.
     pub(super) is_alone: bool,
     /// The first events, the first of each further layout, and the first that this program cannot encode. Each has the
@@ -46,7 +48,8 @@ impl Survey {
         domains: &DomainRegistry,
         encoder: &mut Encoder<'_>,
     ) -> Result<Survey, FileError> {
-        let mut survey = Survey { count: 0, without_key: 0, is_alone: false, samples: Vec::new() };
+        let mut survey =
+            Survey { count: 0, without_key: 0, has_deadlines: false, is_alone: false, samples: Vec::new() };
         let (mut reader, mut spellings, mut line) =
             (file.reader()?, Spellings::of(file, domains), StatusLine::new());
         let mut layouts: Vec<Option<(DomainId, u16, bool)>> = Vec::new();
@@ -54,19 +57,17 @@ impl Survey {
             let expects = event.expect.0.is_some();
             survey.count += 1;
             survey.without_key += u64::from(event.place.key.is_none());
+            survey.has_deadlines |= event.deadline_ns.is_some();
             survey.is_alone = survey.count == 1 && !expects;
             if let Some(given) = event.unseen {
                 spellings.note(given);
-                let bytes = event
-                    .encoded
-                    .bytes
-                    .as_ref()
-                    .ok()
-                    .filter(|(_, payload)| payload.bytes.len() <= PAYLOAD_BYTES_MAX);
-                let layout = bytes.map(|(domain, payload)| (*domain, payload.version, expects));
+                let layout = event.payload.map(|(domain, version, _)| (domain, version, expects));
                 let is_first = !layouts.contains(&layout);
                 if is_first || survey.count <= FIRST_SAMPLES {
-                    survey.samples.push((given.clone(), bytes.cloned()));
+                    let payload = event
+                        .payload
+                        .map(|(domain, version, bytes)| (domain, Payload { version, bytes: bytes.into() }));
+                    survey.samples.push((given.clone(), payload));
                 }
                 layouts.extend(is_first.then_some(layout));
             }
@@ -81,7 +82,5 @@ impl Survey {
         }
     }
 }
-
-const PAYLOAD_BYTES_MAX: usize = assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 
 const FIRST_SAMPLES: u64 = 16;
