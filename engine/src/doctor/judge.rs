@@ -14,8 +14,6 @@ const KERNEL_MIN: (u32, u32) = (5, 19);
 const KERNEL_GOOD: (u32, u32) = (6, 1);
 /// Locked memory that each pinned thread asks for at start.
 const MEMLOCK_MIN_BYTES: u64 = 512 << 10;
-/// Locked memory with which no thread falls back to unregistered buffers.
-const MEMLOCK_GOOD_BYTES: u64 = 64 << 20;
 /// Files that a replica opens beside its connections: logs, rings, the superblock.
 pub(crate) const FILES_OWN: u64 = 256;
 /// Bytes of one remembered key (the Warden's budget).
@@ -195,8 +193,6 @@ fn memlock(facts: &HostFacts, needs: &Needs) -> Finding {
     if !facts.memlock.allows(least) {
         let wrong = format!("{} threads lock {} at start", needs.threads, show_bytes(least));
         finding.fatal(wrong, MEND)
-    } else if !facts.memlock.allows(MEMLOCK_GOOD_BYTES) {
-        finding.warn("too little to register I/O buffers with the kernel; they are mapped at every use", MEND)
     } else {
         finding
     }
