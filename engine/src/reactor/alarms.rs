@@ -53,8 +53,8 @@ pub(super) fn text_of(alarm: &Output) -> String {
         ),
         Output::KeysFull { shard, capacity, ttl_ns } => format!(
             "shard {shard} refuses events with new keys as `full`: {capacity} keys are live, as many as it may hold, and \
-             each is for {} s after its event; until some run out let clients send less, or format a cluster with a shorter \
-             `--warden-ttl` or a larger `--warden-capacity`",
+             each is for {} s after its event; until some run out let clients send less, or restore a backup with a larger \
+             `--warden-capacity`, which keeps the data",
             ttl_ns / 1_000_000_000
         ),
         Output::RecordDecayed { log, fault } => {

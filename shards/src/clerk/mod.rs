@@ -1,4 +1,4 @@
-//! **Clerk**: releases a stripe's outcomes when `copies` replicas computed the same digest (design section 6).
+//! **Clerk**: releases a stripe's outcomes when `copies` replicas computed the same digest (C1).
 //!
 //! It never alters an outcome. What it sees is decided by a [`table`](decision::decide); it publishes in slot order
 //! (C3) and stops for good when this replica is outside an agreed group, or two groups agree. What then happens to
