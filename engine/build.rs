@@ -1,4 +1,5 @@
-//! Puts the commit into `assize --version`. Without git, or outside a checkout, the commit is "unknown".
+//! Puts the commit into `assize --version`. In a debug build, without git, or outside a checkout, the commit is
+//! "unknown".
 
 use std::path::Path;
 use std::process::Command;
@@ -8,6 +9,10 @@ fn main() {
     println!("cargo::rerun-if-env-changed=ASSIZE_COMMIT");
     // A packager who builds from an archive names the commit in the environment.
     let commit = std::env::var("ASSIZE_COMMIT").ok().filter(|commit| !commit.is_empty());
+    // Otherwise each commit would build the engine and all its tests again.
+    if commit.is_none() && std::env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
+        return println!("cargo::rustc-env=ASSIZE_COMMIT=unknown");
+    }
     let commit = commit.or_else(|| git(&["rev-parse", "--short=12", "HEAD"]));
     println!("cargo::rustc-env=ASSIZE_COMMIT={}", commit.as_deref().unwrap_or("unknown"));
 

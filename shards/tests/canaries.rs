@@ -1,7 +1,6 @@
 //! Every deliberate fault of the deterministic core is found out by the checks of D1 and X within some seeds.
 //!
-//! `RUSTFLAGS="--cfg canaries" cargo test -p assize-shards --target-dir target/canaries --test canaries`
-#![cfg(canaries)]
+//! `.ci/run canaries` runs it.
 #![expect(dead_code, reason = "what the other tests use of these modules")]
 
 #[path = "shard/bank.rs"]

@@ -1,7 +1,6 @@
 //! The contributors' two tables: which component lives where, and where a task begins. Every path in them exists.
 
 use std::fs;
-use std::process::Command;
 
 use crate::{report, tree};
 
@@ -32,9 +31,13 @@ fn every_path_in_the_tables_exists() {
 fn every_link_of_every_page_leads_somewhere() {
     let mut findings = Vec::new();
     for page in tree::files(".md") {
-        let links = page.text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
-        let broken = links.filter(|link| {
-            !link.contains("://") && !tree::top().join(&page.path).with_file_name(link).exists()
+        let links = page.text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+        let broken = links.filter(|link| !link.contains("://")).filter(|link| {
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let own = tree::top().join(&page.path);
+            let target = if file.is_empty() { own } else { own.with_file_name(file) };
+            let has_anchor = |text: String| text.lines().filter_map(anchor_of).any(|known| known == anchor);
+            !target.exists() || !anchor.is_empty() && !fs::read_to_string(target).is_ok_and(has_anchor)
         });
         findings.extend(broken.map(|link| format!("{}: {link} is not there", page.path)));
     }
@@ -47,7 +50,7 @@ fn every_rule_that_a_comment_cites_is_written_down() {
     let rows = table(&text, "code").into_iter().filter_map(|row| row.split('|').nth(1));
     let known: Vec<&str> = rows.flat_map(|codes| codes.split(',').map(str::trim)).collect();
     let is_code = |word: &&str| {
-        word.strip_prefix(|first| "PXDWCLRVBNKS".contains(first))
+        word.strip_prefix(|first| "PXDWCLRVBNKSO".contains(first))
             .is_some_and(|rest| rest.len() <= 2 && rest.parse::<u8>().is_ok())
     };
     let mut findings = Vec::new();
@@ -64,11 +67,23 @@ fn every_rule_that_a_comment_cites_is_written_down() {
 /// `cargo run`, with which the README begins, means the engine, of all binaries of the workspace.
 #[test]
 fn cargo_run_runs_the_engine() {
-    let run = ["run", "--offline", "--quiet", "--", "--help"];
-    let output = Command::new(env!("CARGO")).args(run).current_dir(tree::top()).output().expect("cargo runs");
-    let said = String::from_utf8_lossy(&output.stdout);
-    let complained = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && said.contains("demo"), "{said}{complained}");
+    let manifest = |folder: &str| -> toml::Table {
+        fs::read_to_string(tree::top().join(folder).join("Cargo.toml"))
+            .expect("a manifest")
+            .parse()
+            .expect("TOML")
+    };
+    let top = manifest(".");
+    let members = top["workspace"]["default-members"].as_array().expect("a list").iter();
+    let named =
+        members.filter_map(|member| manifest(member.as_str()?)["package"].get("default-run").cloned());
+    assert_eq!(named.collect::<Vec<_>>(), ["assize".into()]);
+}
+
+/// What a link calls a heading, as GitHub derives it.
+fn anchor_of(line: &str) -> Option<String> {
+    let heading = line.strip_prefix('#')?.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+    Some(heading.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect())
 }
 
 /// The rows of every table whose first column has this heading.

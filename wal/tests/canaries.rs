@@ -1,7 +1,6 @@
 //! Deliberate faults of recovery that only histories with damage in the right place tell.
 //!
-//! `RUSTFLAGS="--cfg canaries" cargo test -p assize-wal --target-dir target/canaries --test canaries`
-#![cfg(canaries)]
+//! `.ci/run canaries` runs it.
 
 #[path = "common/acceptor.rs"]
 mod acceptor;

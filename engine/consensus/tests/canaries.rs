@@ -1,7 +1,6 @@
 //! Every deliberate fault of the Docket is found out by clusters of them within some seeds.
 //!
-//! `RUSTFLAGS="--cfg canaries" cargo test -p assize-consensus --target-dir target/canaries --test canaries`
-#![cfg(canaries)]
+//! `.ci/run canaries` runs it.
 
 #[path = "cluster/disk.rs"]
 mod disk;

@@ -1,6 +1,6 @@
 //! Deliberate faults, each of which a test must find out, so that the tests are known to be able to fail.
 //!
-//! A build with `--cfg canaries` has them, and arms at most one at a time; any other build has none: there
+//! A build with the feature `canaries` has them, and arms at most one at a time; any other build has none: there
 //! [`armed`] is `false` at compile time, and the code behind it is gone. Each stands where it does harm:
 //! `if canary::armed(Canary::...)`.
 
@@ -212,7 +212,7 @@ impl Canary {
 }
 
 /// Whether this fault is to be committed now.
-#[cfg(not(canaries))]
+#[cfg(not(feature = "canaries"))]
 #[inline(always)]
 #[must_use]
 pub const fn armed(_: Canary) -> bool {
@@ -220,18 +220,18 @@ pub const fn armed(_: Canary) -> bool {
 }
 
 /// Whether this fault is to be committed now.
-#[cfg(canaries)]
+#[cfg(feature = "canaries")]
 #[must_use]
 pub fn armed(canary: Canary) -> bool {
     ARMED.load(core::sync::atomic::Ordering::Relaxed) == canary as u8
 }
 
 /// Arms one fault for the whole process, or none.
-#[cfg(canaries)]
+#[cfg(feature = "canaries")]
 pub fn arm(canary: Option<Canary>) {
     let number = canary.map_or(0, |canary| canary as u8);
     ARMED.store(number, core::sync::atomic::Ordering::Relaxed);
 }
 
-#[cfg(canaries)]
+#[cfg(feature = "canaries")]
 static ARMED: core::sync::atomic::AtomicU8 = core::sync::atomic::AtomicU8::new(0);

@@ -1,5 +1,6 @@
 //! Networks and file systems that a test may break: in namespaces of its own, which end with its process.
 
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -20,10 +21,13 @@ pub(super) fn in_namespaces(test: &str, body: impl FnOnce()) {
     };
     let allowed = unshare(&["true"]);
     if !allowed.status.success() {
-        println!(
+        let why = format!(
             "NOT RUN: {test} wants a network and mounts of its own, which are root's: {}",
             text(&allowed)
         );
+        assert!(std::env::var_os("CI").is_none(), "{why}");
+        // The harness swallows what `println!` says in a test that passes.
+        writeln!(std::io::stderr(), "{why}").expect("standard error is open");
         return;
     }
     let own = std::env::current_exe().expect("this program");

@@ -1,7 +1,6 @@
 //! Builds that are broken on purpose, and who finds out: a test that cannot fail shows nothing.
 //!
-//! `RUSTFLAGS="--cfg canaries" cargo test -p assize-sim --target-dir target/canaries --test canaries`
-#![cfg(canaries)]
+//! `.ci/run canaries` runs it.
 
 use std::sync::Mutex;
 use std::sync::atomic::AtomicU64;
@@ -63,6 +62,7 @@ const CAUGHT_IN_A_CLUSTER: &[(Canary, &[&str])] = &[
     (Canary::OwnClock, &["clock"]),
     (Canary::ReadUnconfirmed, &["reads"]),
     (Canary::LeaseFromArrival, &["reads"]),
+    (Canary::LeaseBroken, &["reads"]),
     (Canary::LeadsAfterHandover, &["reads"]),
     (Canary::CorrectedAtOnce, &["outputs", "copies", "assertion"]),
     (Canary::SwitchAlone, &["versions", "assertion"]),

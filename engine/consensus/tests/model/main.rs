@@ -2,8 +2,8 @@
 //! arrive at any time, often or never, a crash with a restart from what is durable, a damaged record, and a leader
 //! that gives up and leads again. Agreement and no lost choice in every state.
 //!
-//! The test runs small bounds; `ASSIZE_DOCKET_MODEL=full` the ones of `.ci/run` (minutes: 116 million states with two
-//! slots, three ballots, a crash, a damaged record and an abdication at once), and
+//! The test runs small bounds; `ASSIZE_DOCKET_MODEL=full` the ones of `.ci/run model` (minutes: 116 million states with
+//! two slots, three ballots, a crash, a damaged record and an abdication at once), and
 //! `ASSIZE_DOCKET_MODEL=slots,ballots,crashes,damages,abdications,slow,heartbeats,leases` any others, for as long as
 //! they take.
 
@@ -23,7 +23,7 @@ use stateright::{Checker, Model};
 /// leases.
 const SMALL: [&str; 5] =
     ["2,2,1,1,1,0,0,0", "1,2,0,0,1,0,1,0", "2,3,0,0,0,0,0,0", "1,2,0,0,0,1,0,0", "1,2,0,0,0,0,1,1"];
-const FULL: [&str; 4] = ["2,3,1,1,1,0,0,0", "1,2,0,0,1,0,1,0", "1,2,0,0,0,1,0,0", "1,2,1,0,0,0,1,1"];
+const FULL: [&str; 2] = ["2,3,1,1,1,0,0,0", "1,2,1,0,0,0,1,1"];
 
 #[test]
 fn no_order_of_events_breaks_agreement_or_loses_a_choice() {
