@@ -275,9 +275,9 @@ impl FromStr for Rate {
         match text {
             "max" => Ok(Rate::Max),
             _ => match config::count(text) {
-                Ok(0) | Err(_) => Err(format!(
-                    "found \"{text}\", accepted is \"max\" or events per second such as 10000 or 10k"
-                )),
+                Ok(0) | Err(_) => {
+                    Err(format!("must be \"max\" or events per second such as 10000 or 10k, not \"{text}\""))
+                }
                 Ok(rate) => Ok(Rate::PerSecond(rate)),
             },
         }
@@ -319,14 +319,14 @@ fn fault(text: &str) -> Result<Rehearsal, String> {
         }
     });
     parsed.ok_or_else(|| {
-        "accepted are wrong-outcome@SLOT, flip-bit@SLOT, flip-response@SLOT and stall@SLOT".to_owned()
+        "must be wrong-outcome@SLOT, flip-bit@SLOT, flip-response@SLOT or stall@SLOT".to_owned()
     })
 }
 
 fn replicas(text: &str) -> Result<u8, String> {
     match text.parse() {
         Ok(count @ (1 | 3 | 5)) => Ok(count),
-        _ => Err("accepted are 1, 3 and 5".to_owned()),
+        _ => Err("must be 1, 3 or 5".to_owned()),
     }
 }
 
@@ -335,10 +335,7 @@ fn skew(text: &str) -> Result<f64, String> {
         // As the load generator takes it.
         _ if text == "uniform" => Ok(0.0),
         Ok(exponent) if (0.0..=5.0).contains(&exponent) => Ok(exponent),
-        _ => {
-            Err("accepted are uniform and an exponent from 0, which is the same, to 5; 0.99 is usual"
-                .to_owned())
-        }
+        _ => Err("must be uniform, or an exponent from 0 to 5; 0.99 is usual".to_owned()),
     }
 }
 

@@ -36,8 +36,8 @@ impl fmt::Display for LoggingError {
         match self {
             LoggingError::Variable { found, error } => write!(
                 f,
-                "{LEVEL_VARIABLE}: found \"{found}\" ({error}), accepted are levels such as \
-                 \"info,assize::reactor=debug\""
+                "{LEVEL_VARIABLE} must be levels such as \"info,assize::reactor=debug\", \
+                 not \"{found}\" ({error})"
             ),
             LoggingError::Twice(error) => write!(f, "messages are set up already: {error}"),
         }

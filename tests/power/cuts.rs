@@ -272,7 +272,7 @@ impl Cut {
 
 fn runs() -> usize {
     match std::env::var(RUNS) {
-        Ok(text) => text.parse().unwrap_or_else(|_| panic!("{RUNS} is {text:?}; accepted is a number")),
+        Ok(text) => text.parse().unwrap_or_else(|_| panic!("{RUNS} is {text:?}; expected a number")),
         Err(_) => 1,
     }
 }

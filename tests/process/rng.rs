@@ -7,7 +7,7 @@ impl Rng {
     /// From the environment variable `ASSIZE_PROCESS_SEED`, or drawn and printed: a failed test shows it.
     pub(crate) fn announced(what: &str) -> Rng {
         let seed = match std::env::var(SEED) {
-            Ok(text) => text.parse().unwrap_or_else(|_| panic!("{SEED} is {text:?}; accepted is a number")),
+            Ok(text) => text.parse().unwrap_or_else(|_| panic!("{SEED} is {text:?}; expected a number")),
             Err(_) => getrandom::u64().expect("the system's random numbers"),
         };
         println!("{what}: {SEED}={seed} makes the same choices again");

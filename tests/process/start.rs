@@ -115,7 +115,7 @@ fn what_no_start_could_serve_is_not_formatted() {
     let site = Site::new(Settings::small());
     for option in ["--warden-capacity", "--entity-capacity"] {
         let output = site.run("format", &[option, "2147483647"]);
-        refused(&output, 2, &[&option[2..], "found 2147483647", "accepted is 1 to 2147"]);
+        refused(&output, 2, &[&option[2..], "must be 1 to 2147", "not 2147483647"]);
     }
     site.format(&[]);
     site.start().stop();

@@ -1,12 +1,6 @@
 //! What is excused from the style, each with what it may have. These lists may only become shorter, except that a
 //! file which must call the kernel may join `UNSAFE_FILES`.
 
-/// Files over the limit of lines, and what they may have.
-pub(crate) const LONG_FILES: &[(&str, usize)] = &[];
-
-/// Functions over the limit of lines, and what they may have.
-pub(crate) const LONG_FUNCTIONS: &[(&str, usize)] = &[];
-
 /// Files with unsafe code: system calls that no safe crate offers.
 pub(crate) const UNSAFE_FILES: &[&str] = &[
     "bench/src/echo/ring.rs",

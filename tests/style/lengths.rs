@@ -1,6 +1,5 @@
 //! How wide lines, and how long functions and files may be.
 
-use crate::allowances::{LONG_FILES, LONG_FUNCTIONS};
 use crate::tree::Source;
 use crate::{report, tree};
 
@@ -9,8 +8,6 @@ const COMMENT_CHARACTERS_MAX: usize = 120;
 const CODE_CHARACTERS_MAX: usize = 140;
 const FILE_LINES_MAX: usize = 1000;
 const FUNCTION_LINES_MAX: usize = 100;
-/// How far a file may shrink below its allowance before the allowance must follow.
-const SLACK_LINES: usize = 30;
 
 #[test]
 fn lines_are_not_too_wide() {
@@ -24,7 +21,7 @@ fn lines_are_not_too_wide() {
             };
             if characters > accepted {
                 findings.push(format!(
-                    "{}:{}: {characters} characters; accepted are {accepted}",
+                    "{}:{}: {characters} characters; expected {accepted}",
                     source.path,
                     number + 1
                 ));
@@ -35,47 +32,21 @@ fn lines_are_not_too_wide() {
 }
 
 #[test]
-fn files_are_short_or_on_a_list_that_only_shrinks() {
+fn files_are_short() {
     let lengths: Vec<_> =
         tree::files(".rs").iter().map(|source| (source.path.clone(), source.text.lines().count())).collect();
-    report(ratchet(&lengths, LONG_FILES, FILE_LINES_MAX, "LONG_FILES"));
+    report(too_long(&lengths, FILE_LINES_MAX));
 }
 
 #[test]
-fn functions_are_short_or_on_a_list_that_only_shrinks() {
+fn functions_are_short() {
     let lengths: Vec<_> = tree::files(".rs").iter().flat_map(functions).collect();
-    report(ratchet(&lengths, LONG_FUNCTIONS, FUNCTION_LINES_MAX, "LONG_FUNCTIONS"));
+    report(too_long(&lengths, FUNCTION_LINES_MAX));
 }
 
-/// Compares lengths with the limit, or with the allowance of those that have one.
-fn ratchet(
-    lengths: &[(String, usize)],
-    allowances: &[(&str, usize)],
-    limit: usize,
-    list: &str,
-) -> Vec<String> {
-    let mut findings = Vec::new();
-    for (name, lines) in lengths {
-        let allowed =
-            allowances.iter().find(|(known, _)| known == name).map_or(limit, |(_, allowed)| *allowed);
-        if *lines > allowed {
-            findings.push(format!("{name}: {lines} lines; accepted are {allowed}: split it by concept"));
-        }
-    }
-    for (name, allowed) in allowances {
-        let lines = lengths.iter().filter(|(known, _)| known == name).map(|(_, lines)| *lines).max();
-        match lines {
-            None => findings.push(format!("{name}: gone; remove it from {list}")),
-            Some(lines) if lines <= limit => {
-                findings.push(format!("{name}: {lines} lines; remove it from {list}"))
-            }
-            Some(lines) if lines + SLACK_LINES < *allowed => {
-                findings.push(format!("{name}: {lines} lines; lower its {allowed} in {list}"));
-            }
-            Some(_) => {}
-        }
-    }
-    findings
+fn too_long(lengths: &[(String, usize)], limit: usize) -> Vec<String> {
+    let long = lengths.iter().filter(|(_, lines)| *lines > limit);
+    long.map(|(name, lines)| format!("{name}: {lines} lines, at most {limit}: split it by concept")).collect()
 }
 
 /// Each function's `path::name` and its lines. rustfmt puts the closing brace under the first letter of the item.

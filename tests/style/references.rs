@@ -357,5 +357,5 @@ fn tables_and_bounds_are_read() {
     assert_eq!(read, [("a", vec![vec!["`x`", "1KiB to 2KiB, or so"]]), ("c", vec![])]);
     let bounds = bounds(read[0].1[0][1]).expect("bounds");
     assert_eq!((bounds.least, bounds.most, bounds.beyond().len()), (1024, 2048, 2));
-    assert!(bounds.are_in("accepted is 1024 to 2048 bytes") && !bounds.are_in("1024 to 2047"));
+    assert!(bounds.are_in("expected 1024 to 2048 bytes") && !bounds.are_in("1024 to 2047"));
 }

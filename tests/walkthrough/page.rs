@@ -39,7 +39,7 @@ pub(crate) fn steps(page: &str) -> Vec<Step> {
                 Some(Step::Interrupt { output }) => *output = Some(text),
                 _ => {}
             },
-            other => panic!("a block of '{other}': accepted are rust, toml, sh and text"),
+            other => panic!("a block of '{other}': expected rust, toml, sh or text"),
         }
         prose.clear();
     }

@@ -233,8 +233,8 @@ fn a_bad_line_is_refused_with_its_number_before_anything_is_sent() {
         (format!("{{\"at_ms\": 6, {event}}}"), "\"domain\" is missing"),
         (format!("{{\"at_ms\": 6, \"domain\": \"inventory\", {event}, \"note\": 1}}"), "the member \"note\" is not known here"),
         (format!("{{\"at_ms\": 6, \"at_ms\": 7, \"domain\": \"inventory\", {event}}}"), "the member 'at_ms' is there twice"),
-        (format!("{{\"at_ms\": -1, \"domain\": \"inventory\", {event}}}"), "\"at_ms\" is \"-1\"; accepted are 0 to"),
-        (format!("{{\"at_ms\": \"now\", \"domain\": \"inventory\", {event}}}"), "accepted are 0 to"),
+        (format!("{{\"at_ms\": -1, \"domain\": \"inventory\", {event}}}"), "\"at_ms\" is \"-1\"; expected 0 to"),
+        (format!("{{\"at_ms\": \"now\", \"domain\": \"inventory\", {event}}}"), "expected 0 to"),
         (format!("{{\"at_ms\": 4, \"domain\": \"inventory\", {event}}}"), "before that of line 1: sort the lines"),
         (format!("{{\"at_ms\": 6, \"key\": \"\", \"domain\": \"inventory\", {event}}}"), "\"key\" is empty"),
         (format!("{{\"at_ms\": 6, \"domain\": \"stocks\", {event}}}"), "there are: inventory (1), telemetry (2)"),
@@ -246,7 +246,7 @@ fn a_bad_line_is_refused_with_its_number_before_anything_is_sent() {
             "{\"at_ms\": 6, \"domain\": \"inventory\", \"event\": {\"adjust\": {\"item\": \"item:1:1\", \"item\": \"item:1:2\"}}}".into(),
             "the member 'item' is there twice",
         ),
-        (format!("{{\"at_ms\": 6, \"domain\": \"inventory\", {event}, \"expect\": \"done\"}}"), "accepted are applied"),
+        (format!("{{\"at_ms\": 6, \"domain\": \"inventory\", {event}, \"expect\": \"done\"}}"), "expected applied"),
         (format!("{{\"at_ms\": 6, \"domain\": \"inventory\", {event}, \"reason\": 1}}"), "no \"expect\""),
     ];
     let model = Model::start(1, Faults::default());
@@ -310,9 +310,9 @@ fn in_no_order_everything_is_sent_when_it_is_due() {
 fn a_plan_that_cannot_be_is_refused_with_what_is_accepted() {
     for (options, words) in [
         (["--speed", "fast"], "'max'"),
-        (["--batch", "0"], "accepted: 1 to 8190"),
-        (["--connections", "0"], "accepted: 1 to 65535"),
-        (["--drain", "-1"], "accepted: seconds"),
+        (["--batch", "0"], "expected 1 to 8190"),
+        (["--connections", "0"], "expected 1 to 65535"),
+        (["--drain", "-1"], "expected seconds"),
         (["--order", "any"], "entities"),
     ] {
         let [option, value] = options;

@@ -348,7 +348,7 @@ fn event(domains: &DomainRegistry, body: &EventBody) -> Result<NewEvent, Problem
 fn deadline_of(body: &EventBody) -> Result<Option<StreamTime>, Problem> {
     let Some(text) = &body.deadline else { return Ok(body.deadline_ns.map(StreamTime)) };
     let accepted =
-        "accepted is a time in UTC such as 2026-11-27T13:34:46.506360621Z, and no other `deadline_ns`";
+        "expected a time in UTC such as 2026-11-27T13:34:46.506360621Z, and no other `deadline_ns`";
     let deadline = moment::from_text(text).filter(|ns| body.deadline_ns.is_none_or(|other| other == *ns));
     match deadline {
         Some(ns) => Ok(Some(StreamTime(ns))),

@@ -51,7 +51,7 @@ pub(crate) fn entity_of(domains: &DomainRegistry, domain: DomainId, text: &str) 
     let id = || u128::from_str_radix(text, 16).ok().filter(|_| digits).map(EntityId);
     let problem = match domains.notation(domain).map(|notation| notation.entity_from_text(text)) {
         Some(Ok(entity)) => return Ok(entity),
-        Some(Err(error)) => format!("{error}; accepted as well is an id of 1 to 32 hexadecimal digits"),
+        Some(Err(error)) => format!("{error}; or give an id of 1 to 32 hexadecimal digits"),
         None => format!("{text:?} is not an entity's id: 1 to 32 hexadecimal digits"),
     };
     id().ok_or_else(|| Problem::malformed(problem))

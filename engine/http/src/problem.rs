@@ -56,7 +56,7 @@ impl Problem {
     /// Nothing is at this path.
     #[must_use]
     pub(crate) fn no_such_path(path: &str) -> Problem {
-        Problem::new(404, "No such path", format!("nothing is at {path}; /v1/openapi.json has what is"))
+        Problem::new(404, "No such path", format!("no route {path}; see /v1/openapi.json"))
     }
 
     /// The path is there, and this cannot be done with it.

@@ -165,7 +165,7 @@ impl fmt::Display for AgreedError {
             ),
             AgreedError::DomainName { id } => write!(f, "the name of domain {id} is not UTF-8"),
             AgreedError::Value { name, found, accepted } => {
-                write!(f, "{name}: found {found}, accepted is {accepted}")
+                write!(f, "{name} must be {accepted}, not {found}")
             }
         }
     }
@@ -399,14 +399,14 @@ impl Agreed {
         for pair in self.domains.windows(2) {
             if pair[0].id >= pair[1].id {
                 let found = format!("{} before {}", pair[0].id, pair[1].id);
-                return Err(refused("domains", found, "each domain once, ascending by id"));
+                return Err(refused("domains", found, "listed once each, ascending by id"));
             }
         }
         for domain in &self.domains {
             let plain = domain.name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_');
             if domain.name.is_empty() || domain.name.len() > 64 || !plain {
                 let found = format!("\"{}\"", domain.name);
-                return Err(refused("domains", found, "names of 1 to 64 letters, digits, - and _"));
+                return Err(refused("domains", found, "named with 1 to 64 letters, digits, - and _"));
             }
         }
         Ok(())

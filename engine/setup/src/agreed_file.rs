@@ -150,10 +150,10 @@ impl fmt::Display for AgreedFileError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             AgreedFileError::Json(error) => {
-                write!(f, "{error}; accepted is what `assizectl agreed --json` writes")
+                write!(f, "{error}; expected what `assizectl agreed --json` writes")
             }
             AgreedFileError::Hex { member, found } => {
-                write!(f, "{member}: found \"{found}\", accepted are hexadecimal digits")
+                write!(f, "{member} must be hexadecimal digits, not \"{found}\"")
             }
             AgreedFileError::Agreed(error) => error.fmt(f),
             AgreedFileError::Changed { written, found } => write!(

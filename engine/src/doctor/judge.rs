@@ -191,7 +191,7 @@ fn memlock(facts: &HostFacts, needs: &Needs) -> Finding {
     let finding = good("memlock", facts.memlock.soft.map_or("unlimited".to_owned(), show_bytes));
     let least = MEMLOCK_MIN_BYTES * needs.threads.max(1);
     if !facts.memlock.allows(least) {
-        let wrong = format!("{} threads lock {} at start", needs.threads, show_bytes(least));
+        let wrong = format!("the replica locks {} at start", show_bytes(least));
         finding.fatal(wrong, MEND)
     } else {
         finding

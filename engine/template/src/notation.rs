@@ -35,7 +35,7 @@ impl Notation for Vouchers {
 
     fn entity_from_text(&self, text: &str) -> Result<EntityId, NotationError> {
         let Some(number) = text.strip_prefix("voucher:") else {
-            return Err(NotationError::new("not a voucher; accepted is voucher:NUMBER, such as voucher:7"));
+            return Err(NotationError::new("not a voucher; expected voucher:NUMBER, such as voucher:7"));
         };
         number_from_text(number).map(EntityId).map_err(|error| error.within("number"))
     }

@@ -211,7 +211,7 @@ impl fmt::Display for FrameError {
             }
             FrameError::BadLength { bytes } => write!(
                 f,
-                "a payload of {bytes} bytes; accepted are multiples of 16 up to {FRAME_PAYLOAD_BYTES_MAX}"
+                "a payload of {bytes} bytes; expected multiples of 16 up to {FRAME_PAYLOAD_BYTES_MAX}"
             ),
             FrameError::UnknownKind { found } => write!(f, "frame kind {found} is unknown; kinds are 1 to 9"),
             FrameError::BadChecksum { named, found } => {

@@ -279,7 +279,7 @@ impl fmt::Display for RegistryError {
             }
             RegistryError::BadName { name } => write!(
                 f,
-                "'{name}' is not a domain's name; accepted are lower-case letters, digits, - and _, the first a letter"
+                "'{name}' is not a domain's name; expected lower-case letters, digits, - and _, the first a letter"
             ),
             RegistryError::VersionTwice { domain, version } => {
                 write!(f, "version {version} of domain '{domain}' is registered twice")

@@ -21,7 +21,7 @@ use crate::rng::Rng;
 /// Events that a scenario sends if nothing else is asked for by `ASSIZE_PROCESS_EVENTS`.
 pub(crate) fn events(default: u64) -> u64 {
     match std::env::var(EVENTS) {
-        Ok(text) => text.parse().unwrap_or_else(|_| panic!("{EVENTS} is {text:?}; accepted is a number")),
+        Ok(text) => text.parse().unwrap_or_else(|_| panic!("{EVENTS} is {text:?}; expected a number")),
         Err(_) => default,
     }
 }

@@ -127,7 +127,7 @@ impl fmt::Display for ClientError {
         match self {
             ClientError::Address { address, source } => write!(
                 f,
-                "address '{address}' cannot be used: {source}; accepted are host:port, the host a name or an address"
+                "address '{address}' cannot be used: {source}; expected host:port, the host a name or an address"
             ),
             ClientError::NotConnected { waited, last } => write!(
                 f,

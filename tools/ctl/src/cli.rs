@@ -370,7 +370,7 @@ pub struct RejoinCommand {
     #[arg(long, value_name = "FILE")]
     pub identity: Option<String>,
 
-    /// Then wait until it was started, has its vote, and stands where the others do
+    /// Then wait until the replica votes and has caught up
     #[arg(long, requires = "http")]
     pub watch: bool,
 }
@@ -475,19 +475,19 @@ pub struct CompletionsCommand {
 fn cluster_id(text: &str) -> Result<u128, String> {
     let digits = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     let id = digits.then(|| u128::from_str_radix(text, 16).ok()).flatten();
-    id.ok_or_else(|| "accepted are 32 hexadecimal digits".to_owned())
+    id.ok_or_else(|| "expected 32 hexadecimal digits".to_owned())
 }
 
 fn replica(text: &str) -> Result<u8, String> {
-    text.parse().map_err(|_| "accepted is a replica's number, such as 2".to_owned())
+    text.parse().map_err(|_| "expected a replica's number, such as 2".to_owned())
 }
 
 fn slot(text: &str) -> Result<u64, String> {
-    text.parse().map_err(|_| "accepted is the number of a slot, such as 4711".to_owned())
+    text.parse().map_err(|_| "expected the number of a slot, such as 4711".to_owned())
 }
 
 fn seconds(text: &str) -> Result<Duration, String> {
-    let accepted = || "accepted are seconds from 0.1 to 86400".to_owned();
+    let accepted = || "expected seconds from 0.1 to 86400".to_owned();
     let seconds: f64 = text.parse().map_err(|_| accepted())?;
     if (0.1..=86_400.0).contains(&seconds) { Ok(Duration::from_secs_f64(seconds)) } else { Err(accepted()) }
 }
@@ -507,11 +507,11 @@ mod tests {
     fn what_is_no_number_is_answered_with_what_is_accepted() {
         let refused = |arguments: &[&str]| Cli::try_parse_from(arguments).expect_err("refused").to_string();
         let said = refused(&["assizectl", "transfer-leadership", "--to", "x"]);
-        assert!(said.contains("accepted is a replica's number"), "{said}");
+        assert!(said.contains("expected a replica's number"), "{said}");
         let said = refused(&["assizectl", "replay", "--data", "d", "--to", "x"]);
-        assert!(said.contains("accepted is the number of a slot"), "{said}");
+        assert!(said.contains("expected the number of a slot"), "{said}");
         let said = refused(&["assizectl", "status", "--timeout", "x"]);
-        assert!(said.contains("accepted are seconds"), "{said}");
+        assert!(said.contains("expected seconds"), "{said}");
     }
 
     #[test]

@@ -23,7 +23,7 @@ use crate::backup::BackupError;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Exit {
-    /// Done, and what was asked is so.
+    /// Success.
     Success = 0,
     /// Something failed that has no code of its own; the message says what.
     Internal = 1,
@@ -31,7 +31,7 @@ pub enum Exit {
     Usage = 2,
     /// The data directory is refused: not formatted, formatted already, in use, or corrupted.
     DataDirectory = 4,
-    /// No replica answered, or none that could, or not all of whom it depends on.
+    /// A required replica did not answer.
     Unanswered = 10,
     /// The answer is no: an event was rejected, an entity is absent, a replica is not ready, leadership stays where it
     /// is, a replica is not gone, a log is damaged.
@@ -53,11 +53,11 @@ impl From<Exit> for ExitCode {
 /// The codes as `assizectl --help` lists them.
 pub const TABLE: &str = "\
 Exit codes:
-   0  done, and what was asked is so
+   0  success
    1  something else failed; the message says what
    2  command line, a file it names, or what was given to be submitted is wrong; the message says what is accepted
    4  data directory refused: not formatted, formatted already, in use, or corrupted
-  10  no replica answered, or none that could, or not all that it depends on; the message says what each said
+  10  a required replica did not answer; the message says what each said
   11  the answer is no: an event rejected, an entity absent, a replica not ready or not gone, leadership kept, a log damaged";
 
 /// Why a command has no answer.
@@ -216,7 +216,7 @@ impl fmt::Display for Ended {
             Ended::Recovery(error) => error.fmt(f),
             Ended::Retrace(error) => error.fmt(f),
             Ended::SlotNotKept { asked, first, last } => {
-                write!(f, "slot {asked} is not there: accepted are {first}, the checkpoint's, to {last}")
+                write!(f, "slot {asked} is not there: expected {first}, the checkpoint's, to {last}")
             }
             Ended::Unreadable(why) => {
                 write!(f, "what was whole is not any more: {why}. Check the disk (dmesg, SMART)")

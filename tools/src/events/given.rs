@@ -49,7 +49,7 @@ impl GivenEvent {
     pub(super) fn of(line: u64, mut members: Map<String, Value>) -> Result<GivenEvent, String> {
         if let Some(unknown) = members.keys().find(|name| !EVENT_MEMBERS.contains(&name.as_str())) {
             let accepted = EVENT_MEMBERS.join(", ");
-            return Err(format!("the member {} is not known here; accepted are {accepted}", shown(unknown)));
+            return Err(format!("the member {} is not known here; expected {accepted}", shown(unknown)));
         }
         // `null` says nothing, as in what is sent by HTTP.
         let mut take = |name: &str| members.remove(name).filter(|value| !value.is_null());
@@ -138,16 +138,14 @@ pub(super) fn text(name: &str, value: Option<Value>) -> Result<Option<String>, S
     match value {
         None => Ok(None),
         Some(Value::String(text)) => Ok(Some(text)),
-        Some(other) => {
-            Err(format!("\"{name}\" is {}; accepted is a text in quotes", shown(&other.to_string())))
-        }
+        Some(other) => Err(format!("\"{name}\" is {}; expected a text in quotes", shown(&other.to_string()))),
     }
 }
 
 pub(super) fn at_ms(value: Value) -> Result<f64, String> {
     let number = value.as_f64().or_else(|| value.as_str()?.trim().parse().ok());
     number.filter(|number| (0.0..=AT_MS_MAX).contains(number)).ok_or_else(|| {
-        format!("\"at_ms\" is {}; accepted are 0 to {AT_MS_MAX} milliseconds", shown(&value.to_string()))
+        format!("\"at_ms\" is {}; expected 0 to {AT_MS_MAX} milliseconds", shown(&value.to_string()))
     })
 }
 
@@ -189,12 +187,12 @@ mod tests {
             (json!({"domain": 1, "event": {}, "payload": ""}), "it has either \"event\", or"),
             (
                 json!({"domain": 1, "event": {}, "kye": 1}),
-                "the member \"kye\" is not known here; accepted are at_ms",
+                "the member \"kye\" is not known here; expected at_ms",
             ),
             (json!({"domain": [], "event": {}}), "\"domain\": [] is not a whole number"),
-            (json!({"domain": 1, "event": {}, "key": 7}), "\"key\" is \"7\"; accepted is a text in quotes"),
+            (json!({"domain": 1, "event": {}, "key": 7}), "\"key\" is \"7\"; expected a text in quotes"),
             (json!({"domain": 1, "event": {}, "key": ""}), "\"key\" is empty"),
-            (json!({"domain": 1, "event": {}, "at_ms": -1}), "\"at_ms\" is \"-1\"; accepted are 0 to"),
+            (json!({"domain": 1, "event": {}, "at_ms": -1}), "\"at_ms\" is \"-1\"; expected 0 to"),
         ] {
             let said = given(value.clone()).expect_err("refused");
             assert!(said.starts_with(words), "{value}: {said}");

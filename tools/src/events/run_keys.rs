@@ -32,7 +32,7 @@ impl Run {
     /// What is accepted.
     pub fn named(name: &str) -> Result<Run, String> {
         match name.trim().is_empty() {
-            true => Err("accepted is any text but an empty one".to_owned()),
+            true => Err("expected any text but an empty one".to_owned()),
             false => Ok(Run { name: name.to_owned(), drawn: false, routed: routing_in(name) }),
         }
     }

@@ -88,12 +88,12 @@ impl Setting {
 
 fn row_event(text: &str) -> Result<RowEvent, String> {
     let parts = text.split_once('/').filter(|(domain, event)| !domain.is_empty() && !event.is_empty());
-    let (domain, event) = parts.ok_or("accepted is DOMAIN/EVENT, such as inventory/adjust")?;
+    let (domain, event) = parts.ok_or("expected DOMAIN/EVENT, such as inventory/adjust")?;
     Ok(RowEvent { domain: domain.to_owned(), event: event.to_owned() })
 }
 
 fn setting(text: &str) -> Result<Setting, String> {
-    let accepted = "accepted is MEMBER=TEXT, such as delta={Quantity} or item=sku:1:{SKU}";
+    let accepted = "expected MEMBER=TEXT, such as delta={Quantity} or item=sku:1:{SKU}";
     let (member, mut rest) = text.split_once('=').filter(|(member, _)| !member.is_empty()).ok_or(accepted)?;
     let mut parts = Vec::new();
     while let Some((before, column)) = rest.split_once('{') {

@@ -169,10 +169,10 @@ fn address(text: &str) -> Result<String, String> {
     let port = text.rsplit_once(':').filter(|(host, _)| !host.is_empty());
     match port.map(|(_, port)| port.parse::<u16>()) {
         Some(Ok(_)) => Ok(text.to_owned()),
-        _ => Err(
-            "accepted is HOST:PORT, such as localhost:7400, or a command that --help lists, before all else"
-                .to_owned(),
-        ),
+        _ => {
+            Err("expected HOST:PORT, such as localhost:7400, or a command that --help lists, before all else"
+                .to_owned())
+        }
     }
 }
 

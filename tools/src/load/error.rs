@@ -18,7 +18,7 @@ pub struct PlanError {
 
 impl fmt::Display for PlanError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "--{} {} cannot be; accepted: {}", self.what, self.found, self.accepted)
+        write!(f, "--{} cannot be {}; expected {}", self.what, self.found, self.accepted)
     }
 }
 

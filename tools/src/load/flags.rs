@@ -145,7 +145,7 @@ fn parse_rate(text: &str) -> Result<Rate, String> {
         "max" => Ok(Rate::Max),
         _ => parse_count(text)
             .map(Rate::PerSecond)
-            .ok_or_else(|| "accepted are 'max' or events a second, such as 10000, 10k or 1.5M".into()),
+            .ok_or_else(|| "expected 'max' or events a second, such as 10000, 10k or 1.5M".into()),
     }
 }
 
@@ -162,7 +162,7 @@ fn parse_count(text: &str) -> Option<f64> {
 fn parse_skew(text: &str) -> Result<Skew, String> {
     match text {
         "uniform" => Ok(Skew::Uniform),
-        _ => text.parse().map(Skew::Zipf).map_err(|_| "accepted are 'uniform' or a theta, as 0.99".into()),
+        _ => text.parse().map(Skew::Zipf).map_err(|_| "expected 'uniform' or a theta, as 0.99".into()),
     }
 }
 
@@ -204,13 +204,13 @@ mod tests {
     #[test]
     fn bad_flags_say_what_is_accepted() {
         for (line, words) in [
-            ("--rate fast", "accepted are 'max'"),
-            ("--rate 0", "accepted: 'max'"),
-            ("--skew=-3", "accepted: 'uniform'"),
-            ("--batch 9000", "accepted: 1 to 8190"),
+            ("--rate fast", "expected 'max'"),
+            ("--rate 0", "expected 'max'"),
+            ("--skew=-3", "expected 'uniform'"),
+            ("--batch 9000", "expected 1 to 8190"),
             ("--mix all", "possible values"),
-            ("--seconds=-1", "accepted: seconds"),
-            ("--seconds 0", "accepted: above 0"),
+            ("--seconds=-1", "expected seconds"),
+            ("--seconds 0", "expected above 0"),
         ] {
             let error = plan(line).unwrap_err();
             assert!(error.contains(words), "{line}: {error}");

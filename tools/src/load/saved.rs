@@ -151,11 +151,11 @@ impl fmt::Display for SavedReportError {
                  wait for the run's end, or run it again"
             ),
             NoReport::NotJson(error) => {
-                write!(f, "it is not one JSON document: {error}; accepted is what --json writes")
+                write!(f, "it is not one JSON document: {error}; expected what --json writes")
             }
             NoReport::NotOne => write!(
                 f,
-                "it is no report, since it has no \"schema\": \"{SCHEMA}\"; accepted is what --json writes"
+                "it is no report, since it has no \"schema\": \"{SCHEMA}\"; expected what --json writes"
             ),
             NoReport::OtherVersion { found } => write!(
                 f,

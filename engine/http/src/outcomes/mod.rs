@@ -58,8 +58,7 @@ pub(crate) struct OutcomesQuery {
 impl OutcomesQuery {
     fn limit(&self) -> Result<u64, Problem> {
         self.limit.as_ref().map_or(Ok(u64::MAX), |limit| {
-            let problem =
-                || Problem::malformed(format!("limit is {limit:?}; accepted is a number of outcomes"));
+            let problem = || Problem::malformed(format!("limit is {limit:?}; expected a number of outcomes"));
             limit.parse().map_err(|_| problem())
         })
     }
@@ -69,7 +68,7 @@ impl OutcomesQuery {
             None | Some("true") => Ok(true),
             Some("false") => Ok(false),
             Some(other) => {
-                Err(Problem::malformed(format!("follow is {other:?}; accepted are `true` and `false`")))
+                Err(Problem::malformed(format!("follow is {other:?}; expected `true` or `false`")))
             }
         }
     }
@@ -175,7 +174,7 @@ fn from(query: &OutcomesQuery, headers: &HeaderMap) -> Result<Begin, Problem> {
         "oldest" => Ok(Begin::Oldest),
         text => text.parse().map(Begin::After).map_err(|NoPosition| {
             Problem::malformed(format!(
-                "{what} is {text:?}; accepted are a position as an outcome has it (SLOT.SHARD.INDEX), a SLOT, `oldest` and \
+                "{what} is {text:?}; expected a position as an outcome has it (SLOT.SHARD.INDEX), a SLOT, `oldest` or \
                  `now`"
             ))
         }),

@@ -124,7 +124,7 @@ fn capacities_that_no_shard_can_be_built_with_are_refused() {
     assert_eq!((keys(2_147_418_126), entities(2_147_483_646)), (Ok(()), Ok(())));
     for beyond in [keys(2_147_418_127), keys(1 << 32), entities((1 << 31) - 1), entities(1 << 31)] {
         let refused = beyond.unwrap_err().to_string();
-        assert!(refused.contains("accepted is 1 to 2147"), "{refused}");
+        assert!(refused.contains("must be 1 to 2147"), "{refused}");
     }
 }
 

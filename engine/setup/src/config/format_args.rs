@@ -177,13 +177,11 @@ fn draw_u128() -> Result<u128, getrandom::Error> {
 }
 
 fn hex_u128(text: &str) -> Result<u128, String> {
-    u128::from_str_radix(text, 16)
-        .map_err(|error| format!("{error}; accepted are up to 32 hexadecimal digits"))
+    u128::from_str_radix(text, 16).map_err(|error| format!("{error}; expected up to 32 hexadecimal digits"))
 }
 
 fn hex_u64(text: &str) -> Result<u64, String> {
-    u64::from_str_radix(text, 16)
-        .map_err(|error| format!("{error}; accepted are up to 16 hexadecimal digits"))
+    u64::from_str_radix(text, 16).map_err(|error| format!("{error}; expected up to 16 hexadecimal digits"))
 }
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ pub struct UnitError {
 
 impl fmt::Display for UnitError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "found \"{}\", accepted is {}", self.found, self.accepted)
+        write!(f, "must be {}, not \"{}\"", self.accepted, self.found)
     }
 }
 

@@ -71,7 +71,7 @@ impl fmt::Display for MessageError {
         match self {
             MessageError::Truncated => f.write_str("the payload's length is not that of what it names"),
             MessageError::BadCount { found, max } => {
-                write!(f, "a count or length of {found}; accepted are 1 to {max}")
+                write!(f, "a count or length of {found}; expected 1 to {max}")
             }
             MessageError::UnknownStatus { found } => write!(f, "status {found} is unknown"),
             MessageError::UnknownCode { found } => write!(f, "refusal {found} is unknown"),

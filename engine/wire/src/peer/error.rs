@@ -50,7 +50,7 @@ impl fmt::Display for PeerMessageError {
                 write!(f, "the {bytes} bytes of a {kind:?} are not as many as what it names")
             }
             PeerMessageError::BadCount { found, max } => {
-                write!(f, "a count of {found}; accepted are up to {max}")
+                write!(f, "a count of {found}; expected up to {max}")
             }
             PeerMessageError::BadValue { field, found } => {
                 write!(f, "{found} in '{field}' stands for nothing")

@@ -183,12 +183,12 @@ impl<'a> Members<'a> {
         let names = accepted.join(", ");
         let Value::Object(members) = json else {
             return Err(NotationError::new(format!(
-                "{} is not an object; accepted is one with the members {names}",
+                "{} is not an object; expected one with the members {names}",
                 shown(json)
             )));
         };
         if let Some(unknown) = members.keys().find(|name| !accepted.contains(&name.as_str())) {
-            let detail = format!("the member '{unknown}' is not known here; accepted are {names}");
+            let detail = format!("the member '{unknown}' is not known here; expected {names}");
             return Err(NotationError::new(detail));
         }
         if let Some(missing) = accepted.iter().find(|name| !members.contains_key(**name)) {
@@ -243,12 +243,12 @@ pub fn only_member<'a>(json: &'a Value, accepted: &[&str]) -> Result<(&'a str, &
     let members = json.as_object().filter(|members| members.len() == 1);
     let Some((name, value)) = members.and_then(|members| members.iter().next()) else {
         let names = accepted.join(", ");
-        let detail = format!("{} is not an object with one member; accepted is one of {names}", shown(json));
+        let detail = format!("{} is not an object with one member; expected one of {names}", shown(json));
         return Err(NotationError::new(detail));
     };
     if !accepted.contains(&name.as_str()) {
         let names = accepted.join(", ");
-        return Err(NotationError::new(format!("'{name}' is not known here; accepted is one of {names}")));
+        return Err(NotationError::new(format!("'{name}' is not known here; expected one of {names}")));
     }
     Ok((name, value))
 }
@@ -441,18 +441,18 @@ mod tests {
         let found =
             |json: &Value| Members::of(json, &["item", "delta"]).map(|_| ()).map_err(|e| e.to_string());
         assert_eq!(found(&json!({"item": 1, "delta": 2})), Ok(()));
-        let unknown = "the member 'itm' is not known here; accepted are item, delta";
+        let unknown = "the member 'itm' is not known here; expected item, delta";
         assert_eq!(found(&json!({"itm": 1, "delta": 2})), Err(unknown.to_owned()));
         let missing = "the member 'delta' is missing; there must be item, delta";
         assert_eq!(found(&json!({"item": 1})), Err(missing.to_owned()));
-        let other = "[1] is not an object; accepted is one with the members item, delta";
+        let other = "[1] is not an object; expected one with the members item, delta";
         assert_eq!(found(&json!([1])), Err(other.to_owned()));
 
         let one = json!({"b": 5});
         assert_eq!(only_member(&one, &["a", "b"]).unwrap(), ("b", &json!(5)));
-        let not_one = "{} is not an object with one member; accepted is one of a, b";
+        let not_one = "{} is not an object with one member; expected one of a, b";
         assert_eq!(only_member(&json!({}), &["a", "b"]).unwrap_err().to_string(), not_one);
-        let not_known = "'c' is not known here; accepted is one of a, b";
+        let not_known = "'c' is not known here; expected one of a, b";
         assert_eq!(only_member(&json!({"c": 1}), &["a", "b"]).unwrap_err().to_string(), not_known);
     }
 

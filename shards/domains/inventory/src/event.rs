@@ -103,7 +103,7 @@ impl<'a> InventoryEvent<'a> {
             InventoryEvent::TransferLines { lines } => {
                 assert!(
                     (1..=LINES_MAX).contains(&lines.len()),
-                    "a transfer of {} lines; accepted are 1 to {LINES_MAX}",
+                    "a transfer of {} lines; expected 1 to {LINES_MAX}",
                     lines.len()
                 );
                 out.extend_from_slice(head(TRANSFER_LINES, lines.len() as u16, 0).as_bytes());

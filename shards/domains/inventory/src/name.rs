@@ -35,7 +35,7 @@ impl<'a> Named<'a> {
                 .map_err(|error| with_advice(&error, "hold", number)),
             Some(("id", both)) if let Some(named) = Named::mismatched(both) => Ok(named),
             _ => Err(NotationError::new(format!(
-                "'{}' names no entity of the inventory; accepted are {ITEM_FORM} and {RESERVATION_FORM}",
+                "'{}' names no entity of the inventory; expected {ITEM_FORM} or {RESERVATION_FORM}",
                 shortened(text)
             ))),
         }

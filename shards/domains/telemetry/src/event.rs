@@ -99,7 +99,7 @@ impl<'a> TelemetryEvent<'a> {
             TelemetryEvent::Report { lines } => {
                 assert!(
                     (1..=LINES_MAX).contains(&lines.len()),
-                    "a report of {} lines; accepted are 1 to {LINES_MAX}",
+                    "a report of {} lines; expected 1 to {LINES_MAX}",
                     lines.len()
                 );
                 push_head(out, REPORT, lines.len() as u16, 0);

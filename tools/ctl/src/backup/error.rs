@@ -218,7 +218,7 @@ impl fmt::Display for BackupError {
                 above.display()
             ),
             BackupError::NoSuchReplica { asked, replicas } => {
-                write!(f, "there is no replica {asked} of {replicas}: accepted are 0 to {}", replicas - 1)
+                write!(f, "there is no replica {asked} of {replicas}: expected 0 to {}", replicas - 1)
             }
             BackupError::SameCluster(cluster) => write!(
                 f,

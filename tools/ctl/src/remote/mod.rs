@@ -76,7 +76,7 @@ impl Cluster {
     pub(crate) fn at(at: &Where) -> Result<Cluster, Ended> {
         if let Some(address) = at.http.iter().find(|address| !is_address(address)) {
             return Err(Ended::Usage(format!(
-                "--http {address}: accepted is HOST:PORT, such as localhost:7600"
+                "--http {address}: expected HOST:PORT, such as localhost:7600"
             )));
         }
         Ok(Cluster {

@@ -13,11 +13,11 @@ pub(super) fn parse(text: &str, domains: &DomainRegistry) -> Result<(DomainId, E
     let refuse = |why: String| Ended::Usage(format!("{text}: {why}"));
     let (domain, entity) = text
         .split_once('/')
-        .ok_or_else(|| refuse("accepted is DOMAIN/ENTITY, such as inventory/item:1:1001".to_owned()))?;
+        .ok_or_else(|| refuse("expected DOMAIN/ENTITY, such as inventory/item:1:1001".to_owned()))?;
     let id = domains.named(domain).or_else(|| domain.parse().ok().map(DomainId));
     let id = id.filter(|id| domains.newest_of(*id).is_some()).ok_or_else(|| {
         let known: Vec<&str> = domains.iter().map(assize_domain::Domain::name).collect();
-        refuse(format!("no domain {domain}: accepted are {}", known.join(", ")))
+        refuse(format!("no domain {domain}: expected {}", known.join(", ")))
     })?;
     let entity = without_prefix(entity, domain, domains)?;
     let named = domains.notation(id).map(|notation| notation.entity_from_text(entity));
@@ -27,7 +27,7 @@ pub(super) fn parse(text: &str, domains: &DomainRegistry) -> Result<(DomainId, E
         Some(Err(error)) => hexadecimal().map(|entity| (id, entity)).map_err(|_| refuse(error.to_string())),
         None => hexadecimal()
             .map(|entity| (id, entity))
-            .map_err(|_| refuse("accepted is an id in hexadecimal".to_owned())),
+            .map_err(|_| refuse("expected an id in hexadecimal".to_owned())),
     }
 }
 

@@ -44,8 +44,11 @@ pub(crate) fn replay(
         "damaged_from": damaged_from(lacking),
     });
     printer.answer(&value, || {
+        let plural = |is_one: bool| if is_one { "" } else { "s" };
+        let read =
+            format!("{events} event{} in {stripes} stripe{}", plural(events == 1), plural(stripes == 1));
         let mut text = format!(
-            "after slot {slot}: {present} entities, {keys} live keys, digest {digest}\n{events} events in {stripes} stripes \
+            "after slot {slot}: {present} entities, {keys} live keys, digest {digest}\n{read} \
              evaluated again from slot {from} on, as they were published"
         );
         if unsure > 0 {

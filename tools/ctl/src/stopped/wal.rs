@@ -25,7 +25,7 @@ fn dump(replica: &Replica, only: Option<LogId>, printer: &mut Printer<'_>) -> Re
     let wanted = |scan: &&LogScan| only.is_none_or(|log| scan.identity.log == log);
     if let Some(log) = only.filter(|_| !scans.iter().any(|scan| wanted(&scan))) {
         let logs: Vec<String> = scans.iter().map(|scan| scan.identity.log.to_string()).collect();
-        return Err(Ended::Usage(format!("there is no log {log}: accepted are {}", logs.join(", "))));
+        return Err(Ended::Usage(format!("there is no log {log}: expected {}", logs.join(", "))));
     }
     for record in scans.iter().filter(wanted).flat_map(|scan| &scan.records) {
         printer.answer(&record_json(record), || record_text(record))?;

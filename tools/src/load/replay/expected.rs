@@ -49,7 +49,7 @@ impl Expected {
         let found = Expected::STATUSES.into_iter().find(|status| status.to_string() == name);
         let Some(status) = found else {
             let names = Expected::STATUSES.map(|status| status.to_string()).join(", ");
-            return Err(format!("\"expect\" is '{name}'; accepted are {names}"));
+            return Err(format!("\"expect\" is '{name}'; expected {names}"));
         };
         match reason {
             Some(0) => Err("\"reason\" is 0; reasons begin at 1".to_owned()),
@@ -148,8 +148,8 @@ mod tests {
     #[test]
     fn what_cannot_be_expected_is_refused_in_words() {
         for (expect, reason, words) in [
-            (Some("aplied"), None, "accepted are applied, rejected"),
-            (Some("busy"), None, "accepted are"),
+            (Some("aplied"), None, "expected applied, rejected"),
+            (Some("busy"), None, "expected applied"),
             (Some("applied"), Some(1), "only rejected and invalid"),
             (Some("rejected"), Some(0), "reasons begin at 1"),
             (None, Some(1), "no \"expect\""),

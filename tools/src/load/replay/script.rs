@@ -54,7 +54,7 @@ impl Script {
         match lines.len() {
             0 => Err(fail(0, "there is no event in it".to_owned())),
             count if count > LINES_MAX => {
-                Err(fail(0, format!("{count} events; accepted are {LINES_MAX}: split the file")))
+                Err(fail(0, format!("{count} events; expected at most {LINES_MAX}: split the file")))
             }
             _ => Ok(Script::new(file.name.clone(), file.hash, lines)),
         }

@@ -32,7 +32,7 @@ impl FromStr for Speed {
             Ok(0.0) => Ok(Speed::Max),
             Ok(times) if (TIMES_MIN..=TIMES_MAX).contains(&times) => Ok(Speed::Times(times)),
             _ => Err(format!(
-                "accepted are {TIMES_MIN} to {TIMES_MAX}, 1 being as recorded, and 0 or 'max' for as fast as answers come"
+                "expected {TIMES_MIN} to {TIMES_MAX}, 1 being as recorded, and 0 or 'max' for as fast as answers come"
             )),
         }
     }

@@ -109,7 +109,7 @@ impl<'a> Reader<'a> {
         let found = json.as_array().map_or(0, Vec::len);
         let Some(lines) = json.as_array().filter(|_| (1..=LINES_MAX).contains(&found)) else {
             let found = if json.is_array() { format!("{found} lines") } else { "no list".into() };
-            return Err(NotationError::new(format!("{found}; accepted is a list of 1 to {LINES_MAX} lines")));
+            return Err(NotationError::new(format!("{found}; expected a list of 1 to {LINES_MAX} lines")));
         };
         let line = |(at, json): (usize, &'a Value)| {
             let line = Members::of(json, &TRANSFER_MEMBERS[..3]).and_then(|members| self.line(members));
@@ -137,16 +137,16 @@ impl<'a> Reader<'a> {
     fn item(&mut self, members: Members<'a>, member: &str) -> Result<EntityId, NotationError> {
         members.read(member, |json| match self.entity(json)? {
             named if is_item(named.id) => Ok(named.id),
-            named => Err(NotationError::new(format!("{named} is not an item; accepted is {ITEM_FORM}"))),
+            named => Err(NotationError::new(format!("{named} is not an item; expected {ITEM_FORM}"))),
         })
     }
 
     fn reservation(&mut self, json: &'a Value) -> Result<EntityId, NotationError> {
         match self.entity(json)? {
             named if !is_item(named.id) => Ok(named.id),
-            named => Err(NotationError::new(format!(
-                "{named} is not a reservation; accepted is {RESERVATION_FORM}"
-            ))),
+            named => {
+                Err(NotationError::new(format!("{named} is not a reservation; expected {RESERVATION_FORM}")))
+            }
         }
     }
 }

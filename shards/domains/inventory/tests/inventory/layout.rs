@@ -133,7 +133,7 @@ fn a_transfer_to_itself_has_one_entity_and_is_whole() {
 }
 
 #[test]
-#[should_panic(expected = "accepted are 1 to 8")]
+#[should_panic(expected = "expected 1 to 8")]
 fn more_lines_than_fit_are_not_encoded() {
     encoded(&InventoryEvent::TransferLines { lines: &[Line::new(item_id(1, 2), item_id(3, 4), 5); 9] });
 }

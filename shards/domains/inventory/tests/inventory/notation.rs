@@ -137,14 +137,11 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
         assert_eq!(error, words, "{json}");
     };
     let kinds = "adjust, set_limits, transfer, transfer_lines, reserve, confirm, release, inspect, forget, create, count";
-    says(json!({"adjuts": {}}), &format!("'adjuts' is not known here; accepted is one of {kinds}"));
-    says(
-        json!("adjust"),
-        &format!("\"adjust\" is not an object with one member; accepted is one of {kinds}"),
-    );
+    says(json!({"adjuts": {}}), &format!("'adjuts' is not known here; expected one of {kinds}"));
+    says(json!("adjust"), &format!("\"adjust\" is not an object with one member; expected one of {kinds}"));
     says(
         json!({"adjust": {"itm": "item:1:1", "delta": 1, "reason": 0}}),
-        "adjust: the member 'itm' is not known here; accepted are item, delta, reason",
+        "adjust: the member 'itm' is not known here; expected item, delta, reason",
     );
     says(
         json!({"adjust": {"item": "item:1:1", "delta": 1}}),
@@ -160,21 +157,21 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
             {"source": "item:1:1", "destination": "item:2:1", "quantity": 1},
             {"source": "item:1:1", "destination": "reservation:1", "quantity": 1},
         ]}}),
-        "transfer_lines.lines[1].destination: reservation:1 is not an item; accepted is item:WAREHOUSE:SKU, such as \
+        "transfer_lines.lines[1].destination: reservation:1 is not an item; expected item:WAREHOUSE:SKU, such as \
          item:1:1001 (with text: sku:1:85123A)",
     );
     says(
         json!({"confirm": {"item": "item:1:1", "reservation": "item:1:2"}}),
-        "confirm.reservation: item:1:2 is not a reservation; accepted is reservation:NUMBER, such as reservation:77 \
+        "confirm.reservation: item:1:2 is not a reservation; expected reservation:NUMBER, such as reservation:77 \
          (with text: hold:536365/1)",
     );
     says(
         json!({"transfer_lines": {"lines": []}}),
-        "transfer_lines.lines: 0 lines; accepted is a list of 1 to 8 lines",
+        "transfer_lines.lines: 0 lines; expected a list of 1 to 8 lines",
     );
     says(
         json!({"transfer_lines": {"lines": 5}}),
-        "transfer_lines.lines: no list; accepted is a list of 1 to 8 lines",
+        "transfer_lines.lines: no list; expected a list of 1 to 8 lines",
     );
     says(json!({"inspect": {"entity": 5}}), "inspect.entity: 5 is not a text");
     says(
@@ -186,7 +183,7 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
 #[test]
 fn a_text_that_names_no_entity_is_refused_and_any_id_has_one_text() {
     let error = |text: &str| notation().entity_from_text(text).unwrap_err().to_string();
-    let forms = "accepted are item:WAREHOUSE:SKU, such as item:1:1001 (with text: sku:1:85123A) and reservation:NUMBER, such \
+    let forms = "expected item:WAREHOUSE:SKU, such as item:1:1001 (with text: sku:1:85123A) or reservation:NUMBER, such \
          as reservation:77 (with text: hold:536365/1)";
     for text in ["", "item", "item:1", "Item:1:2", "reservation", "id:7:a", "17"] {
         assert_eq!(error(text), format!("'{text}' names no entity of the inventory; {forms}"));
@@ -426,5 +423,5 @@ fn more_lines_than_an_event_has_are_refused_in_json() {
     let line = Line::new(item_id(1, 1), item_id(2, 1), 1);
     let json = by_hand(&InventoryEvent::TransferLines { lines: &[line; 9] }, 3);
     let error = notation().event_from_json(&json).unwrap_err().to_string();
-    assert_eq!(error, "transfer_lines.lines: 9 lines; accepted is a list of 1 to 8 lines");
+    assert_eq!(error, "transfer_lines.lines: 9 lines; expected a list of 1 to 8 lines");
 }

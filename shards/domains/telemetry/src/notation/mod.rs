@@ -81,7 +81,7 @@ impl Notation for TelemetryDomain {
             _ => {
                 let shown: String = text.chars().take(NAME_CHARACTERS_MAX).collect();
                 Err(NotationError::new(format!(
-                    "'{shown}' names no entity of the telemetry; accepted are {SENSOR_FORM} and {COMMAND_FORM}"
+                    "'{shown}' names no entity of the telemetry; expected {SENSOR_FORM} or {COMMAND_FORM}"
                 )))
             }
         }
@@ -189,14 +189,14 @@ fn lines(json: &Value) -> Result<Vec<Line>, NotationError> {
     let found = json.as_array().map_or(0, Vec::len);
     let Some(elements) = json.as_array().filter(|_| (1..=LINES_MAX).contains(&found)) else {
         let found = if json.is_array() { format!("{found} lines") } else { "no list".into() };
-        return Err(NotationError::new(format!("{found}; accepted is a list of 1 to {LINES_MAX} lines")));
+        return Err(NotationError::new(format!("{found}; expected a list of 1 to {LINES_MAX} lines")));
     };
     let mut lines: Vec<Line> = Vec::new();
     for (at, element) in elements.iter().enumerate() {
         let line = line(element).map_err(|error| error.within_element(at))?;
         if let Some(first) = lines.iter().position(|other| other.sensor() == line.sensor()) {
             let detail = format!(
-                "{} is in line [{first}] already; accepted are lines of different sensors",
+                "{} is in line [{first}] already; expected lines of different sensors",
                 name(line.sensor())
             );
             return Err(NotationError::new(detail).within("sensor").within_element(at));
@@ -229,7 +229,7 @@ fn sensor(json: &Value) -> Result<EntityId, NotationError> {
     if is_sensor(id) {
         return Ok(id);
     }
-    Err(NotationError::new(format!("{} is not a sensor; accepted is {SENSOR_FORM}", name(id))))
+    Err(NotationError::new(format!("{} is not a sensor; expected {SENSOR_FORM}", name(id))))
 }
 
 fn command(json: &Value) -> Result<EntityId, NotationError> {
@@ -237,7 +237,7 @@ fn command(json: &Value) -> Result<EntityId, NotationError> {
     if !is_sensor(id) {
         return Ok(id);
     }
-    Err(NotationError::new(format!("{} is not a command; accepted is {COMMAND_FORM}", name(id))))
+    Err(NotationError::new(format!("{} is not a command; expected {COMMAND_FORM}", name(id))))
 }
 
 fn silence_limit(json: &Value) -> Result<u64, NotationError> {

@@ -177,7 +177,7 @@ fn the_longest_state_is_as_long_as_the_domain_says() {
 }
 
 #[test]
-#[should_panic(expected = "a report of 17 lines; accepted are 1 to 16")]
+#[should_panic(expected = "a report of 17 lines; expected 1 to 16")]
 fn more_lines_than_fit_are_not_encoded() {
     encoded(&TelemetryEvent::Report { lines: &[Line::new(SENSOR, 1, 1); 17] });
 }

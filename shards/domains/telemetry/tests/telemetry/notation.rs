@@ -125,11 +125,8 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
         assert_eq!(error, words, "{json}");
     };
     let kinds = "configure, report, issue, deliver, acknowledge, collect, check_silence, inspect";
-    says(json!({"reprot": {}}), &format!("'reprot' is not known here; accepted is one of {kinds}"));
-    says(
-        json!("report"),
-        &format!("\"report\" is not an object with one member; accepted is one of {kinds}"),
-    );
+    says(json!({"reprot": {}}), &format!("'reprot' is not known here; expected one of {kinds}"));
+    says(json!("report"), &format!("\"report\" is not an object with one member; expected one of {kinds}"));
     says(
         json!({"acknowledge": {"sensor": "sensor:7:1", "command": "command:77"}}),
         "acknowledge: the member 'result' is missing; there must be sensor, command, result",
@@ -144,20 +141,20 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
     );
     says(
         json!({"report": {"lines": [line("sensor:7:1", json!(1)), line("command:7", json!(1))]}}),
-        "report.lines[1].sensor: command:7 is not a sensor; accepted is sensor:DEVICE:CHANNEL, such as sensor:7:1",
+        "report.lines[1].sensor: command:7 is not a sensor; expected sensor:DEVICE:CHANNEL, such as sensor:7:1",
     );
     let twice = ["sensor:7:0", "sensor:7:1", "sensor:7:0x1"].map(|sensor| line(sensor, json!(1)));
     says(
         json!({"report": {"lines": twice}}),
-        "report.lines[2].sensor: sensor:7:1 is in line [1] already; accepted are lines of different sensors",
+        "report.lines[2].sensor: sensor:7:1 is in line [1] already; expected lines of different sensors",
     );
-    says(json!({"report": {"lines": []}}), "report.lines: 0 lines; accepted is a list of 1 to 16 lines");
+    says(json!({"report": {"lines": []}}), "report.lines: 0 lines; expected a list of 1 to 16 lines");
     let many: Vec<_> = (0..=LINES_MAX).map(|at| line(&format!("sensor:7:{at}"), json!(1))).collect();
-    says(json!({"report": {"lines": many}}), "report.lines: 17 lines; accepted is a list of 1 to 16 lines");
-    says(json!({"report": {"lines": 5}}), "report.lines: no list; accepted is a list of 1 to 16 lines");
+    says(json!({"report": {"lines": many}}), "report.lines: 17 lines; expected a list of 1 to 16 lines");
+    says(json!({"report": {"lines": 5}}), "report.lines: no list; expected a list of 1 to 16 lines");
     says(
         json!({"deliver": {"command": "sensor:7:1"}}),
-        "deliver.command: sensor:7:1 is not a command; accepted is command:NUMBER, such as command:77",
+        "deliver.command: sensor:7:1 is not a command; expected command:NUMBER, such as command:77",
     );
     says(json!({"inspect": {"entity": 5}}), "inspect.entity: 5 is not a text");
     says(
@@ -171,8 +168,7 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
 #[test]
 fn a_text_that_names_no_entity_is_refused_and_any_id_has_one_text() {
     let error = |text: &str| notation().entity_from_text(text).unwrap_err().to_string();
-    let forms =
-        "accepted are sensor:DEVICE:CHANNEL, such as sensor:7:1 and command:NUMBER, such as command:77";
+    let forms = "expected sensor:DEVICE:CHANNEL, such as sensor:7:1 or command:NUMBER, such as command:77";
     for text in ["", "sensor", "sensor:1", "sensor:1:2:3", "Sensor:1:2", "command", "command:1:2", "17"] {
         assert_eq!(error(text), format!("'{text}' names no entity of the telemetry; {forms}"));
     }

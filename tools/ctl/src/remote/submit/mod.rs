@@ -178,7 +178,7 @@ pub(super) fn malformed(error: &FileError) -> Ended {
 pub(super) fn file_of(events: &str, table: &TableFlags) -> Result<EventFile, Ended> {
     let file = match events {
         "" => {
-            let why = "there is nothing to submit: accepted are JSON, a file's name, or - for standard input";
+            let why = "there is nothing to submit: expected JSON, a file's name, or - for standard input";
             return Err(Ended::Usage(why.to_owned()));
         }
         text if text.trim_start().starts_with(['{', '[']) => {
