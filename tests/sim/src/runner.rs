@@ -116,7 +116,8 @@ impl Failure {
 }
 
 /// The name of the checker that said this, or `assertion`.
-pub(crate) fn caught_by(said: &str) -> &str {
+#[must_use]
+pub fn caught_by(said: &str) -> &str {
     let named = said.split_once("[").and_then(|(_, rest)| rest.split_once("]"));
     named.map_or("assertion", |(name, _)| name)
 }

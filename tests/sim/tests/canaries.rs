@@ -6,11 +6,13 @@ use std::sync::Mutex;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
+use assize_sim::cluster::ClusterWorld;
 use assize_sim::cluster::options::ClusterOptions;
 use assize_sim::cluster::runner as cluster;
 use assize_sim::options::Options;
-use assize_sim::runner::Run;
+use assize_sim::runner::{Run, caught_by};
 use assize_sim::scenario::Scenario;
+use assize_sim::seeds::caught;
 use assize_wire::canary::{Canary, arm};
 
 /// A fault, the runs that find it out, and the checkers that may: which does in the first seed caught is chance.
@@ -128,7 +130,10 @@ fn each_canary_of_clusters_is_found_out() {
         let provoked = |seed| provoke(*canary, kind.options(seed));
         // Another checker may stumble over the fault in an earlier seed. That says nothing of these.
         let is_theirs = |by: &String| checkers.iter().any(|checker| by.starts_with(checker));
-        let run = |seed| run_cluster_with(kind, seed, provoked(seed)).err().filter(is_theirs);
+        let run = |seed| match canary {
+            Canary::LeaseBroken => depose_by_a_restart(seed).err().filter(is_theirs),
+            _ => run_cluster_with(kind, seed, provoked(seed)).err().filter(is_theirs),
+        };
         let caught = first_caught(CLUSTER_SEEDS, run);
         arm(None);
         let (seed, by) = caught.map_or((CLUSTER_SEEDS, "nobody".to_owned()), |(seed, by)| (seed, by));
@@ -191,6 +196,10 @@ fn run_cluster_with(kind: cluster::Kind, seed: u64, options: ClusterOptions) -> 
     let run = cluster::Run { kind, seed, steps: cluster::STEPS };
     let options = ClusterOptions { invariants_every_steps: 0, ..options };
     run.run_with(options).map(|_| ()).map_err(|failure| said(failure.caught_by(), &failure.said))
+}
+
+fn depose_by_a_restart(seed: u64) -> Result<(), String> {
+    caught(|| drop(ClusterWorld::deposed_by_a_restart(seed))).map_err(|text| said(caught_by(&text), &text))
 }
 
 /// `Err` says who caught it.

@@ -4,8 +4,11 @@
 //! A leader under load abdicates before others elect somebody (P9). So clients are quiet first until nothing is under
 //! way: then it goes on leading, for all it knows, as long as it hears nothing.
 
+use super::options::ClusterOptions;
 use super::world::ClusterWorld;
+use crate::disk::Down;
 use crate::seeds::trace;
+use crate::shape::Shape;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Deposing {
@@ -69,6 +72,45 @@ impl ClusterWorld {
         }
         self.clients.quiet = true;
         self.clients.stays = Some(at);
+    }
+
+    /// Three replicas, in which only a lease keeps a second leader from being elected too early.
+    ///
+    /// A lease ends before any election timeout, so random faults hardly ever put it to the test. Here one follower has
+    /// long been asking for votes. The other one gave the lease, and forgets in a restart that it heard a leader. Some
+    /// clients go on reading from the old leader, and the others write wherever they can.
+    ///
+    /// # Panics
+    /// When a checker finds a fault, or nobody else comes to lead.
+    #[must_use]
+    pub fn deposed_by_a_restart(seed: u64) -> ClusterWorld {
+        let calm = ClusterOptions::calm(3, Shape::smallest());
+        let mut world = ClusterWorld::format(&ClusterOptions { clients: 4, senders: false, ..calm }, seed);
+        (0..3).for_each(|at| world.start(at));
+        world.keep_down();
+        world.run_until("somebody leads", 100_000, |world| world.cluster.leader().is_some());
+        world.run(500);
+        world.finish();
+
+        let old = world.cluster.leader().expect("it has answered everything");
+        let (giver, asker) = ((old + 1) % 3, (old + 2) % 3);
+        let timeout = world.cluster.replicas[old].shape.election.timeout_ns;
+        world.cluster.network.block(old, asker, true);
+        world.cluster.network.block(asker, old, true);
+        let asks = world.cluster.now_ns + 2 * timeout + world.faults.random.below(timeout);
+        world.run_until("time passes", 1_000_000, |world| world.cluster.now_ns >= asks);
+
+        world.cut_off_and_read(old);
+        world.clients.quiet = false;
+        world.down(giver, Down::Process);
+        world.start(giver);
+        let lease_ends = world.cluster.now_ns + timeout;
+        world.run_until_acting("another replica leads", 1_000_000, |world| {
+            world.cluster.now_ns >= lease_ends && world.cluster.leader().is_some_and(|new| new != old)
+        });
+        world.cluster.network.heal(world.cluster.now_ns);
+        world.depose_nobody();
+        world
     }
 
     /// Clients do as always.

@@ -61,6 +61,17 @@ fn p11_a_handover_waits_for_no_lease() {
     });
 }
 
+/// A replica that starts keeps any lease that it may have given before. The canary `LeaseBroken` shows that these runs
+/// end in a stale read if it does not.
+#[test]
+fn p11_a_restart_does_not_end_a_lease() {
+    each_seed("p11_a_restart_does_not_end_a_lease", 0..8, |seed| {
+        let mut world = ClusterWorld::deposed_by_a_restart(seed);
+        world.finish();
+        world.count();
+    });
+}
+
 fn lease_ns(world: &ClusterWorld) -> u64 {
     world.cluster.replicas[0].shape.election.lease_ns()
 }
