@@ -124,7 +124,8 @@ impl Domain for Counters {
         }
         entities.push(EntityId(counter.into()));
         if self.wrong == Wrong::NamesByMapOrder {
-            let more: HashMap<u128, ()> = (100..104).map(|id| (id, ())).collect();
+            // With few keys, two maps have the same order by chance.
+            let more: HashMap<u128, ()> = (100..114).map(|id| (id, ())).collect();
             more.into_keys().for_each(|id| entities.push(EntityId(id)));
         }
         Ok(())
