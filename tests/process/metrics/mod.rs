@@ -104,7 +104,8 @@ fn one_replica(seen: &mut Seen) {
         assert!(answers.iter().all(|answer| answer.status == Status::Applied), "{answers:?}");
         assert!(Instant::now() < until, "no checkpoint is taken:\n{}", engine.said());
     }
-    client.submit(&(0..10_000).map(|item| adjust(item % 50, 1)).collect::<Vec<_>>()).expect("answers");
+    // As many as fit one request: each hears `full` itself, and none stays unsent behind another.
+    client.submit(&(0..8190).map(|item| adjust(item % 50, 1)).collect::<Vec<_>>()).expect("answers");
     // What the system says of the process.
     let pid = engine.id().to_string();
     let limited = Command::new("prlimit").args(["--pid", &pid, "--nofile=777:777"]).status();

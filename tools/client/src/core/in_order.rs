@@ -4,7 +4,7 @@ use std::num::NonZeroU64;
 
 use assize_domain::DomainRegistry;
 use assize_wire::event::{Event, EventError};
-use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
+use assize_wire::limits::{EVENT_PAYLOAD_BYTES_MAX, STRIPE_EVENTS_MAX};
 use assize_wire::{EventKey, ShardId};
 
 use super::Core;
@@ -93,8 +93,9 @@ impl Core {
 }
 
 /// One shard owns this many drawn keys in a row, and then chance picks another. Each change costs a round trip. Without
-/// changes, a long request would fill one shard's table of keys and leave the others empty.
-const DRAWN_KEYS_OF_ONE_SHARD: usize = 4096;
+/// changes, a long request would fill one shard's table of keys and leave the others empty. A call that fits
+/// one request is not split: after a `full` its rest would stay unsent, and end without an answer.
+const DRAWN_KEYS_OF_ONE_SHARD: usize = STRIPE_EVENTS_MAX;
 
 /// Whether all of them can be sent.
 pub(crate) fn check_lengths(events: &[NewEvent]) -> Result<(), ClientError> {
