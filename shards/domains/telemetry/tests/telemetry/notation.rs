@@ -135,9 +135,7 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
     let line = |sensor: &str, reading: Value| json!({"sensor": sensor, "sequence": 1, "reading": reading});
     says(
         json!({"report": {"lines": [line("sensor:7:1", json!(21.5))]}}),
-        &format!(
-            "report.lines[0].reading: 21.5 is not a whole number from -2147483648 to 2147483647{number}"
-        ),
+        "report.lines[0].reading: 21.5 is not a whole number from -2147483648 to 2147483647",
     );
     says(
         json!({"report": {"lines": [line("sensor:7:1", json!(1)), line("command:7", json!(1))]}}),
