@@ -6,13 +6,14 @@
 FROM rust:1.95-trixie AS build
 WORKDIR /assize
 COPY . .
-RUN cargo build --profile dist --locked --bins
+RUN cargo build --profile dist --locked --bins --features kafka
 
 FROM debian:trixie-slim
+RUN apt-get update && apt-get install -y --no-install-recommends libssl3t64 ca-certificates && rm -rf /var/lib/apt/lists/*
 RUN useradd --system --home-dir /var/lib/assize assize \
     && install -d -o assize -g assize -m 700 /var/lib/assize
 COPY --from=build /assize/target/dist/assize /assize/target/dist/assizectl \
-    /assize/target/dist/assize-load /usr/local/bin/
+    /assize/target/dist/assize-load /assize/target/dist/assize-kafka /usr/local/bin/
 USER assize
 WORKDIR /var/lib/assize
 # Logs are written with O_DIRECT, which a container's own layer does not have.

@@ -12,6 +12,8 @@
 //!
 //! This crate is the shell: threads, sockets, files, signals. It holds no decision about an event; those
 //! are in the pure crates below it, composed by `assize-node`.
+//!
+//! Only `run` is stable. The rest is internal, and may change in any commit.
 #![warn(missing_docs)]
 
 mod addresses;

@@ -125,11 +125,10 @@ fn run(
                     end = Exit::DataDirectory;
                 }
                 Ok(Notice::Peer(notice)) => peers.log(&notice),
-                Ok(Notice::Alarm(text, _)) => tracing::error!("{text}"),
-                Ok(Notice::Over(_) | Notice::Denied(_) | Notice::PeerTls(_)) => {}
+                Ok(Notice::Told(notice)) => crate::reactor::notices::log(&notice),
+                Ok(Notice::Denied(_) | Notice::PeerTls(_)) => {}
                 Ok(Notice::ClockContradicted(contradicted)) => log_clock(contradicted),
                 Ok(Notice::Quarantined(quarantine)) => log_quarantine(&quarantine),
-                Ok(Notice::Rejoin(notice)) => tracing::warn!("{notice}"),
                 Ok(Notice::Switch(ask, end)) => faces::switched(asked.as_ref(), ask, &end),
                 Ok(Notice::HandOver(ask, end)) => {
                     log_hand_over(end);

@@ -22,6 +22,5 @@ mod checks;
 mod cuts;
 mod disk;
 mod record;
-#[path = "../process/rng.rs"]
-mod rng;
+use assize_test_support::rng;
 mod running;

@@ -150,13 +150,12 @@ fn run(
                 }
                 Notice::Replayed(slot) => replica.handle_replayed(slot),
                 Notice::Checkpoint(end) => drop(end.result.expect("a checkpoint is taken")),
+                Notice::Told(notice) => assert_eq!(notice.code_and_level().1, assize_node::Level::Info, "{notice}"),
                 Notice::Peer(_) | Notice::PeerTls(_) | Notice::Denied(_)
-                | Notice::Alarm(_, _)
-                | Notice::ClockContradicted(_)
+                                | Notice::ClockContradicted(_)
                 | Notice::Quarantined(_)
                 | Notice::StartAgain(_)
-                | Notice::Rejoin(_) | Notice::Over(_)
-                | Notice::HandOver(..)
+                                | Notice::HandOver(..)
                 | Notice::Scanned(..) | Notice::Switch(..)
                 | Notice::LogicMissing(..) => panic!("it has no peers"),
                 Notice::Halted { .. } => halted += 1,

@@ -72,6 +72,7 @@ fn welcomed_in_time(engine: &Engine) -> Raw {
             return raw;
         }
         assert!(Instant::now() < until, "the free place is not given again");
+        assize_test_support::wait::pause();
     }
 }
 
@@ -179,6 +180,7 @@ fn a_refused_client_that_never_reads_is_closed_all_the_same() {
     let until = Instant::now() + DEADLINE;
     while !deaf.is_reset() {
         assert!(Instant::now() < until, "it holds its place for ever");
+        assize_test_support::wait::pause();
         others_are_served(&engine);
     }
     engine.stop();

@@ -87,6 +87,7 @@ fn w2_an_outcome_stream_full_of_young_outcomes_says_busy_until_they_expire() {
     // The same events until they are answered, and new ones when a key's time is over.
     while !books.submit(&mut client, 1) {
         assert!(Instant::now() < until, "it does not go on: {books:?}\n{}", engine.said());
+        assize_test_support::wait::pause();
     }
     books.check(&engine);
     println!("{full} events until it was full, and {} of open fate until it went on", books.open);

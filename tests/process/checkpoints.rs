@@ -106,7 +106,7 @@ fn wait_for_checkpoint(site: &Site, engine: &Engine) -> u64 {
             return active;
         }
         assert!(Instant::now() < until, "no checkpoint is taken:\n{}", engine.said());
-        thread::yield_now();
+        assize_test_support::wait::pause();
     }
 }
 

@@ -59,6 +59,7 @@ pub(crate) fn ask_until(engine: &Engine, path: &str, so: impl Fn(&Answer) -> boo
             return answer;
         }
         assert!(Instant::now() < until, "it never came; the last answer was {}", answer.body);
+        assize_test_support::wait::pause();
     }
 }
 

@@ -19,7 +19,7 @@
 //! | `start.rs`, `damage.rs` | what is refused at a start, in which words; how does a good process end |
 //! | `demo.rs` | do three fresh processes become a cluster, and survive the death of their leader |
 //! | `site.rs`, `engine.rs` | a data directory with its configuration; a running process |
-//! | `load.rs`, `rng.rs` | clients that keep the same keys through restarts, and remember every answer |
+//! | `load.rs` | clients that keep the same keys through restarts, and remember every answer |
 //! | `raw.rs` | the protocol by hand, without manners |
 
 mod answers;
@@ -43,7 +43,8 @@ mod outcomes;
 mod quarantine;
 mod raw;
 mod replay;
-mod rng;
 mod secure;
 mod site;
 mod start;
+
+use assize_test_support::rng;

@@ -66,6 +66,7 @@ fn c5_a_follower_that_computes_wrongly_is_named_and_quarantined_and_the_others_g
     let address = cluster.sites[WRONG].address();
     while Raw::welcomed(&address).read_locally(item_of(1)).is_none() {
         assert!(wrong.is_running(), "{}", wrong.said());
+        assize_test_support::wait::pause();
     }
     let named = |engine: &Engine| engine.said().contains("replica 2 has computed");
     let until = Instant::now() + DEADLINE;

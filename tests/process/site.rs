@@ -167,7 +167,7 @@ impl Site {
             (true, _) => program_with_next_logic(),
             (_, true) => program_with_trial_version(),
             _ if self.deadly.get() => built("examples/deadly_event"),
-            _ => PathBuf::from(env!("CARGO_BIN_EXE_assize")),
+            _ => built("assize"),
         };
         let mut line = run_in(self.settings.network.as_deref(), &program);
         line.arg(command).arg("--config").arg(self.config());
@@ -255,7 +255,7 @@ pub(crate) const LOOPBACK: &str = "127.0.0.1";
 
 /// The binary under test.
 pub(crate) fn assize() -> Command {
-    run_in(None, Path::new(env!("CARGO_BIN_EXE_assize")))
+    run_in(None, &built("assize"))
 }
 
 /// The same in a network namespace, which does not change whose child it is.
@@ -296,27 +296,25 @@ pub(crate) fn assize_load() -> Command {
     Command::new(built("assize-load"))
 }
 
-/// Programs that a test of the engine does not build by itself: all of them are built at the first wish for one, as
-/// `cargo test --workspace` builds what they are made of.
+/// Cargo builds no program of another crate for a test. So the first call builds them all, with the features that
+/// `cargo test --workspace` has built their parts with.
 fn built(program: &str) -> PathBuf {
     static FOLDER: OnceLock<PathBuf> = OnceLock::new();
     let build = || {
-        let assize = Path::new(env!("CARGO_BIN_EXE_assize"));
-        let folder = assize.parent().expect("programs lie in a folder");
+        let own = std::env::current_exe().expect("this program");
+        let folder = own.ancestors().nth(2).expect("tests lie in `deps`, below their profile's folder");
         let mut cargo = Command::new(env!("CARGO"));
-        cargo.args([
-            "build",
-            "--quiet",
-            "--locked",
-            "--workspace",
-            "--bin",
-            "assizectl",
-            "--bin",
-            "assize-load",
-        ]);
-        cargo.args(["--examples", "--target-dir"]);
-        cargo.arg(folder.parent().expect("one for each profile"));
+        cargo.args(["build", "--quiet", "--locked", "--workspace", "--examples"]);
+        cargo.args(["assize", "assizectl", "assize-load"].into_iter().flat_map(|name| ["--bin", name]));
+        cargo.arg("--target-dir").arg(folder.parent().expect("one for each profile"));
         cargo.args(["--profile", if cfg!(debug_assertions) { "test" } else { "release" }]);
+        // These describe the tests' crate. A build script that watches one would run again, and all above it rebuild.
+        for (name, _) in std::env::vars_os() {
+            if ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|begin| name.to_string_lossy().starts_with(begin))
+            {
+                cargo.env_remove(name);
+            }
+        }
         let status = cargo.status().expect("running cargo");
         assert!(status.success(), "building the programs: {status}");
         folder.to_owned()

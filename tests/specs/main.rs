@@ -5,8 +5,7 @@
 
 mod accepted;
 mod names;
-#[path = "../tree.rs"]
-mod tree;
+use assize_test_support::tree;
 
 use std::collections::BTreeSet;
 

@@ -20,4 +20,5 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
 ];
 
 /// Tests that sleep, and why.
-pub(crate) const SLEEPING_TESTS: &[(&str, &str)] = &[];
+pub(crate) const SLEEPING_TESTS: &[(&str, &str)] =
+    &[("tests/support/src/wait.rs", "the one pause between two questions")];

@@ -11,8 +11,7 @@ mod purity;
 mod readme;
 mod references;
 mod rooms;
-#[path = "../tree.rs"]
-mod tree;
+use assize_test_support::tree;
 mod words;
 
 /// Fails with every finding on a line of its own.

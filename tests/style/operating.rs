@@ -1,18 +1,14 @@
 //! What the engine says to an operator is in the operator's guide, with what to do, and the guide quotes nothing that
 //! the engine does not say.
 
+use std::collections::BTreeSet;
+
 use crate::{report, tree};
 
 const GUIDE: &str = "engine/operating/";
 
 /// Where what is said is put into words, beside the messages of the log.
-const WORDED: [&str; 5] = [
-    "engine/src/boot/error.rs",
-    "engine/setup/src/format.rs",
-    "engine/src/reactor/alarms.rs",
-    "engine/consensus/src/effect.rs",
-    "engine/node/src/control/rejoin.rs",
-];
+const WORDED: [&str; 2] = ["engine/src/boot/error.rs", "engine/setup/src/format.rs"];
 
 /// Where a text has so many words it is a message, and not a part of one.
 const MESSAGE_WORDS: usize = 12;
@@ -45,6 +41,22 @@ fn every_message_is_in_the_guide() {
         }
     }
     report(findings);
+}
+
+/// A core's notices are found by their codes.
+#[test]
+fn every_warning_and_alarm_has_its_code_in_the_guide() {
+    let pages = tree::files(".md").into_iter().filter(|page| page.path.starts_with(GUIDE));
+    let guide: String = pages.map(|page| page.text).collect();
+    let in_guide: BTreeSet<&str> =
+        guide.split("(code `").skip(1).filter_map(|rest| rest.split('`').next()).collect();
+    let source =
+        std::fs::read_to_string(tree::top().join("engine/node/src/notices/codes.rs")).expect("the codes");
+    let arms = source.split("(\"").skip(1).filter_map(|arm| arm.split_once("\", "));
+    let needs_advice = |level: &str| !level.starts_with("Level::Info") && !level.starts_with("Level::Over");
+    let codes: BTreeSet<&str> = arms.filter(|(_, level)| needs_advice(level)).map(|(code, _)| code).collect();
+    assert!(codes.contains("disk-full"), "{codes:?}");
+    assert_eq!(codes, in_guide, "each code has a row that says what to do, and each row's code exists");
 }
 
 /// What stands in backticks in the first column of the tables that are headed *it says*.

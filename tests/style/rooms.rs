@@ -15,7 +15,7 @@ const KNOWS: [(&str, &[&str]); 7] = [
     ("admission", &["storage"]),
     ("checkpoint", &["federation", "storage"]),
     ("clients", &["admission", "storage"]),
-    ("control", &["federation"]),
+    ("control", &[]),
     ("execution", &["storage"]),
     ("federation", &[]),
     ("storage", &[]),

@@ -1,6 +1,6 @@
 //! The page that takes an author from an empty folder to three replicas of a domain of their own
-//! (`engine/template/README.md`), carried out as it stands: its files are written to a folder outside of this
-//! workspace, its commands are run there, and what they print is compared with what it shows.
+//! (`engine/template/README.md`), carried out as it stands: its commands are run in a folder outside of this
+//! workspace, and what they print is compared with what it shows.
 //!
 //! What is not as on the page: ports, which are free ones; and nothing is fetched, so that dependencies have the
 //! versions that this workspace has.
@@ -8,10 +8,9 @@
 mod page;
 mod terminal;
 
-#[path = "../tree.rs"]
-mod tree;
+use assize_test_support::tree;
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::TcpListener;
@@ -28,24 +27,21 @@ const TEMPLATE: &str = "engine/template";
 /// Whoever reads the page and whoever reads the folder see the same.
 #[test]
 fn the_page_has_the_files_of_the_template() {
-    let on_page: BTreeSet<(String, String)> = steps(&read_page())
-        .into_iter()
-        .filter_map(|step| match step {
-            Step::File { path, text } => Some((path, text.replace("../assize/", "../../"))),
-            _ => None,
+    let page = read_page();
+    let sources = [".rs", ".toml"].into_iter().flat_map(tree::files);
+    let in_folder: BTreeMap<String, String> = sources
+        .filter_map(|source| {
+            Some((source.path.strip_prefix(&format!("{TEMPLATE}/"))?.to_owned(), source.text))
         })
         .collect();
-    let mut in_folder = BTreeSet::new();
-    for ending in [".rs", ".toml"] {
-        for source in tree::files(ending) {
-            if let Some(path) = source.path.strip_prefix(&format!("{TEMPLATE}/")) {
-                in_folder.insert((path.to_owned(), source.text));
-            }
+    for path in in_folder.keys() {
+        assert!(page.contains(&format!("`{path}`")), "the page does not name {path}");
+    }
+    for step in steps(&page) {
+        if let Step::Excerpt { path, text } = step {
+            assert!(in_folder[&path].contains(&text), "the page shows other text than {path} has");
         }
     }
-    let differ: BTreeSet<&str> =
-        in_folder.symmetric_difference(&on_page).map(|(path, _)| path.as_str()).collect();
-    assert!(differ.is_empty(), "{TEMPLATE}/README.md has other text than the folder of {differ:?}");
 }
 
 #[test]
@@ -61,10 +57,7 @@ fn an_empty_folder_becomes_three_replicas_of_a_domain_of_its_own() {
     let mut differences: Vec<String> = Vec::new();
     for step in steps(&read_page()) {
         let (shown, printed) = match step {
-            Step::File { path, text } => {
-                place.write(&path, &text);
-                continue;
-            }
+            Step::Excerpt { .. } => continue,
             Step::Demo { script } => {
                 demo = Some(Demo::start(&here(&script), &place.folder));
                 continue;
@@ -117,12 +110,6 @@ impl Place {
         fs::create_dir(both.join(".cargo")).expect("a folder for the configuration");
         fs::write(both.join(".cargo/config.toml"), profiles(&top)).expect("the profiles of this workspace");
         Place { both, folder }
-    }
-
-    fn write(&self, path: &str, text: &str) {
-        let path = self.folder.join(path);
-        fs::create_dir_all(path.parent().expect("below the author's folder")).expect("a folder for a file");
-        fs::write(&path, text).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     }
 }
 

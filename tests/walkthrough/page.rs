@@ -3,8 +3,8 @@
 /// Something that the page says to do.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// Write a file: the paragraph before the block ends with its name in backticks and a colon.
-    File { path: String, text: String },
+    /// Read a part of a file: the paragraph before the block ends with its name in backticks and a colon.
+    Excerpt { path: String, text: String },
     /// Run commands; what they print is compared with the block of text that follows, if one does.
     Run { script: String, output: Option<String> },
     /// Run a command in a terminal of its own, until it is stopped.
@@ -30,7 +30,7 @@ pub(crate) fn steps(page: &str) -> Vec<Step> {
             steps.push(Step::Interrupt { output: None });
         }
         match language {
-            "rust" | "toml" => steps.push(Step::File { path: named(&prose), text }),
+            "rust" | "toml" => steps.push(Step::Excerpt { path: named(&prose), text }),
             "sh" if prose.contains("terminal of its own") => steps.push(Step::Demo { script: text }),
             "sh" => steps.push(Step::Run { script: text, output: None }),
             // Only right behind what prints it; elsewhere it is an example.
@@ -74,7 +74,7 @@ fn a_page_is_read_as_its_steps() {
     assert_eq!(
         steps(page),
         [
-            Step::File { path: text("src/a.rs"), text: text("fn a() {}\n") },
+            Step::Excerpt { path: text("src/a.rs"), text: text("fn a() {}\n") },
             Step::Demo { script: text("serve\n") },
             Step::Run { script: text("ask\n"), output: Some(text("b ...\n")) },
             Step::Interrupt { output: Some(text("d\n")) },

@@ -21,8 +21,11 @@ fn shell(script: &str, folder: &Path) -> Command {
     let mut shell = Command::new("bash");
     shell.args(["-euo", "pipefail", "-c", script]).current_dir(folder).env("CARGO_NET_OFFLINE", "true");
     // Of the test's own build, as its dependencies.
-    for inherited in ["CARGO_MANIFEST_DIR", "CARGO_PKG_NAME", "CARGO_TARGET_DIR"] {
-        shell.env_remove(inherited);
+    for (name, _) in std::env::vars_os() {
+        let begins = ["CARGO_PKG_", "CARGO_MANIFEST_", "CARGO_TARGET_DIR"];
+        if begins.iter().any(|begin| name.to_string_lossy().starts_with(begin)) {
+            shell.env_remove(name);
+        }
     }
     shell
 }
@@ -81,7 +84,10 @@ impl Demo {
     /// To everything that was started in its terminal.
     fn signal(&self, signal: &str) {
         let group = format!("-{}", self.process.id());
-        let sent = Command::new("kill").args([signal, "--", &group]).status().expect("running kill");
+        let sent = Command::new("bash")
+            .args(["-c", &format!("kill {signal} -- {group}")])
+            .status()
+            .expect("running kill");
         assert!(sent.success(), "{signal} to the demo: {sent}");
     }
 }

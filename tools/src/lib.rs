@@ -2,6 +2,8 @@
 //! library, which [`client`] names.
 //!
 //! It speaks the client protocol and nothing else; it never reads a replica's files and never links the engine.
+//!
+//! Only `client` is stable. The rest is internal, and may change in any commit.
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 

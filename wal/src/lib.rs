@@ -17,6 +17,8 @@
 //! | [`outcome_index`] | where the published outcomes of (shard, slot) lie (L9) |
 //! | [`memory`] | the device in memory, with faults |
 //! | [`conformance`] | the one suite that every device must pass |
+//!
+//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

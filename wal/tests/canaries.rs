@@ -2,8 +2,9 @@
 //!
 //! `.ci/run canaries` runs it.
 
-#[path = "common/acceptor.rs"]
+#[path = "wal/acceptor.rs"]
 mod acceptor;
+#[path = "wal/common/mod.rs"]
 mod common;
 
 use std::panic::catch_unwind;

@@ -257,37 +257,18 @@ impl Replica {
             Output::Refused(refused) => panic!("refused: {refused:?}"),
             Output::OutcomesFull { log, .. } => panic!("log {log} is full"),
             Output::Diverged { slot, .. } => panic!("slot {slot} diverged"),
-            Output::LeaderChanged { .. }
-            | Output::HandOver { .. }
-            | Output::Switch { .. }
-            | Output::Scanned(..)
-            | Output::LeaderStalled => {}
+            Output::Notice(notice) => {
+                assert_eq!(notice.code_and_level().1, assize_node::Level::Info, "{notice}")
+            }
+            Output::HandOver { .. } | Output::Switch { .. } | Output::Scanned(..) => {}
             Output::Stages(_) | Output::Measure | Output::Replayed(_) | Output::Listen | Output::Serving => {}
             Output::Peer(_)
-            | Output::Alarm(_)
             | Output::ClockContradicted(_)
-            | Output::ClocksTogether
-            | Output::StreamTimeRight
-            | Output::PeerSetBack(_)
-            | Output::PeerReplaced(_)
-            | Output::ClocksApart(_)
-            | Output::StreamTimeAhead { .. }
-            | Output::PeerDiverged { .. }
-            | Output::CopiesMissing { .. }
-            | Output::CopiesGone { .. }
-            | Output::DiskFull(_)
-            | Output::KeysFull { .. }
-            | Output::RecordDecayed { .. }
-            | Output::CheckpointNeeded { .. }
-            | Output::DivergenceReport(_)
-            | Output::FailureDomains { .. }
-            | Output::PeerStateDiverged { .. }
-            | Output::TakingOver { .. }
+            | Output::GiveUpOutcomes
             | Output::StartAgain { .. }
             | Output::LogicMissing { .. }
-            | Output::Rejoin(_)
             | Output::Quarantined(_) => panic!("it has no peers"),
-            Output::Checkpoint(_) | Output::CheckpointReported { .. } | Output::Halted { .. } => {
+            Output::Checkpoint(_) | Output::Halted { .. } => {
                 panic!("nothing asked for it")
             }
         }

@@ -5,6 +5,8 @@
 //! that they are chosen, catches up and keeps the watermarks. It never touches event bytes, never reads a clock and
 //! does no I/O: what must be durable before it counts is told to it by [`Docket::handle_promise_durable`] and
 //! [`Docket::handle_accept_durable`], which only a completed flush can lead to.
+//!
+//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

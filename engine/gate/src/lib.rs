@@ -11,6 +11,8 @@
 //! | `dial.rs` | the handshake of a connection to another replica |
 //! | `audit.rs` | the audit log |
 //! | `issue.rs` | a small authority, and tokens |
+//!
+//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
 
 #![forbid(unsafe_code)]
 

@@ -30,6 +30,8 @@
 //! Everything here runs on threads of its own. What is read is what the cores wrote on their [`Board`]: nothing is
 //! asked of a core. What is submitted goes the way of any client's events. To hand leadership over takes one message to
 //! the control core.
+//!
+//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
 
 mod asking;
 mod bounded;

@@ -99,14 +99,6 @@ pub struct ShardGauges<'a> {
     pub outcomes_held: u64,
 }
 
-/// What a core counts for those who watch it alone.
-#[derive(Debug, Default)]
-pub(crate) struct Tally {
-    pub(crate) divergences: u64,
-    pub(crate) checkpoints_taken: u64,
-    pub(crate) checkpoints_failed: u64,
-}
-
 impl Core {
     /// What this core is at.
     #[must_use]
@@ -138,7 +130,7 @@ impl Core {
             promised: control.docket.promised(),
             watermarks: control.docket.watermarks(),
             checkpoint: control.coordinator.active_slot(),
-            rejoins: control.told_rejoin.is_some(),
+            rejoins: control.told.rejoin.is_some(),
             checkpoint_runs: control.coordinator.is_under_way(),
             checkpoints_taken: self.out.tally.checkpoints_taken,
             checkpoints_failed: self.out.tally.checkpoints_failed,

@@ -12,7 +12,7 @@ use crate::core::Core;
 use crate::federation::{Dial, Landing, LinkId, LinkProofs};
 use crate::limits::IDLE_MARK_NS;
 use crate::messages::{ConnectionId, CoreMessage};
-use crate::notices::Output;
+use crate::output::Output;
 use crate::standing::Now;
 
 impl Core {

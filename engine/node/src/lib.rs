@@ -9,13 +9,15 @@
 //! | `clients/` | reads clients' frames, keeps their credit, writes their answers | `admission`, `storage` |
 //! | `admission/` | the Usher: checks events, finds their shard, fills and seals stripes | `storage` |
 //! | `storage/` | has all that is on disk, and knows what room is left | |
-//! | `control/` | on one core: who leads, what the next slot holds, when a checkpoint is due | `federation` |
+//! | `control/` | on one core: who leads, what the next slot holds, when a checkpoint is due | |
 //! | `execution/` | runs chosen slots, compares digests with peers, releases what agrees | `storage` |
 //! | `checkpoint/` | writes this core's part of a checkpoint, gives it to peers, takes one | `storage`, `federation` |
 //! | `federation/` | proves and keeps the connections to peers | |
 //!
 //! They meet in `core.rs`, which goes the way of an event. All may read `standing.rs`, what is so now, and add to
-//! `outbox.rs`, what leaves the core.
+//! `outbox.rs`, what leaves the core: work for the shell (`output.rs`), and words for people (`notices/`).
+//!
+//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -41,6 +43,7 @@ mod limits;
 mod messages;
 mod notices;
 mod outbox;
+mod output;
 mod quarantine;
 pub mod retrace;
 mod stages;
@@ -51,13 +54,10 @@ mod storage;
 pub use boot::CoreStart;
 pub use checkpoint::{Founded, Founding, FoundingError};
 pub use clients::Again;
-pub use control::{
-    CheckpointEnd, CheckpointFailure, ClockAhead, CoordinatorStart, ElectionTimes, HandOverEnd, LeaseUse,
-    LogicStart, Program, RejoinNotice, SwitchEnd,
-};
+pub use control::{CoordinatorStart, ElectionTimes, LeaseUse, LogicStart, Program};
 pub use core::Core;
-pub use execution::{DivergenceReport, StripePayload};
-pub use federation::{Dial, FederationConfig, Landing, LinkId, LinkProofs, RefusedPeer, Secret};
+pub use execution::StripePayload;
+pub use federation::{Dial, FederationConfig, Landing, LinkId, LinkProofs, Secret};
 pub use gauges::{ControlGauges, CoreGauges, LogGauges, ShardGauges};
 pub use layout::Layout;
 pub use limits::{INSIDE_EVENTS_MIN, KEYS_TOGETHER, PEERS_WAIT_NS, UsherLimits};
@@ -65,7 +65,11 @@ pub use messages::{
     ActiveCheckpoint, CheckpointReport, ConnectionId, ConnectionRef, CoreMessage, PartFailure, ReplayedSlot,
     ToControl,
 };
-pub use notices::{Output, PeerNotice, StartAgain};
+pub use notices::{
+    CheckpointEnd, CheckpointFailure, ClockAhead, Condition, DivergenceReport, HandOverEnd, Level, LogFields,
+    Notice, PeerNotice, RefusedPeer, RejoinNotice, SwitchEnd,
+};
+pub use output::{Output, StartAgain};
 pub use stages::StripeStages;
 pub use standing::{Greeting, Now};
 pub use start::{ControlStart, CoreConfig};

@@ -6,13 +6,12 @@
 
 use alloc::collections::VecDeque;
 
-use assize_wire::peer::{Lane, PeerMessage};
-use assize_wire::{CoreId, ReplicaId};
+use assize_wire::peer::{ControlMessage, Lane, PeerMessage, ShardMessage};
+use assize_wire::{CoreId, ReplicaId, ShardId};
 
-use crate::control::CheckpointEnd;
-use crate::gauges::Tally;
 use crate::messages::{CoreMessage, ToControl};
-use crate::notices::Output;
+use crate::notices::{CheckpointEnd, Notice};
+use crate::output::Output;
 use crate::standing::Standing;
 
 /// To whom a message of this core goes.
@@ -70,9 +69,14 @@ impl Outbox {
         self.send(at.layout.control, CoreMessage::Control(message));
     }
 
-    /// Says something to peers. What cannot be sent is asked for again by whoever lacks it, or said again.
-    pub(crate) fn say(&mut self, to: To, lane: Lane, message: PeerMessage<'static>) {
-        self.to_peers.push_back((to, lane, message));
+    /// Says something to the control cores of peers. What cannot be sent is asked for again, or said again.
+    pub(crate) fn say_control(&mut self, to: To, message: ControlMessage) {
+        self.to_peers.push_back((to, Lane::Control, PeerMessage::Control(message)));
+    }
+
+    /// The same to a shard of peers.
+    pub(crate) fn say_shard(&mut self, to: To, shard: ShardId, message: ShardMessage<&'static [u8]>) {
+        self.to_peers.push_back((to, Lane::Shard(shard), PeerMessage::Shard(message)));
     }
 
     /// The next message to peers.
@@ -83,6 +87,11 @@ impl Outbox {
     /// Tells whoever runs the core.
     pub(crate) fn tell(&mut self, output: Output) {
         self.outputs.push_back(output);
+    }
+
+    /// Tells the operator.
+    pub(crate) fn notify(&mut self, notice: Notice) {
+        self.tell(Output::Notice(notice));
     }
 
     /// Tells whoever runs the core how a checkpoint ended.
@@ -113,4 +122,12 @@ impl Outbox {
     pub(crate) fn is_empty(&self) -> bool {
         self.to_self.is_empty() && self.outputs.is_empty()
     }
+}
+
+/// What a core counts for those who watch it alone.
+#[derive(Debug, Default)]
+pub(crate) struct Tally {
+    pub(crate) divergences: u64,
+    pub(crate) checkpoints_taken: u64,
+    pub(crate) checkpoints_failed: u64,
 }

@@ -9,7 +9,7 @@ use assize_shards::Finding;
 use assize_wal::{Quarantine, QuarantineKind};
 use assize_wire::{Hash, ShardId};
 
-use crate::notices::Output;
+use crate::notices::Notice;
 use crate::outbox::Outbox;
 
 /// What follows for this replica from comparing the outcomes of a `shard` with others, or else whole checkpoints (C7).
@@ -18,9 +18,9 @@ pub(crate) fn doubt(finding: Finding, shard: Option<ShardId>, out: &mut Outbox) 
     out.tally.divergences += 1;
     let (kind, slot, expected, found) = match finding {
         Finding::Diverged { slot, replica, agreed, found } => {
-            out.tell(match shard {
-                Some(shard) => Output::PeerDiverged { slot, shard, replica, published: agreed, found },
-                None => Output::PeerStateDiverged { slot, replica, agreed, found },
+            out.notify(match shard {
+                Some(shard) => Notice::PeerDiverged { slot, shard, replica, published: agreed, found },
+                None => Notice::PeerStateDiverged { slot, replica, agreed, found },
             });
             return None;
         }

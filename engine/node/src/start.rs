@@ -18,15 +18,15 @@ use crate::checkpoint::Checkpoints;
 use crate::clients::Clients;
 use crate::control::{
     Clocks, Control, ControlParts, Coordinator, CoordinatorStart, Election, ElectionTimes, Lease, LeaseUse,
-    Logic, LogicStart, Meetings, Replay,
+    Logic, LogicStart, Meetings, Replay, SuperblockWriter,
 };
 use crate::core::Core;
 use crate::execution::Execution;
 use crate::federation::{Federation, FederationConfig};
 use crate::layout::Layout;
 use crate::limits::UsherLimits;
-use crate::notices::Output;
 use crate::outbox::Outbox;
+use crate::output::Output;
 use crate::standing::{Greeting, Now, Standing};
 use crate::storage::{OutcomeStream, Room, Storage, stripe_events_max};
 
@@ -119,7 +119,8 @@ impl Core {
             Control::new(ControlParts {
                 meetings: Meetings::new(&coordinator.superblock, greeting.replicas, control.peers_wait_ns),
                 tip: Chosen { slot: start.tip.slot, hash: start.tip.hash },
-                coordinator: Coordinator::new(coordinator, &greeting, own.1),
+                coordinator: Coordinator::new(&coordinator, &greeting, own.1),
+                superblock: SuperblockWriter::new(coordinator.superblock),
                 election: Election::new(times, seed, greeting.replicas == 1),
                 lease: Lease::new(leases, docket.lease_ns, docket.replicas),
                 clocks: Clocks::new(docket.replica, docket.replicas, clock_skew_ns),

@@ -11,6 +11,8 @@
 //! | `cpus.rs` | which CPUs there are |
 //!
 //! It never starts anything, and changes nothing but what it formats.
+//!
+//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 

@@ -1,8 +1,8 @@
 //! What a certificate says. Whether that is true is for rustls to verify.
 
-use assize_domain::notation::moment;
 use ring::digest::{SHA256, digest};
 use x509_parser::extensions::GeneralName;
+use x509_parser::time::ASN1Time;
 
 /// The parts of a certificate that names, alarms and messages need.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,5 +56,11 @@ pub fn sha256(bytes: &[u8]) -> String {
 /// Seconds since the Unix epoch, for people.
 #[must_use]
 pub fn date(seconds: u64) -> String {
-    format!("{} UTC", moment::to_text(seconds.saturating_mul(1_000_000_000))[..16].replace('T', " "))
+    let at = ASN1Time::from_timestamp(seconds.min(LAST_SECOND) as i64)
+        .expect("not after the year 9999")
+        .to_datetime();
+    format!("{} {:02}:{:02} UTC", at.date(), at.hour(), at.minute())
 }
+
+/// The last that a certificate can name: the end of the year 9999.
+const LAST_SECOND: u64 = 253_402_300_799;

@@ -10,6 +10,8 @@
 //! | `records.rs` | sealing and opening, without I/O |
 //! | `stream.rs` | a client's socket, with TLS or without |
 //! | `error.rs` | failures in words |
+//!
+//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
 
 #![forbid(unsafe_code)]
 

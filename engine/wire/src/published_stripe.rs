@@ -42,13 +42,10 @@ impl<'a> PublishedStripe<'a> {
         self.outcomes.len() + self.annex.touched.len() + self.annex.submitters.len()
     }
 
-    /// Leaves out parts of the annex until the body has at most so many bytes. The submitters go last.
+    /// Leaves out the touched states if the body has more than so many bytes. The submitters always stay (S7).
     pub fn shrink_to(&mut self, bytes: usize) {
         if self.body_bytes() > bytes {
             self.annex.touched = &[];
-        }
-        if self.body_bytes() > bytes {
-            self.annex.submitters = &[];
         }
     }
 

@@ -1,4 +1,4 @@
 //! Fuzzes `wire::accept`.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| assize_fuzz::wire::accept(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| assize_test_support::fuzz::wire::accept(data));

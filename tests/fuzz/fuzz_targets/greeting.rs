@@ -1,4 +1,4 @@
 //! Fuzzes `wire::greeting`.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| assize_fuzz::wire::greeting(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| assize_test_support::fuzz::wire::greeting(data));

@@ -1,4 +1,4 @@
 //! Fuzzes `wire::published`.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| assize_fuzz::wire::published(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| assize_test_support::fuzz::wire::published(data));

@@ -70,6 +70,7 @@ fn status_of_all(http: &str) -> String {
             return String::from_utf8(output.stdout).expect("text");
         }
         assert!(Instant::now() < until, "{}", text(&output));
+        assize_test_support::wait::pause();
     }
 }
 

@@ -54,5 +54,5 @@ mod two_domains;
 mod upgrade;
 
 pub(crate) use devices::telemetry;
-pub(crate) use replicas::{Cluster, Running, make_secret, one_cluster_at_a_time};
+pub(crate) use replicas::{Cluster, ClusterPlace, Running, make_secret};
 pub(crate) use steady::{Steady, check_all, events};

@@ -58,13 +58,19 @@ impl Model {
                 }
             }
             InventoryEvent::TransferLines { lines } => {
-                let before = self.held.clone();
+                let named = lines.iter().flat_map(|line| [line.source().0, line.destination().0]);
+                let before: Vec<_> = named.map(|item| (item, self.held.get(&item).copied())).collect();
                 let mut returned = Vec::new();
                 for (number, line) in lines.iter().enumerate() {
                     match self.transfer(line.source().0, line.destination().0, line.quantity()) {
                         Some(left) => returned.extend(left),
                         None => {
-                            self.held = before;
+                            for (item, held) in before {
+                                match held {
+                                    Some(held) => self.held.insert(item, held),
+                                    None => self.held.remove(&item),
+                                };
+                            }
                             return insufficient(&[number as u64]);
                         }
                     }

@@ -1,7 +1,7 @@
 //! The data directories of a cluster, and its processes.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -19,7 +19,7 @@ pub(crate) struct Cluster {
     /// What all were formatted with.
     agreed: Vec<String>,
     _folder: TempDir,
-    _alone: MutexGuard<'static, ()>,
+    _place: ClusterPlace,
 }
 
 impl Cluster {
@@ -56,7 +56,7 @@ impl Cluster {
         core_maps: [CoreMap; REPLICAS],
         mut prepare: impl FnMut(usize, &Path),
     ) -> Cluster {
-        let alone = one_cluster_at_a_time();
+        let place = ClusterPlace::take();
         let folder = tempfile::Builder::new()
             .prefix("cluster-")
             .tempdir_in(env!("CARGO_TARGET_TMPDIR"))
@@ -80,7 +80,7 @@ impl Cluster {
             site
         });
         let sites: Vec<Site> = sites.collect();
-        Cluster { sites, secret, agreed: Vec::new(), _folder: folder, _alone: alone }
+        Cluster { sites, secret, agreed: Vec::new(), _folder: folder, _place: place }
     }
 
     /// Formats a replica as all are, with these options beside.
@@ -122,11 +122,26 @@ fn keys_for(events: u64) -> u64 {
     events / 2 + (512 << 10)
 }
 
-/// Clusters run one after the other. Two under load on one disk make each other wait for seconds, and then it is the
-/// machine that is tested.
-pub(crate) fn one_cluster_at_a_time() -> MutexGuard<'static, ()> {
-    static ALONE: Mutex<()> = Mutex::new(());
-    ALONE.lock().unwrap_or_else(PoisonError::into_inner)
+/// One of the few places for a cluster. With more clusters at once, replicas would wait so long for a CPU that their
+/// peers take them for gone.
+pub(crate) struct ClusterPlace(());
+
+static PLACES_TAKEN: (Mutex<usize>, Condvar) = (Mutex::new(0), Condvar::new());
+const CLUSTERS_AT_ONCE: usize = 3;
+
+impl ClusterPlace {
+    pub(crate) fn take() -> ClusterPlace {
+        let (taken, freed) = &PLACES_TAKEN;
+        *freed.wait_while(taken.lock().unwrap(), |taken| *taken >= CLUSTERS_AT_ONCE).unwrap() += 1;
+        ClusterPlace(())
+    }
+}
+
+impl Drop for ClusterPlace {
+    fn drop(&mut self) {
+        *PLACES_TAKEN.0.lock().unwrap() -= 1;
+        PLACES_TAKEN.1.notify_one();
+    }
 }
 
 pub(crate) fn make_secret(path: &Path) {

@@ -2,13 +2,14 @@
 //! over.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use assize_client::Identity;
 use assize_inventory::{INVENTORY, ItemState, item_id};
+use assize_test_support::wait::wait_until;
 use assize_tools::load::{LoadPlan, LoadReport, Mix, Phase, Progress, ProgressLine, Rate, run};
 use assize_wire::EntityId;
 
@@ -28,26 +29,10 @@ pub(crate) fn events(default: u64) -> u64 {
 
 /// A load under way, on a thread of its own.
 pub(crate) struct Steady {
-    shared: Arc<Shared>,
+    answered: Arc<AtomicU64>,
+    stop: Arc<AtomicBool>,
     thread: JoinHandle<LoadReport>,
     events: u64,
-}
-
-#[derive(Default)]
-struct Shared {
-    /// Events answered, as of the last second that is over.
-    answered: Mutex<Answered>,
-    more: Condvar,
-    stop: Arc<AtomicBool>,
-}
-
-#[derive(Default)]
-struct Answered {
-    events: f64,
-    /// Nothing more is done to the replicas: the load may end when it has sent enough.
-    may_end: bool,
-    /// The load has ended, well or not.
-    ended: bool,
 }
 
 impl Steady {
@@ -75,7 +60,7 @@ impl Steady {
         identity: Option<Identity>,
         warehouse: u64,
     ) -> Steady {
-        let shared = Arc::new(Shared::default());
+        let (answered, stop) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(false)));
         let plan = LoadPlan {
             rate,
             batch,
@@ -91,27 +76,28 @@ impl Steady {
             identity,
             drain_limit: DEADLINE,
             journal: true,
-            stop: Some(Arc::clone(&shared.stop)),
+            stop: Some(Arc::clone(&stop)),
+            answered: Some(Arc::clone(&answered)),
             ..LoadPlan::new(cluster.addresses())
         };
-        let mut follower = Follower { shared: Arc::clone(&shared), events: events as f64, until_s: 0.0 };
         let thread = std::thread::spawn(move || {
-            run(&plan, &mut follower).unwrap_or_else(|error| panic!("the load generator: {error}"))
+            run(&plan, &mut Unseen).unwrap_or_else(|error| panic!("the load generator: {error}"))
         });
-        Steady { shared, thread, events }
+        Steady { answered, stop, thread, events }
     }
 
-    /// Waits until that part of the events was answered from now on, and then for a moment by chance.
+    /// Waits until that part of the events was answered from now on, and some more by chance.
     pub(crate) fn wait_for(&self, percent: u64, rng: &mut Rng) {
-        let answered = self.answered();
-        let target = answered.events + (self.events * percent / 100) as f64;
-        let waits = |answered: &mut Answered| answered.events < target && !answered.ended;
-        let waited = self.shared.more.wait_timeout_while(answered, self.patience(), waits);
-        let (answered, timeout) = waited.unwrap_or_else(PoisonError::into_inner);
-        assert!(!answered.ended, "the load ended before {target} events were answered");
-        assert!(!timeout.timed_out(), "{} events answered, waiting for {target}", answered.events);
-        drop(answered);
-        self.wait_a_moment(rng);
+        self.wait_until_answered(
+            self.answered() + self.events * percent / 100 + rng.below(self.events / 20 + 1),
+        );
+    }
+
+    fn wait_until_answered(&self, target: u64) {
+        let is_over = || self.answered() >= target || self.thread.is_finished();
+        let over = wait_until(self.patience(), || is_over().then_some(()));
+        assert!(over.is_some(), "{} events answered, waiting for {target}", self.answered());
+        assert!(!self.thread.is_finished(), "the load ended before {target} events were answered");
     }
 
     /// Lets the load go on for a moment by chance: when a fault begins or ends is part of it.
@@ -122,13 +108,11 @@ impl Steady {
     /// Waits for the end of the load: all that was sent is answered, nothing with what nobody wants, and the books
     /// balance.
     pub(crate) fn finish(self) -> LoadReport {
-        let mut answered = self.answered();
-        answered.may_end = true;
-        let waited =
-            self.shared.more.wait_timeout_while(answered, self.patience(), |answered| !answered.ended);
-        let (answered, timeout) = waited.unwrap_or_else(PoisonError::into_inner);
-        assert!(!timeout.timed_out(), "{} of {} events answered", answered.events, self.events);
-        drop(answered);
+        // Some are answered after the last fault, however many were before it.
+        self.wait_until_answered(self.events.max(self.answered() + self.events / 20 + 1));
+        self.stop.store(true, Ordering::Relaxed);
+        let ended = wait_until(self.patience(), || self.thread.is_finished().then_some(()));
+        assert!(ended.is_some(), "the load does not end, with {} events answered", self.answered());
         let report = self.thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         let counts = report.run.counts;
         println!("{counts:?}, {} retried calls, gaps {:?}", report.run.retried_calls, report.run.gaps);
@@ -145,8 +129,8 @@ impl Steady {
         2 * DEADLINE + Duration::from_secs(self.events / 1000)
     }
 
-    fn answered(&self) -> std::sync::MutexGuard<'_, Answered> {
-        self.shared.answered.lock().unwrap_or_else(PoisonError::into_inner)
+    fn answered(&self) -> u64 {
+        self.answered.load(Ordering::Relaxed)
     }
 }
 
@@ -169,33 +153,12 @@ pub(crate) fn check_all(mut running: Running<'_>, report: &LoadReport) {
     running.settle();
 }
 
-/// Hands on how many events were answered, and ends the load when they are enough.
-struct Follower {
-    shared: Arc<Shared>,
-    events: f64,
-    until_s: f64,
-}
+struct Unseen;
 
-impl Progress for Follower {
+impl Progress for Unseen {
     fn phase(&mut self, _: Phase) {}
 
-    fn line(&mut self, line: &ProgressLine) {
-        let mut answered = self.shared.answered.lock().unwrap_or_else(PoisonError::into_inner);
-        answered.events += line.rate_per_s * (line.elapsed_s - self.until_s);
-        self.until_s = line.elapsed_s;
-        if answered.may_end && answered.events >= self.events {
-            self.shared.stop.store(true, Ordering::Relaxed);
-        }
-        drop(answered);
-        self.shared.more.notify_all();
-    }
-}
-
-impl Drop for Follower {
-    fn drop(&mut self) {
-        self.shared.answered.lock().unwrap_or_else(PoisonError::into_inner).ended = true;
-        self.shared.more.notify_all();
-    }
+    fn line(&mut self, _: &ProgressLine) {}
 }
 
 /// What a busy machine with two cores takes beside three replicas that are not optimised.

@@ -33,6 +33,7 @@ fn r5_an_upgrade_under_load_fails_no_call_and_a_program_that_lacks_it_stops() {
     let mut client = cluster.client();
     while adjust_by_two_million(&mut client) != (Status::Rejected, 900) {
         assert!(Instant::now() < until, "it is not switched");
+        assize_test_support::wait::pause();
     }
     let report = load.finish();
     let old = (cluster.leader() + 1) % REPLICAS;

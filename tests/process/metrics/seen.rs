@@ -78,6 +78,7 @@ impl Seen {
                 return scrape;
             }
             assert!(std::time::Instant::now() < until, "{what}: it never was, in\n{}", engine.said());
+            assize_test_support::wait::pause();
         }
     }
 

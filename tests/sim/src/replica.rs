@@ -460,31 +460,14 @@ impl Replica {
                     self.boot.published = slot.0;
                     self.give_slots();
                 }
-                // Nobody measures here, and who leads is looked at from outside.
-                Output::Measure | Output::LeaderChanged { .. } | Output::LeaderStalled => {}
+                // Nobody measures here, or reads outcomes from outside.
+                Output::Measure | Output::GiveUpOutcomes => {}
                 Output::Listen => self.listening[core] = true,
                 Output::Serving => self.serving[core] = true,
-                Output::Alarm(alarm) => self.alarmed(&alarm),
+                Output::Notice(notice) => self.told_operator(notice),
                 Output::Peer(notice) => self.noticed(notice),
-                other @ (Output::Refused(_)
-                | Output::Denied(_)
-                | Output::ClockContradicted(_)
-                | Output::ClocksApart(_)
-                | Output::ClocksTogether
-                | Output::StreamTimeRight
-                | Output::PeerSetBack(_)
-                | Output::PeerReplaced(_)
-                | Output::StreamTimeAhead { .. }
-                | Output::CopiesMissing { .. }
-                | Output::CopiesGone { .. }
-                | Output::DiskFull(_)
-                | Output::KeysFull { .. }
-                | Output::RecordDecayed { .. }
-                | Output::CheckpointNeeded { .. }
-                | Output::PeerDiverged { .. }
-                | Output::PeerStateDiverged { .. }
-                | Output::FailureDomains { .. }
-                | Output::DivergenceReport(_)) => self.told_operator(other),
+                Output::Refused(_) | Output::Denied(_) => self.seen.refused += 1,
+                Output::ClockContradicted(contradicted) => self.seen.contradicted += u64::from(contradicted),
                 Output::Quarantined(quarantine) => {
                     let expected = self.expected.doubt || self.expected.spoiled && quarantine.is_rebuild();
                     let expected = expected || self.expected.set_back;
@@ -495,14 +478,6 @@ impl Replica {
                 Output::Scanned(..) => panic!("nobody asked for a walk"),
                 Output::Switch { ask, end } => self.told_switch(ask, &end),
                 Output::HandOver { ask, end } => self.told_hand_over(ask, end),
-                Output::Rejoin(notice) => self.told_rejoin(&notice),
-                Output::CheckpointReported { slot, digest } => {
-                    self.for_peers.checkpoints.push((slot, Some(digest)));
-                }
-                Output::TakingOver { from, slot } => {
-                    trace!("replica {} takes over the checkpoint {slot} of {from}", self.shape.replica);
-                    self.seen.taking_over += 1;
-                }
                 Output::StartAgain(why) => self.told_to_start_again(why),
                 Output::LogicMissing { slot, logic } => self.told_missing(slot, logic),
                 Output::OutcomesFull { log, slot, .. } => {

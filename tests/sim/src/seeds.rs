@@ -88,3 +88,27 @@ thread_local! {
     /// What the last panic that was caught said.
     static SAID: RefCell<String> = const { RefCell::new(String::new()) };
 }
+
+/// Runs seeds from the first of `seeds` on, until they have met enough faults. So no test needs a lucky range.
+///
+/// With `CI` set it runs all of `seeds` at least; else a fifth. `is_enough` gets the share, 1 or 5, to multiply its
+/// counts by. `run` adds one seed to what was met before.
+///
+/// # Panics
+/// When ten times the seeds have not met enough.
+pub fn until_enough<Met: Default + std::fmt::Debug>(
+    seeds: std::ops::Range<u64>,
+    run: impl Fn(Met, u64) -> Met,
+    is_enough: impl Fn(&Met, u64) -> bool,
+) {
+    let share: u64 = if std::env::var_os("CI").is_some() { 1 } else { 5 };
+    let count: u64 = seeds.end - seeds.start;
+    let mut met = Met::default();
+    for done in 1..=10 * count {
+        met = run(met, seeds.start + done - 1);
+        if done >= count / share && is_enough(&met, share) {
+            return;
+        }
+    }
+    panic!("{} seeds met too few faults: {met:?}", 10 * count);
+}

@@ -15,6 +15,9 @@ use assize_sim::scenario::Scenario;
 use assize_sim::seeds::caught;
 use assize_wire::canary::{Canary, arm};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// A fault, the runs that find it out, and the checkers that may: which does in the first seed caught is chance.
 /// `assertion` is one of the engine's own, which stops a replica before anything wrong is told.
 type Row = (Canary, Scenario, &'static [&'static str]);
@@ -97,7 +100,8 @@ fn each_canary_is_found_out_by_its_checker() {
     println!("{:<24}{:<10}{:<8}caught by", "canary", "scenario", "seed");
     for (canary, scenario, checkers) in CAUGHT.iter().filter(|(canary, ..)| is_wanted(*canary)) {
         arm(Some(*canary));
-        let caught = first_caught(SEEDS, |seed| run(*scenario, seed).err());
+        let caught =
+            first_caught(last_caught_by(*canary, scenario.name()), SEEDS, |seed| run(*scenario, seed).err());
         arm(None);
         let (seed, by) = caught.map_or((SEEDS, "nobody".to_owned()), |(seed, by)| (seed, by));
         println!("{:<24}{:<10}{seed:<8}{by}", format!("{canary:?}"), scenario.name());
@@ -134,7 +138,7 @@ fn each_canary_of_clusters_is_found_out() {
             Canary::LeaseBroken => depose_by_a_restart(seed).err().filter(is_theirs),
             _ => run_cluster_with(kind, seed, provoked(seed)).err().filter(is_theirs),
         };
-        let caught = first_caught(CLUSTER_SEEDS, run);
+        let caught = first_caught(last_caught_by(*canary, "cluster"), CLUSTER_SEEDS, run);
         arm(None);
         let (seed, by) = caught.map_or((CLUSTER_SEEDS, "nobody".to_owned()), |(seed, by)| (seed, by));
         println!("{:<24}{:<10}{seed:<8}{by}", format!("{canary:?}"), "cluster");
@@ -145,8 +149,21 @@ fn each_canary_of_clusters_is_found_out() {
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
-/// The first seed below `seeds` that is caught, and by whom; several are run side by side.
-fn first_caught(seeds: u64, run: impl Fn(u64) -> Option<String> + Sync) -> Option<(u64, String)> {
+/// The seed that caught it when `canary-seeds.txt` was written. It only saves the search.
+fn last_caught_by(canary: Canary, scenario: &str) -> Option<u64> {
+    let begin = format!("{canary:?} {scenario} ");
+    include_str!("../canary-seeds.txt").lines().find_map(|line| line.strip_prefix(&begin)?.parse().ok())
+}
+
+/// A seed that is caught, and by whom: `likely`, or else the first below `seeds`. Several are run side by side.
+fn first_caught(
+    likely: Option<u64>,
+    seeds: u64,
+    run: impl Fn(u64) -> Option<String> + Sync,
+) -> Option<(u64, String)> {
+    if let Some(caught) = likely.and_then(|seed| Some((seed, run(seed)?))) {
+        return Some(caught);
+    }
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let (next, caught) = (AtomicU64::new(0), Mutex::new(None::<(u64, String)>));
     let is_first =

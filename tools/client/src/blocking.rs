@@ -12,7 +12,7 @@ use assize_wire::{DomainId, EntityId, EventKey, ReplicaId, StreamTime};
 
 use crate::clock::Tick;
 use crate::core::{Core, check_lengths};
-use crate::dependencies::{Sequence, bundled_domains};
+use crate::dependencies::Sequence;
 use crate::error::{ClientError, SessionError};
 use crate::event::{AnswerOwned, Completion, EntityRead, NewEvent, Outcome, Ticket};
 use crate::finder::{FinderCounts, SiteId};
@@ -98,7 +98,10 @@ impl Client {
             shell,
             options,
             keys: Keys::new(),
-            domains: Arc::new(bundled_domains()),
+            #[cfg(feature = "bundled-domains")]
+            domains: Arc::new(crate::bundled_domains()),
+            #[cfg(not(feature = "bundled-domains"))]
+            domains: Arc::new(DomainRegistry::new()),
         })
     }
 

@@ -5,8 +5,6 @@ use std::num::NonZeroU64;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use assize_domain::{Domain, DomainRegistry, Entities};
-use assize_inventory::{InventoryDomain, SecondInventory, ThirdInventory};
-use assize_telemetry::TelemetryDomain;
 use assize_wire::event::Event;
 use assize_wire::{DomainId, EntityId, EventKey};
 use smallvec::SmallVec;
@@ -15,8 +13,12 @@ use crate::event::Ticket;
 use crate::unfinished::Map;
 
 /// The domains that come with the engine.
+#[cfg(feature = "bundled-domains")]
 #[must_use]
 pub fn bundled_domains() -> DomainRegistry {
+    use assize_inventory::{InventoryDomain, SecondInventory, ThirdInventory};
+    use assize_telemetry::TelemetryDomain;
+
     let mut domains = DomainRegistry::new();
     let registered = domains
         .register(InventoryDomain)

@@ -30,7 +30,9 @@ pub use assize_tls::{Identity, Stream, TlsError};
 pub use blocking::Client;
 pub use clock::{StreamClock, Tick};
 pub use core::{Core, LaneAction, LaneId};
-pub use dependencies::{Sequence, bundled_domains};
+pub use dependencies::Sequence;
+#[cfg(feature = "bundled-domains")]
+pub use dependencies::bundled_domains;
 pub use error::{ClientError, SessionError};
 pub use event::{AnswerOwned, Completion, EntityRead, NewEvent, Outcome, Ticket};
 pub use finder::{Finder, FinderCounts, Found, SiteAction, SiteId};

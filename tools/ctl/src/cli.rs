@@ -25,7 +25,7 @@ pub struct Cli {
 /// What to do.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Command {
-    /// Ask all replicas how they are
+    /// Show the state of each replica
     Status(StatusCommand),
     /// Submit events. A repeat under the same key has no second effect
     Submit(SubmitCommand),

@@ -55,7 +55,7 @@ pub const TABLE: &str = "\
 Exit codes:
    0  success
    1  something else failed; the message says what
-   2  command line, a file it names, or what was given to be submitted is wrong; the message says what is accepted
+   2  the command line, a file or an event is wrong; the message says why
    4  data directory refused: not formatted, formatted already, in use, or corrupted
   10  a required replica did not answer; the message says what each said
   11  the answer is no: an event rejected, an entity absent, a replica not ready or not gone, leadership kept, a log damaged";

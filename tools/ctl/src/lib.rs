@@ -16,6 +16,8 @@
 //! | `stopped` | commands that look into a stopped replica's directory, which they never write to |
 //!
 //! It never links the engine: what runs there is the composition that the engine and the simulator run, too.
+//!
+//! Only `run` is stable. The rest is internal, and may change in any commit.
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 

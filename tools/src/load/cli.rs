@@ -179,11 +179,11 @@ fn address(text: &str) -> Result<String, String> {
 /// How the process ends, as `--help` lists it. Codes that `assize` or `assizectl` have mean the same here.
 pub const EXIT_CODES: &str = "\
 Exit codes:
-   0  done, and what was checked holds
-   1  a run could not be brought to its end, or a file not be written; the message says why
-   2  command line wrong, or a file that was given; the message says where, and what is accepted
-   5  books not balanced: an answered event is missing or counted twice
-  11  outcomes of a replay are not what their lines expect";
+   0  success
+   1  a run failed, or a file could not be written; the message says why
+   2  the command line or a file is wrong; the message says where and why
+   5  the books do not balance: an answered event is missing or counted twice
+  11  a replayed line has another outcome than it expects";
 
 #[cfg(test)]
 mod tests {

@@ -1,7 +1,7 @@
 //! What load is to be made: every knob of the load generator, with its accepted values.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
 use assize_wire::limits::STRIPE_EVENTS_MAX;
@@ -65,6 +65,8 @@ pub struct LoadPlan {
     pub journal: bool,
     /// Set by someone to end the load early, in good order.
     pub stop: Option<Arc<AtomicBool>>,
+    /// Counts each answered event at once, for someone who cannot wait for the next line of progress.
+    pub answered: Option<Arc<AtomicU64>>,
 }
 
 /// When requests are sent.
@@ -129,6 +131,7 @@ impl LoadPlan {
             key_lifetime: Duration::from_secs(3600),
             journal: false,
             stop: None,
+            answered: None,
         }
     }
 

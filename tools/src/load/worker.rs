@@ -167,6 +167,9 @@ impl Context<'_> {
     pub(super) fn settle(&mut self, batch: &Batch, event: usize, answer: &Answer<'_>, now: u64) {
         let counts = &mut self.stats.counts;
         counts.events_answered += 1;
+        if let Some(answered) = &self.plan.answered {
+            answered.fetch_add(1, Ordering::Relaxed);
+        }
         if now >= self.measure_from && now < self.measure_to {
             self.stats.answered_measured += 1;
         }

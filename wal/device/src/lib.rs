@@ -19,6 +19,8 @@
 //! DIR/log-00003/preparing               a segment that is not whole yet; overwritten
 //! DIR/pinned/log-00003/…                segments that a backup keeps while it is taken
 //! ```
+//!
+//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
 #![warn(missing_docs)]
 
 pub mod direct;

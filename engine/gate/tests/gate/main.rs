@@ -1,8 +1,7 @@
 //! A gate with real certificates, on loopback sockets, without a replica behind it.
 
 mod files;
-#[path = "../../../../tests/fuzz/src/tls.rs"]
-mod fuzz;
+use assize_test_support::fuzz::tls as fuzz;
 mod place;
 mod proofs;
 mod records;

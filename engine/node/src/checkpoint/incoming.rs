@@ -92,7 +92,7 @@ impl Incoming {
             let Some(came) = &incoming.came else { continue };
             let progress = match came.item {
                 PartItem::Outcomes { .. } => known.take(shard, came, incoming.next == 0, outcomes)?,
-                item => part.receive(slot, shard, (item, &came.buffer), of_parts, keys)?,
+                item => part.receive(slot, shard, (item, &came.bytes), of_parts, keys)?,
             };
             if progress == Progress::Moved {
                 incoming.complete = matches!(came.item, PartItem::Head { .. });
@@ -131,7 +131,7 @@ impl OutcomesTaken {
         let PartItem::Outcomes { first, last, time } = came.item else {
             unreachable!("the caller looked");
         };
-        let mut rest = came.buffer.payload();
+        let mut rest = came.bytes.payload();
         let mut ends = (None, Slot::ZERO);
         while !rest.is_empty() {
             let Ok((stripe, after)) = PublishedStripe::parse(rest) else {
@@ -143,7 +143,7 @@ impl OutcomesTaken {
         if ends != (Some(first), last) || first > last {
             return Err(PartFault::Foreign(shard));
         }
-        let bytes = came.buffer.as_blocks_bytes().len();
+        let bytes = came.bytes.as_blocks_bytes().len();
         if bytes as u64 > log.identity().segment_bytes {
             return Err(PartFault::Foreign(shard));
         }
@@ -163,7 +163,7 @@ impl OutcomesTaken {
             LogSpace::Prepared => {}
         }
         let entry = Entry::Outcomes { shard, first, last, time };
-        if let Err(full) = log.append_packed(entry, came.buffer.payload()) {
+        if let Err(full) = log.append_packed(entry, came.bytes.payload()) {
             panic!("no space for {:?}, which was looked for before", full.entry);
         }
         self.0.insert(shard, (known.map_or(first, |(from, _)| from), last));
@@ -211,7 +211,7 @@ mod tests {
         let bytes: Vec<u8> = slots.iter().flat_map(|slot| stripe(slot).header()).collect();
         let mut buffer = BlockBuffer::for_record(bytes.len());
         buffer.extend_from_slice(&bytes);
-        PartReceived { slot: last, index: 0, item: PartItem::Outcomes { first, last, time }, buffer }
+        PartReceived { slot: last, index: 0, item: PartItem::Outcomes { first, last, time }, bytes: buffer }
     }
 
     /// A replica that was away for seconds has nearly all of it.

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use assize_shards::Shard;
 use assize_wal::{BlockBuffer, Log, OutcomeIndex};
-use assize_wire::peer::{Lane, PartItem, PeerMessage};
+use assize_wire::peer::{PartItem, ShardMessage};
 use assize_wire::{ReplicaId, ShardId, Slot, StreamTime};
 
 use super::part::Part;
@@ -132,7 +132,7 @@ impl Checkpoints {
         }
         let (to, failed) = (To::One(incoming.from), taking.failed.is_some());
         while let Some((seat, index)) = incoming.poll_wanted(at.now.monotonic_ns).filter(|_| !failed) {
-            out.say(to, Lane::Shard(shards[seat].id()), PeerMessage::PartWanted { slot, index });
+            out.say_shard(to, shards[seat].id(), ShardMessage::PartWanted { slot, index });
         }
         let complete = taking.parts.iter().all(Part::is_over);
         if complete && !taking.outcomes_asked {

@@ -15,8 +15,8 @@ use crate::access::{Caller, Denied, Right};
 use crate::admission::{Turned, check_form, write_turned};
 use crate::limits::RETRY_AFTER_US;
 use crate::messages::ConnectionId;
-use crate::notices::Output;
 use crate::outbox::Outbox;
+use crate::output::Output;
 use crate::standing::Standing;
 
 /// What a client's bytes begin with.

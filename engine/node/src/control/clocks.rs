@@ -4,6 +4,7 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
+use crate::notices::ClockAhead;
 use assize_wire::{ReplicaId, StreamTime};
 
 use crate::limits::CLOCK_PERIOD_NS;
@@ -38,15 +39,6 @@ impl Offset {
     fn nearest(&self) -> i64 {
         self.previous.map_or(self.current, |previous| previous.max(self.current))
     }
-}
-
-/// A replica's clock, as another one sees it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ClockAhead {
-    /// Whose.
-    pub replica: ReplicaId,
-    /// How far it is ahead of the clock of who says it, in nanoseconds.
-    pub ahead_ns: i64,
 }
 
 /// What the clocks of a majority say of this one's.

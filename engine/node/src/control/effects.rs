@@ -7,13 +7,14 @@ use assize_consensus::{Effect, Proposal};
 use assize_wal::{BlockBuffer, Entry};
 use assize_wire::accept::{ACCEPT_HEADER_BYTES, Accept};
 use assize_wire::manifest::{Manifest, Ordered};
-use assize_wire::peer::{DocketMessage, Lane, PeerMessage};
+use assize_wire::peer::{ControlMessage, DocketMessage};
 use assize_wire::{Ballot, ReplicaId, Slot};
 
 use super::Control;
+use super::superblock::Change;
 use crate::limits::CHECKPOINT_NEEDED_TOLD_NS;
 use crate::messages::CoreMessage;
-use crate::notices::Output;
+use crate::notices::Notice;
 use crate::outbox::{Outbox, To};
 use crate::standing::Standing;
 
@@ -43,13 +44,13 @@ impl Control {
                 }
                 self.say(to, message, at, out);
             }
-            Effect::WritePromise(ballot) => self.coordinator.write_promise(ballot),
+            Effect::WritePromise(ballot) => self.superblock.write(Change::Promise(ballot)),
             Effect::WriteGenerations(known) => {
-                self.coordinator.write_generations(known);
+                self.superblock.write(Change::Generations(known));
                 // No core talks any more to a disk that was replaced.
                 out.send_all(at, || CoreMessage::Generations(known));
             }
-            Effect::EndRejoin => self.coordinator.write_rejoined(),
+            Effect::EndRejoin => self.superblock.write(Change::Rejoined),
             Effect::WriteAccept(proposal) => return Some(self.accept(proposal)),
             Effect::WantStripe { stripe, from } => {
                 let from = from.unwrap_or(at.greeting.replica);
@@ -61,9 +62,9 @@ impl Control {
             Effect::Lead { .. } => {}
             Effect::Unlead { named } => {
                 let named = Arc::new(named);
-                self.told_lead = Ballot::NONE;
+                self.told.lead = Ballot::NONE;
                 self.forget_leading_watchers();
-                self.told_open = false;
+                self.told.open = false;
                 out.send_all(at, || CoreMessage::Unlead { named: Arc::clone(&named) });
             }
             Effect::HandedOver { to } => self.handed_over(to, at),
@@ -105,22 +106,22 @@ impl Control {
         at: &Standing,
         out: &mut Outbox,
     ) {
-        let (ballot, chosen) = (self.docket.promised(), self.told_chosen);
+        let (ballot, chosen) = (self.docket.promised(), self.told.chosen);
         self.say(to, DocketMessage::Fetched { ballot, slots, chosen }, at, out);
     }
 
     /// Says something for the Docket, with what is said with each: the clock, and what is known of disks.
     fn say(&self, to: ReplicaId, message: DocketMessage, at: &Standing, out: &mut Outbox) {
         let (clock_ns, generations) = (at.now.wall_ns, self.docket.generations());
-        out.say(To::One(to), Lane::Control, PeerMessage::Docket { clock_ns, generations, message });
+        out.say_control(To::One(to), ControlMessage::Docket { clock_ns, generations, message });
     }
 
     /// Every answer of such a peer says it, many times a second: an operator reads it now and then.
     fn tell_checkpoint_needed(&mut self, from: ReplicaId, chosen: Slot, at: &Standing, out: &mut Outbox) {
-        let (now, told) = (at.now.monotonic_ns, &mut self.told_checkpoint_needed);
+        let (now, told) = (at.now.monotonic_ns, &mut self.told.checkpoint_needed);
         if told.is_none_or(|told| now >= told + CHECKPOINT_NEEDED_TOLD_NS) {
             *told = Some(now);
-            out.tell(Output::CheckpointNeeded { from, chosen });
+            out.notify(Notice::CheckpointNeeded { from, chosen });
         }
     }
 }

@@ -5,46 +5,15 @@
 //! clients would wait for a leader that died; then this replica goes on leading. Once the successor is told, this
 //! replica leads no more, and waits to hear who does.
 
-use core::fmt;
-
 use assize_consensus::{HandOverRefused, Heir, Role};
 use assize_wire::ReplicaId;
 
 use super::Control;
 use crate::limits::{HAND_OVER_NS, TAKEN_OVER_TIMEOUTS};
-use crate::notices::Output;
+use crate::notices::HandOverEnd;
 use crate::outbox::Outbox;
+use crate::output::Output;
 use crate::standing::Standing;
-
-/// What became of handing leadership over.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HandOverEnd {
-    /// Nothing was done.
-    Refused(HandOverRefused),
-    /// Nothing was done: it is being handed over already.
-    UnderWay,
-    /// This replica is stopping, which hands over by itself.
-    Stopping,
-    /// The successor was told to take over, and somebody leads: the successor as a rule.
-    Led {
-        /// Who was told.
-        to: ReplicaId,
-        /// Who leads.
-        by: ReplicaId,
-    },
-    /// This replica goes on leading under the ballot that it had.
-    Kept {
-        /// The successor did not have everything in time; or else could not lead any more.
-        late: bool,
-    },
-    /// This replica lost leadership before anybody was told to take over.
-    Lost,
-    /// The successor was told to take over, and nobody is heard to lead.
-    Unheard {
-        /// Who was told.
-        to: ReplicaId,
-    },
-}
 
 /// On the control core, what is under way.
 #[derive(Debug)]
@@ -176,30 +145,4 @@ pub(crate) enum HandingToStop {
     Waiting,
     /// Every core may halt.
     Over,
-}
-
-impl fmt::Display for HandOverEnd {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            HandOverEnd::Refused(refused) => refused.fmt(f),
-            HandOverEnd::UnderWay => f.write_str("leadership is being handed over already"),
-            HandOverEnd::Stopping => f.write_str("this replica is stopping, and hands over by itself"),
-            HandOverEnd::Led { to, by } if to == by => write!(f, "replica {to} has taken over"),
-            HandOverEnd::Led { to, by } => {
-                write!(f, "replica {to} was told to take over and did not: replica {by} leads")
-            }
-            HandOverEnd::Kept { late: true } => f.write_str(
-                "the replica that was to take over did not have everything in time: this one goes on leading",
-            ),
-            HandOverEnd::Kept { late: false } => f.write_str(
-                "the replica that was to take over is gone or could not lead any more: this one goes on leading",
-            ),
-            HandOverEnd::Lost => {
-                f.write_str("this replica lost leadership before it could hand over: there is an election")
-            }
-            HandOverEnd::Unheard { to } => {
-                write!(f, "replica {to} was told to take over, and nobody is heard to lead yet")
-            }
-        }
-    }
 }

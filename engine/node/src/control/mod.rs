@@ -17,18 +17,13 @@
 //! | `meetings.rs` | how a disk is noticed that was set back to an older copy |
 //! | `set_back.rs` | what follows from that |
 //! | `rejoin.rs` | what operators read of a replica whose disk was lost |
-//! | `checkpoint_schedule.rs` | when a checkpoint is taken, and that it becomes active |
-//! | `checkpoint_schedule/fit.rs` | whether a checkpoint would fit, and how much of the log is kept beside it |
-//! | `checkpoint_schedule/updates.rs` | what the superblock is to say |
-//! | `checkpoint_schedule/taking_over.rs` | when a peer's checkpoint is taken over, and from whom |
-//! | `checkpoint_gathering.rs` | what the cores report of a checkpoint, and how it ended |
-//! | `checkpoint_reports.rs` | what replicas report of their checkpoints, compared |
-//! | `checkpoint_offers.rs` | whether this replica must take over a peer's checkpoint |
+//! | `switch.rs` | an operator orders another version of the engine |
+//! | `clock_alarms.rs` | when an operator hears of wrong clocks |
+//! | `superblock.rs` | the one writer of the superblock: promises, disks, quarantine, the active checkpoint |
+//! | `checkpoints/` | when a checkpoint is taken or taken over, and that it becomes active |
 
-mod checkpoint_gathering;
-mod checkpoint_offers;
-mod checkpoint_reports;
-mod checkpoint_schedule;
+mod checkpoints;
+mod clock_alarms;
 mod clocks;
 mod effects;
 mod election_timer;
@@ -40,6 +35,7 @@ mod rejoin;
 mod replay;
 mod run_on;
 mod set_back;
+mod superblock;
 mod switch;
 mod telling;
 mod versions;
@@ -47,50 +43,50 @@ mod versions;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
-use assize_consensus::{CheckpointAfter, Docket, RejoinStatus, Role};
+use assize_consensus::{CheckpointAfter, Docket, Role};
 use assize_shards::Finding;
 use assize_wal::{Mark, Quarantine, QuarantineKind};
 use assize_wire::canary::{self, Canary};
-use assize_wire::peer::{Chosen, DocketMessage, Generation, Generations, Lane, PeerMessage};
+use assize_wire::peer::{Chosen, ControlMessage, DocketMessage, Generation, Generations};
 use assize_wire::{Ballot, CoreId, EngineVersion, ReplicaId, Slot, StreamTime};
 
-pub use checkpoint_gathering::{CheckpointEnd, CheckpointFailure};
-pub(crate) use checkpoint_schedule::Coordinator;
-pub use checkpoint_schedule::CoordinatorStart;
-use checkpoint_schedule::Updated;
+use checkpoints::Activated;
+pub(crate) use checkpoints::Coordinator;
+pub use checkpoints::CoordinatorStart;
+use clock_alarms::ClockAlarms;
 use clocks::Agreement;
-pub use clocks::ClockAhead;
 pub(crate) use clocks::Clocks;
 pub(crate) use effects::DiskWork;
 use election_timer::Due;
 pub(crate) use election_timer::Election;
 pub use election_timer::ElectionTimes;
-pub use hand_over::HandOverEnd;
 use hand_over::Handing;
 pub(crate) use hand_over::HandingToStop;
 pub(crate) use lease::Lease;
 pub use lease::LeaseUse;
 pub(crate) use meetings::Meetings;
 use read_permits::Watcher;
-pub use rejoin::RejoinNotice;
 pub(crate) use replay::Replay;
 use run_on::RunOn;
-pub use switch::SwitchEnd;
+use superblock::Change;
+pub(crate) use superblock::SuperblockWriter;
 use switch::Switching;
+use telling::Told;
 pub(crate) use versions::Logic;
 pub use versions::{LogicStart, Program};
 
-use crate::federation::FromPeer;
-use crate::limits::{CLOCKS_APART_TOLD_NS, SHORT_OF_ROOM_NS, TIME_AHEAD_TOLD_NS};
+use crate::limits::SHORT_OF_ROOM_NS;
 use crate::messages::{CoreMessage, ToControl};
-use crate::notices::{Output, StartAgain};
+use crate::notices::Notice;
 use crate::outbox::{Outbox, To};
+use crate::output::{Output, StartAgain};
 use crate::standing::{Now, Standing};
 
 /// What the control core has beside what every core has.
 pub(crate) struct Control {
     pub(crate) docket: Docket,
     pub(crate) coordinator: Coordinator,
+    pub(crate) superblock: SuperblockWriter,
     election: Election,
     lease: Lease,
     clocks: Clocks,
@@ -108,35 +104,15 @@ pub(crate) struct Control {
     /// Stripes that may go once the cores were told of all that was chosen when the Docket said so: what they were not
     /// told of yet looks to them as if nothing named it.
     releases: VecDeque<(Slot, Ballot)>,
-    /// The slot up to which cores were told of choices.
-    told_chosen: Chosen,
-    /// The published slot that was last told to the boot thread and to watchers.
-    told_published: Slot,
-    /// Whether the cores were told that there is room for more slots.
-    told_open: bool,
-    /// The ballot under which the cores were told to admit events.
-    told_lead: Ballot,
-    told_leader: Option<ReplicaId>,
-    /// Whether the cores were told that this replica stands where the cluster does (R2).
-    told_ready: bool,
-    clock_contradicted: bool,
-    /// Since when no majority of clocks agrees, and when an operator was last told.
-    clocks_apart: Option<(u64, Option<u64>)>,
+    pub(crate) told: Told,
+    clock_alarms: ClockAlarms,
     run_on: RunOn,
-    /// Since when stream time is too far ahead of the clocks, and when an operator was last told.
-    time_ahead: Option<(u64, Option<u64>)>,
-    /// How far the clock that clients are told is ahead of this replica's own, as cores were told.
-    told_clock_ahead_ns: i64,
     /// When a core last said that its logs have no room.
     short_at: Option<u64>,
     /// This replica is quarantined (C5).
     doubted: bool,
     /// What each replica shares with others when it fails, as it said last (C1).
     failure_domains: BTreeMap<ReplicaId, u64>,
-    /// When an operator was last told that a peer's log does not reach back to what is missing here.
-    told_checkpoint_needed: Option<u64>,
-    /// How far this replica was, as it was last told that it rejoins (R3).
-    pub(crate) told_rejoin: Option<RejoinStatus>,
     /// Leadership is being handed over, for an operator or for want of space.
     handing: Option<Handing>,
     /// While stopping: another replica has until then to take over.
@@ -149,6 +125,7 @@ pub(crate) struct Control {
 pub(crate) struct ControlParts {
     pub(crate) docket: Docket,
     pub(crate) coordinator: Coordinator,
+    pub(crate) superblock: SuperblockWriter,
     pub(crate) election: Election,
     pub(crate) lease: Lease,
     pub(crate) clocks: Clocks,
@@ -180,7 +157,7 @@ impl Control {
     pub(crate) fn new(start: ControlParts) -> Control {
         let ControlParts { mut docket, coordinator, election, lease, clocks, logic, replay, .. } = start;
         let ControlParts { tip, mark, failure_domain, quarantined, .. } = start;
-        if coordinator.guards() {
+        if start.superblock.latest().guards {
             docket.guard();
         }
         if quarantined {
@@ -189,6 +166,7 @@ impl Control {
         Control {
             docket,
             coordinator,
+            superblock: start.superblock,
             election,
             lease,
             clocks,
@@ -200,22 +178,12 @@ impl Control {
             drained_cores: Vec::new(),
             mark,
             releases: VecDeque::new(),
-            told_chosen: tip,
-            told_published: tip.slot,
-            told_open: false,
-            told_lead: Ballot::NONE,
-            told_leader: None,
-            told_ready: false,
-            clock_contradicted: false,
-            clocks_apart: None,
+            told: Told::through(tip),
+            clock_alarms: ClockAlarms::default(),
             run_on: RunOn::default(),
-            time_ahead: None,
-            told_clock_ahead_ns: 0,
             short_at: None,
             doubted: quarantined,
             failure_domains: BTreeMap::from([failure_domain]),
-            told_checkpoint_needed: None,
-            told_rejoin: None,
             handing: None,
             hand_over_until: None,
             switching: None,
@@ -235,6 +203,7 @@ impl Control {
             ToControl::Checkpoint(report) => {
                 if !self.doubted || self.coordinator.rebuilds() {
                     self.coordinator.handle_report(report, now);
+                    self.write_checkpoint();
                 }
             }
             ToControl::CheckpointSpace(found) => {
@@ -264,21 +233,23 @@ impl Control {
     pub(crate) fn handle_peer(
         &mut self,
         from: ReplicaId,
-        message: FromPeer,
+        message: ControlMessage,
         at: &Standing,
         out: &mut Outbox,
     ) {
         match message {
-            FromPeer::Meeting(meeting) => self.take_meeting(from, meeting, at, out),
+            ControlMessage::Meeting(meeting) => self.take_meeting(from, meeting, at, out),
             _ if !self.meetings.is_open(from) => {}
-            FromPeer::Docket { clock_ns, generations, message } => {
+            ControlMessage::Docket { clock_ns, generations, message } => {
                 self.docket.handle_generations(&generations);
                 self.take_docket_message(from, clock_ns, message, at);
             }
-            FromPeer::Checkpoint(told) => self.coordinator.handle_told(from, told),
-            FromPeer::CheckpointWanted(slot) => self.coordinator.handle_wanted(from, slot),
-            FromPeer::ShortOfRoom => self.coordinator.handle_peer_short_of_room(),
-            message => panic!("{message:?} came on the control lane"),
+            ControlMessage::Checkpoint(told) => {
+                self.coordinator.handle_told(from, told);
+                self.write_checkpoint();
+            }
+            ControlMessage::CheckpointWanted(slot) => self.coordinator.handle_wanted(from, slot),
+            ControlMessage::ShortOfRoom => self.coordinator.handle_peer_short_of_room(),
         }
     }
 
@@ -353,7 +324,7 @@ impl Control {
         let sharing: Vec<ReplicaId> = sharing.map(|(replica, _)| *replica).collect();
         let distinct = domains.values().collect::<BTreeSet<_>>().len() as u8;
         if distinct <= copies {
-            out.tell(Output::FailureDomains { distinct, copies, sharing });
+            out.notify(Notice::FailureDomains { distinct, copies, sharing });
         }
     }
 
@@ -381,24 +352,35 @@ impl Control {
         any | self.form_slot(log.takes_flag, at)
     }
 
+    /// At once after the coordinator has heard a report: a quarantine that comes later must be written later.
+    fn write_checkpoint(&mut self) {
+        while let Some(change) = self.coordinator.poll_change() {
+            self.superblock.write(change);
+        }
+    }
+
     fn take_superblock_updates(&mut self, at: &Standing, out: &mut Outbox) -> bool {
         let mut any = false;
-        while let Some(updated) = self.coordinator.poll_updated() {
+        while let Some(change) = self.superblock.poll_durable() {
             any = true;
-            match updated {
-                Updated::Promise(ballot) => self.docket.handle_promise_durable(ballot),
-                Updated::Generations(known) => self.docket.handle_generations_durable(known),
-                Updated::Rejoined => self.docket.handle_rejoin_ended(),
-                Updated::Meetings(numbers) => self.meetings.handle_durable(&numbers),
-                // It is acted on already.
-                Updated::Quarantine | Updated::Guards => {}
-                Updated::TakenOver(slot) => out.tell(Output::StartAgain(StartAgain::From(slot))),
-                Updated::Spoiled => out.tell(Output::StartAgain(StartAgain::Rebuild)),
-                Updated::Checkpoint(active, end) => {
-                    self.docket.handle_checkpoint(active.log_from);
-                    out.tell_checkpoint(end);
-                    out.send_all(at, || CoreMessage::CheckpointActive(active.clone()));
+            match change {
+                Change::Promise(ballot) => self.docket.handle_promise_durable(ballot),
+                Change::Generations(known) => self.docket.handle_generations_durable(known),
+                Change::Rejoined => self.docket.handle_rejoin_ended(),
+                Change::Meetings(numbers) => self.meetings.handle_durable(&numbers),
+                Change::Quarantine(_) if self.coordinator.starts_over() => {
+                    out.tell(Output::StartAgain(StartAgain::Rebuild))
                 }
+                // It is acted on already.
+                Change::Quarantine(_) | Change::Guards(_) => {}
+                Change::Checkpoint { .. } => match self.coordinator.handle_activated() {
+                    Activated::TakenOver(slot) => out.tell(Output::StartAgain(StartAgain::From(slot))),
+                    Activated::Own(active, end) => {
+                        self.docket.handle_checkpoint(active.log_from);
+                        out.tell_checkpoint(end);
+                        out.send_all(at, || CoreMessage::CheckpointActive(active.clone()));
+                    }
+                },
             }
         }
         any
@@ -424,7 +406,7 @@ impl Control {
                 Due::Timeout => docket.handle_election_timeout(),
                 Due::Heartbeat => docket.handle_heartbeat_due(),
                 Due::Stalled => {
-                    out.tell(Output::LeaderStalled);
+                    out.notify(Notice::LeaderStalled);
                     docket.handle_stalled();
                 }
             }
@@ -436,51 +418,8 @@ impl Control {
             docket.handle_stalled();
             any = true;
         }
-        if contradicted != self.clock_contradicted {
-            self.clock_contradicted = contradicted;
-            out.tell(Output::ClockContradicted(contradicted));
-        }
+        self.clock_alarms.note_contradicted(contradicted, out);
         any | self.watch_clocks(at, out) | self.watch_stream_time(at, out)
-    }
-
-    /// All clocks were ahead for a while: keys live longer than they should until that is made up for.
-    fn watch_stream_time(&mut self, at: &Standing, out: &mut Outbox) -> bool {
-        let Now { wall_ns, monotonic_ns: now } = at.now;
-        let clock = wall_ns.saturating_add_signed(self.told_clock_ahead_ns);
-        let ahead_ns = self.docket.tip_time().0.saturating_sub(clock);
-        if ahead_ns <= 2 * self.clocks.skew_ns() {
-            if let Some((_, Some(_told))) = self.time_ahead.take() {
-                out.tell(Output::StreamTimeRight);
-            }
-            return false;
-        }
-        let (since, told) = self.time_ahead.get_or_insert((now, None));
-        if now < told.unwrap_or(*since) + TIME_AHEAD_TOLD_NS {
-            return false;
-        }
-        *told = Some(now);
-        out.tell(Output::StreamTimeAhead { ahead_ns });
-        true
-    }
-
-    /// While no majority of clocks agrees nothing is ordered, and nobody else would say why (P13). A message that was
-    /// held up makes a clock look wrong for a moment.
-    fn watch_clocks(&mut self, at: &Standing, out: &mut Outbox) -> bool {
-        let Now { wall_ns, monotonic_ns: now } = at.now;
-        let Some(clocks) = self.clocks.apart(wall_ns, now) else {
-            if let Some((_, Some(_told))) = self.clocks_apart.take() {
-                out.tell(Output::ClocksTogether);
-            }
-            return false;
-        };
-        let (since, told) = self.clocks_apart.get_or_insert((now, None));
-        let due = told.map_or(*since + 2 * self.election.timeout_ns(), |told| told + CLOCKS_APART_TOLD_NS);
-        if now < due {
-            return false;
-        }
-        *told = Some(now);
-        out.tell(Output::ClocksApart(clocks));
-        true
     }
 
     /// As leader: forms the next slot, if it is time.
@@ -548,7 +487,7 @@ impl Control {
     /// Only the leader flags a slot (L6), and its logs may have room.
     fn ask_for_checkpoint(&mut self, at: &Standing, out: &mut Outbox) {
         if let Some(leader) = self.docket.leader().filter(|leader| *leader != at.greeting.replica) {
-            out.say(To::One(leader), Lane::Control, PeerMessage::ShortOfRoom);
+            out.say_control(To::One(leader), ControlMessage::ShortOfRoom);
         }
     }
 
@@ -566,7 +505,7 @@ impl Control {
     fn quarantine(&mut self, quarantine: Quarantine, at: &Standing, out: &mut Outbox) {
         self.doubted = true;
         out.tell(Output::Quarantined(quarantine));
-        self.coordinator.write_quarantine(quarantine);
+        self.superblock.write(Change::Quarantine(quarantine));
         self.coordinator.handle_quarantine();
         // Before they hear that this replica leads no more: nobody is to be answered.
         out.send_all(at, || CoreMessage::Quarantined(quarantine));
@@ -580,6 +519,6 @@ impl Control {
 
     /// The whole replica has published through this slot, as cores were told.
     pub(crate) fn told_published(&self) -> Slot {
-        self.told_published
+        self.told.published
     }
 }

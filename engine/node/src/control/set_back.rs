@@ -11,11 +11,12 @@
 use assize_consensus::Alarm;
 use assize_wal::{Quarantine, QuarantineKind};
 use assize_wire::ReplicaId;
-use assize_wire::peer::{Chosen, Lane, Meeting, PeerMessage};
+use assize_wire::peer::{Chosen, ControlMessage, Meeting};
 
 use super::Control;
 use super::meetings::Step;
-use crate::notices::Output;
+use super::superblock::Change;
+use crate::notices::Notice;
 use crate::outbox::{Outbox, To};
 use crate::standing::Standing;
 
@@ -40,7 +41,7 @@ impl Control {
     fn take_peer_set_back(&mut self, peer: ReplicaId, may_have_voted: bool, at: &Standing, out: &mut Outbox) {
         let before = self.peers_set_back.insert(peer, may_have_voted);
         if before.is_none() {
-            out.tell(Output::PeerSetBack(peer));
+            out.notify(Notice::PeerSetBack(peer));
         }
         if before.is_none() && may_have_voted {
             self.docket.guard();
@@ -69,12 +70,10 @@ impl Control {
         while let Some(step) = self.meetings.poll(at.now.monotonic_ns) {
             any = true;
             match step {
-                Step::Say(peer, meeting) => {
-                    out.say(To::One(peer), Lane::Control, PeerMessage::Meeting(meeting))
-                }
+                Step::Say(peer, meeting) => out.say_control(To::One(peer), ControlMessage::Meeting(meeting)),
                 Step::Open(peer, disk) => {
                     if self.peers_set_back.remove(&peer).is_some() {
-                        out.tell(Output::PeerReplaced(peer));
+                        out.notify(Notice::PeerReplaced(peer));
                     }
                     self.docket.handle_connected(peer, disk);
                     self.coordinator.handle_connected(peer);
@@ -87,11 +86,13 @@ impl Control {
 
     /// After the Docket's effects: a number belongs to a disk that the superblock knows by then.
     pub(super) fn write_meetings(&mut self, at: &Standing) {
-        self.coordinator.write_guards(self.docket.is_guarding());
+        if self.docket.is_guarding() != self.superblock.latest().guards {
+            self.superblock.write(Change::Guards(self.docket.is_guarding()));
+        }
         if !at.stopping
             && let Some(numbers) = self.meetings.poll_write()
         {
-            self.coordinator.write_meetings(numbers);
+            self.superblock.write(Change::Meetings(numbers));
         }
     }
 
@@ -103,7 +104,7 @@ impl Control {
             }
         };
         if is_news {
-            out.tell(Output::Alarm(alarm));
+            out.notify(Notice::Alarm(alarm));
         }
     }
 

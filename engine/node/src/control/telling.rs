@@ -2,21 +2,59 @@
 
 use alloc::sync::Arc;
 
-use assize_wire::Ballot;
-use assize_wire::ShardId;
+use assize_consensus::RejoinStatus;
 use assize_wire::canary::{self, Canary};
 use assize_wire::manifest::Manifest;
-use assize_wire::peer::{CheckpointOffer, CheckpointTold, Chosen, Lane, PeerMessage};
+use assize_wire::peer::{CheckpointOffer, CheckpointTold, Chosen, ControlMessage};
+use assize_wire::{Ballot, ReplicaId, ShardId, Slot};
 
 use super::Control;
-use super::checkpoint_reports::Say;
-use super::checkpoint_schedule::TakeOver;
+use super::checkpoints::{Say, TakeOver};
 use super::effects::log_bytes;
 use super::replay::Brought;
 use crate::messages::CoreMessage;
-use crate::notices::Output;
+use crate::notices::Notice;
 use crate::outbox::{Outbox, To};
+use crate::output::Output;
 use crate::standing::{Now, Standing};
+
+/// What was told last, so that only news is told.
+pub(crate) struct Told {
+    /// The slot up to which cores were told of choices.
+    pub(super) chosen: Chosen,
+    /// The published slot, to the boot thread and to watchers.
+    pub(super) published: Slot,
+    /// That there is room for more slots.
+    pub(super) open: bool,
+    /// The ballot under which the cores admit events.
+    pub(super) lead: Ballot,
+    pub(super) leader: Option<ReplicaId>,
+    /// That this replica stands where the cluster does (R2).
+    pub(super) ready: bool,
+    /// How far the clock that clients are told is ahead of this replica's own.
+    pub(super) clock_ahead_ns: i64,
+    /// When an operator heard that a peer's log does not reach back to what is missing here.
+    pub(super) checkpoint_needed: Option<u64>,
+    /// How far this replica was in rejoining (R3).
+    pub(crate) rejoin: Option<RejoinStatus>,
+}
+
+impl Told {
+    /// At a start: all is chosen and published through `tip`.
+    pub(super) fn through(tip: Chosen) -> Told {
+        Told {
+            chosen: tip,
+            published: tip.slot,
+            open: false,
+            lead: Ballot::NONE,
+            leader: None,
+            ready: false,
+            clock_ahead_ns: 0,
+            checkpoint_needed: None,
+            rejoin: None,
+        }
+    }
+}
 
 impl Control {
     /// Tells whatever is new. True if there was anything.
@@ -36,9 +74,9 @@ impl Control {
     fn tell_clock(&mut self, at: &Standing, out: &mut Outbox) -> bool {
         let Now { wall_ns, monotonic_ns } = at.now;
         let ahead = self.clocks.ahead_ns(self.docket.leader(), wall_ns, monotonic_ns);
-        let changed = ahead.abs_diff(self.told_clock_ahead_ns) > self.clocks.skew_ns();
+        let changed = ahead.abs_diff(self.told.clock_ahead_ns) > self.clocks.skew_ns();
         if changed {
-            self.told_clock_ahead_ns = ahead;
+            self.told.clock_ahead_ns = ahead;
             out.send_all(at, || CoreMessage::ClockAhead(ahead));
         }
         changed
@@ -51,13 +89,13 @@ impl Control {
         }
         let mut any = false;
         loop {
-            let next = self.told_chosen.slot.next();
+            let next = self.told.chosen.slot.next();
             if !self.replay.is_ready(next) || !self.logic.is_complete() {
                 break;
             }
             let Some(ordered) = self.docket.poll_chosen() else { break };
             assert_eq!(ordered.manifest.slot, next, "slots are told chosen in order");
-            self.told_chosen = Chosen { slot: next, hash: ordered.hash };
+            self.told.chosen = Chosen { slot: next, hash: ordered.hash };
             let Manifest { time, checkpoint: flagged, .. } = ordered.manifest;
             let missing = self.logic.handle_chosen(&ordered.manifest);
             if self.replay.brings(next) {
@@ -86,7 +124,7 @@ impl Control {
 
     /// The next ballot below which stripes that no slot names may go.
     fn next_release(&mut self) -> Option<Ballot> {
-        let told = self.told_chosen.slot;
+        let told = self.told.chosen.slot;
         self.releases.pop_front_if(|(chosen, _)| *chosen <= told).map(|(_, below)| below)
     }
 
@@ -96,8 +134,8 @@ impl Control {
             return false;
         }
         let published = self.docket.watermarks().published;
-        let advanced = published > self.told_published;
-        self.told_published = published;
+        let advanced = published > self.told.published;
+        self.told.published = published;
         if advanced && !self.replay.is_over() {
             out.tell(Output::Replayed(published));
         }
@@ -112,27 +150,28 @@ impl Control {
         if let Some(TakeOver { from, offer, anew }) = self.coordinator.poll_take_over() {
             any = true;
             let CheckpointOffer { slot, time, .. } = offer;
-            out.tell(Output::TakingOver { from, slot });
+            out.tell(Output::GiveUpOutcomes);
+            out.notify(Notice::TakingOver { from, slot });
             out.send_all(at, || CoreMessage::TakeOver { from, slot, time, anew });
         }
         while let Some((slot, has, log_from)) = self.coordinator.poll_space() {
             any = true;
             out.send_all(at, || CoreMessage::CheckpointSpace { slot, has, log_from });
         }
-        while let Some(say) = self.coordinator.poll_say() {
+        while let Some(say) = self.coordinator.poll_say(self.superblock.latest().promised) {
             any = true;
             let (to, message) = match say {
                 Say::Told(to, told) => {
                     if let (None, CheckpointTold { slot, digest: Some(digest), active }) = (to, told)
                         && active.is_none_or(|active| active.slot < slot)
                     {
-                        out.tell(Output::CheckpointReported { slot, digest });
+                        out.notify(Notice::CheckpointReported { slot, digest });
                     }
-                    (to.map_or(To::All, To::One), PeerMessage::Checkpoint(told))
+                    (to.map_or(To::All, To::One), ControlMessage::Checkpoint(told))
                 }
-                Say::Wanted(to, slot) => (To::One(to), PeerMessage::CheckpointWanted(slot)),
+                Say::Wanted(to, slot) => (To::One(to), ControlMessage::CheckpointWanted(slot)),
             };
-            out.say(to, Lane::Control, message);
+            out.say_control(to, message);
         }
         while let Some(end) = self.coordinator.poll_end() {
             out.tell_checkpoint(end);
@@ -146,10 +185,10 @@ impl Control {
         let ready = self.docket.is_ready_to_serve() || canary::armed(Canary::ServeUnready);
         let leads = ballot != Ballot::NONE && ready;
         let mut any = false;
-        if leader != self.told_leader {
-            self.told_leader = leader;
+        if leader != self.told.leader {
+            self.told.leader = leader;
             if at.greeting.replicas > 1 {
-                out.tell(Output::LeaderChanged { leader, ballot: self.docket.promised() });
+                out.notify(Notice::LeaderChanged { leader, ballot: self.docket.promised() });
             }
             out.send_all(at, || CoreMessage::Leader(leader));
             any = true;
@@ -157,15 +196,15 @@ impl Control {
         if self.doubted {
             return any;
         }
-        if leads && self.told_lead != ballot && !at.stopping {
-            self.told_lead = ballot;
+        if leads && self.told.lead != ballot && !at.stopping {
+            self.told.lead = ballot;
             out.send_all(at, || CoreMessage::Lead(ballot));
             any = true;
         }
         // A leader tells that it serves when it admits.
         let follows = leader.is_some_and(|leader| leader != at.greeting.replica);
-        if !self.told_ready && follows && self.docket.is_ready() {
-            self.told_ready = true;
+        if !self.told.ready && follows && self.docket.is_ready() {
+            self.told.ready = true;
             out.send_all(at, || CoreMessage::Ready);
             any = true;
         }
@@ -174,10 +213,10 @@ impl Control {
 
     /// Tells every core when the room for accept records falls short, and when it is there again.
     pub(crate) fn tell_open(&mut self, open: bool, at: &Standing, out: &mut Outbox) -> bool {
-        if at.ballot == Ballot::NONE || open == self.told_open {
+        if at.ballot == Ballot::NONE || open == self.told.open {
             return false;
         }
-        self.told_open = open;
+        self.told.open = open;
         out.send_all(at, || CoreMessage::DocketOpen(open));
         true
     }

@@ -17,7 +17,7 @@ use assize_wire::manifest::Manifest;
 use assize_wire::version::ENGINE;
 use assize_wire::{Control, EngineVersion, LogicVersion, LogicVersions, ReplicaId, Slot, Speaks};
 
-use super::switch::SwitchEnd;
+use crate::notices::SwitchEnd;
 
 /// The versions that a replica's program has.
 #[derive(Clone, Debug)]

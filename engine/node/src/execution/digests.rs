@@ -5,13 +5,13 @@ use alloc::vec::Vec;
 
 use assize_consensus::limits::REPLICAS_MAX;
 use assize_shards::CopyFate;
-use assize_wire::peer::{Lane, PeerMessage};
+use assize_wire::peer::ShardMessage;
 use assize_wire::{Hash, ReplicaId, ShardId, Slot};
 
 use super::Execution;
 use super::old_digests::Question;
 use crate::limits::COPIES_ASK_NS;
-use crate::notices::Output;
+use crate::notices::Notice;
 use crate::outbox::{Outbox, To};
 use crate::standing::Standing;
 use crate::storage::OutcomeStream;
@@ -44,9 +44,8 @@ impl Execution {
             copies.push((slot, digest));
         }
         if !copies.is_empty() {
-            let lane = Lane::Shard(self.shards[seat].id());
             // Who does not get it now asks for it.
-            out.say(To::All, lane, PeerMessage::Copies(copies));
+            out.say_shard(To::All, self.shards[seat].id(), ShardMessage::Copies(copies));
         }
     }
 
@@ -113,7 +112,7 @@ impl Execution {
             }
         }
         if !copies.is_empty() {
-            out.say(To::One(from), Lane::Shard(shard), PeerMessage::Copies(copies));
+            out.say_shard(To::One(from), shard, ShardMessage::Copies(copies));
         }
         self.answer_old(seat, outcomes, at, out);
     }
@@ -145,7 +144,7 @@ impl Execution {
         };
         let left = (0..replicas).filter(|replica| has(*replica)).count();
         if left < usize::from(at.greeting.copies) && !core::mem::replace(&mut asked.gone_told, true) {
-            out.tell(Output::CopiesGone { slot, shard });
+            out.notify(Notice::CopiesGone { slot, shard });
         }
     }
 
@@ -170,10 +169,10 @@ impl Execution {
             if !asked.alarmed && now >= asked.since + COPIES_ALARM_NS {
                 asked.alarmed = true;
                 let seen = self.shards[seat].clerk().seen(slot);
-                out.tell(Output::CopiesMissing { slot, shard, seen });
+                out.notify(Notice::CopiesMissing { slot, shard, seen });
             }
-            let message = PeerMessage::CopiesWanted { from: slot, through: last };
-            out.say(To::All, Lane::Shard(shard), message);
+            let message = ShardMessage::CopiesWanted { from: slot, through: last };
+            out.say_shard(To::All, shard, message);
         }
     }
 

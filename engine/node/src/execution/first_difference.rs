@@ -10,47 +10,17 @@
 //! digests of the whole stripe.
 
 use alloc::vec::Vec;
-use core::fmt;
 
-use assize_shards::{Difference, Piece};
+use assize_shards::Piece;
 use assize_wal::{Quarantine, QuarantineKind};
-use assize_wire::peer::{Lane, PeerMessage};
-use assize_wire::{CoreId, Hash, ReplicaId, ShardId, Slot};
+use assize_wire::peer::ShardMessage;
+use assize_wire::{Hash, ReplicaId, ShardId, Slot};
 
 use super::Execution;
-use crate::notices::{Output, PeerNotice};
+use crate::notices::{DivergenceReport, Notice, PeerNotice};
 use crate::outbox::{Outbox, To};
+use crate::output::Output;
 use crate::standing::Standing;
-
-/// The first event of a stripe in which two replicas differ, for the operator.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DivergenceReport {
-    /// The slot.
-    pub slot: Slot,
-    /// The shard.
-    pub shard: ShardId,
-    /// The event's index in the shard's stripe.
-    pub index: u32,
-    /// The replica that is outside.
-    pub outside: ReplicaId,
-    /// The one that it was compared with.
-    pub compared_with: ReplicaId,
-    /// The core of the replica that says this, which owns the shard there.
-    pub core: CoreId,
-    /// In what they differ.
-    pub difference: Difference,
-}
-
-impl fmt::Display for DivergenceReport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let DivergenceReport { slot, shard, index, outside, compared_with, core, difference } = self;
-        write!(
-            f,
-            "replica {outside} differs from replica {compared_with} first in slot {slot}, shard {shard} (core {core} here), \
-             event {index}: {difference}"
-        )
-    }
-}
 
 impl Execution {
     /// This replica is outside: the peers are told what each event of that stripe came to here.
@@ -58,8 +28,8 @@ impl Execution {
         let (Some(shard), QuarantineKind::Outcomes) = (quarantine.shard, quarantine.kind) else { return };
         let (seat, slot) = (self.seat_of(shard), quarantine.slot);
         let Some(evaluated) = self.shards[seat].clerk().evaluated(slot) else { return };
-        let message = PeerMessage::EventDigests { slot, digests: evaluated.digests() };
-        out.say(To::All, Lane::Shard(shard), message);
+        let message = ShardMessage::EventDigests { slot, digests: evaluated.digests() };
+        out.say_shard(To::All, shard, message);
     }
 
     /// A peer that is outside tells what each event of a stripe came to there.
@@ -81,8 +51,9 @@ impl Execution {
         // Both have the same stripe, so one digest for each of its events.
         let differing = own.iter().zip(digests).position(|(piece, digest)| Hash::of(piece) != *digest);
         if let Some(index) = differing {
-            let message = PeerMessage::EventDiffers { slot, index: index as u32, piece: own[index].to_vec() };
-            out.say(To::One(from), Lane::Shard(shard), message);
+            let message =
+                ShardMessage::EventDiffers { slot, index: index as u32, piece: own[index].to_vec() };
+            out.say_shard(To::One(from), shard, message);
         }
     }
 
@@ -112,14 +83,14 @@ impl Execution {
             true => their_piece.difference(&our_piece),
             false => our_piece.difference(&their_piece),
         };
-        let message = PeerMessage::EventDiffers { slot, index, piece: ours.to_vec() };
+        let message = ShardMessage::EventDiffers { slot, index, piece: ours.to_vec() };
         let core = at.id;
         if let Some(difference) = difference {
             let report = DivergenceReport { slot, shard, index, outside, compared_with, core, difference };
-            out.tell(Output::DivergenceReport(report));
+            out.notify(Notice::DivergenceReport(report));
         }
         if is_outside {
-            out.say(To::One(from), Lane::Shard(shard), message);
+            out.say_shard(To::One(from), shard, message);
         }
     }
 }

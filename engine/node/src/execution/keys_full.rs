@@ -5,7 +5,7 @@ use assize_wire::outcome::Status;
 
 use super::Execution;
 use crate::limits::FULL_AGAIN_NS;
-use crate::notices::Output;
+use crate::notices::Notice;
 use crate::outbox::Outbox;
 use crate::standing::Standing;
 
@@ -31,6 +31,6 @@ impl Execution {
         let Some(full) = self.shards.iter().find(is_full) else { return };
         self.keys_full.told = Some(now);
         let (shard, capacity, ttl_ns) = (full.id(), full.capacities().0, at.greeting.warden_ttl_ns);
-        out.tell(Output::KeysFull { shard, capacity, ttl_ns });
+        out.notify(Notice::KeysFull { shard, capacity, ttl_ns });
     }
 }

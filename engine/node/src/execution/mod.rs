@@ -36,7 +36,6 @@ use crate::outbox::Outbox;
 use crate::standing::Standing;
 use crate::storage::{OutcomeStream, Room};
 use digests::CopiesAsked;
-pub use first_difference::DivergenceReport;
 use keys_full::KeysFull;
 use old_digests::OldDigests;
 use pause::Pause;
@@ -72,6 +71,7 @@ pub(crate) struct Execution {
 struct Running {
     slot: Slot,
     events: u32,
+    names_bytes: usize,
     expected: Option<Hash>,
 }
 
@@ -185,8 +185,10 @@ impl Execution {
         if at.greeting.replicas == 1 || stored() {
             return true;
         }
-        let running = self.running.iter().flatten().map(|stripe| stripe.events);
-        room.takes_outcomes(running.chain(next.stripes.iter().map(|stripe| stripe.events)))
+        let running = self.running.iter().flatten().map(|stripe| (stripe.events, stripe.names_bytes));
+        room.takes_outcomes(
+            running.chain(next.stripes.iter().map(|stripe| (stripe.events, stripe.names_bytes()))),
+        )
     }
 
     /// Gives the shards a slot. They take their part of a checkpoint after it if it says so.
@@ -195,8 +197,9 @@ impl Execution {
         let mut stripes = stripes.into_iter().peekable();
         for (shard, running) in self.shards.iter_mut().zip(&mut self.running) {
             let own = stripes.next_if(|stripe| stripe.shard == shard.id());
+            let names_bytes = own.as_ref().map_or(0, PendingStripe::names_bytes);
             let bytes = own.and_then(|PendingStripe { events, bytes, expected, .. }| {
-                running.push_back(Running { slot: ordered.manifest.slot, events, expected });
+                running.push_back(Running { slot: ordered.manifest.slot, events, names_bytes, expected });
                 bytes
             });
             shard.handle_chosen(Arc::clone(&ordered), bytes, checkpoint);

@@ -5,7 +5,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use assize_wire::peer::{Lane, PeerMessage};
+use assize_wire::peer::ShardMessage;
 use assize_wire::{Hash, ReplicaId, ShardId, Slot};
 
 use super::Execution;
@@ -107,10 +107,10 @@ impl Execution {
             }
         }
         for (peer, copies) in answers {
-            out.say(To::One(peer), Lane::Shard(shard), PeerMessage::Copies(copies));
+            out.say_shard(To::One(peer), shard, ShardMessage::Copies(copies));
         }
         for (peer, below) in gone {
-            out.say(To::One(peer), Lane::Shard(shard), PeerMessage::CopiesGone { below });
+            out.say_shard(To::One(peer), shard, ShardMessage::CopiesGone { below });
         }
         if let Some(slot) = unread.filter(|_| !self.old_digests[seat].reading && !at.stopping) {
             self.old_digests[seat].reading = outcomes.want_digests(shard, slot);

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use assize_shards::StripeBytes;
 use assize_wal::BlockBuffer;
 use assize_wire::manifest::Ordered;
+use assize_wire::stripe::Stripe;
 use assize_wire::{Hash, ShardId, Slot, StripeId};
 
 /// A stripe's bytes, in the buffer that was written to the log.
@@ -45,6 +46,14 @@ pub(crate) struct PendingStripe {
     pub(crate) bytes: Option<StripeBytes>,
     /// The digest published before a restart, to be compared (C4).
     pub(crate) expected: Option<Hash>,
+}
+
+impl PendingStripe {
+    /// The bytes that say who submitted its events (S7). A stripe that is none has no outcomes to put them beside.
+    pub(super) fn names_bytes(&self) -> usize {
+        let stripe = self.bytes.as_ref().and_then(|bytes| Stripe::parse((**bytes).as_ref()).ok());
+        stripe.map_or(0, |stripe| stripe.submitters.len())
+    }
 }
 
 impl Pending {

@@ -9,7 +9,7 @@ use assize_wire::peer::{Generation, Generations, PeerRefusal, PeerRefused};
 
 use super::Federation;
 use super::link::LinkId;
-use super::outputs::Loss;
+use crate::notices::Loss;
 
 impl Federation {
     /// More is known of disks: connections to those that were replaced end.

@@ -15,9 +15,10 @@ use assize_wire::peer::{
 use assize_wire::{CoreId, Incarnation, ReplicaId};
 
 use super::link::{LinkId, Stage};
-use super::outputs::{FederationEvent, Loss};
+use super::outputs::FederationEvent;
 use super::places::Established;
 use super::{Federation, LinkProofs, Secret};
+use crate::notices::Loss;
 
 impl Federation {
     pub(crate) fn handle_proofs(&mut self, id: LinkId, proofs: LinkProofs) {

@@ -9,10 +9,13 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use assize_wire::peer::{DocketMessage, Generations, Lane, PeerKind, PeerMessage, PeerRefusal, PeerRefused};
+use assize_wire::peer::{
+    ControlMessage, DocketMessage, Generations, Lane, PeerKind, PeerMessage, PeerRefusal, PeerRefused,
+    ShardMessage,
+};
 use assize_wire::{Ballot, EngineVersion, Hash, Incarnation, ReplicaId, ShardId, Slot};
 
-use super::{FederationConfig, FederationEvent, FromPeer, LinkId, Loss, Secret, Sent};
+use super::{FederationConfig, FederationEvent, LinkId, Loss, Secret, Sent};
 use crate::limits::{
     DIAL_PAUSE_NS_MAX, DIAL_PAUSE_NS_MIN, LINK_HANDSHAKE_NS, LINK_SILENCE_NS, LINK_UNSENT_BYTES_MAX,
     LINKS_UNPROVED_MAX, REFUSAL_AGAIN_NS,
@@ -25,7 +28,7 @@ const ZERO: ReplicaId = ReplicaId(0);
 const SHARD: Lane = Lane::Shard(ShardId(0));
 
 fn copies(number: u64) -> PeerMessage<'static> {
-    PeerMessage::Copies(vec![(Slot(number), Hash::ZERO)])
+    PeerMessage::Shard(ShardMessage::Copies(vec![(Slot(number), Hash::ZERO)]))
 }
 
 fn connected(events: &[FederationEvent]) -> Vec<(ReplicaId, Lane)> {
@@ -46,7 +49,7 @@ fn lost(events: &[FederationEvent]) -> Vec<(Lane, Loss)> {
 
 fn numbers(events: &[FederationEvent]) -> Vec<u64> {
     let numbers = events.iter().filter_map(|event| match event {
-        FederationEvent::Message { message: FromPeer::Copies(copies), .. } => Some(copies[0].0.0),
+        FederationEvent::Shard { message: ShardMessage::Copies(copies), .. } => Some(copies[0].0.0),
         _ => None,
     });
     numbers.collect()
@@ -87,21 +90,21 @@ fn messages_arrive_in_order_on_their_lane_and_stripes_as_records() {
     let stripe: Vec<u8> = (0..5000).map(|byte| byte as u8).collect();
     let now = net.now;
     let ballot = Ballot::new(3, ONE);
-    let docket = PeerMessage::Docket {
+    let docket = PeerMessage::Control(ControlMessage::Docket {
         clock_ns: 77,
         generations: Generations::default(),
         message: DocketMessage::Handover { ballot },
-    };
+    });
     let from = net.federation(1);
     assert_eq!(from.send(ZERO, Lane::Control, &docket, now), Sent::Queued);
     for message in [
-        PeerMessage::Stripe { bytes: &stripe },
-        PeerMessage::StripeWanted(Hash([1; 32])),
-        PeerMessage::StripeMissing(Hash([2; 32])),
-        PeerMessage::CopiesWanted { from: Slot(3), through: Slot(4) },
-        PeerMessage::CopiesGone { below: Slot(6) },
-        PeerMessage::EventDigests { slot: Slot(7), digests: vec![Hash([7; 32])] },
-        PeerMessage::EventDiffers { slot: Slot(7), index: 0, piece: vec![7; 50] },
+        PeerMessage::Shard(ShardMessage::Stripe { bytes: &stripe }),
+        PeerMessage::Shard(ShardMessage::StripeWanted(Hash([1; 32]))),
+        PeerMessage::Shard(ShardMessage::StripeMissing(Hash([2; 32]))),
+        PeerMessage::Shard(ShardMessage::CopiesWanted { from: Slot(3), through: Slot(4) }),
+        PeerMessage::Shard(ShardMessage::CopiesGone { below: Slot(6) }),
+        PeerMessage::Shard(ShardMessage::EventDigests { slot: Slot(7), digests: vec![Hash([7; 32])] }),
+        PeerMessage::Shard(ShardMessage::EventDiffers { slot: Slot(7), index: 0, piece: vec![7; 50] }),
         copies(5),
     ] {
         assert_eq!(from.send(ZERO, SHARD, &message, now), Sent::Queued);
@@ -111,20 +114,23 @@ fn messages_arrive_in_order_on_their_lane_and_stripes_as_records() {
         .told(0)
         .into_iter()
         .map(|event| match event {
-            FederationEvent::Message { peer: ONE, lane: SHARD, message: FromPeer::Stripe(buffer) } => {
+            FederationEvent::Shard { peer: ONE, shard, message: ShardMessage::Stripe { bytes: buffer } }
+                if Lane::Shard(shard) == SHARD =>
+            {
                 assert_eq!(buffer.payload(), stripe);
                 "Stripe".into()
             }
-            FederationEvent::Message {
+            FederationEvent::Control {
                 peer: ONE,
-                lane,
-                message: FromPeer::Docket { clock_ns, message, .. },
+                message: ControlMessage::Docket { clock_ns, message, .. },
             } => {
-                assert_eq!((lane, clock_ns), (Lane::Control, 77));
+                assert_eq!(clock_ns, 77);
                 assert_eq!(message, DocketMessage::Handover { ballot });
                 "Docket".into()
             }
-            FederationEvent::Message { peer: ONE, lane: SHARD, message } => format!("{message:?}"),
+            FederationEvent::Shard { peer: ONE, shard, message } if Lane::Shard(shard) == SHARD => {
+                format!("{message:?}")
+            }
             other => panic!("{other:?}"),
         })
         .collect();
@@ -286,7 +292,13 @@ fn full_costs_bounded_memory_stalls_no_other_lane_and_tells_when_there_is_room()
     let stripe = vec![1; 1 << 20];
     let now = net.now;
     let mut queued = 0;
-    while net.federation(1).send(ZERO, SHARD, &PeerMessage::Stripe { bytes: &stripe }, now) == Sent::Queued {
+    while net.federation(1).send(
+        ZERO,
+        SHARD,
+        &PeerMessage::Shard(ShardMessage::Stripe { bytes: &stripe }),
+        now,
+    ) == Sent::Queued
+    {
         queued += 1;
         net.federation(1).check_invariants();
     }
@@ -302,7 +314,7 @@ fn full_costs_bounded_memory_stalls_no_other_lane_and_tells_when_there_is_room()
     let told = net.told(0);
     let stripes = told
         .iter()
-        .filter(|event| matches!(event, FederationEvent::Message { message: FromPeer::Stripe(_), .. }));
+        .filter(|event| matches!(event, FederationEvent::Shard { message: ShardMessage::Stripe { .. }, .. }));
     assert_eq!(stripes.count(), queued);
     let mut numbers = numbers(&told);
     numbers.sort_unstable();
@@ -347,11 +359,11 @@ fn what_is_not_of_the_lane_is_refused() {
         (Lane::Control, copies(1)),
         (
             SHARD,
-            PeerMessage::Docket {
+            PeerMessage::Control(ControlMessage::Docket {
                 clock_ns: 1,
                 generations: Generations::default(),
                 message: DocketMessage::Fetch { from: Slot(1) },
-            },
+            }),
         ),
     ] {
         let mut net = Net::pair();
@@ -365,7 +377,12 @@ fn what_is_not_of_the_lane_is_refused() {
         net.settle();
         let told = net.told(0);
         assert_eq!(lost(&told), [(lane, Loss::Refused)], "{told:?}");
-        assert!(!told.iter().any(|event| matches!(event, FederationEvent::Message { .. })));
+        assert!(
+            !told.iter().any(|event| matches!(
+                event,
+                FederationEvent::Control { .. } | FederationEvent::Shard { .. }
+            ))
+        );
     }
 }
 

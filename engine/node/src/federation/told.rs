@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use assize_wire::ReplicaId;
 use assize_wire::peer::PeerRefusal;
 
-use super::outputs::RefusedPeer;
 use crate::limits::{REFUSAL_AGAIN_NS, REFUSAL_PAUSE_NS};
+use crate::notices::RefusedPeer;
 
 /// By peer; the last entry is of those who did not say.
 #[derive(Debug)]

@@ -3,7 +3,7 @@
 use super::Storage;
 use crate::limits::{FULL_AGAIN_NS, SHORT_OF_ROOM_NS};
 use crate::messages::ToControl;
-use crate::notices::Output;
+use crate::notices::Notice;
 use crate::outbox::Outbox;
 use crate::standing::Standing;
 
@@ -30,7 +30,7 @@ impl<T: Copy> Storage<T> {
         let Some(log) = self.full_log() else { return };
         if self.disk_full_told.is_none_or(|told| now >= told + FULL_AGAIN_NS) {
             self.disk_full_told = Some(now);
-            out.tell(Output::DiskFull(log));
+            out.notify(Notice::DiskFull(log));
         }
     }
 }

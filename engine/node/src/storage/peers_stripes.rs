@@ -3,15 +3,16 @@
 use alloc::sync::Arc;
 
 use assize_wal::{BlockBuffer, Entry, LogFull};
-use assize_wire::peer::{Lane, PeerMessage};
+use assize_wire::peer::ShardMessage;
 use assize_wire::stripe::Stripe;
 use assize_wire::{Ballot, Hash, ReplicaId, ShardId, StripeId};
 
 use super::{ReadFor, Storage};
 use crate::limits::STRIPE_PUSH_NS;
 use crate::messages::ToControl;
-use crate::notices::{Output, PeerNotice};
+use crate::notices::PeerNotice;
 use crate::outbox::{Outbox, To};
+use crate::output::Output;
 use crate::standing::Standing;
 
 impl<T: Copy> Storage<T> {
@@ -56,7 +57,7 @@ impl<T: Copy> Storage<T> {
     /// A peer wants a stripe. Returns its bytes if it can be sent at once; else it is when they were read, or written.
     pub(crate) fn give(&mut self, to: ReplicaId, id: StripeId, out: &mut Outbox) -> Option<Arc<BlockBuffer>> {
         let Some(stripe) = self.stripes.get(id) else {
-            out.say(To::One(to), Lane::Shard(id.shard), PeerMessage::StripeMissing(id.hash));
+            out.say_shard(To::One(to), id.shard, ShardMessage::StripeMissing(id.hash));
             return None;
         };
         match (&stripe.buffer, stripe.location) {
@@ -98,7 +99,7 @@ impl<T: Copy> Storage<T> {
             return;
         }
         while let Some((id, from)) = self.stripes.wanted.poll(own, replicas, now) {
-            out.say(To::One(from), Lane::Shard(id.shard), PeerMessage::StripeWanted(id.hash));
+            out.say_shard(To::One(from), id.shard, ShardMessage::StripeWanted(id.hash));
         }
     }
 }

@@ -204,14 +204,17 @@ impl Room {
     }
 
     /// What a stripe of so many events may take in the outcome stream. A leader with other limits may seal a larger one
-    /// than this core would: that keeps its annex only where its outcomes leave room.
-    pub(crate) fn outcome_bytes(&self, events: u32) -> u64 {
-        (u64::from(events.min(self.events_max)) * self.event_bytes).max(u64::from(events) * OUTCOME_BYTES_MAX)
+    /// than this core would: that keeps its states only where its outcomes leave room. Its names it always keeps (S7).
+    pub(crate) fn outcome_bytes(&self, events: u32, names_bytes: usize) -> u64 {
+        (u64::from(events.min(self.events_max)) * self.event_bytes)
+            .max(u64::from(events) * OUTCOME_BYTES_MAX + names_bytes as u64)
     }
 
-    /// Whether the outcome stream surely takes stripes of so many events each, which are to run.
-    pub(crate) fn takes_outcomes(&mut self, stripes: impl Iterator<Item = u32>) -> bool {
-        let takes = stripes.map(|events| self.outcome_bytes(events) + RECORD_OVERHEAD_BYTES).sum::<u64>()
+    /// Whether the outcome stream surely takes stripes that are to run, of so many events and bytes of names each.
+    pub(crate) fn takes_outcomes(&mut self, stripes: impl Iterator<Item = (u32, usize)>) -> bool {
+        let takes = stripes
+            .map(|(events, names)| self.outcome_bytes(events, names) + RECORD_OVERHEAD_BYTES)
+            .sum::<u64>()
             <= self.outcomes;
         self.wanted |= !takes && self.outcomes_at_limit;
         self.outcomes_missed |= !takes;

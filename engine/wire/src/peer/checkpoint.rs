@@ -32,7 +32,7 @@ pub struct CheckpointOffer {
 
 /// A record of a shard's part of a checkpoint, on its way to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CheckpointRecord<'a> {
+pub struct CheckpointRecord<B> {
     /// The checkpoint's slot.
     pub slot: Slot,
     /// Counts the part's records, from 0.
@@ -41,7 +41,7 @@ pub struct CheckpointRecord<'a> {
     pub item: PartItem,
     /// The record's payload, at most [`PEER_PART_BYTES_MAX`](crate::limits::PEER_PART_BYTES_MAX); empty with
     /// [`PartItem::Gone`].
-    pub bytes: &'a [u8],
+    pub bytes: B,
 }
 
 /// What a record of a part holds. They come in this order, the head last.

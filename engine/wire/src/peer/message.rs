@@ -17,7 +17,16 @@ use crate::{EngineVersion, Hash, Slot};
 /// One message between replicas. A stripe's bytes stay where they were received.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerMessage<'a> {
-    /// Control lane: between Dockets.
+    /// On the control lane.
+    Control(ControlMessage),
+    /// On the lane of a shard.
+    Shard(ShardMessage<&'a [u8]>),
+}
+
+/// What the control cores of two replicas say to each other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ControlMessage {
+    /// Between Dockets.
     Docket {
         /// The sender's wall clock as it sent this, in nanoseconds since the Unix epoch (P13).
         clock_ns: u64,
@@ -26,39 +35,45 @@ pub enum PeerMessage<'a> {
         /// The message.
         message: DocketMessage,
     },
-    /// Control lane: what became of the checkpoint after `slot` here (C7).
+    /// What became of the checkpoint after `slot` here (C7).
     Checkpoint(CheckpointTold),
-    /// Control lane: tell me that of this slot.
+    /// Tell me that of this slot.
     CheckpointWanted(Slot),
-    /// Control lane: my logs have no room for what is accepted; a checkpoint would make some.
+    /// My logs have no room for what is accepted; a checkpoint would make some.
     ShortOfRoom,
-    /// Control lane: our number, as my disk has it.
+    /// Our number, as my disk has it.
     Meeting(Meeting),
-    /// Shard lane: a sealed stripe. What is wrong inside it is found by those who evaluate it (D4).
+}
+
+/// What the same shard of two replicas says. `B` holds the bytes of a stripe or a record: borrowed on the wire, and
+/// owned once they are received.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ShardMessage<B> {
+    /// A sealed stripe. What is wrong inside it is found by those who evaluate it (D4).
     Stripe {
         /// Its bytes, at most [`STRIPE_BYTES_MAX`].
-        bytes: &'a [u8],
+        bytes: B,
     },
-    /// Shard lane: send me the stripe of this hash.
+    /// Send me the stripe of this hash.
     StripeWanted(Hash),
-    /// Shard lane: I do not have the stripe of this hash; ask another.
+    /// I do not have the stripe of this hash; ask another.
     StripeMissing(Hash),
-    /// Shard lane: for each slot the digest of the outcomes of this shard's stripe, at most
+    /// For each slot the digest of the outcomes of this shard's stripe, at most
     /// [`PEER_COPIES_MAX`](crate::limits::PEER_COPIES_MAX).
     Copies(Vec<(Slot, Hash)>),
-    /// Shard lane: send me your digests of these slots.
+    /// Send me your digests of these slots.
     CopiesWanted {
         /// The first slot.
         from: Slot,
         /// The last.
         through: Slot,
     },
-    /// Shard lane: digests of this shard's slots below this one are not kept here any more, so they cannot be sent.
+    /// Digests of this shard's slots below this one are not kept here any more, so they cannot be sent.
     CopiesGone {
         /// The first slot whose digest may be asked for.
         below: Slot,
     },
-    /// Shard lane: the sender's outcomes of this shard's stripe in a slot are not those that others agree on (C6).
+    /// The sender's outcomes of this shard's stripe in a slot are not those that others agree on (C6).
     EventDigests {
         /// The slot.
         slot: Slot,
@@ -66,7 +81,7 @@ pub enum PeerMessage<'a> {
         /// [`STRIPE_EVENTS_MAX`](crate::limits::STRIPE_EVENTS_MAX).
         digests: Vec<Hash>,
     },
-    /// Shard lane: the first event of a stripe that differs, as the sender evaluated it.
+    /// The first event of a stripe that differs, as the sender evaluated it.
     EventDiffers {
         /// The slot.
         slot: Slot,
@@ -76,15 +91,62 @@ pub enum PeerMessage<'a> {
         /// [`EVENT_PIECE_BYTES_MAX`](crate::limits::EVENT_PIECE_BYTES_MAX) bytes.
         piece: Vec<u8>,
     },
-    /// Shard lane: send me this record of your part of your active checkpoint.
+    /// Send me this record of your part of your active checkpoint.
     PartWanted {
         /// The checkpoint's slot.
         slot: Slot,
         /// Counts the part's records, from 0.
         index: u64,
     },
-    /// Shard lane: the record that was asked for.
-    Part(CheckpointRecord<'a>),
+    /// The record that was asked for.
+    Part(CheckpointRecord<B>),
+}
+
+impl ControlMessage {
+    fn kind(&self) -> PeerKind {
+        match self {
+            ControlMessage::Docket { .. } => PeerKind::Docket,
+            ControlMessage::Checkpoint(_) => PeerKind::Checkpoint,
+            ControlMessage::CheckpointWanted(_) => PeerKind::CheckpointWanted,
+            ControlMessage::ShortOfRoom => PeerKind::ShortOfRoom,
+            ControlMessage::Meeting(_) => PeerKind::Meeting,
+        }
+    }
+}
+
+impl<B> ShardMessage<B> {
+    fn kind(&self) -> PeerKind {
+        match self {
+            ShardMessage::Stripe { .. } => PeerKind::Stripe,
+            ShardMessage::StripeWanted(_) => PeerKind::StripeWanted,
+            ShardMessage::StripeMissing(_) => PeerKind::StripeMissing,
+            ShardMessage::Copies(_) => PeerKind::Copies,
+            ShardMessage::CopiesWanted { .. } => PeerKind::CopiesWanted,
+            ShardMessage::CopiesGone { .. } => PeerKind::CopiesGone,
+            ShardMessage::EventDigests { .. } => PeerKind::EventDigests,
+            ShardMessage::EventDiffers { .. } => PeerKind::EventDiffers,
+            ShardMessage::PartWanted { .. } => PeerKind::PartWanted,
+            ShardMessage::Part(_) => PeerKind::Part,
+        }
+    }
+
+    /// The same message with its bytes, if it has any, held in another way.
+    pub fn map_bytes<C>(self, hold: impl FnOnce(B) -> C) -> ShardMessage<C> {
+        match self {
+            Self::Stripe { bytes } => ShardMessage::Stripe { bytes: hold(bytes) },
+            Self::Part(CheckpointRecord { slot, index, item, bytes }) => {
+                ShardMessage::Part(CheckpointRecord { slot, index, item, bytes: hold(bytes) })
+            }
+            Self::StripeWanted(hash) => ShardMessage::StripeWanted(hash),
+            Self::StripeMissing(hash) => ShardMessage::StripeMissing(hash),
+            Self::Copies(copies) => ShardMessage::Copies(copies),
+            Self::CopiesWanted { from, through } => ShardMessage::CopiesWanted { from, through },
+            Self::CopiesGone { below } => ShardMessage::CopiesGone { below },
+            Self::EventDigests { slot, digests } => ShardMessage::EventDigests { slot, digests },
+            Self::EventDiffers { slot, index, piece } => ShardMessage::EventDiffers { slot, index, piece },
+            Self::PartWanted { slot, index } => ShardMessage::PartWanted { slot, index },
+        }
+    }
 }
 
 impl<'a> PeerMessage<'a> {
@@ -92,21 +154,8 @@ impl<'a> PeerMessage<'a> {
     #[must_use]
     pub fn kind(&self) -> PeerKind {
         match self {
-            PeerMessage::Docket { .. } => PeerKind::Docket,
-            PeerMessage::Checkpoint(_) => PeerKind::Checkpoint,
-            PeerMessage::CheckpointWanted(_) => PeerKind::CheckpointWanted,
-            PeerMessage::ShortOfRoom => PeerKind::ShortOfRoom,
-            PeerMessage::Meeting(_) => PeerKind::Meeting,
-            PeerMessage::Stripe { .. } => PeerKind::Stripe,
-            PeerMessage::StripeWanted(_) => PeerKind::StripeWanted,
-            PeerMessage::StripeMissing(_) => PeerKind::StripeMissing,
-            PeerMessage::Copies(_) => PeerKind::Copies,
-            PeerMessage::CopiesWanted { .. } => PeerKind::CopiesWanted,
-            PeerMessage::CopiesGone { .. } => PeerKind::CopiesGone,
-            PeerMessage::EventDigests { .. } => PeerKind::EventDigests,
-            PeerMessage::EventDiffers { .. } => PeerKind::EventDiffers,
-            PeerMessage::PartWanted { .. } => PeerKind::PartWanted,
-            PeerMessage::Part(_) => PeerKind::Part,
+            PeerMessage::Control(message) => message.kind(),
+            PeerMessage::Shard(message) => message.kind(),
         }
     }
 
@@ -114,7 +163,8 @@ impl<'a> PeerMessage<'a> {
     #[must_use]
     pub fn tail(&self) -> &'a [u8] {
         match self {
-            PeerMessage::Stripe { bytes } | PeerMessage::Part(CheckpointRecord { bytes, .. }) => bytes,
+            PeerMessage::Shard(ShardMessage::Stripe { bytes })
+            | PeerMessage::Shard(ShardMessage::Part(CheckpointRecord { bytes, .. })) => bytes,
             _ => &[],
         }
     }

@@ -25,5 +25,5 @@ pub use frame::{
 pub use generation::{Generation, Generations};
 pub use hello::{Lane, PeerHello, PeerIdentity, PeerPorts, PeerProof, PeerWelcome};
 pub use meeting::Meeting;
-pub use message::PeerMessage;
+pub use message::{ControlMessage, PeerMessage, ShardMessage};
 pub use refused::{PeerRedirect, PeerRefusal, PeerRefused};

@@ -13,8 +13,8 @@ use rkyv::{Archive, Serialize};
 
 use super::generation::Generations;
 use super::{
-    CheckpointOffer, CheckpointRecord, CheckpointTold, Chosen, DocketMessage, Generation, Meeting, PartItem,
-    PeerMessage, PeerMessageError, Promised,
+    CheckpointOffer, CheckpointRecord, CheckpointTold, Chosen, ControlMessage, DocketMessage, Generation,
+    Meeting, PartItem, PeerMessage, PeerMessageError, Promised, ShardMessage,
 };
 use crate::limits::{
     EVENT_PIECE_BYTES_MAX, PEER_COPIES_MAX, PEER_SLOTS_MAX, REPLICAS_MAX, STRIPE_EVENTS_MAX,
@@ -226,14 +226,14 @@ impl Parts {
     pub(super) fn of(message: &PeerMessage<'_>) -> Parts {
         let mut parts = Parts::default();
         let message = match message {
-            PeerMessage::Docket { message, .. } => message,
-            PeerMessage::Copies(copies) => {
+            PeerMessage::Control(ControlMessage::Docket { message, .. }) => message,
+            PeerMessage::Shard(ShardMessage::Copies(copies)) => {
                 assert!(copies.len() <= PEER_COPIES_MAX, "{} copies in one message", copies.len());
                 parts.copies =
                     copies.iter().map(|(slot, digest)| At { slot: slot.0, hash: digest.0 }).collect();
                 return parts;
             }
-            PeerMessage::EventDigests { digests, .. } => {
+            PeerMessage::Shard(ShardMessage::EventDigests { digests, .. }) => {
                 assert!(digests.len() <= STRIPE_EVENTS_MAX, "{} events of one stripe", digests.len());
                 parts.digests = digests.iter().map(|digest| digest.0).collect();
                 return parts;
@@ -284,44 +284,56 @@ impl<'a> Message<'a> {
     /// When it is over a bound of its kind: the caller's own broken promise.
     pub(super) fn of(message: &'a PeerMessage<'_>, parts: &'a Parts) -> Message<'a> {
         match message {
-            PeerMessage::Docket { clock_ns, generations, message } => Message::Docket {
-                clock_ns: *clock_ns,
-                generations: generations.to_raw(),
-                said: Docket::of(message, parts),
-            },
-            PeerMessage::Checkpoint(CheckpointTold { slot, digest, active }) => Message::Checkpoint {
-                slot: slot.0,
-                digest: digest.map(|digest| digest.0),
-                active: active.map(|active| Offer {
-                    slot: active.slot.0,
-                    time: active.time.0,
-                    manifest: active.manifest.0,
-                    digest: active.digest.0,
-                    ballot: active.ballot.to_raw(),
-                }),
-            },
-            PeerMessage::CheckpointWanted(slot) => Message::CheckpointWanted { slot: slot.0 },
-            PeerMessage::ShortOfRoom => Message::ShortOfRoom,
-            &PeerMessage::Meeting(Meeting { number, wanted, ready, set_back, may_have_voted }) => {
-                Message::Meeting { number, wanted, ready, set_back, may_have_voted }
+            PeerMessage::Control(ControlMessage::Docket { clock_ns, generations, message }) => {
+                Message::Docket {
+                    clock_ns: *clock_ns,
+                    generations: generations.to_raw(),
+                    said: Docket::of(message, parts),
+                }
             }
-            PeerMessage::Stripe { .. } => Message::Stripe,
-            PeerMessage::StripeWanted(hash) => Message::StripeWanted { hash: hash.0 },
-            PeerMessage::StripeMissing(hash) => Message::StripeMissing { hash: hash.0 },
-            PeerMessage::Copies(_) => Message::Copies { copies: &parts.copies },
-            PeerMessage::CopiesWanted { from, through } => {
+            PeerMessage::Control(ControlMessage::Checkpoint(CheckpointTold { slot, digest, active })) => {
+                Message::Checkpoint {
+                    slot: slot.0,
+                    digest: digest.map(|digest| digest.0),
+                    active: active.map(|active| Offer {
+                        slot: active.slot.0,
+                        time: active.time.0,
+                        manifest: active.manifest.0,
+                        digest: active.digest.0,
+                        ballot: active.ballot.to_raw(),
+                    }),
+                }
+            }
+            PeerMessage::Control(ControlMessage::CheckpointWanted(slot)) => {
+                Message::CheckpointWanted { slot: slot.0 }
+            }
+            PeerMessage::Control(ControlMessage::ShortOfRoom) => Message::ShortOfRoom,
+            &PeerMessage::Control(ControlMessage::Meeting(Meeting {
+                number,
+                wanted,
+                ready,
+                set_back,
+                may_have_voted,
+            })) => Message::Meeting { number, wanted, ready, set_back, may_have_voted },
+            PeerMessage::Shard(ShardMessage::Stripe { .. }) => Message::Stripe,
+            PeerMessage::Shard(ShardMessage::StripeWanted(hash)) => Message::StripeWanted { hash: hash.0 },
+            PeerMessage::Shard(ShardMessage::StripeMissing(hash)) => Message::StripeMissing { hash: hash.0 },
+            PeerMessage::Shard(ShardMessage::Copies(_)) => Message::Copies { copies: &parts.copies },
+            PeerMessage::Shard(ShardMessage::CopiesWanted { from, through }) => {
                 Message::CopiesWanted { from: from.0, through: through.0 }
             }
-            PeerMessage::CopiesGone { below } => Message::CopiesGone { below: below.0 },
-            PeerMessage::EventDigests { slot, .. } => {
+            PeerMessage::Shard(ShardMessage::CopiesGone { below }) => Message::CopiesGone { below: below.0 },
+            PeerMessage::Shard(ShardMessage::EventDigests { slot, .. }) => {
                 Message::EventDigests { slot: slot.0, digests: &parts.digests }
             }
-            PeerMessage::EventDiffers { slot, index, piece } => {
+            PeerMessage::Shard(ShardMessage::EventDiffers { slot, index, piece }) => {
                 assert!(piece.len() <= EVENT_PIECE_BYTES_MAX, "a piece of {} bytes", piece.len());
                 Message::EventDiffers { slot: slot.0, index: *index, piece }
             }
-            PeerMessage::PartWanted { slot, index } => Message::PartWanted { slot: slot.0, index: *index },
-            PeerMessage::Part(CheckpointRecord { slot, index, item, .. }) => {
+            PeerMessage::Shard(ShardMessage::PartWanted { slot, index }) => {
+                Message::PartWanted { slot: slot.0, index: *index }
+            }
+            PeerMessage::Shard(ShardMessage::Part(CheckpointRecord { slot, index, item, .. })) => {
                 let item = match *item {
                     PartItem::Gone => Item::Gone,
                     PartItem::Outcomes { first, last, time } => {
@@ -410,62 +422,74 @@ impl ArchivedMessage<'_> {
     /// Checks what bytes can be wrong in that are an archive, and makes the core's type of it.
     pub(super) fn read<'t>(&self, tail: &'t [u8]) -> Result<PeerMessage<'t>, PeerMessageError> {
         Ok(match self {
-            ArchivedMessage::Docket { clock_ns, generations, said } => PeerMessage::Docket {
-                clock_ns: clock_ns.to_native(),
-                generations: Generations::from_raw(generations.map(|raw| raw.to_native())),
-                message: said.read()?,
-            },
-            ArchivedMessage::Checkpoint { slot, digest, active } => PeerMessage::Checkpoint(CheckpointTold {
-                slot: Slot(slot.to_native()),
-                digest: digest.as_ref().map(|digest| Hash(*digest)),
-                active: active.as_ref().map(|active| CheckpointOffer {
-                    slot: Slot(active.slot.to_native()),
-                    time: StreamTime(active.time.to_native()),
-                    manifest: Hash(active.manifest),
-                    digest: Hash(active.digest),
-                    ballot: ballot(active.ballot),
-                }),
-            }),
-            ArchivedMessage::CheckpointWanted { slot } => {
-                PeerMessage::CheckpointWanted(Slot(slot.to_native()))
+            ArchivedMessage::Docket { clock_ns, generations, said } => {
+                PeerMessage::Control(ControlMessage::Docket {
+                    clock_ns: clock_ns.to_native(),
+                    generations: Generations::from_raw(generations.map(|raw| raw.to_native())),
+                    message: said.read()?,
+                })
             }
-            ArchivedMessage::ShortOfRoom => PeerMessage::ShortOfRoom,
+            ArchivedMessage::Checkpoint { slot, digest, active } => {
+                PeerMessage::Control(ControlMessage::Checkpoint(CheckpointTold {
+                    slot: Slot(slot.to_native()),
+                    digest: digest.as_ref().map(|digest| Hash(*digest)),
+                    active: active.as_ref().map(|active| CheckpointOffer {
+                        slot: Slot(active.slot.to_native()),
+                        time: StreamTime(active.time.to_native()),
+                        manifest: Hash(active.manifest),
+                        digest: Hash(active.digest),
+                        ballot: ballot(active.ballot),
+                    }),
+                }))
+            }
+            ArchivedMessage::CheckpointWanted { slot } => {
+                PeerMessage::Control(ControlMessage::CheckpointWanted(Slot(slot.to_native())))
+            }
+            ArchivedMessage::ShortOfRoom => PeerMessage::Control(ControlMessage::ShortOfRoom),
             &ArchivedMessage::Meeting { number, wanted, ready, set_back, may_have_voted } => {
-                PeerMessage::Meeting(Meeting {
+                PeerMessage::Control(ControlMessage::Meeting(Meeting {
                     number: number.into(),
                     wanted: wanted.into(),
                     ready,
                     set_back,
                     may_have_voted,
-                })
+                }))
             }
-            ArchivedMessage::Stripe => PeerMessage::Stripe { bytes: tail },
-            ArchivedMessage::StripeWanted { hash } => PeerMessage::StripeWanted(Hash(*hash)),
-            ArchivedMessage::StripeMissing { hash } => PeerMessage::StripeMissing(Hash(*hash)),
+            ArchivedMessage::Stripe => PeerMessage::Shard(ShardMessage::Stripe { bytes: tail }),
+            ArchivedMessage::StripeWanted { hash } => {
+                PeerMessage::Shard(ShardMessage::StripeWanted(Hash(*hash)))
+            }
+            ArchivedMessage::StripeMissing { hash } => {
+                PeerMessage::Shard(ShardMessage::StripeMissing(Hash(*hash)))
+            }
             ArchivedMessage::Copies { copies } => {
                 at_most(copies.len(), PEER_COPIES_MAX)?;
                 let copy = |copy: &ArchivedAt| (Slot(copy.slot.to_native()), Hash(copy.hash));
-                PeerMessage::Copies(copies.iter().map(copy).collect())
+                PeerMessage::Shard(ShardMessage::Copies(copies.iter().map(copy).collect()))
             }
             ArchivedMessage::CopiesWanted { from, through } => {
-                PeerMessage::CopiesWanted { from: Slot(from.to_native()), through: Slot(through.to_native()) }
+                PeerMessage::Shard(ShardMessage::CopiesWanted {
+                    from: Slot(from.to_native()),
+                    through: Slot(through.to_native()),
+                })
             }
             ArchivedMessage::CopiesGone { below } => {
-                PeerMessage::CopiesGone { below: Slot(below.to_native()) }
+                PeerMessage::Shard(ShardMessage::CopiesGone { below: Slot(below.to_native()) })
             }
             ArchivedMessage::EventDigests { slot, digests } => {
                 at_most(digests.len(), STRIPE_EVENTS_MAX)?;
                 let digests = digests.iter().map(|digest| Hash(*digest)).collect();
-                PeerMessage::EventDigests { slot: Slot(slot.to_native()), digests }
+                PeerMessage::Shard(ShardMessage::EventDigests { slot: Slot(slot.to_native()), digests })
             }
             ArchivedMessage::EventDiffers { slot, index, piece } => {
                 at_most(piece.len(), EVENT_PIECE_BYTES_MAX)?;
                 let (slot, index) = (Slot(slot.to_native()), index.to_native());
-                PeerMessage::EventDiffers { slot, index, piece: piece.to_vec() }
+                PeerMessage::Shard(ShardMessage::EventDiffers { slot, index, piece: piece.to_vec() })
             }
-            ArchivedMessage::PartWanted { slot, index } => {
-                PeerMessage::PartWanted { slot: Slot(slot.to_native()), index: index.to_native() }
-            }
+            ArchivedMessage::PartWanted { slot, index } => PeerMessage::Shard(ShardMessage::PartWanted {
+                slot: Slot(slot.to_native()),
+                index: index.to_native(),
+            }),
             ArchivedMessage::Part { slot, index, item } => {
                 let item = match item {
                     ArchivedItem::Gone => PartItem::Gone,
@@ -481,7 +505,7 @@ impl ArchivedMessage<'_> {
                     ArchivedItem::Head { records } => PartItem::Head { records: records.to_native() },
                 };
                 let (slot, index) = (Slot(slot.to_native()), index.to_native());
-                PeerMessage::Part(CheckpointRecord { slot, index, item, bytes: tail })
+                PeerMessage::Shard(ShardMessage::Part(CheckpointRecord { slot, index, item, bytes: tail }))
             }
         })
     }

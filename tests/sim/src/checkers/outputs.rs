@@ -3,8 +3,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use assize_wire::limits::RESPONSE_BYTES_MAX;
-use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Outcome, Status};
+use assize_wire::outcome::Status;
 use assize_wire::{Hash, Position, ShardId, Slot};
 
 use super::hold;
@@ -28,15 +27,9 @@ impl Outputs {
         let Some(ran) = model.ran.get(&(*slot, *shard)) else {
             panic!("[outputs] shard {shard} stores outcomes of slot {slot}, in which it has no stripe");
         };
-        // Like replicas without [tls], these keep no room for names beside the longest responses.
-        let events =
-            std::iter::successors(Outcome::parse(outcomes).ok(), |(_, rest)| Outcome::parse(rest).ok())
-                .count();
-        let fit =
-            outcomes.len() + ran.submitters.len() <= events * (OUTCOME_HEADER_BYTES + RESPONSE_BYTES_MAX);
         hold!(
             "outputs",
-            !fit || ran.submitters == *submitters,
+            ran.submitters == *submitters,
             "S7: slot {slot} of shard {shard} has other submitters"
         );
         let same = ran.outcomes == *outcomes;

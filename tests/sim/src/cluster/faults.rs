@@ -106,6 +106,8 @@ pub(super) struct Faults {
     /// When replicas that are down start again.
     restarts: Vec<(u64, usize)>,
     pub(super) parted: bool,
+    /// A clock was set wrong in this run, so stream time may be ahead or have stood still.
+    pub(super) clocks_were_wrong: bool,
     pub(super) deposing: Deposing,
     /// Which minority it is whose logs may be damaged: so far behind its first one are all of them.
     first_damaged: usize,
@@ -129,6 +131,7 @@ impl Faults {
             random,
             restarts,
             parted: false,
+            clocks_were_wrong: false,
             deposing: Deposing::No,
             first_damaged,
             keep_down: false,
@@ -237,6 +240,7 @@ impl ClusterWorld {
         let told = |world: &ClusterWorld| others.map(|at| world.cluster.replicas[at].seen.clocks_apart);
         let before = told(self);
         self.down(down, Down::Process);
+        self.faults.clocks_were_wrong = true;
         self.cluster.replicas[others[0]].wall_offset_ns = -DAY_NS;
         self.run_until("both name the clocks", 200_000, |world| {
             told(world).iter().zip(before).all(|(now, before)| *now > before)
@@ -255,6 +259,7 @@ impl ClusterWorld {
         let is_ahead = self.cluster.replicas.iter().any(|replica| replica.wall_offset_ns >= ahead);
         let ahead = if is_ahead { 0 } else { ahead };
         self.checkers.clocks_are_ahead(ahead as u64);
+        self.faults.clocks_were_wrong = true;
         self.cluster.replicas.iter_mut().for_each(|replica| replica.wall_offset_ns = ahead);
     }
 
@@ -266,6 +271,7 @@ impl ClusterWorld {
         let others = self.cluster.replicas.iter().enumerate().filter(|(other, _)| *other != at);
         let wrong = others.filter(|(_, replica)| replica.wall_offset_ns.abs() > bound).count();
         let may = wrong < (self.cluster.replicas.len() - 1) / 2;
+        self.faults.clocks_were_wrong |= may;
         self.cluster.replicas[at].wall_offset_ns = if may { off } else { off % bound };
     }
 

@@ -53,11 +53,6 @@ pub struct ClusterOptions {
 }
 
 impl ClusterOptions {
-    /// Senders keep a leader busy, and only an idle one outlives its lease. So runs that look for that have none.
-    pub(super) fn has_senders(&self) -> bool {
-        self.senders && !(self.faults.depose_one_in > 0 && self.clients > 1 && self.shapes[0].leases.reads)
-    }
-
     /// Replicas of this shape, and nothing out of the ordinary.
     #[must_use]
     pub fn calm(replicas: u8, shape: Shape) -> ClusterOptions {

@@ -4,7 +4,7 @@
 use assize_wal::memory::Random;
 use assize_wire::EngineVersion;
 use assize_wire::limits::PEER_PAYLOAD_BYTES_MAX;
-use assize_wire::peer::{CheckpointRecord, PartItem, PeerFrame, PeerMessage, PeerParsed};
+use assize_wire::peer::{CheckpointRecord, PartItem, PeerFrame, PeerMessage, PeerParsed, ShardMessage};
 
 /// Turns one bit over in each record of entities, and in each head, of the frames in `bytes`, which are whole.
 pub(super) fn spoil_parts(bytes: &[u8], random: &mut Random) -> Vec<u8> {
@@ -13,11 +13,11 @@ pub(super) fn spoil_parts(bytes: &[u8], random: &mut Random) -> Vec<u8> {
         let parsed = parse(rest);
         let PeerParsed::Whole { frame, bytes } = parsed else { panic!("a replica sends whole frames") };
         match PeerMessage::parse(&frame) {
-            Ok(PeerMessage::Part(record)) if is_digested(record.item) => {
+            Ok(PeerMessage::Shard(ShardMessage::Part(record))) if is_digested(record.item) => {
                 let mut wrong = record.bytes.to_vec();
                 let bit = random.below(8 * wrong.len() as u64) as usize;
                 wrong[bit / 8] ^= 1 << (bit % 8);
-                PeerMessage::Part(CheckpointRecord { bytes: &wrong, ..record })
+                PeerMessage::Shard(ShardMessage::Part(CheckpointRecord { bytes: &wrong, ..record }))
                     .encode(frame.version, &mut spoiled);
             }
             _ => spoiled.extend_from_slice(&rest[..bytes]),

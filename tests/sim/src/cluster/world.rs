@@ -48,7 +48,7 @@ impl ClusterWorld {
                 seed,
             ),
             library: Library::new(replicas.into(), seed),
-            senders: options.has_senders().then(|| Senders::new(seed)),
+            senders: options.senders.then(|| Senders::new(seed)),
             faults: Faults::new(options.faults, replicas, options.spoiler, seed),
             marks: vec![assize_consensus::Watermarks::default(); replicas.into()],
         }
@@ -88,7 +88,8 @@ impl ClusterWorld {
             self.clients.act(&mut self.cluster, &mut self.checkers);
         }
         self.library.act(&self.clients.mix, &self.cluster);
-        if let Some(senders) = &mut self.senders {
+        // Only an idle leader outlives its lease, so senders rest with the clients.
+        if let Some(senders) = self.senders.as_mut().filter(|_| !self.clients.quiet) {
             senders.act(&mut self.cluster, &mut self.checkers);
         }
         self.go_wrong();
@@ -251,7 +252,7 @@ impl ClusterWorld {
 
     /// Whatever was wrong before, clocks among it: a program that goes on using its client is served.
     pub fn submit_one_more(&mut self) {
-        if !self.library.knows_the_time(&self.cluster) {
+        if self.faults.clocks_were_wrong && !self.library.knows_the_time(&self.cluster) {
             // This answer may be `expired`. It tells the time.
             self.submit_and_wait();
         }

@@ -1,6 +1,6 @@
 //! What a replica tells its operator: counted, and wrong only where nothing was made wrong on purpose.
 
-use assize_node::StartAgain;
+use assize_node::{Notice, StartAgain};
 
 use super::*;
 
@@ -42,23 +42,28 @@ impl Replica {
     }
 
     /// What an operator is told: counted, and wrong only where nothing was made wrong on purpose.
-    pub(super) fn told_operator(&mut self, output: Output) {
-        match output {
-            Output::Refused(_) | Output::Denied(_) => self.seen.refused += 1,
-            Output::ClockContradicted(contradicted) => {
-                self.seen.contradicted += u64::from(contradicted);
+    pub(super) fn told_operator(&mut self, notice: Notice) {
+        match notice {
+            Notice::Alarm(alarm) => self.alarmed(&alarm),
+            Notice::Rejoin(notice) => self.told_rejoin(&notice),
+            Notice::CheckpointReported { slot, digest } => {
+                self.for_peers.checkpoints.push((slot, Some(digest)));
             }
-            Output::ClocksTogether | Output::StreamTimeRight | Output::PeerReplaced(_) => {}
-            Output::PeerSetBack(peer) => hold!("set back", self.expected.lost_disks, "N9: replica {peer}"),
-            Output::ClocksApart(_) => self.seen.clocks_apart += 1,
-            Output::StreamTimeAhead { .. } => self.seen.time_ahead += 1,
-            Output::CopiesMissing { .. } => self.seen.copies_missing += 1,
-            Output::CopiesGone { .. } => self.seen.copies_gone += 1,
-            Output::DiskFull(_) => self.seen.disks_full += 1,
-            Output::KeysFull { .. } => self.seen.keys_full += 1,
-            Output::RecordDecayed { .. } => self.seen.decayed += 1,
-            Output::CheckpointNeeded { .. } => self.seen.checkpoints_needed += 1,
-            Output::PeerDiverged { slot, shard, replica, .. } => {
+            Notice::TakingOver { from, slot } => {
+                trace!("replica {} takes over the checkpoint {slot} of {from}", self.shape.replica);
+                self.seen.taking_over += 1;
+            }
+            Notice::ClocksTogether | Notice::StreamTimeRight | Notice::PeerReplaced(_) => {}
+            Notice::PeerSetBack(peer) => hold!("set back", self.expected.lost_disks, "N9: replica {peer}"),
+            Notice::ClocksApart(_) => self.seen.clocks_apart += 1,
+            Notice::StreamTimeAhead { .. } => self.seen.time_ahead += 1,
+            Notice::CopiesMissing { .. } => self.seen.copies_missing += 1,
+            Notice::CopiesGone { .. } => self.seen.copies_gone += 1,
+            Notice::DiskFull(_) => self.seen.disks_full += 1,
+            Notice::KeysFull { .. } => self.seen.keys_full += 1,
+            Notice::RecordDecayed { .. } => self.seen.decayed += 1,
+            Notice::CheckpointNeeded { .. } => self.seen.checkpoints_needed += 1,
+            Notice::PeerDiverged { slot, shard, replica, .. } => {
                 hold!(
                     "outputs",
                     self.expected.diverges[usize::from(replica.0)],
@@ -66,9 +71,9 @@ impl Replica {
                 );
                 self.seen.peers_diverged += 1;
             }
-            Output::FailureDomains { .. } => self.seen.failure_domains_shared += 1,
-            Output::DivergenceReport(report) => self.reports.push(report),
-            Output::PeerStateDiverged { slot, replica, .. } => {
+            Notice::FailureDomains { .. } => self.seen.failure_domains_shared += 1,
+            Notice::DivergenceReport(report) => self.reports.push(report),
+            Notice::PeerStateDiverged { slot, replica, .. } => {
                 hold!(
                     "outputs",
                     self.expected.diverges[usize::from(replica.0)],
@@ -76,7 +81,8 @@ impl Replica {
                 );
                 self.seen.peers_diverged += 1;
             }
-            _ => unreachable!("nothing else is told an operator"),
+            // Who leads is looked at from outside.
+            Notice::LeaderChanged { .. } | Notice::LeaderStalled => {}
         }
     }
 

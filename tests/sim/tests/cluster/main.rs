@@ -8,3 +8,6 @@ mod quarantine;
 mod skeleton;
 mod swarm;
 mod upgrade;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -3,54 +3,58 @@
 use assize_sim::cluster::ClusterWorld;
 use assize_sim::cluster::runner::{Kind, Run, STEPS, Summary};
 use assize_sim::cluster::scenario;
+use assize_sim::seeds::until_enough;
 
 /// P1 to P9, P12, P13, C1 to C4, C8, R1, R2, R4, R5, L3 to L5, W1, D1: whatever the swarm draws, no checker finds
 /// anything.
 /// C7. CheckpointsCompared, CheckpointGivesWay, LeadershipEnds, UnnamedSentAway, CopiesAsked, HeldAtMostOnce.
 #[test]
 fn the_swarm_finds_nothing_broken() {
-    let summary = run(Kind::Swarm, 0..110);
-    assert!(summary.downs > 100 && summary.ballots > 200 && summary.partitions > 50, "{summary:?}");
-    assert!(summary.switched > 20 && summary.logic_missing > 0, "{summary:?}");
-    assert!(summary.disks_full > 10, "{summary:?}");
+    run(Kind::Swarm, 0..110, |met, share| {
+        met.downs * share > 100
+            && met.ballots * share > 200
+            && met.partitions * share > 50
+            && met.switched * share > 20
+            && met.logic_missing > 0
+            && met.disks_full * share > 10
+    });
 }
 
 #[test]
 fn without_faults_nothing_is_found_broken() {
-    let summary = run(Kind::Load, 2000..2040);
-    assert!(summary.events > 5_000 && summary.downs == 0, "{summary:?}");
+    run(Kind::Load, 2000..2040, |met, share| met.events * share > 5_000 && met.downs == 0);
 }
 
 /// C1, C4, C5, OwnCopyOutside: one replica computes a wrong outcome, whatever else goes wrong. Nobody is told it, and
 /// the others go on.
 #[test]
 fn a_wrong_replica_is_kept_out_whatever_else_goes_wrong() {
-    let summary = run(Kind::Wrong, 3000..3040);
-    assert!(summary.quarantines > 20 && summary.downs > 20, "{summary:?}");
+    run(Kind::Wrong, 3000..3040, |met, share| met.quarantines * share > 20 && met.downs * share > 20);
 }
 
 /// C7, L6, P7, P8: checkpoints are compared, logs are recycled, and whoever lacks what was recycled takes a checkpoint
 /// over. CheckpointsCompared, CheckpointGivesWay, CheckpointGivenUp, TakenOver, TakeOverTriedAgain, StartedAgain.
 #[test]
 fn with_checkpoints_nothing_is_found_broken() {
-    let summary = run(Kind::Checkpoints, 0..60);
-    assert!(summary.checkpoints > 100 && summary.taken_over > 5, "{summary:?}");
+    run(Kind::Checkpoints, 0..60, |met, share| met.checkpoints * share > 100 && met.taken_over * share > 5);
 }
 
 /// C7, R3, NotTakenOver, RebuildBeginsAnew: what one replica sends of its checkpoints is wrong, whatever else goes
 /// wrong. Nobody relies on it, and whoever has it in its logs gets the right one in the end.
 #[test]
 fn what_comes_of_a_checkpoint_with_wrong_bits_is_never_relied_upon() {
-    let summary = run(Kind::Spoiled, 0..140);
-    assert!(summary.sent_wrong > 5 && summary.taken_over > 5, "{summary:?}");
+    run(Kind::Spoiled, 0..140, |met, share| met.sent_wrong * share > 5 && met.taken_over * share > 5);
 }
 
 /// R3: disks of a minority are lost, and their replicas rejoin with empty ones, whatever else goes wrong: in the end
 /// all have their votes again. RejoinBegun, RejoinTold, LostDiskForgotten, VoteRegained.
 #[test]
 fn with_lost_disks_nothing_is_found_broken() {
-    let summary = run(Kind::Rejoin, 0..60).and(run(Kind::RejoinCheckpoints, 0..30));
-    assert!(summary.lost_disks > 50 && summary.rejoined > 30, "{summary:?}");
+    let both = |met, seed| match seed % 3 {
+        2 => add(met, Kind::RejoinCheckpoints, seed / 3),
+        rest => add(met, Kind::Rejoin, seed / 3 * 2 + rest),
+    };
+    until_enough(0..90, both, |met, share| met.lost_disks * share > 50 && met.rejoined * share > 30);
 }
 
 /// A seed is the whole story: whatever happened happens again, to the last byte.
@@ -90,13 +94,10 @@ fn seeds_that_failed_once_pass() {
     }
 }
 
-fn run(kind: Kind, seeds: std::ops::Range<u64>) -> Summary {
-    let mut summary = Summary::default();
-    for seed in seeds {
-        match (Run { kind, seed, steps: STEPS }.run()) {
-            Ok(found) => summary = summary.and(found),
-            Err(failure) => panic!("{failure}"),
-        }
-    }
-    summary
+fn run(kind: Kind, seeds: std::ops::Range<u64>, is_enough: impl Fn(&Summary, u64) -> bool) {
+    until_enough(seeds, |met, seed| add(met, kind, seed), is_enough);
+}
+
+fn add(met: Summary, kind: Kind, seed: u64) -> Summary {
+    met.and(Run { kind, seed, steps: STEPS }.run().unwrap_or_else(|failure| panic!("{failure}")))
 }

@@ -12,3 +12,6 @@ mod room;
 mod stop;
 mod swarm;
 mod turns;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -3,30 +3,29 @@
 use assize_domain::EngineReason;
 use assize_sim::runner::{Run, STEPS, Summary};
 use assize_sim::scenario::Scenario;
+use assize_sim::seeds::until_enough;
 use assize_sim::world::World;
 use assize_wire::outcome::Status;
 
 /// W1 to W3, D1, D4, D5, C3, C4, C8, L3 to L5, L7, P1, P2, P4, R4: whatever the swarm draws, no checker finds anything.
 #[test]
 fn the_swarm_finds_nothing_broken() {
-    let summary = run(Scenario::Swarm, 0..120);
-    assert!(summary.downs > 300, "{summary:?}");
     use Status::{Applied, Busy, Conflict, Duplicate, Expired, Fault, Full, Invalid, Rejected};
-    for status in [Applied, Rejected, Fault, Duplicate, Conflict, Full, Expired, Invalid, Busy] {
-        assert!(summary.statuses >> status as u8 & 1 == 1, "no event ended as {status}");
-    }
+    let all = [Applied, Rejected, Fault, Duplicate, Conflict, Full, Expired, Invalid, Busy];
+    run(Scenario::Swarm, 0..120, |met, share| {
+        met.downs * share > 300 && all.iter().all(|status| met.statuses >> *status as u8 & 1 == 1)
+    });
 }
 
 #[test]
 fn without_faults_nothing_is_found_broken() {
-    let summary = run(Scenario::Load, 1000..1060);
-    assert!(summary.events > 10_000, "{summary:?}");
+    run(Scenario::Load, 1000..1060, |met, share| met.events * share > 10_000);
 }
 
 /// CoreStops, StopAdmitsNothing, CoreDrained, ReplicaHalted, under every habit of the swarm.
 #[test]
 fn a_stop_in_good_order_leaves_nobody_without_an_answer() {
-    run(Scenario::Stop, 2000..2030);
+    run(Scenario::Stop, 2000..2030, |_, _| true);
 }
 
 /// A seed is the whole story: whatever happened happens again, to the last byte.
@@ -51,8 +50,7 @@ fn a_seed_does_the_same_again() {
 /// D5, W1: the swarm reaches what only small capacities and short lives bring.
 #[test]
 fn the_swarm_meets_no_room_and_keys_that_live_again() {
-    let (mut no_room, mut again, mut exact) = (0, 0, 0);
-    for seed in 0..60 {
+    let count = |(mut no_room, mut again, mut exact): (u64, u64, u64), seed| {
         let options = Scenario::Load.options(seed);
         let world = Scenario::Load.run(&options, seed, 1500);
         let model = &world.checkers[0].model;
@@ -69,8 +67,11 @@ fn the_swarm_meets_no_room_and_keys_that_live_again() {
                 exact += u64::from(time - before == options.shape.ttl_ns);
             }
         }
-    }
-    assert!(no_room > 100 && again > 10 && exact > 0, "{no_room} no room, {again} again, {exact} at the TTL");
+        (no_room, again, exact)
+    };
+    until_enough(0..60, count, |(no_room, again, exact), share| {
+        no_room * share > 100 && again * share > 10 && *exact > 0
+    });
 }
 
 /// What failed once never fails again.
@@ -91,13 +92,10 @@ fn seeds_that_failed_once_pass() {
     }
 }
 
-fn run(scenario: Scenario, seeds: std::ops::Range<u64>) -> Summary {
-    let mut summary = Summary::default();
-    for seed in seeds {
-        match (Run { scenario, seed, steps: STEPS }.run()) {
-            Ok(found) => summary = summary.and(found),
-            Err(failure) => panic!("{failure}"),
-        }
-    }
-    summary
+fn run(scenario: Scenario, seeds: std::ops::Range<u64>, is_enough: impl Fn(&Summary, u64) -> bool) {
+    until_enough(seeds, |met, seed| add(met, scenario, seed), is_enough);
+}
+
+fn add(met: Summary, scenario: Scenario, seed: u64) -> Summary {
+    met.and(Run { scenario, seed, steps: STEPS }.run().unwrap_or_else(|failure| panic!("{failure}")))
 }

@@ -3,12 +3,12 @@
 
 use alloc::vec::Vec;
 
-use assize_wire::peer::{Lane, PeerMessage};
+use assize_wire::peer::{Lane, PeerMessage, ShardMessage};
 use assize_wire::{Hash, ReplicaId, ShardId, Slot};
 use proptest::prelude::*;
 
 use super::net::Net;
-use crate::federation::{FederationEvent, FromPeer, Sent};
+use crate::federation::{FederationEvent, Sent};
 
 const SHARD: Lane = Lane::Shard(ShardId(1));
 
@@ -51,9 +51,9 @@ fn received(events: &[FederationEvent]) -> Vec<Vec<u64>> {
                 assert!(open, "disconnected twice");
                 open = false;
             }
-            FederationEvent::Message { lane: SHARD, message, .. } => {
+            FederationEvent::Shard { shard, message, .. } if Lane::Shard(*shard) == SHARD => {
                 assert!(open, "a message without a connection");
-                let FromPeer::Stripe(buffer) = message else { panic!("{message:?}") };
+                let ShardMessage::Stripe { bytes: buffer } = message else { panic!("{message:?}") };
                 let (number, rest) = buffer.payload().split_first_chunk::<8>().unwrap();
                 let number = u64::from_le_bytes(*number);
                 assert!(rest.iter().all(|byte| *byte == number as u8), "another message's bytes");
@@ -87,7 +87,7 @@ proptest! {
                         matches!(event, FederationEvent::Connected { lane: SHARD, .. })
                     });
                     epoch[from] = connected.count();
-                    let message = PeerMessage::Stripe { bytes: &bytes };
+                    let message = PeerMessage::Shard(ShardMessage::Stripe { bytes: &bytes });
                     let queued = net.federation(from).send(to, SHARD, &message, now) == Sent::Queued;
                     if queued {
                         sent[from].resize(epoch[from], Vec::new());
@@ -126,14 +126,14 @@ proptest! {
         let now = net.now;
         for from in 0..2 {
             let (to, wanted) = (ReplicaId(1 - from as u8), Hash([9; 32]));
-            let sent = net.federation(from).send(to, SHARD, &PeerMessage::Copies(alloc::vec![(Slot(1), wanted)]), now);
+            let sent = net.federation(from).send(to, SHARD, &PeerMessage::Shard(ShardMessage::Copies(alloc::vec![(Slot(1), wanted)])), now);
             prop_assert_eq!(sent, Sent::Queued);
         }
         net.settle();
         for at in 0..2 {
             let last = net.nodes[at].events.last();
             let copies = |event: &FederationEvent| {
-                matches!(event, FederationEvent::Message { message: FromPeer::Copies(_), .. })
+                matches!(event, FederationEvent::Shard { message: ShardMessage::Copies(_), .. })
             };
             prop_assert!(last.is_some_and(copies), "{last:?}");
         }

@@ -2,8 +2,7 @@
 
 mod books;
 mod determinism;
-#[path = "../../../../../tests/fuzz/src/inventory.rs"]
-mod fuzzed;
+use assize_test_support::fuzz::inventory as fuzzed;
 mod layout;
 mod model;
 mod notation;

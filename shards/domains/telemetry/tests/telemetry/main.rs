@@ -5,8 +5,7 @@ mod asks;
 mod books;
 mod commands;
 mod determinism;
-#[path = "../../../../../tests/fuzz/src/telemetry.rs"]
-mod fuzzed;
+use assize_test_support::fuzz::telemetry as fuzzed;
 mod layout;
 mod model;
 mod notation;

@@ -1,0 +1,106 @@
+//! How a checkpoint becomes the active one: the superblock names it, and only then does anybody rely on it (L6).
+
+use alloc::format;
+use alloc::sync::Arc;
+
+use assize_wal::Quarantine;
+use assize_wal::superblock::CheckpointRef;
+use assize_wire::peer::CheckpointOffer;
+use assize_wire::{Ballot, Hash, ReplicaId, Slot};
+
+use super::{Coordinator, Gathering, Stage};
+use crate::control::superblock::Change;
+use crate::messages::{ActiveCheckpoint, PartFailure};
+use crate::notices::{CheckpointEnd, CheckpointFailure};
+
+/// What follows once the superblock names a checkpoint.
+pub(crate) enum Activated {
+    /// This replica took it, and goes on.
+    Own(ActiveCheckpoint, CheckpointEnd),
+    /// A peer took it after this slot, and this replica starts again from it.
+    TakenOver(Slot),
+}
+
+impl Coordinator {
+    /// Whether a checkpoint is being taken, compared, written or taken over.
+    pub(crate) fn is_under_way(&self) -> bool {
+        !matches!(self.stage, Stage::None)
+    }
+
+    /// What the superblock is to say next.
+    pub(crate) fn poll_change(&mut self) -> Option<Change> {
+        self.changes.pop_front()
+    }
+
+    /// Whether this start is over.
+    pub(crate) fn starts_over(&self) -> bool {
+        self.start_over
+    }
+
+    /// A peer's checkpoint could not be taken over. Where that is for want of space, it is tried again. Where what came
+    /// is wrong, it is in the logs, and nothing but its incarnation tells it from what is right:
+    ///
+    /// 1. Replica 2 sends keys with a wrong bit. They are written, and the digest of their part shows it.
+    /// 2. Replica 1 sends the same keys as they are. They are written, too, in the same incarnation.
+    /// 3. A start finds two records of the same keys.
+    ///
+    /// So this start is over. From the next one on this replica is one to be rebuilt (R3): not even its own older keys
+    /// may count before those of a whole checkpoint, which are the newest then.
+    pub(super) fn not_taken_over(&mut self, slot: Slot, from: ReplicaId, failed: PartFailure, now_ns: u64) {
+        let PartFailure { reason, sent_wrong, .. } = failed;
+        let failure = if sent_wrong {
+            CheckpointFailure::SentWrong { from, reason }
+        } else {
+            CheckpointFailure::Part(format!("it could not be taken over: {reason}"))
+        };
+        self.ends.push_back(CheckpointEnd { slot, result: Err(failure) });
+        if sent_wrong {
+            self.changes.push_back(Change::Quarantine(Quarantine::REBUILD));
+            (self.ended, self.start_over) = (true, true);
+        } else {
+            self.offers.put_off(now_ns);
+        }
+    }
+
+    /// `taken_over` from a peer that had promised this ballot.
+    pub(super) fn activate(&mut self, gathering: Gathering, digest: Hash, taken_over: Option<Ballot>) {
+        let Gathering { slot, time, ballot, manifest, heads, cuts, log_from, .. } = gathering;
+        let at = CheckpointRef { slot, time, ballot, manifest, digest };
+        let active = ActiveCheckpoint { slot, heads: Arc::new(heads), cuts: Arc::new(cuts), log_from };
+        self.changes.push_back(Change::Checkpoint { at, cuts: Arc::clone(&active.cuts), taken_over });
+        self.stage = Stage::Activating { at, active, taken_over: taken_over.is_some() };
+    }
+
+    /// The checkpoint of a peer that is on its way here.
+    pub(crate) fn taking_over(&self) -> Option<CheckpointOffer> {
+        match self.stage {
+            Stage::Fetching { offer, .. } => Some(offer),
+            _ => None,
+        }
+    }
+
+    /// No peer's checkpoint is to take the place of what is here (N13).
+    pub(crate) fn give_up_rebuilding(&mut self) {
+        (self.rebuilds, self.take_over) = (false, None);
+    }
+
+    /// The superblock names the checkpoint, durably.
+    pub(crate) fn handle_activated(&mut self) -> Activated {
+        let Stage::Activating { at, active, taken_over } = core::mem::replace(&mut self.stage, Stage::None)
+        else {
+            panic!("the superblock names a checkpoint that nobody activated");
+        };
+        if taken_over {
+            (self.ended, self.start_over) = (true, true);
+            return Activated::TakenOver(active.slot);
+        }
+        let entities = active.heads.iter().map(|head| head.entities).sum();
+        let keys = active.heads.iter().map(|head| head.keys_next - head.keys_from).sum();
+        let end = CheckpointEnd { slot: active.slot, result: Ok((entities, keys)) };
+        self.active = Some(at);
+        self.space.handle_active(active.log_from);
+        // What is below it is gone from this log from now on.
+        self.tell(None, active.slot);
+        Activated::Own(active, end)
+    }
+}

@@ -1,0 +1,164 @@
+//! The one writer of the superblock. Changes become durable in the order in which they were asked for, and nobody acts
+//! on one before that (L7).
+
+use alloc::collections::VecDeque;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use assize_wal::superblock::{CheckpointRef, FoundSuperblock};
+use assize_wal::{Completion, DeviceError, LogCut, Operation, Quarantine, Superblock, SuperblockStore};
+use assize_wire::peer::Generations;
+use assize_wire::{Ballot, ReplicaId};
+
+use super::meetings::PairNumber;
+
+/// What the superblock says from now on.
+pub(crate) enum Change {
+    /// This ballot is promised. It is durable before it is answered or used (P1, P3).
+    Promise(Ballot),
+    /// This is known of disks. It is durable before a replica that rejoins is told anything (R3).
+    Generations(Generations),
+    /// This replica has its vote again (R3).
+    Rejoined,
+    /// The numbers of pairs. Each is durable before its peer is told (N7).
+    Meetings(Vec<PairNumber>),
+    /// Whether a start guards the slots that it finds (N12).
+    Guards(bool),
+    /// This replica stays quarantined when it starts again (C5).
+    Quarantine(Quarantine),
+    /// This checkpoint is active (L6).
+    Checkpoint {
+        at: CheckpointRef,
+        cuts: Arc<Vec<LogCut>>,
+        /// It came from a peer that had promised this ballot.
+        taken_over: Option<Ballot>,
+    },
+}
+
+impl Change {
+    fn apply(&self, superblock: &mut Superblock) {
+        match self {
+            Change::Promise(ballot) => superblock.promised = *ballot,
+            Change::Generations(known) => {
+                for (peer, number) in (0..).map(ReplicaId).zip(&mut superblock.meetings) {
+                    if superblock.generations.of(peer) != known.of(peer) {
+                        *number = 0;
+                    }
+                }
+                superblock.generations = *known;
+            }
+            Change::Rejoined => superblock.rejoins = false,
+            Change::Meetings(numbers) => {
+                for pair in numbers.iter().filter(|pair| superblock.generations.of(pair.peer) == pair.disk) {
+                    superblock.meetings[usize::from(pair.peer.0)] = pair.number;
+                }
+            }
+            Change::Guards(guards) => superblock.guards = *guards,
+            Change::Quarantine(quarantine) => superblock.quarantine = Some(*quarantine),
+            Change::Checkpoint { at, cuts, taken_over } => {
+                let mut at: CheckpointRef = *at;
+                if let Some(ballot) = *taken_over {
+                    superblock.promised = superblock.promised.max(ballot);
+                    // R3: it ends by rebuilding, and only so.
+                    superblock.quarantine =
+                        superblock.quarantine.filter(|quarantine| !quarantine.is_rebuild());
+                    at.ballot = superblock.promised;
+                }
+                superblock.checkpoint = Some(at);
+                superblock.cuts.retain(|known| cuts.iter().all(|cut| cut.log != known.log));
+                superblock.cuts.extend(cuts.iter());
+                superblock.cuts.sort_by_key(|cut| cut.log);
+            }
+        }
+    }
+}
+
+/// Writes changes, and hands each back once it is durable.
+pub(crate) struct SuperblockWriter {
+    store: SuperblockStore,
+    /// What is being written, with the superblock's sequence that has it; ascending.
+    queue: VecDeque<(u64, Change)>,
+    /// The promise that follows the one in the queue. Where the disk is slower than elections are, those in between are
+    /// never written: a ballot that was overtaken is of no use to anybody.
+    next_promise: Option<Ballot>,
+}
+
+impl SuperblockWriter {
+    /// `superblock` is durable in both copies.
+    pub(crate) fn new(superblock: Superblock) -> SuperblockWriter {
+        let store = SuperblockStore::new(FoundSuperblock { superblock, rewrite: None });
+        SuperblockWriter { store, queue: VecDeque::new(), next_promise: None }
+    }
+
+    /// With every change in the queue, durable or not.
+    pub(crate) fn latest(&self) -> &Superblock {
+        self.store.latest()
+    }
+
+    /// Asks for a change.
+    pub(crate) fn write(&mut self, change: Change) {
+        if let Change::Promise(ballot) = change
+            && self.queue.iter().any(|(_, queued)| matches!(queued, Change::Promise(_)))
+        {
+            self.next_promise = Some(ballot);
+            return;
+        }
+        let sequence: u64 = self.store.handle_update(|superblock| change.apply(superblock));
+        self.queue.push_back((sequence, change));
+    }
+
+    /// The next write for the disk.
+    pub(crate) fn poll_operation(&mut self) -> Option<Operation> {
+        self.store.poll_operation()
+    }
+
+    /// That write completed.
+    pub(crate) fn handle_completion(&mut self, completion: Completion) -> Result<(), DeviceError> {
+        self.store.handle_completion(completion)
+    }
+
+    /// The next change that both copies have.
+    pub(crate) fn poll_durable(&mut self) -> Option<Change> {
+        let durable: u64 = self.store.poll_updated()?;
+        let Some((_, change)) = self.queue.pop_front_if(|(sequence, _)| *sequence == durable) else {
+            panic!("update {durable} of the superblock was not asked for");
+        };
+        if matches!(change, Change::Promise(_))
+            && let Some(next) = self.next_promise.take()
+        {
+            self.write(Change::Promise(next));
+        }
+        Some(change)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use assize_wal::Done;
+    use assize_wire::ClusterId;
+
+    use super::*;
+
+    fn complete_one(writer: &mut SuperblockWriter) {
+        let id = writer.poll_operation().expect("a write").id();
+        writer.handle_completion(Completion { id, result: Ok(Done::Complete) }).unwrap();
+    }
+
+    #[test]
+    fn l7_changes_come_back_in_order_once_both_copies_have_them_and_an_overtaken_promise_never() {
+        let mut writer = SuperblockWriter::new(Superblock::first(ClusterId(42), ReplicaId(0), 7, 1 << 20));
+        let ballot = |round| Ballot::new(round, ReplicaId(1));
+        (1..=3).for_each(|round| writer.write(Change::Promise(ballot(round))));
+        writer.write(Change::Guards(true));
+        let mut next = || {
+            complete_one(&mut writer);
+            assert!(writer.poll_durable().is_none(), "one copy is not enough");
+            complete_one(&mut writer);
+            writer.poll_durable().expect("a change")
+        };
+        assert!(matches!(next(), Change::Promise(promised) if promised == ballot(1)));
+        assert!(matches!(next(), Change::Guards(true)));
+        assert!(matches!(next(), Change::Promise(promised) if promised == ballot(3)));
+        assert!(writer.poll_operation().is_none());
+    }
+}

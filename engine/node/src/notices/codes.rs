@@ -1,0 +1,98 @@
+//! What each notice is called, and how much it matters.
+
+use assize_consensus::Alarm;
+use assize_wire::{Ballot, Hash, ReplicaId, Slot};
+
+use super::{Notice, RejoinNotice};
+
+/// How much a notice matters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Level {
+    /// A working cluster does this.
+    Info,
+    /// It mends itself.
+    Warning,
+    /// An operator must look. If it names a condition, a later notice tells the end of that.
+    Alarm(Option<Condition>),
+    /// The alarm about this condition is over.
+    Over(Condition),
+}
+
+/// What an alarm is about that can end by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Condition {
+    /// No majority of clocks agrees.
+    ClocksApart,
+    /// Stream time is ahead of the clocks.
+    StreamTimeAhead,
+    /// This peer's disk was set back.
+    SetBack(ReplicaId),
+}
+
+/// What a line of the log has beside its text, for programs.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LogFields {
+    /// The peer that something comes from.
+    pub from: Option<ReplicaId>,
+    /// Who leads.
+    pub leader: Option<ReplicaId>,
+    /// The slot.
+    pub slot: Option<Slot>,
+    /// The ballot.
+    pub ballot: Option<Ballot>,
+    /// A checkpoint's digest.
+    pub digest: Option<Hash>,
+}
+
+impl Notice {
+    /// Its name in the log and in the operator's guide, and its level. The name stays when the text changes.
+    #[must_use]
+    pub fn code_and_level(&self) -> (&'static str, Level) {
+        const ALARM: Level = Level::Alarm(None);
+        match self {
+            Notice::Alarm(Alarm::Conflict { .. }) => ("ballot-used-twice", ALARM),
+            Notice::Alarm(Alarm::SplitLog { .. }) => ("log-split", ALARM),
+            Notice::Alarm(Alarm::Overruled { .. }) => ("slot-overruled", ALARM),
+            Notice::Alarm(Alarm::Unchained { .. }) => ("slot-unchained", ALARM),
+            Notice::Alarm(Alarm::TimeAhead { .. }) => ("slot-time-ahead", ALARM),
+            Notice::PeerDiverged { .. } => ("peer-diverged", ALARM),
+            Notice::PeerStateDiverged { .. } => ("peer-state-diverged", ALARM),
+            Notice::DivergenceReport(_) => ("first-difference", ALARM),
+            Notice::CopiesMissing { .. } => ("copies-missing", ALARM),
+            Notice::CopiesGone { .. } => ("copies-gone", ALARM),
+            Notice::FailureDomains { .. } => ("failure-domain-shared", ALARM),
+            Notice::DiskFull(_) => ("disk-full", ALARM),
+            Notice::KeysFull { .. } => ("keys-full", ALARM),
+            Notice::RecordDecayed { .. } => ("record-decayed", ALARM),
+            Notice::ClocksApart(_) => ("clocks-apart", Level::Alarm(Some(Condition::ClocksApart))),
+            Notice::ClocksTogether => ("clocks-together", Level::Over(Condition::ClocksApart)),
+            Notice::StreamTimeAhead { .. } => {
+                ("stream-time-ahead", Level::Alarm(Some(Condition::StreamTimeAhead)))
+            }
+            Notice::StreamTimeRight => ("stream-time-right", Level::Over(Condition::StreamTimeAhead)),
+            Notice::PeerSetBack(peer) => ("peer-set-back", Level::Alarm(Some(Condition::SetBack(*peer)))),
+            Notice::PeerReplaced(peer) => ("peer-replaced", Level::Over(Condition::SetBack(*peer))),
+            Notice::CheckpointNeeded { .. } => ("checkpoint-needed", Level::Warning),
+            Notice::TakingOver { .. } => ("taking-over", Level::Warning),
+            Notice::Rejoin(RejoinNotice::Waits(_)) => ("rejoining", Level::Warning),
+            Notice::Rejoin(RejoinNotice::Ended) => ("rejoined", Level::Warning),
+            Notice::LeaderStalled => ("leader-stalled", Level::Warning),
+            Notice::LeaderChanged { .. } => ("leader-changed", Level::Info),
+            Notice::CheckpointReported { .. } => ("checkpoint-reported", Level::Info),
+        }
+    }
+
+    /// What its line of the log has beside the text.
+    #[must_use]
+    pub fn fields(&self) -> LogFields {
+        let none = LogFields::default();
+        match *self {
+            Notice::TakingOver { from, slot } => LogFields { from: Some(from), slot: Some(slot), ..none },
+            Notice::LeaderChanged { leader, ballot } => LogFields { leader, ballot: Some(ballot), ..none },
+            Notice::CheckpointReported { slot, digest } => {
+                LogFields { slot: Some(slot), digest: Some(digest), ..none }
+            }
+            _ => none,
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! What each notice says, with what to do about it.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::fmt;
+
+use super::{ClockAhead, Notice};
+
+impl fmt::Display for Notice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&text_of(self))
+    }
+}
+
+fn text_of(notice: &Notice) -> String {
+    match notice {
+        Notice::Alarm(alarm) => alarm.to_string(),
+        Notice::DivergenceReport(report) => report.to_string(),
+        Notice::PeerDiverged { slot, shard, replica, published, found } => {
+            format!(
+                "replica {replica} has computed {found} for slot {slot}, shard {shard}; published is {published}: its \
+                 memory, CPU or disk is not to be trusted"
+            )
+        }
+        Notice::CopiesMissing { slot, shard, seen } => {
+            let seen: Vec<String> =
+                seen.iter().map(|(replica, digest)| format!("replica {replica} computed {digest}")).collect();
+            format!(
+                "slot {slot}, shard {shard}: too few replicas agree on the outcomes, which are not published; so far {}",
+                seen.join(", ")
+            )
+        }
+        Notice::CopiesGone { slot, shard } => {
+            format!(
+                "slot {slot}, shard {shard}: too few replicas still keep what its outcomes are to be compared with \
+                 (they are kept for one TTL): nothing more can be published here, and this replica must be rebuilt"
+            )
+        }
+        Notice::DiskFull(log) => format!(
+            "the disk has no space for another segment of log {log}: when what is prepared is used up, this replica takes \
+             nothing more; free some space, or give it a larger disk"
+        ),
+        Notice::KeysFull { shard, capacity, ttl_ns } => format!(
+            "shard {shard} refuses events with new keys as `full`: {capacity} keys are live, as many as it may hold, and \
+             each is for {} s after its event; until some run out let clients send less, or restore a backup with a larger \
+             `--warden-capacity`, which keeps the data",
+            ttl_ns / 1_000_000_000
+        ),
+        Notice::RecordDecayed { log, fault } => {
+            format!(
+                "a record of log {log} has decayed and is repaired from the peers: {fault}. Check the disk (dmesg, \
+                 SMART)"
+            )
+        }
+        Notice::CheckpointNeeded { from, chosen } => {
+            format!(
+                "replica {from} is at slot {chosen} and its log does not reach back to what is missing here; if no \
+                 other does, a checkpoint is taken over"
+            )
+        }
+        Notice::FailureDomains { distinct, copies, sharing } => {
+            let ids: Vec<String> = sharing.iter().map(ToString::to_string).collect();
+            let (ids, then) = (
+                ids.join(" and "),
+                match distinct < copies {
+                    true => "nothing can be published",
+                    false => "nothing is published any more while one of them is down",
+                },
+            );
+            format!(
+                "replicas {ids} are in one failure domain and count as one: {distinct} domains, {copies} copies, so {then}. \
+                 Give each a failure_domain of its own where they fail apart"
+            )
+        }
+        Notice::PeerSetBack(peer) => format!(
+            "the disk of replica {peer} was set back to an older copy, and has no vote. Answered events may be left on one \
+             disk only, perhaps this one: start all other replicas, and delete no data directory"
+        ),
+        Notice::ClocksApart(clocks) => {
+            let clocks: Vec<String> = clocks.iter().map(shown).collect();
+            format!(
+                "nothing is ordered: no majority of the replicas' clocks agrees. As this replica sees it {}. Mend the time \
+                 synchronisation of those hosts (chronyc tracking), or start the replicas that are missing",
+                clocks.join(", ")
+            )
+        }
+        Notice::StreamTimeAhead { ahead_ns } => {
+            format!(
+                "stream time is more than {} s ahead of the clocks, since all of them were: keys live longer until that is \
+                 made up for, by an eighth of the time that passes",
+                ahead_ns / 1_000_000_000
+            )
+        }
+        Notice::PeerStateDiverged { slot, replica, agreed, found } => {
+            format!(
+                "replica {replica} has another state than the others after slot {slot}: its checkpoint's digest is \
+                 {found}, and they agree on {agreed}"
+            )
+        }
+        Notice::Rejoin(rejoin) => rejoin.to_string(),
+        Notice::TakingOver { .. } => {
+            "what is missing here is gone from the logs of all peers: taking over a checkpoint of one".into()
+        }
+        Notice::LeaderChanged { leader: Some(_), .. } => "a replica leads".into(),
+        Notice::LeaderChanged { leader: None, .. } => "no leader is heard".into(),
+        Notice::LeaderStalled => "nothing has moved for too long here: this replica gives up leading".into(),
+        Notice::CheckpointReported { .. } => {
+            "a checkpoint is whole and is compared with those of others".into()
+        }
+        Notice::ClocksTogether => "a majority of clocks agrees again".into(),
+        Notice::StreamTimeRight => "the clocks have caught up with stream time".into(),
+        Notice::PeerReplaced(peer) => format!("replica {peer} is back with another disk"),
+    }
+}
+
+/// To a tenth of a second, so that the same is told in the same words.
+fn shown(clock: &ClockAhead) -> String {
+    let ClockAhead { replica, ahead_ns } = clock;
+    let tenths = (ahead_ns.unsigned_abs() + 50_000_000) / 100_000_000;
+    let by = format!("{}.{} s", tenths / 10, tenths % 10);
+    match (*ahead_ns, tenths) {
+        (_, 0) => format!("replica {replica}'s clock is right"),
+        (1.., _) => format!("replica {replica}'s clock is {by} ahead"),
+        (_, _) => format!("replica {replica}'s clock is {by} behind"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clocks_are_named_with_how_far_they_are_off() {
+        let of =
+            |ms: i64| shown(&ClockAhead { replica: assize_wire::ReplicaId(1), ahead_ns: ms * 1_000_000 });
+        assert_eq!(of(2_040), "replica 1's clock is 2.0 s ahead");
+        assert_eq!(of(-86_400_000), "replica 1's clock is 86400.0 s behind");
+        assert_eq!(of(0), "replica 1's clock is right");
+    }
+}

@@ -1,0 +1,36 @@
+//! Puts a core's notices into the log, and among the alarms.
+
+use assize_http::Passing;
+use assize_node::{Condition, Level, LogFields, Notice};
+use tracing::field::display;
+
+/// Writes its line.
+pub(crate) fn log(notice: &Notice) {
+    let (code, level) = notice.code_and_level();
+    let LogFields { from, leader, slot, ballot, digest } = notice.fields();
+    let (from, leader, slot) =
+        (from.map(|from| from.0), leader.map(|leader| leader.0), slot.map(|slot| slot.0));
+    let (ballot, digest) = (ballot.map(display), digest.map(display));
+    match level {
+        Level::Info | Level::Over(_) => tracing::info!(from, leader, slot, ballot, digest, %code, "{notice}"),
+        Level::Warning => tracing::warn!(from, leader, slot, ballot, digest, %code, "{notice}"),
+        Level::Alarm(_) => tracing::error!(from, leader, slot, ballot, digest, %code, "{notice}"),
+    }
+}
+
+/// Raises or ends its alarm, if it has one.
+pub(crate) fn post(bulletin: &assize_http::Bulletin, notice: &Notice) {
+    match notice.code_and_level().1 {
+        Level::Alarm(condition) => bulletin.alarm(notice.to_string(), condition.map(passing)),
+        Level::Over(condition) => bulletin.over(passing(condition)),
+        Level::Info | Level::Warning => {}
+    }
+}
+
+fn passing(condition: Condition) -> Passing {
+    match condition {
+        Condition::ClocksApart => Passing::ClocksApart,
+        Condition::StreamTimeAhead => Passing::StreamTime,
+        Condition::SetBack(peer) => Passing::SetBack(peer.0),
+    }
+}

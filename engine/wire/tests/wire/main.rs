@@ -1,0 +1,6 @@
+//! The layouts from outside: any bytes, flipped bits, the peer protocol and its page.
+
+mod arbitrary;
+mod flips;
+mod peer;
+mod readme;

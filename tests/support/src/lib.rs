@@ -1,0 +1,8 @@
+//! What the tests of several crates share.
+
+pub mod fuzz;
+#[cfg(feature = "domains")]
+pub mod mock;
+pub mod rng;
+pub mod tree;
+pub mod wait;

@@ -1,0 +1,6 @@
+//! The client library against mock replicas, and its logic without sockets.
+
+mod blocking;
+mod cluster;
+mod core;
+mod session;

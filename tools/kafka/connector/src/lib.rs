@@ -1,0 +1,132 @@
+//! `assize-kafka` runs beside each replica, as an ordinary client. It reads events from topics and writes outcomes to
+//! topics, each exactly once. It keeps nothing on disk, and never trusts a committed offset.
+//!
+//! | file | is |
+//! |---|---|
+//! | `group.rs` | the consumer group, which says who runs which task |
+//! | `task.rs` | a task's thread, and its figures |
+//! | `reader.rs`, `record.rs` | one partition, from records to events |
+//! | `writer.rs`, `output.rs` | from outcomes to records, in transactions |
+//! | `brokers.rs`, `tails.rs`, `words.rs` | Kafka's clients, the last record of a partition, errors in plain words |
+//! | `replicas.rs` | the cluster |
+//! | `check.rs`, `moving.rs` | the commands `check` and `move` |
+//!
+//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+#![cfg(feature = "kafka")]
+#![forbid(unsafe_code)]
+
+mod brokers;
+mod check;
+mod group;
+mod moving;
+mod output;
+mod reader;
+mod record;
+mod replicas;
+mod tails;
+mod task;
+mod words;
+mod writer;
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use assize_domain::DomainRegistry;
+use assize_setup::config::{ConfigFile, Kafka};
+use assize_tools::aside;
+use clap::{Parser, Subcommand};
+
+use brokers::Brokers;
+use replicas::Replicas;
+use words::Failure;
+
+/// Reads events from Apache Kafka and writes outcomes to it, exactly once.
+#[derive(Parser)]
+#[command(name = "assize-kafka", version, after_help = EXIT_CODES)]
+struct Cli {
+    /// The configuration of the replica on this host
+    #[arg(long, value_name = "FILE", global = true, default_value = "/etc/assize/replica.toml")]
+    config: PathBuf,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Read and write until SIGTERM
+    Serve,
+    /// Check the brokers, the topics and the rights, and say what is wrong
+    Check,
+    /// Set where reading or writing goes on
+    Move(moving::Move),
+}
+
+/// What all tasks share.
+struct Bridge {
+    config: Kafka,
+    domains: DomainRegistry,
+    brokers: Brokers,
+    replicas: Replicas,
+}
+
+/// Runs `assize-kafka` with these domains, and returns its exit code.
+#[must_use]
+pub fn run(domains: DomainRegistry) -> ExitCode {
+    let ended = |code: u8, failure: Failure| {
+        aside::say(format_args!("assize-kafka: {failure}"));
+        ExitCode::from(code)
+    };
+    let cli = match Cli::try_parse() {
+        Ok(cli) => cli,
+        Err(error) => {
+            aside::say_of_command_line(&error);
+            return ExitCode::from(if error.use_stderr() { 2 } else { 0 });
+        }
+    };
+    let bridge = match Bridge::new(&cli.config, domains) {
+        Ok(bridge) => Arc::new(bridge),
+        Err(failure) => return ended(2, failure),
+    };
+    let (code, done) = match cli.command {
+        Command::Serve => (1, group::serve(&bridge)),
+        Command::Check => (11, check::check(&bridge)),
+        Command::Move(command) => (1, command.carry_out(&bridge)),
+    };
+    done.map_or_else(|failure| ended(code, failure), |()| ExitCode::SUCCESS)
+}
+
+impl Bridge {
+    fn new(path: &Path, domains: DomainRegistry) -> Result<Bridge, Failure> {
+        let file = ConfigFile::load(path)?;
+        file.check_kafka()?;
+        let config = file.config.kafka.clone().ok_or_else(|| format!("{} has no [kafka]", path.display()))?;
+        for input in &config.inputs {
+            record::Reading::of(input, &domains)?;
+        }
+        Ok(Bridge {
+            brokers: Brokers::new(&config)?,
+            replicas: Replicas::new(&file.config)?,
+            config,
+            domains,
+        })
+    }
+
+    fn group(&self) -> Result<String, Failure> {
+        self.config.group.clone().map_or_else(|| Ok(format!("assize-{}", self.replicas.cluster()?)), Ok)
+    }
+
+    /// The topics that a name with `{domain}` in it stands for.
+    fn topics(&self, pattern: &str) -> Vec<String> {
+        let mut topics: Vec<String> =
+            self.domains.iter().map(|domain| pattern.replace("{domain}", domain.name())).collect();
+        topics.dedup();
+        topics
+    }
+}
+
+const EXIT_CODES: &str = "Exit codes:
+  0   done
+  1   it failed; the message says why
+  2   the command line or the configuration is wrong
+  11  `check` found something wrong";

@@ -1,0 +1,13 @@
+//! The logs from outside, on a disk in memory: crashes, damage, checkpoints and segments.
+
+mod acceptor;
+mod checkpoint;
+mod common;
+mod crash;
+mod damaged;
+mod flips;
+mod follow;
+mod format;
+mod peers;
+mod rules;
+mod segments;
