@@ -91,8 +91,8 @@ thread_local! {
 
 /// Runs seeds from the first of `seeds` on, until they have met enough faults. So no test needs a lucky range.
 ///
-/// With `CI` set it runs all of `seeds` at least; else a fifth. `is_enough` gets the share, 1 or 5, to multiply its
-/// counts by. `run` adds one seed to what was met before.
+/// It runs its [`share`] of `seeds` at least. `is_enough` gets that number, to multiply its counts by. `run` adds one
+/// seed to what was met before.
 ///
 /// # Panics
 /// When ten times the seeds have not met enough.
@@ -101,7 +101,7 @@ pub fn until_enough<Met: Default + std::fmt::Debug>(
     run: impl Fn(Met, u64) -> Met,
     is_enough: impl Fn(&Met, u64) -> bool,
 ) {
-    let share: u64 = if std::env::var_os("CI").is_some() { 1 } else { 5 };
+    let share: u64 = share();
     let count: u64 = seeds.end - seeds.start;
     let mut met = Met::default();
     for done in 1..=10 * count {
@@ -111,4 +111,10 @@ pub fn until_enough<Met: Default + std::fmt::Debug>(
         }
     }
     panic!("{} seeds met too few faults: {met:?}", 10 * count);
+}
+
+/// A long test runs one in so many of its seeds: all with `CI` set, and else a fifth.
+#[must_use]
+pub fn share() -> u64 {
+    if std::env::var_os("CI").is_some() { 1 } else { 5 }
 }

@@ -74,6 +74,12 @@ impl ClusterWorld {
         self.clients.stays = Some(at);
     }
 
+    /// Clients act so many times before any time passes. An idle cluster's clock leaps from timer to timer, and would
+    /// else leave it to chance how many of them fall into a short span.
+    pub fn act_at_once(&mut self, times: usize) {
+        (0..times).for_each(|_| self.clients.act(&mut self.cluster, &mut self.checkers));
+    }
+
     /// Three replicas, in which only a lease keeps a second leader from being elected too early.
     ///
     /// A lease ends before any election timeout, so random faults hardly ever put it to the test. Here one follower has

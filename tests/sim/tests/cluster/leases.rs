@@ -15,6 +15,7 @@ fn p11_a_leader_answers_by_its_lease_while_that_lasts() {
         let ends = world.cluster.now_ns + lease_ns(&world);
         world.cut_off_and_read(leader);
         let before = world.history().reads;
+        world.act_at_once(100);
         run_until(&mut world, ends);
         let by_lease = world.history().reads;
         assert!(by_lease > before + 5, "{} reads by the lease", by_lease - before);
