@@ -79,7 +79,9 @@ impl Shell {
     /// up a refusal of who we are: `localhost` often has one.
     pub(super) fn refused(&self) -> Option<&SessionError> {
         let mut refusals = self.refused.iter().flatten();
-        if self.refused.iter().all(Option::is_some) {
+        let has_refused = |site: usize| self.refused[site].is_some();
+        let is_dead_twin = |site: usize| self.failed[site] && self.sites.twin(site).is_some_and(has_refused);
+        if (0..self.sites.count()).all(|site| has_refused(site) || is_dead_twin(site)) {
             return refusals.next();
         }
         let is_about_us = |error: &&SessionError| matches!(error, SessionError::Refused(refused) if refused.code != OtherCluster);
@@ -244,7 +246,10 @@ impl Shell {
     /// A lane's connection failed.
     fn lose(&mut self, core: &mut Core, lane: LaneId, why: String) {
         self.streams[lane.0] = None;
-        self.last = why;
+        // That nobody listens on `::1` must not hide what happened on `127.0.0.1`.
+        if self.last.is_empty() || self.sites.twin(lane.0).is_none_or(|twin| self.failed[twin]) {
+            self.last = why;
+        }
         core.handle_lost(lane, self.now());
         if lane.0 < self.sites.count() {
             self.failed[lane.0] = true;

@@ -56,6 +56,20 @@ impl Sites {
         Ok(Sites { sites, resolved: Instant::now(), identity: None })
     }
 
+    /// The other site of the same name, where both are this machine: `localhost` means `::1` and `127.0.0.1`, and a
+    /// replica listens on one of them as a rule.
+    pub(crate) fn twin(&self, site: usize) -> Option<usize> {
+        let local_name = |at: usize| -> Option<&str> {
+            let Site { name, address } = self.sites.get(at)?;
+            address
+                .filter(|address| address.ip().is_loopback())
+                .and(name.as_ref())
+                .map(|(name, _)| name.as_str())
+        };
+        let name: &str = local_name(site)?;
+        (0..self.sites.len()).find(|other| *other != site && local_name(*other) == Some(name))
+    }
+
     /// One for each address; those that are not known yet are told later.
     pub(crate) fn told(addresses: &[Option<SocketAddr>]) -> Sites {
         let sites = addresses.iter().map(|address| Site { name: None, address: *address }).collect();
@@ -144,6 +158,26 @@ const RESOLVE_AGAIN: Duration = Duration::from_secs(5);
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_two_local_addresses_of_one_name_are_twins() {
+        let site = |name: &str, address: &str| Site {
+            name: Some((name.to_owned(), 0)),
+            address: address.parse().ok(),
+        };
+        let sites = vec![
+            site("l:1", "[::1]:1"),
+            site("l:1", "127.0.0.1:1"),
+            site("l:2", "127.0.0.1:2"),
+            site("d:1", "192.0.2.1:1"),
+            site("d:1", "192.0.2.2:1"),
+        ];
+        let sites = Sites { sites, ..Sites::told(&[]) };
+        assert_eq!(
+            [0, 1, 2, 3, 4, 5].map(|site| sites.twin(site)),
+            [Some(1), Some(0), None, None, None, None]
+        );
+    }
 
     #[test]
     fn a_site_without_a_name_is_where_it_is_told_to_be() {
