@@ -33,6 +33,8 @@ pub(crate) struct Steady {
     stop: Arc<AtomicBool>,
     thread: JoinHandle<LoadReport>,
     events: u64,
+    /// The most that are sent and not answered.
+    under_way: u64,
 }
 
 impl Steady {
@@ -80,16 +82,17 @@ impl Steady {
             answered: Some(Arc::clone(&answered)),
             ..LoadPlan::new(cluster.addresses())
         };
+        let under_way = (plan.connections * plan.depth.unwrap() * batch) as u64;
         let thread = std::thread::spawn(move || {
             run(&plan, &mut Unseen).unwrap_or_else(|error| panic!("the load generator: {error}"))
         });
-        Steady { answered, stop, thread, events }
+        Steady { answered, stop, thread, events, under_way }
     }
 
-    /// Waits until that part of the events was answered from now on, and some more by chance.
+    /// Waits until that part of the events was sent and answered from now on, and some more by chance.
     pub(crate) fn wait_for(&self, percent: u64, rng: &mut Rng) {
         self.wait_until_answered(
-            self.answered() + self.events * percent / 100 + rng.below(self.events / 20 + 1),
+            self.answered() + self.under_way + self.events * percent / 100 + rng.below(self.events / 20 + 1),
         );
     }
 
@@ -109,7 +112,7 @@ impl Steady {
     /// balance.
     pub(crate) fn finish(self) -> LoadReport {
         // Some are answered after the last fault, however many were before it.
-        self.wait_until_answered(self.events.max(self.answered() + self.events / 20 + 1));
+        self.wait_until_answered(self.events.max(self.answered() + self.under_way + self.events / 20 + 1));
         self.stop.store(true, Ordering::Relaxed);
         let ended = wait_until(self.patience(), || self.thread.is_finished().then_some(()));
         assert!(ended.is_some(), "the load does not end, with {} events answered", self.answered());

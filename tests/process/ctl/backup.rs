@@ -24,13 +24,14 @@ use crate::site::{Settings, Site, assizectl, text};
 #[test]
 fn a_backup_taken_under_load_is_restored_to_what_the_cluster_had() {
     let mut rng = Rng::announced("backup");
-    let events = events(5_000);
+    let events = events(12_000);
     let cluster = Cluster::for_events(events);
     let running = Running::start(&cluster);
     let load = Steady::one_by_one(&cluster, events);
     let (folder, data) = (folder(), cluster.sites[1].data());
     let take = ["backup", "take", path(folder.path()), "--data", path(&data)];
-    load.wait_for(20, &mut rng);
+    // Backups share full segments only. A slot has 16 of these events at most and takes 8 KiB, so one is full by then.
+    load.wait_for(75, &mut rng);
     kill_in_the_middle(&take);
     interrupt_in_the_middle(&take);
     assert!(!data.join("pinned").exists(), "segments stay pinned");
