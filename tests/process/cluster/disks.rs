@@ -19,7 +19,7 @@ use crate::rng::Rng;
 #[test]
 fn a_changed_byte_in_one_log_is_repaired_from_the_others() {
     let mut rng = Rng::announced("a changed byte");
-    let events = events(40_000);
+    let events = events(10_000);
     let cluster = Cluster::for_events(events);
     let mut running = Running::start(&cluster);
     let items: Vec<u64> = (1_000_000..1_000_040).collect();

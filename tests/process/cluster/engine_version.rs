@@ -15,7 +15,7 @@ use crate::site::{assizectl, program_with_trial_version, text};
 #[test]
 fn v6_a_cluster_goes_to_the_next_version_and_back_under_load() {
     let mut rng = Rng::announced("engine version");
-    let events = events(90_000);
+    let events = events(10_000);
     // They may have to be built, which is not to be waited for under load.
     drop(assizectl());
     program_with_trial_version();

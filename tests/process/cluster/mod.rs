@@ -26,8 +26,8 @@
 //! | `proxy.rs` | what makes a network bad |
 //! | `namespaces.rs` | networks and disks that are a test's own; only root may, others are told what was not run |
 //!
-//! `ASSIZE_PROCESS_EVENTS=10000000` makes long runs: so many events under each of the faults (default 100000 for kills,
-//! fewer for the others).
+//! `ASSIZE_PROCESS_EVENTS=10000000` makes long runs: so many events under each of the faults (by default 10000 to
+//! 60000).
 
 mod deadly;
 mod devices;

@@ -9,7 +9,7 @@ use crate::rng::Rng;
 #[test]
 fn a_rolling_restart_fails_no_call_and_each_that_leads_has_every_answer() {
     let mut rng = Rng::announced("rolling restart");
-    let events = events(60_000);
+    let events = events(10_000);
     let cluster = Cluster::for_events(events);
     let mut running = Running::start(&cluster);
     let load = Steady::start(&cluster, events);

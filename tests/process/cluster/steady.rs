@@ -40,12 +40,12 @@ pub(crate) struct Steady {
 impl Steady {
     /// Sends `events` events, 64 in a request, at a rate; and more while something is done to the replicas.
     pub(crate) fn start(cluster: &Cluster, events: u64) -> Steady {
-        Steady::of(cluster, events, Rate::PerSecond(RATE_PER_S), 64, None, WAREHOUSE)
+        Steady::of(cluster, events, rate_for(events), 64, None, WAREHOUSE)
     }
 
     /// The same over TLS, in another warehouse.
     pub(crate) fn start_as(cluster: &Cluster, events: u64, identity: Identity) -> Steady {
-        Steady::of(cluster, events, Rate::PerSecond(RATE_PER_S / 4.0), 64, Some(identity), WAREHOUSE + 1)
+        Steady::of(cluster, events, rate_for(events), 64, Some(identity), WAREHOUSE + 1)
     }
 
     /// Each as soon as another one is answered, one in a request: all that the replicas can take, in many slots of few
@@ -164,8 +164,12 @@ impl Progress for Unseen {
     fn line(&mut self, _: &ProgressLine) {}
 }
 
-/// What a busy machine with two cores takes beside three replicas that are not optimised.
-const RATE_PER_S: f64 = 20_000.0;
+/// A start evaluates again all that was sent during earlier starts. If the load takes all the CPU there is, each start
+/// takes twice as long as the one before. So a scenario with many starts asks for few events, and gets a low rate.
+fn rate_for(events: u64) -> Rate {
+    Rate::PerSecond((events as f64 / 5.0).clamp(2_000.0, 20_000.0))
+}
+
 const ITEMS: usize = 500;
 /// Little, so that some events are rejected.
 const STOCK: u64 = 400;

@@ -17,7 +17,7 @@ use crate::site::program_with_next_logic;
 #[test]
 fn r5_an_upgrade_under_load_fails_no_call_and_a_program_that_lacks_it_stops() {
     let mut rng = Rng::announced("upgrade");
-    let events = events(30_000);
+    let events = events(10_000);
     program_with_next_logic();
     let cluster = Cluster::for_events(events);
     let mut running = Running::start(&cluster);

@@ -17,7 +17,7 @@ fn s9_s21_tls_is_switched_on_under_load_and_old_keys_keep_their_answers() {
     let mut rng = Rng::announced("switching TLS on");
     let (authority, cluster) = (Authority::new(), Cluster::for_events(200_000));
     let mut running = Running::start(&cluster);
-    let load = Steady::start(&cluster, 20_000);
+    let load = Steady::start(&cluster, 10_000);
     for (replica, site) in cluster.sites.iter().enumerate() {
         load.wait_for(10, &mut rng);
         authority.secure(site);
@@ -29,7 +29,7 @@ fn s9_s21_tls_is_switched_on_under_load_and_old_keys_keep_their_answers() {
         );
     }
     let anonymous = load.finish();
-    let load = Steady::start_as(&cluster, 20_000, authority.identity("client"));
+    let load = Steady::start_as(&cluster, 10_000, authority.identity("client"));
     for (replica, site) in cluster.sites.iter().enumerate() {
         load.wait_for(10, &mut rng);
         site.without_certificate.set(None);
@@ -55,7 +55,7 @@ fn s17_the_authority_all_certificates_and_the_secret_are_replaced_under_load() {
         used.secure(site);
     }
     let mut running = Running::start(&cluster);
-    let load = Steady::start_as(&cluster, 20_000, used.identity("client"));
+    let load = Steady::start_as(&cluster, 10_000, used.identity("client"));
     let secrets = [old_secret.clone() + &new_secret, new_secret.clone() + &old_secret, new_secret];
     for (step, secrets) in secrets.iter().enumerate() {
         let renew = |file: &str| {
