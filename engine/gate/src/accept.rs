@@ -12,7 +12,7 @@ use std::task::Poll;
 
 use assize_node::access::{Caller, Right};
 use assize_node::{LinkProofs, Secret};
-use assize_tls::{Keys, Protocol, Records, TlsError};
+use assize_tls::{Certificate, Keys, Protocol, Records, TlsError};
 use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Refused, RefusedCode};
 use assize_wire::peer::{PeerKind, PeerProof, PeerRefusal, PeerRefused, write_peer_frame};
@@ -135,7 +135,7 @@ impl Gate {
         let caller = match caller {
             Ok(caller) => caller,
             Err(why) => {
-                self.note(Entry::refusal(port, from, &why));
+                self.refuse(port, from, &why, &proof);
                 part(greeted.into_io(), &refusal(port, &proof, why)).await;
                 return None;
             }
@@ -165,7 +165,13 @@ impl Gate {
                 return None;
             };
             // The replica that took the request has checked its rights (S5).
-            admitted.caller = Caller { by: trust.submitter(by), ..Caller::trusted(from) };
+            let through = std::mem::replace(
+                &mut admitted.caller,
+                Caller { by: trust.submitter(by), ..Caller::trusted(from) },
+            );
+            // The certificate is the replica's. Whoever took its hash for the caller's would revoke the replica.
+            self.note(Entry::of(Happened::Login, port, &admitted.caller, format!("through {}", through.by)));
+            return Some(admitted);
         }
         self.login(port, &admitted.caller, &proof);
         Some(admitted)
@@ -198,9 +204,8 @@ impl Gate {
     }
 
     async fn greet(&self, port: Port, socket: Metered, from: IpAddr) -> Option<Greeted> {
-        let Some(keys) = self.trust().own.as_ref().map(|own| Arc::clone(&own.keys)) else {
-            return Some(Greeted::Plain(socket));
-        };
+        let trust = self.trust();
+        let Some(own) = &trust.own else { return Some(Greeted::Plain(socket)) };
         let mut first = [0];
         socket.0.peek(&mut first).await.ok().filter(|bytes| *bytes > 0)?;
         if first != [HANDSHAKE_RECORD] {
@@ -214,12 +219,16 @@ impl Gate {
             Port::Federation => &[Protocol::Peer],
             Port::Http => &[Protocol::Http],
         };
-        match TlsAcceptor::from(keys.server(protocols)?).accept(socket).into_fallible().await {
+        let (keys, name) = (Arc::clone(&own.keys), &own.replicas[usize::from(self.replica)]);
+        let accepting =
+            keys.accepting(protocols, trust.public.clone().map(|public| (public, name.clone())))?;
+        match TlsAcceptor::from(Arc::clone(&accepting.config)).accept(socket).into_fallible().await {
             Ok(stream) => Some(Greeted::Tls(Box::new(stream), keys)),
             Err((error, socket)) => {
                 // A client that has found the leader drops its other connections halfway.
                 if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::Other) {
-                    self.note(Entry::refusal(port, from, &explained(error, &keys).to_string()));
+                    let why = explained(error, &keys, accepting.refused()).to_string();
+                    self.note(Entry::refusal(port, from, &with_certificate(&why, accepting.refused())));
                 }
                 part(socket, &[]).await;
                 None
@@ -254,8 +263,18 @@ pub fn is_in_handshake() -> bool {
 }
 
 /// Puts an error of `tokio_rustls` into words.
-pub(crate) fn explained(error: io::Error, keys: &Keys) -> io::Error {
-    error.downcast::<rustls::Error>().map_or_else(|other| other, |error| TlsError::of(&error, keys).into())
+pub(crate) fn explained(error: io::Error, keys: &Keys, shown: Option<&Certificate>) -> io::Error {
+    error
+        .downcast::<rustls::Error>()
+        .map_or_else(|other| other, |error| TlsError::about(&error, keys, shown).into())
+}
+
+/// A refusal for the audit log, with the certificate that was shown.
+pub(crate) fn with_certificate(why: &str, shown: Option<&Certificate>) -> String {
+    let Some(shown) = shown else { return why.to_owned() };
+    let name = shown.names.first().unwrap_or(&shown.subject);
+    // A stranger chooses the name, and must not push the rest out of the line.
+    format!("{name:.80} ({}): {why}", shown.hashes_in_words())
 }
 
 /// What a replica that acts for an identity says first: the secret as derived for this connection, and the name.

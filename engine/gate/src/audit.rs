@@ -216,7 +216,7 @@ fn append(path: &Path, text: &[u8]) -> io::Result<()> {
 }
 
 const SECOND: Duration = Duration::from_secs(1);
-const DETAIL_BYTES_MAX: usize = 400;
+const DETAIL_BYTES_MAX: usize = 700;
 const LINES_MAX: usize = 20_000;
 const STRANGERS_LINES_MAX: usize = 16;
 

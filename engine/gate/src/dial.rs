@@ -9,7 +9,6 @@ use assize_node::access::Right;
 use assize_tls::{Credentials, Identity, Keys, Protocol, Stream, TlsError};
 use assize_wire::ReplicaId;
 use assize_wire::submitters::Submitter;
-use rustls::pki_types::ServerName;
 use rustls::{CommonState, Connection};
 use tokio::io::AsyncWriteExt;
 use tokio_rustls::TlsConnector;
@@ -133,9 +132,9 @@ impl Gate {
         socket.set_nodelay(true)?;
         let trust = self.trust();
         let Some(Own { keys, replicas }) = &trust.own else { return Ok(Box::new(socket)) };
-        let name = ServerName::try_from(replicas[replica].clone()).map_err(io::Error::other)?;
-        let shaken = TlsConnector::from(keys.client(protocol)).connect(name, socket).await;
-        let mut stream = shaken.map_err(|error| explained(error, keys))?;
+        let (config, name) = keys.calling(&replicas[replica], protocol)?;
+        let shaken = TlsConnector::from(config).connect(name, socket).await;
+        let mut stream = shaken.map_err(|error| explained(error, keys, None))?;
         self.check_callee(stream.get_ref().1)?;
         if protocol == Protocol::Gateway {
             let secrets = trust.secrets_on_side(stream.get_ref().1);

@@ -10,6 +10,7 @@ use assize_setup::config::{ConfigError, ConfigFile, Cores};
 use rustix::thread::{sched_getaffinity, sched_setaffinity};
 use serde::Serialize;
 
+use crate::accept::with_certificate;
 use crate::audit::Audit;
 use crate::trust::Trust;
 use crate::watch::{Files, Seen};
@@ -45,22 +46,13 @@ impl Gate {
     ///
     /// # Errors
     /// One of them cannot be used.
-    ///
-    /// # Panics
-    /// If the system has no random numbers.
     pub fn open(
         file: &ConfigFile,
         replicas: u8,
         domains: Arc<DomainRegistry>,
     ) -> Result<Arc<Gate>, ConfigError> {
         let config = &file.config;
-        // A cluster of one has no file for it, and proves it only to itself.
-        let mut secret = [0; 32];
-        getrandom::fill(&mut secret).expect("the system has random numbers");
-        let without_certificate = config.listen.without_certificate.unwrap_or_default();
-        let mut trust =
-            Trust { own: None, list: Arc::default(), secrets: vec![Secret(secret)], without_certificate };
-        let files = Files::read(file, replicas, &domains, &mut trust)?;
+        let (files, trust) = Files::read(file, replicas, &domains)?;
         let audit = Audit::start(config).map_err(|error| {
             file.source.refuse(
                 "logging.audit",
@@ -84,6 +76,14 @@ impl Gate {
         }))
     }
 
+    /// Reads the same files, and does nothing else.
+    ///
+    /// # Errors
+    /// As [`Gate::open`].
+    pub fn check(file: &ConfigFile, replicas: u8, domains: &DomainRegistry) -> Result<(), ConfigError> {
+        Files::read(file, replicas, domains).map(drop)
+    }
+
     pub(crate) fn trust(&self) -> Arc<Trust> {
         Arc::clone(&locked(&self.trust))
     }
@@ -91,6 +91,13 @@ impl Gate {
     /// Whether the replica has `[tls]`.
     pub fn has_tls(&self) -> bool {
         self.trust().own.is_some()
+    }
+
+    /// Whether one of this replica's certificates is for that host, which is in lower case.
+    pub fn is_certified_as(&self, host: &str) -> bool {
+        let trust = self.trust();
+        let own = trust.own.iter().filter_map(|own| own.keys.own.as_ref());
+        own.chain(trust.public.iter().map(|public| &public.certificate)).any(|of| of.is_for(host))
     }
 
     /// The secret that this replica proves to its peers.
@@ -116,12 +123,24 @@ impl Gate {
             Proof::Token(hash) => format!("token sha256:{}...", &hash[..8]),
             Proof::Certificate(shown) => {
                 if self.trust().replica(proof).is_none() {
-                    locked(&self.seen).note_certificate(caller.by, &shown.certificate);
+                    locked(&self.seen).note_certificate(caller.by, shown);
                 }
-                format!("certificate sha256:{}", shown.certificate.fingerprint)
+                shown.certificate.hashes_in_words()
             }
         };
         self.note(Entry::of(Happened::Login, port, caller, detail));
+    }
+
+    /// Notes that a proof stands for nobody.
+    pub fn refuse(&self, port: Port, from: IpAddr, why: &str, proof: &Proof) {
+        self.note(Entry::refusal(port, from, &with_certificate(why, proof.certificate())));
+    }
+
+    /// Notes a command that a program repeats all day: at first, and then once a minute.
+    pub fn note_now_and_then(&self, entry: Entry) {
+        if locked(&self.seen).is_due(&entry) {
+            self.note(entry);
+        }
     }
 
     /// Notes that a caller lacks a right, and returns the words for it.

@@ -6,6 +6,7 @@
 //! | `trust.rs` | from a proof to a caller, by the files as they are now |
 //! | `list.rs` | the access list |
 //! | `watch.rs` | new files, cutting off, alarms and metrics |
+//! | `expiry.rs` | when certificates end |
 //! | `lobby.rs` | the bounds on whoever has proved nothing yet |
 //! | `accept.rs` | the handshake of a connection that comes in |
 //! | `dial.rs` | the handshake of a connection to another replica |
@@ -19,6 +20,7 @@
 mod accept;
 mod audit;
 mod dial;
+mod expiry;
 mod gate;
 pub mod issue;
 mod list;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use assize_domain::DomainRegistry;
 use assize_node::access::Right;
-use assize_tls::{Certificate, read_text, sha256};
+use assize_tls::{Certificate, is_uri, read_text, sha256};
 use assize_wire::submitters::Submitter;
 use rustls::pki_types::DnsName;
 use serde::Deserialize;
@@ -69,9 +69,10 @@ impl AccessList {
             section.may.iter().map(|text| right(text, domains)).collect::<Result<_, _>>()?;
         self.rights.insert(by, rights.into_iter().collect());
         for name in section.certificates {
-            DnsName::try_from(name.as_str())
-                .map_err(|_| format!("{name:?} is no DNS name; wildcards do not count"))?;
-            if let Some(other) = self.names.insert(name.to_ascii_lowercase(), by) {
+            if !is_uri(&name) && DnsName::try_from(name.as_str()).is_err() || name.contains('*') {
+                return Err(format!("{name:?} is no DNS name and no URI; wildcards do not count"));
+            }
+            if let Some(other) = self.names.insert(normal_name(&name), by) {
                 return Err(format!("{name} is listed for {other} already"));
             }
         }
@@ -84,11 +85,21 @@ impl AccessList {
                 return Err(format!("a token is listed for {other} already"));
             }
         }
-        for fingerprint in section.revoked {
-            let fingerprint = digest(fingerprint.trim_start_matches("sha256:"));
-            self.revoked.insert(fingerprint.ok_or("`revoked` takes SHA-256 fingerprints of certificates")?);
+        for line in section.revoked {
+            // A hash may come with the words that `openssl`, `sha256sum` or the audit log put around it.
+            let words = line.split([' ', '\t', '\n', '=']);
+            let hashes: Vec<_> =
+                words.filter_map(|word| digest(word.trim_start_matches("sha256:"))).collect();
+            if hashes.is_empty() {
+                return Err("`revoked` takes SHA-256 fingerprints of public keys or of certificates".into());
+            }
+            self.revoked.extend(hashes);
         }
         Ok(())
+    }
+
+    pub(crate) fn has_revoked(&self, certificate: &Certificate) -> bool {
+        certificate.hashes().any(|hash| self.revoked.contains(hash))
     }
 
     /// The one identity that lists a name of this certificate.
@@ -100,7 +111,7 @@ impl AccessList {
                     "no identity lists the certificate {name}: add it to the access list of every replica"
                 ),
                 None => {
-                    "the certificate has no DNS name in subjectAltName, and the common name does not count"
+                    "the certificate has no DNS name and no URI in subjectAltName, and the common name does not count"
                         .into()
                 }
             });
@@ -112,6 +123,11 @@ impl AccessList {
             None => Ok(*first),
         }
     }
+}
+
+/// A name as [`Certificate::names`] has it.
+pub(crate) fn normal_name(name: &str) -> String {
+    if is_uri(name) { name.to_owned() } else { name.to_ascii_lowercase() }
 }
 
 /// An identity that a list may have.

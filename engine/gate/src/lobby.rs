@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::pin::{Pin, pin};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
@@ -15,28 +15,54 @@ use futures_util::future::{Either, select};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
-use crate::{Entry, Gate, Port};
+use crate::{Entry, Gate, Port, locked};
 
 /// The strangers at one door.
 #[derive(Debug)]
-pub struct Lobby {
+pub struct Lobby(Mutex<Seats>);
+
+#[derive(Debug)]
+struct Seats {
     port: Port,
     /// The oldest first.
-    seats: Vec<(IpAddr, Instant, Weak<Seat>)>,
+    taken: Vec<Taken>,
     second: Option<Instant>,
     /// Who came in this second.
     came: BTreeMap<IpAddr, u32>,
     came_in_all: u32,
+    /// When a connection from each address last proved itself.
+    proved: BTreeMap<IpAddr, Instant>,
+    /// When the lobby last began to wait for an address that had proved nothing.
+    grace: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Taken {
+    source: IpAddr,
+    since: Instant,
+    seat: Weak<Seat>,
+    /// The seat's own, which outlives it.
+    left: Arc<AtomicBool>,
 }
 
 /// One stranger's place. It is free again when it is dropped, or left.
 #[derive(Debug, Default)]
 pub struct Seat {
     evicted: Notify,
-    left: AtomicBool,
+    left: Arc<AtomicBool>,
     bytes: AtomicUsize,
+    /// What it may send beyond [`BYTES_MAX`].
+    more_bytes: AtomicUsize,
+}
+
+/// Why a newcomer has no seat.
+#[derive(Debug, PartialEq, Eq)]
+enum NoSeat {
+    /// One is about to be free.
+    Yet,
+    Refused(&'static str),
 }
 
 impl Port {
@@ -55,47 +81,98 @@ impl Lobby {
     /// An empty one.
     #[must_use]
     pub fn new(port: Port) -> Lobby {
-        Lobby { port, seats: Vec::new(), second: None, came: BTreeMap::new(), came_in_all: 0 }
+        Lobby(Mutex::new(Seats::new(port)))
     }
 
-    /// A seat for a new connection. Without one it is to be closed at once.
-    pub fn enter(&mut self, gate: &Gate, from: IpAddr) -> Option<Arc<Seat>> {
-        let seat = self.seat(from, gate.trust().needs_no_proof(from), Instant::now());
-        seat.inspect_err(|why| gate.note(Entry::refusal(self.port, from, why))).ok()
+    /// A seat for a new connection. Without one it is to be closed at once. While this waits, further connections
+    /// wait in the kernel's backlog.
+    pub async fn enter(&self, gate: &Gate, from: IpAddr) -> Option<Arc<Seat>> {
+        loop {
+            let seat = locked(&self.0).seat(from, gate.trust().needs_no_proof(from), Instant::now());
+            match seat {
+                Ok(seat) => return Some(seat),
+                Err(NoSeat::Yet) => sleep(ASKED_AGAIN_AFTER).await,
+                Err(NoSeat::Refused(why)) => {
+                    gate.note(Entry::refusal(locked(&self.0).port, from, why));
+                    return None;
+                }
+            }
+        }
+    }
+}
+
+impl Seats {
+    fn new(port: Port) -> Seats {
+        let (came, proved) = (BTreeMap::new(), BTreeMap::new());
+        Seats { port, taken: Vec::new(), second: None, came, came_in_all: 0, proved, grace: None }
     }
 
-    fn seat(&mut self, from: IpAddr, trusted: bool, now: Instant) -> Result<Arc<Seat>, &'static str> {
+    fn seat(&mut self, from: IpAddr, trusted: bool, now: Instant) -> Result<Arc<Seat>, NoSeat> {
         // One machine may have a whole /64.
         let source = match from {
             IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
             v4 => v4,
         };
-        if self.second.is_none_or(|second| now - second >= SECOND) {
-            (self.second, self.came, self.came_in_all) = (Some(now), BTreeMap::new(), 0);
-        }
+        self.tidy(now);
         let is_modest = self.came.get(&source).is_none_or(|came| *came < MODEST_PER_SECOND);
         if !trusted && self.came_in_all >= if is_modest { 2 * PER_SECOND } else { PER_SECOND } {
-            return Err("too many handshakes a second");
+            let is_known = self.proved.contains_key(&source);
+            return Err(if is_known { NoSeat::Yet } else { NoSeat::Refused("too many handshakes a second") });
         }
-        self.seats.retain(|(.., seat)| seat.upgrade().is_some_and(|seat| !seat.left.load(Relaxed)));
-        if self.seats.len() >= self.port.seats() {
-            let victim = self.victim(source, now).ok_or("too many handshakes at once")?;
-            self.seats.remove(victim).2.upgrade().inspect(|seat| seat.evicted.notify_one());
+        if self.taken.len() >= self.port.seats() {
+            let victim = self.victim(source, now);
+            if self.is_waited_for(victim.map_or(source, |victim| self.taken[victim].source), now) {
+                return Err(NoSeat::Yet);
+            }
+            let victim = victim.ok_or(NoSeat::Refused("too many handshakes at once"))?;
+            self.taken.remove(victim).seat.upgrade().inspect(|seat| seat.evicted.notify_one());
         }
         *self.came.entry(source).or_default() += 1;
         self.came_in_all += 1;
-        let seat = Arc::default();
-        self.seats.push((source, now, Arc::downgrade(&seat)));
+        let seat = Arc::<Seat>::default();
+        self.taken.push(Taken {
+            source,
+            since: now,
+            seat: Arc::downgrade(&seat),
+            left: Arc::clone(&seat.left),
+        });
         Ok(seat)
+    }
+
+    fn tidy(&mut self, now: Instant) {
+        if self.second.is_none_or(|second| now - second >= SECOND) {
+            (self.second, self.came, self.came_in_all) = (Some(now), BTreeMap::new(), 0);
+            self.proved.retain(|_, at| now - *at < PATIENCE);
+        }
+        for free in
+            self.taken.extract_if(.., |taken| taken.left.load(Relaxed) || taken.seat.strong_count() == 0)
+        {
+            // It may have been left long ago, while nobody came.
+            if free.left.load(Relaxed) && now - free.since < WITHIN {
+                self.proved.insert(free.source, now);
+            }
+        }
+    }
+
+    /// Whether newcomers wait for the handshakes of the address that fills the lobby. A proxy opens hundreds of
+    /// connections at once, and they prove themselves one after the other. At first it looks like a flood, so an
+    /// address that has proved nothing is waited for, too, but only briefly and seldom.
+    fn is_waited_for(&mut self, source: IpAddr, now: Instant) -> bool {
+        if self.proved.contains_key(&source) {
+            return true;
+        }
+        let began = self.grace.filter(|began| now - *began < GRACE_EVERY).unwrap_or(now);
+        self.grace = Some(began);
+        now - began < PATIENCE
     }
 
     /// The oldest seat of the address that has most. An address takes a seat from itself only after a second, or a
     /// burst of honest connections would push each other out and none would finish.
     fn victim(&self, newcomer: IpAddr, now: Instant) -> Option<usize> {
         let mut held = BTreeMap::from([(newcomer, 0)]);
-        self.seats.iter().for_each(|(source, ..)| *held.entry(*source).or_default() += 1);
+        self.taken.iter().for_each(|taken| *held.entry(taken.source).or_default() += 1);
         let most = *held.values().max()?;
-        self.seats.iter().position(|(source, since, _)| {
+        self.taken.iter().position(|Taken { source, since, .. }| {
             held[source] == most && (held[&newcomer] < most || now - *since >= SECOND)
         })
     }
@@ -105,6 +182,11 @@ impl Seat {
     /// The connection has proved itself, and these bounds end.
     pub fn leave(&self) {
         self.left.store(true, Relaxed);
+    }
+
+    /// The connection may send so much more, which is thrown away.
+    pub fn allow(&self, bytes: usize) {
+        self.more_bytes.store(bytes, Relaxed);
     }
 
     /// Runs `work`, unless the seat's time ends or another takes it before it is left.
@@ -132,7 +214,7 @@ impl AsyncRead for Metered {
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let Metered(socket, seat) = self.get_mut();
-        if !seat.left.load(Relaxed) && seat.bytes.load(Relaxed) >= BYTES_MAX {
+        if !seat.left.load(Relaxed) && seat.bytes.load(Relaxed) >= BYTES_MAX + seat.more_bytes.load(Relaxed) {
             return Poll::Ready(Err(io::Error::other("too many bytes without a proof")));
         }
         let before = into.filled().len();
@@ -170,6 +252,9 @@ impl AsyncWrite for Metered {
 
 const SECOND: Duration = Duration::from_secs(1);
 const WITHIN: Duration = Duration::from_secs(5);
+const PATIENCE: Duration = Duration::from_secs(2);
+const GRACE_EVERY: Duration = Duration::from_secs(10);
+const ASKED_AGAIN_AFTER: Duration = Duration::from_millis(2);
 const BYTES_MAX: usize = 48 << 10;
 /// As many again are kept for addresses that have had few.
 const PER_SECOND: u32 = 1_000;
@@ -187,21 +272,36 @@ mod tests {
 
     #[test]
     fn s22_a_flooding_network_loses_its_own_seats() {
-        let (mut lobby, now) = (Lobby::new(Port::Federation), Instant::now());
+        let (mut lobby, now) = (Seats::new(Port::Federation), Instant::now());
         let honest = lobby.seat(address(1, 0), false, now).unwrap();
         let flood: Vec<_> =
             (0..500).filter_map(|host| lobby.seat(address(2, host), false, now).ok()).collect();
         assert_eq!(flood.len(), 63);
-        let _another = lobby.seat(address(3, 0), false, now).unwrap();
-        let _later = lobby.seat(address(2, 0), false, now + SECOND).unwrap();
+        assert_eq!(lobby.seat(address(3, 0), false, now).unwrap_err(), NoSeat::Yet);
+        let _another = lobby.seat(address(3, 0), false, now + PATIENCE).unwrap();
+        let _later = lobby.seat(address(2, 0), false, now + PATIENCE).unwrap();
         let evicted = [&honest, &flood[0], &flood[1], &flood[2]]
             .map(|seat| seat.evicted.notified().now_or_never().is_some());
         assert_eq!(evicted, [false, true, true, false]);
     }
 
     #[test]
+    fn s22_a_burst_waits_for_as_long_as_its_connections_prove_themselves() {
+        let (mut lobby, began) = (Seats::new(Port::Http), Instant::now());
+        let mut seats: Vec<_> = (0..128).map(|_| lobby.seat(address(1, 0), false, began).unwrap()).collect();
+        for second in 0..5 {
+            let now = began + second * SECOND;
+            assert_eq!(lobby.seat(address(1, 0), false, now).unwrap_err(), NoSeat::Yet);
+            seats.remove(0).leave();
+            seats.push(lobby.seat(address(1, 0), false, now).unwrap());
+        }
+        assert!(seats.iter().all(|seat| seat.evicted.notified().now_or_never().is_none()));
+        assert!(lobby.seat(address(2, 0), false, began + 7 * SECOND).is_ok(), "the rest proves nothing");
+    }
+
+    #[test]
     fn s22_handshakes_a_second_are_bounded_and_some_are_kept_for_others() {
-        let (mut lobby, now) = (Lobby::new(Port::Client), Instant::now());
+        let (mut lobby, now) = (Seats::new(Port::Client), Instant::now());
         let mut seated = |network: fn(u16) -> u16, now| {
             (0..5_000).filter(|n| lobby.seat(address(network(*n), 0), false, now).is_ok()).count()
         };

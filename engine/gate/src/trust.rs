@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex};
 use assize_node::Secret;
 use assize_node::access::{Caller, Right};
 use assize_setup::config::{TlsSection, WithoutCertificate};
-use assize_tls::{Certificate, Keys, sha256};
+use assize_tls::{Certificate, Keys, PublicCertificate, sha256};
 use assize_wire::ReplicaId;
 use assize_wire::submitters::Submitter;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::{CommonState, Connection, ConnectionCommon};
 
-use crate::list::AccessList;
+use crate::list::{AccessList, normal_name};
 use crate::locked;
 
 /// What somebody has shown.
@@ -36,6 +36,8 @@ pub struct Shown {
     at: UnixTime,
     /// The last authorities that vouched for it.
     verified_by: Mutex<Option<Arc<Keys>>>,
+    /// The last list that had revoked none of those.
+    spared_by: Mutex<Option<Arc<AccessList>>>,
 }
 
 impl Proof {
@@ -48,8 +50,14 @@ impl Proof {
                 chain,
                 at: UnixTime::now(),
                 verified_by: Mutex::new(keys),
+                spared_by: Mutex::default(),
             }))
         })
+    }
+
+    pub(crate) fn certificate(&self) -> Option<&Certificate> {
+        let Proof::Certificate(shown) = self else { return None };
+        Some(&shown.certificate)
     }
 
     /// The proof of an HTTP request on a connection with this one. A bearer token counts over TLS only (S20).
@@ -74,27 +82,46 @@ pub(crate) struct Own {
 }
 
 impl Own {
-    pub(crate) fn read(tls: &TlsSection, own: u8, count: u8) -> Result<Own, String> {
+    /// Reads the files, if this replica could serve with them (S17). `before` is what it serves with now.
+    pub(crate) fn read(tls: &TlsSection, own: u8, count: u8, before: Option<&Own>) -> Result<Own, String> {
         let keys = Keys::read(&tls.identity).and_then(|keys| keys.verify_own().map(|()| keys));
         let keys = Arc::new(keys.map_err(|error| error.to_string())?);
         let names = keys.own.as_ref().map_or(&[][..], |own| &own.names);
-        let mut replicas: Vec<String> = tls.names.iter().map(|name| name.to_ascii_lowercase()).collect();
-        if replicas.is_empty() {
-            let cluster = names
-                .iter()
-                .find_map(|name| name.strip_prefix("replica-")?.strip_suffix(".assize")?.split_once('.'));
-            let cluster = cluster.map_or("CLUSTER", |(_, cluster)| cluster);
-            replicas.extend((0..count).map(|replica| replica_name(replica.into(), cluster)));
-        }
-        let (file, wanted) = (&tls.identity, &replicas[usize::from(own)]);
-        match (0..count).find(|other| *other != own && names.contains(&replicas[usize::from(*other)])) {
-            Some(other) => Err(format!("this is replica {own}, and {file} belongs to replica {other}")),
-            None if names.contains(wanted) => Ok(Own { keys, replicas }),
+        let replicas =
+            before.map_or_else(|| names_of_replicas(tls, names, count), |before| before.replicas.clone());
+        let file = &tls.identity;
+        let wanted = replicas.get(usize::from(own)).ok_or(format!("there is no replica {own} of {count}"))?;
+        let advice = match (before, tls.names.is_empty()) {
+            (Some(_), true) => "issue that, with the right --cluster",
+            (None, true) => "issue that, or set tls.names",
+            (_, false) => "issue that, or correct tls.names",
+        };
+        match (0..).zip(&replicas).find(|(other, name)| *other != own && names.contains(name)) {
+            Some((other, _)) if names.contains(wanted) => {
+                Err(format!("{file} names replica {other}, too: each replica needs a certificate of its own"))
+            }
+            Some((other, _)) => Err(format!("this is replica {own}, and {file} belongs to replica {other}")),
+            None if names.contains(wanted) => {
+                keys.verify_own_as(wanted).map_err(|error| error.to_string())?;
+                Ok(Own { keys, replicas })
+            }
             None => Err(format!(
-                "{file} is for {names:?}, and this replica needs {wanted}: issue that, or set tls.names"
+                "{file} is for {names:?}, and this replica needs {wanted}, without a wildcard: {advice}"
             )),
         }
     }
+}
+
+/// As the configuration has them, or else as the own certificate's `names` suggest.
+fn names_of_replicas(tls: &TlsSection, names: &[String], count: u8) -> Vec<String> {
+    if !tls.names.is_empty() {
+        return tls.names.iter().map(|name| normal_name(name)).collect();
+    }
+    let cluster =
+        names.iter().find_map(|name| name.strip_prefix("replica-")?.strip_suffix(".assize")?.split_once('.'));
+    (0..count)
+        .map(|replica| replica_name(replica.into(), cluster.map_or("CLUSTER", |(_, cluster)| cluster)))
+        .collect()
 }
 
 /// S2. A cluster has a name here and not its id, because a restored cluster has a new id.
@@ -106,6 +133,7 @@ pub(crate) fn replica_name(replica: usize, cluster: &str) -> String {
 #[derive(Clone, Debug)]
 pub(crate) struct Trust {
     pub(crate) own: Option<Own>,
+    pub(crate) public: Option<Arc<PublicCertificate>>,
     pub(crate) list: Arc<AccessList>,
     pub(crate) secrets: Vec<Secret>,
     pub(crate) without_certificate: WithoutCertificate,
@@ -161,16 +189,44 @@ impl Trust {
 
     /// S18: a connection outlives its certificate's date, but not its authority.
     fn verify(&self, shown: &Shown) -> Result<(), String> {
-        if self.list.revoked.contains(&shown.certificate.fingerprint) {
-            return Err("the access list has revoked the certificate: issue a new one".into());
-        }
         let keys = &self.own.as_ref().ok_or("this replica has no [tls]")?.keys;
-        let mut verified_by = locked(&shown.verified_by);
+        let (mut verified_by, mut spared_by) = (locked(&shown.verified_by), locked(&shown.spared_by));
         if !verified_by.as_ref().is_some_and(|by| Arc::ptr_eq(by, keys)) {
             keys.verify(&shown.chain, shown.at).map_err(|error| error.to_string())?;
-            *verified_by = Some(Arc::clone(keys));
+            (*verified_by, *spared_by) = (Some(Arc::clone(keys)), None);
+        }
+        if !spared_by.as_ref().is_some_and(|by| Arc::ptr_eq(by, &self.list)) {
+            self.check_revoked(keys, &shown.certificate, &shown.chain, shown.at)?;
+            *spared_by = Some(Arc::clone(&self.list));
         }
         Ok(())
+    }
+
+    fn check_revoked(
+        &self,
+        keys: &Keys,
+        leaf: &Certificate,
+        chain: &[CertificateDer<'_>],
+        at: UnixTime,
+    ) -> Result<(), String> {
+        if self.list.has_revoked(leaf) {
+            return Err("the access list has revoked the certificate: issue a new one, with a new key".into());
+        }
+        if !self.list.revoked.is_empty() && !keys.vouches_without(chain, at, &|of| self.list.has_revoked(of))
+        {
+            return Err(
+                "the access list has revoked the certificate's authority: get one from another".into()
+            );
+        }
+        Ok(())
+    }
+
+    /// Why a new caller or peer would refuse this replica now (S27).
+    pub(crate) fn own_fault(&self) -> Option<String> {
+        let keys = &self.own.as_ref()?.keys;
+        let verified = keys.verify_own().map_err(|error| error.to_string());
+        let own = keys.own.as_ref()?;
+        verified.and_then(|()| self.check_revoked(keys, own, keys.chain(), UnixTime::now())).err()
     }
 
     /// S3: what the cluster's secrets come to on this connection. Whoever stands between two replicas has two

@@ -1,4 +1,4 @@
-//! What changes while a replica serves: its files (S17), who may stay (S18), and how long certificates last (S19).
+//! What changes while a replica serves: its files (S17), who may stay (S18), and what it tells of both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -6,18 +6,21 @@ use std::time::{Duration, Instant};
 
 use assize_domain::DomainRegistry;
 use assize_metrics::{Extra, Kind};
+use assize_node::Secret;
 use assize_setup::config::{ConfigError, ConfigFile, TlsSection};
-use assize_tls::{Certificate, Stamp, date, listed};
+use assize_tls::{Certificate, PublicCertificate, Stamp, listed};
 use assize_wire::submitters::Submitter;
 use rustls::pki_types::UnixTime;
 
+use crate::expiry::{Expiry, expiries};
 use crate::list::AccessList;
 use crate::trust::{Own, Trust};
-use crate::{Entry, Gate, Happened, Pass, locked};
+use crate::{Entry, Gate, Happened, Pass, Shown, locked};
 
 /// Each is read by itself, so that a broken certificate does not hold up a revocation.
 enum Part {
     Identity(TlsSection, u8),
+    Public(TlsSection),
     Access(TlsSection),
     Secret,
 }
@@ -26,6 +29,7 @@ impl Part {
     fn stamp(&self, file: &ConfigFile) -> Stamp {
         match self {
             Part::Identity(tls, _) => Stamp::of(listed(&tls.identity)),
+            Part::Public(tls) => Stamp::of(listed(&tls.public)),
             Part::Access(tls) => Stamp::of([&tls.access]),
             Part::Secret => Stamp::of([&file.config.federation.secret_file]),
         }
@@ -43,11 +47,24 @@ impl Part {
         };
         Ok(match self {
             Part::Identity(tls, replicas) => {
-                let own = Own::read(tls, file.config.replica, *replicas)
+                let own = Own::read(tls, file.config.replica, *replicas, trust.own.as_ref())
                     .map_err(|why| refuse("tls.identity", why))?;
                 let keys = &trust.own.insert(own).keys;
                 let fingerprint = keys.own.as_ref().map_or("", |own| &own.fingerprint);
                 format!("certificate sha256:{fingerprint}, authorities: {}", keys.authorities.len())
+            }
+            Part::Public(tls) => {
+                let public = PublicCertificate::read(&tls.public).map_err(|why| {
+                    file.source.refuse(
+                        "tls.public",
+                        why.to_string(),
+                        "a key, its certificate and their chain".into(),
+                    )
+                })?;
+                format!(
+                    "public certificate sha256:{}",
+                    trust.public.insert(Arc::new(public)).certificate.fingerprint
+                )
             }
             Part::Access(tls) => {
                 trust.list = Arc::new(
@@ -74,15 +91,24 @@ impl Files {
         file: &ConfigFile,
         replicas: u8,
         domains: &DomainRegistry,
-        trust: &mut Trust,
-    ) -> Result<Files, ConfigError> {
-        let of_tls =
-            file.config.tls().map(|tls| [Part::Identity(tls.clone(), replicas), Part::Access(tls.clone())]);
-        let parts = of_tls.into_iter().flatten().chain((replicas > 1).then_some(Part::Secret)).map(|part| {
+    ) -> Result<(Files, Trust), ConfigError> {
+        // A cluster of one has no file for it, and proves it only to itself.
+        let mut secret = [0; 32];
+        getrandom::fill(&mut secret).expect("the system has random numbers");
+        let (secrets, without_certificate) =
+            (vec![Secret(secret)], file.config.listen.without_certificate.unwrap_or_default());
+        let mut trust = Trust { own: None, public: None, list: Arc::default(), secrets, without_certificate };
+        let mut parts = Vec::new();
+        if let Some(tls) = file.config.tls() {
+            parts.extend([Part::Identity(tls.clone(), replicas), Part::Access(tls.clone())]);
+            parts.extend((!tls.public.is_empty()).then(|| Part::Public(tls.clone())));
+        }
+        let parts = parts.into_iter().chain((replicas > 1).then_some(Part::Secret)).map(|part| {
             let stamp = part.stamp(file);
-            part.read(file, domains, trust).map(|_| (part, stamp.clone(), stamp))
+            part.read(file, domains, &mut trust).map(|_| (part, stamp.clone(), stamp))
         });
-        Ok(Files { config: file.clone(), parts: parts.collect::<Result<_, _>>()? })
+        let parts = parts.collect::<Result<_, _>>()?;
+        Ok((Files { config: file.clone(), parts }, trust))
     }
 }
 
@@ -91,6 +117,14 @@ impl Files {
 pub(crate) struct Seen {
     /// The certificate with which each identity last logged in.
     certificates: BTreeMap<Submitter, Certificate>,
+    /// Those of all logins, for as long as their connections last.
+    connected: Vec<(Submitter, Weak<Shown>)>,
+    /// Commands that are repeated all day, with the time of their last line.
+    repeated: BTreeMap<Entry, Instant>,
+    /// Each HTTP connection without a proof has a clone.
+    anonymous_visits: Arc<()>,
+    /// Why others would refuse this replica.
+    own_fault: Option<String>,
     /// Each with the time when it last happened.
     troubles: BTreeMap<String, Instant>,
     anonymous_requests: u64,
@@ -98,8 +132,13 @@ pub(crate) struct Seen {
 }
 
 impl Seen {
-    pub(crate) fn note_certificate(&mut self, by: Submitter, certificate: &Certificate) {
-        self.certificates.insert(by, certificate.clone());
+    pub(crate) fn note_certificate(&mut self, by: Submitter, shown: &Arc<Shown>) {
+        self.certificates.insert(by, shown.certificate.clone());
+        self.connected.push((by, Arc::downgrade(shown)));
+    }
+
+    pub(crate) fn is_due(&mut self, entry: &Entry) -> bool {
+        !self.repeated.contains_key(entry) && self.repeated.insert(entry.clone(), Instant::now()).is_none()
     }
 }
 
@@ -110,23 +149,21 @@ impl Gate {
         let mut alarms = self.read_changed();
         let trust = self.trust();
         self.live_passes().iter().for_each(|pass| pass.review(&trust, self));
+        let own_fault = trust.own_fault();
         let mut seen = locked(&self.seen);
         seen.unusable_files = alarms.len() as u64;
-        seen.certificates
-            .retain(|_, of| trust.list.holder(of).is_ok() && !trust.list.revoked.contains(&of.fingerprint));
+        seen.certificates.retain(|_, of| trust.list.holder(of).is_ok() && !trust.list.has_revoked(of));
+        seen.connected.retain(|(_, shown)| shown.strong_count() > 0);
+        seen.repeated.retain(|_, at| at.elapsed() < REPEATED_AFTER);
         seen.troubles.retain(|_, at| at.elapsed() < TROUBLE_LASTS);
-        alarms.extend(seen.troubles.keys().cloned().chain(self.audit.failure()));
+        seen.own_fault = own_fault.map(|why| format!("nobody accepts this replica's certificate: {why}"));
+        alarms
+            .extend(seen.troubles.keys().cloned().chain(self.audit.failure()).chain(seen.own_fault.clone()));
         drop(seen);
         let now = UnixTime::now().as_secs();
-        let expiring = self.expiries().into_iter().filter_map(|((of, name), at)| {
-            Some(format!(
-                "the certificate of {of} {name} {}, on {}: replace it",
-                nearness(at, now)?,
-                date(at)
-            ))
-        });
+        let expiring = self.expiries().into_iter().filter_map(|expiry| expiry.alarm(now));
         // Many clients' certificates may end on one day, and must not push other alarms out.
-        alarms.extend(expiring.rev().take(ALARMS_OF_A_KIND_MAX));
+        alarms.extend(expiring.take(ALARMS_OF_A_KIND_MAX));
         alarms
     }
 
@@ -138,9 +175,16 @@ impl Gate {
         }
     }
 
-    /// Counts an HTTP request that was served without a proof.
-    pub fn count_anonymous_request(&self) {
-        locked(&self.seen).anonymous_requests += 1;
+    /// Why new callers and peers would refuse this replica, as of the last look (S27).
+    pub fn own_fault(&self) -> Option<String> {
+        locked(&self.seen).own_fault.clone()
+    }
+
+    /// Counts an HTTP request that was served without a proof. Its connection counts while the result lives.
+    pub fn count_anonymous_request(&self) -> Arc<()> {
+        let mut seen = locked(&self.seen);
+        seen.anonymous_requests += 1;
+        Arc::clone(&seen.anonymous_visits)
     }
 
     fn read_changed(&self) -> BTreeSet<String> {
@@ -175,14 +219,12 @@ impl Gate {
         passes.iter().filter_map(Weak::upgrade).collect()
     }
 
-    fn expiries(&self) -> BTreeMap<(&'static str, String), u64> {
+    fn expiries(&self) -> Vec<Expiry> {
         let (trust, seen) = (self.trust(), locked(&self.seen));
-        let Some(Own { keys, .. }) = &trust.own else { return BTreeMap::new() };
-        let own = keys.own.iter().map(|own| (("replica", self.replica.to_string()), own.expires));
-        let authorities = keys.authorities.iter().map(|of| (("issuer", of.subject.clone()), of.expires));
-        own.chain(authorities)
-            .chain(seen.certificates.iter().map(|(by, of)| (("client", by.to_string()), of.expires)))
-            .collect()
+        let connected: Vec<_> =
+            seen.connected.iter().filter_map(|(by, shown)| Some((by, shown.upgrade()?))).collect();
+        let clients = connected.iter().map(|(by, shown)| (*by, &shown.certificate)).chain(&seen.certificates);
+        expiries(self.replica, &trust, clients)
     }
 
     /// For `/metrics`; none without TLS or an audit log.
@@ -197,23 +239,29 @@ impl Gate {
             samples,
         };
         let one = |name, help, value| many(name, help, vec![(Vec::new(), value)]);
-        let expiries = self
-            .expiries()
-            .into_iter()
-            .map(|((of, name), at)| (vec![("of", of.to_owned()), ("name", name)], at));
+        let expiries = self.expiries();
+        let dates = |date: fn(&Expiry) -> u64| {
+            expiries.iter().map(|expiry| (expiry.labels(), date(expiry))).collect()
+        };
         let list = vec![(vec![("hash", self.trust().list.hash.clone())], 1)];
         let anonymous = self.live_passes().iter().filter(|pass| pass.is_anonymous()).count() as u64;
         let ([refusals, lost], seen) = (self.audit.counts(), locked(&self.seen));
+        let anonymous = anonymous + Arc::strong_count(&seen.anonymous_visits) as u64 - 1;
         vec![
             many(
                 "assize_certificate_expiry_timestamp_seconds",
                 "When a certificate ends",
-                expiries.collect(),
+                dates(|expiry| expiry.ends),
+            ),
+            many(
+                "assize_certificate_alarm_timestamp_seconds",
+                "When the alarm about its end begins",
+                dates(Expiry::alarm_begins),
             ),
             many("assize_access_list", "The access list in force", list),
             one("assize_access_files_unusable", "Changed files that cannot be used", seen.unusable_files),
             one("assize_access_refusals_total", "Connections and requests that were refused", refusals),
-            one("assize_anonymous_connections", "Clients and peers without a certificate", anonymous),
+            one("assize_anonymous_connections", "Open connections without a proof", anonymous),
             one(
                 "assize_anonymous_requests_total",
                 "HTTP requests served without a proof",
@@ -224,16 +272,6 @@ impl Gate {
     }
 }
 
-/// The words change at each step, so the alarm is raised again.
-fn nearness(expires: u64, now: u64) -> Option<&'static str> {
-    match expires.checked_sub(now).map(|left| left / 86_400) {
-        None => Some("has expired"),
-        Some(0) => Some("expires within a day"),
-        Some(1..7) => Some("expires within a week"),
-        Some(7..30) => Some("expires within 30 days"),
-        Some(_) => None,
-    }
-}
-
+const REPEATED_AFTER: Duration = Duration::from_secs(60);
 const TROUBLE_LASTS: Duration = Duration::from_secs(15);
 const ALARMS_OF_A_KIND_MAX: usize = 8;

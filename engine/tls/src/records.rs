@@ -16,6 +16,8 @@ pub struct Records {
     input: Vec<u8>,
     from: usize,
     to: usize,
+    /// Why it ended, if TLS failed.
+    failure: Option<TlsError>,
 }
 
 impl Records {
@@ -24,7 +26,7 @@ impl Records {
     pub fn new(mut connection: Connection, keys: Arc<Keys>) -> Records {
         // `seal` empties it after each record.
         connection.set_buffer_limit(None);
-        Records { connection, keys, input: vec![0; INPUT_BYTES_MIN], from: 0, to: 0 }
+        Records { connection, keys, input: vec![0; INPUT_BYTES_MIN], from: 0, to: 0, failure: None }
     }
 
     /// For what the handshake established.
@@ -77,6 +79,7 @@ impl Records {
 
     /// Gives rustls some of what was received; false if nothing is left.
     pub(crate) fn advance(&mut self) -> io::Result<bool> {
+        self.check()?;
         if self.from == self.to {
             return Ok(false);
         }
@@ -84,16 +87,25 @@ impl Records {
             0 => return Err(closed()),
             bytes => self.from += bytes,
         }
-        self.connection.process_new_packets().map_err(|error| TlsError::of(&error, &self.keys))?;
-        Ok(true)
+        self.failure =
+            self.connection.process_new_packets().err().map(|error| TlsError::of(&error, &self.keys));
+        self.check().map(|()| true)
     }
 
-    /// Appends the records of `plain`, behind whatever rustls itself has to say.
+    /// The failure that ended the connection, again.
+    pub(crate) fn check(&self) -> io::Result<()> {
+        self.failure.clone().map_or(Ok(()), |failure| Err(failure.into()))
+    }
+
+    /// Appends the records of `plain`, behind whatever rustls itself has to say. After a failure it drops `plain`.
     pub fn seal(&mut self, plain: &[u8], sealed: &mut Vec<u8>) {
         self.take_output(sealed);
         // One record at a time stays in the cache between its copies.
         for record in plain.chunks(RECORD_BYTES) {
-            self.connection.writer().write_all(record).expect("its buffer has no limit");
+            if let Err(error) = self.connection.writer().write_all(record) {
+                self.failure.get_or_insert_with(|| TlsError::Other(format!("TLS failed: {error}")));
+                return;
+            }
             self.take_output(sealed);
         }
     }

@@ -4,10 +4,9 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::time::{Duration, Instant};
 
 use rustls::ClientConnection;
-use rustls::pki_types::ServerName;
 
 use crate::records::closed;
-use crate::{Identity, Protocol, Records, TlsError};
+use crate::{Identity, Protocol, Records};
 
 /// Reads and writes like its socket. The first write shakes hands, so it must be tried again when the socket is
 /// readable, too. A write that would block must be repeated with bytes that begin the same.
@@ -50,10 +49,9 @@ impl<S: Read + Write> Stream<S> {
         protocol: Protocol,
     ) -> io::Result<Stream<S>> {
         let (name, protocol) = identity.0.callee(site, host.trim_matches(['[', ']']), protocol);
-        let name = ServerName::try_from(name)
-            .map_err(|_| TlsError::Other(format!("no certificate can name {host}")))?;
         let keys = identity.0.keys();
-        let connection = ClientConnection::new(keys.client(protocol), name).map_err(io::Error::other)?;
+        let (config, name) = keys.calling(&name, protocol)?;
+        let connection = ClientConnection::new(config, name).map_err(io::Error::other)?;
         let (records, introducing) = (Records::new(connection.into(), keys), Some(identity.clone()));
         Ok(Stream {
             socket,
@@ -163,10 +161,12 @@ impl<S: Read + Write> Write for Stream<S> {
     fn write(&mut self, plain: &[u8]) -> io::Result<usize> {
         let Some(tls) = &mut self.tls else { return self.socket.write(plain) };
         tls.shake_hands(&mut self.socket)?;
+        tls.records.check()?;
         tls.answered = false;
         if tls.taken == 0 {
             tls.taken = plain.len().min(SEALED_AT_ONCE_BYTES);
             tls.records.seal(&plain[..tls.taken], &mut tls.output);
+            tls.records.check()?;
         }
         tls.send(&mut self.socket)?;
         Ok(std::mem::take(&mut tls.taken))

@@ -4,9 +4,11 @@
 //! |---|---|
 //! | `rights.rs` | may each identity do what the list says and no more, at every door; whose are its events and keys |
 //! | `rotation.rs` | does a cluster under load survive that TLS is switched on, and that all its secrets are replaced |
+//! | `doors.rs` | do valid callers get in, many at once and late; does a leader that nobody accepts give way |
 //! | `failover.rs` | what does a new leader cost many clients |
 //! | `strangers.rs` | what can somebody without a certificate do; where does a fresh configuration listen |
 
+mod doors;
 mod failover;
 mod rights;
 mod rotation;

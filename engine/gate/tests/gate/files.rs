@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
+use std::time::{Duration, SystemTime};
 
 use assize_gate::issue::Order;
 use assize_gate::{Admitted, Gate, Port};
@@ -11,12 +12,12 @@ use assize_tls::{Identity, Keys, Protocol};
 use crate::place::{Place, as_client, connect, meet, refused};
 
 /// A change counts at the second look.
-fn alarms(gate: &Gate) -> String {
+pub(crate) fn alarms(gate: &Gate) -> String {
     gate.look();
     gate.look().into_iter().collect()
 }
 
-fn connected(gate: &Gate, identity: &Identity) -> (impl Sized + use<>, Admitted) {
+pub(crate) fn connected(gate: &Gate, identity: &Identity) -> (impl Sized + use<>, Admitted) {
     let caller = |address| connect(address, identity, "localhost", Protocol::Client).into_records().unwrap();
     let (caller, admitted) = meet(gate, Port::Client, caller, |admitted| admitted);
     (caller, admitted.unwrap())
@@ -72,7 +73,9 @@ fn parts_of_an_identity_may_be_files_of_their_own_and_a_missing_one_is_named() {
         refused(Keys::read(&files), words);
     }
     fs::set_permissions(&key, fs::Permissions::from_mode(0o644)).unwrap();
-    refused(Keys::read(&format!("{key},{own},{authority}")), "chmod 600");
+    for advice in ["chmod 600", "defaultMode: 0440", "fsGroup"] {
+        refused(Keys::read(&format!("{key},{own},{authority}")), advice);
+    }
 }
 
 #[test]
@@ -112,10 +115,12 @@ fn s19_expiry_is_an_alarm_weeks_ahead_until_the_certificate_is_renewed() {
     let place = Place::new();
     let gate = place.gate(0);
     for (days, words) in [(29, "within 30 days"), (5, "within a week"), (40, "")] {
+        let valid = SystemTime::now() - Duration::from_hours(365 * 24)..Order::for_days(days).valid.end;
         place.issue(Order {
             replicas: vec!["a".into()],
             clients: vec!["client".into()],
-            ..Order::for_days(days)
+            valid,
+            cluster: None,
         });
         as_client(&gate, &place.identity("client")).unwrap();
         let alarms = alarms(&gate);

@@ -1,5 +1,6 @@
 //! A gate with real certificates, on loopback sockets, without a replica behind it.
 
+mod authorities;
 mod files;
 use assize_test_support::fuzz::tls as fuzz;
 mod place;

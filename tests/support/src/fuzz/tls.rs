@@ -35,7 +35,8 @@ pub fn handshake(data: &[u8]) {
         ClientConnection::new(keys.client(Protocol::Client), "localhost".try_into().unwrap()).unwrap();
     client.write_tls(&mut hello).unwrap();
     for bytes in as_it_is_and_as_changes(data, &hello) {
-        let server = ServerConnection::new(keys.server(&[Protocol::Client]).unwrap()).unwrap();
+        let server =
+            ServerConnection::new(keys.accepting(&[Protocol::Client], None).unwrap().config).unwrap();
         let mut records = Records::new(server.into(), Arc::clone(keys));
         for piece in bytes.chunks(100) {
             records.space()[..piece.len()].copy_from_slice(piece);
