@@ -188,6 +188,14 @@ pub enum DeviceError {
     },
 }
 
+impl DeviceError {
+    /// Whether the kernel could not start the thread that was to do it. The disk is not at fault then.
+    #[must_use]
+    pub fn lacks_thread(&self) -> bool {
+        matches!(self, DeviceError::Io { code: CANCELLED, .. })
+    }
+}
+
 impl fmt::Display for DeviceError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -200,6 +208,11 @@ impl fmt::Display for DeviceError {
             DeviceError::Io { code: NO_ENTRY, place } => {
                 write!(f, "there is no such file or directory while {place}: it was removed, or never there")
             }
+            DeviceError::Io { code: CANCELLED, place } => write!(
+                f,
+                "the kernel cannot start a thread for {place}: raise the limit on threads (ulimit -u, TasksMax, pids.max), \
+                 then start again"
+            ),
             DeviceError::Io { code, place } => {
                 write!(
                     f,
@@ -215,10 +228,11 @@ impl fmt::Display for DeviceError {
 
 impl core::error::Error for DeviceError {}
 
-// What Linux says where no disk is at fault: EPERM, ENOENT, EACCES.
+// What Linux says where no disk is at fault: EPERM, ENOENT, EACCES, ECANCELED.
 const PERMISSION: i32 = 1;
 const NO_ENTRY: i32 = 2;
 const ACCESS: i32 = 13;
+const CANCELLED: i32 = 125;
 
 /// A device while running. Operations are started in the order submitted, may complete in any order, and each but
 /// [`Operation::HandOver`] completes exactly once. Only flushes order writes.

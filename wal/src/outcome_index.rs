@@ -128,6 +128,13 @@ impl OutcomeIndex {
         })
     }
 
+    /// The last slot of the last record of a shard that begins below a slot.
+    #[must_use]
+    pub fn before(&self, shard: ShardId, slot: Slot) -> Option<Slot> {
+        let below = self.chunks.range((shard, Slot::ZERO)..(shard, slot));
+        below.map(|(_, chunk)| chunk).rfind(|chunk| !self.forgotten.has(chunk)).map(|chunk| chunk.last)
+    }
+
     /// The last slot of a shard that has outcomes here.
     #[must_use]
     pub fn last(&self, shard: ShardId) -> Option<Slot> {

@@ -87,9 +87,10 @@ fn backups_are_whole_while_checkpoints_follow_each_other() {
         assert!(taken["first_slot"].as_u64() > Some(0), "{taken}");
         let restored = folder.path().join(format!("restored-{order}"));
         let restore = ["restore", path(folder.path()), "--data", path(&restored), "--replica", "0"];
-        assert_eq!(last(ctl_json(&restore, 0))["digest"], taken["digest"]);
+        let told = last(ctl_json(&restore, 0));
+        assert_eq!((&told["slot"], &told["digest"]), (&taken["slot"], &taken["digest"]));
         let verified = ctl_document(&["checkpoint", "verify", "--data", path(&restored)], 0);
-        assert_eq!(verified["slot"], taken["slot"], "{verified}");
+        assert_eq!(number(&verified, "slot") + 1, number(&told, "next_slot"), "{verified}");
     }
     let ledger = load.finish();
     let digest = {
@@ -193,10 +194,7 @@ fn what_is_not_to_be_relied_upon_is_neither_kept_nor_restored() {
     let elsewhere = folder.path().join("elsewhere-again");
     let restore = ["restore", backups, "--data", path(&elsewhere), "--replica", "0"];
     refused(&restore, 4, "is damaged, and nothing repairs one: use another");
-    assert!(
-        !folder.path().join("elsewhere-again.incomplete").exists(),
-        "nothing came of it, and it is there"
-    );
+    assert!(!elsewhere.exists(), "nothing came of it, and it is there");
 }
 
 /// One backup that cannot be described is named, and the others are listed and restored as before.
@@ -281,14 +279,14 @@ fn copy_tree(from: &Path, to: &Path) {
 }
 
 /// What it comes to, after its progress.
-fn last(mut documents: Vec<Value>) -> Value {
+pub(super) fn last(mut documents: Vec<Value>) -> Value {
     documents.pop().expect("a document")
 }
 
-fn number(document: &Value, name: &str) -> u64 {
+pub(super) fn number(document: &Value, name: &str) -> u64 {
     document[name].as_u64().unwrap_or_else(|| panic!("no {name} in {document}"))
 }
 
-fn path(path: &Path) -> &str {
+pub(super) fn path(path: &Path) -> &str {
     path.to_str().expect("a path in letters")
 }

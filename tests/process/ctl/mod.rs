@@ -8,6 +8,7 @@
 //! | `rejoin.rs` | how it brings a replica back whose disk was lost |
 //! | `running.rs` | what it tells of a running cluster |
 //! | `backup.rs` | backups under load, and what they are restored to |
+//! | `restored.rs` | the last slots of a backup, volumes and owners, and readers of a restored cluster |
 //! | `damaged.rs` | what it tells and refuses where slots are damaged that were chosen |
 //! | `import.rs` | a shop's tables: text names, long files, interruptions |
 //! | `stock.rs` | lists of entities, and tables that fill up |
@@ -19,6 +20,7 @@ mod backup;
 mod damaged;
 mod import;
 mod rejoin;
+mod restored;
 mod running;
 mod stock;
 mod stopped;

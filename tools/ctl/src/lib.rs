@@ -116,7 +116,7 @@ fn carry_out(
         Command::History(command) => stopped::history(&command, domains, printer),
         Command::Digest(command) => stopped::digest(&command, domains, printer),
         Command::Agreed(command) => agreed::agreed(&command, printer),
-        Command::Rejoin(command) => rejoin::rejoin(&command, printer),
+        Command::Rejoin(command) => rejoin::rejoin(&command, &domains, printer),
         Command::Divergence(command) => {
             let cli::Divergence::Show { at, data } = &command.what;
             match data {

@@ -25,6 +25,7 @@
 
 pub mod direct;
 pub mod directory;
+pub mod owner;
 pub mod preparer;
 pub mod quickest;
 pub mod read_only;

@@ -25,7 +25,11 @@ pub(super) struct Catalog {
     pub first_slot: u64,
     /// The highest one.
     pub slot: u64,
-    /// Stream time of that slot.
+    /// Through which slot all is known to be chosen. Those above were accepted, and may have been answered. The first
+    /// releases did not say it, and left those slots out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chosen_slot: Option<u64>,
+    /// Stream time of `slot`.
     pub time_ns: u64,
     /// What all entities come to after that slot ([`assize_shards::StateDigest::of_all`]).
     pub digest: String,
@@ -44,6 +48,23 @@ pub(super) struct Catalog {
 impl Catalog {
     /// The form that this program writes.
     pub(super) const VERSION: u32 = 1;
+
+    /// The last slot that is known to be chosen.
+    pub(super) fn chosen(&self) -> u64 {
+        self.chosen_slot.unwrap_or(self.slot)
+    }
+
+    /// What it has of unknown fate through a slot, in words.
+    pub(super) fn undecided(&self, through: u64) -> Option<String> {
+        let chosen = self.chosen();
+        (through > chosen).then(|| {
+            format!(
+                "slots {} to {through} were accepted and are not known to be chosen: their events may have been answered. \
+                 A restore includes them, unless you give --to {chosen}",
+                chosen + 1
+            )
+        })
+    }
 
     pub(super) fn read(backup: &Path) -> Result<Catalog, Ended> {
         let path = backup.join(BACKUP_FILE);
@@ -112,6 +133,7 @@ mod tests {
                 replicas: 1,
                 first_slot: 0,
                 slot: 1,
+                chosen_slot: None,
                 time_ns: 0,
                 digest: String::new(),
                 entities: 0,

@@ -5,8 +5,8 @@
 //!
 //! 1. The superblock is read, and every segment is pinned: what the superblock names is not recycled any more. If
 //!    another checkpoint became active meanwhile, this begins again.
-//! 2. The pinned logs are read, and the highest mark in them is remembered. It is not below any in the checkpoint's
-//!    records, and what it calls accepted is durable in the files by now, stripes and all (P8).
+//! 2. The pinned logs are read, and the highest mark or accept in them is remembered. It is not below any in the
+//!    checkpoint's records, and what it calls accepted is in the files by now, stripes and all (P8).
 //! 3. Every segment that came since is pinned as well, and all logs are copied, each up to its first record that speaks
 //!    of more than that mark: so every accept that any copied record speaks of is copied, and so are its stripes.
 //!
@@ -191,7 +191,7 @@ fn of_one_moment(
     for log in &logs {
         signals.check()?;
         let scan = scan(&mut from, before, *log)?;
-        let highest = scan.records.iter().map(|record| record.header.mark).max();
+        let highest = scan.records.iter().map(|record| speaks_of(&record.header)).max();
         through = through.max(highest.unwrap_or_default());
         if let Some(pins) = &mut pins {
             pins.add()?;
@@ -234,14 +234,15 @@ fn scan(from: &mut ReadOnlyDirectory, superblock: &Superblock, log: LogId) -> Re
 /// The logical offset up to which a log of these records, in their order, says nothing of what was accepted beyond a
 /// mark.
 fn kept_through<'a>(records: impl IntoIterator<Item = &'a RecordHeader>, end: u64, through: Mark) -> u64 {
-    let is_beyond = |header: &&RecordHeader| {
-        let own = match header.entry {
-            Entry::Accept { slot, ballot, .. } => Mark { ballot, slot },
-            _ => Mark::default(),
-        };
-        header.mark > through || own > through
-    };
-    records.into_iter().find(is_beyond).map_or(end, |header| header.offset)
+    records.into_iter().find(|header| speaks_of(header) > through).map_or(end, |header| header.offset)
+}
+
+/// The highest accept that a record is, or vouches for. An accept is written only after its stripes (P8).
+fn speaks_of(header: &RecordHeader) -> Mark {
+    match header.entry {
+        Entry::Accept { slot, ballot, .. } => header.mark.max(Mark { ballot, slot }),
+        _ => header.mark,
+    }
 }
 
 /// The segments that hold a log up to an offset.

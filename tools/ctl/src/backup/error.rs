@@ -84,8 +84,6 @@ pub enum BackupError {
     },
     /// Something lies where a replica is to be restored to.
     NotEmpty(PathBuf),
-    /// The directory in which a replica is to be restored is not there.
-    NowhereToRestore(PathBuf),
     /// The cluster has no such replica.
     NoSuchReplica {
         /// The number that was given.
@@ -128,7 +126,6 @@ impl BackupError {
             BackupError::OtherCluster { .. }
             | BackupError::NoneHasSlot { .. }
             | BackupError::NotEmpty(_)
-            | BackupError::NowhereToRestore(_)
             | BackupError::IsData(_)
             | BackupError::NoSuchReplica { .. }
             | BackupError::SameCluster(_)
@@ -165,7 +162,8 @@ impl fmt::Display for BackupError {
             }
             BackupError::OtherCluster { folder, found, wanted } => write!(
                 f,
-                "{} has backups of cluster {found}, and this replica is of cluster {wanted}: give it a folder of its own",
+                "{} has backups of cluster {found}, and this replica is of cluster {wanted}: give it a folder of its own. \
+                 A restore makes a new cluster",
                 folder.display()
             ),
             BackupError::Quarantined(quarantine) => write!(
@@ -209,13 +207,8 @@ impl fmt::Display for BackupError {
             }
             BackupError::NotEmpty(path) => write!(
                 f,
-                "{} is not empty, and nothing is ever restored over something: name a directory that is not there yet",
+                "{} is not empty: it holds a replica or a backup, and nothing is ever restored over one. Name another directory",
                 path.display()
-            ),
-            BackupError::NowhereToRestore(above) => write!(
-                f,
-                "there is no directory {}, and none is made that was perhaps misspelled: make it, or name another",
-                above.display()
             ),
             BackupError::NoSuchReplica { asked, replicas } => {
                 write!(f, "there is no replica {asked} of {replicas}: expected 0 to {}", replicas - 1)

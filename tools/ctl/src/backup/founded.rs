@@ -13,9 +13,10 @@ use assize_shards::Published;
 use assize_wal::recovery::Recovered;
 use assize_wal::superblock::{Superblock, SuperblockStore};
 use assize_wal::{LogIdentity, follow::read_record};
+use assize_wire::annex::Annex;
 use assize_wire::peer::{Generation, Generations};
 use assize_wire::published_stripe::PublishedStripe;
-use assize_wire::{Ballot, EngineVersion, LogId, ReplicaId, ShardId, Slot, StreamTime};
+use assize_wire::{Ballot, EngineVersion, Hash, LogId, ReplicaId, ShardId, Slot, StreamTime};
 
 use super::BackupError;
 use super::progress::Doing;
@@ -28,6 +29,8 @@ pub(super) struct Identity<'a> {
     pub(super) agreed: &'a Agreed,
     pub(super) replica: ReplicaId,
     pub(super) record_key: u128,
+    /// Its cluster skips the slots through this one.
+    pub(super) goes_on_after: Slot,
 }
 
 /// Writes it into `into`, with everything through the slot `to`, and returns the states there. `progress` is told
@@ -45,17 +48,18 @@ pub(super) fn write(
     let ring = RingDevice::new(into, DurabilityMode::default());
     let mut device = ring.map_err(|error| Ended::Io("opening an io_uring".to_owned(), error))?;
     let segment_bytes = backup.superblock.segment_bytes;
-    let Identity { agreed, replica, record_key } = who;
+    let Identity { agreed, replica, record_key, .. } = who;
     let cluster = agreed.cluster;
     let identity = LogIdentity { cluster, record_key, replica, log: LogId(0), segment_bytes };
     let mut founding = Founding::new(&mut device, identity);
-    let stored = copy_outcomes(backup, recovered, to, &mut founding, progress)?;
+    let mut stored = copy_outcomes(backup, recovered, to, &mut founding, progress)?;
     let first = states.slot();
     let mut chunks: BTreeMap<ShardId, Chunk> = BTreeMap::new();
     backup.retrace(recovered, states, Some(to.0), |_, published| {
         if stored.get(&published.shard).is_none_or(|stored| *stored < published.slot) {
             let chunk = chunks.entry(published.shard).or_insert_with(|| Chunk::of(published.shard));
             chunk.add(published);
+            stored.insert(published.shard, published.slot);
             if chunk.payload.len() >= CHUNK_BYTES {
                 chunk.write(&mut founding)?;
             }
@@ -64,7 +68,17 @@ pub(super) fn write(
     })?;
     chunks.values_mut().try_for_each(|chunk| chunk.write(&mut founding))?;
     let ballot = ballot_of(recovered, to);
+    states.skip_to(who.goes_on_after);
     let tip = states.tip();
+    // Two stripes without events say where the skipped slots begin and end.
+    let begin = (stored.get(&ShardId(0)) != Some(&to)).then_some(to);
+    for slot in begin.into_iter().chain([tip.slot]) {
+        let (mut chunk, annex) = (Chunk::of(ShardId(0)), Annex { touched: &[], submitters: &[] });
+        chunk.add_bytes(slot, tip.time, &[]);
+        PublishedStripe { slot, time: tip.time, digest: Hash::ZERO, events: 0, outcomes: &[], annex }
+            .encode(&mut chunk.payload);
+        chunk.write(&mut founding)?;
+    }
     progress(Doing::StatesWritten, 0, states.counts().0)?;
     states.shards_mut().iter_mut().for_each(|shard| shard.raise_entity_capacity(agreed.entity_capacity));
     let founded = founding.finish(states.shards_mut(), tip, ballot).map_err(BackupError::Founding)?;
@@ -154,7 +168,7 @@ fn write_superblock(
     segment_bytes: u64,
     founded: Founded,
 ) -> Result<(), Ended> {
-    let Identity { agreed, replica, record_key } = who;
+    let Identity { agreed, replica, record_key, .. } = who;
     let cluster = agreed.cluster;
     let mut generations = Generations::default();
     let now_ns = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as u64);

@@ -16,6 +16,8 @@
 //! | `take.rs`, `list.rs` | `backup take`, `backup list` |
 //! | `progress.rs` | how far it is |
 //! | `restore.rs` | `restore` |
+//! | `heir.rs` | the new cluster's id, and the slots that it skips |
+//! | `target.rs` | the directory that it works in |
 //! | `founded.rs` | the directory that a restored replica starts from |
 //! | `error.rs` | why there is none |
 //!
@@ -30,6 +32,7 @@ mod catalog;
 mod copying;
 mod error;
 mod founded;
+mod heir;
 mod list;
 mod made;
 mod pins;
@@ -38,6 +41,7 @@ mod restore;
 mod segment;
 mod signals;
 mod take;
+mod target;
 
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io;
@@ -60,7 +64,7 @@ use crate::exit::Ended;
 /// A folder of backups.
 struct Backups {
     root: PathBuf,
-    /// Ascending by slot.
+    /// The newest last.
     kept: Vec<Kept>,
     /// Backups that nobody can say what of.
     unusable: Vec<Unusable>,
@@ -93,7 +97,7 @@ impl Backups {
                 }
             }
         }
-        kept.sort_by_key(|kept| kept.catalog.slot);
+        kept.sort_by_key(|kept| (kept.catalog.chosen(), kept.catalog.slot));
         unusable.sort_by(|one, other| one.path.cmp(&other.path));
         Ok(Backups { root: root.to_owned(), kept, unusable })
     }

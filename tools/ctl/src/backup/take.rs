@@ -1,11 +1,13 @@
 //! `assizectl backup take`.
 
 use std::fs;
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use assize_device::ReadOnlyDirectory;
 use assize_domain::DomainRegistry;
+use assize_node::agreed::Agreed;
 use assize_tools::aside;
 use assize_wal::Superblock;
 use serde_json::json;
@@ -78,13 +80,18 @@ fn take_held(
     let earlier: Vec<_> = earlier.map(|kept| kept.path.clone()).collect();
     let incomplete = backups.incomplete();
     make_folder(&incomplete)?;
+    if Agreed::decode(&source.parameters)?.replicas > 1 && ReadOnlyDirectory::stopped(&command.data).is_err()
+    {
+        std::thread::sleep(FOLLOWER_WRITES_WITHIN);
+    }
     let mut progress = Progress::default();
     let mut on_step = |step| tell_step(&mut progress, printer, step);
     let (copied, backup, recovered) = copy(&from, &incomplete, &earlier, signals, &mut on_step)?;
     let mut states = backup.restore(&recovered, domains)?;
     let first_slot = states.slot().0;
-    let last = known_chosen(&recovered, &backup.agreed).0;
-    backup.retrace(&recovered, &mut states, None, |_, published| {
+    let (chosen, last) =
+        (known_chosen(&recovered, &backup.agreed).0, recovered.accepted_through.0.max(first_slot));
+    backup.retrace(&recovered, &mut states, Some(last), |_, published| {
         let done = published.slot.0 - first_slot;
         signals.check()?;
         progress.tell(printer, Doing::Evaluated, done, last - first_slot)
@@ -102,6 +109,7 @@ fn take_held(
         replicas: backup.agreed.replicas,
         first_slot,
         slot: slot.0,
+        chosen_slot: Some(chosen),
         time_ns: states.tip().time.0,
         digest: digest.to_string(),
         entities,
@@ -111,12 +119,17 @@ fn take_held(
         shared_bytes: copied.shared_bytes,
     };
     drop(backup);
-    if let Some(same) = backups.kept.iter().find(|kept| kept.catalog.slot == slot.0) {
-        // Its files are those of the same slots; what differs is how much is written ahead.
-        if same.catalog.digest != catalog.digest {
-            let (expected, found) = (same.catalog.digest.clone(), catalog.digest);
-            return Err(BackupError::Differs { slot: slot.0, expected, found }.into());
-        }
+    let same = backups.kept.iter().rfind(|kept| kept.catalog.slot == slot.0);
+    if let Some(same) = same
+        .filter(|same| same.catalog.digest != catalog.digest && same.catalog.chosen().min(chosen) == slot.0)
+    {
+        let (expected, found) = (same.catalog.digest.clone(), catalog.digest);
+        return Err(BackupError::Differs { slot: slot.0, expected, found }.into());
+    }
+    // Its files are those of the same slots; what differs is how much is written ahead.
+    if let Some(same) =
+        same.filter(|same| same.catalog.digest == catalog.digest && same.catalog.chosen() >= chosen)
+    {
         remove_folder(&incomplete)?;
         let value = json!({"slot": slot.0, "digest": catalog.digest, "path": same.path, "new": false});
         printer.answer(&value, || {
@@ -124,25 +137,36 @@ fn take_held(
         })?;
         return Ok(Exit::Success);
     }
-    catalog.write(&incomplete)?;
-    sync_directory(&incomplete)?;
-    let path = command.backups.join(format!("slot-{:012}", slot.0));
-    fs::rename(&incomplete, &path).map_err(|error| Ended::Io(format!("naming {}", path.display()), error))?;
-    sync_directory(&command.backups)?;
+    let path = keep(&backups, &catalog)?;
     let mut value = json!({"path": path, "new": true, "copied_bytes": copied.copied_bytes});
     let members = serde_json::to_value(&catalog).expect("a catalog is JSON");
     value.as_object_mut().expect("an object").extend(members.as_object().expect("an object").clone());
     printer.answer(&value, || {
         format!(
             "{}: slots {} to {slot} of replica {replica}, {entities} entities, {live_keys} live keys\ndigest {digest}\n{} \
-             copied, {} shared with earlier backups",
+             copied, {} shared with earlier backups{}",
             path.display(),
             first_slot.max(1),
             mib(copied.copied_bytes),
             mib(copied.shared_bytes),
+            catalog.undecided(slot.0).map_or(String::new(), |words| format!("\n{words}")),
         )
     })?;
     Ok(Exit::Success)
+}
+
+/// Gives a backup that is whole its name. One that knew less of the same slots may have the plain name already.
+fn keep(backups: &Backups, catalog: &Catalog) -> Result<PathBuf, Ended> {
+    let incomplete = backups.incomplete();
+    catalog.write(&incomplete)?;
+    sync_directory(&incomplete)?;
+    let mut path = backups.root.join(format!("slot-{:012}", catalog.slot));
+    if path.exists() {
+        path = backups.root.join(format!("slot-{:012}-{}", catalog.slot, catalog.taken_at_ns));
+    }
+    fs::rename(&incomplete, &path).map_err(|error| Ended::Io(format!("naming {}", path.display()), error))?;
+    sync_directory(&backups.root)?;
+    Ok(path)
 }
 
 fn tell_step(progress: &mut Progress, printer: &mut Printer<'_>, step: Step) -> Result<(), Ended> {
@@ -156,3 +180,7 @@ fn tell_step(progress: &mut Progress, printer: &mut Printer<'_>, step: Step) -> 
     }
     Ok(())
 }
+
+/// A follower that the majority does not wait for may write what it accepted a second later. Events that were answered
+/// before a backup began belong in it.
+const FOLLOWER_WRITES_WITHIN: Duration = Duration::from_millis(1_100);

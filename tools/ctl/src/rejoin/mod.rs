@@ -12,6 +12,7 @@ use std::fs;
 use std::path::Path;
 
 use assize_device::DeviceOptions;
+use assize_domain::DomainRegistry;
 use assize_node::agreed::Agreed;
 use assize_setup::config::ConfigFile;
 use assize_setup::{AgreedFile, NewDisk, allowed_cpus, format};
@@ -24,7 +25,11 @@ use crate::print::Printer;
 use others::Others;
 
 /// A replica that is not gone, or is of another cluster, ends it with [`Exit::No`].
-pub(crate) fn rejoin(command: &RejoinCommand, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
+pub(crate) fn rejoin(
+    command: &RejoinCommand,
+    domains: &DomainRegistry,
+    printer: &mut Printer<'_>,
+) -> Result<Exit, Ended> {
     let file = ConfigFile::load(&command.config).map_err(Ended::Config)?;
     let agreed = agreed(command)?;
     let others = match command.http.is_empty() {
@@ -38,7 +43,14 @@ pub(crate) fn rejoin(command: &RejoinCommand, printer: &mut Printer<'_>) -> Resu
     if let Some(others) = &others {
         others.wait_until_it_is_gone()?;
     }
-    format(&file, &agreed, NewDisk::Rejoins, &allowed_cpus(), &DeviceOptions::default())?;
+    format(
+        &file,
+        &agreed,
+        domains.state_bytes_max(),
+        NewDisk::Rejoins,
+        &allowed_cpus(),
+        &DeviceOptions::default(),
+    )?;
     let told = formatted(command, &file, &agreed);
     printer.answer(&told, || text(&told, command))?;
     printer.finish()?;

@@ -96,7 +96,7 @@ impl Others {
             let theirs = shown(&status["cluster"]);
             return Err(NotGone::from(Ended::No(format!(
                 "replica {other} at {address} is of cluster {theirs}, and what is agreed here is of cluster {cluster}: nothing \
-                 was formatted"
+                 was formatted. After a restore, save agreed.json anew"
             ))));
         }
         if status["replica"] == json!(replica) {
@@ -115,10 +115,11 @@ impl Others {
 
     /// Tells how far it is whenever that changes, until it stands where the others do.
     pub(super) fn watch(&self, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
-        let mut before: Option<Stage> = None;
+        let (mut before, began): (Option<Stage>, _) = (None, Instant::now());
         loop {
             let seen = self.each.iter().find_map(|(_, other)| other.document("/v1/cluster").ok());
             let stage = match seen {
+                Some(seen) if is_of_old_disk(self.replica, &seen, began.elapsed()) => Stage::NotReached,
                 Some(seen) => Stage::of(self.replica, &seen).after(before.as_ref()),
                 None => Stage::NobodyAnswers,
             };
@@ -135,6 +136,18 @@ impl Others {
             thread::sleep(LOOKED_EVERY);
         }
     }
+}
+
+/// Whether what the others say of a replica is of a process that began before its disk was formatted, so long ago. They
+/// keep a status for a moment.
+fn is_of_old_disk(replica: u8, seen: &Value, formatted_ago: Duration) -> bool {
+    let own = seen["replicas"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .find(|of| of["replica"] == json!(replica) && of["reached"] == true);
+    own.and_then(|own| own["status"]["uptime_s"].as_f64())
+        .is_some_and(|uptime| uptime > formatted_ago.as_secs_f64() + 0.5)
 }
 
 /// Why a replica's disk is not formatted.
@@ -301,6 +314,17 @@ mod tests {
             "nobody starts a second one"
         );
         assert_eq!(Stage::NotReached.after(Some(&Stage::Away)), Stage::Away);
+    }
+
+    #[test]
+    fn what_the_process_on_the_old_disk_said_does_not_count() {
+        let of = |uptime_s: f64| {
+            seen(
+                json!({"replica": 1, "reached": true, "status": {"state": "quarantined", "uptime_s": uptime_s}}),
+            )
+        };
+        assert!(is_of_old_disk(1, &of(30.0), Duration::from_secs(1)));
+        assert!(!is_of_old_disk(1, &of(30.0), Duration::from_secs(31)));
     }
 
     /// RejoinRefused: whoever is not gone, or is of another cluster.

@@ -92,6 +92,7 @@ fn ask(
     let ended = match cluster.post_to(address, path, body.to_string().as_bytes()) {
         Ok(answer) => return Ok(Said::Answer(answer)),
         Err(Failure::PassedOver(words)) => return Ok(Said::Nothing(words)),
+        Err(Failure::Ailing) => return Ok(Said::Nothing("it is not ready".to_owned())),
         // It may be doing it: somebody else who leads then is not to do it once more.
         Err(Failure::Final(words)) => return Err(Ended::Unanswered(vec![(address.to_owned(), words)])),
         Err(Failure::NotNow(ended) | Failure::Ended(ended)) => *ended,

@@ -27,6 +27,7 @@ mod submit;
 mod upgrade;
 
 use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use assize_tools::shown::shortened;
@@ -53,6 +54,8 @@ pub(crate) struct Cluster {
     addresses: Vec<String>,
     /// Asking begins with the one that answered last: whoever hangs is waited for once.
     first: Cell<usize>,
+    /// Whether a replica that is not ready, or hears no leader, is passed over.
+    choosy: Cell<bool>,
     /// How long a replica may leave unanswered what it knows by itself.
     within: Duration,
     /// Of which cluster the first one was that was to be given anything.
@@ -63,6 +66,8 @@ pub(crate) struct Cluster {
 enum Failure {
     /// In words. It has taken nothing in, so another one may be asked.
     PassedOver(String),
+    /// It is not ready, or hears no leader, and others have not been asked yet. It was given nothing.
+    Ailing,
     /// In words. It may have taken in what it was given.
     Final(String),
     /// It cannot answer now (503), and took nothing in. If nobody can, this is what the command ends with.
@@ -74,26 +79,39 @@ enum Failure {
 impl Cluster {
     /// Any of those that the command line names.
     pub(crate) fn at(at: &Where) -> Result<Cluster, Ended> {
-        if let Some(address) = at.http.iter().find(|address| !is_address(address)) {
+        let addresses: Vec<String> = at
+            .http
+            .iter()
+            .map(|text| without_scheme(text, at.identity.is_some()))
+            .collect::<Result<_, _>>()?;
+        if let Some(address) = addresses.iter().find(|address| !is_address(address)) {
             return Err(Ended::Usage(format!(
                 "--http {address}: expected HOST:PORT, such as localhost:7600"
             )));
         }
         Ok(Cluster {
             web: Web::new(at.timeout, at.identity.as_deref()).map_err(Ended::Usage)?,
-            addresses: at.http.clone(),
+            addresses,
+            choosy: Cell::new(false),
             first: Cell::new(0),
             within: at.timeout,
             known: RefCell::new(None),
         })
     }
 
-    /// The first answer that is of use, or what each of them said.
+    /// The first answer that is of use, or what each of them said. Replicas that ail are asked last.
     fn ask<T>(&self, ask: impl Fn(&str) -> Result<T, Failure>) -> Result<T, Ended> {
-        let (mut said, mut not_now, first) = (Vec::new(), None, self.first.get());
-        for at in (0..self.addresses.len()).map(|step| (first + step) % self.addresses.len()) {
+        let (mut said, mut not_now, first, count) =
+            (Vec::new(), None, self.first.get(), self.addresses.len());
+        let mut turns: VecDeque<(usize, bool)> =
+            (0..count).map(|step| ((first + step) % count, count > 1)).collect();
+        while let Some((at, choosy)) = turns.pop_front() {
             let address = &self.addresses[at];
-            match ask(address) {
+            self.choosy.set(choosy);
+            let asked = ask(address);
+            self.choosy.set(false);
+            match asked {
+                Err(Failure::Ailing) => turns.push_back((at, false)),
                 Ok(answer) => {
                     self.first.set(at);
                     return Ok(answer);
@@ -150,6 +168,10 @@ impl Cluster {
         let status = self.document_of(address, self.about(), self.within)?;
         if !status["replica"].is_u64() {
             return Err(Failure::PassedOver("it answers HTTP, but is no Assize replica".to_owned()));
+        }
+        if self.choosy.get() && (status["ready"] == false || status.get("leader").is_some_and(Value::is_null))
+        {
+            return Err(Failure::Ailing);
         }
         let (mut known, of) = (self.known.borrow_mut(), status["cluster"].as_str());
         match (known.as_deref(), of) {
@@ -261,6 +283,24 @@ fn in_path(text: &str) -> String {
         .collect()
 }
 
+/// `HOST:PORT` of an address that may be written as a URL. The identity decides whether TLS is spoken, so a scheme that
+/// says otherwise is a mistake.
+pub(crate) fn without_scheme(text: &str, has_identity: bool) -> Result<String, Ended> {
+    let (rest, wrong) = match text.split_once("://") {
+        Some(("https", rest)) => {
+            (rest, (!has_identity).then_some("give --identity, which names the authority to trust"))
+        }
+        Some(("http", rest)) => {
+            (rest, has_identity.then_some("with --identity the address begins with https://"))
+        }
+        _ => return Ok(text.to_owned()),
+    };
+    match wrong {
+        Some(advice) => Err(Ended::Usage(format!("--http {text}: {advice}"))),
+        None => Ok(rest.trim_end_matches('/').to_owned()),
+    }
+}
+
 fn is_address(text: &str) -> bool {
     let port = text.rsplit_once(':').filter(|(host, _)| !host.is_empty());
     port.is_some_and(|(_, port)| port.parse::<u16>().is_ok()) && !text.contains('/')
@@ -306,6 +346,26 @@ mod tests {
         {
             assert_eq!(is_address(text), is, "{text}");
         }
+    }
+
+    #[test]
+    fn an_address_may_be_written_as_a_url() {
+        assert_eq!(without_scheme("https://a:1/", true).expect("with TLS"), "a:1");
+        assert_eq!(without_scheme("http://a:1", false).expect("without"), "a:1");
+        assert!(without_scheme("https://a:1", false).is_err() && without_scheme("http://a:1", true).is_err());
+    }
+
+    #[test]
+    fn r6_a_replica_that_hears_no_leader_is_asked_last() {
+        let cut_off = "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\nconnection: close\r\n\r\n\
+            {\"replica\":1,\"ready\":true,\"leader\":null}";
+        let ((ails, asked), (well, _asked)) = (stub(vec![("/", cut_off)]), stub(vec![("/", STATUS)]));
+        assert_eq!(at(&[&ails, &well], LONG).post("/v1/events", b"{}").expect("an answer")["replica"], 0);
+        assert!(asked.try_iter().all(|line| line.starts_with("GET")));
+        assert_eq!(
+            at(&[&ails, "127.0.0.1:1"], LONG).post("/v1/events", b"{}").expect("an answer")["replica"],
+            1
+        );
     }
 
     #[test]

@@ -49,10 +49,12 @@ pub(crate) fn tail(
                 Ok(0) if command.no_follow => return Ok(Exit::Success),
                 // A line that is cut off was not told.
                 Ok(_) if !line.ends_with('\n') => break "the connection was closed".to_owned(),
-                Ok(_) => match reader.take(line.trim_end())? {
-                    Came::Nothing => {}
-                    Came::Place(at) => from = at,
-                    Came::Outcome(mut outcome) => {
+                Ok(_) => match reader.take(line.trim_end()) {
+                    Err(Ended::Problem { status: 503, text, .. }) if !command.no_follow => break text,
+                    Err(ended) => return Err(ended),
+                    Ok(Came::Nothing) => {}
+                    Ok(Came::Place(at)) => from = at,
+                    Ok(Came::Outcome(mut outcome)) => {
                         given.name(&mut outcome);
                         printer.answer(&outcome, || text(&outcome))?;
                         // Whoever follows wants to see it now.

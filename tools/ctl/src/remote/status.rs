@@ -12,7 +12,7 @@ use crate::cli::StatusCommand;
 use crate::exit::{Ended, Exit};
 use crate::print::{Printer, Table};
 
-/// Whether all replicas are reached and ready, and take new keys, is the exit code.
+/// Whether all replicas are reached, ready and connected, and have room in their tables, is the exit code.
 pub(crate) fn status(command: &StatusCommand, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
     let cluster = Cluster::at(&command.at)?;
     let mut before: Option<(Instant, u64)> = None;
@@ -49,17 +49,33 @@ fn replicas(seen: &Value) -> impl Iterator<Item = &Value> {
 fn is_well(seen: &Value) -> bool {
     replicas(seen).all(|replica| {
         let ready = replica["reached"] == true && replica["status"]["ready"] == true;
-        ready && full_shards(&replica["status"]).next().is_none()
+        ready && replica["status"]["unreached"].is_null() && lacks_of_room(&replica["status"]).is_empty()
     })
 }
 
-/// Shards that refuse events with new keys, and how many keys they hold.
-fn full_shards(status: &Value) -> impl Iterator<Item = (&Value, u64)> {
-    let shards = status["shards"].as_array().into_iter().flatten();
-    shards.filter_map(|shard| {
-        let capacity = shard["keys_capacity"].as_u64()?;
-        (shard["live_keys"].as_u64()? >= capacity).then_some((&shard["shard"], capacity))
-    })
+/// Shards that refuse new keys or entities, or are about to refuse keys, in words.
+fn lacks_of_room(status: &Value) -> Vec<String> {
+    let mut lacks = Vec::new();
+    for shard in status["shards"].as_array().into_iter().flatten() {
+        let names = ["shard", "live_keys", "keys_capacity", "entities", "entities_capacity"];
+        let [Some(shard), Some(keys), Some(keys_max), Some(entities), Some(entities_max)] =
+            names.map(|name| shard[name].as_u64())
+        else {
+            continue;
+        };
+        // A replica that has only just started has not said its capacities yet.
+        if keys_max > 0 && keys >= keys_max {
+            lacks.push(format!("shard {shard} is FULL: {keys_max} keys are live, and events with new keys are refused until some run out"));
+        } else if keys_max > 0 && keys * 10 >= keys_max * 9 {
+            lacks.push(format!("shard {shard} is NEARLY FULL: {keys} of {keys_max} keys are live"));
+        }
+        if entities_max > 0 && entities >= entities_max {
+            lacks.push(format!(
+                "shard {shard} is FULL: it has {entities} entities, and rejects events that create one"
+            ));
+        }
+    }
+    lacks
 }
 
 /// Events that the replica which is furthest has evaluated.
@@ -96,7 +112,7 @@ fn text(seen: &Value, rate: Option<f64>, at: &str) -> String {
         let (number, status) = (shown(&replica["replica"]), &replica["status"]);
         let reached = replica["reached"] == true;
         if status.is_object() {
-            cluster.get_or_insert_with(|| heading(status));
+            cluster.get_or_insert_with(|| heading(status, seen));
         }
         let state = match (reached, status["ready"] == true) {
             (false, _) => "not reached".to_owned(),
@@ -135,9 +151,14 @@ fn text(seen: &Value, rate: Option<f64>, at: &str) -> String {
     text
 }
 
-fn heading(status: &Value) -> String {
-    let leader = status["leader"]
-        .as_u64()
+/// Replicas that are cut off know of no leader, or of an old one. The highest ballot tells who is right.
+fn heading(status: &Value, seen: &Value) -> String {
+    let reached =
+        replicas(seen).filter(|replica| replica["reached"] == true).map(|replica| &replica["status"]);
+    let led = reached.filter(|status| status["leader"].is_u64());
+    let leader = led
+        .max_by_key(|status| status["ballot_round"].as_u64())
+        .and_then(|status| status["leader"].as_u64())
         .map_or("nobody leads".to_owned(), |leader| format!("replica {leader} leads"));
     format!("cluster {}, copies {}, {leader}", shown(&status["cluster"]), shown(&status["copies"]))
 }
@@ -151,11 +172,9 @@ fn notes_of(number: &str, replica: &Value) -> Vec<String> {
     if let Some(reason) = replica["status"]["quarantine"].as_str() {
         notes.push(format!("replica {number} is QUARANTINED: {reason}"));
     }
-    for (shard, keys) in full_shards(&replica["status"]).filter(|_| replica["reached"] == true) {
-        notes.push(format!(
-            "replica {number}: shard {shard} is FULL: {keys} keys are live, and events with new keys are refused until some \
-             run out"
-        ));
+    if replica["reached"] == true {
+        let lacks = lacks_of_room(&replica["status"]);
+        notes.extend(lacks.iter().map(|lack| format!("replica {number}: {lack}")));
     }
     let kafka = if replica["reached"] == true { &replica["status"]["kafka"] } else { &Value::Null };
     if kafka["silent"] == true {
@@ -231,6 +250,32 @@ mod tests {
         seen["replicas"][0]["status"]["shards"][1]["live_keys"] = json!(8);
         assert!(!is_well(&seen));
         assert!(text(&seen, None, "a:9").contains("replica 0: shard 1 is FULL: 8 keys are live"));
+    }
+
+    #[test]
+    fn a_missing_lane_and_a_table_that_is_nearly_full_are_not_well() {
+        for (path, value) in [
+            ("/unreached", json!([2])),
+            ("/shards/0/keys_capacity", json!(3)),
+            ("/shards/0/entities", json!(32)),
+        ] {
+            let mut seen = seen();
+            seen["replicas"][1]["reached"] = json!(true);
+            seen["replicas"][0]["status"]["unreached"] = Value::Null;
+            *seen["replicas"][0]["status"].pointer_mut(path).expect("a member") = value;
+            assert!(!is_well(&seen), "{path}");
+        }
+        let nearly = json!({"shards": [{"shard": 0, "live_keys": 95, "keys_capacity": 100, "entities": 0, "entities_capacity": 9}]});
+        assert_eq!(lacks_of_room(&nearly), ["shard 0 is NEARLY FULL: 95 of 100 keys are live"]);
+    }
+
+    #[test]
+    fn the_leader_is_named_though_the_first_replica_is_cut_off() {
+        let mut seen = seen();
+        seen["replicas"][0]["status"]["leader"] = Value::Null;
+        seen["replicas"][1]["reached"] = json!(true);
+        seen["replicas"][1]["status"]["leader"] = json!(1);
+        assert!(text(&seen, None, "a:9").starts_with("cluster c1, copies 2, replica 1 leads"));
     }
 
     #[test]

@@ -121,8 +121,8 @@ impl Replica {
         to: Option<u64>,
         mut tell: impl FnMut(&Stripe<'_>, &Published) -> Result<(), Ended>,
     ) -> Result<(), Ended> {
-        let (first, last) = (states.slot(), known_chosen(recovered, &self.agreed));
-        let to = to.map_or(last, Slot);
+        let (first, last) = (states.slot(), recovered.accepted_through);
+        let to = to.map_or(known_chosen(recovered, &self.agreed), Slot);
         if to < first || to > last {
             return Err(Ended::SlotNotKept { asked: to, first, last });
         }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use assize_domain::DomainRegistry;
+use assize_tools::aside;
 use serde_json::{Map, Value, json};
 
 use super::{Lacking, Replica, ended, entity, known_chosen};
@@ -37,7 +38,7 @@ pub(crate) fn replay(
     }
     let from = recovered.checkpoint.as_ref().map_or(0, |checkpoint| checkpoint.at.slot.0);
     let lacking = Lacking::of(&recovered, &replica.agreed);
-    let unsure = recovered.accepted_through.0 - known_chosen(&recovered, &replica.agreed).0;
+    let unsure = recovered.accepted_through.0 - known_chosen(&recovered, &replica.agreed).max(slot).0;
     let value = json!({
         "from": from, "slot": slot.0, "stripes": stripes, "events": events, "entities": present, "live_keys": keys,
         "digest": digest.to_string(), "states": found, "accepted_not_known_chosen": unsure,
@@ -72,6 +73,12 @@ pub(crate) fn digest(
     replica.retrace(&recovered, &mut states, command.to, |_, _| Ok(()))?;
     let (slot, digest) = states.digest().unwrap_or_else(|| panic!("a replica without shards"));
     let lacking = Lacking::of(&recovered, &replica.agreed);
+    let accepted = recovered.accepted_through;
+    if command.to.is_none() && accepted > slot {
+        aside::say(format_args!(
+            "assizectl: slots through {accepted} are accepted and not known to be chosen; --to {accepted} includes them"
+        ));
+    }
     let value = json!({"slot": slot.0, "digest": digest.to_string(), "damaged_from": damaged_from(lacking)});
     printer.answer(&value, || format!("digest {slot} {digest}"))?;
     ended(&replica, lacking, command.to)
