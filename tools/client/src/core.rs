@@ -199,6 +199,7 @@ impl Core {
             bytes,
             attempts: 0,
             copies: 0,
+            renewed: false,
             first_sent: FirstSent::default(),
             after: Tickets::new(),
             followers: Tickets::new(),
@@ -399,7 +400,9 @@ impl Core {
             }
             Place::Lane(at) => at,
         };
-        self.lanes[at].last_heard = now;
+        let lane = &mut self.lanes[at];
+        lane.last_heard = now;
+        lane.probed |= std::mem::take(&mut lane.probing);
         // The session leaves the lane while it is read, so that its events can change the rest of this.
         let Some(mut session) = self.lanes[at].session.take() else {
             return Ok(());
@@ -512,7 +515,16 @@ impl Core {
 
     /// Sends what waits for a lane, as far as its credit goes.
     fn flush_events(&mut self, at: usize, now: Tick) {
-        while !self.lanes[at].queue.is_empty() {
+        let (lane, events) = (&mut self.lanes[at], &self.pending.events);
+        let may_be_shared = |ticket: &u64| events.get(*ticket).is_some_and(|event| !event.key_drawn);
+        if !std::mem::take(&mut lane.probed)
+            && lane.is_quiet(now)
+            && lane.ready().is_some()
+            && lane.queue.iter().any(may_be_shared)
+        {
+            lane.probe(now);
+        }
+        while !self.lanes[at].queue.is_empty() && !self.lanes[at].probing {
             let Some(credit) = self.lanes[at].ready().map(|session| session.credit_left()) else {
                 return;
             };
@@ -635,7 +647,7 @@ impl Core {
         let (domain, version, payload) = (parsed.domain(), parsed.version(), parsed.payload());
         encode_event(&mut event.bytes, event.key, event.deadline, domain, version, payload)
             .expect("the payload fitted before");
-        event.copies = 0;
+        (event.copies, event.renewed) = (0, true);
     }
 
     fn draw_id(&mut self) -> u64 {

@@ -40,6 +40,10 @@ pub(super) struct Lane {
     pub progress_at: Tick,
     /// The shell has been told to connect and has not yet said how it went.
     pub connecting: bool,
+    /// Events wait for a sign of life: see [`Lane::probe`].
+    pub probing: bool,
+    /// It has come, and they go at the next turn, however late that is.
+    pub probed: bool,
 }
 
 /// What a lane is for.
@@ -60,6 +64,9 @@ pub(super) enum InFlight {
     Events(Vec<u64>),
     Read(u64),
 }
+
+/// Shorter than any election.
+const QUIET_AFTER: Duration = Duration::from_millis(100);
 
 /// Stands for the ticket of an event that was answered.
 pub(super) const ANSWERED: u64 = u64::MAX;
@@ -83,6 +90,8 @@ impl Lane {
             answered_at: Tick::default(),
             progress_at: Tick::default(),
             connecting: false,
+            probing: false,
+            probed: false,
         }
     }
 
@@ -133,6 +142,7 @@ impl Lane {
         self.detour ^= self.part == Part::Current && !welcomed;
         self.session = None;
         self.connecting = false;
+        self.probing = false;
         self.in_flight.clear();
         self.free.clear();
         if self.part == Part::Renewed {
@@ -167,6 +177,7 @@ impl Lane {
     /// Another replica leads, or none is known to.
     pub(super) fn retire(&mut self, now: Tick) {
         assert!(self.queue.is_empty(), "events wait for a replica that does not lead");
+        self.probing = false;
         if !matches!(self.part, Part::Former(_)) {
             self.part = Part::Former(now);
         }
@@ -200,7 +211,25 @@ impl Lane {
 
     /// Whether the replica owes something here, a welcome included.
     pub(super) fn is_owed(&self) -> bool {
-        self.session.as_ref().is_some_and(Session::is_waiting)
+        self.probing || self.session.as_ref().is_some_and(Session::is_waiting)
+    }
+
+    /// Whether nothing has been under way for so long that the leader may have gone unnoticed.
+    pub(super) fn is_quiet(&self, now: Tick) -> bool {
+        !self.is_owed() && now >= self.last_heard.after(QUIET_AFTER)
+    }
+
+    /// Asks for a sign of life before events are sent.
+    ///
+    /// 1. The leader's host vanishes while this lane is quiet. Another caller submits a key to the next leader.
+    /// 2. This client sends the same key into the void, and then to the next leader, which answers `duplicate`.
+    /// 3. For all that it knows its own first copy took effect, so both callers would hear that they were first.
+    pub(super) fn probe(&mut self, now: Tick) {
+        if let Some(session) = self.ready() {
+            session.ping();
+            self.handle_owed(now);
+            self.probing = true;
+        }
     }
 
     /// From when on it is strange that nothing was answered.
@@ -218,7 +247,7 @@ impl Lane {
             (Some(_), Part::Renewed) => Tick::default(),
             (Some(session), Part::Former(_)) if !session.is_waiting() => Tick::default(),
             (Some(_), Part::Former(since)) => since.after(options.silence_timeout),
-            (Some(session), Part::Current) if session.is_waiting() => {
+            (Some(_), Part::Current) if self.is_owed() => {
                 let unheard = self.last_heard.after(options.silence_timeout);
                 unheard.min(self.answered_at.after(options.answer_timeout))
             }

@@ -41,8 +41,10 @@ pub(super) struct PendingEvent {
     pub bytes: Vec<u8>,
     /// How often it was told to come back; sets the wait.
     pub attempts: u32,
-    /// How often it was sent with these bytes.
+    /// How often it was sent with these bytes, and may have been admitted.
     pub copies: u32,
+    /// It had other bytes before, of which a copy may still be refused.
+    pub renewed: bool,
     /// What was known when it was first sent.
     pub first_sent: FirstSent,
     /// Earlier events of its request that are not decided and after which it must come.

@@ -66,7 +66,11 @@ fn load(command: &LoadCommand) -> Result<ExitCode, Failed> {
     plan.stop = Some(ends_by_ctrl_c().map_err(Failed::internal)?);
     let report = below_the_live_line(|live| run(&plan, live)).map_err(Failed::internal)?;
     print_and_write(&command.output, &report, &report.run, || print_report(&report))?;
-    Ok(if report.books.ok { ExitCode::SUCCESS } else { ExitCode::from(5) })
+    match (report.books.ok, report.failure()) {
+        (false, _) => Ok(ExitCode::from(5)),
+        (true, Some(failure)) => Err(Failed(failure, 11)),
+        (true, None) => Ok(ExitCode::SUCCESS),
+    }
 }
 
 /// What the first Ctrl-C sets: the load ends, its books are closed and its report is written. The second one ends the
@@ -96,6 +100,9 @@ fn replay(command: &ReplayCommand) -> Result<ExitCode, Failed> {
     let report = below_the_live_line(|live| replay::replay(script, &plan, &domains, live));
     let report = report.map_err(Failed::internal)?;
     print_and_write(&command.output, &report, &report.run, || print_replay(&report))?;
+    if let Some(lack) = report.run.lack_of_keys() {
+        return Err(Failed(lack, 11));
+    }
     Ok(if report.unexpected == 0 { ExitCode::SUCCESS } else { ExitCode::from(11) })
 }
 

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use assize_wire::outcome::Status;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
@@ -64,7 +65,7 @@ pub struct RunReport {
     pub counts: Counts,
     /// How long was measured.
     pub seconds: f64,
-    /// Events answered a second while measuring.
+    /// Events answered a second while measuring, but for `full` and `expired`: those were not evaluated.
     pub rate_per_s: f64,
     /// Percentiles over the measured requests.
     pub latency_us: LatencyUs,
@@ -119,6 +120,35 @@ pub struct RunReport {
     /// libraries in other languages read.
     #[serde(rename = "latency_histogram", serialize_with = "histogram_in_base64")]
     pub measured: Measured,
+}
+
+impl RunReport {
+    /// That events were refused for want of room for their keys, in words, if any were.
+    #[must_use]
+    pub fn lack_of_keys(&self) -> Option<String> {
+        let full: u64 =
+            self.measured.intervals.iter().filter_map(|second| second.errors_by.get(&Status::Full)).sum();
+        (full > 0).then(|| {
+            format!(
+                "{full} events were refused as `full`, and no rate counts them: the table of keys has no room. Load a cluster \
+                 that was formatted with a larger --warden-capacity or a shorter --warden-ttl"
+            )
+        })
+    }
+}
+
+impl LoadReport {
+    /// That not all events were served, in words, if it is so.
+    #[must_use]
+    pub fn failure(&self) -> Option<String> {
+        let errors = self.run.counts.errors;
+        let others = || {
+            format!(
+                "{errors} events ended as expired, invalid or fault, or otherwise than their first submission"
+            )
+        };
+        self.run.lack_of_keys().or_else(|| (errors > 0).then(others))
+    }
 }
 
 /// What kind of run a report is of.

@@ -15,7 +15,7 @@ pub struct Interval {
     pub start: Duration,
     /// How long it was.
     pub length: Duration,
-    /// Events answered in it.
+    /// Events answered in it, but for `full` and `expired`.
     pub answered: u64,
     /// Times that an event was told to come back in it.
     pub busy: u64,
@@ -41,7 +41,9 @@ pub struct Measured {
 /// A thread's running numbers.
 pub(super) struct Stats {
     pub counts: Counts,
-    /// Events answered between the end of the warm-up and the end of the load.
+    /// Events that were answered `full` or `expired`. No rate counts them.
+    pub unevaluated: u64,
+    /// The others, between the end of the warm-up and the end of the load.
     pub answered_measured: u64,
     /// Answers that contradict an earlier one.
     pub contradictions: u64,
@@ -66,6 +68,7 @@ impl Stats {
     pub(super) fn new(begin: u64) -> Stats {
         Stats {
             counts: Counts::default(),
+            unevaluated: 0,
             answered_measured: 0,
             contradictions: 0,
             reconnects: 0,
@@ -107,13 +110,13 @@ impl Stats {
         let interval = Interval {
             start: Duration::from_nanos(self.index * INTERVAL_NS),
             length: Duration::from_nanos(now.saturating_sub(self.interval_start).clamp(1, INTERVAL_NS)),
-            answered: self.counts.events_answered - self.answered_before,
+            answered: self.counts.events_answered - self.unevaluated - self.answered_before,
             busy: self.counts.busy - self.busy_before,
             errors: self.counts.errors - self.errors_before,
             errors_by: std::mem::take(&mut self.errors_by),
             latency_ns,
         };
-        self.answered_before = self.counts.events_answered;
+        self.answered_before = self.counts.events_answered - self.unevaluated;
         self.busy_before = self.counts.busy;
         self.errors_before = self.counts.errors;
         self.interval_start += INTERVAL_NS;

@@ -170,7 +170,9 @@ impl Context<'_> {
         if let Some(answered) = &self.plan.answered {
             answered.fetch_add(1, Ordering::Relaxed);
         }
-        if now >= self.measure_from && now < self.measure_to {
+        if matches!(answer.status, Status::Full | Status::Expired) {
+            self.stats.unevaluated += 1;
+        } else if now >= self.measure_from && now < self.measure_to {
             self.stats.answered_measured += 1;
         }
         let generator = match &mut self.source {

@@ -195,6 +195,14 @@ impl Core {
             Some(InFlight::Read(number)) => vec![Job::Read(number)],
             None => Vec::new(),
         };
+        for job in &jobs {
+            // This copy took no effect, so a duplicate is no proof that the event's own did.
+            if let Job::Event(ticket) = job
+                && let Some(event) = self.pending.events.get_mut(*ticket).filter(|event| !event.renewed)
+            {
+                event.copies -= 1;
+            }
+        }
         if self.lanes[lane].part != Part::Current {
             return;
         }
