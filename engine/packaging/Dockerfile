@@ -5,7 +5,9 @@
 # What io_uring and locked memory need of whoever runs it: engine/packaging/README.md.
 FROM rust:1.95-trixie AS build
 WORKDIR /assize
+# With .git the programs know their commit. Without it, give --build-arg ASSIZE_COMMIT.
 COPY . .
+ARG ASSIZE_COMMIT
 RUN cargo build --profile dist --locked --bins --features kafka
 
 FROM debian:trixie-slim

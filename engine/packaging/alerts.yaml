@@ -12,6 +12,9 @@ groups:
       - alert: ReplicaNotReady
         expr: assize_ready == 0
         for: 5m
+      - alert: ReplicaStandsStill
+        expr: changes(assize_slot{mark="published"}[30s]) == 0 and on (job) max by (job) (changes(assize_slot{mark="published"}[30s])) > 0
+        for: 30s
       - alert: NobodyLeads
         expr: sum by (job) (assize_leads) == 0
         for: 30s
@@ -44,7 +47,7 @@ groups:
       - alert: KafkaBadRecords
         expr: rate(assize_kafka_bad_total[5m]) > 0
       - alert: CertificateExpires
-        expr: assize_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        expr: assize_certificate_alarm_timestamp_seconds < time()
       - alert: AccessFilesWrong
         expr: count by (job) (count by (job, hash) (assize_access_list)) > 1 or assize_access_files_unusable > 0
         for: 1m

@@ -66,7 +66,7 @@ pub(crate) fn complain(error: &dyn Display, exit: Exit) -> Exit {
 }
 
 /// The codes as `assize --help` lists them.
-pub(crate) const TABLE: &str = "\
+pub const TABLE: &str = "\
 Exit codes:
   0  done; serve: stopped by a signal with everything under way finished
   1  something else failed; the message says what

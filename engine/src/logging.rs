@@ -15,11 +15,11 @@ use tracing_subscriber::filter::ParseError;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 
 /// Overrides the configured level; may name modules: `info,assize::reactor=debug`.
-pub(crate) const LEVEL_VARIABLE: &str = "ASSIZE_LOG";
+pub const LEVEL_VARIABLE: &str = "ASSIZE_LOG";
 
 /// Messages cannot be set up.
 #[derive(Debug)]
-pub(crate) enum LoggingError {
+pub enum LoggingError {
     /// The environment variable does not hold directives.
     Variable {
         /// What it holds.
@@ -50,7 +50,7 @@ impl std::error::Error for LoggingError {}
 ///
 /// # Errors
 /// `ASSIZE_LOG` holds no directives, or this was called before.
-pub(crate) fn start(logging: &Logging) -> Result<(), LoggingError> {
+pub fn start(logging: &Logging) -> Result<(), LoggingError> {
     let filter = filter(logging.level, std::env::var(LEVEL_VARIABLE).ok())?;
     // Files and journals are searched, and an escape sequence is in the way of every pattern.
     let unwanted = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
@@ -84,7 +84,7 @@ fn filter(level: Level, variable: Option<String>) -> Result<EnvFilter, LoggingEr
 
 /// Lets at most so many messages of one call site through in a second, and counts the others. Pure.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct RateLimited {
+pub struct RateLimited {
     per_second: u32,
     /// Start of the current second; `None` before the first message.
     since_ns: Option<u64>,
@@ -99,14 +99,14 @@ impl RateLimited {
 
     /// At most `per_second` messages a second.
     #[must_use]
-    pub(crate) const fn per_second(per_second: u32) -> RateLimited {
+    pub const fn per_second(per_second: u32) -> RateLimited {
         RateLimited { per_second, since_ns: None, admitted: 0, suppressed: 0 }
     }
 
     /// Whether a message at `now_ns` (of any clock that does not move back) may be written: if so, how many were
     /// held back since the last.
     #[must_use]
-    pub(crate) fn admit(&mut self, now_ns: u64) -> Option<u64> {
+    pub fn admit(&mut self, now_ns: u64) -> Option<u64> {
         if self.second_over(now_ns) {
             self.since_ns = Some(now_ns);
             self.admitted = 0;
@@ -118,6 +118,12 @@ impl RateLimited {
             self.suppressed += 1;
             None
         }
+    }
+
+    /// For a timer: how many messages a burst that is over held back. It says so once.
+    #[must_use]
+    pub fn summary(&mut self, now_ns: u64) -> Option<u64> {
+        (self.suppressed > 0 && self.second_over(now_ns)).then(|| std::mem::take(&mut self.suppressed))
     }
 
     fn second_over(&self, now_ns: u64) -> bool {
@@ -136,21 +142,21 @@ thread_local! {
 /// The pure crates cannot see this type; the shell wraps their evaluation in one, together with `catch_unwind`.
 #[must_use = "it guards as long as it lives"]
 #[derive(Debug)]
-pub(crate) struct DomainGuard {
+pub struct DomainGuard {
     /// Counted on one thread, so it must die there.
     not_send: PhantomData<*const ()>,
 }
 
 impl DomainGuard {
     /// From now on, panics on this thread are the domain's.
-    pub(crate) fn enter() -> DomainGuard {
+    pub fn enter() -> DomainGuard {
         IN_DOMAIN.with(|depth| depth.set(depth.get() + 1));
         DomainGuard { not_send: PhantomData }
     }
 
     /// Whether one lives on this thread. False while the thread ends.
     #[must_use]
-    pub(crate) fn entered() -> bool {
+    pub fn entered() -> bool {
         IN_DOMAIN.try_with(|depth| depth.get() > 0).unwrap_or(false)
     }
 }
@@ -166,7 +172,7 @@ impl Drop for DomainGuard {
 /// which is always asked, that is how a lower crate says that it evaluates a domain.
 ///
 /// Nothing is flushed or finished: what is not durable was not promised to anyone.
-pub(crate) fn abort_on_panic(caught: fn() -> bool) {
+pub fn abort_on_panic(caught: fn() -> bool) {
     std::panic::set_hook(Box::new(move |panic| {
         if DomainGuard::entered() || caught() {
             return;

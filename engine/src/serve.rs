@@ -18,11 +18,11 @@ use crate::addresses;
 use crate::boot::{self, BootError, Replica};
 use crate::cli::ServeCommand;
 use crate::config::{Agreed, ConfigFile};
-use crate::entity_alarm::EntityAlarm;
 use crate::exit::{Exit, complain};
 use crate::faces;
-use crate::gate_watch::{self, GateWatch};
+use crate::gate_watch;
 use crate::logging;
+use crate::lookout::Lookout;
 use crate::peer_log::PeerLog;
 use crate::reactor::{Failure, Notice, StageHistograms};
 
@@ -82,24 +82,15 @@ fn run(
     if let Err(error) = crate::sweeper::start(&file.config, &replica) {
         return complain(&format!("starting a thread: {error}"), Exit::Host);
     }
-    let (mut entities, seconds) = (EntityAlarm::default(), tick(std::time::Duration::from_secs(1)));
+    let (mut lookout, seconds) =
+        (Lookout::new(&file.config, &replica), tick(std::time::Duration::from_secs(1)));
     let (mut end, mut serving, mut halted) = (Exit::Success, 0, 0);
     let mut stages = StageHistograms::default();
     let mut digests = Vec::new();
-    let (mut peers, mut gate) = (PeerLog::new(&replica.agreed), GateWatch::default());
-    let post = |notice: &Notice| {
-        faces::post(&bulletin, notice);
-        gate_watch::post(&replica.gate, notice);
-    };
+    let mut peers = PeerLog::new(&replica.agreed);
     while halted < replica.mailboxes.len() {
         select! {
-            recv(seconds) -> _ => {
-                gate.look(&replica.gate, &bulletin);
-                entities.look(&replica.board, &bulletin);
-                if let Some(kafka) = bulletin.read().kafka {
-                    replica.release_outcomes(assize_wire::StreamTime(kafka.written_ns));
-                }
-            }
+            recv(seconds) -> _ => lookout.look(&replica, &bulletin),
             recv(requests) -> request => match request {
                 Ok(Request::Measure) => replica.measure(),
                 Ok(Request::Stop(signal)) => {
@@ -108,7 +99,7 @@ fn run(
                 }
                 Err(_) => return complain(&"the signal thread has ended without a word", Exit::Internal),
             },
-            recv(replica.notices) -> notice => match notice.inspect(post) {
+            recv(replica.notices) -> notice => match notice.inspect(|notice| post(notice, &replica, &bulletin, &mut lookout)) {
                 Ok(Notice::Serving(_)) => {
                     serving += 1;
                     if serving == replica.mailboxes.len() {
@@ -126,7 +117,7 @@ fn run(
                 }
                 Ok(Notice::Peer(notice)) => peers.log(&notice),
                 Ok(Notice::Told(notice)) => crate::reactor::notices::log(&notice),
-                Ok(Notice::Denied(_) | Notice::PeerTls(_)) => {}
+                Ok(Notice::Denied(_) | Notice::PeerTls(_) | Notice::DialFailed(_)) => {}
                 Ok(Notice::ClockContradicted(contradicted)) => log_clock(contradicted),
                 Ok(Notice::Quarantined(quarantine)) => log_quarantine(&quarantine),
                 Ok(Notice::Switch(ask, end)) => faces::switched(asked.as_ref(), ask, &end),
@@ -151,6 +142,13 @@ fn run(
     tell_digest(&digests);
     tracing::info!("stopped: what was answered is durable");
     command.stages.as_ref().map_or(end, |path| write_stages(path, &stages, end))
+}
+
+/// Gives what a core told to all who keep track of such things.
+fn post(notice: &Notice, replica: &Replica, bulletin: &assize_http::Bulletin, lookout: &mut Lookout) {
+    faces::post(bulletin, notice);
+    gate_watch::post(&replica.gate, notice);
+    lookout.lanes.take(notice, bulletin);
 }
 
 fn log_recovered(file: &ConfigFile, replica: &Replica) {
@@ -280,6 +278,7 @@ fn start_again(why: StartAgain) -> Exit {
 fn fail(core: u16, failure: &Failure) -> Exit {
     let exit = match failure {
         Failure::Read(ReadError::NoPart { .. } | ReadError::Restore { .. }) => Exit::DataDirectory,
+        Failure::Log(failure) if failure.error.lacks_thread() => Exit::Host,
         Failure::Log(_) | Failure::Read(_) | Failure::OutcomesFull { .. } => Exit::Device,
         Failure::Diverged { .. } => Exit::DataDirectory,
         Failure::Io(_) => Exit::Host,

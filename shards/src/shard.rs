@@ -87,6 +87,12 @@ pub struct ShardConfig {
 }
 
 impl ShardConfig {
+    /// Bytes of all entities' records at the capacity, where the largest state of any domain has so many.
+    #[must_use]
+    pub fn record_bytes(&self, state_bytes_max: usize) -> u64 {
+        u64::from(self.entity_capacity) * crate::registrar::record_bytes(state_bytes_max) as u64
+    }
+
     /// Bytes of each table that a shard allocates as a whole when it is built, however little is in it.
     #[must_use]
     pub fn table_bytes(&self) -> [usize; 3] {
@@ -409,6 +415,18 @@ impl Shard {
             self.entity_capacity = capacity;
             self.room.fill(self.entities_executed < capacity);
         }
+    }
+
+    /// Stands after a later slot, as if those between had been empty. Only a checkpoint may follow.
+    ///
+    /// # Panics
+    /// When slots are under way, or the distance is no whole number of windows: room is kept by slot (D5).
+    pub fn skip_to(&mut self, slot: Slot) {
+        assert!(
+            self.slots.is_empty() && (slot.0 - self.executed.0).is_multiple_of(WINDOW_SLOTS_MAX),
+            "skipping to {slot}"
+        );
+        (self.executed, self.last_turn) = (slot, slot);
     }
 
     /// Live keys and entities at which it stops taking new ones.

@@ -227,7 +227,16 @@ def closed(test, cluster):
         if test.screens:
             page.save(test.screens / f"sign-in-{'right' if text == token else 'wrong'}.png")
     page.complaints.clear()
+    page.until("document.getElementById('sign-out').checkVisibility()", "it names the identity")
+    assert page.evaluate("document.getElementById('identity').textContent") != ""
     test.check("signed-in")
+    page.evaluate("document.querySelector('footer a').click()")
+    page.until("document.body?.innerText.includes('assize_ready 1')", "a link carries the token")
+    page.open(cluster.http(0).replace("http:", "https:"))
+    page.until("document.getElementById('sign-out').checkVisibility()", "it is still signed in")
+    page.evaluate("document.getElementById('sign-out').click()")
+    page.until("document.activeElement?.id === 'token'", "it asks for a token again")
+    page.complaints.clear()
     test.step("a closed cluster asks for a token")
 
 

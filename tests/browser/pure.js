@@ -110,6 +110,9 @@
   const { banners, summary } = notices;
   const titles = (cluster, lost, leaderless_ms = 0) => banners(cluster, lost, leaderless_ms).map(({ title }) => title);
   equal("nothing to tell", [titles(good, null), summary(good, null).text], [[], "All 3 in order"]);
+  const ringing = (...alarms) => cluster(good.replicas[0], of(1, { ...following(1, 0, 0), alarms }), good.replicas[2]);
+  const expiry = ringing({ text: "a certificate expires", standing: true }, { text: "it is over", ended_at_ms: 1 });
+  equal("an alarm that stands is on top", [titles(expiry, null), summary(expiry, null).text], [["1 alarm"], "1 alarm"]);
   equal("a quarantine stays told when it is not heard", titles(wrong, null), ["Replica 2 is quarantined"]);
   equal("why, is told", banners(wrong, null, 0)[0].texts[0].startsWith("Slot 7 differs."), true);
   equal("it is the summary, too", summary(wrong, null), { tone: "grave", text: "Quarantined: replica 2" });

@@ -151,7 +151,7 @@ fn run(
                 Notice::Replayed(slot) => replica.handle_replayed(slot),
                 Notice::Checkpoint(end) => drop(end.result.expect("a checkpoint is taken")),
                 Notice::Told(notice) => assert_eq!(notice.code_and_level().1, assize_node::Level::Info, "{notice}"),
-                Notice::Peer(_) | Notice::PeerTls(_) | Notice::Denied(_)
+                Notice::Peer(_) | Notice::PeerTls(_) | Notice::DialFailed(_) | Notice::Denied(_)
                                 | Notice::ClockContradicted(_)
                 | Notice::Quarantined(_)
                 | Notice::StartAgain(_)

@@ -26,6 +26,7 @@ mod answers;
 mod bad_input;
 mod bad_manners;
 mod bounded;
+mod capacity;
 mod checkpoints;
 mod cluster;
 mod crash;

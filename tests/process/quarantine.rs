@@ -103,6 +103,9 @@ fn c5_a_follower_that_computes_wrongly_is_named_and_quarantined_and_the_others_g
     let refused = ctl(&["backup", "take", take[0], "--data", take[1]], 4);
     assert!(text(&refused).contains("take the backup of another one"), "{}", text(&refused));
     wrong.stop();
+    // Nothing is submitted any more, and no checkpoint was ever due: it asks for one.
+    assert!(cluster.sites[WRONG].run("rebuild", &[]).status.success());
+    engines.push(cluster.sites[WRONG].start());
     engines.into_iter().for_each(Engine::kill);
 }
 

@@ -1,5 +1,6 @@
 //! The Rust items that `engine/STABLE.md` offers are still what each release had.
 
+mod first_release;
 mod surface;
 
 use std::collections::BTreeSet;

@@ -118,6 +118,7 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
         domains,
         guard: Arc::new(Guard),
         federation: FederationConfig::alone(id, Arc::clone(&layout), CLUSTER),
+        patience_ns: ElectionTimes::DEFAULT.patience_ns(),
         keys_together: assize_node::KEYS_TOGETHER,
         quarantine: None,
         rehearsal: None,

@@ -34,7 +34,7 @@ let lost = null;
 let chronicle = [];
 
 function take({ document: cluster, refused, problem }) {
-  showLogin(refused);
+  showLogin(refused, !problem);
   if (refused) return;
   const now_ms = Date.now();
   if (cluster) {

@@ -6,6 +6,9 @@ import { isQuarantined, leaderOf, majority, stateOf } from "./states.js";
 /** From this share on a table that only time or a checkpoint empties is told of. */
 const FULL = 0.9;
 
+/** So many alarms stand at the top. */
+const ALARMS_SHOWN = 5;
+
 /** For how long nobody may lead before a banner says so: an election takes a moment. */
 const LEADERLESS_MS = 2000;
 
@@ -27,7 +30,30 @@ export function banners(cluster, lost, leaderless_ms) {
     if (divergences > 0 && !quarantined) all.push(divergenceBanner(replica));
   }
   if (!lost && leaderless_ms >= LEADERLESS_MS) all.push(leaderBanner(cluster));
+  const standing = lost ? [] : standingAlarms(cluster);
+  if (standing.length > 0) all.push(alarmBanner(standing));
   return all;
+}
+
+/**
+ * The alarms that will say when they are over and have not: { replica, text }. Those about a replica that is
+ * unreachable repeat what the page shows anyway.
+ */
+function standingAlarms(cluster) {
+  const isDown = (other) => cluster.replicas.some((replica) => replica.replica === other && !replica.reached);
+  const repeats = ({ text }) => isDown(Number(/^replica (\d+) is not connected/.exec(text)?.[1]));
+  return cluster.replicas
+    .filter((replica) => replica.reached)
+    .flatMap(({ replica, status }) => (status?.alarms ?? []).map((alarm) => ({ replica, ...alarm })))
+    .filter((alarm) => alarm.standing && !repeats(alarm));
+}
+
+const alarmCount = (alarms) => (alarms.length === 1 ? "1 alarm" : `${alarms.length} alarms`);
+
+function alarmBanner(alarms) {
+  const texts = alarms.slice(0, ALARMS_SHOWN).map(({ replica, text }) => `Replica ${replica}: ${text}.`);
+  if (alarms.length > ALARMS_SHOWN) texts.push("The others are below, under “What happened”.");
+  return { tone: "bad", title: alarmCount(alarms), texts, commands: [], links: [] };
 }
 
 function lostBanner(cluster, { since_ms, problem }) {
@@ -128,6 +154,8 @@ export function summary(cluster, lost) {
   const unknown = replicas.filter((replica) => stateOf(replica) === "unknown").map((replica) => replica.replica);
   if (unknown.length > 0) return { tone: "busy", text: `Not heard: ${names(unknown)}` };
   const late = replicas.filter((replica) => !["leading", "following"].includes(stateOf(replica)));
+  const standing = standingAlarms(cluster);
+  if (standing.length > 0) return { tone: "bad", text: alarmCount(standing) };
   if (late.length > 0) return { tone: "busy", text: `Catching up: ${names(late.map((replica) => replica.replica))}` };
   const full = fullest(cluster);
   if (full) return { tone: "busy", text: full };

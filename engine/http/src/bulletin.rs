@@ -1,16 +1,17 @@
 //! What there is to say of a replica that is no number: where the others are, and what went wrong. The replica's main
 //! thread writes it as cores tell; the threads of this crate read it. No core ever waits for it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use assize_metrics::{Readings, State};
 use assize_wire::peer::PeerPorts;
 use serde::Serialize;
 
-use crate::KafkaNews;
+use crate::{KafkaNews, Problem};
 
 /// The news of one replica.
 #[derive(Debug)]
@@ -23,6 +24,10 @@ pub struct News {
     pub places: Vec<Place>,
     /// Why this replica is quarantined, if it is.
     pub quarantine: Option<String>,
+    /// Why it is not ready though it was, in words (R6).
+    pub not_ready: Option<String>,
+    /// Replicas to which a connection has been missing for a while.
+    pub unreached: BTreeSet<u8>,
     /// What an operator was told last, the newest last: at most [`ALARMS_MAX`].
     pub alarms: VecDeque<Alarm>,
     /// What `assize-kafka` has reported, if the replica has `[kafka]`.
@@ -48,6 +53,9 @@ pub struct Alarm {
     /// When it ended, in milliseconds since the Unix epoch, if it did and anybody can tell.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ended_at_ms: Option<u64>,
+    /// It holds now, and will say when it is over.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub standing: bool,
     /// What it is about, if that may end.
     #[serde(skip)]
     pub about: Option<Passing>,
@@ -68,6 +76,14 @@ pub enum Passing {
     SetBack(u8),
     /// A table of entities fills up.
     Entities,
+    /// A table of keys fills up.
+    Keys,
+    /// This replica cannot serve.
+    NotReady,
+    /// A core's thread hangs.
+    Stuck,
+    /// A connection to this peer is missing.
+    Unreached(u8),
     /// No checkpoint becomes active.
     Checkpoint,
     /// A certificate, the access list or the audit log: the number of the alarm.
@@ -105,9 +121,30 @@ impl Bulletin {
     pub fn alarm(&self, text: String, about: Option<Passing>) {
         let mut news = self.news();
         // These are told again with other figures.
-        let replaces = matches!(about, Some(Passing::ClocksApart | Passing::StreamTime | Passing::Entities));
+        let replaces = matches!(
+            about,
+            Some(
+                Passing::ClocksApart
+                    | Passing::StreamTime
+                    | Passing::Entities
+                    | Passing::Keys
+                    | Passing::NotReady
+                    | Passing::Unreached(_)
+            )
+        );
+        match about {
+            Some(Passing::NotReady) => news.not_ready = Some(text.clone()),
+            Some(Passing::Unreached(peer)) => drop(news.unreached.insert(peer)),
+            _ => {}
+        }
         news.alarms.retain(|alarm| alarm.text != text && !(replaces && alarm.about == about));
-        news.alarms.push_back(Alarm { at_ms: now_ms(), text, ended_at_ms: None, about });
+        news.alarms.push_back(Alarm {
+            at_ms: now_ms(),
+            text,
+            ended_at_ms: None,
+            standing: about.is_some(),
+            about,
+        });
         if news.alarms.len() > ALARMS_MAX {
             news.alarms.pop_front();
         }
@@ -115,8 +152,14 @@ impl Bulletin {
 
     /// This is over: what was told of it stays, with its end.
     pub fn over(&self, about: Passing) {
-        for alarm in self.news().alarms.iter_mut().filter(|alarm| alarm.about == Some(about)) {
-            alarm.ended_at_ms = alarm.ended_at_ms.or(Some(now_ms()));
+        let mut news = self.news();
+        match about {
+            Passing::NotReady => news.not_ready = None,
+            Passing::Unreached(peer) => drop(news.unreached.remove(&peer)),
+            _ => {}
+        }
+        for alarm in news.alarms.iter_mut().filter(|alarm| alarm.about == Some(about)) {
+            (alarm.ended_at_ms, alarm.standing) = (alarm.ended_at_ms.or(Some(now_ms())), false);
         }
     }
 
@@ -129,6 +172,24 @@ impl Bulletin {
     /// What is kept is whole whatever thread ended in between.
     pub(crate) fn news(&self) -> MutexGuard<'_, News> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl News {
+    /// Why the replica is not ready, in words, if it is not.
+    #[must_use]
+    pub fn why_not_ready(&self, readings: &Readings) -> Option<String> {
+        Some(match (readings.state(), readings.stuck_core, &self.not_ready) {
+            _ if readings.is_ready() => return None,
+            (State::Quarantined, ..) => Problem::not_ready(true).detail,
+            (State::Stopping, ..) => "this replica is stopping; ask another one".to_owned(),
+            (_, Some(core), _) => format!(
+                "this replica is not ready: the thread of core {core} hangs. Check the device of `data_directory` (dmesg, \
+                 iostat), and whether the thread gets CPU time"
+            ),
+            (.., Some(why)) => why.clone(),
+            _ => Problem::not_ready(false).detail,
+        })
     }
 }
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use assize_gate::Gate;
+use assize_node::access::Caller;
 use axum::Json;
-use axum::extract::State;
 use http_body_util::{BodyExt, Empty, Limited};
 use hyper::body::Bytes;
 use hyper::client::conn::http1;
@@ -19,6 +19,8 @@ use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use crate::guard::Acting;
+use crate::status::withhold;
 use crate::{Faces, Status};
 
 /// All replicas, as one of them sees them.
@@ -68,7 +70,7 @@ struct LastSeen {
     status: Option<(Instant, Value)>,
 }
 
-pub(crate) async fn cluster(State(faces): State<Faces>) -> Json<ClusterStatus> {
+pub(crate) async fn cluster(Acting(faces, caller): Acting) -> Json<ClusterStatus> {
     let own = faces.about.replica;
     let mut seen = faces.neighbours.0.lock().await;
     if seen.asked_at.is_none_or(|asked| asked.elapsed() >= ASKED_EVERY) {
@@ -77,7 +79,7 @@ pub(crate) async fn cluster(State(faces): State<Faces>) -> Json<ClusterStatus> {
     let replicas = seen.last.iter().enumerate().map(|(replica, last)| {
         let replica = replica as u8;
         if replica == own {
-            let status = serde_json::to_value(Status::of(&faces));
+            let status = serde_json::to_value(Status::of(&faces).shown_to(&caller));
             let status = status.unwrap_or_else(|error| panic!("a status is no JSON: {error}"));
             return ReplicaSeen {
                 replica,
@@ -96,10 +98,19 @@ pub(crate) async fn cluster(State(faces): State<Faces>) -> Json<ClusterStatus> {
             reached: last.problem.is_none(),
             age_ms: last.status.as_ref().map(|(at, _)| at.elapsed().as_millis() as u64),
             problem: last.problem.clone(),
-            status: last.status.as_ref().map(|(_, status)| status.clone()),
+            status: last.status.as_ref().map(|(_, status)| shown_to(&caller, status.clone())),
         }
     });
     Json(ClusterStatus { seen_by: own, replicas: replicas.collect() })
+}
+
+fn shown_to(caller: &Caller, mut status: Value) -> Value {
+    for alarm in status.get_mut("alarms").and_then(Value::as_array_mut).into_iter().flatten() {
+        if let Some(Value::String(text)) = alarm.get_mut("text") {
+            withhold(text, caller);
+        }
+    }
+    status
 }
 
 impl Seen {

@@ -112,15 +112,16 @@ async fn answer(
     let read = match consistency {
         ReadConsistency::Linearizable => {
             let read = timeout(within, faces.gateway.read(domain, entity)).await;
-            read.map_err(|_| Problem::unanswered(within))?.map_err(Problem::of_gateway)?
+            read.map_err(|_| Problem::unanswered(within).with_cause(faces))?.map_err(Problem::of_gateway)?
         }
         ReadConsistency::Local => {
             let readings = faces.board.read();
-            if !readings.is_ready() {
-                return Err(Problem::not_ready(readings.cores.iter().any(|core| core.quarantined == 1)));
+            if !readings.is_readable() {
+                return Err(Problem::not_ready_at(faces, &readings));
             }
             let read = timeout(within, faces.local.read(domain, entity)).await;
-            read.map_err(|_| Problem::unanswered(within))?.map_err(|error| Problem::no_local_read(&error))?
+            read.map_err(|_| Problem::unanswered(within).with_cause(faces))?
+                .map_err(|error| Problem::no_local_read(&error))?
         }
         ReadConsistency::Verified => verified(faces, domain, entity).await?,
     };
@@ -141,7 +142,8 @@ async fn verified(faces: &Faces, domain: DomainId, entity: EntityId) -> Result<E
     let submitted =
         timeout(within, faces.gateway.submit(Vec::from([NewEvent::new(domain, version, bytes)]), Order::Any))
             .await;
-    let submitted = submitted.map_err(|_| Problem::undecided(within))?.map_err(Problem::of_gateway)?;
+    let submitted =
+        submitted.map_err(|_| Problem::undecided(within).with_cause(faces))?.map_err(Problem::of_gateway)?;
     let [one] = &submitted[..] else { panic!("{} outcomes of one event", submitted.len()) };
     let reason = one.answer.as_ref().and_then(|answer| faces.domains.reason(domain, answer.reason));
     if let Some(problem) = Problem::of(one, reason) {

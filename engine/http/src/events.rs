@@ -6,7 +6,7 @@
 //! takes effect once.
 
 use assize_domain::notation::moment;
-use assize_node::access::{Caller, Right};
+use assize_node::access::{Caller, Right, is_inspection};
 use std::fmt;
 
 use assize_client::NewEvent;
@@ -141,7 +141,14 @@ pub(crate) fn allowed(
     body: &Bytes,
 ) -> Result<Taken, Problem> {
     let taken = taken(faces, headers, body)?;
-    taken.events.iter().try_for_each(|event| require(&faces.gate, caller, Right::Submit(event.domain)))?;
+    for event in &taken.events {
+        let only_reads = || is_inspection(&faces.domains, event.domain, event.version, &event.payload);
+        if caller.check(Right::Submit(event.domain)).is_err()
+            && !(caller.check(Right::Read).is_ok() && only_reads())
+        {
+            require(&faces.gate, caller, Right::Submit(event.domain))?;
+        }
+    }
     Ok(taken)
 }
 
@@ -166,13 +173,13 @@ pub(crate) async fn submit(
         return match timeout(within, faces.gateway.accept(events, order)).await {
             Ok(Ok(accepted)) => accepted_as(&accepted, alone),
             Ok(Err(error)) => Problem::of_gateway(error).into_response(),
-            Err(_) => Problem::undecided(within).into_response(),
+            Err(_) => Problem::undecided(within).with_cause(&faces).into_response(),
         };
     }
     let submitted = match timeout(within, faces.gateway.submit(events.clone(), order)).await {
         Ok(Ok(submitted)) => submitted,
         Ok(Err(error)) => return Problem::of_gateway(error).into_response(),
-        Err(_) => return Problem::undecided(within).into_response(),
+        Err(_) => return Problem::undecided(within).with_cause(&faces).into_response(),
     };
     if let (true, [one], [event]) = (alone, &submitted[..], &events[..]) {
         let reason = one.answer.as_ref().and_then(|answer| faces.domains.reason(event.domain, answer.reason));

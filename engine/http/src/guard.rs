@@ -44,11 +44,28 @@ pub(crate) struct Visit {
     place: OnceLock<OwnedSemaphorePermit>,
     /// Who made the last request.
     last: Mutex<Option<(Proof, Caller)>>,
+    /// Makes it count among the connections without a proof.
+    anonymous: OnceLock<Arc<()>>,
 }
 
 impl Visit {
     pub(crate) fn new(from: IpAddr, proof: Proof, seat: Arc<Seat>, room: Arc<Semaphore>) -> Visit {
-        Visit { from, proof, seat, room, place: OnceLock::new(), last: Mutex::default() }
+        Visit {
+            from,
+            proof,
+            seat,
+            room,
+            place: OnceLock::new(),
+            last: Mutex::default(),
+            anonymous: OnceLock::new(),
+        }
+    }
+
+    /// A listed certificate ends the bounds on strangers: a pool opens its connections long before it asks.
+    pub(crate) fn welcome(&self, gate: &Gate) {
+        if matches!(self.proof, Proof::Certificate(_)) && gate.identify(&self.proof, self.from).is_ok() {
+            self.take_place();
+        }
     }
 
     /// Moves it from the strangers to the connections that count; false if those are too many.
@@ -91,7 +108,7 @@ impl Visit {
                 return Ok(None);
             }
             Err(why) => {
-                gate.note(Entry::refusal(Port::Http, self.from, &why));
+                gate.refuse(Port::Http, self.from, &why, &proof);
                 return Err(Problem::unidentified(why));
             }
         };
@@ -107,7 +124,8 @@ impl Visit {
             gate.login(Port::Http, &caller, &proof);
         }
         if caller.by.is_nobody() {
-            gate.count_anonymous_request();
+            let counted = gate.count_anonymous_request();
+            self.anonymous.get_or_init(|| counted);
         }
         if let Needs::Right(right) = needs {
             require(gate, &caller, right)?;
@@ -145,9 +163,9 @@ pub(crate) async fn guard(
         Err(problem) => {
             // A connection that is closed with bytes unread takes the answer with it. A stranger's seat bounds this.
             if !head.headers.contains_key(header::EXPECT) {
+                visit.seat.allow(2 * faces.limits.body_bytes_max);
                 let _ =
-                    timeout(Duration::from_secs(1), async { while let Some(Ok(_)) = body.frame().await {} })
-                        .await;
+                    timeout(DRAINED_WITHIN, async { while let Some(Ok(_)) = body.frame().await {} }).await;
             }
             ((problem.status == 401).then_some([(header::WWW_AUTHENTICATE, "Bearer")]), problem)
                 .into_response()
@@ -194,9 +212,13 @@ impl FromRequestParts<Faces> for Acting {
 /// `GET /v1/whoami`: the caller, and the little that every tool must know of the replica.
 pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
     let may: Vec<String> = caller.may.iter().map(|right| right.name(&faces.domains)).collect();
-    let about = &faces.about;
+    let (about, readings) = (&faces.about, faces.board.read());
     Json(json!({
         "identity": caller.by.name(), "may": may, "cluster": about.cluster, "replica": about.replica,
-        "keys_live_ms": about.keys_live.as_millis() as u64,
+        "keys_live_ms": about.keys_live.as_millis() as u64, "ready": readings.is_ready(),
+        "leader": readings.control.leader.checked_sub(1),
     }))
 }
+
+/// Less than a stranger's seat lasts.
+const DRAINED_WITHIN: Duration = Duration::from_secs(4);

@@ -32,7 +32,7 @@ impl Hosts {
     }
 
     /// Whether a request for this host, which came to this address of the machine, is for the replica.
-    fn is_meant(&self, host: &str, reached: IpAddr) -> bool {
+    fn is_meant(&self, host: &str, reached: IpAddr, is_certified: impl Fn(&str) -> bool) -> bool {
         let name = host.rsplit_once(':').filter(|(_, port)| port.bytes().all(|byte| byte.is_ascii_digit()));
         let name = name.map_or(host, |(name, _)| name).trim_end_matches('.').to_lowercase();
         // No page elsewhere has an address for its name, nor a name without a dot, such as `localhost`.
@@ -42,6 +42,7 @@ impl Hosts {
             || name.ends_with(".localhost")
             || self.known.contains(&name)
             || self.named.contains(&name)
+            || is_certified(&name)
             || self.named.is_empty() && !reached.to_canonical().is_loopback()
     }
 }
@@ -56,8 +57,11 @@ pub(crate) async fn meant(State(faces): State<Faces>, request: Request, next: Ne
     let host = request.uri().authority().map(|authority| authority.as_str().to_owned());
     let host = host.or_else(|| named.map(|host| String::from_utf8_lossy(host.as_bytes()).into_owned()));
     let reached = request.extensions().get::<Reached>().map(|Reached(address)| address.ip());
+    let is_certified = |name: &str| faces.gate.is_certified_as(name);
     match (host, reached) {
-        (Some(host), Some(reached)) if !host.is_empty() && !faces.hosts.is_meant(&host, reached) => {
+        (Some(host), Some(reached))
+            if !host.is_empty() && !faces.hosts.is_meant(&host, reached, is_certified) =>
+        {
             Problem::another_host(&host).into_response()
         }
         _ => next.run(request).await,
@@ -86,13 +90,13 @@ mod tests {
             ("localhost.page.example", false),
             ("10.0.0.7.page.example", false),
         ] {
-            assert_eq!(hosts.is_meant(host, here), is, "{host}");
-            assert!(hosts.is_meant(host, elsewhere), "{host}");
+            assert_eq!(hosts.is_meant(host, here, |_| false), is, "{host}");
+            assert!(hosts.is_meant(host, elsewhere, |_| false), "{host}");
         }
         let hosts = Hosts::new(known.into_iter(), Vec::from(["Assize.Example".to_owned()]));
         for address in [here, elsewhere, "::ffff:127.0.0.1".parse().unwrap()] {
-            assert!(hosts.is_meant("assize.example:443", address));
-            assert!(!hosts.is_meant("page.example", address));
+            assert!(hosts.is_meant("assize.example:443", address, |_| false));
+            assert!(!hosts.is_meant("page.example", address, |_| false));
         }
     }
 }

@@ -2,15 +2,16 @@
 
 use std::time::Instant;
 
+use assize_gate::{Entry, Happened, Port};
 use assize_metrics::{Extra, Kind};
 use axum::Json;
-use axum::extract::State;
 use axum::extract::rejection::JsonRejection;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::Problem;
+use crate::guard::Acting;
 use crate::whole::{Named, Whole, read};
-use crate::{Faces, Problem};
 
 /// What a replica knows of Kafka.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,10 +48,13 @@ impl Named for Report {
 }
 
 pub(crate) async fn report(
-    State(faces): State<Faces>,
+    Acting(faces, caller): Acting,
     body: Result<Json<Whole<Report>>, JsonRejection>,
 ) -> Result<Json<Value>, Problem> {
     let Report { tasks, written_ns } = read(body)?;
+    let what =
+        if written_ns.is_some() { "POST /v1/kafka, which releases outcomes" } else { "POST /v1/kafka" };
+    faces.gate.note_now_and_then(Entry::of(Happened::Command, Port::Http, &caller, what.to_owned()));
     let mut news = faces.bulletin.news();
     let news = news.kafka.as_mut().ok_or_else(|| {
         Problem::malformed("this replica was started without [kafka]: restart it".to_owned())

@@ -61,8 +61,8 @@ async fn page(
     (mut shard, mut from): (u16, u32),
 ) -> Result<Value, Problem> {
     let readings = faces.board.read();
-    if !readings.is_ready() {
-        return Err(Problem::not_ready(readings.is_quarantined()));
+    if !readings.is_readable() {
+        return Err(Problem::not_ready_at(faces, &readings));
     }
     if let Some(owner) = owner {
         // A follower that lags would miss what the owner's last events created.

@@ -26,7 +26,7 @@ pub struct Problem {
     pub title: &'static str,
     /// What it is about here, and what to do.
     pub detail: String,
-    /// Of an entity that was read: a published slot at which this holds.
+    /// Of an entity that was read: a published slot at which this holds. Of undone outcomes: the slot of the restore.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub slot: Option<u64>,
     /// Of what only the leader does: who leads, if anybody is known to.
@@ -74,6 +74,20 @@ impl Problem {
             "this replica has not yet executed what the cluster calls chosen; ask another one, or wait"
         };
         Problem::new(503, "Not ready", detail.to_owned())
+    }
+
+    /// The same with the cause, as far as the replica knows it.
+    pub(crate) fn not_ready_at(faces: &crate::Faces, readings: &assize_metrics::Readings) -> Problem {
+        let plain = Problem::not_ready(readings.is_quarantined());
+        Problem { detail: faces.bulletin.read().why_not_ready(readings).unwrap_or(plain.detail), ..plain }
+    }
+
+    /// Adds why the replica is not ready, if it is not: that is most likely why nothing came.
+    pub(crate) fn with_cause(self, faces: &crate::Faces) -> Problem {
+        match faces.bulletin.read().why_not_ready(&faces.board.read()) {
+            Some(why) => Problem { detail: format!("{}; {why}", self.detail), ..self },
+            None => self,
+        }
     }
 
     /// What came is not what is taken.
@@ -197,6 +211,15 @@ impl Problem {
         Problem { oldest: Some(oldest), ..Problem::new(410, "Outcomes gone", detail) }
     }
 
+    /// A reader has outcomes that a restore to this slot has undone.
+    pub(crate) fn outcomes_undone(slot: u64) -> Problem {
+        let detail = format!(
+            "this cluster was restored to slot {slot}, and this position is of the history that was given up: take back \
+             what you made of the outcomes after slot {slot}, then ask from={slot}"
+        );
+        Problem { slot: Some(slot), ..Problem::new(409, "Outcomes undone", detail) }
+    }
+
     /// The stored outcomes cannot be read.
     #[must_use]
     pub(crate) fn outcomes_unreadable(error: &str) -> Problem {
@@ -249,12 +272,13 @@ impl Problem {
             Status::Conflict => (
                 422,
                 "Key in use",
-                "this key is live with another event or for another identity: draw a new one",
+                "this key is live with another event or for another identity. Draw a new one for a new event only: if this is a \
+                 retry under another name, the event has taken effect, and a new key would apply it twice",
             ),
             Status::Full => {
                 let detail = "as many keys are live as may be, each for one TTL after its event (`assizectl agreed` \
                     tells it): try again when some have run out, under the same key";
-                (503, "No room for keys", detail)
+                (503, NO_ROOM_FOR_KEYS, detail)
             }
             Status::Expired => {
                 let detail = "the deadline has passed, or lies further ahead than keys live: the event did not take effect \
@@ -276,10 +300,15 @@ impl Problem {
     }
 }
 
+const NO_ROOM_FOR_KEYS: &str = "No room for keys";
+
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let kind = [(header::CONTENT_TYPE, "application/problem+json")];
-        (status, kind, Json(self)).into_response()
+        // Keys run out by the hour, and all else that is in the way passes in a moment.
+        let after = if self.title == NO_ROOM_FOR_KEYS { "60" } else { "1" };
+        let retry = (status == StatusCode::SERVICE_UNAVAILABLE).then_some([(header::RETRY_AFTER, after)]);
+        (status, kind, retry, Json(self)).into_response()
     }
 }

@@ -12,7 +12,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 
 use crate::bounded::bounded;
-use crate::guard::{Needs, audited, guard, whoami};
+use crate::guard::{Acting, Needs, audited, guard, whoami};
 use crate::hosts::meant;
 use crate::negotiation::prefers;
 use crate::{
@@ -82,12 +82,12 @@ async fn fresh(mut response: Response) -> Response {
     response
 }
 
-/// R2: whether whoever distributes requests may send some here.
+/// R2, R6: whether whoever distributes requests may send some here.
 async fn readyz(State(faces): State<Faces>) -> Response {
     let readings = faces.board.read();
     match readings.is_ready() {
         true => "ready\n".into_response(),
-        false => Problem::not_ready(readings.is_quarantined()).into_response(),
+        false => Problem::not_ready_at(&faces, &readings).into_response(),
     }
 }
 
@@ -107,6 +107,6 @@ async fn metrics(State(faces): State<Faces>, headers: HeaderMap) -> Response {
     }
 }
 
-async fn status(State(faces): State<Faces>) -> Json<Status> {
-    Json(Status::of(&faces))
+async fn status(Acting(faces, caller): Acting) -> Json<Status> {
+    Json(Status::of(&faces).shown_to(&caller))
 }

@@ -42,6 +42,8 @@ impl Bound {
     /// The address cannot be listened on.
     pub fn listen(address: SocketAddr) -> io::Result<Bound> {
         let listener = TcpListener::bind(address)?;
+        // The standard library leaves room for 128, and a proxy opens more at once.
+        rustix::net::listen(&listener, BACKLOG)?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
         Ok(Bound { listener, address })
@@ -77,7 +79,7 @@ async fn accept(listener: TcpListener, faces: Faces) {
     let limits = faces.limits;
     let room = Arc::new(Semaphore::new(limits.connections_max));
     let room_to_tell = Arc::new(Semaphore::new(TOLD_AT_ONCE_MAX));
-    let (gate, mut lobby) = (Arc::clone(&faces.gate), Lobby::new(Port::Http));
+    let (gate, lobby) = (Arc::clone(&faces.gate), Lobby::new(Port::Http));
     gate.leave_pinned_cpus();
     let router = router(faces);
     loop {
@@ -93,12 +95,13 @@ async fn accept(listener: TcpListener, faces: Faces) {
         let (room, gate, router, reached) =
             (Arc::clone(&room), Arc::clone(&gate), router.clone(), tune(&stream, limits));
         if gate.has_tls() {
-            let seat = lobby.enter(&gate, from);
+            let seat = lobby.enter(&gate, from).await;
             tokio::spawn(async move {
                 let seat = seat?;
                 let visited = async {
                     let (proof, stream) = gate.accept_http(stream, from, Arc::clone(&seat)).await?;
                     let visit = Arc::new(Visit::new(from, proof, Arc::clone(&seat), room));
+                    visit.welcome(&gate);
                     select(
                         pin!(serve(stream, router, limits, reached, Arc::clone(&visit))),
                         pin!(visit.cut_off(&gate)),
@@ -179,6 +182,8 @@ async fn turn_away(mut stream: TcpStream, connections_max: usize) -> io::Result<
 }
 
 const ACCEPTED_AGAIN_AFTER: Duration = Duration::from_millis(100);
+
+const BACKLOG: i32 = 4096;
 
 const TOLD_WITHIN: Duration = Duration::from_secs(1);
 

@@ -2,6 +2,8 @@
 
 use assize_domain::notation::moment;
 use assize_metrics::{DomainReadings, LOGS, LogNumbers, Readings, STAGES, ShardNumbers, StageReadings};
+use assize_node::access::{Caller, Right};
+use assize_wire::EngineVersion;
 use serde::Serialize;
 
 use crate::bulletin::{Alarm, News};
@@ -22,12 +24,18 @@ pub struct Status {
     /// In a word: see [`assize_metrics::State`].
     state: &'static str,
     ready: bool,
+    /// Why it is not ready, in words.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    not_ready: Option<String>,
     quarantined: bool,
     leads: bool,
     /// Who leads; none if nobody is heard.
     leader: Option<u64>,
     /// The other replicas that it is connected to, by number.
     connected: Vec<u8>,
+    /// Those to which a connection of some core has been missing for a while.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unreached: Vec<u8>,
     ballot_round: u64,
     slots: Slots,
     /// The highest published one.
@@ -148,10 +156,19 @@ impl Status {
         Status::new(&faces.about, &faces.board.read(), faces.bulletin.read())
     }
 
+    /// Without what this caller may not see.
+    pub(crate) fn shown_to(mut self, caller: &Caller) -> Status {
+        self.alarms.iter_mut().for_each(|alarm| withhold(&mut alarm.text, caller));
+        self
+    }
+
     fn new(about: &About, readings: &Readings, news: News) -> Status {
         let About { cluster, replica, replicas, copies, version, engine, keys_live, began, .. } =
             about.clone();
         let control = &readings.control;
+        // The first slot of a new cluster switches to this version, so nobody can go back any more.
+        let is_new = control.chosen == 0 && control.rejoins == 0;
+        let in_force = if is_new { control.engine.max(EngineVersion::THIS.0.into()) } else { control.engine };
         let [log, outcomes] = ["stripes", "outcomes"].map(place_of);
         let cores = readings.cores.iter().zip(&readings.logs).enumerate();
         let cores = cores.map(|(core, (numbers, logs))| CoreStatus {
@@ -168,11 +185,13 @@ impl Status {
             replicas,
             copies,
             version,
-            engine: EngineStatus { in_force: control.engine, lowest: engine[0], highest: engine[1] },
+            engine: EngineStatus { in_force, lowest: engine[0], highest: engine[1] },
             keys_live_ms: keys_live.as_millis() as u64,
             uptime_s: began.elapsed().as_secs_f64(),
             state: readings.state().name(),
             ready: readings.is_ready(),
+            not_ready: news.why_not_ready(readings),
+            unreached: news.unreached.into_iter().collect(),
             quarantined: readings.is_quarantined(),
             leads: control.leads == 1,
             leader: control.leader.checked_sub(1),
@@ -201,6 +220,15 @@ impl Status {
             domains: readings.domains.iter().map(DomainStatus::new).collect(),
             stages: STAGES.iter().zip(&readings.stages).map(StageStatus::new).collect(),
         }
+    }
+}
+
+/// An alarm about a first difference ends with the event's key and its results, which need the right `follow`. A
+/// replica gets them, and withholds them from its own callers. This goes by the text: a peer's status has no more.
+pub(crate) fn withhold(alarm: &mut String, caller: &Caller) {
+    let may_see = caller.check(Right::Follow).or(caller.check(Right::Replicate)).is_ok();
+    if let Some(at) = alarm.find(": key ").filter(|_| !may_see && alarm.contains(" differs from replica ")) {
+        alarm.replace_range(at.., ". The right `follow` shows the event");
     }
 }
 

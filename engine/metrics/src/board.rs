@@ -1,5 +1,7 @@
 //! Where cores write their numbers and others read them.
 
+use std::time::Instant;
+
 use crate::numbers::{ControlCells, CoreCells, DomainCells, LogCells, ShardCells};
 use crate::stages::StageCells;
 use crate::{ControlNumbers, CoreNumbers, DomainNumbers, LogNumbers, STAGES, ShardNumbers, StageReadings};
@@ -11,6 +13,7 @@ pub const LOGS: [&str; 4] = ["stripes", "outcomes", "parts", "keys"];
 /// the control role.
 #[derive(Debug)]
 pub struct Board {
+    began: Instant,
     control: ControlCells,
     cores: Box<[CoreCells]>,
     /// By core.
@@ -49,6 +52,8 @@ pub struct Readings {
     pub control: ControlNumbers,
     /// By core.
     pub cores: Vec<CoreNumbers>,
+    /// A core whose thread has not come round for too long. It counts as not ready (R6).
+    pub stuck_core: Option<usize>,
     /// By core, each as [`LOGS`].
     pub logs: Vec<[LogNumbers; LOGS.len()]>,
     /// By shard.
@@ -64,6 +69,7 @@ impl Board {
     #[must_use]
     pub fn new(cores: usize, shards: usize) -> Board {
         Board {
+            began: Instant::now(),
             control: ControlCells::default(),
             cores: (0..cores).map(|_| CoreCells::default()).collect(),
             logs: (0..cores).map(|_| Default::default()).collect(),
@@ -81,6 +87,12 @@ impl Board {
         self.domains = self.domains.iter().map(|_| cells()).collect();
         self.names = names.into();
         self
+    }
+
+    /// Milliseconds since it was made, from 1.
+    #[must_use]
+    pub fn now_ms(&self) -> u64 {
+        self.began.elapsed().as_millis() as u64 + 1
     }
 
     /// What the control role knows.
@@ -147,13 +159,24 @@ impl Board {
     /// All of it.
     #[must_use]
     pub fn read(&self) -> Readings {
+        self.read_at(self.now_ms())
+    }
+
+    pub(crate) fn read_at(&self, now_ms: u64) -> Readings {
+        let mut cores: Vec<CoreNumbers> = self.cores.iter().map(CoreCells::load).collect();
+        let stuck_core =
+            cores.iter().position(|core| core.written_ms > 0 && now_ms > core.written_ms + STUCK_MS);
+        if let Some(core) = stuck_core {
+            (cores[core].ready, cores[core].readable_unready) = (0, 0);
+        }
         let mut stages: [StageReadings; STAGES.len()] = Default::default();
         for core in &self.stages {
             stages.iter_mut().zip(core).for_each(|(readings, stage)| stage.add_to(readings));
         }
         Readings {
             control: self.control.load(),
-            cores: self.cores.iter().map(CoreCells::load).collect(),
+            cores,
+            stuck_core,
             logs: self.logs.iter().map(|logs| logs.each_ref().map(LogCells::load)).collect(),
             shards: self.shards.iter().map(ShardCells::load).collect(),
             domains: self
@@ -172,3 +195,6 @@ impl Board {
         DomainReadings { domain: name.clone(), numbers }
     }
 }
+
+/// A core that is well writes every second. One that hangs in a system call cannot say so itself.
+const STUCK_MS: u64 = 8_000;

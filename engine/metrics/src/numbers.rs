@@ -72,6 +72,10 @@ numbers! {
     CoreNumbers in CoreCells {
         /// 1 if it stands where the cluster does, so that clients may ask it (R2).
         ready,
+        /// 1 if it may be read from though it is not ready: it only hears no leader, say.
+        readable_unready,
+        /// When it wrote this, by [`crate::Board::now_ms`]; 0 before it runs.
+        written_ms,
         /// 1 if it is quarantined (C5).
         quarantined,
         /// 1 if it was told to stop.

@@ -15,7 +15,7 @@ pub enum State {
     Leading,
     /// It stands where the cluster does (R2).
     Following,
-    /// It has not caught up with what was agreed.
+    /// It has not caught up with what was agreed, or cannot serve just now (R6).
     Recovering,
 }
 
@@ -49,6 +49,12 @@ impl Readings {
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.cores.iter().all(|core| core.ready == 1 && core.quarantined == 0)
+    }
+
+    /// Whether what the replica has may be read. Without a leader nothing newer exists, as far as it knows.
+    #[must_use]
+    pub fn is_readable(&self) -> bool {
+        self.cores.iter().all(|core| core.ready + core.readable_unready > 0 && core.quarantined == 0)
     }
 
     /// Whether a core is quarantined (C5).
@@ -87,6 +93,16 @@ impl Readings {
 mod tests {
     use super::*;
     use crate::{ControlNumbers, CoreNumbers};
+
+    #[test]
+    fn r6_a_core_that_does_not_come_round_is_not_ready() {
+        let board = crate::Board::new(2, 0);
+        board.write_core(0, &CoreNumbers { ready: 1, written_ms: 9_000, ..CoreNumbers::default() });
+        board.write_core(1, &CoreNumbers { ready: 1, written_ms: 1_000, ..CoreNumbers::default() });
+        assert!(board.read_at(9_000).is_ready());
+        let later = board.read_at(9_001);
+        assert_eq!((later.is_ready(), later.is_readable(), later.stuck_core), (false, false, Some(1)));
+    }
 
     #[test]
     fn the_gravest_word_is_said() {

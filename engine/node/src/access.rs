@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use assize_domain::DomainRegistry;
+use assize_domain::{DomainRegistry, EntityId};
 use assize_wire::DomainId;
 use assize_wire::event::Event;
 use assize_wire::submitters::Submitter;
@@ -101,22 +101,51 @@ impl Caller {
     }
 
     /// Whether it may submit all of these events. Admission refuses a request with bytes that are no event.
-    pub(crate) fn check_events(&self, mut events: &[u8]) -> Result<(), Denied> {
+    pub(crate) fn check_events(&self, mut events: &[u8], domains: &DomainRegistry) -> Result<(), Denied> {
         if self.check(Right::SubmitAll).and(self.check(Right::Sources)).is_ok() {
             return Ok(());
         }
         while let Ok((event, rest)) = Event::parse(events) {
+            let submits = self.check(Right::Submit(event.domain()));
             if event.number().is_some() {
                 self.check(Right::Sources)?;
-            }
-            if event.number().is_none() || event.domain() != ENGINE {
-                self.check(Right::Submit(event.domain()))?;
+                // Opening or moving a source belongs to no domain.
+                if event.domain() != ENGINE || !self.may.iter().any(|right| matches!(right, Right::Submit(_)))
+                {
+                    submits?;
+                }
+            } else if submits.is_err()
+                && !(self.check(Right::Read).is_ok()
+                    && is_inspection(domains, event.domain(), event.version(), event.payload()))
+            {
+                return submits;
             }
             events = rest;
         }
         Ok(())
     }
 }
+
+/// Whether an event is a verified read (C8), which the right `read` allows.
+///
+/// The domain does not get the caller's bytes here: no guard would catch its panic (D4). It is asked for the inspection
+/// of each id that these bytes could hold.
+#[must_use]
+pub fn is_inspection(domains: &DomainRegistry, domain: DomainId, version: u16, payload: &[u8]) -> bool {
+    let ids = (0..payload.len().min(INSPECTED_WITHIN)).flat_map(|at| {
+        [16, 8].into_iter().filter_map(move |bytes| {
+            let mut id = [0; 16];
+            id[..bytes].copy_from_slice(payload.get(at..at + bytes)?);
+            Some(EntityId(u128::from_le_bytes(id)))
+        })
+    });
+    let mut inspections =
+        ids.flat_map(|id| domains.notations(domain).filter_map(move |of| of.inspection(id)));
+    inspections.any(|inspection| inspection.version == version && inspection.bytes == payload)
+}
+
+/// An inspection names its entity within so many bytes.
+const INSPECTED_WITHIN: usize = 33;
 
 impl Denied {
     /// For the caller and for the audit log.

@@ -13,8 +13,10 @@ use crate::messages::ConnectionRef;
 /// What a core is at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CoreGauges {
-    /// It stands where the cluster does (R2), and is not about to stop.
+    /// It stands where the cluster does (R2), can serve (R6), and is not about to stop.
     pub ready: bool,
+    /// It may be read from, ready or not: it has served, and does not know that others go on without it.
+    pub readable: bool,
     /// It publishes and answers nothing (C5).
     pub quarantined: bool,
     /// It admits nothing more, and ends when all is answered.
@@ -104,8 +106,10 @@ impl Core {
     #[must_use]
     pub fn gauges(&self) -> CoreGauges {
         let quarantined = self.standing.quarantine.is_some();
+        let serves = self.standing.told_serving && !quarantined && !self.standing.stopping;
         CoreGauges {
-            ready: self.standing.told_serving && !quarantined && !self.standing.stopping,
+            ready: serves && self.standing.ailment.is_none(),
+            readable: serves && !self.standing.is_stale(),
             quarantined,
             stopping: self.standing.stopping,
             connections: self.clients.len(),

@@ -21,6 +21,7 @@ impl Core {
     pub fn handle_now(&mut self, now: Now) {
         let before = core::mem::replace(&mut self.standing.now, now);
         assert!(now.monotonic_ns >= before.monotonic_ns, "{now:?} is before {before:?}");
+        self.standing.watch.handle_now(now.monotonic_ns);
         for (seat, slot) in self.execution.take_just_ran() {
             self.admission.seats[seat].held.handle_evaluated(slot, now.monotonic_ns);
         }
@@ -161,7 +162,8 @@ impl Core {
         let undecided = at.undecided_until;
         let stop = (at.stopping && !at.drained && undecided > at.now.monotonic_ns).then_some(undecided);
         let of_peers = [stop, self.federation.next_deadline(), storage.stripes.wanted.next_due()];
-        own.into_iter().chain(of_peers).chain([execution.copies_due(at), control, gathered]).flatten().min()
+        let others = [execution.copies_due(at), control, gathered, self.health.next_due(at)];
+        own.into_iter().chain(of_peers).chain(others).flatten().min()
     }
 
     /// Panics when a promise of a part of this core is broken.

@@ -13,6 +13,7 @@
 //! | `execution/` | runs chosen slots, compares digests with peers, releases what agrees | `storage` |
 //! | `checkpoint/` | writes this core's part of a checkpoint, gives it to peers, takes one | `storage`, `federation` |
 //! | `federation/` | proves and keeps the connections to peers | |
+//! | `health.rs` | notices that the disk hangs, or that peers are missing | |
 //!
 //! They meet in `core.rs`, which goes the way of an event. All may read `standing.rs`, what is so now, and add to
 //! `outbox.rs`, what leaves the core: work for the shell (`output.rs`), and words for people (`notices/`).
@@ -37,6 +38,7 @@ mod core;
 mod execution;
 mod federation;
 mod gauges;
+mod health;
 mod inputs;
 mod layout;
 mod limits;
@@ -66,8 +68,8 @@ pub use messages::{
     ToControl,
 };
 pub use notices::{
-    CheckpointEnd, CheckpointFailure, ClockAhead, Condition, DivergenceReport, HandOverEnd, Level, LogFields,
-    Notice, PeerNotice, RefusedPeer, RejoinNotice, SwitchEnd,
+    Ailment, CheckpointEnd, CheckpointFailure, ClockAhead, Condition, DivergenceReport, HandOverEnd, Level,
+    LogFields, Notice, PeerNotice, RefusedPeer, RejoinNotice, SwitchEnd,
 };
 pub use output::{Output, StartAgain};
 pub use stages::StripeStages;

@@ -16,6 +16,8 @@ use assize_wire::{
     Ballot, CoreId, DomainId, EngineVersion, Hash, ReplicaId, ShardId, Slot, StreamTime, StripeId,
 };
 
+use crate::notices::Ailment;
+
 /// One message. Between two cores they arrive in the order they were sent.
 #[derive(Clone)]
 pub enum CoreMessage {
@@ -134,6 +136,8 @@ pub enum CoreMessage {
     },
     /// From the Docket: a leader is known, and what it calls chosen is executed here (R2).
     Ready,
+    /// From the control core: why the replica cannot serve now, or that it can again (R6).
+    Ailing(Option<Ailment>),
     /// From the Docket: who leads.
     Leader(Option<ReplicaId>),
     /// From the control core: the clock that clients are told is so many nanoseconds ahead of this replica's own.
@@ -230,6 +234,15 @@ pub enum ToControl {
         /// The version.
         to: EngineVersion,
     },
+    /// What a core finds wrong with its disk or its lanes now (R6).
+    Health {
+        /// The core.
+        core: CoreId,
+        /// None once that is over.
+        ailment: Option<Ailment>,
+    },
+    /// From the shell: whether new callers and peers refuse this replica's certificate (S27).
+    BadCertificate(bool),
     /// This core has nothing under way any more.
     Drained(CoreId),
 }

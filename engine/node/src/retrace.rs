@@ -80,6 +80,12 @@ impl Retrace {
         self.tip
     }
 
+    /// Nothing happens in the slots through this one: a restored cluster skips them. Only a checkpoint may follow.
+    pub fn skip_to(&mut self, slot: Slot) {
+        self.shards.iter_mut().for_each(|shard| shard.skip_to(slot));
+        self.tip.slot = slot;
+    }
+
     /// All shards as they stand, by id: for a checkpoint of them.
     pub fn shards_mut(&mut self) -> &mut [Shard] {
         &mut self.shards

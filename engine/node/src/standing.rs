@@ -9,8 +9,10 @@ use assize_wire::message::{Refused, RefusedCode, Welcome};
 use assize_wire::routing::Routing;
 use assize_wire::{Ballot, ClusterId, CoreId, ReplicaId, Slot, StreamTime};
 
+use crate::health::Watch;
 use crate::layout::Layout;
 use crate::limits::RETRY_AFTER_US;
+use crate::notices::Ailment;
 
 /// Of one core.
 pub(crate) struct Standing {
@@ -20,6 +22,9 @@ pub(crate) struct Standing {
     /// Which replica of which cluster this is, as clients are told.
     pub(crate) greeting: Greeting,
     pub(crate) now: Now,
+    pub(crate) watch: Watch,
+    /// Why the replica cannot serve now, though it did (R6).
+    pub(crate) ailment: Option<Ailment>,
     /// The highest published stream time that this core knows.
     pub(crate) stream_time: StreamTime,
     /// How far the clock that clients are told is ahead of this replica's own, which alone may be wrong.
@@ -67,6 +72,11 @@ impl Standing {
             return Refused { code: RefusedCode::NotServing, retry_after_us: RETRY_AFTER_US, text };
         }
         self.not_leader()
+    }
+
+    /// Whether the replica knows that what it has is old.
+    pub(crate) fn is_stale(&self) -> bool {
+        self.ailment.is_some_and(Ailment::is_stale)
     }
 
     /// What a client is told that asks a replica that does not lead.

@@ -23,6 +23,7 @@ use crate::control::{
 use crate::core::Core;
 use crate::execution::Execution;
 use crate::federation::{Federation, FederationConfig};
+use crate::health::{Health, Watch};
 use crate::layout::Layout;
 use crate::limits::UsherLimits;
 use crate::outbox::Outbox;
@@ -56,6 +57,8 @@ pub struct CoreConfig {
     pub federation: FederationConfig,
     /// So many keys are written together, ahead of the next checkpoint; [`crate::KEYS_TOGETHER`], or fewer for a test.
     pub keys_together: u64,
+    /// For so long something may be wrong before the replica is not ready (R6): [`ElectionTimes::patience_ns`].
+    pub patience_ns: u64,
     /// As the superblock has it (C5).
     pub quarantine: Option<Quarantine>,
     /// A fault that is to be committed.
@@ -142,6 +145,7 @@ impl Core {
             out.tell(Output::Listen);
         }
         Core {
+            health: Health::new(layout.owned_by(id), greeting.replicas, greeting.copies),
             clients: Clients::new(&limits, Arc::clone(&domains)),
             admission: Usher::new(id, Arc::clone(&layout), routing, domains, guard, logic, limits),
             checkpoints: Checkpoints::new(checkpoints, shards.len(), config.keys_together, &storage.keys),
@@ -156,6 +160,8 @@ impl Core {
                 routing,
                 greeting,
                 now: Now::default(),
+                watch: Watch::new(config.patience_ns),
+                ailment: None,
                 stream_time: tip.time,
                 clock_ahead_ns: 0,
                 outcomes_held_after: assize_wire::StreamTime(u64::MAX),

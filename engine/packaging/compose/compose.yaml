@@ -19,8 +19,8 @@ x-replica: &replica
   ulimits:
     memlock: -1
     nofile: 65536
-  # An exit code of 2, 4, 6 or 7 is for a person to look at: each start after it would end alike.
-  restart: on-failure:5
+  # start.sh restarts the replica, except after the exit codes that wait for a person.
+  restart: "no"
   stop_grace_period: 60s
 
 services:

@@ -12,4 +12,20 @@ if [ ! -e /var/lib/assize/data/superblock.0 ]; then
         --cluster "$ASSIZE_CLUSTER" --routing-seed "$ASSIZE_ROUTING_SEED" --body-seed "$ASSIZE_BODY_SEED" \
         --warden-capacity 4M --entity-capacity 1M
 fi
-exec assize serve --config /etc/assize/replica.toml
+
+# Docker would restart after any failure. The codes 2, 4, 6 and 7 wait for a person, so this script restarts instead.
+stopped=''
+trap 'stopped=yes; kill -TERM "${replica:-}" 2> /dev/null || true' TERM INT
+for _ in 1 2 3 4 5; do
+    assize serve --config /etc/assize/replica.toml &
+    replica=$! code=0
+    wait "$replica" || code=$?
+    if [ -n "$stopped" ]; then
+        # The signal has ended the wait, and not yet the replica.
+        code=0
+        wait "$replica" || code=$?
+        break
+    fi
+    case $code in 0 | 2 | 4 | 6 | 7) break ;; esac
+done
+exit "$code"

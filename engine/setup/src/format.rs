@@ -6,7 +6,8 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use assize_device::{DataDirectory, DeviceOptions, DirectoryError};
+use assize_device::owner::Owner;
+use assize_device::{DataDirectory, DeviceOptions, DirectoryError, Place};
 use assize_node::agreed::Agreed;
 use assize_wal::DeviceError;
 use assize_wal::formatted::{Formatted, formatted};
@@ -60,6 +61,7 @@ pub enum FormatError {
 pub fn format(
     config: &ConfigFile,
     agreed: &Agreed,
+    state_bytes_max: usize,
     disk: NewDisk,
     cpus: &BTreeSet<Cpu>,
     device: &DeviceOptions,
@@ -74,11 +76,12 @@ pub fn format(
         return Err(FormatError::NobodyToRejoin);
     }
     config.validate(cpus, Some(agreed))?;
-    check_tables(agreed).map_err(FormatError::Tables)?;
+    check_tables(agreed, state_bytes_max).map_err(FormatError::Tables)?;
     let replica = config.config.replica_id();
     let entropy = Entropy::draw()
         .map_err(|error| FormatError::Io("drawing a random key", io::Error::other(error.to_string())))?;
     let root = &config.config.data_directory;
+    let owner = Owner::of(root);
     let mut directory = DataDirectory::open(root, true)?;
     directory.trace(device.tracer.clone());
     match formatted(&mut directory)? {
@@ -94,7 +97,9 @@ pub fn format(
         ..Superblock::first(agreed.cluster, replica, entropy.record_key, config.config.log.segment_bytes)
     };
     SuperblockStore::format(first).drive(|copy, blocks| directory.write_superblock(copy, blocks))?;
-    Ok(())
+    let made = [root.join("lock"), Place::Superblock(0).path(root), Place::Superblock(1).path(root)];
+    let given = made.iter().try_for_each(|file| owner.give(file)).and_then(|()| owner.give_folders());
+    given.map_err(|error| FormatError::Io("giving the data directory to its owner", error))
 }
 
 /// A disk is known by when it was formatted: so the one of two that is later tells what was lost with the other.

@@ -27,4 +27,4 @@ pub use agreed_file::{AgreedFile, AgreedFileError};
 pub use agreed_options::format_options;
 pub use cpus::{allowed_cpus, cpu_list};
 pub use format::{FormatError, NewDisk, format};
-pub use tables::{TablesTooLarge, check_tables};
+pub use tables::{TablesTooLarge, capacities_for, carried, check_tables, full_bytes, memory};

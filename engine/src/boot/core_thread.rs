@@ -184,6 +184,7 @@ impl CorePlan {
             start,
             control,
             federation,
+            patience_ns: ElectionTimes::DEFAULT.patience_ns(),
             keys_together: assize_node::KEYS_TOGETHER,
             quarantine,
             rehearsal,

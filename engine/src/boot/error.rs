@@ -5,6 +5,7 @@ use std::io;
 use std::path::PathBuf;
 
 use assize_device::DirectoryError;
+use assize_device::owner::Foreign;
 use assize_setup::{FormatError, TablesTooLarge};
 use assize_wal::DeviceError;
 use assize_wal::recovery::RecoveryError;
@@ -71,6 +72,7 @@ impl BootError {
     #[must_use]
     pub fn exit(&self) -> Exit {
         match self {
+            BootError::Agreed(AgreedError::Newer { .. }) => Exit::DataDirectory,
             BootError::Config(_)
             | BootError::Agreed(_)
             | BootError::Listen { .. }
@@ -110,6 +112,12 @@ impl fmt::Display for BootError {
                     f,
                     "{error}: what was agreed cannot be changed, so give the host more memory, or move the replica"
                 )
+            }
+            BootError::Directory(whole @ DirectoryError::Io { root, error, .. })
+                if error.kind() == io::ErrorKind::PermissionDenied
+                    && let Some(foreign) = Foreign::of(&root.join("lock")) =>
+            {
+                write!(f, "{whole}; its files belong to {}: {}", foreign.owner, foreign.chown(root))
             }
             BootError::Directory(DirectoryError::Io { root, error, .. })
                 if error.kind() == io::ErrorKind::NotFound =>

@@ -43,12 +43,19 @@ pub fn format_on(
     let entropy = Entropy::draw()
         .map_err(|error| BootError::Io("drawing random seeds", std::io::Error::other(error.to_string())))?;
     let shards = config.config.cores.shard_count() as u16;
-    let agreed = args.agreed(shards, domain_versions(domains), &entropy).map_err(BootError::Agreed)?;
+    let mut agreed = args.agreed(shards, domain_versions(domains), &entropy).map_err(BootError::Agreed)?;
+    let (mut warnings, state_bytes_max) = (agreed.warnings(), domains.state_bytes_max());
+    let is_auto = [args.warden_capacity, args.entity_capacity].map(|given| given == FormatArgs::AUTO);
+    if let Some(memory) = assize_setup::memory().filter(|_| agreed.replicas == 1) {
+        let (keys, entities) = assize_setup::capacities_for(memory, &agreed, state_bytes_max);
+        agreed.warden_capacity = if is_auto[0] { keys } else { agreed.warden_capacity };
+        agreed.entity_capacity = if is_auto[1] { entities } else { agreed.entity_capacity };
+    }
     if disk == NewDisk::Rejoins && agreed.replicas > 1 {
         says_whom_it_rejoins(args)?;
+        warnings.extend(is_auto.contains(&true).then(|| OTHER_DEFAULTS.to_owned()));
     }
-    assize_setup::format(config, &agreed, disk, &allowed_cpus(), device)?;
-    let warnings = agreed.warnings();
+    assize_setup::format(config, &agreed, state_bytes_max, disk, &allowed_cpus(), device)?;
     Ok(FormatReport { agreed, warnings })
 }
 
@@ -64,3 +71,6 @@ fn says_whom_it_rejoins(args: &FormatArgs) -> Result<(), BootError> {
         None => Ok(()),
     }
 }
+
+const OTHER_DEFAULTS: &str = "the capacities must be the cluster's, and one that 0.1 formatted has 1Mi for both by default: \
+    `assizectl agreed` prints the options to give";

@@ -58,6 +58,7 @@ pub struct Replica {
     pub outcomes: Option<OutcomesStart>,
     pub(crate) scanner: Arc<Scanner>,
     pub(crate) gate: Arc<Gate>,
+    pub(crate) layout: Arc<Layout>,
     hold: Arc<Hold>,
     control: Mailbox,
     replayer: Replayer,
@@ -94,6 +95,12 @@ impl Replica {
             control.post(CoreMessage::Control(ToControl::Switch { ask, to }));
             control.wake();
         }
+    }
+
+    /// Tells the control core whether new callers and peers refuse this replica's certificate (S27).
+    pub(crate) fn note_certificate(&self, is_bad: bool) {
+        self.control.post(CoreMessage::Control(ToControl::BadCertificate(is_bad)));
+        self.control.wake();
     }
 
     /// Kafka has the outcomes through this time: the cores may give them up after their TTL.
@@ -160,6 +167,16 @@ pub fn start_on(
     if !fatal.is_empty() {
         return Err(BootError::Host(doctor::table(&fatal)));
     }
+    for finding in doctor::judge(&host, &doctor::Needs::of(config)) {
+        if finding.check == "cpu quota" && finding.verdict == doctor::Verdict::Warning {
+            tracing::warn!(
+                "the CPU quota is too low: with {}, {}; {}",
+                finding.found,
+                finding.wrong,
+                finding.mend
+            );
+        }
+    }
     let opened = DataDirectory::open(&config.data_directory, false);
     if opened.is_err() {
         // What cannot be in any directory comes first; else it is said together with what this one was formatted with.
@@ -177,11 +194,15 @@ pub fn start_on(
     let has = domains.speaks();
     let agreed = Agreed::decode_for(has, &found.superblock.parameters).map_err(BootError::Agreed)?;
     check(file, &found.superblock, &agreed)?;
-    match check_tables(&agreed) {
+    match check_tables(&agreed, domains.state_bytes_max()) {
         Err(tables) if tables.at_once => return Err(BootError::Tables(tables)),
         Err(tables) => tracing::warn!("the memory runs out before the tables are full: {tables}"),
         Ok(()) => {}
     }
+    tracing::info!(
+        "{}",
+        assize_setup::carried(&agreed, config.cores.assignments.len(), config.log.bytes_max)
+    );
     let wanted = logic::wanted(file, &domains)?;
     check_exposed(file)?;
     let domains = Arc::new(domains);
@@ -411,6 +432,7 @@ fn run(
         replayer,
         hold,
         gate,
+        layout,
         threads,
         _directory: directory,
     })

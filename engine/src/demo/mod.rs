@@ -157,7 +157,11 @@ fn load(
     write_reports(command, sizing, &report)?;
     print!("{}", fault.unwrap_or_default());
     let end = tell_end(sizing, &replicas, &digests);
-    Ok(if report.books.ok { end } else { Exit::Books })
+    match (report.books.ok, report.failure()) {
+        (false, _) => Ok(Exit::Books),
+        (true, Some(failure)) if end == Exit::Success => Err((failure, Exit::Internal)),
+        (true, _) => Ok(end),
+    }
 }
 
 /// What the stopped replicas hold, and what that is worth.

@@ -10,7 +10,7 @@ use std::path::Path;
 
 /// Collects everything about this host and `directory`. With `measure`, times flushes for up to a few seconds.
 #[must_use]
-pub(crate) fn collect(directory: &Path, measure: bool) -> HostFacts {
+pub fn collect(directory: &Path, measure: bool) -> HostFacts {
     let limits = read("/proc/self/limits");
     let unlimited = Limit { soft: None, hard: None };
     HostFacts {
@@ -20,6 +20,7 @@ pub(crate) fn collect(directory: &Path, measure: bool) -> HostFacts {
         open_files: limit(&limits, "Max open files").unwrap_or(unlimited),
         cpus: cpus(),
         memory_available_bytes: memory_available(&read("/proc/meminfo")),
+        memory_limit_bytes: assize_setup::memory(),
         clock_source: read("/sys/devices/system/clocksource/clocksource0/current_clocksource"),
         huge_pages: bracketed(&read("/sys/kernel/mm/transparent_hugepage/enabled"))
             .unwrap_or_default()

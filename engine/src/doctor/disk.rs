@@ -2,6 +2,8 @@
 
 use super::facts::{DirectIo, DiskFacts, Filesystem, Latency, Mount, mount_of};
 use super::syscalls;
+use assize_device::Place;
+use assize_device::owner::Foreign;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
@@ -27,7 +29,7 @@ struct Block([u8; BLOCK_BYTES]);
 
 /// The filesystem that holds `path`, or would: the path need not exist yet.
 #[must_use]
-pub(crate) fn filesystem(path: &Path) -> Filesystem {
+pub fn filesystem(path: &Path) -> Filesystem {
     let kind = mount(&existing(path)).map_or_else(|| "unknown".to_owned(), |mount| mount.kind);
     Filesystem::named(&kind)
 }
@@ -45,6 +47,7 @@ pub(super) fn collect(wanted: &Path, measure: bool) -> DiskFacts {
         write_cache,
         free_bytes: syscalls::free_bytes(&directory).unwrap_or(0),
         log_bytes: log_bytes(wanted),
+        foreign: wanted.exists().then(|| foreign(&directory)).flatten(),
         direct,
         allocates,
         flush,
@@ -117,6 +120,21 @@ fn try_direct(directory: &Path, measure: bool) -> Tried {
             Tried { direct, allocates: None, flush: None }
         }
     }
+}
+
+/// Of a directory that looks like a replica's and belongs to another user: that, and what mends it. A replica's is
+/// closed to others, so often its mode is all that can be seen. A home is closed, too.
+pub(super) fn foreign(directory: &Path) -> Option<(String, String)> {
+    let is_home = directory == Path::new("/root") || directory.parent() == Some(Path::new("/home"));
+    let is_closed =
+        fs::metadata(directory).is_ok_and(|metadata| metadata.mode() & 0o777 == 0o700) && !is_home;
+    let foreign =
+        Foreign::of(directory).filter(|_| is_closed || Place::Superblock(0).path(directory).exists())?;
+    let mend = format!(
+        "if it is this replica's: {}; else set data_directory to another one",
+        foreign.chown(directory)
+    );
+    Some((format!("it belongs to {}", foreign.owner), mend))
 }
 
 /// A full disk says nothing of what it can do.

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 /// Everything the judgement sees. Collected by [`super::collect()`], or made up by a test.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub(crate) struct HostFacts {
+pub struct HostFacts {
     /// The kernel's release, such as `6.8.0-45-generic`.
     pub kernel: String,
     /// Whether io_uring works.
@@ -20,6 +20,8 @@ pub(crate) struct HostFacts {
     pub cpus: CpuFacts,
     /// Memory that is available, in bytes; 0 if unknown.
     pub memory_available_bytes: u64,
+    /// All that this process may use: the machine's memory, or the limit of its control group.
+    pub memory_limit_bytes: Option<u64>,
     /// The clock that the kernel reads, such as `tsc`; empty if unknown.
     pub clock_source: String,
     /// Transparent huge pages: `always`, `madvise` or `never`; empty if unknown.
@@ -30,7 +32,7 @@ pub(crate) struct HostFacts {
 
 /// Whether io_uring works.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct IoUringFacts {
+pub struct IoUringFacts {
     /// `kernel.io_uring_disabled`: 0 for anyone, 1 for a group, 2 for nobody. `None` before Linux 6.6.
     pub disabled: Option<u32>,
     /// Why a ring could not be made, if so.
@@ -41,7 +43,7 @@ pub(crate) struct IoUringFacts {
 
 /// A resource limit; `None` is unlimited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Limit {
+pub struct Limit {
     /// What holds now.
     pub soft: Option<u64>,
     /// Up to which a process may raise it itself.
@@ -51,14 +53,14 @@ pub(crate) struct Limit {
 impl Limit {
     /// Whether `needed` fits what holds now.
     #[must_use]
-    pub(crate) fn allows(self, needed: u64) -> bool {
+    pub fn allows(self, needed: u64) -> bool {
         self.soft.is_none_or(|soft| soft >= needed)
     }
 }
 
 /// CPUs.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub(crate) struct CpuFacts {
+pub struct CpuFacts {
     /// Running.
     pub online: BTreeSet<Cpu>,
     /// That this process may use.
@@ -73,7 +75,7 @@ pub(crate) struct CpuFacts {
 
 /// The data directory and what is under it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub(crate) struct DiskFacts {
+pub struct DiskFacts {
     /// The data directory asked for, which need not exist yet.
     pub wanted: PathBuf,
     /// The directory that was looked at: the one wanted, or what exists of its path.
@@ -90,6 +92,9 @@ pub(crate) struct DiskFacts {
     pub free_bytes: u64,
     /// Bytes that the logs in the directory have already.
     pub log_bytes: u64,
+    /// Whose it is and how to take it over, if it is another user's and looks like a replica's.
+    #[serde(skip)]
+    pub foreign: Option<(String, String)>,
     /// Whether O_DIRECT works.
     pub direct: DirectIo,
     /// Whether the filesystem can take space for a file before anything is written there; none if that was not tried.
@@ -100,7 +105,7 @@ pub(crate) struct DiskFacts {
 
 /// A filesystem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Filesystem {
+pub struct Filesystem {
     /// Its type, as the kernel names it: `ext4`, `xfs`, `tmpfs`.
     pub name: String,
     /// It lives in memory, so that nothing on it is durable.
@@ -110,7 +115,7 @@ pub(crate) struct Filesystem {
 impl Filesystem {
     /// The filesystem type `name`.
     #[must_use]
-    pub(crate) fn named(name: &str) -> Filesystem {
+    pub fn named(name: &str) -> Filesystem {
         let is_memory = matches!(name, "tmpfs" | "ramfs" | "devtmpfs" | "hugetlbfs");
         Filesystem { name: name.to_owned(), is_memory }
     }
@@ -119,7 +124,7 @@ impl Filesystem {
 /// Whether O_DIRECT works in the data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum DirectIo {
+pub enum DirectIo {
     /// A 4 KiB write succeeded.
     Works {
         /// Alignment in the file, in bytes; `None` if the kernel does not tell (before Linux 6.1).
@@ -136,7 +141,7 @@ pub(crate) enum DirectIo {
 
 /// Measured latencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Latency {
+pub struct Latency {
     /// Median, in microseconds.
     pub p50_us: u64,
     /// 99th percentile, in microseconds.
@@ -148,7 +153,7 @@ pub(crate) struct Latency {
 impl Latency {
     /// Percentiles of samples in nanoseconds; `None` without any.
     #[must_use]
-    pub(crate) fn of(mut samples_ns: Vec<u64>) -> Option<Latency> {
+    pub fn of(mut samples_ns: Vec<u64>) -> Option<Latency> {
         samples_ns.sort_unstable();
         let at =
             |percent: usize| samples_ns.get((samples_ns.len() * percent / 100).min(samples_ns.len() - 1));

@@ -4,7 +4,7 @@ mod disk;
 
 use super::REQUIRED_OPCODES;
 use super::facts::HostFacts;
-use crate::config::{Config, Cpu, show_bytes};
+use crate::config::{Config, ConfigError, Cpu, show_bytes};
 use serde::Serialize;
 
 /// The oldest kernel that may serve. `reactor/ring.rs` says what the engine assumes of it.
@@ -12,17 +12,17 @@ const KERNEL_MIN: (u32, u32) = (5, 19);
 /// The kernel from which a ring has one submitter and completions come when they are asked for
 /// (IORING_SETUP_DEFER_TASKRUN).
 const KERNEL_GOOD: (u32, u32) = (6, 1);
-/// Locked memory that each pinned thread asks for at start.
+/// Locked memory that the kernel may count for the rings of each thread.
 const MEMLOCK_MIN_BYTES: u64 = 512 << 10;
 /// Files that a replica opens beside its connections: logs, rings, the superblock.
-pub(crate) const FILES_OWN: u64 = 256;
+pub const FILES_OWN: u64 = 256;
 /// Bytes of one remembered key (the Warden's budget).
 const WARDEN_ENTRY_BYTES: u64 = 64;
 
 /// How a finding is to be taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Verdict {
+pub enum Verdict {
     /// As it should be.
     Good,
     /// A replica serves, but slower or with a weaker promise.
@@ -33,7 +33,7 @@ pub(crate) enum Verdict {
 
 /// One line of the report.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Finding {
+pub struct Finding {
     /// What was looked at.
     pub check: &'static str,
     /// How it is to be taken.
@@ -48,7 +48,7 @@ pub(crate) struct Finding {
 
 /// What the replica to be run asks of the host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Needs {
+pub struct Needs {
     /// Pinned threads, the control thread included if it is one of its own.
     pub threads: u64,
     /// The CPUs they are pinned to; empty if they are not.
@@ -66,7 +66,7 @@ pub(crate) struct Needs {
 impl Needs {
     /// What this configuration asks for.
     #[must_use]
-    pub(crate) fn of(config: &Config) -> Needs {
+    pub fn of(config: &Config) -> Needs {
         let cores = &config.cores;
         let logs = cores.assignments.len() as u64;
         let own_control = u64::from(cores.control_core().is_none());
@@ -91,7 +91,7 @@ impl Needs {
 
 /// Every finding, in the order of the report.
 #[must_use]
-pub(crate) fn judge(facts: &HostFacts, needs: &Needs) -> Vec<Finding> {
+pub fn judge(facts: &HostFacts, needs: &Needs) -> Vec<Finding> {
     vec![
         kernel(facts),
         io_uring(facts),
@@ -114,7 +114,7 @@ pub(crate) fn judge(facts: &HostFacts, needs: &Needs) -> Vec<Finding> {
 
 /// The findings that keep a replica from serving: what `serve` checks itself before it starts.
 #[must_use]
-pub(crate) fn fatal_findings(facts: &HostFacts, needs: &Needs) -> Vec<Finding> {
+pub fn fatal_findings(facts: &HostFacts, needs: &Needs) -> Vec<Finding> {
     judge(facts, needs).into_iter().filter(|finding| finding.verdict == Verdict::Fatal).collect()
 }
 
@@ -191,7 +191,7 @@ fn memlock(facts: &HostFacts, needs: &Needs) -> Finding {
     let finding = good("memlock", facts.memlock.soft.map_or("unlimited".to_owned(), show_bytes));
     let least = MEMLOCK_MIN_BYTES * needs.threads.max(1);
     if !facts.memlock.allows(least) {
-        let wrong = format!("the replica locks {} at start", show_bytes(least));
+        let wrong = format!("the replica's rings may count as {} of locked memory", show_bytes(least));
         finding.fatal(wrong, MEND)
     } else {
         finding
@@ -286,22 +286,30 @@ fn clock(facts: &HostFacts) -> Finding {
 }
 
 fn memory(facts: &HostFacts) -> Finding {
-    let day_of_1000 = 86_400 * 1000 * WARDEN_ENTRY_BYTES;
-    let found = format!(
-        "{} available; a remembered key takes {WARDEN_ENTRY_BYTES} B: 1000 new events/s for 24h are {}",
-        show_bytes(facts.memory_available_bytes),
-        show_bytes(day_of_1000)
-    );
-    good("memory", found)
+    let limit = facts.memory_limit_bytes.filter(|limit| *limit < facts.memory_available_bytes);
+    let found = match limit {
+        Some(limit) => format!("{} by the limit of the control group", show_bytes(limit)),
+        None => format!("{} available", show_bytes(facts.memory_available_bytes)),
+    };
+    good("memory", format!("{found}; a remembered key takes {WARDEN_ENTRY_BYTES} B"))
 }
 
-/// Of a formatted replica: whether its tables fit the memory.
-pub(super) fn capacities(fit: Result<(), assize_setup::TablesTooLarge>) -> Finding {
-    let Err(tables) = fit else { return good("capacities", "the tables fit the memory") };
+/// Whether the full tables fit the memory, and what they carry. `of` says whose they are.
+pub(super) fn capacities(of: &str, fit: Result<(), assize_setup::TablesTooLarge>, carried: &str) -> Finding {
+    let Err(tables) = fit else { return good("capacities", format!("{of} fit the memory; {carried}")) };
     let verdict = if tables.at_once { Verdict::Fatal } else { Verdict::Warning };
     Finding {
         verdict,
         ..good("capacities", "too large").warn(tables.to_string(), "give the host more memory")
+    }
+}
+
+/// The configuration, and the certificates, keys and lists that it names.
+pub(super) fn configuration(refused: Option<&ConfigError>) -> Finding {
+    match refused {
+        None => good("configuration", "it and the files that it names can be used"),
+        Some(refused) => good("configuration", "refused")
+            .fatal(format!("{}: {}", refused.key, refused.found), format!("expected {}", refused.accepted)),
     }
 }
 

@@ -20,19 +20,20 @@ mod report;
 mod suggest;
 mod syscalls;
 
-pub(crate) use assize_setup::allowed_cpus;
-pub(crate) use collect::collect;
-pub(crate) use disk::filesystem;
-pub(crate) use facts::Limit;
-pub(crate) use judge::{FILES_OWN, Needs, fatal_findings};
-pub(crate) use report::{run, table};
-pub(crate) use suggest::suggest_cores;
+pub use assize_setup::allowed_cpus;
+pub use collect::collect;
+pub use disk::filesystem;
+pub use facts::{CpuFacts, DirectIo, DiskFacts, Filesystem, HostFacts, IoUringFacts, Latency, Limit};
+pub use judge::{FILES_OWN, Finding, Needs, Verdict, fatal_findings, judge};
+pub(crate) use report::run_for;
+pub use report::{json, run, table};
+pub use suggest::{cores_section, suggest_cores};
 
 use io_uring::opcode;
 
 /// Every io_uring operation that the reactor and the log device submit, by name and code. A kernel that lacks one
 /// cannot serve.
-pub(crate) const REQUIRED_OPCODES: &[(&str, u8)] = &[
+pub const REQUIRED_OPCODES: &[(&str, u8)] = &[
     ("NOP", opcode::Nop::CODE),
     ("READ", opcode::Read::CODE),
     ("WRITE", opcode::Write::CODE),

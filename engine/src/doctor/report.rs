@@ -1,12 +1,14 @@
 //! The report of `assize doctor`: a table for people, an object for machines.
 
 use super::facts::HostFacts;
-use super::judge::{Finding, Needs, Verdict, judge};
+use super::judge::{Finding, Needs, Verdict, capacities, configuration, judge};
 use super::suggest::{cores_section, suggest_cores};
 use super::{collect, facts::CpuFacts};
 use crate::cli::DoctorCommand;
-use crate::config::{Config, ConfigError, ConfigFile};
+use crate::config::{Agreed, Config, ConfigError, ConfigFile, Entropy, FormatArgs};
 use crate::exit::Exit;
+use assize_domain::DomainRegistry;
+use assize_gate::Gate;
 use assize_tools::aside;
 use serde_json::json;
 use std::fmt::Write as _;
@@ -18,7 +20,16 @@ use std::path::PathBuf;
 ///
 /// # Errors
 /// The report cannot be written.
-pub(crate) fn run(command: &DoctorCommand, out: &mut dyn Write) -> io::Result<Exit> {
+pub fn run(command: &DoctorCommand, out: &mut dyn Write) -> io::Result<Exit> {
+    run_for(command, &assize_tools::client::bundled_domains(), out)
+}
+
+/// The same for a program with these domains.
+pub(crate) fn run_for(
+    command: &DoctorCommand,
+    domains: &DomainRegistry,
+    out: &mut dyn Write,
+) -> io::Result<Exit> {
     let (file, directory) = match target(command) {
         Ok(target) => target,
         Err(error) => {
@@ -27,8 +38,8 @@ pub(crate) fn run(command: &DoctorCommand, out: &mut dyn Write) -> io::Result<Ex
         }
     };
     let facts = collect(&directory, true);
-    // What was agreed is known to `serve` alone, which checks the rest against it.
-    let refused = file.as_ref().and_then(|file| file.validate(&facts.cpus.allowed, None).err());
+    let formatted = super::disk::agreed_in(&directory);
+    let refused = file.as_ref().map(|file| refusal(file, &facts, formatted.as_ref(), domains));
     let config = file.map(|file| file.config);
     // Without a configuration the host is judged for the one suggested.
     let config = config.unwrap_or_else(|| Config {
@@ -37,8 +48,10 @@ pub(crate) fn run(command: &DoctorCommand, out: &mut dyn Write) -> io::Result<Ex
         ..Config::default()
     });
     let mut findings = judge(&facts, &Needs::of(&config));
-    let agreed = super::disk::agreed_in(&config.data_directory);
-    findings.extend(agreed.map(|agreed| super::judge::capacities(assize_setup::check_tables(&agreed))));
+    findings.extend(tables(formatted, &config, domains));
+    let fatal = findings.iter().any(|finding| finding.verdict == Verdict::Fatal);
+    findings.extend(refused.as_ref().map(|refused| configuration(refused.as_ref())));
+    let refused = refused.flatten();
     if command.json {
         writeln!(out, "{}", json(&facts, &findings))?;
     } else {
@@ -47,7 +60,6 @@ pub(crate) fn run(command: &DoctorCommand, out: &mut dyn Write) -> io::Result<Ex
     if let Some(refused) = &refused {
         aside::say(refused);
     }
-    let fatal = findings.iter().any(|finding| finding.verdict == Verdict::Fatal);
     Ok(match (fatal, refused) {
         (true, _) => Exit::Host,
         (false, Some(_)) => Exit::Usage,
@@ -55,9 +67,45 @@ pub(crate) fn run(command: &DoctorCommand, out: &mut dyn Write) -> io::Result<Ex
     })
 }
 
+/// Why `serve` would refuse the configuration, or a file that it names.
+fn refusal(
+    file: &ConfigFile,
+    facts: &HostFacts,
+    agreed: Option<&Agreed>,
+    domains: &DomainRegistry,
+) -> Option<ConfigError> {
+    let replicas =
+        agreed.map_or(file.config.federation.replicas.len().max(1) as u8, |agreed| agreed.replicas);
+    file.validate(&facts.cpus.allowed, agreed).and_then(|()| Gate::check(file, replicas, domains)).err()
+}
+
+/// Of what the directory was formatted with, or of what `format` would choose.
+fn tables(formatted: Option<Agreed>, config: &Config, domains: &DomainRegistry) -> Option<Finding> {
+    let state_bytes_max = domains.state_bytes_max();
+    let defaults = || {
+        let args =
+            FormatArgs { replicas: config.federation.replicas.len().max(1) as u8, ..FormatArgs::default() };
+        let mut agreed =
+            args.agreed(config.cores.shard_count() as u16, Vec::new(), &Entropy::draw().ok()?).ok()?;
+        if let Some(memory) = assize_setup::memory().filter(|_| agreed.replicas == 1) {
+            (agreed.warden_capacity, agreed.entity_capacity) =
+                assize_setup::capacities_for(memory, &agreed, state_bytes_max);
+        }
+        Some(agreed)
+    };
+    let of = if formatted.is_some() { "the tables" } else { "the default tables" };
+    let (is_formatted, agreed) = (formatted.is_some(), formatted.or_else(defaults)?);
+    let carried = assize_setup::carried(&agreed, config.cores.assignments.len().max(1), config.log.bytes_max);
+    let mut finding = capacities(of, assize_setup::check_tables(&agreed, state_bytes_max), &carried);
+    if !is_formatted && finding.verdict != Verdict::Good {
+        (finding.verdict, finding.mend) = (Verdict::Warning, "format with smaller capacities".to_owned());
+    }
+    Some(finding)
+}
+
 /// The findings as a table, each that is not good with what is wrong and what mends it, and a closing line.
 #[must_use]
-pub(crate) fn table(findings: &[Finding]) -> String {
+pub fn table(findings: &[Finding]) -> String {
     let width = findings.iter().map(|finding| finding.check.len()).max().unwrap_or(0);
     let mut text = String::new();
     for finding in findings {
@@ -83,7 +131,7 @@ pub(crate) fn table(findings: &[Finding]) -> String {
 
 /// Facts, findings and the suggestion as one JSON object.
 #[must_use]
-pub(crate) fn json(facts: &HostFacts, findings: &[Finding]) -> serde_json::Value {
+pub fn json(facts: &HostFacts, findings: &[Finding]) -> serde_json::Value {
     let fatal = findings.iter().any(|finding| finding.verdict == Verdict::Fatal);
     json!({
         "can_serve": !fatal,

@@ -15,7 +15,7 @@ const CORES_MANY: usize = 4;
 /// than four CPUs for shards each gets two, so that the cluster, whose shard count is fixed, can later move to a
 /// larger machine. `shards` asks for another number of them.
 #[must_use]
-pub(crate) fn suggest_cores(cpus: &CpuFacts, shards: Option<u16>) -> Cores {
+pub fn suggest_cores(cpus: &CpuFacts, shards: Option<u16>) -> Cores {
     let mut physical: Vec<Cpu> = physical(cpus);
     if physical.is_empty() {
         physical.push(Cpu(0));
@@ -48,7 +48,7 @@ pub(crate) fn suggest_cores(cpus: &CpuFacts, shards: Option<u16>) -> Cores {
 
 /// The section as it stands in a configuration.
 #[must_use]
-pub(crate) fn cores_section(cores: &Cores) -> String {
+pub fn cores_section(cores: &Cores) -> String {
     let mut text = String::from("[cores]\nassignments = [\n");
     for assignment in &cores.assignments {
         let shards: Vec<String> = assignment.shards.iter().map(ToString::to_string).collect();

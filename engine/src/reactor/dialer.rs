@@ -3,6 +3,7 @@
 //! One thread for each peer that this replica dials, so that one that is gone holds up nobody else's. It hands a core
 //! connected sockets and wakes it.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::net::{TcpStream, ToSocketAddrs};
@@ -79,9 +80,10 @@ fn dial_all(
 ) {
     gate.leave_pinned_cpus();
     // An operator is told when it begins and when it ends, not at each try.
-    let mut unreachable = false;
+    let mut unreachable = BTreeSet::new();
     for (core, dial) in requests {
         let connected = gate.dial(peer, || connect(address, dial.core_offset));
+        let address = address.of_core(dial.core_offset.into()).unwrap_or_else(|| address.clone());
         match connected.as_ref().err().and_then(TlsError::inside) {
             Some(TlsError::Plain) => {
                 gate.trouble(format!("no TLS with replica {peer} at {address}: give it [tls], too"))
@@ -90,15 +92,14 @@ fn dial_all(
             None => {}
         }
         match &connected {
-            Ok(_) if unreachable => {
+            Ok(_) if unreachable.remove(&dial.core_offset) => {
                 tracing::info!(peer = peer.0, %address, "the replica can be reached again")
             }
-            Err(error) if !unreachable => {
+            Err(error) if unreachable.insert(dial.core_offset) => {
                 tracing::warn!(peer = peer.0, %address, %error, "a replica cannot be reached: it is tried until it can");
             }
             _ => {}
         }
-        unreachable = connected.is_err();
         ends[usize::from(core.0)].deliver(Arrival::Dialed(dial, connected.ok()));
     }
 }

@@ -2,7 +2,7 @@
 //! client port cannot delay replicas (S10). They hand a core the connections that may come in.
 
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
@@ -59,8 +59,7 @@ impl Door {
     pub fn start(port: Port, gate: &Arc<Gate>, entrances: &[Entrance]) -> io::Result<Door> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().enable_time().build()?;
         let (door, mut listeners) = unbounded_channel();
-        let (gate, entrances, lobby) =
-            (Arc::clone(gate), entrances.to_vec(), Arc::new(Mutex::new(Lobby::new(port))));
+        let (gate, entrances, lobby) = (Arc::clone(gate), entrances.to_vec(), Arc::new(Lobby::new(port)));
         let serve = async move {
             gate.leave_pinned_cpus();
             while let Some((CoreId(core), listener)) = listeners.recv().await {
@@ -83,13 +82,7 @@ impl Door {
     }
 }
 
-async fn accept(
-    listener: TcpListener,
-    port: Port,
-    gate: Arc<Gate>,
-    lobby: Arc<Mutex<Lobby>>,
-    entrance: Entrance,
-) {
+async fn accept(listener: TcpListener, port: Port, gate: Arc<Gate>, lobby: Arc<Lobby>, entrance: Entrance) {
     let waiting = Arc::new(Semaphore::new(WAITING_MAX));
     loop {
         let (socket, from) = match listener.accept().await {
@@ -105,7 +98,7 @@ async fn accept(
             // It broke while it waited.
             Err(_) => continue,
         };
-        let seat = lobby.lock().unwrap_or_else(PoisonError::into_inner).enter(&gate, from);
+        let seat = lobby.enter(&gate, from).await;
         let (has_tls, gate, waiting, entrance) =
             (gate.has_tls(), Arc::clone(&gate), Arc::clone(&waiting), entrance.clone());
         let admit = async move {
@@ -117,6 +110,7 @@ async fn accept(
                 ))
             };
             let (admitted, permit) = seat.during(admitted).await??;
+            seat.leave();
             entrance.deliver(Arrival::Accepted(port, admitted, permit));
             Some(())
         };

@@ -31,6 +31,7 @@ fn passing(condition: Condition) -> Passing {
     match condition {
         Condition::ClocksApart => Passing::ClocksApart,
         Condition::StreamTimeAhead => Passing::StreamTime,
+        Condition::NotReady => Passing::NotReady,
         Condition::SetBack(peer) => Passing::SetBack(peer.0),
     }
 }

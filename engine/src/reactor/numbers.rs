@@ -39,6 +39,8 @@ impl Numbers {
             self.core,
             &CoreNumbers {
                 ready: gauges.ready.into(),
+                readable_unready: (gauges.readable && !gauges.ready).into(),
+                written_ms: self.board.now_ms(),
                 quarantined: gauges.quarantined.into(),
                 stopping: gauges.stopping.into(),
                 connections: gauges.connections as u64,

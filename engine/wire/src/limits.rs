@@ -97,3 +97,6 @@ const _: () = assert!(
     16 + padded(PEER_REFUSED_TEXT_BYTES_MAX) <= PEER_HANDSHAKE_BYTES_MAX,
     "a refusal fits a frame before anything is proved"
 );
+
+/// A restored cluster skips at least so many slots. No other history has such a run of slots without outcomes.
+pub const RESTORE_GAP_SLOTS_MIN: u64 = 1 << 24;

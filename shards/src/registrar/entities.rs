@@ -47,7 +47,7 @@ impl Entities {
     pub(crate) fn new(capacity: u32, state_bytes_max: usize, seed: u64) -> Entities {
         Entities {
             chunks: Vec::new(),
-            stride: stride(STATE + state_bytes_max),
+            stride: record_bytes(state_bytes_max),
             index: Index::new(first_positions(capacity)),
             growth: Growth::default(),
             hasher: RandomState::with_seeds(seed, !seed, seed.rotate_left(16), 0x52),
@@ -290,6 +290,11 @@ impl Entities {
 fn record_in(chunks: &[Box<[CacheLine]>], stride: usize, at: u32) -> &[u8] {
     let from = at as usize % CHUNK_RECORDS * stride;
     &chunks[at as usize / CHUNK_RECORDS].as_bytes()[from..from + stride]
+}
+
+/// What one entity takes, beside the index.
+pub(crate) fn record_bytes(state_bytes_max: usize) -> usize {
+    stride(STATE + state_bytes_max)
 }
 
 /// Bytes from one record to the next: a part of a cache line or whole ones, so that none begins in the middle of one

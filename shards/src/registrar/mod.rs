@@ -16,6 +16,7 @@ mod tests;
 
 pub use read::{ReadAnswer, ReadEntity, ReadRequest};
 
+pub(crate) use entities::record_bytes;
 pub(crate) use entities::{Entities, NOBODY};
 pub(crate) use queues::{Holder, TurnId, Turns};
 pub(crate) use read::PendingRead;

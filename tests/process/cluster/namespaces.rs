@@ -9,7 +9,7 @@ use crate::site::text;
 
 /// Runs a test again, by its full name, in a process with a network and mounts of its own; in that process `body`.
 /// Only root may: others are told so.
-pub(super) fn in_namespaces(test: &str, body: impl FnOnce()) {
+pub(crate) fn in_namespaces(test: &str, body: impl FnOnce()) {
     if std::env::var_os(INSIDE).is_some() {
         sh("ip link set lo up");
         return body();
@@ -113,7 +113,7 @@ impl SmallDisk {
     }
 }
 
-fn sh(line: &str) {
+pub(crate) fn sh(line: &str) {
     let output = Command::new("sh").args(["-c", line]).output().expect("running sh");
     assert!(output.status.success(), "{line}: {}", text(&output));
 }

@@ -43,7 +43,11 @@ impl Proxy {
 
     /// The same to another address of the loopback interface.
     pub(super) fn to(host: &'static str, to: u16, ports: u16) -> Proxy {
-        let port = free_ports(ports);
+        Proxy::at(free_ports(ports), host, to, ports)
+    }
+
+    /// The same from these ports on.
+    pub(super) fn at(port: u16, host: &'static str, to: u16, ports: u16) -> Proxy {
         let link = Arc::new(Link::default());
         for offset in 0..ports {
             let listener = TcpListener::bind((LOOPBACK, port + offset)).expect("a free port");

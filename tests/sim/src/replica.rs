@@ -114,6 +114,8 @@ pub struct Seen {
     pub time_ahead: u64,
     /// Times that it said that no majority of clocks agrees.
     pub clocks_apart: u64,
+    /// Times that it said that it cannot serve.
+    pub not_ready: u64,
     /// Times that it lacked what no peer's log had any more.
     pub checkpoints_needed: u64,
 }

@@ -344,6 +344,7 @@ pub fn build_core(
         guard: Arc::new(Guard),
         logic,
         keys_together: shape.keys_together,
+        patience_ns: shape.election.patience_ns(),
         quarantine: superblock.quarantine,
         rehearsal: shape.rehearsal,
         layout,

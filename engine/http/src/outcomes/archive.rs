@@ -23,6 +23,7 @@ use assize_wal::follow::{Follower, read_record};
 use assize_wal::log::LogEnd;
 use assize_wal::superblock::find;
 use assize_wal::{LogIdentity, OutcomeIndex, RecordLocation, SegmentId, SegmentReader};
+use assize_wire::limits::RESTORE_GAP_SLOTS_MIN;
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{Incarnation, LogId, ShardId, Slot, StreamTime};
 
@@ -214,7 +215,27 @@ impl Archive {
         for log in self.logs.clone() {
             self.forget_given_up(log)?;
         }
-        self.check_kept(after)
+        self.check_kept(after)?;
+        self.check_not_undone(after)
+    }
+
+    /// A restore leaves a long run of slots without outcomes, with a stripe of shard 0 at each end. A position in there
+    /// is of the history that the restore gave up.
+    fn check_not_undone(&self, after: After) -> Result<(), Ended> {
+        let slot = match after {
+            After::Slot(slot) => slot,
+            After::Outcome(position) => position.slot,
+        };
+        let shards = || (0..self.shards).map(ShardId);
+        let next = shards().filter_map(|shard| Some(self.index.resume(shard, slot)?.0)).min();
+        let before = shards().filter_map(|shard| self.index.before(shard, slot)).max();
+        let restored = before.unwrap_or_default().max(Slot(self.kept_from.0 - 1));
+        match next {
+            Some(next) if restored < slot && slot < next && next.0 - restored.0 >= RESTORE_GAP_SLOTS_MIN => {
+                Err(Ended::Undone { restored })
+            }
+            _ => Ok(()),
+        }
     }
 
     fn check_kept(&self, after: After) -> Result<(), Ended> {

@@ -195,6 +195,9 @@ impl Keeper {
                 let wanted = Wanted { after: batch.after, ..waiting.wanted };
                 self.waiting.push(Waiting { wanted, ..waiting });
             }
+            Ok(batch) if batch.outcomes == 0 && !over(&batch) && !self.board.read().is_ready() => {
+                drop(waiting.answer.send(Err(Ended::NotReady)));
+            }
             answer => drop(waiting.answer.send(answer)),
         }
     }

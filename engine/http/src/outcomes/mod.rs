@@ -82,8 +82,15 @@ pub(crate) enum Ended {
         /// The place.
         oldest: After,
     },
+    /// The position is of a history that a restore gave up.
+    Undone {
+        /// The last slot that the restore kept.
+        restored: Slot,
+    },
     /// The replica publishes nothing (C5).
     Quarantined,
+    /// Nothing has come, and the replica is not ready: others may be going on (R6).
+    NotReady,
     /// The stored stream cannot be read.
     Unreadable(String),
 }
@@ -92,7 +99,9 @@ impl Ended {
     fn problem(&self) -> Problem {
         match self {
             Ended::Gone { oldest } => Problem::outcomes_gone(oldest.to_string()),
+            Ended::Undone { restored } => Problem::outcomes_undone(restored.0),
             Ended::Quarantined => Problem::not_ready(true),
+            Ended::NotReady => Problem::not_ready(false),
             Ended::Unreadable(text) => Problem::outcomes_unreadable(text),
         }
     }
@@ -136,7 +145,7 @@ async fn subscribe(
     let Query(query) = query.map_err(|error| Problem::malformed(error.body_text()))?;
     let (from, limit, follows) = (from(&query, headers)?, query.limit()?, query.follows()?);
     let readings = board.read();
-    if !readings.is_ready() {
+    if !readings.is_readable() {
         return Err(Problem::not_ready(readings.cores.iter().any(|core| core.quarantined == 1)));
     }
     let place = outcomes.places.clone().try_acquire_owned();

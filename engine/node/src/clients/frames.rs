@@ -3,6 +3,7 @@
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use assize_domain::DomainRegistry;
 use assize_wire::ClusterId;
 use assize_wire::canary::{self, Canary};
 use assize_wire::frame::{Frame, FrameKind, FrameWriter, Parsed};
@@ -76,7 +77,13 @@ impl Clients {
                 self.refuse_and_close(id, frame.request, RefusedCode::HelloExpected, text, out);
             }
             FrameKind::Submit => match Submit::parse(frame.payload) {
-                Ok(submit) if self.denies(id, frame, |caller| caller.check_events(submit.events), out) => {}
+                Ok(submit)
+                    if self.denies(
+                        id,
+                        frame,
+                        |caller, domains| caller.check_events(submit.events, domains),
+                        out,
+                    ) => {}
                 Ok(submit) => {
                     let begun = self.begin_request(id, frame.request, &submit, frame_bytes, full, at);
                     return begun.map_or(Request::Done(frame_bytes), Request::Submit);
@@ -86,7 +93,7 @@ impl Clients {
                 }
             },
             FrameKind::Read => match Read::parse(frame.payload) {
-                Ok(_) if self.denies(id, frame, |caller| caller.check(Right::Read), out) => {}
+                Ok(_) if self.denies(id, frame, |caller, _| caller.check(Right::Read), out) => {}
                 Ok(read) => return Request::Read(frame.request, read, frame_bytes),
                 Err(error) => {
                     self.refuse_and_close(id, frame.request, RefusedCode::BadMessage, error.to_string(), out);
@@ -112,10 +119,12 @@ impl Clients {
         &mut self,
         id: ConnectionId,
         frame: &Frame<'_>,
-        check: impl Fn(&Caller) -> Result<(), Denied>,
+        check: impl Fn(&Caller, &DomainRegistry) -> Result<(), Denied>,
         out: &mut Outbox,
     ) -> bool {
-        let Some(Err(denied)) = self.connections.get(id).map(|connection| check(&connection.caller)) else {
+        let Some(Err(denied)) =
+            self.connections.get(id).map(|connection| check(&connection.caller, &self.domains))
+        else {
             return false;
         };
         let refused =

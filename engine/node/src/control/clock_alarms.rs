@@ -19,6 +19,10 @@ pub(super) struct ClockAlarms {
 }
 
 impl ClockAlarms {
+    pub(super) fn are_apart(&self) -> bool {
+        self.apart.is_some()
+    }
+
     pub(super) fn note_contradicted(&mut self, contradicted: bool, out: &mut Outbox) {
         if contradicted != self.contradicted {
             self.contradicted = contradicted;

@@ -24,6 +24,13 @@ impl ElectionTimes {
     pub fn lease_ns(self) -> u64 {
         self.timeout_ns / 4 * 3
     }
+
+    /// For how long something may be wrong before a replica says that it is not ready (R6). Three elections fit into
+    /// it, at the longest timeout that slow disks bring about.
+    #[must_use]
+    pub const fn patience_ns(self) -> u64 {
+        self.timeout_ns * 48
+    }
 }
 
 /// What is due for the Docket.

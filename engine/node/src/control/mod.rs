@@ -14,6 +14,7 @@
 //! | `replay.rs` | slots that recovery found |
 //! | `hand_over.rs` | another replica is made the leader |
 //! | `read_permits.rs` | reads that wait until what they read may be told |
+//! | `readiness.rs` | whether the replica can still serve |
 //! | `meetings.rs` | how a disk is noticed that was set back to an older copy |
 //! | `set_back.rs` | what follows from that |
 //! | `rejoin.rs` | what operators read of a replica whose disk was lost |
@@ -31,6 +32,7 @@ mod hand_over;
 mod lease;
 mod meetings;
 mod read_permits;
+mod readiness;
 mod rejoin;
 mod replay;
 mod run_on;
@@ -66,6 +68,7 @@ pub(crate) use lease::Lease;
 pub use lease::LeaseUse;
 pub(crate) use meetings::Meetings;
 use read_permits::Watcher;
+use readiness::Readiness;
 pub(crate) use replay::Replay;
 use run_on::RunOn;
 use superblock::Change;
@@ -106,6 +109,7 @@ pub(crate) struct Control {
     releases: VecDeque<(Slot, Ballot)>,
     pub(crate) told: Told,
     clock_alarms: ClockAlarms,
+    readiness: Readiness,
     run_on: RunOn,
     /// When a core last said that its logs have no room.
     short_at: Option<u64>,
@@ -180,6 +184,7 @@ impl Control {
             releases: VecDeque::new(),
             told: Told::through(tip),
             clock_alarms: ClockAlarms::default(),
+            readiness: Readiness::default(),
             run_on: RunOn::default(),
             short_at: None,
             doubted: quarantined,
@@ -225,6 +230,8 @@ impl Control {
             }
             ToControl::HandOver { ask, to } => self.take_hand_over(ask, to, at, out),
             ToControl::Switch { ask, to } => self.take_switch(ask, to, out),
+            ToControl::Health { core, ailment } => self.readiness.handle_core(core, ailment),
+            ToControl::BadCertificate(is_bad) => self.readiness.bad_certificate = is_bad,
             ToControl::Drained(core) => self.drained_cores.push(core),
         }
     }
@@ -268,6 +275,7 @@ impl Control {
         if matches!(message, DocketMessage::Heartbeat { ballot, .. } if ballot == self.docket.promised()) {
             self.election.handle_heartbeat(monotonic_ns);
         }
+        self.note_for_readiness(from, &message, at);
         self.docket.handle_message(from, message, time_max);
     }
 
@@ -345,10 +353,11 @@ impl Control {
     pub(crate) fn step(&mut self, log: LogState, at: &Standing, out: &mut Outbox) -> bool {
         let lasts = self.short_at.map(|at| at + 2 * SHORT_OF_ROOM_NS);
         let short = lasts.is_some_and(|until| at.now.monotonic_ns < until);
-        self.docket.handle_short_of_room(short);
+        self.docket.handle_short_of_room(short || self.readiness.is_unfit());
         let mut any = self.take_superblock_updates(at, out);
         any |= self.step_meetings(at, out);
         any |= self.step_election(log, at, out);
+        any |= self.watch_readiness(at, out);
         any | self.form_slot(log.takes_flag, at)
     }
 

@@ -147,6 +147,9 @@ impl Control {
         let mut any = false;
         self.coordinator.handle_time(self.docket.watermarks().published, at.now.monotonic_ns);
         self.guard_against_take_over(at, out);
+        if self.docket.leader().is_some() && self.coordinator.poll_need(at.now.monotonic_ns) {
+            self.ask_for_checkpoint(at, out);
+        }
         if let Some(TakeOver { from, offer, anew }) = self.coordinator.poll_take_over() {
             any = true;
             let CheckpointOffer { slot, time, .. } = offer;

@@ -27,6 +27,8 @@ pub enum Condition {
     StreamTimeAhead,
     /// This peer's disk was set back.
     SetBack(ReplicaId),
+    /// This replica cannot serve.
+    NotReady,
 }
 
 /// What a line of the log has beside its text, for programs.
@@ -72,6 +74,8 @@ impl Notice {
             Notice::StreamTimeRight => ("stream-time-right", Level::Over(Condition::StreamTimeAhead)),
             Notice::PeerSetBack(peer) => ("peer-set-back", Level::Alarm(Some(Condition::SetBack(*peer)))),
             Notice::PeerReplaced(peer) => ("peer-replaced", Level::Over(Condition::SetBack(*peer))),
+            Notice::NotReady(_) => ("not-ready", Level::Alarm(Some(Condition::NotReady))),
+            Notice::ReadyAgain => ("ready-again", Level::Over(Condition::NotReady)),
             Notice::CheckpointNeeded { .. } => ("checkpoint-needed", Level::Warning),
             Notice::TakingOver { .. } => ("taking-over", Level::Warning),
             Notice::Rejoin(RejoinNotice::Waits(_)) => ("rejoining", Level::Warning),

@@ -3,6 +3,7 @@
 //! To add one: a variant here, its code and level in `codes.rs`, its words in `text.rs`, and a row with what to do in
 //! `engine/operating/`. Nothing here imports another part of the core.
 
+mod ailment;
 mod checkpoint;
 mod codes;
 mod divergence;
@@ -17,6 +18,7 @@ use alloc::vec::Vec;
 use assize_consensus::Alarm;
 use assize_wire::{Ballot, Hash, LogId, ReplicaId, ShardId, Slot};
 
+pub use ailment::Ailment;
 pub use checkpoint::{CheckpointEnd, CheckpointFailure};
 pub use codes::{Condition, Level, LogFields};
 pub use divergence::DivergenceReport;
@@ -150,6 +152,10 @@ pub enum Notice {
     },
     /// The control core: nothing has moved under this leader for too long, and it gives up leading (P9).
     LeaderStalled,
+    /// The control core: this replica served, and cannot now (R6).
+    NotReady(Ailment),
+    /// The control core: it can again.
+    ReadyAgain,
 }
 
 /// A replica's clock, as another one sees it.

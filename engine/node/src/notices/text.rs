@@ -77,14 +77,7 @@ fn text_of(notice: &Notice) -> String {
             "the disk of replica {peer} was set back to an older copy, and has no vote. Answered events may be left on one \
              disk only, perhaps this one: start all other replicas, and delete no data directory"
         ),
-        Notice::ClocksApart(clocks) => {
-            let clocks: Vec<String> = clocks.iter().map(shown).collect();
-            format!(
-                "nothing is ordered: no majority of the replicas' clocks agrees. As this replica sees it {}. Mend the time \
-                 synchronisation of those hosts (chronyc tracking), or start the replicas that are missing",
-                clocks.join(", ")
-            )
-        }
+        Notice::ClocksApart(clocks) => clocks_apart(clocks),
         Notice::StreamTimeAhead { ahead_ns } => {
             format!(
                 "stream time is more than {} s ahead of the clocks, since all of them were: keys live longer until that is \
@@ -108,10 +101,21 @@ fn text_of(notice: &Notice) -> String {
         Notice::CheckpointReported { .. } => {
             "a checkpoint is whole and is compared with those of others".into()
         }
+        Notice::NotReady(ailment) => format!("this replica is not ready: {ailment}"),
+        Notice::ReadyAgain => "this replica is ready again".into(),
         Notice::ClocksTogether => "a majority of clocks agrees again".into(),
         Notice::StreamTimeRight => "the clocks have caught up with stream time".into(),
         Notice::PeerReplaced(peer) => format!("replica {peer} is back with another disk"),
     }
+}
+
+fn clocks_apart(clocks: &[ClockAhead]) -> String {
+    let clocks: Vec<String> = clocks.iter().map(shown).collect();
+    format!(
+        "nothing is ordered: no majority of the replicas' clocks agrees. As this replica sees it {}. Mend the time \
+         synchronisation of those hosts (chronyc tracking), or start the replicas that are missing",
+        clocks.join(", ")
+    )
 }
 
 /// To a tenth of a second, so that the same is told in the same words.

@@ -81,6 +81,11 @@ impl Source {
         }
     }
 
+    /// Whether the file holds `key`.
+    pub(super) fn has(&self, key: &str) -> bool {
+        self.locate(key).1
+    }
+
     /// Turns a syntax or type error of the TOML reader into ours.
     pub(super) fn refuse_toml(&self, error: &toml::de::Error) -> ConfigError {
         let (line, text) = self.line_at(error.span().map_or(0, |span| span.start));

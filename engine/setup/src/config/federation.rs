@@ -91,6 +91,14 @@ impl ConfigFile {
             self.source.refuse("federation.secret_file", found, accepted.to_owned())
         })
     }
+
+    /// The one of them that this replica proves.
+    ///
+    /// # Errors
+    /// As [`ConfigFile::secrets`].
+    pub fn secret(&self) -> Result<Secret, ConfigError> {
+        Ok(self.secrets()?.swap_remove(0))
+    }
 }
 
 /// Why a file does not hold a secret.

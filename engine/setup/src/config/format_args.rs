@@ -2,6 +2,7 @@
 
 use super::units;
 use assize_node::agreed::{Agreed, AgreedError, DomainVersion, default_copies};
+use assize_shards::limits::{ENTITY_CAPACITY_MAX, WARDEN_CAPACITY_MAX};
 use assize_wire::ClusterId;
 use clap::Args;
 
@@ -25,12 +26,14 @@ pub struct FormatArgs {
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = units::duration_ns)]
     pub warden_ttl: u64,
 
-    /// Idempotency keys that one shard remembers: rate per shard times the TTL, such as 10M
-    #[arg(long, value_name = "COUNT", default_value = "1Mi", value_parser = units::count)]
+    /// Idempotency keys that one shard remembers: rate per shard times the TTL, such as 10M. `auto` is a quarter of a
+    /// single replica's memory; for several replicas it is 16Mi in all, and at least 2Mi a shard
+    #[arg(long, value_name = "COUNT", default_value = "auto", value_parser = capacity::<WARDEN_CAPACITY_MAX>)]
     pub warden_capacity: u64,
 
-    /// Entities that one shard is home to
-    #[arg(long, value_name = "COUNT", default_value = "1Mi", value_parser = units::count)]
+    /// Entities that one shard is home to. `auto` is an eighth of a single replica's memory; for several replicas it is
+    /// 2Mi in all, and at least 1280Ki a shard
+    #[arg(long, value_name = "COUNT", default_value = "auto", value_parser = capacity::<ENTITY_CAPACITY_MAX>)]
     pub entity_capacity: u64,
 
     /// Largest payload of one event
@@ -79,6 +82,9 @@ pub struct FormatArgs {
 }
 
 impl FormatArgs {
+    /// A capacity that was not given. [`FormatArgs::agreed`] takes one that is the same on all hosts.
+    pub const AUTO: u64 = 0;
+
     /// The agreed parameters that these options ask for. Pure: `entropy` fills what was not given, and
     /// `shards_assigned` is what the replica's `[cores]` section assigns.
     ///
@@ -91,14 +97,19 @@ impl FormatArgs {
         entropy: &Entropy,
     ) -> Result<Agreed, AgreedError> {
         domains.sort_by_key(|domain| domain.id);
+        let shard_count = self.shards.unwrap_or(shards_assigned);
+        let or_auto = |given: u64, in_all: u64, least: u64| match given {
+            FormatArgs::AUTO => (in_all / u64::from(shard_count.max(1))).max(least),
+            given => given,
+        };
         let agreed = Agreed {
             cluster: self.cluster.map_or(entropy.cluster, ClusterId),
             replicas: self.replicas,
             copies: self.copies.unwrap_or_else(|| default_copies(self.replicas)),
-            shard_count: self.shards.unwrap_or(shards_assigned),
+            shard_count,
             warden_ttl_ns: self.warden_ttl,
-            warden_capacity: self.warden_capacity,
-            entity_capacity: self.entity_capacity,
+            warden_capacity: or_auto(self.warden_capacity, 16 << 20, 2 << 20),
+            entity_capacity: or_auto(self.entity_capacity, 2 << 20, 1280 << 10),
             // Saturating, so that the bound is refused by name in `check`.
             event_payload_bytes_max: u32::try_from(self.event_payload_bytes_max).unwrap_or(u32::MAX),
             event_entities_max: self.event_entities_max,
@@ -125,8 +136,8 @@ impl Default for FormatArgs {
             copies: None,
             shards: None,
             warden_ttl: 86_400_000_000_000,
-            warden_capacity: 1 << 20,
-            entity_capacity: 1 << 20,
+            warden_capacity: FormatArgs::AUTO,
+            entity_capacity: FormatArgs::AUTO,
             event_payload_bytes_max: 1 << 10,
             event_entities_max: 16,
             stripe_bytes_max: 2 << 20,
@@ -176,6 +187,16 @@ fn draw_u128() -> Result<u128, getrandom::Error> {
     Ok(u128::from_le_bytes(bytes))
 }
 
+/// A count, or `auto`. `Agreed` checks the upper bound.
+fn capacity<const MOST: u32>(text: &str) -> Result<u64, String> {
+    match text {
+        "auto" => Ok(FormatArgs::AUTO),
+        _ => units::count(text).map_err(|error| error.to_string()).and_then(|count| {
+            (count > 0).then_some(count).ok_or_else(|| format!("expected 1 to {MOST}, or auto"))
+        }),
+    }
+}
+
 fn hex_u128(text: &str) -> Result<u128, String> {
     u128::from_str_radix(text, 16).map_err(|error| format!("{error}; expected up to 32 hexadecimal digits"))
 }
@@ -217,6 +238,14 @@ mod tests {
         assert_eq!(agreed.warden_ttl_ns, 3_600_000_000_000);
         assert_eq!(agreed.warden_capacity, 10_000_000);
         assert_eq!((agreed.copies, agreed.cluster), (2, ClusterId(255)));
+    }
+
+    #[test]
+    fn several_replicas_get_larger_tables_than_the_first_releases_gave_them() {
+        let of = |shards| parse(&["--replicas", "3"]).unwrap().agreed(shards, Vec::new(), &ENTROPY).unwrap();
+        assert_eq!((of(1).warden_capacity, of(1).entity_capacity), (16 << 20, 2 << 20));
+        assert_eq!((of(64).warden_capacity, of(64).entity_capacity), (2 << 20, 1280 << 10));
+        assert!(parse(&["--warden-capacity", "0"]).is_err());
     }
 
     #[test]

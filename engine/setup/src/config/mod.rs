@@ -25,6 +25,7 @@ mod http;
 mod kafka;
 mod tls;
 mod units;
+mod unnamed_cpus;
 mod validate;
 
 pub use address::{Address, AddressError};
@@ -41,6 +42,7 @@ use assize_node::UsherLimits;
 use assize_wire::ids::{CoreId, ReplicaId, ShardId};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
@@ -62,11 +64,15 @@ impl ConfigFile {
     /// # Errors
     /// Text that is not TOML, an unknown key, a value of another type.
     pub fn parse(text: &str, file: &str) -> Result<ConfigFile, ConfigError> {
+        ConfigFile::parse_on(text, file, &BTreeSet::new())
+    }
+
+    /// The same on a host that lets this process use these CPUs.
+    fn parse_on(text: &str, file: &str, allowed: &BTreeSet<Cpu>) -> Result<ConfigFile, ConfigError> {
         let source = Source { file: file.to_owned(), text: text.to_owned() };
-        match toml::from_str(text) {
-            Ok(config) => Ok(ConfigFile { config, source }),
-            Err(error) => Err(source.refuse_toml(&error)),
-        }
+        let mut config: Config = toml::from_str(text).map_err(|error| source.refuse_toml(&error))?;
+        unnamed_cpus::choose(&mut config.cores, &source, allowed);
+        Ok(ConfigFile { config, source })
     }
 
     /// Reads a configuration from a file. A relative `data_directory` stays relative to the working directory.
@@ -86,7 +92,7 @@ impl ConfigFile {
                 _ => ConfigError::of_file(&file, error.to_string(), accepted),
             }
         })?;
-        ConfigFile::parse(&text, &file)
+        ConfigFile::parse_on(&text, &file, &crate::allowed_cpus())
     }
 }
 
@@ -225,7 +231,8 @@ impl Default for Cores {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Assignment {
-    /// The CPU the thread is pinned to.
+    /// The CPU the thread is pinned to. Where the file does not say, it is one that this process may use.
+    #[serde(default)]
     pub cpu: Cpu,
     /// The shards it owns: at least one.
     #[serde(deserialize_with = "shards_from", serialize_with = "shards_to")]

@@ -13,15 +13,22 @@ use super::{Config, ConfigError, ConfigFile};
 pub struct TlsSection {
     /// Its key, its certificate and the authorities: a PEM file, or several that commas separate. Empty for no TLS.
     pub identity: String,
+    /// A key and its chain for callers who ask for one of its names, in the same form. Empty for none.
+    pub public: String,
     /// The access list.
     pub access: PathBuf,
-    /// By replica: the DNS name in its certificate. Empty for `replica-N.CLUSTER.assize`.
+    /// By replica: the DNS name or URI in its certificate. Empty for `replica-N.CLUSTER.assize`.
     pub names: Vec<String>,
 }
 
 impl Default for TlsSection {
     fn default() -> TlsSection {
-        TlsSection { identity: String::new(), access: "tls/access.toml".into(), names: Vec::new() }
+        TlsSection {
+            identity: String::new(),
+            public: String::new(),
+            access: "tls/access.toml".into(),
+            names: Vec::new(),
+        }
     }
 }
 

@@ -57,8 +57,14 @@ fn quoted(path: &Path) -> String {
 
 pub(super) fn direct(disk: &DiskFacts) -> Finding {
     match &disk.direct {
+        DirectIo::Fails { error }
+            if error.starts_with("open:")
+                && let Some((whose, mend)) = &disk.foreign =>
+        {
+            good("owner", whose).fatal("this user cannot write to the data directory", mend)
+        }
         DirectIo::Fails { error } if error.starts_with("open:") => {
-            // Never a command that changes the owner of a directory that is there: it may be anyone's.
+            // No command that changes the owner of any other directory that is there: it may be anyone's.
             let mend = if disk.wanted == disk.directory {
                 "set data_directory to a directory that this user can write to".to_owned()
             } else {

@@ -24,11 +24,13 @@ fn good_host() -> HostFacts {
             cgroup_cpus: None,
         },
         memory_available_bytes: 16 << 30,
+        memory_limit_bytes: None,
         clock_source: "tsc".to_owned(),
         huge_pages: "madvise".to_owned(),
         disk: DiskFacts {
             wanted: PathBuf::from("/srv/assize"),
             directory: PathBuf::from("/srv/assize"),
+            foreign: None,
             filesystem: Filesystem::named("ext4"),
             mount_options: "rw,noatime".to_owned(),
             device: Some("nvme0n1p2".to_owned()),

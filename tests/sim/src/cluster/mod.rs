@@ -11,6 +11,7 @@
 //! | `world.rs` | all of it with the checkers: [`ClusterWorld`] |
 //! | `faults.rs` | what goes wrong, and what must be survivable |
 //! | `hand_overs.rs` | leaders that an operator has hand over |
+//! | `health.rs` | a replica that runs and cannot serve, and whether it says so |
 //! | `set_back.rs` | a disk that is replaced by an older copy |
 //! | `depose.rs` | leaders that are deposed without knowing it |
 //! | `options.rs` | what a seed draws |
@@ -21,6 +22,7 @@ mod clients;
 mod depose;
 mod faults;
 mod hand_overs;
+pub mod health;
 mod library;
 mod network;
 pub mod options;

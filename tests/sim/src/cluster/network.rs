@@ -39,6 +39,8 @@ pub(crate) struct Network {
     pub(super) connections: Vec<Connection>,
     /// By sender and receiver: nothing gets through.
     blocked: Vec<Vec<bool>>,
+    /// A replica and its core that no new connection reaches or leaves.
+    closed: Option<(usize, usize)>,
     pub(super) random: Random,
     /// Connections that were cut.
     pub(super) resets: u64,
@@ -86,6 +88,7 @@ impl Network {
             dials: Vec::new(),
             connections: Vec::new(),
             blocked: vec![vec![false; replicas]; replicas],
+            closed: None,
             random: Random(seed ^ 0x0e77_0a11),
             resets: 0,
         }
@@ -202,6 +205,20 @@ impl Network {
         self.blocked[from][to] = blocked;
     }
 
+    /// A firewall closes the port of one core: its lanes break, and the other cores' stay.
+    pub(crate) fn close_port(&mut self, replica: usize, core: usize, now: u64) {
+        self.closed = Some((replica, core));
+        for place in 0..self.connections.len() {
+            if self.connections[place].ends.iter().any(|end| self.is_closed(end.replica, end.core)) {
+                self.reset(place, now);
+            }
+        }
+    }
+
+    pub(super) fn is_closed(&self, replica: usize, core: usize) -> bool {
+        self.closed == Some((replica, core))
+    }
+
     /// What is sent to a replica gets through again.
     pub(crate) fn heal_towards(&mut self, to: usize) {
         self.blocked.iter_mut().for_each(|from| from[to] = false);
@@ -216,6 +233,7 @@ impl Network {
                 self.reset(place, now);
             }
         }
+        self.closed = None;
         self.blocked.iter_mut().flatten().for_each(|blocked| *blocked = false);
     }
 

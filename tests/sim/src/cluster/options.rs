@@ -36,6 +36,8 @@ pub struct ClusterOptions {
     pub spoiler: Option<u8>,
     /// Whether at the end two clocks of three disagree while the third replica is down.
     pub clocks_apart: bool,
+    /// At the end this befalls one replica, which must say whether it can serve.
+    pub affliction: Option<(usize, super::health::Affliction)>,
     /// Whose disk is copied after how many steps, to be put back at the end.
     pub set_back: Option<(usize, u64)>,
     /// How many clients.
@@ -78,6 +80,7 @@ impl ClusterOptions {
             faults: FaultHabits::NONE,
             spoiler: None,
             clocks_apart: false,
+            affliction: None,
             set_back: None,
             clients: 1,
             senders: true,

@@ -144,7 +144,8 @@ impl Cluster {
         }
         let there = &self.replicas[to];
         let answers = there.is_up() && at < there.core_count() && !there.halted[at];
-        if !answers || self.network.is_blocked(replica, to) {
+        let closed = self.network.is_closed(replica, core) || self.network.is_closed(to, at);
+        if !answers || closed || self.network.is_blocked(replica, to) {
             self.replicas[replica].peer_dial_failed(core, peer, lane);
             return Some(replica);
         }

@@ -4,6 +4,7 @@
 use assize_wal::memory::Random;
 
 use super::faults::FaultHabits;
+use super::health::Affliction;
 use super::options::ClusterOptions;
 use super::runner::{Kind, STEPS};
 use super::world::ClusterWorld;
@@ -56,6 +57,11 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
         options.set_back = Some((apart.below(options.replicas.into()) as usize, apart.below(STEPS)));
     }
     options.clocks_apart = everything && options.replicas == 3 && apart.below(8) == 0;
+    if everything && options.replicas >= 3 && apart.below(8) == 0 {
+        let victim = apart.below(options.replicas.into()) as usize;
+        options.affliction =
+            Some((victim, Affliction::ALL[apart.below(Affliction::ALL.len() as u64) as usize]));
+    }
     options
 }
 
@@ -81,7 +87,13 @@ pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     if options.clocks_apart {
         world.part_clocks();
     }
+    if let Some((victim, affliction)) = options.affliction {
+        world.afflict(victim, affliction, true);
+        // As after clocks that were apart: the client may have been told a time that is long past.
+        world.submit_and_wait();
+    }
     world.submit_one_more();
+    world.expect_all_ready();
     world.count();
     world.stop_all();
     world

@@ -83,6 +83,11 @@ impl Replica {
             }
             // Who leads is looked at from outside.
             Notice::LeaderChanged { .. } | Notice::LeaderStalled => {}
+            Notice::NotReady(ailment) => {
+                trace!("replica {} is not ready: {ailment:?}", self.shape.replica);
+                self.seen.not_ready += 1;
+            }
+            Notice::ReadyAgain => {}
         }
     }
 

@@ -244,7 +244,7 @@ fn serving(seed: u64) -> ClusterWorld {
     serving_of(Shape { shards: 2, ..Shape::smallest() }, seed)
 }
 
-fn serving_of(shape: Shape, seed: u64) -> ClusterWorld {
+pub(crate) fn serving_of(shape: Shape, seed: u64) -> ClusterWorld {
     let options = ClusterOptions::calm(3, shape);
     let mut world = ClusterWorld::format(&options, seed);
     (0..3).for_each(|at| world.start(at));

@@ -2,6 +2,7 @@
 
 mod copies;
 mod hand_over;
+mod health;
 mod leases;
 mod liveness;
 mod quarantine;

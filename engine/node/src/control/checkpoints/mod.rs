@@ -90,6 +90,8 @@ pub(crate) struct Coordinator {
     take_over: Option<TakeOver>,
     /// A peer's was to be taken over since the start: reports of what was given up for it may still come.
     has_fetched: bool,
+    /// While it waits to be rebuilt: when it next asks for a checkpoint, and the pause before that.
+    need: Option<(u64, u64)>,
     /// This start is over: the replica starts again, from a peer's checkpoint or since what came of one is wrong.
     start_over: bool,
     /// For the superblock's writer.
@@ -161,6 +163,7 @@ impl Coordinator {
             rebuilds,
             take_over: None,
             has_fetched: false,
+            need: None,
             start_over: false,
             offers,
             changes: VecDeque::new(),

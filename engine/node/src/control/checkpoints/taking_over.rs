@@ -91,6 +91,22 @@ impl Coordinator {
         self.take_over = Some(TakeOver { from: peer, offer: found, anew: true });
     }
 
+    /// Whether to ask the leader for a checkpoint now: this replica is to be rebuilt, and no peer has a useful one.
+    /// A quiet cluster would take none for long. It asks less and less often, since a checkpoint may take a while.
+    pub(crate) fn poll_need(&mut self, now_ns: u64) -> bool {
+        let lacks = self.rebuilds && matches!(self.stage, Stage::None) && !self.start_over;
+        if !lacks || self.offers.best().is_some_and(|(_, offer)| self.may_rebuild_from(&offer)) {
+            return false;
+        }
+        let (at, pause) = self.need.get_or_insert((now_ns + NEED_TOLD_AFTER_NS, NEED_TOLD_AFTER_NS));
+        let is_due = now_ns >= *at;
+        if is_due {
+            *pause = (*pause * 4).min(NEED_TOLD_EVERY_NS);
+            *at = now_ns + *pause;
+        }
+        is_due
+    }
+
     /// C7, R3: `copies` replicas, not counting the one to be rebuilt, have reported it; and this replica's log reaches
     /// back to it, so that what was accepted here goes on from there.
     ///
@@ -119,3 +135,7 @@ pub(crate) struct TakeOver {
 
 /// Whether there is another peer to take a checkpoint from, or a newer one, is looked at this often, in nanoseconds.
 const FETCH_AGAIN_NS: u64 = 2_000_000_000;
+
+/// Peers say what they have within this time.
+const NEED_TOLD_AFTER_NS: u64 = 1_000_000_000;
+const NEED_TOLD_EVERY_NS: u64 = 120_000_000_000;

@@ -1,0 +1,97 @@
+//! What one core finds wrong with its own disk and lanes (R6). The control core adds what it knows, and decides.
+
+use alloc::vec::Vec;
+
+use assize_wal::{Operation, OperationId};
+use assize_wire::{ReplicaId, ShardId};
+
+use crate::messages::ToControl;
+use crate::notices::Ailment;
+use crate::outbox::Outbox;
+use crate::standing::Standing;
+
+/// The time for which a core has been looking. A process that was stopped has not waited for its disk or its peers all
+/// that while, so a long gap counts little.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Watch {
+    /// For so long something may be wrong before the replica says so.
+    pub(crate) patience_ns: u64,
+    pub(crate) watched_ns: u64,
+    looked_at: u64,
+}
+
+impl Watch {
+    pub(crate) fn new(patience_ns: u64) -> Watch {
+        Watch { patience_ns, watched_ns: 0, looked_at: 0 }
+    }
+
+    pub(crate) fn handle_now(&mut self, monotonic_ns: u64) {
+        self.watched_ns += (monotonic_ns - self.looked_at).min(self.patience_ns / 4);
+        self.looked_at = monotonic_ns;
+    }
+
+    /// Whether patience is at an end with what began at `since`.
+    pub(crate) fn is_over(&self, since: u64) -> bool {
+        self.watched_ns >= since + self.patience_ns
+    }
+
+    /// When a core that waits for something looks again.
+    fn next_look(&self) -> u64 {
+        self.looked_at + self.patience_ns / 8
+    }
+}
+
+/// Of one core.
+pub(crate) struct Health {
+    /// What is at the disk, and since when; the oldest first.
+    at_disk: Vec<(OperationId, u64)>,
+    /// For each of its shards the peers that it reaches, a bit each.
+    lanes: Vec<(ShardId, u64)>,
+    peers_needed: u32,
+    /// Since when a shard reaches too few.
+    short_since: Option<u64>,
+    told: Option<Ailment>,
+}
+
+impl Health {
+    pub(crate) fn new(shards: Vec<ShardId>, replicas: u8, copies: u8) -> Health {
+        let peers_needed = if replicas > 1 { u32::from(copies.max(2) - 1) } else { 0 };
+        let short_since = (peers_needed > 0 && !shards.is_empty()).then_some(0);
+        let lanes = shards.into_iter().map(|shard| (shard, 0)).collect();
+        Health { at_disk: Vec::with_capacity(64), lanes, peers_needed, short_since, told: None }
+    }
+
+    pub(crate) fn handle_submitted(&mut self, operation: &Operation, at: &Standing) {
+        // Segments are prepared in the background, which may take long on a disk that is well.
+        if !matches!(operation, Operation::PrepareSegment { .. } | Operation::HandOver { .. }) {
+            self.at_disk.push((operation.id(), at.watch.watched_ns));
+        }
+    }
+
+    pub(crate) fn handle_completed(&mut self, id: OperationId) {
+        self.at_disk.retain(|(other, _)| *other != id);
+    }
+
+    pub(crate) fn handle_lane(&mut self, peer: ReplicaId, shard: ShardId, stands: bool, at: &Standing) {
+        for (_, peers) in self.lanes.iter_mut().filter(|(of, _)| *of == shard) {
+            *peers = *peers & !(1 << peer.0) | u64::from(stands) << peer.0;
+        }
+        let short = self.lanes.iter().any(|(_, peers)| peers.count_ones() < self.peers_needed);
+        self.short_since = self.short_since.or(Some(at.watch.watched_ns)).filter(|_| short);
+    }
+
+    /// Tells the control core when something begins or ends.
+    pub(crate) fn look(&mut self, at: &Standing, out: &mut Outbox) {
+        let hangs = self.at_disk.first().is_some_and(|(_, since)| at.watch.is_over(*since));
+        let short = self.short_since.is_some_and(|since| at.watch.is_over(since));
+        let ailment = hangs.then_some(Ailment::Disk(at.id)).or(short.then_some(Ailment::Lanes(at.id)));
+        if core::mem::replace(&mut self.told, ailment) != ailment {
+            out.send_control(at, ToControl::Health { core: at.id, ailment });
+        }
+    }
+
+    pub(crate) fn next_due(&self, at: &Standing) -> Option<u64> {
+        let waits = !self.at_disk.is_empty() || self.short_since.is_some();
+        (waits && self.told.is_none()).then(|| at.watch.next_look())
+    }
+}
