@@ -162,7 +162,13 @@ class Page:
 
     def until(self, expression, what, within_s=DEADLINE_S - 10):
         """Waits until an expression is true, and returns what it is."""
-        found = self.evaluate(UNTIL % (within_s * 1000, expression))
+        try:
+            found = self.evaluate(UNTIL % (within_s * 1000, expression))
+        except AssertionError as error:
+            if "target navigated" not in str(error):
+                raise
+            # A click led to another page: the wait goes on there.
+            found = self.evaluate(UNTIL % (within_s * 1000, expression))
         if not found:
             text = self.evaluate("document.body.innerText")
             raise AssertionError(f"not within {within_s} s: {what}\n{expression}\nthe page says:\n{text}")
