@@ -1,13 +1,15 @@
-//! `scale`: what one event costs a replica with so many shards, by count: messages between cores, writes, the time of
-//! each core; run under callgrind, instructions, too (`bench/scale` does that and prints the table).
+//! `scale`: what so many cores do, all in this one thread. `bench/scale` runs it and prints the tables.
 //!
-//! All cores run in this one thread, so the figures do not depend on how many CPUs there are. Each core has a client
-//! that knows who owns a key. Half a millisecond of stream time passes with every turn.
+//! By count: what one event costs in messages and writes, and under callgrind in instructions. Nothing waits there.
+//! With `--virtual-time` each core has a clock, and the result is a forecast of the rate.
 
 use std::process::ExitCode;
 use std::time::Duration;
 
+// For its allocator.
+use assize as _;
 use assize_bench::host;
+use assize_bench::replica::virtual_time::{Load, forecast};
 use assize_bench::replica::{Counted, Replica, Shape};
 use clap::Parser;
 use serde_json::json;
@@ -32,12 +34,40 @@ struct Arguments {
     rounds: u32,
 
     /// Rounds before those
-    #[arg(long, default_value_t = 5)]
+    #[arg(long, default_value_t = 45)]
     warm_up: u32,
 
     /// A program with the inventory alone: records of entities of 64 bytes instead of 192
     #[arg(long)]
     inventory_alone: bool,
+
+    /// Items that transfers move stock between
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(2..1 << 30))]
+    items: u64,
+
+    /// Draw items by Zipf's law with this exponent
+    #[arg(long, default_value_t = 0.0)]
+    zipf: f64,
+
+    /// Live keys of a shard at most. The ring is full after 65,536 more
+    #[arg(long, default_value_t = 1 << 18)]
+    keys: u32,
+
+    /// Events of a stripe at most
+    #[arg(long, default_value_t = 8190)]
+    stripe_events: u32,
+
+    /// The domain takes this much longer for an event
+    #[arg(long, default_value_t = 0)]
+    domain_ns: u64,
+
+    /// Forecast the rate
+    #[arg(long)]
+    virtual_time: bool,
+
+    /// In virtual time: clients send any key to any core
+    #[arg(long, requires = "virtual_time")]
+    unrouted: bool,
 }
 
 fn main() -> ExitCode {
@@ -47,7 +77,13 @@ fn main() -> ExitCode {
         eprintln!("scale: at least one core, a shard for each, an event and a round");
         return ExitCode::FAILURE;
     }
-    let shape = Shape { inventory_alone: arguments.inventory_alone, ..Shape::new(cores, arguments.shards) };
+    let Arguments { inventory_alone, items, zipf, keys, stripe_events, domain_ns, .. } = arguments;
+    let shards = arguments.shards;
+    let shape = Shape { cores, shards, inventory_alone, items, zipf, keys, stripe_events, domain_ns };
+    if arguments.virtual_time {
+        println!("{}", in_virtual_time(&arguments, shape));
+        return ExitCode::SUCCESS;
+    }
     let mut replica = Replica::serving(shape, || 0);
     (0..arguments.warm_up).for_each(|_| replica.routed_transfers(arguments.events));
     replica.take_counted();
@@ -55,6 +91,29 @@ fn main() -> ExitCode {
     (0..arguments.rounds).for_each(|_| replica.routed_transfers(arguments.events));
     println!("{}", record(&arguments, cores, &replica.take_counted()));
     ExitCode::SUCCESS
+}
+
+fn in_virtual_time(arguments: &Arguments, shape: Shape) -> serde_json::Value {
+    let [warm_up, counted] =
+        [arguments.warm_up, arguments.rounds].map(|rounds| u64::from(rounds) * u64::from(arguments.events));
+    let mut run =
+        forecast(shape, Load { events: arguments.events, routed: !arguments.unrouted, warm_up, counted });
+    run.steps_ns.sort_unstable();
+    let step_us = |share: f64| run.steps_ns[((run.steps_ns.len() - 1) as f64 * share) as usize] / 1000;
+    let a_second = |count: u64| (count as f64 * 1e9 / run.elapsed_ns as f64).round();
+    let mut record = host::describe(None);
+    let mut put = |name: &str, value| drop(record.insert(name.to_owned(), value));
+    put("bench", json!("virtual_time"));
+    put("shape", json!(format!("{shape:?}")));
+    put("cores", json!(shape.cores));
+    put("events_a_request", json!(arguments.events));
+    put("rate_per_s", json!(a_second(run.events)));
+    put("busy", json!(run.busy_ns as f64 / run.elapsed_ns as f64 / f64::from(shape.cores)));
+    put("ns_per_event", json!(run.busy_ns as f64 / run.events as f64));
+    put("step_us", json!({ "p50": step_us(0.5), "p99": step_us(0.99), "longest": step_us(1.0) }));
+    put("messages_per_s", json!(a_second(run.messages)));
+    put("written_bytes_per_s", json!(a_second(run.written_bytes)));
+    serde_json::Value::Object(record)
 }
 
 fn record(arguments: &Arguments, cores: u16, counted: &Counted) -> serde_json::Value {

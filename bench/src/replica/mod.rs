@@ -1,36 +1,35 @@
 //! A whole replica in one thread: the production cores, a disk that completes everything at once, one client a core.
 //!
-//! Nothing waits in it, so what is counted is what the replica itself does for its events: instructions (callgrind
-//! collects in [`metered`] only), allocations, time of each core, and the messages between cores.
+//! Nothing waits in [`Replica`], so what is counted is what the replica itself does for its events: instructions
+//! (callgrind collects in [`metered`] only), allocations, and the messages between cores. [`virtual_time`] gives each
+//! core a clock, and so counts the waiting, too.
 
 mod parts;
+mod requests;
+pub mod virtual_time;
 
 use std::collections::BTreeSet;
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
-use assize_inventory::{INVENTORY, InventoryEvent, VERSION};
 use assize_node::{ConnectionId, Core, CoreMessage, Now, Output};
-use assize_wal::memory::Random;
 use assize_wal::{Completion, Done, Operation};
-use assize_wire::event::encode_event;
-use assize_wire::frame::{Frame, FrameKind, FrameWriter, Parsed};
-use assize_wire::message::{Answers, Hello, Submit};
-use assize_wire::outcome::Status;
-use assize_wire::routing::Routing;
-use assize_wire::{ClusterId, EntityId, EventKey, StreamTime};
+use assize_wire::ClusterId;
+use assize_wire::StreamTime;
+use assize_wire::frame::FrameKind;
+use assize_wire::message::Hello;
+
+use requests::{Requests, applied, frame};
 
 /// The cores of a replica, with one client on each.
 pub struct Replica {
     shape: Shape,
-    routing: Routing,
     cores: Vec<Core>,
     clients: Vec<ConnectionId>,
     /// By core: what its client was sent and has not read.
     answers: Vec<Vec<u8>>,
-    random: Random,
+    requests: Requests,
     now: Now,
-    request: u64,
     meter: fn() -> u64,
     counted: Counted,
     /// Whether [`metered`] sees what the cores do.
@@ -47,13 +46,32 @@ pub struct Shape {
     /// Whether the program has the inventory alone, whose records of entities are a third as large as telemetry's: with
     /// both, as in the program that is served, all are as large as those.
     pub inventory_alone: bool,
+    /// Items that transfers move stock between.
+    pub items: u64,
+    /// The exponent by which Zipf's law draws them; 0 draws all alike.
+    pub zipf: f64,
+    /// Live keys of a shard at most.
+    pub keys: u32,
+    /// Events of a stripe at most.
+    pub stripe_events: u32,
+    /// How much longer the domain takes for an event.
+    pub domain_ns: u64,
 }
 
 impl Shape {
     /// Of the program that is served.
     #[must_use]
     pub fn new(cores: u16, shards: u16) -> Shape {
-        Shape { cores, shards, inventory_alone: false }
+        Shape {
+            cores,
+            shards,
+            inventory_alone: false,
+            items: 100_000,
+            zipf: 0.0,
+            keys: 1 << 20,
+            stripe_events: 8190,
+            domain_ns: 0,
+        }
     }
 }
 
@@ -78,16 +96,13 @@ impl Replica {
     /// One that serves and has every item in stock. `meter` is read before and after all that a core does.
     #[must_use]
     pub fn serving(shape: Shape, meter: fn() -> u64) -> Replica {
-        let routing = Routing { seed: 5, shards: shape.shards };
         let mut replica = Replica {
             shape,
-            routing,
-            cores: parts::cores(shape, routing),
+            cores: parts::cores(shape),
             clients: Vec::new(),
             answers: vec![Vec::new(); shape.cores.into()],
-            random: Random(7),
+            requests: Requests::new(shape),
             now: Now { monotonic_ns: 1, wall_ns: EPOCH_NS },
-            request: 0,
             meter,
             counted: Counted::none(shape),
             measuring: false,
@@ -142,54 +157,20 @@ impl Replica {
     }
 
     fn transfer_request(&mut self, events: u32, owner: Option<usize>) -> Vec<u8> {
-        self.request(events, owner, |random, _| {
-            let source = random.below(ITEMS);
-            let destination = (source + 1 + random.below(ITEMS - 1)) % ITEMS;
-            InventoryEvent::Transfer { source: id(source), destination: id(destination), quantity: 1 }
-        })
+        self.requests.transfers(events, owner, self.deadline())
+    }
+
+    fn deadline(&self) -> StreamTime {
+        StreamTime(self.now.wall_ns + TTL_NS / 2)
     }
 
     fn stock(&mut self) {
-        for first in (0..ITEMS).step_by(1000) {
-            let request = self.request(1000, None, |_, at| {
-                let item = id(first + u64::from(at));
-                InventoryEvent::Adjust { item, delta: 1 << 40, reason: 1 }
-            });
+        for first in (0..self.shape.items).step_by(1000) {
+            let last = self.shape.items.min(first + 1000);
+            let request = self.requests.stock(first..last, self.deadline());
             self.receive(0, &request);
             self.run();
-            self.expect_applied(1000);
-        }
-    }
-
-    /// A frame with events, under keys that were not drawn before: any, or those that this core owns.
-    fn request(
-        &mut self,
-        events: u32,
-        owner: Option<usize>,
-        mut event: impl FnMut(&mut Random, u32) -> InventoryEvent<'static>,
-    ) -> Vec<u8> {
-        self.request += 1;
-        let deadline = StreamTime(self.now.wall_ns + TTL_NS / 2);
-        let mut payload = Vec::new();
-        frame(FrameKind::Submit, self.request, |out| {
-            out.extend_from_slice(&Submit::header(events));
-            for at in 0..events {
-                payload.clear();
-                event(&mut self.random, at).encode_payload(&mut payload);
-                let key = self.key(owner);
-                encode_event(out, key, deadline, INVENTORY, VERSION, &payload).expect("a short payload");
-            }
-        })
-    }
-
-    fn key(&mut self, owner: Option<usize>) -> EventKey {
-        loop {
-            let half = |random: &mut Random| u128::from(random.next_u64());
-            let key = EventKey(half(&mut self.random) << 64 | half(&mut self.random));
-            let owned_by = usize::from(self.routing.shard_of_key(key).0 % self.shape.cores);
-            if owner.is_none_or(|owner| owner == owned_by) {
-                return key;
-            }
+            self.expect_applied((last - first) as usize);
         }
     }
 
@@ -284,19 +265,8 @@ impl Replica {
     }
 
     fn expect_applied(&mut self, events: usize) {
-        let mut applied = 0;
-        for received in &mut self.answers {
-            let mut at = 0;
-            while let Parsed::Whole { frame, bytes } = Frame::parse(&received[at..]).expect("frames") {
-                at += bytes;
-                if frame.kind == FrameKind::Answers {
-                    let answers =
-                        Answers::parse(frame.payload).expect("answers").map(|answer| answer.expect("one"));
-                    applied += answers.filter(|answer| answer.status == Status::Applied).count();
-                }
-            }
-            received.clear();
-        }
+        let applied: usize = self.answers.iter().map(|received| applied(received)).sum();
+        self.answers.iter_mut().for_each(Vec::clear);
         assert_eq!(applied, events, "every event is applied and answered, with {:?}", self.shape);
     }
 }
@@ -316,21 +286,7 @@ impl Counted {
     }
 }
 
-fn frame(kind: FrameKind, request: u64, payload: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    let writer = FrameWriter::begin(&mut bytes, kind, request);
-    payload(&mut bytes);
-    writer.finish(&mut bytes);
-    bytes
-}
-
-fn id(item: u64) -> EntityId {
-    EntityId(item.into())
-}
-
 const EPOCH_NS: u64 = 1_000_000_000_000;
 const ROUND_NS: u64 = 500_000;
 /// Short, so that keys leave the Warden while others come.
 const TTL_NS: u64 = 40 * ROUND_NS;
-/// Many more than a request has events, so that larger requests touch more entities, too.
-const ITEMS: u64 = 100_000;

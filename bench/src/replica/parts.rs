@@ -2,9 +2,12 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use assize_consensus::DocketConfig;
-use assize_domain::DomainRegistry;
+use assize_domain::{
+    Domain, DomainId, DomainRegistry, Entities, Event, InvalidEvent, Response, States, StreamTime, Verdict,
+};
 use assize_inventory::InventoryDomain;
 
 use assize_node::boot::{begin_incarnation, docket_start, restore_shard};
@@ -23,19 +26,27 @@ use assize_wire::{ClusterId, CoreId, EngineVersion, LogId, LogicVersion, LogicVe
 
 use super::{Shape, TTL_NS};
 
+pub(super) fn routing(shape: Shape) -> Routing {
+    Routing { seed: 5, shards: shape.shards }
+}
+
 /// The cores of a replica on an empty disk.
-pub(super) fn cores(shape: Shape, routing: Routing) -> Vec<Core> {
+pub(super) fn cores(shape: Shape) -> Vec<Core> {
     let mut superblock = Superblock::first(CLUSTER, ReplicaId(0), 0, SEGMENT_BYTES);
     let recovered = recover(&mut MemoryDevice::new(0), &superblock, &mut |_| None, Peers::None);
     let recovered = recovered.expect("an empty disk has lost nothing");
     let ids = (0..shape.cores).map(CoreId);
     begin_incarnation(&mut superblock, &recovered, ids.clone());
-    ids.map(|id| core(shape, routing, id, &recovered, &superblock)).collect()
+    ids.map(|id| core(shape, routing(shape), id, &recovered, &superblock)).collect()
 }
 
 fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, superblock: &Superblock) -> Core {
     let mut domains = DomainRegistry::new();
-    domains.register(InventoryDomain).expect("the first one");
+    match shape.domain_ns {
+        0 => domains.register(InventoryDomain),
+        more => domains.register(Slow(Duration::from_nanos(more))),
+    }
+    .expect("the first one");
     if !shape.inventory_alone {
         domains.register(TelemetryDomain).expect("another one");
     }
@@ -58,8 +69,8 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
             routing,
             body_seed: 11,
             ttl_ns: TTL_NS,
-            warden_capacity: 1 << 20,
-            entity_capacity: 1 << 17,
+            warden_capacity: shape.keys,
+            entity_capacity: (shape.items as u32).next_power_of_two(),
             copies: 1,
             logic: in_force(&domains),
         };
@@ -73,7 +84,7 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
         limits: UsherLimits {
             inside_events_min: assize_node::INSIDE_EVENTS_MIN,
             stripe_bytes: 2 << 20,
-            stripe_events: 8190,
+            stripe_events: shape.stripe_events,
             window: 8,
             credit_events: 32_760,
             connections_max: 4,
@@ -124,6 +135,47 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
         rehearsal: None,
         layout,
     })
+}
+
+/// The inventory, with logic that takes this much longer.
+struct Slow(Duration);
+
+impl Domain for Slow {
+    fn id(&self) -> DomainId {
+        InventoryDomain.id()
+    }
+
+    fn name(&self) -> &'static str {
+        InventoryDomain.name()
+    }
+
+    fn version(&self) -> u16 {
+        InventoryDomain.version()
+    }
+
+    fn state_bytes_max(&self) -> usize {
+        InventoryDomain.state_bytes_max()
+    }
+
+    fn entities(&self, event: &Event<'_>, entities: &mut Entities) -> Result<(), InvalidEvent> {
+        InventoryDomain.entities(event, entities)
+    }
+
+    fn evaluate(
+        &self,
+        event: &Event<'_>,
+        now: StreamTime,
+        states: &mut States<'_>,
+        out: &mut Response,
+    ) -> Verdict {
+        let begun = Instant::now();
+        while begun.elapsed() < self.0 {}
+        InventoryDomain.evaluate(event, now, states, out)
+    }
+
+    fn reason(&self, reason: u16) -> Option<&'static str> {
+        InventoryDomain.reason(reason)
+    }
 }
 
 struct Guard;

@@ -1,0 +1,232 @@
+//! A forecast for more cores than the host has. Each production core has a clock of its own, and the core whose clock
+//! is lowest takes the next step. The step's real duration moves that clock, and what the step says leaves at its end.
+//! A core that has nothing to do waits, and that counts.
+//!
+//! The kernel, the disk and the network are not there: they have the prices at the end of this file. All cores share
+//! this thread's caches, which stands in for the lines that real cores take from each other.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Instant;
+
+use assize_node::{ConnectionId, Core, CoreMessage, Now, Output};
+use assize_wal::{Completion, Done, Operation};
+use assize_wire::StreamTime;
+
+use super::requests::{Requests, applied};
+use super::{Replica, Shape, TTL_NS};
+
+/// What the clients do.
+#[derive(Clone, Copy, Debug)]
+pub struct Load {
+    /// Events of a request. Each core has [`REQUESTS`] of them under way.
+    pub events: u32,
+    /// Whether a client sends each core the keys that it owns.
+    pub routed: bool,
+    /// Events of each core that are not counted.
+    pub warm_up: u64,
+    /// Events of each core that are counted.
+    pub counted: u64,
+}
+
+/// What came of a load.
+#[derive(Clone, Debug, Default)]
+pub struct Forecast {
+    /// Events that were answered.
+    pub events: u64,
+    /// The virtual time that they took.
+    pub elapsed_ns: u64,
+    /// How long all cores together worked in it.
+    pub busy_ns: u64,
+    /// Of each step, how long it took.
+    pub steps_ns: Vec<u32>,
+    /// Messages between cores.
+    pub messages: u64,
+    /// Bytes that went to the disk.
+    pub written_bytes: u64,
+}
+
+/// One core, and what surrounds it.
+struct Clocked {
+    core: Core,
+    clock: u64,
+    /// Its last step said that there is more to do.
+    more: bool,
+    /// Its next step follows a look at the ring.
+    looks: bool,
+    client: ConnectionId,
+    /// By arrival, and by the order of sending.
+    inbox: BTreeMap<(u64, u64), CoreMessage>,
+    completions: VecDeque<(u64, Completion)>,
+    /// When the disk has written all that it was given.
+    disk_free: u64,
+    /// When requests arrive that the client has sent.
+    sent: VecDeque<u64>,
+    /// A request that the core has not taken whole.
+    held: Option<Vec<u8>>,
+    /// Events that were answered, and that no new request has made up for.
+    credit: u32,
+}
+
+struct World {
+    shape: Shape,
+    load: Load,
+    cores: Vec<Clocked>,
+    requests: Requests,
+    /// Stream time goes by the events that were sent, so that the ring of keys is full at any rate.
+    wall_ns: u64,
+    numbered: u64,
+    answers: Vec<u8>,
+    forecast: Forecast,
+}
+
+/// Runs a load on a replica of this shape.
+#[must_use]
+pub fn forecast(shape: Shape, load: Load) -> Forecast {
+    let Replica { cores, clients, requests, now, .. } = Replica::serving(shape, || 0);
+    let clocked = |(core, client)| Clocked {
+        core,
+        clock: now.monotonic_ns,
+        more: true,
+        looks: true,
+        client,
+        inbox: BTreeMap::new(),
+        completions: VecDeque::new(),
+        disk_free: 0,
+        sent: VecDeque::from([now.monotonic_ns; REQUESTS]),
+        held: None,
+        credit: 0,
+    };
+    let cores = cores.into_iter().zip(clients).map(clocked).collect();
+    let (wall_ns, answers, forecast) = (now.wall_ns + TTL_NS, Vec::new(), Forecast::default());
+    let mut world = World { shape, load, cores, requests, wall_ns, numbered: 0, answers, forecast };
+    let begun = world.run_for(load.warm_up);
+    world.forecast = Forecast::default();
+    let ended = world.run_for(load.counted);
+    Forecast { elapsed_ns: ended - begun, ..world.forecast }
+}
+
+impl World {
+    /// Until so many events of each core are answered. Returns when that was.
+    fn run_for(&mut self, events: u64) -> u64 {
+        loop {
+            let due = self.cores.iter().map(Clocked::due).zip(0..).min();
+            let (now, at) = due.filter(|(now, _)| *now < u64::MAX).expect("X4: some core has work");
+            if self.forecast.events >= events * u64::from(self.shape.cores) {
+                return now;
+            }
+            self.step(at, now);
+        }
+    }
+
+    /// One step in the reactor's order: what has arrived, the step, and what it says.
+    fn step(&mut self, at: usize, now: u64) {
+        let request = self.next_request(at, now);
+        let it = &mut self.cores[at];
+        let looks = it.looks || !it.more;
+        let mut kernel_ps = if looks { LOOK_NS * 1000 } else { 0 };
+        kernel_ps += request.as_ref().map_or(0, |bytes| bytes.len() as u64 * SOCKET_BYTE_PS);
+        let begun = Instant::now();
+        it.core.handle_now(Now { monotonic_ns: now, wall_ns: self.wall_ns });
+        while let Some(message) = it.inbox.first_entry().filter(|first| first.key().0 <= now) {
+            it.core.handle_message(message.remove());
+        }
+        while let Some((_, completion)) = it.completions.pop_front_if(|(done, _)| looks && *done <= now) {
+            it.core.handle_completion(completion).expect("no write fails here");
+        }
+        if let Some(bytes) = request.or_else(|| it.held.take_if(|_| looks && it.core.poll_turn().is_some())) {
+            let (consumed, _) = it.core.handle_received(it.client, &bytes);
+            it.held = (consumed == 0).then_some(bytes);
+        }
+        it.more = it.core.step();
+        it.looks = it.core.wants_pause();
+        let outputs: Vec<Output> = std::iter::from_fn(|| it.core.poll_output()).collect();
+        while let Some(client) = it.core.poll_connection() {
+            it.core.take_bytes(client, &mut self.answers);
+        }
+        let measured_ns = begun.elapsed().as_nanos() as u64;
+        kernel_ps += self.answers.len() as u64 * SOCKET_BYTE_PS;
+        kernel_ps += outputs.iter().map(|output| written(output) * DISK_BYTE_PS).sum::<u64>();
+        let took_ns = measured_ns + kernel_ps / 1000;
+        it.clock = now + took_ns;
+        self.forecast.busy_ns += took_ns;
+        self.forecast.steps_ns.push(took_ns as u32);
+        outputs.into_iter().for_each(|output| self.carry_out(at, output));
+        self.take_answers(at);
+    }
+
+    /// The request that a core finds in its socket now.
+    fn next_request(&mut self, at: usize, now: u64) -> Option<Vec<u8>> {
+        let it = &mut self.cores[at];
+        let looks = (it.looks || !it.more) && it.held.is_none();
+        it.sent.pop_front_if(|arrives| looks && *arrives <= now)?;
+        let live_keys = u64::from(self.shape.keys) * u64::from(self.shape.shards) / 4 * 3;
+        self.wall_ns += (TTL_NS * u64::from(self.load.events)).div_ceil(live_keys);
+        let deadline = StreamTime(self.wall_ns + TTL_NS / 2);
+        Some(self.requests.transfers(self.load.events, self.load.routed.then_some(at), deadline))
+    }
+
+    fn carry_out(&mut self, at: usize, output: Output) {
+        let (bytes, it) = (written(&output), &mut self.cores[at]);
+        match output {
+            Output::Disk(operation) => {
+                self.forecast.written_bytes += bytes;
+                it.disk_free = it.disk_free.max(it.clock) + bytes / DISK_BYTES_A_NS;
+                let completion = Completion { id: operation.id(), result: Ok(Done::Complete) };
+                it.completions.push_back((it.disk_free + DISK_NS, completion));
+            }
+            Output::Message { to, message } => {
+                let arrives = it.clock + MESSAGE_NS;
+                self.numbered += 1;
+                self.forecast.messages += 1;
+                self.cores[usize::from(to.0)].inbox.insert((arrives, self.numbered), message);
+            }
+            Output::Stages(_) | Output::Notice(_) => {}
+            _ => panic!("core {at} says something that has no place in a steady load"),
+        }
+    }
+
+    fn take_answers(&mut self, at: usize) {
+        let (answered, it) = (applied(&self.answers), &mut self.cores[at]);
+        self.answers.clear();
+        self.forecast.events += answered as u64;
+        it.credit += answered as u32;
+        while it.credit >= self.load.events {
+            it.credit -= self.load.events;
+            it.sent.push_back(it.clock + CLIENT_NS);
+        }
+        // The next step looks whether the rest of a request may come in.
+        it.more |= it.held.is_some() && answered > 0;
+    }
+}
+
+impl Clocked {
+    /// When it takes its next step.
+    fn due(&self) -> u64 {
+        let message = self.inbox.first_key_value().map(|((arrives, _), _)| *arrives);
+        let completion = self.completions.front().map(|(done, _)| *done);
+        let request = self.sent.front().copied().filter(|_| self.held.is_none());
+        let all = [self.more.then_some(0), message, completion, request, self.core.next_deadline()];
+        all.into_iter().flatten().min().map_or(u64::MAX, |due| due.max(self.clock))
+    }
+}
+
+fn written(output: &Output) -> u64 {
+    let Output::Disk(Operation::Write { buffers, .. }) = output else { return 0 };
+    buffers.iter().map(|buffer| buffer.as_blocks_bytes().len() as u64).sum()
+}
+
+/// Requests that the client of each core has under way.
+pub const REQUESTS: usize = 4;
+
+/// CPU time of a look at the ring.
+const LOOK_NS: u64 = 1_000;
+/// CPU time for a byte through a socket, and for one to the disk, in picoseconds. Fitted to a real replica's.
+const SOCKET_BYTE_PS: u64 = 150;
+const DISK_BYTE_PS: u64 = 50;
+/// From the end of a step until another core, which spins, can read its message.
+const MESSAGE_NS: u64 = 1_000;
+/// Each core has a disk that takes this long for an operation, and writes 2 GB/s.
+const DISK_NS: u64 = 100_000;
+const DISK_BYTES_A_NS: u64 = 2;
+/// From an answer to the next request.
+const CLIENT_NS: u64 = 100_000;
