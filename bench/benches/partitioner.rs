@@ -51,7 +51,11 @@ fn bench(criterion: &mut Criterion) {
                 partitioner.clear();
                 (0..count).for_each(|at| partitioner.add(at.is_multiple_of(2)));
                 events.iter().for_each(|event| partitioner.unite(event));
-                events.iter().filter(|event| partitioner.is_held(event[0])).count()
+                let mut is_held = |entity| {
+                    let root = partitioner.root(entity);
+                    partitioner.is_held(root)
+                };
+                events.iter().filter(|event| is_held(event[0])).count()
             });
         });
     }

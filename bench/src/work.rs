@@ -186,18 +186,20 @@ impl Shards {
     pub fn choose(&mut self, slot: ReadySlot, checkpoint: bool) {
         for (shard, bytes) in self.shards.iter_mut().zip(slot.stripes) {
             shard.handle_chosen(Arc::clone(&slot.ordered), Some(bytes), checkpoint);
+            shard.run();
         }
     }
 
-    /// Every message that a shard has for another one now is delivered.
+    /// Each shard does what it can, and every message that it has for another one then is delivered.
     fn talk(&mut self) {
         for from in 0..self.shards.len() {
+            self.shards[from].run();
             while let Some((to, message)) = self.shards[from].poll_exchange() {
                 match &message {
                     Exchange::Claim(_) => self.told.messages[0] += 1,
                     Exchange::Grant(grant) => {
                         self.told.messages[1] += 1;
-                        self.told.entities += grant.states.len() as u64;
+                        self.told.entities += grant.open().rows().count() as u64;
                     }
                     Exchange::Return(_) => self.told.messages[2] += 1,
                 }

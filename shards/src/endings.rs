@@ -28,10 +28,6 @@ impl Endings {
             None => panic!("an event was evaluated, and is {status}"),
         }
     }
-
-    pub(crate) fn add(&mut self, other: &Endings) {
-        self.0.iter_mut().zip(other.0).for_each(|(sum, more)| *sum += more);
-    }
 }
 
 /// Of each domain: how many events it applied, and how many it refused. The other ends are not its decisions.
@@ -56,14 +52,6 @@ impl DomainEndings {
             Status::Rejected => self.count(domain, 0, 1),
             _ => {}
         }
-    }
-
-    pub(crate) fn add(&mut self, other: &DomainEndings) {
-        other
-            .domains
-            .iter()
-            .flatten()
-            .for_each(|(domain, applied, rejected)| self.count(*domain, *applied, *rejected));
     }
 
     #[inline]
@@ -97,10 +85,7 @@ mod tests {
             (0..=at).for_each(|_| endings.note(status));
             assert_eq!(endings.of(status), at as u64 + 1, "{status}");
         }
-        let mut twice = endings;
-        twice.add(&endings);
-        assert_eq!((endings.sum(), twice.sum()), (36, 72));
-        assert_eq!(twice.of(Status::Invalid), 16);
+        assert_eq!(endings.sum(), 36);
         assert_eq!(endings.of(Status::Busy), 0);
     }
 
@@ -113,12 +98,8 @@ mod tests {
             let others = [Status::Rejected, Status::Fault, Status::Duplicate];
             others.iter().for_each(|status| endings.note(domain, *status));
         }
-        let mut twice = DomainEndings::default();
-        domains().rev().for_each(|domain| twice.note(domain, Status::Rejected));
-        twice.add(&endings);
         for domain in domains() {
             assert_eq!(endings.of(domain), (domain.0.into(), 1), "{domain}");
-            assert_eq!(twice.of(domain), (domain.0.into(), 2), "{domain}");
         }
         assert_eq!(endings.of(DomainId(7)), (0, 0));
     }

@@ -12,7 +12,11 @@ use assize_wire::{DomainId, EntityId, EventKey, Hash};
 
 /// The pieces of a stripe's events, by index: the bytes that its digest covers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Evaluated(pub(crate) Vec<u8>);
+pub struct Evaluated {
+    bytes: Vec<u8>,
+    /// Where the first piece begins.
+    from: usize,
+}
 
 /// The piece of one event: its outcome, and the entities that it changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,9 +41,20 @@ pub struct Difference {
 }
 
 impl Evaluated {
+    /// The pieces that lie in `bytes` from here on. It takes the memory over if they fill most of it.
+    pub(crate) fn behind(from: usize, bytes: &mut Vec<u8>) -> Evaluated {
+        let fills = 4 * bytes.len() >= 3 * bytes.capacity();
+        Evaluated { bytes: if fills { core::mem::take(bytes) } else { bytes.clone() }, from }
+    }
+
+    /// The memory that it takes.
+    pub(crate) fn size(&self) -> usize {
+        self.bytes.capacity()
+    }
+
     /// Each piece, by the event's index.
     pub fn pieces(&self) -> impl Iterator<Item = &[u8]> {
-        let mut rest = &self.0[..];
+        let mut rest = &self.bytes[self.from..];
         core::iter::from_fn(move || {
             if rest.is_empty() {
                 return None;
@@ -201,7 +216,7 @@ mod tests {
     #[test]
     fn c6_pieces_are_told_apart_and_their_beginnings_are_none() {
         let parts = [piece(0, &[(1, Some(&[1, 2]))]), piece(1, &[]), piece(2, &[(4, None)])];
-        let evaluated = Evaluated(parts.concat());
+        let evaluated = Evaluated::behind(0, &mut parts.concat());
         assert!(evaluated.pieces().eq(parts.iter().map(Vec::as_slice)));
         assert_eq!(evaluated.digests()[1], Hash::of(&parts[1]));
         for length in 0..parts[0].len() {

@@ -1,12 +1,11 @@
-//! An open-addressing index from a hash to a `u32` position in a table that lives elsewhere.
+//! An index from a hash to a `u32` position in a table that lives elsewhere.
 //!
-//! 8 bytes a position: two slots of 4, so never more than half full. What the position's number leaves free of a slot
-//! is filled with bits of the hash, so that a probe seldom has to look at the table (a cache miss) in vain. Deletion
-//! shifts back what follows: no tombstones, no sweep.
+//! A bucket is one cache line: 15 slots, which a probe compares all at once. What a position's number leaves free of a
+//! slot is filled with bits of the hash, so that a probe seldom looks at the table (a cache miss) in vain. There are 8
+//! bytes for each position, so a bucket is about half full. One in a hundred overflows into the next, and counts that.
+//! So taking a position out needs no tombstone, and moves nothing.
 //!
-//! Invariants:
-//! * at most half of the slots are used;
-//! * between a position's home slot and the slot it sits in, every slot is used.
+//! Invariant: a bucket's count is the number of positions that lie behind it and whose probes pass through it.
 
 use alloc::vec::Vec;
 
@@ -14,27 +13,53 @@ use crate::prefetch::prefetch;
 
 /// The index. The caller compares keys and knows the hash of each position.
 pub(crate) struct Index {
-    /// 0 is empty; else `position + 1` in the bits of `position_mask`, bits of the hash above them.
-    slots: Vec<u32>,
+    buckets: Vec<Bucket>,
     position_mask: u32,
     positions: u32,
     used: u32,
 }
 
-/// Positions that an index takes at most: a reference to an entity's record has 31 bits, one of which values is taken.
-pub(crate) const POSITIONS_MAX: u32 = i32::MAX as u32 - 1;
+/// The slots, and then the count. A slot is 0 while it is empty; else it has `position + 1` in the bits of
+/// `position_mask`, and bits of the hash above them.
+#[derive(Clone, Copy)]
+#[repr(C, align(64))]
+struct Bucket([u32; SLOTS + 1]);
 
-/// Where a probe ended.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Probe {
-    Found { slot: usize, position: u32 },
-    Vacant { slot: usize },
+impl Bucket {
+    /// A bit for each slot whose bits under `mask` are `value`.
+    #[inline]
+    fn matching(&self, mask: u32, value: u32) -> u32 {
+        #[cfg(target_arch = "x86_64")]
+        {
+            use safe_arch::{bitand_m128i, cmp_eq_mask_i32_m128i, m128i, move_mask_i8_m128i};
+            use safe_arch::{pack_i16_to_i8_m128i, pack_i32_to_i16_m128i};
+            let (mask, value, (fours, _)) =
+                (m128i::from([mask; 4]), m128i::from([value; 4]), self.0.as_chunks::<4>());
+            let equal = |at: usize| cmp_eq_mask_i32_m128i(bitand_m128i(m128i::from(fours[at]), mask), value);
+            let halves =
+                [pack_i32_to_i16_m128i(equal(0), equal(1)), pack_i32_to_i16_m128i(equal(2), equal(3))];
+            move_mask_i8_m128i(pack_i16_to_i8_m128i(halves[0], halves[1])) as u32 & ((1 << SLOTS) - 1)
+        }
+        #[cfg(not(target_arch = "x86_64"))]
+        self.matching_portably(mask, value)
+    }
+
+    #[cfg(any(test, not(target_arch = "x86_64")))]
+    fn matching_portably(&self, mask: u32, value: u32) -> u32 {
+        (0..SLOTS).fold(0, |found, at| found | u32::from(self.0[at] & mask == value) << at)
+    }
 }
+
+const SLOTS: usize = 15;
+const COUNT: usize = SLOTS;
+
+/// Positions that an index takes at most: a slot has a bit of the hash at least.
+pub(crate) const POSITIONS_MAX: u32 = i32::MAX as u32 - 1;
 
 /// The memory of an index, cleared step by step. The kernel gives out a page when it is first written, and the first
 /// few keys reach all pages of an index: left to them, that took longer than an election timeout.
 pub(crate) struct Clearing {
-    slots: Vec<u32>,
+    buckets: Vec<Bucket>,
     positions: u32,
 }
 
@@ -44,21 +69,29 @@ impl Clearing {
         assert!(positions <= POSITIONS_MAX, "an index of {positions} positions");
         let positions = positions.max(4);
         // Hidden from the compiler, which would ask for untouched zeros instead of writing them.
-        Clearing { slots: core::hint::black_box(Vec::with_capacity(positions as usize * 2)), positions }
+        Clearing {
+            buckets: core::hint::black_box(Vec::with_capacity(buckets_for(positions as usize))),
+            positions,
+        }
     }
 
     /// Clears an even share of the rest, where so many steps follow this one.
     pub(crate) fn step(&mut self, following: u32) {
-        let rest = self.positions as usize * 2 - self.slots.len();
-        self.slots.resize(self.slots.len() + rest.div_ceil(following as usize + 1), 0);
+        let rest = buckets_for(self.positions as usize) - self.buckets.len();
+        self.buckets
+            .resize(self.buckets.len() + rest.div_ceil(following as usize + 1), Bucket([0; SLOTS + 1]));
     }
 
     /// Clears the rest.
     pub(crate) fn finish(mut self) -> Index {
         self.step(0);
-        let Clearing { slots, positions } = self;
-        Index { slots, position_mask: u32::MAX >> positions.leading_zeros(), positions, used: 0 }
+        let Clearing { buckets, positions } = self;
+        Index { buckets, position_mask: u32::MAX >> positions.leading_zeros(), positions, used: 0 }
     }
+}
+
+const fn buckets_for(positions: usize) -> usize {
+    positions.div_ceil(8)
 }
 
 impl Index {
@@ -69,7 +102,7 @@ impl Index {
 
     /// Bytes that an index of so many positions takes.
     pub(crate) const fn bytes_for(positions: usize) -> usize {
-        positions * 2 * size_of::<u32>()
+        buckets_for(positions) * size_of::<Bucket>()
     }
 
     pub(crate) fn positions(&self) -> u32 {
@@ -80,137 +113,122 @@ impl Index {
         self.used
     }
 
-    #[cfg(test)]
-    pub(crate) fn bytes(&self) -> usize {
-        self.slots.len() * size_of::<u32>()
-    }
-
-    /// Reads the slot where a probe for `hash` begins. Many of these in a row overlap their cache misses.
-    pub(crate) fn touch(&self, hash: u64) -> u32 {
-        self.slots[self.home(hash)]
-    }
-
-    /// Asks for that slot without waiting.
+    /// Asks for the bucket where a probe for `hash` begins, without waiting.
     #[inline]
     pub(crate) fn prefetch(&self, hash: u64) {
-        prefetch(&self.slots[self.home(hash)]);
+        prefetch(&self.buckets[self.home(hash)].0[0]);
     }
 
-    /// The position that is probably the one looked for, or else 0. It takes no branch on what it reads: a wrong
+    /// The position that is probably the one looked for; else any number. It takes no branch on what it reads: a wrong
     /// prediction would keep the misses of the next look-ups from beginning.
     #[inline]
     pub(crate) fn guess(&self, hash: u64) -> u32 {
-        let home = self.home(hash);
-        let (first, second) = (self.slots[home], self.slots[self.after(home)]);
-        let value =
-            core::hint::select_unpredictable(first & !self.position_mask == self.tag(hash), first, second);
-        (value & self.position_mask).saturating_sub(1)
-    }
-
-    /// Every position from the home slot of `hash` to the next empty slot: what taking one out of there looks at.
-    pub(crate) fn neighbours(&self, hash: u64) -> impl Iterator<Item = u32> {
-        let mut slot = self.home(hash);
-        core::iter::from_fn(move || {
-            let position = (self.slots[slot] & self.position_mask).checked_sub(1)?;
-            slot = self.after(slot);
-            Some(position)
-        })
+        let bucket = &self.buckets[self.home(hash)];
+        let first = (bucket.matching(!self.position_mask, self.tag(hash)) | 1 << COUNT).trailing_zeros();
+        (bucket.0[first as usize] & self.position_mask).wrapping_sub(1)
     }
 
     /// Looks for the position for which `is_it` holds.
     #[inline]
-    pub(crate) fn probe(&self, hash: u64, mut is_it: impl FnMut(u32) -> bool) -> Probe {
-        let tag = self.tag(hash);
-        let mut slot = self.home(hash);
+    pub(crate) fn find(&self, hash: u64, mut is_it: impl FnMut(u32) -> bool) -> Option<u32> {
+        let (home, tag) = (self.home(hash), self.tag(hash));
+        let mut at = home;
         loop {
-            let value = self.slots[slot];
-            if value == 0 {
-                return Probe::Vacant { slot };
-            }
-            if value & !self.position_mask == tag {
-                let position = (value & self.position_mask) - 1;
+            let bucket = &self.buckets[at];
+            let mut matching = bucket.matching(!self.position_mask, tag);
+            while matching != 0 {
+                let position =
+                    (bucket.0[matching.trailing_zeros() as usize & SLOTS] & self.position_mask) - 1;
                 if is_it(position) {
-                    return Probe::Found { slot, position };
+                    return Some(position);
                 }
+                matching &= matching - 1;
             }
-            slot = self.after(slot);
+            at = self.after(at);
+            if bucket.0[COUNT] == 0 || at == home {
+                return None;
+            }
         }
     }
 
-    /// Fills the vacant slot that a probe for `hash` ended at.
+    /// Adds a position that it does not have.
     #[inline]
-    pub(crate) fn fill(&mut self, slot: usize, hash: u64, position: u32) {
-        assert!(self.slots[slot] == 0, "slot {slot} is not vacant");
-        assert!(self.used < self.positions, "an index of {} positions is full", self.positions);
+    pub(crate) fn insert(&mut self, hash: u64, position: u32) {
+        assert!(self.used < self.positions && position < self.positions, "position {position} does not fit");
         self.used += 1;
-        self.write(slot, hash, position);
-    }
-
-    /// Points a slot that a probe for `hash` found to another position of the same key.
-    pub(crate) fn repoint(&mut self, slot: usize, hash: u64, position: u32) {
-        assert!(self.slots[slot] != 0, "slot {slot} is vacant");
-        self.write(slot, hash, position);
-    }
-
-    /// Empties a slot. `hash_of` gives the hash of a position.
-    pub(crate) fn remove(&mut self, slot: usize, hash_of: impl Fn(u32) -> u64) {
-        assert!(self.slots[slot] != 0, "slot {slot} is vacant");
-        self.used -= 1;
-        let mut hole = slot;
-        let mut at = slot;
+        let (mut at, value) = (self.home(hash), self.tag(hash) | (position + 1));
         loop {
+            let bucket = &mut self.buckets[at];
+            let empty = bucket.matching(u32::MAX, 0);
+            if empty != 0 {
+                bucket.0[empty.trailing_zeros() as usize & SLOTS] = value;
+                return;
+            }
+            bucket.0[COUNT] += 1;
             at = self.after(at);
-            let value = self.slots[at];
-            if value == 0 {
+        }
+    }
+
+    /// Takes a position out, and says whether it was there under this hash.
+    #[inline]
+    pub(crate) fn remove(&mut self, hash: u64, position: u32) -> bool {
+        let (home, value) = (self.home(hash), self.tag(hash) | (position + 1));
+        let mut at = home;
+        loop {
+            let bucket = &mut self.buckets[at];
+            let matching = bucket.matching(u32::MAX, value);
+            if matching != 0 {
+                bucket.0[matching.trailing_zeros() as usize & SLOTS] = 0;
                 break;
             }
-            let home = self.home(hash_of((value & self.position_mask) - 1));
-            // It may move into the hole unless that would put it before its home.
-            if self.distance(home, at) >= self.distance(hole, at) {
-                self.slots[hole] = value;
-                hole = at;
+            let is_last = bucket.0[COUNT] == 0;
+            at = self.after(at);
+            if is_last || at == home {
+                return false;
             }
         }
-        self.slots[hole] = 0;
+        self.used -= 1;
+        let mut passed = home;
+        while passed != at {
+            self.buckets[passed].0[COUNT] -= 1;
+            passed = self.after(passed);
+        }
+        true
     }
 
-    /// Panics when a promise at the head of this file is broken. `hash_of` gives the hash of a position.
+    /// Panics when the promise at the head of this file is broken. `hash_of` gives the hash of a position.
     #[cfg(test)]
-    pub(crate) fn check_invariants(&self, hash_of: impl Fn(u32) -> u64) {
-        let mut used = 0;
-        for (at, value) in self.slots.iter().enumerate().filter(|(_, value)| **value != 0) {
-            used += 1;
-            let position = (value & self.position_mask) - 1;
-            let mut slot = self.home(hash_of(position));
-            while slot != at {
-                assert!(self.slots[slot] != 0, "slot {slot} is empty before position {position} at {at}");
-                slot = self.after(slot);
+    fn check_invariants(&self, hash_of: impl Fn(u32) -> u64) {
+        let (mut used, mut counts) = (0, alloc::vec![0; self.buckets.len()]);
+        for (at, bucket) in self.buckets.iter().enumerate() {
+            for value in bucket.0[..SLOTS].iter().filter(|value| **value != 0) {
+                used += 1;
+                let mut passed = self.home(hash_of((value & self.position_mask) - 1));
+                while passed != at {
+                    counts[passed] += 1;
+                    passed = self.after(passed);
+                }
             }
         }
-        assert!(used == self.used, "{used} slots are used, {} counted", self.used);
-        assert!(self.used <= self.positions, "{} of {} positions", self.used, self.positions);
+        assert_eq!(used, self.used);
+        assert!(self.buckets.iter().map(|bucket| bucket.0[COUNT]).eq(counts));
     }
 
-    fn write(&mut self, slot: usize, hash: u64, position: u32) {
-        assert!(position < self.positions, "position {position} of {}", self.positions);
-        self.slots[slot] = self.tag(hash) | (position + 1);
-    }
-
+    /// Never 0, so that no empty slot has it.
+    #[inline]
     fn tag(&self, hash: u64) -> u32 {
-        hash as u32 & !self.position_mask
+        (hash as u32 & !self.position_mask).max(self.position_mask + 1)
     }
 
-    /// Lemire's reduction of the upper half, so that the number of slots need not be a power of two.
+    /// Lemire's reduction of the upper half, so that the number of buckets need not be a power of two.
+    #[inline]
     fn home(&self, hash: u64) -> usize {
-        (((hash >> 32) * self.slots.len() as u64) >> 32) as usize
+        (((hash >> 32) * self.buckets.len() as u64) >> 32) as usize
     }
 
-    fn after(&self, slot: usize) -> usize {
-        if slot + 1 == self.slots.len() { 0 } else { slot + 1 }
-    }
-
-    fn distance(&self, from: usize, to: usize) -> usize {
-        if to >= from { to - from } else { to + self.slots.len() - from }
+    #[inline]
+    fn after(&self, bucket: usize) -> usize {
+        if bucket + 1 == self.buckets.len() { 0 } else { bucket + 1 }
     }
 }
 
@@ -225,36 +243,41 @@ mod tests {
     /// Few bits in use, so that many positions share a home, and the ends of the table meet.
     fn hash_of(position: u32, crowd: u64) -> u64 {
         let spread = u64::from(position).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        (spread % crowd).wrapping_mul(u64::MAX / crowd) | u64::from(position & 3)
+        !(spread % crowd).wrapping_mul(u64::MAX / crowd) ^ u64::from(position & 3) << 30
     }
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(200))]
         #[test]
         fn it_finds_what_was_filled_and_not_removed(
-            crowd in 1u64..40,
-            steps in proptest::collection::vec(0u32..40, 0..200),
+            crowd in 1u64..6,
+            steps in proptest::collection::vec(0u32..80, 0..300),
         ) {
-            let mut index = Index::new(40);
+            let mut index = Index::new(80);
             let mut model = BTreeSet::new();
             for position in steps {
                 let hash = hash_of(position, crowd);
-                match index.probe(hash, |found| found == position) {
-                    Probe::Found { slot, .. } => {
-                        assert!(model.remove(&position));
-                        index.remove(slot, |position| hash_of(position, crowd));
-                    }
-                    Probe::Vacant { slot } => {
-                        assert!(model.insert(position));
-                        index.fill(slot, hash, position);
-                    }
+                assert_eq!(index.remove(hash, position), model.contains(&position));
+                if !model.remove(&position) {
+                    model.insert(position);
+                    index.insert(hash, position);
                 }
                 index.check_invariants(|position| hash_of(position, crowd));
-                for position in 0..40 {
-                    let found = index.probe(hash_of(position, crowd), |found| found == position);
-                    assert_eq!(matches!(found, Probe::Found { .. }), model.contains(&position));
+                for position in 0..80 {
+                    let found = index.find(hash_of(position, crowd), |found| found == position);
+                    assert_eq!(found, model.get(&position).copied());
                 }
             }
+        }
+
+        #[test]
+        fn vector_instructions_match_what_plain_code_does(
+            slots in proptest::array::uniform16(prop_oneof![0u32..4, u32::MAX - 3..]),
+            mask in prop_oneof![Just(u32::MAX), Just(!1)],
+            like in 0usize..16,
+        ) {
+            let (bucket, value) = (Bucket(slots), slots[like] & mask);
+            assert_eq!(bucket.matching(mask, value), bucket.matching_portably(mask, value));
         }
     }
 }

@@ -25,6 +25,9 @@ pub const WARDEN_CAPACITY_MAX: u32 = POSITIONS_MAX - warden_reserve(POSITIONS_MA
 /// Entities that a Registrar can be built for at most.
 pub const ENTITY_CAPACITY_MAX: u32 = POSITIONS_MAX;
 
+/// One step of a shard does about the work of so many events from their bytes to their digest (X12).
+pub const STEP_EVENTS: u32 = 512;
+
 /// Records of entities that one step of a checkpoint looks at at most: below a millisecond even where each is a cache
 /// miss.
 pub const CHECKPOINT_STEP_ENTITIES: u32 = 1024;
@@ -42,11 +45,7 @@ pub const CHECKPOINT_STEP_KEYS: u64 = 2048;
 /// again (C4).
 pub const COPIES_AHEAD_MAX: u64 = 2 * WINDOW_SLOTS_MAX;
 
-const _: () = assert!(
-    ENTITY_STATE_BYTES_MAX < 254,
-    "a state list keeps a length in a byte, two values of which mean absent and unchanged"
-);
-const _: () = assert!(SHARDS_MAX <= 64, "the homes with room for new entities are a mask of 64 bits");
+const _: () = assert!(SHARDS_MAX <= 64, "the homes of a stripe are a mask of 64 bits");
 const _: () = assert!(
     CHECKPOINT_STEP_PRE_IMAGE_BYTES + ENTITY_HEAD_BYTES + ENTITY_STATE_BYTES_MAX
         <= CHECKPOINT_RECORD_BYTES_MIN,

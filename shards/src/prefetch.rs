@@ -11,4 +11,4 @@ pub(crate) fn prefetch<T: Copy>(value: &T) {
 }
 
 /// By how many look-ups an announcement is ahead.
-pub(crate) const AHEAD: usize = 16;
+pub(crate) const AHEAD: usize = 32;

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use assize_wire::annex::Annex;
 use assize_wire::limits::RESPONSE_INLINE_BYTES_MAX;
-use assize_wire::outcome::Outcome;
+use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Outcome};
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{Hash, ShardId, Slot, StreamTime};
 
@@ -89,8 +89,13 @@ impl Outcomes {
     }
 
     /// Appends one that is encoded already.
+    #[inline]
     pub(crate) fn push_encoded(&mut self, encoded: &[u8]) {
-        self.bytes.extend_from_slice(encoded);
+        // One with a short response is copied without a call.
+        match <&[u8; OUTCOME_HEADER_BYTES + RESPONSE_INLINE_BYTES_MAX]>::try_from(encoded) {
+            Ok(short) => self.bytes.extend_from_slice(short),
+            Err(_) => self.bytes.extend_from_slice(encoded),
+        }
         self.count += 1;
     }
 }

@@ -26,9 +26,9 @@ impl Shard {
     pub fn scan(&self, domain: DomainId, from: u32) -> Scanned {
         let (records, end) = (&self.entities, self.entities.fresh_records());
         let to = end.min(from.saturating_add(CHECKPOINT_STEP_ENTITIES));
-        let found = records.in_use(from..to).filter(|at| records.name(*at).0 == domain).map(|at| {
+        let found = records.in_use(from..to).filter(|at| records.name(*at).domain() == domain).map(|at| {
             let state = records.state(at).filter(|_| records.queue(at) == NOBODY);
-            (records.name(at).1, state.map(<[u8]>::to_vec))
+            (records.name(at).id(), state.map(<[u8]>::to_vec))
         });
         Scanned { entities: found.collect(), next: (to < end).then_some(to), logic: self.logic.get(domain) }
     }

@@ -1,38 +1,33 @@
 //! [`Shard`] wires the components of one shard together.
 //!
-//! A slot goes through it in three steps, each as early as it can be:
+//! A slot goes through it in four stages, each as early as it can be, and each in short steps (X12):
 //! 1. *examined*, in slot order: the Warden and the domains say what each event of the own stripe is and which entities
-//!    it needs; claims go to the other homes. Depends on the log alone, so later slots are examined while earlier ones
-//!    wait for loans.
-//! 2. *turns*, in (slot, shard) order: each stripe that may touch this home joins the queues of the entities it needs.
-//! 3. *running*: from its turn on, an event of the own stripe runs once its entities are here and the earlier events of
-//!    its stripe that share one have run (X2). Groups that lack nothing run at once. An entity goes to whoever is next
-//!    after its last use in the stripe. When all events of a stripe have run, its outcomes are put together; own
-//!    stripes do so in slot order.
+//!    it needs; claims go to their homes. Depends on the log alone, so later slots are examined while earlier ones wait.
+//! 2. *turns*, in (slot, shard) order: each stripe that may touch this home gets a row for each entity that it claims.
+//! 3. *running*: the own stripe runs on the rows that it was granted, whole or in groups, and gives them back.
+//! 4. *composed*: its outcomes and their digest are put together; own stripes do so in slot order.
+//!
+//! The only shard of a replica lends nothing. It takes a few events at a time through all stages (`alone.rs`).
 //!
 //! A slot is finished here when every stripe has given back what it had of this home. A slot is not examined before
 //! the one [`WINDOW_SLOTS_MAX`] below it is finished, which bounds everything and fixes its room for new entities (D5).
 //!
-//! X4, why this never comes to a standstill. Let (n, s) be the least (slot, shard) whose stripe has not run to its end
-//! or not given everything back.
+//! X4, why this never comes to a standstill. Let (n, s) be the least (slot, shard) whose stripe is not composed or has
+//! not given everything back.
 //! 1. Every stripe of a slot below n is finished, so once the messages under way have arrived, every shard has executed
-//!    n - 1 and, as n is chosen, examined n: the claims of n's stripes are under way or there.
-//! 2. A home opens turns in (slot, shard) order, and waits in that for claims only. All claims up to that of (n, s)
-//!    have been sent, so its turn opens at every home of its mask, its own included.
-//! 3. Whoever is ahead of it in a queue belongs to an earlier stripe, which is finished: its returns are under way or
-//!    there. So each of its entities comes to the front, on its own: a grant carries what is there and waits for
-//!    nothing else. That others hold entities and wait for more does no harm, as they do so behind it.
-//! 4. Of its events that have not run take the one of least index: its entities come as in 3, and no earlier event of
-//!    the stripe keeps one, so it runs. And so on to the last.
-//! 5. Own stripes of shard s in slots below n have run to their end, so its outcomes are put together at once.
+//!    n - 1 and, as n is chosen, examines n: the claims of n's stripes are sent.
+//! 2. A home opens turns in (slot, shard) order, and waits in that for claims only. So the turn of (n, s) opens at every
+//!    home of its mask, and each sends a first grant, which waits for no entity.
+//! 3. A late row waits for an earlier stripe, which has given everything back. So all rows come, and the stripe runs.
+//! 4. Own stripes of shard s in slots below n are composed, so this one is, too.
 //!
-//! Hence what is waited for leads from (slot, shard, index) to a lower one, always, and the lowest waits for messages
-//! under way only. No step waits for room in a channel (X3): what is sent is queued at the sender.
+//! No step waits for room in a channel (X3): what is sent is queued at the sender.
 //!
 //! Invariants:
 //! * `executed <= turned <= examined <= chosen`, each at most [`WINDOW_SLOTS_MAX`] above `executed`, but for `chosen`;
 //! * own stripes wait in slot order; an entity has at most one holder (see the Registrar).
 
+mod alone;
 mod lend;
 mod own;
 
@@ -47,15 +42,14 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::routing::Routing;
 use assize_wire::{Control, EventKey, Hash, LogicVersions, ReplicaId, ShardId, Slot};
 
-use crate::arbiter::{Arbiter, Loans, PanicGuard, Plan, Rules};
+use crate::arbiter::{Arbiter, Composer, PanicGuard, Plan, Rules, Sheet};
 use crate::checkpoint::Taking;
 use crate::clerk::{Clerk, CopyFate, Finding};
 use crate::endings::{DomainEndings, Endings};
-use crate::exchange::{Claim, Exchange};
+use crate::exchange::{Buffers, Claim, Exchange};
 use crate::index::Index;
-use crate::limits::WINDOW_SLOTS_MAX;
-use crate::partitioner::Partitioner;
-use crate::registrar::{Entities, Holder, NOBODY, PendingRead, ReadAnswer, ReadRequest, Turns};
+use crate::limits::{STEP_EVENTS, WINDOW_SLOTS_MAX};
+use crate::registrar::{Entities, ReadAnswer, ReadRequest, Turns};
 use crate::rehearsal::Rehearsal;
 use crate::sources::Sources;
 use crate::warden::Warden;
@@ -116,26 +110,41 @@ pub struct Counters {
     pub domains: DomainEndings,
     /// Stripes that ran here.
     pub stripes: u64,
-    /// Of those, stripes that needed nothing that was away.
-    pub stripes_unhindered: u64,
+    /// Of those, stripes that were divided into groups while they waited.
+    pub stripes_divided: u64,
     /// Entities borrowed from other shards.
     pub entities_borrowed: u64,
     /// Entities lent to other shards.
     pub entities_lent: u64,
 }
 
+/// What a step of a shard does, the most urgent first (X12).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Work {
+    /// It runs events on borrowed entities, for which later stripes may wait.
+    Run,
+    /// It answers a claim.
+    Turn,
+    /// It puts outcomes and digest together.
+    Compose,
+    /// It examines events. The only shard of a replica also runs and composes them.
+    Examine,
+    /// It divides a stripe that waits into groups. That costs time, so it comes last.
+    Divide,
+}
+
 /// The deterministic core of one shard.
 ///
-/// Call order: any `handle_*`, then every `poll_*` until it returns nothing. Slots come in slot order without a gap,
-/// beginning at slot 1; messages of one shard in the order in which it sent them.
+/// Call order: any `handle_*` or [`Shard::step`], then every `poll_*` until it returns nothing. Slots come in slot order
+/// without a gap, beginning at slot 1; messages of one shard in the order in which it sent them.
 pub struct Shard {
     pub(crate) rules: Rules,
     pub(crate) warden: Warden,
     pub(crate) sources: Sources,
     pub(crate) entities: Entities,
     turns: Turns,
-    partitioner: Partitioner,
     arbiter: Arbiter,
+    composer: Composer,
     clerk: Clerk,
     entity_capacity: u64,
     pub(crate) state_bytes_max: usize,
@@ -150,8 +159,14 @@ pub struct Shard {
     turned: usize,
     /// The slot of the last turn: what a read may show.
     last_turn: Slot,
-    /// Own stripes that are examined and have not run to their end, by slot.
-    own: VecDeque<own::OwnStripe>,
+    /// The own stripe that is being examined.
+    examining: Option<Plan>,
+    /// Own stripes that are examined and not composed, by slot.
+    own: VecDeque<Plan>,
+    /// The turn that is being opened.
+    opening: Option<lend::Opening>,
+    /// Reads that would see half a turn, or half a stripe.
+    reads: Vec<ReadRequest>,
     /// Claims of each shard that came before their turn, by slot.
     claims: Vec<VecDeque<Claim>>,
     /// Entities after slot `executed`, and room by slot modulo the window, fixed when the slot below it finished (D5).
@@ -166,11 +181,10 @@ pub struct Shard {
 
     outbox: VecDeque<(ShardId, Exchange)>,
     counters: Counters,
-    /// Spent plans, to be used again.
-    plans: Vec<Plan>,
+    /// Of spent plans and messages, to be used again.
+    sheets: Vec<Sheet>,
+    buffers: Buffers,
     scratch: EntityList,
-    hashes: Vec<u64>,
-    records: Vec<u32>,
 }
 
 /// One slot under way.
@@ -181,7 +195,7 @@ struct SlotWork {
     checkpoint: bool,
     /// The manifest's stripe whose turn is looked at next.
     next_stripe: usize,
-    /// Turns that are opened and not over; the own one is over when its stripe's outcomes are put together.
+    /// Turns that are opened and not over, and one more until the own stripe is composed.
     turns_open: u32,
     /// By how much this slot changed the number of entities.
     entities_change: i64,
@@ -233,7 +247,7 @@ impl Shard {
             entities: Entities::new(config.entity_capacity, state_bytes_max, routing.seed),
             sources: Sources::default(),
             turns: Turns::default(),
-            partitioner: Partitioner::default(),
+            composer: Composer::default(),
             arbiter: Arbiter::new(),
             clerk: Clerk::new(config.replica, config.replicas, config.copies, executed),
             entity_capacity: config.entity_capacity.into(),
@@ -244,7 +258,10 @@ impl Shard {
             examined: 0,
             turned: 0,
             last_turn: executed,
+            examining: None,
             own: VecDeque::new(),
+            opening: None,
+            reads: Vec::new(),
             claims: vec![VecDeque::new(); routing.shards.into()],
             entities_executed: 0,
             room: [config.entity_capacity > 0; WINDOW_SLOTS_MAX as usize],
@@ -252,10 +269,9 @@ impl Shard {
             rehearsal: None,
             outbox: VecDeque::new(),
             counters: Counters::default(),
-            plans: Vec::new(),
+            sheets: Vec::new(),
+            buffers: Buffers::default(),
             scratch: EntityList::new(),
-            hashes: Vec::new(),
-            records: Vec::new(),
         }
     }
 
@@ -277,10 +293,10 @@ impl Shard {
         );
         self.slots.push_back(SlotWork {
             ordered: slot,
+            turns_open: stripe.is_some().into(),
             stripe,
             checkpoint,
             next_stripe: 0,
-            turns_open: 0,
             entities_change: 0,
         });
         self.advance();
@@ -293,45 +309,67 @@ impl Shard {
             "a message from shard {from} to shard {}",
             self.rules.shard
         );
-        match message {
-            Exchange::Claim(claim) => self.take_claim(from, claim),
-            Exchange::Grant(grant) => self.take_grant(from, &grant),
-            Exchange::Return(returned) => self.take_return(from, &returned),
-        }
+        self.take_exchange(from, message);
         self.advance();
     }
 
     /// Reads entities whose home is this shard. A lent one is read when it is back.
     pub fn handle_read(&mut self, read: ReadRequest) {
-        let mut answer = ReadAnswer {
-            token: read.token,
-            slot: self.last_turn,
-            states: Vec::with_capacity(read.entities.len()),
-        };
-        let mut away = Vec::new();
-        for (item, wanted) in read.entities.iter().enumerate() {
+        for wanted in &read.entities {
             let home = self.rules.routing.home_of(wanted.domain, wanted.entity);
             assert!(home == self.rules.shard, "a read of entity {}, at home in shard {home}", wanted.entity);
-            let found = self.entities.find(wanted.domain, wanted.entity);
-            let state = match found {
-                Some(at) if self.entities.queue(at) != NOBODY => {
-                    away.push((at, item as u32));
-                    None
-                }
-                Some(at) => self.entities.state(at).map(<[u8]>::to_vec),
-                None => None,
-            };
-            answer.states.push((wanted.index, state));
         }
-        if away.is_empty() {
-            self.turns.answer(answer);
-            return;
-        }
-        let slot = self.last_turn;
-        let turn = self.turns.open(slot, Holder::Read(PendingRead { answer }.into()));
-        for (at, item) in away {
-            self.turns.join_read(&mut self.entities, turn, at, item);
-        }
+        self.reads.push(read);
+        self.serve_reads();
+    }
+
+    /// What the next step would do, once [`Shard::poll_exchange`] has nothing more.
+    #[must_use]
+    pub fn due(&self) -> Option<Work> {
+        let composes = self.own.front().is_some_and(|plan| plan.sheet.has_run().is_some());
+        let others = [
+            (self.opening.is_some(), Work::Turn),
+            (composes, Work::Compose),
+            (self.examines(), Work::Examine),
+        ];
+        let others = others.into_iter().filter_map(|(is_due, work)| is_due.then_some(work));
+        self.own.iter().filter_map(|plan| plan.sheet.due()).chain(others).min()
+    }
+
+    /// Whether a slot is chosen that can be examined now.
+    #[must_use]
+    pub fn examines(&self) -> bool {
+        self.examined < self.slots.len() && (self.examined as u64) < WINDOW_SLOTS_MAX
+    }
+
+    /// One step of what is due, with about as much work as so many events take from their bytes to their digest (X12).
+    /// Says how much of that it did; 0 only if nothing was due.
+    pub fn step(&mut self, events: u32) -> u32 {
+        self.post();
+        let Some(work) = self.due() else { return 0 };
+        // How many of its things each kind of step gets through in the time of a whole event.
+        let pace = match work {
+            Work::Examine if self.is_alone() => 1,
+            Work::Examine | Work::Compose => 2,
+            Work::Run => 4,
+            Work::Turn | Work::Divide => 8,
+        };
+        let count = events.saturating_mul(pace);
+        let done = match work {
+            Work::Run | Work::Divide => self.step_own(work, count),
+            Work::Turn => self.step_turn(count),
+            Work::Compose => self.step_composing(count),
+            Work::Examine if self.is_alone() => self.step_alone(count),
+            Work::Examine => self.step_examining(count),
+        };
+        self.post();
+        self.advance();
+        done.div_ceil(pace).max(1)
+    }
+
+    /// Takes every step that is due.
+    pub fn run(&mut self) {
+        while self.step(STEP_EVENTS) > 0 {}
     }
 
     /// What a replica, this one or another, shares with others when it fails (C1).
@@ -353,8 +391,7 @@ impl Shard {
     /// goes in as few messages as possible.
     pub fn poll_exchange(&mut self) -> Option<(ShardId, Exchange)> {
         if self.outbox.is_empty() {
-            self.send_grants();
-            self.send_returns();
+            self.post();
         }
         self.outbox.pop_front()
     }
@@ -440,7 +477,7 @@ impl Shard {
         let (turned, examined, chosen) = (self.turned, self.examined, self.slots.len());
         assert!(turned <= examined && examined <= chosen, "{turned} <= {examined} <= {chosen}");
         assert!(examined as u64 <= WINDOW_SLOTS_MAX, "{examined} slots are examined and not finished");
-        let slots = self.own.iter().map(|own| own.plan.slot());
+        let slots = self.own.iter().map(|own| own.slot());
         assert!(slots.is_sorted(), "own stripes wait out of order");
         if self.slots.is_empty() {
             assert!(
@@ -451,9 +488,9 @@ impl Shard {
                 self.entities_executed
             );
             assert!(
-                self.turns.open_turns() == 0 && self.entities.records() as u64 == self.entities.present(),
+                self.turns.under_way() == 0 && self.entities.records() as u64 == self.entities.present(),
                 "nothing is under way, and {} turns are open",
-                self.turns.open_turns()
+                self.turns.under_way()
             );
         }
         self.warden.check_invariants();
@@ -462,19 +499,30 @@ impl Shard {
         self.clerk.check_invariants();
     }
 
-    /// Does whatever can be done now.
+    /// Does whatever takes no time.
     fn advance(&mut self) {
         loop {
-            let mut moved = self.examine_next();
-            moved |= self.open_next_turn();
-            moved |= self.run_own();
-            moved |= self.assemble_next();
-            moved |= self.finish_next();
-            if !moved {
+            self.serve_reads();
+            let is_empty =
+                self.examines() && self.examining.is_none() && self.slots[self.examined].stripe.is_none();
+            if is_empty {
+                self.end_examining();
+            }
+            if !(is_empty | self.begin_next_turn() | self.finish_next()) {
                 break;
             }
         }
         self.count();
+    }
+
+    fn is_alone(&self) -> bool {
+        self.rules.routing.shards == 1
+    }
+
+    fn serve_reads(&mut self) {
+        if self.opening.is_none() && !(self.is_alone() && self.examining.is_some()) {
+            self.reads.drain(..).for_each(|read| self.turns.read(&read, self.last_turn, &self.entities));
+        }
     }
 
     /// Whether a slot is chosen that is not executed.
@@ -483,97 +531,26 @@ impl Shard {
     }
 
     pub(crate) fn count(&mut self) {
+        self.counters.events = self.counters.endings.sum();
         self.counters.live_keys = self.warden.live_keys();
         self.counters.entities = self.entities.present();
     }
 
-    /// Step 1: the next slot's own stripe, if it has one.
-    fn examine_next(&mut self) -> bool {
-        if self.examined == self.slots.len() || self.examined as u64 == WINDOW_SLOTS_MAX {
-            return false;
-        }
-        let work = &mut self.slots[self.examined];
-        self.examined += 1;
-        let (ordered, stripe, checkpoint) = (work.ordered.clone(), work.stripe.take(), work.checkpoint);
-        let (slot, time) = (ordered.manifest.slot, ordered.manifest.time);
-        let flagged = ordered.manifest.checkpoint;
-        if let Some(bytes) = stripe {
-            self.examine(Arc::clone(&ordered), bytes);
-        }
-        for Control::SwitchLogic(version) in &ordered.manifest.controls {
+    /// The next slot is examined: its own stripe, if it has one.
+    fn end_examining(&mut self) {
+        let SlotWork { ordered, checkpoint, .. } = &self.slots[self.examined];
+        let (manifest, checkpoint) = (&ordered.manifest, *checkpoint);
+        let (slot, time, flagged) = (manifest.slot, manifest.time, manifest.checkpoint);
+        for Control::SwitchLogic(version) in &manifest.controls {
             self.logic.set(*version);
         }
+        self.examined += 1;
         if checkpoint {
             self.checkpoint_examined(slot, time);
         }
         if flagged || checkpoint {
             self.flagged_examined();
         }
-        true
-    }
-
-    fn examine(&mut self, ordered: Arc<OrderedSlot>, bytes: StripeBytes) {
-        let slot = ordered.manifest.slot;
-        let mut plan = match self.plans.pop() {
-            Some(mut plan) => {
-                plan.reset(ordered, bytes, self.logic);
-                plan
-            }
-            None => {
-                let loans = Loans::new(self.state_bytes_max, self.rules.routing.seed);
-                Plan::new(ordered, bytes, self.logic, loans)
-            }
-        };
-        self.rules.examine(&mut plan, &mut self.warden, &mut self.sources, &mut self.scratch);
-        for (home, claim) in plan.loans.claims(slot) {
-            self.counters.entities_borrowed += claim.entities.len() as u64;
-            self.outbox.push_back((home, Exchange::Claim(claim)));
-        }
-        let room = self.room_in(slot);
-        self.own.push_back(own::OwnStripe { plan, opened: false, turn: None, to_run: 0, room });
-    }
-
-    /// Step 2: the next turn at this home, once every earlier one is known (X1).
-    fn open_next_turn(&mut self) -> bool {
-        if self.turned == self.examined {
-            return false;
-        }
-        let work = &mut self.slots[self.turned];
-        let manifest = &work.ordered.manifest;
-        let Some(stripe) = manifest.stripes.get(work.next_stripe) else {
-            let slot = manifest.slot;
-            self.turned += 1;
-            self.checkpoint_turned(slot);
-            return true;
-        };
-        let slot = manifest.slot;
-        let claimant = stripe.id.shard;
-        if claimant == self.rules.shard {
-            work.next_stripe += 1;
-            work.turns_open += 1;
-            self.last_turn = slot;
-            self.open_own_turn(slot);
-            return true;
-        }
-        if stripe.home_mask >> self.rules.shard.0 & 1 == 0 {
-            work.next_stripe += 1;
-            return true;
-        }
-        let Some(claim) = self.claims.get_mut(usize::from(claimant.0)).and_then(VecDeque::pop_front) else {
-            return false;
-        };
-        assert!(
-            claim.slot == slot,
-            "shard {claimant} claims for slot {}; slot {slot} is its next",
-            claim.slot
-        );
-        work.next_stripe += 1;
-        self.last_turn = slot;
-        if claim.entities.is_empty() {
-            return true;
-        }
-        self.open_claimed_turn(slot, claimant, claim);
-        true
     }
 
     /// The lowest slot under way, if everything of this home is back from it.

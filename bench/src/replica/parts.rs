@@ -131,6 +131,7 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
         federation: FederationConfig::alone(id, Arc::clone(&layout), CLUSTER),
         patience_ns: ElectionTimes::DEFAULT.patience_ns(),
         keys_together: assize_node::KEYS_TOGETHER,
+        step_events: assize_shards::limits::STEP_EVENTS,
         quarantine: None,
         rehearsal: None,
         layout,

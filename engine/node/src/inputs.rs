@@ -141,6 +141,12 @@ impl Core {
         self.execution.pause.is_wanted()
     }
 
+    /// Whether other cores may wait for what this one says in its next steps, or it for what they say.
+    #[must_use]
+    pub fn is_lending(&self) -> bool {
+        self.execution.is_long() && self.standing.layout.cores().count() > 1
+    }
+
     /// The next thing to be done outside.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.out.poll()
@@ -162,7 +168,8 @@ impl Core {
         let undecided = at.undecided_until;
         let stop = (at.stopping && !at.drained && undecided > at.now.monotonic_ns).then_some(undecided);
         let of_peers = [stop, self.federation.next_deadline(), storage.stripes.wanted.next_due()];
-        let others = [execution.copies_due(at), control, gathered, self.health.next_due(at)];
+        let work = execution.due(at).map(|_| at.now.monotonic_ns);
+        let others = [work, execution.copies_due(at), control, gathered, self.health.next_due(at)];
         own.into_iter().chain(of_peers).chain(others).flatten().min()
     }
 

@@ -143,6 +143,7 @@ impl Retrace {
         loop {
             for shard in &mut self.shards {
                 let from = shard.id();
+                shard.run();
                 while let Some((to, message)) = shard.poll_exchange() {
                     under_way.push_back((from, to, message));
                 }

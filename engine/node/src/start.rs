@@ -57,6 +57,8 @@ pub struct CoreConfig {
     pub federation: FederationConfig,
     /// So many keys are written together, ahead of the next checkpoint; [`crate::KEYS_TOGETHER`], or fewer for a test.
     pub keys_together: u64,
+    /// How much its shards do in one step, in events (X12).
+    pub step_events: u32,
     /// For so long something may be wrong before the replica is not ready (R6): [`ElectionTimes::patience_ns`].
     pub patience_ns: u64,
     /// As the superblock has it (C5).
@@ -149,7 +151,7 @@ impl Core {
             clients: Clients::new(&limits, Arc::clone(&domains)),
             admission: Usher::new(id, Arc::clone(&layout), routing, domains, guard, logic, limits),
             checkpoints: Checkpoints::new(checkpoints, shards.len(), config.keys_together, &storage.keys),
-            execution: Execution::new(shards, tip.slot, rehearsal, &limits),
+            execution: Execution::new(shards, tip.slot, rehearsal, &limits, config.step_events),
             storage,
             federation: Federation::new(federation),
             control,

@@ -186,6 +186,7 @@ impl CorePlan {
             federation,
             patience_ns: ElectionTimes::DEFAULT.patience_ns(),
             keys_together: assize_node::KEYS_TOGETHER,
+            step_events: assize_shards::limits::STEP_EVENTS,
             quarantine,
             rehearsal,
             logic,

@@ -12,11 +12,11 @@ pub enum Canary {
     GrantOutOfOrder = 1,
     /// X1: a home grants an entity that is away.
     LendTwice = 2,
-    /// X2: an event runs though an earlier one of its stripe that shares an entity has not.
+    /// X10: an event runs though an earlier one of its stripe that shares an entity has not.
     SkipUseOrder = 3,
-    /// X2: an entity is returned before its last use in the stripe.
+    /// X10: an entity is returned before its last use in the stripe.
     ReturnTooEarly = 4,
-    /// X2: a return says unchanged of an entity that was changed.
+    /// X9: a return says unchanged of an entity that was changed.
     LoseChange = 5,
     /// D4: what an event changed before its domain panicked is kept.
     PanicKeepsChanges = 6,

@@ -8,7 +8,7 @@ use core::fmt;
 use zerocopy::little_endian::{U16, U32, U64, U128};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-use crate::limits::{EVENT_PAYLOAD_BYTES_MAX, padded};
+use crate::limits::{EVENT_PAYLOAD_BYTES_MAX, append_padded, padded};
 use crate::{DomainId, EventKey, StreamTime};
 
 /// The fixed part of an event. Offsets: key 0, deadline 16, domain 24, version 26, payload length 28.
@@ -149,8 +149,7 @@ pub fn encode_event(
         payload_bytes: U32::new(payload.len() as u32),
     };
     out.extend_from_slice(header.as_bytes());
-    out.extend_from_slice(payload);
-    out.resize(out.len() + padded(payload.len()) - payload.len(), 0);
+    append_padded(payload, out);
     Ok(())
 }
 

@@ -73,6 +73,24 @@ pub const fn padded(bytes: usize) -> usize {
     bytes.next_multiple_of(ALIGN_BYTES)
 }
 
+/// Appends `bytes`, and zeros up to a multiple of [`ALIGN_BYTES`].
+#[inline]
+pub(crate) fn append_padded(bytes: &[u8], out: &mut alloc::vec::Vec<u8>) {
+    match bytes.len() {
+        0 => {}
+        // The usual response is copied without a call.
+        ALIGN_BYTES => out.extend_from_slice(&bytes[..ALIGN_BYTES]),
+        length => {
+            let end = out.len() + padded(length);
+            out.extend_from_slice(bytes);
+            if out.len() < end {
+                out.extend_from_slice(&[0; ALIGN_BYTES]);
+                out.truncate(end);
+            }
+        }
+    }
+}
+
 const _: () = assert!(SHARDS_MAX <= 64, "the home mask of a stripe is a u64");
 const _: () = assert!(STRIPE_EVENTS_MAX < 1 << 13, "the Warden's entry keeps an event's index in 13 bits");
 const _: () = assert!(

@@ -7,7 +7,7 @@ use core::fmt;
 use zerocopy::little_endian::{U16, U32, U64, U128};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-use crate::limits::{RESPONSE_BYTES_MAX, padded};
+use crate::limits::{RESPONSE_BYTES_MAX, append_padded, padded};
 use crate::{DomainId, EventKey, Slot};
 
 /// How an event ended. The numbers are part of every layout and never change.
@@ -135,8 +135,7 @@ impl<'a> Outcome<'a> {
             number: U64::new(self.number),
         };
         out.extend_from_slice(header.as_bytes());
-        out.extend_from_slice(self.response);
-        out.resize(out.len() + padded(length) - length, 0);
+        append_padded(self.response, out);
     }
 
     /// Reads the outcome at the front of `bytes` and returns it with what follows it.

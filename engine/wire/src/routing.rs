@@ -27,6 +27,7 @@ impl Routing {
 
     /// The home shard of an entity.
     #[must_use]
+    #[inline]
     pub fn home_of(&self, domain: DomainId, entity: EntityId) -> ShardId {
         let mut bytes = [0; 18];
         bytes[..16].copy_from_slice(&entity.0.to_le_bytes());
@@ -43,6 +44,7 @@ impl Routing {
 /// The hash by which the Warden tells another body under a live key (W2), keyed by the agreed `seed`, so that a
 /// client cannot prepare two bodies that look alike.
 #[must_use]
+#[inline]
 pub fn body_hash(event: &Event<'_>, seed: u64) -> u64 {
     xxh3_64_with_seed(event.body(), seed)
 }

@@ -90,6 +90,22 @@ impl Cell {
         self.fill(state.unwrap_or(&[]));
     }
 
+    /// The same for the first `length` of these bytes. The compiler copies a fixed width without a call.
+    #[doc(hidden)]
+    #[inline]
+    pub fn load_padded<const WIDTH: usize>(&mut self, bytes: &[u8; WIDTH], length: u8) {
+        self.bytes[..WIDTH].copy_from_slice(bytes);
+        (self.length, self.present, self.changed) = (length, true, false);
+    }
+
+    /// The length of the state, if there is one, and bytes that begin with it.
+    #[doc(hidden)]
+    #[must_use]
+    #[inline]
+    pub fn padded(&self) -> (Option<u8>, &[u8; ENTITY_STATE_BYTES_MAX]) {
+        (self.present.then_some(self.length), &self.bytes)
+    }
+
     /// The state, or nothing if the entity is absent.
     #[must_use]
     #[inline]

@@ -2,8 +2,9 @@
 //!
 //! The order of the checks is the order in which they are answered: unreadable bytes; a key of another shard; a
 //! live key (a duplicate is answered with its first outcome even where its domain has changed since); an event that
-//! its domain
-//! cannot read or that reaches outside the stripe's mask; the deadline; the Warden's capacity.
+//! its domain cannot read or that reaches outside the stripe's mask; the deadline; the Warden's capacity.
+
+use alloc::sync::Arc;
 
 use assize_domain::{EVENT_ENTITIES_MAX, EngineReason, Entities as EntityList, Event};
 use assize_wire::canary::{self, Canary};
@@ -13,12 +14,14 @@ use assize_wire::source::{COMMAND_VERSION, Command, SourceId};
 use assize_wire::stripe::{STRIPE_HEADER_BYTES, Stripe};
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::version::ENGINE;
-use assize_wire::{DomainId, LogicVersions, ShardId};
+use assize_wire::{DomainId, LogicVersions, Slot};
 
-use super::plan::Step;
-use super::{Decision, EntityRef, Plan, Rules};
+use super::plan::{Seeds, Step};
+use super::{Decision, Logic, Plan, Rules, Sheet};
+use crate::prefetch::AHEAD;
 use crate::sources::Sources;
 use crate::warden::{Look, Refusal, Vacancy, Warden};
+use crate::{Name, OrderedSlot, StripeBytes};
 
 /// An event that was read, before the Warden is asked.
 #[derive(Clone, Copy)]
@@ -28,249 +31,247 @@ struct Read<'a> {
     hash: u64,
     /// The hash of its body as a new key records it.
     body: u64,
-    /// The other seed under which its submitter may have recorded the key (S9).
-    other_seed: u64,
 }
 
 impl Rules {
-    /// Fills a plan that was reset to a chosen slot. `entities` is scratch.
-    pub(crate) fn examine(
+    /// The plan of a chosen slot's own stripe, of which nothing is examined yet.
+    pub(crate) fn plan(
         &self,
-        plan: &mut Plan,
-        warden: &mut Warden,
-        sources: &mut Sources,
-        entities: &mut EntityList,
-    ) {
-        let ordered = plan.ordered.clone();
-        let bytes = plan.bytes.clone();
-        let manifest = &ordered.manifest;
-        let named = manifest.stripe_of(self.shard).expect("the slot has a stripe of this shard");
-        warden.begin(manifest.slot, manifest.time);
-        for home in 0..self.routing.shards {
-            if named.home_mask >> home & 1 == 1 && home != self.shard.0 {
-                plan.loans.expect_home(ShardId(home));
-            }
-        }
-        let stripe = Stripe::parse((*bytes).as_ref()).ok();
-        let stripe = match stripe.filter(|stripe| stripe.head.events == named.events) {
-            Some(stripe) => stripe,
-            // Not the stripe that was ordered: as many unreadable events as the manifest counted, on every replica.
-            None => {
-                plan.steps.resize(named.events as usize, Step::UNREADABLE);
-                return;
-            }
-        };
-        let mut offset = STRIPE_HEADER_BYTES as u32;
-        let seeds = submitters::runs(stripe.submitters)
-            .flat_map(|(by, events)| core::iter::repeat_n(self.seeds(by), events));
-        let mut events = stripe.events().zip(seeds).fuse();
-        let mut block: [Option<Read<'_>>; BLOCK_EVENTS] = [None; BLOCK_EVENTS];
-        loop {
-            let mut count = 0;
-            for (read, (event, (seed, other_seed))) in block.iter_mut().zip(&mut events) {
-                *read = event.ok().map(|event| {
-                    let (hash, at) = (warden.hash(event.key()), offset);
-                    offset += event.bytes().len() as u32;
-                    // A source belongs to whoever opened it last, and its duplicates have no response.
-                    let seed = if event.number().is_some() { self.body_seed } else { seed };
-                    Read { event, offset: at, hash, body: body_hash(&event, seed), other_seed }
-                });
-                count += 1;
-            }
-            if count == 0 {
-                return;
-            }
-            // In one burst: a prefetch waits for its page walk, and only neighbours walk side by side.
-            block[..count].iter().flatten().for_each(|read| warden.prefetch(read.hash));
-            warden.touch_oldest(count);
-            for read in &block[..count] {
-                let step = match read {
-                    Some(read) if read.event.number().is_some() => {
-                        self.decide_numbered(read, plan, sources, entities, named.home_mask)
-                    }
-                    Some(read) => self.decide(read, plan, warden, entities, named.home_mask),
-                    None => Step::UNREADABLE,
-                };
-                plan.steps.push(step);
-            }
+        ordered: Arc<OrderedSlot>,
+        bytes: StripeBytes,
+        logic: LogicVersions,
+        mut sheet: Sheet,
+    ) -> Plan {
+        let named = *ordered.manifest.stripe_of(self.shard).expect("the slot has a stripe of this shard");
+        // Not the stripe that was ordered: as many unreadable events as the manifest counted, on every replica.
+        let stripe =
+            Stripe::parse((*bytes).as_ref()).ok().filter(|stripe| stripe.head.events == named.events);
+        let (length, list) =
+            stripe.map_or((0, &[][..]), |stripe| (stripe.head.events_bytes as usize, stripe.submitters));
+        let mut until = 0_u32;
+        sheet.seeds.extend(submitters::runs(list).map(|(by, events)| {
+            until = until.saturating_add(u32::try_from(events).unwrap_or(u32::MAX));
+            self.seeds(by, until)
+        }));
+        sheet.seeds.reverse();
+        let unread = STRIPE_HEADER_BYTES..STRIPE_HEADER_BYTES + length;
+        Plan {
+            ordered,
+            bytes,
+            logic,
+            events: named.events,
+            examined: 0,
+            mask: named.home_mask,
+            unread,
+            sheet,
         }
     }
 
-    /// The seed under which a submitter's new keys are recorded, and the other one that it is answered under (S8, S9).
-    fn seeds(&self, by: Submitter) -> (u64, u64) {
+    fn seeds(&self, by: Submitter, until: u32) -> Seeds {
         let (own, shared) = (by.body_seed(self.body_seed), self.body_seed);
-        if by.private_keys && !canary::armed(Canary::NameNotHashed) { (own, shared) } else { (shared, own) }
-    }
-
-    fn decide(
-        &self,
-        read: &Read<'_>,
-        plan: &mut Plan,
-        warden: &mut Warden,
-        entities: &mut EntityList,
-        mask: u64,
-    ) -> Step {
-        let key = read.event.key();
-        let mut step = Step::of(read, plan);
-        step.decision = if self.routing.shard_of_key(key) != self.shard {
-            Decision::Invalid(EngineReason::WrongShard as u16)
-        } else {
-            match warden.look(read.hash, key, read.body) {
-                Look::Duplicate(first) => {
-                    if canary::armed(Canary::RenewOnDuplicate) {
-                        warden.renew(first);
-                    }
-                    Decision::Duplicate(first)
-                }
-                Look::Conflict => {
-                    match warden.look(read.hash, key, body_hash(&read.event, read.other_seed)) {
-                        Look::Duplicate(first) if !canary::armed(Canary::SharedKeyMissed) => {
-                            Decision::Duplicate(first)
-                        }
-                        _ => Decision::Conflict,
-                    }
-                }
-                Look::Absent(vacancy) => {
-                    return self.decide_absent(read, step, vacancy, plan, warden, entities, mask);
-                }
-            }
-        };
-        step
-    }
-
-    #[expect(clippy::too_many_arguments, reason = "the second half of `decide`")]
-    fn decide_absent(
-        &self,
-        read: &Read<'_>,
-        mut step: Step,
-        vacancy: Vacancy,
-        plan: &mut Plan,
-        warden: &mut Warden,
-        entities: &mut EntityList,
-        mask: u64,
-    ) -> Step {
-        let mut homes = [ShardId(0); EVENT_ENTITIES_MAX];
-        let named = self.name_entities(&read.event, &plan.logic, entities, &mut homes, mask);
-        if let Err(Unnamed::Invalid(reason)) = named {
-            step.decision = Decision::Invalid(reason);
-            return step;
+        match by.private_keys && !canary::armed(Canary::NameNotHashed) {
+            true => Seeds { until, own, other: shared },
+            false => Seeds { until, own: shared, other: own },
         }
+    }
+}
+
+/// What examining asks and changes beside the plan.
+pub(crate) struct Examiner<'a> {
+    pub(crate) rules: &'a Rules,
+    pub(crate) warden: &'a mut Warden,
+    pub(crate) sources: &'a mut Sources,
+    pub(crate) entities: &'a mut EntityList,
+}
+
+/// The stripe that is examined.
+struct Examined<'a> {
+    sheet: &'a mut Sheet,
+    logic: Logic<'a>,
+    slot: Slot,
+    mask: u64,
+    /// The homes of the entities that were named last.
+    homes: [u8; EVENT_ENTITIES_MAX],
+}
+
+impl Examiner<'_> {
+    /// Examines so many more events of a plan, or all that are left.
+    pub(crate) fn examine(&mut self, plan: &mut Plan, events: u32) {
+        let (slot, through) = (plan.slot(), plan.events.min(plan.examined.saturating_add(events)));
+        let Plan { bytes, logic, examined, mask, unread, sheet, .. } = plan;
+        let mut rest = (**bytes).as_ref().get(unread.clone()).unwrap_or_default();
+        let logic = Logic::new(self.rules, logic);
+        let mut stripe = Examined { sheet, logic, slot, mask: *mask, homes: [0; EVENT_ENTITIES_MAX] };
+        let mut block: [Option<Read<'_>>; AHEAD] = [None; AHEAD];
+        while *examined < through {
+            while stripe.sheet.seeds.pop_if(|seeds| seeds.until <= *examined).is_some() {}
+            let seeds = *stripe.sheet.seeds.last().expect("the last run has no end");
+            let block = &mut block[..AHEAD.min((through.min(seeds.until) - *examined) as usize)];
+            for (ahead, read) in block.iter_mut().enumerate() {
+                let offset = (unread.end - rest.len()) as u32;
+                // Where the event behind an unreadable one begins is unknown.
+                let parsed = Event::parse(rest).ok();
+                rest = parsed.map_or(&[], |(_, after)| after);
+                *read = parsed.map(|(event, _)| {
+                    let hash = self.warden.hash(event.key());
+                    self.warden.prefetch(hash);
+                    self.warden.prefetch_oldest(ahead);
+                    // A source belongs to whoever opened it last, and its duplicates have no response.
+                    let seed = if event.number().is_some() { self.rules.body_seed } else { seeds.own };
+                    Read { event, offset, hash, body: body_hash(&event, seed) }
+                });
+            }
+            for read in &*block {
+                let Some(read) = read else {
+                    stripe.sheet.steps.push(Step::UNREADABLE);
+                    continue;
+                };
+                let entities_from = stripe.sheet.names.len();
+                let decision = match read.event.number() {
+                    Some(number) => self.decide_numbered(read, number, &mut stripe),
+                    None => self.decide(read, seeds.other, &mut stripe),
+                };
+                stripe.sheet.steps.push(Step {
+                    offset: read.offset,
+                    entities_from: entities_from as u32,
+                    entities: (stripe.sheet.names.len() - entities_from) as u8,
+                    domain: read.event.domain(),
+                    decision,
+                });
+            }
+            *examined += block.len() as u32;
+        }
+        unread.start = unread.end - rest.len();
+    }
+
+    #[inline(always)]
+    fn decide(&mut self, read: &Read<'_>, other_seed: u64, stripe: &mut Examined<'_>) -> Decision {
+        let key = read.event.key();
+        if self.rules.routing.shard_of_key(key) != self.rules.shard {
+            return Decision::Invalid(EngineReason::WrongShard as u16);
+        }
+        match self.warden.look(read.hash, key, read.body) {
+            Look::Absent(vacancy) => self.decide_absent(read, vacancy, stripe),
+            Look::Duplicate(first) => {
+                if canary::armed(Canary::RenewOnDuplicate) {
+                    self.warden.renew(first);
+                }
+                Decision::Duplicate(first)
+            }
+            Look::Conflict => self.decide_conflict(read, other_seed),
+        }
+    }
+
+    /// Its submitter may have recorded the key under the other seed (S9).
+    #[cold]
+    fn decide_conflict(&self, read: &Read<'_>, other_seed: u64) -> Decision {
+        match self.warden.look(read.hash, read.event.key(), body_hash(&read.event, other_seed)) {
+            Look::Duplicate(first) if !canary::armed(Canary::SharedKeyMissed) => Decision::Duplicate(first),
+            _ => Decision::Conflict,
+        }
+    }
+
+    #[inline(always)]
+    fn decide_absent(&mut self, read: &Read<'_>, vacancy: Vacancy, stripe: &mut Examined<'_>) -> Decision {
         let event = &read.event;
-        let index = plan.steps.len() as u32;
-        let admitted = warden.admit(vacancy, read.hash, event.key(), read.body, event.deadline(), index);
-        step.decision = match admitted {
+        let named = stripe.name_entities(self.rules, event, self.entities);
+        if let Err(Unnamed::Invalid(reason)) = named {
+            return Decision::Invalid(reason);
+        }
+        let index = stripe.sheet.first + stripe.sheet.steps.len() as u32;
+        match self.warden.admit(vacancy, read.hash, event.key(), read.body, event.deadline(), index) {
             Err(Refusal::Expired) => Decision::Expired,
             Err(Refusal::Full) => Decision::Full,
-            Ok(seen) if named.is_err() || self.declared.contains(&(plan.slot(), event.key())) => {
+            Ok(seen) if named.is_err() || self.rules.declared.contains(&(stripe.slot, event.key())) => {
                 Decision::Fault(seen)
             }
             Ok(seen) => {
-                self.note_entities(&mut step, plan, entities, &homes);
+                self.note_entities(event.domain(), stripe);
                 Decision::Evaluate(seen)
             }
-        };
-        step
+        }
     }
 
     /// An event of an ordered source. The Warden, the deadline and the TTL play no part (K2).
     #[inline(never)]
-    fn decide_numbered(
-        &self,
-        read: &Read<'_>,
-        plan: &mut Plan,
-        sources: &mut Sources,
-        entities: &mut EntityList,
-        mask: u64,
-    ) -> Step {
-        let (event, mut step) = (&read.event, Step::of(read, plan));
-        let (key, number) = (event.key(), event.deadline().0);
-        let ends = |decision| Step { decision, ..step };
-        if SourceId::in_key(key).0.shard(self.routing.shards) != self.shard {
-            return ends(Decision::Invalid(EngineReason::WrongShard as u16));
+    fn decide_numbered(&mut self, read: &Read<'_>, number: u64, stripe: &mut Examined<'_>) -> Decision {
+        let (event, key) = (&read.event, read.event.key());
+        if SourceId::in_key(key).0.shard(self.rules.routing.shards) != self.rules.shard {
+            return Decision::Invalid(EngineReason::WrongShard as u16);
         }
         if event.domain() == ENGINE {
             let Some(command) =
                 Command::parse(event.payload()).filter(|_| event.version() == COMMAND_VERSION)
             else {
-                return ends(Decision::Invalid(EngineReason::Unreadable as u16));
+                return Decision::Invalid(EngineReason::Unreadable as u16);
             };
-            let ending = sources.command(key, number, read.body, command);
-            let reply = matches!(command, Command::Open { .. }).then_some(plan.replies.len() as u16);
-            plan.replies.extend(reply.map(|_| sources.progress(key).encode()));
-            return ends(Decision::OfSource(ending, reply));
+            let (ending, replies) =
+                (self.sources.command(key, number, read.body, command), &mut stripe.sheet.replies);
+            let reply = matches!(command, Command::Open { .. }).then_some(replies.len() as u16);
+            replies.extend(reply.map(|_| self.sources.progress(key).encode()));
+            return Decision::OfSource(ending, reply);
         }
-        let source = match sources.expecting(key, number, read.body) {
+        let source = match self.sources.expecting(key, number, read.body) {
             Ok(source) => source,
-            Err(ending) => return ends(Decision::OfSource(ending, None)),
+            Err(ending) => return Decision::OfSource(ending, None),
         };
-        let mut homes = [ShardId(0); EVENT_ENTITIES_MAX];
-        let named = self.name_entities(event, &plan.logic, entities, &mut homes, mask);
+        let named = stripe.name_entities(self.rules, event, self.entities);
         if let Err(Unnamed::Invalid(reason)) = named {
-            return ends(Decision::Invalid(reason));
+            return Decision::Invalid(reason);
         }
         source.take(number, read.body);
-        if named.is_err() || self.declared.contains(&(plan.slot(), event.unique_key())) {
-            return ends(Decision::OfSource((Status::Fault, 0), None));
+        if named.is_err() || self.rules.declared.contains(&(stripe.slot, event.unique_key())) {
+            return Decision::OfSource((Status::Fault, 0), None);
         }
-        self.note_entities(&mut step, plan, entities, &homes);
-        Step { decision: Decision::Next, ..step }
+        self.note_entities(event.domain(), stripe);
+        Decision::Next
     }
 
-    /// Adds the entities of an event that is to be evaluated to the plan.
+    /// Adds the entities of an event that is to be evaluated to the plan, and to the claims on their homes.
     #[inline(always)]
-    fn note_entities(&self, step: &mut Step, plan: &mut Plan, entities: &EntityList, homes: &[ShardId]) {
-        step.entities = entities.as_slice().len() as u8;
-        plan.ids.extend_from_slice(entities.as_slice());
-        for (id, home) in entities.as_slice().iter().zip(homes) {
-            plan.refs.push(if *home == self.shard {
-                EntityRef::LOCAL
-            } else {
-                EntityRef::loan(plan.loans.need(step.domain, *id, *home))
-            });
+    fn note_entities(&self, domain: DomainId, Examined { sheet, homes, .. }: &mut Examined<'_>) {
+        for (id, home) in self.entities.as_slice().iter().zip(homes) {
+            let name = Name::new(domain, *id);
+            if self.rules.routing.shards > 1 {
+                sheet.loans.need(*home, &name, sheet.names.len() as u32);
+            }
+            sheet.names.push(name);
         }
     }
+}
 
+impl Examined<'_> {
     /// Lists the entities of an event and their homes, all within the mask (X6).
     #[inline(always)]
     fn name_entities(
-        &self,
+        &mut self,
+        rules: &Rules,
         event: &Event<'_>,
-        logic: &LogicVersions,
         entities: &mut EntityList,
-        homes: &mut [ShardId; EVENT_ENTITIES_MAX],
-        mask: u64,
     ) -> Result<(), Unnamed> {
         let invalid = |reason: EngineReason| Unnamed::Invalid(reason as u16);
-        let domain = self
-            .domain(logic, event.domain())
-            .filter(|domain| domain.reads(event.version()))
-            .ok_or(invalid(EngineReason::UnknownDomain))?;
+        let domain = self.logic.of(event.domain()).filter(|(domain, _)| domain.reads(event.version()));
+        let (domain, _) = domain.ok_or(invalid(EngineReason::UnknownDomain))?;
         entities.clear();
         let mut named = Ok(());
-        let completed = self.guard.run(&mut || named = domain.entities(event, entities));
-        if !completed {
+        if !rules.guard.run(&mut || named = domain.entities(event, entities)) {
             return Err(Unnamed::Panicked);
         }
         named.map_err(|error| Unnamed::Invalid(error.reason))?;
         if !entities.is_valid() {
             return Err(invalid(EngineReason::BadEntities));
         }
-        let mut outside = false;
-        for (id, home) in entities.as_slice().iter().zip(homes) {
-            *home = self.home_of(event.domain(), *id);
-            outside |= mask >> home.0 & 1 == 0;
+        let mut touched = u64::from(rules.routing.shards == 1);
+        if rules.routing.shards > 1 {
+            for (id, home) in entities.as_slice().iter().zip(&mut self.homes) {
+                *home = rules.routing.home_of(event.domain(), *id).0 as u8;
+                touched |= 1 << *home;
+            }
         }
-        if outside && !canary::armed(Canary::MaskIgnored) {
+        if touched & !self.mask != 0 && !canary::armed(Canary::MaskIgnored) {
             return Err(invalid(EngineReason::OutsideMask));
         }
         Ok(())
-    }
-
-    fn home_of(&self, domain: DomainId, id: assize_wire::EntityId) -> ShardId {
-        if self.routing.shards == 1 {
-            return ShardId(0);
-        }
-        self.routing.home_of(domain, id)
     }
 }
 
@@ -282,15 +283,6 @@ enum Unnamed {
 }
 
 impl Step {
-    fn of(read: &Read<'_>, plan: &Plan) -> Step {
-        Step {
-            offset: read.offset,
-            entities_from: plan.ids.len() as u32,
-            domain: read.event.domain(),
-            ..Step::UNREADABLE
-        }
-    }
-
     const UNREADABLE: Step = Step {
         offset: 0,
         entities_from: 0,
@@ -299,6 +291,3 @@ impl Step {
         decision: Decision::Unreadable,
     };
 }
-
-/// Events for which the keys that they push out of the Warden are looked up together.
-const BLOCK_EVENTS: usize = 32;

@@ -1,308 +1,228 @@
-//! The remote entities of one stripe: claimed, lent, changed, given back.
+//! The entities of one stripe: claimed, lent, changed, given back. Its own shard is a home like any other (X7).
 //!
-//! Invariants:
-//! * a loan is asked for, comes once and goes back once;
-//! * `away` loans have not come.
+//! The rows of all homes lie in one array, each home's in one piece, in the order in which the first grants came.
+//!
+//! Invariants: a row comes once and goes back once; `late` rows have not come.
 
-use alloc::vec;
 use alloc::vec::Vec;
 
-use ahash::RandomState;
 use assize_wire::canary::{self, Canary};
-use assize_wire::{DomainId, EntityId, ShardId, Slot};
+use assize_wire::limits::ENTITY_STATE_BYTES_MAX;
+use assize_wire::{ShardId, Slot};
 
-use crate::exchange::{Claim, Grant, Return, StateList, StateOf};
+use super::evaluate::Stock;
+use crate::Name;
+use crate::exchange::{Buffers, Claim, ClaimWriter, Columns, Head, Rows, RowsWriter};
+use crate::state::{ABSENT, SHORT_BYTES, State};
 
-/// Remote entities by first use.
+/// What one stripe borrows.
+#[derive(Default)]
 pub(crate) struct Loans {
-    stride: usize,
-    entities: Vec<Loan>,
-    states: Vec<u8>,
-    /// Finds a loan by name: open addressing, 0 or the loan's number + 1, at most half full, a power of two.
-    by_name: Vec<u32>,
-    hasher: RandomState,
-    /// The homes that the stripe's mask names, by shard ascending.
+    /// By shard.
     homes: Vec<Home>,
-    away: u32,
-    /// Loans that came and were not taken notice of yet.
-    arrived: Vec<u32>,
-    /// Homes that have room for new entities, as far as they have said (D5).
-    rooms: u64,
-    /// Loans that are to be returned.
-    returning: u32,
-    /// Spent lists, to be used again.
-    lists: Vec<Vec<u32>>,
+    rows: Vec<Row>,
+    /// The states that are not short. A row that has had one keeps its place here.
+    long: Vec<[u8; ENTITY_STATE_BYTES_MAX]>,
+    /// A bit for each home whose first grant has not come.
+    awaited: u64,
+    late: u32,
+    /// A bit for each home that has something in `returning`.
+    returning: u64,
 }
 
-/// What one home is asked for.
+#[derive(Default)]
 struct Home {
-    shard: ShardId,
-    /// Loans by their position in the claim.
-    loans: Vec<u32>,
-    /// Positions that go back with the next return.
+    claim: ClaimWriter,
+    /// For each name of the claim, which of the stripe's uses it is.
+    uses: Vec<u32>,
+    /// Its rows among all.
+    rows: core::ops::Range<u32>,
+    /// Rows that go back with the next return.
     returning: Vec<u32>,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct Loan {
-    domain: DomainId,
-    id: EntityId,
-    /// Which of `homes`.
+#[derive(Clone, Copy)]
+struct Row {
+    short: [u8; SHORT_BYTES],
+    /// Its place in `long`, or [`NONE`].
+    long: u32,
+    mark: u8,
     home: u8,
-    /// In the claim.
-    position: u32,
-    /// Its place in `by_name`.
-    slot: u32,
-    length: u8,
-    present: bool,
-    changed: bool,
-    status: Status,
+    /// Whether its home has room for new entities (D5).
+    room: bool,
+    stage: Stage,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Status {
-    Away,
+enum Stage {
+    Late,
     Here,
-    Returned,
+    Changed,
+    Back,
 }
 
 impl Loans {
-    /// For states of at most so many bytes. `seed` keys a table's hash; nothing depends on it.
-    pub(crate) fn new(state_bytes_max: usize, seed: u64) -> Loans {
-        Loans {
-            stride: state_bytes_max,
-            entities: Vec::new(),
-            states: Vec::new(),
-            by_name: vec![0; 64],
-            hasher: RandomState::with_seeds(seed, !seed, seed.rotate_left(48), 0x4c),
-            homes: Vec::new(),
-            away: 0,
-            arrived: Vec::new(),
-            rooms: 0,
-            returning: 0,
-            lists: Vec::new(),
-        }
+    /// A claim goes to each of these homes, empty or not.
+    pub(crate) fn begin(&mut self, shards: u16, mask: u64, buffers: &mut Buffers) {
+        self.homes.resize_with(shards.into(), Home::default);
+        homes_in(mask, shards).for_each(|home| self.homes[home].claim = ClaimWriter::new(buffers));
     }
 
-    pub(crate) fn clear(&mut self) {
-        assert!(self.away == 0 && self.returning == 0, "loans of {} homes are under way", self.homes.len());
-        // One by one, so that a small stripe after a large one costs little.
-        for loan in self.entities.drain(..) {
-            self.by_name[loan.slot as usize] = 0;
-        }
-        self.states.clear();
-        for home in self.homes.drain(..) {
-            self.lists.push(home.loans);
-            self.lists.push(home.returning);
-        }
-        self.arrived.clear();
-        self.rooms = 0;
+    /// The stripe's use of this number is of this entity.
+    #[inline]
+    pub(super) fn need(&mut self, home: u8, name: &Name, number: u32) {
+        let home = &mut self.homes[usize::from(home)];
+        home.claim.push(name);
+        home.uses.push(number);
     }
 
-    /// One claim goes to this home, empty or not.
-    pub(crate) fn expect_home(&mut self, shard: ShardId) {
-        let mut list = || {
-            let mut list = self.lists.pop().unwrap_or_default();
-            list.clear();
-            list
-        };
-        let home = Home { shard, loans: list(), returning: list() };
-        self.homes.push(home);
+    /// The stripe is examined: the claim on a home of its mask.
+    pub(crate) fn claim(&mut self, home: usize, slot: Slot) -> Claim {
+        self.awaited |= u64::from(!self.homes[home].uses.is_empty()) << home;
+        core::mem::take(&mut self.homes[home].claim).finish(slot)
     }
 
-    /// The number of a remote entity's loan, a new one at its first use.
-    pub(crate) fn need(&mut self, domain: DomainId, id: EntityId, home: ShardId) -> u32 {
-        let hash = self.hasher.hash_one((domain.0, id.0));
-        let mut slot = self.slot_of(hash);
-        while self.by_name[slot] != 0 {
-            let at = self.by_name[slot] - 1;
-            let loan = &self.entities[at as usize];
-            if loan.id == id && loan.domain == domain {
-                return at;
+    /// Rows have come from a home. A first grant says in `places` which row each use has; `arrived` hears of late rows.
+    pub(super) fn take_grant(
+        &mut self,
+        from: ShardId,
+        grant: &Columns<'_>,
+        places: &mut [u32],
+        mut arrived: impl FnMut(u32),
+    ) {
+        let home = &mut self.homes[usize::from(from.0)];
+        if self.awaited >> from.0 & 1 == 1 {
+            assert_eq!(grant.uses().len(), home.uses.len(), "uses in the first grant of shard {from}");
+            self.awaited ^= 1 << from.0;
+            home.rows = self.rows.len() as u32..self.rows.len() as u32 + grant.claimed;
+            for (number, row) in home.uses.drain(..).zip(grant.uses()) {
+                places[number as usize] = home.rows.start + row;
             }
-            slot = self.slot_of(slot as u64 + 1);
+            let (home_id, room) = (from.0 as u8, grant.room);
+            let late = Row {
+                short: [0; SHORT_BYTES],
+                long: NONE,
+                mark: ABSENT,
+                home: home_id,
+                room,
+                stage: Stage::Late,
+            };
+            self.rows.resize(home.rows.end as usize, late);
+            self.late += grant.claimed;
         }
-        let at = self.entities.len() as u32;
-        self.by_name[slot] = at + 1;
-        let home = find_home(&self.homes, home);
-        let loans = &mut self.homes[home].loans;
-        let position = loans.len() as u32;
-        loans.push(at);
-        self.away += 1;
-        self.entities.push(Loan {
-            domain,
-            id,
-            home: home as u8,
-            position,
-            slot: slot as u32,
-            length: 0,
-            present: false,
-            changed: false,
-            status: Status::Away,
-        });
-        if self.entities.len() * 2 > self.by_name.len() {
-            self.grow();
+        let first = home.rows.start;
+        for (row, state) in grant.states() {
+            let at = first + row;
+            assert!(self.rows[at as usize].stage == Stage::Late, "shard {from} grants row {row} twice");
+            self.put(at, state.expect("a grant has states"), Stage::Here);
+            arrived(at);
         }
-        at
+        self.late -= grant.states().len() as u32;
     }
 
-    /// Every claim, with its home.
-    pub(crate) fn claims(&self, slot: Slot) -> impl Iterator<Item = (ShardId, Claim)> {
-        self.homes.iter().map(move |home| {
-            let names = home.loans.iter().map(|at| &self.entities[*at as usize]);
-            let entities = names.map(|loan| (loan.domain, loan.id)).collect();
-            (home.shard, Claim { slot, entities })
-        })
+    /// Whether every use has its row.
+    pub(super) fn has_all_rows(&self) -> bool {
+        self.awaited == 0
     }
 
-    /// Entities have come from a home.
-    pub(crate) fn grant(&mut self, from: ShardId, grant: &Grant) {
-        assert!(
-            grant.positions.len() == grant.states.len(),
-            "shard {from} grants {} entities with {} states",
-            grant.positions.len(),
-            grant.states.len()
-        );
-        self.states.resize(self.entities.len() * self.stride, 0);
-        let home = &self.homes[find_home(&self.homes, from)];
-        for (position, state) in grant.positions.iter().zip(&grant.states) {
-            let at = home.loans[*position as usize];
-            let loan = &mut self.entities[at as usize];
-            assert!(loan.status == Status::Away, "shard {from} grants twice: {loan:?}");
-            loan.status = Status::Here;
-            match state {
-                StateOf::Present(state) => {
-                    loan.present = true;
-                    loan.length = state.len() as u8;
-                    let from = at as usize * self.stride;
-                    self.states[from..from + state.len()].copy_from_slice(state);
-                }
-                StateOf::Absent => loan.present = false,
-                StateOf::Unchanged => panic!("shard {from} grants {} without a state", loan.id),
-            }
-            self.arrived.push(at);
-        }
-        self.away -= grant.positions.len() as u32;
-        self.rooms |= u64::from(grant.room) << from.0;
+    /// How many rows have not come.
+    pub(super) fn late(&self) -> u32 {
+        self.late
     }
 
-    /// How many there are.
-    pub(crate) fn len(&self) -> u32 {
-        self.entities.len() as u32
+    /// Of each row, whether it has come.
+    pub(super) fn here(&self) -> impl ExactSizeIterator<Item = bool> {
+        self.rows.iter().map(|row| row.stage != Stage::Late)
     }
 
-    /// How many have not come.
-    pub(crate) fn away(&self) -> u32 {
-        self.away
+    /// A row has had its last use, and goes back with the next return.
+    #[inline]
+    pub(super) fn give_back(&mut self, at: u32) {
+        let home = self.rows[at as usize].home;
+        self.homes[usize::from(home)].returning.push(at);
+        self.returning |= 1 << home;
     }
 
-    /// Whether some came that were not taken notice of.
-    pub(crate) fn has_arrived(&self) -> bool {
-        !self.arrived.is_empty()
-    }
-
-    /// The next that came and was not taken notice of.
-    pub(crate) fn poll_arrived(&mut self) -> Option<u32> {
-        self.arrived.pop()
-    }
-
-    /// All that came is taken notice of.
-    pub(crate) fn clear_arrived(&mut self) {
-        self.arrived.clear();
-    }
-
-    pub(crate) fn is_here(&self, at: u32) -> bool {
-        self.entities[at as usize].status == Status::Here
-    }
-
-    /// Whether the home of a loan that is here has room for new entities (D5).
-    pub(crate) fn has_room(&self, at: u32) -> bool {
-        let home = &self.homes[usize::from(self.entities[at as usize].home)];
-        self.rooms >> home.shard.0 & 1 == 1
-    }
-
-    pub(crate) fn state(&self, at: u32) -> Option<&[u8]> {
-        let loan = &self.entities[at as usize];
-        let from = at as usize * self.stride;
-        loan.present.then(|| &self.states[from..from + usize::from(loan.length)])
-    }
-
-    pub(crate) fn store(&mut self, at: u32, state: Option<&[u8]>) {
-        let loan = &mut self.entities[at as usize];
-        let bytes = state.unwrap_or(&[]);
-        let from = at as usize * self.stride;
-        self.states[from..from + bytes.len()].copy_from_slice(bytes);
-        loan.present = state.is_some();
-        loan.length = bytes.len() as u8;
-        loan.changed = true;
-    }
-
-    /// A loan had its last use and goes back with the next return (X2).
-    pub(crate) fn give_back(&mut self, at: u32) {
-        let loan = &mut self.entities[at as usize];
-        assert!(loan.status == Status::Here, "{loan:?} is given back");
-        loan.status = Status::Returned;
-        self.homes[usize::from(loan.home)].returning.push(loan.position);
-        self.returning += 1;
-    }
-
-    /// All that are here have had their last use.
-    pub(crate) fn give_all_back(&mut self) {
-        for at in 0..self.len() {
-            if self.is_here(at) {
-                self.give_back(at);
-            }
-        }
-    }
-
-    /// Whether something is to be returned.
-    pub(crate) fn is_returning(&self) -> bool {
-        self.returning > 0
-    }
-
-    fn slot_of(&self, hash: u64) -> usize {
-        hash as usize & (self.by_name.len() - 1)
-    }
-
-    fn grow(&mut self) {
-        let slots = self.by_name.len() * 2;
-        self.by_name.clear();
-        self.by_name.resize(slots, 0);
-        for at in 0..self.entities.len() {
-            let loan = &self.entities[at];
-            let mut slot = self.slot_of(self.hasher.hash_one((loan.domain.0, loan.id.0)));
-            while self.by_name[slot] != 0 {
-                slot = self.slot_of(slot as u64 + 1);
-            }
-            self.by_name[slot] = at as u32 + 1;
-            self.entities[at].slot = slot as u32;
-        }
-    }
-
-    /// Takes what is to be returned, one return for each home.
-    pub(crate) fn take_returns(&mut self, slot: Slot, mut send: impl FnMut(ShardId, Return)) {
-        self.returning = 0;
-        for home in self.homes.iter_mut().filter(|home| !home.returning.is_empty()) {
-            let positions = home.returning.clone();
+    /// Likewise all that have not gone back.
+    pub(super) fn give_all_back(&mut self) {
+        for (number, home) in self.homes.iter_mut().enumerate() {
             home.returning.clear();
-            let mut states = StateList::with_capacity(positions.len(), self.stride);
-            for position in &positions {
-                let at = home.loans[*position as usize] as usize;
-                let loan = &self.entities[at];
-                let from = at * self.stride;
-                states.push(match (loan.changed && !canary::armed(Canary::LoseChange), loan.present) {
-                    (false, _) => StateOf::Unchanged,
-                    (true, false) => StateOf::Absent,
-                    (true, true) => StateOf::Present(&self.states[from..from + usize::from(loan.length)]),
-                });
-            }
-            send(home.shard, Return { slot, positions, states });
+            home.returning
+                .extend(home.rows.clone().filter(|at| self.rows[*at as usize].stage != Stage::Back));
+            self.returning |= u64::from(!home.returning.is_empty()) << number;
         }
+    }
+
+    /// The next return, and its home.
+    pub(crate) fn poll_return(&mut self, slot: Slot, buffers: &mut Buffers) -> Option<(ShardId, Rows)> {
+        let number = homes_in(self.returning, self.homes.len() as u16).next()?;
+        self.returning ^= 1 << number;
+        let mut returning = core::mem::take(&mut self.homes[number].returning);
+        let (first, mut rows) = (self.homes[number].rows.start, RowsWriter::new(buffers, returning.len()));
+        for at in returning.drain(..) {
+            let stage = core::mem::replace(&mut self.rows[at as usize].stage, Stage::Back);
+            assert!(matches!(stage, Stage::Here | Stage::Changed), "row {at} goes back, and is {stage:?}");
+            let is_changed = stage == Stage::Changed && !canary::armed(Canary::LoseChange);
+            rows.push(at - first, is_changed.then(|| self.load(at)));
+        }
+        self.homes[number].returning = returning;
+        Some((ShardId(number as u16), rows.finish(slot, Head::default())))
+    }
+
+    /// Forgets the stripe, which has given everything back.
+    pub(super) fn clear(&mut self) {
+        assert!((self.awaited, self.late, self.returning) == (0, 0, 0), "loans are under way");
+        self.homes.iter_mut().for_each(|home| home.rows = 0..0);
+        self.rows.clear();
+        self.long.clear();
+    }
+
+    #[inline]
+    fn put(&mut self, at: u32, state: State<'_>, stage: Stage) {
+        let row = &mut self.rows[at as usize];
+        (row.mark, row.stage) = (state.mark, stage);
+        if state.len() <= SHORT_BYTES {
+            return state.copy_to(&mut row.short);
+        }
+        if row.long == NONE {
+            row.long = self.long.len() as u32;
+            self.long.push([0; ENTITY_STATE_BYTES_MAX]);
+        }
+        state.copy_to(&mut self.long[row.long as usize]);
     }
 }
 
-/// A handful of homes: a linear look is faster than a search.
-fn find_home(homes: &[Home], shard: ShardId) -> usize {
-    let found = homes.iter().position(|home| home.shard == shard);
-    found.unwrap_or_else(|| panic!("shard {shard} is not in the stripe's mask"))
+impl Stock for Loans {
+    #[inline]
+    fn load(&self, at: u32) -> State<'_> {
+        let row = &self.rows[at as usize];
+        let short = State { mark: row.mark, bytes: &row.short };
+        if short.len() <= SHORT_BYTES {
+            short
+        } else {
+            State { bytes: &self.long[row.long as usize], ..short }
+        }
+    }
+
+    #[inline]
+    fn store(&mut self, at: u32, state: State<'_>) {
+        self.put(at, state, Stage::Changed);
+    }
+
+    #[inline]
+    fn has_room(&self, at: u32) -> bool {
+        self.rows[at as usize].room
+    }
 }
+
+/// The shards that a mask names, ascending.
+pub(crate) fn homes_in(mask: u64, shards: u16) -> impl Iterator<Item = usize> {
+    let mut rest = mask & u64::MAX.unbounded_shr(64 - u32::from(shards));
+    core::iter::from_fn(move || {
+        let home = (rest != 0).then(|| rest.trailing_zeros() as usize);
+        rest &= rest.wrapping_sub(1);
+        home
+    })
+}
+
+const NONE: u32 = u32::MAX;

@@ -1,25 +1,32 @@
 //! **Arbiter**: what a stripe's events do, in order.
 //!
-//! In two steps. [`examine`](self) reads a stripe, asks the Warden and the domains, and yields a plan: what happens to
-//! each event, and which entities it needs. That depends on the log alone, so it is done as soon as the slot is chosen.
-//! [`evaluate`](self) runs the plan's events as their entities come, those that share one in index order, and yields
-//! outcomes and their digest. `duplicate.rs` answers what is not evaluated.
+//! | file | is |
+//! |---|---|
+//! | `examine.rs` | asks the Warden and the domains what happens to each event, and which entities it needs |
+//! | `plan.rs` | what comes of that. It depends on the log alone |
+//! | `loans.rs` | the entities of a stripe while it has them |
+//! | `groups.rs` | which events may run while some entities are late |
+//! | `evaluate.rs` | runs events |
+//! | `duplicate.rs` | answers what is not evaluated |
+//! | `compose.rs` | puts outcomes and digest together, by index |
 //!
 //! It never does I/O and sees no clock, randomness or float. A domain that panics is a `fault` that changes nothing
 //! (D4).
 
+mod compose;
 mod duplicate;
 mod evaluate;
 mod examine;
+mod groups;
 mod loans;
-mod pieces;
 mod plan;
-mod uses;
 
-pub(crate) use evaluate::{Arbiter, Executed, Stock};
-pub(crate) use loans::Loans;
+pub(crate) use compose::{Books, Composer};
+pub(crate) use evaluate::{Arbiter, Records};
+pub(crate) use examine::Examiner;
+pub(crate) use loans::homes_in;
 use plan::Decision;
-pub(crate) use plan::{EntityRef, Plan, Step};
+pub(crate) use plan::{Plan, Sheet};
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -64,5 +71,28 @@ impl Rules {
             "a slot is to be evaluated by {logic}, which this program does not have (R5)"
         );
         found
+    }
+}
+
+/// Finds the logic of events. Most are of the same domain as the one before.
+struct Logic<'a> {
+    rules: &'a Rules,
+    versions: &'a LogicVersions,
+    /// What was found last, and the most bytes of its states.
+    last: Option<(DomainId, &'a dyn Domain, usize)>,
+}
+
+impl<'a> Logic<'a> {
+    fn new(rules: &'a Rules, versions: &'a LogicVersions) -> Logic<'a> {
+        Logic { rules, versions, last: None }
+    }
+
+    #[inline]
+    fn of(&mut self, id: DomainId) -> Option<(&'a dyn Domain, usize)> {
+        if self.last.is_none_or(|(last, ..)| last != id) {
+            self.last =
+                self.rules.domain(self.versions, id).map(|domain| (id, domain, domain.state_bytes_max()));
+        }
+        self.last.map(|(_, domain, state_bytes_max)| (domain, state_bytes_max))
     }
 }

@@ -3,35 +3,61 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use assize_wire::{DomainId, EntityId, LogicVersions, Slot};
+use assize_wire::{DomainId, LogicVersions, Slot};
 
-use super::Loans;
-use super::pieces::Pieces;
-use super::uses::Uses;
+use super::evaluate::Piece;
+use super::groups::Groups;
+use super::loans::Loans;
 use crate::sources::Ending;
 use crate::warden::Seen;
-use crate::{OrderedSlot, StripeBytes};
+use crate::{Name, OrderedSlot, StripeBytes};
 
-/// One own stripe under way. Reused, so that nothing is allocated for an event.
+/// One own stripe under way.
 pub(crate) struct Plan {
     pub(crate) ordered: Arc<OrderedSlot>,
     pub(crate) bytes: StripeBytes,
     /// What evaluates it, whatever is in force when that is done (P12).
     pub(crate) logic: LogicVersions,
-    pub(crate) steps: Vec<Step>,
+    /// How many events it has, and how many of them are examined.
+    pub(crate) events: u32,
+    pub(crate) examined: u32,
+    /// The homes that its events may touch (X6).
+    pub(crate) mask: u64,
+    /// Where the events lie that are not examined. Empty once one could not be read.
+    pub(super) unread: core::ops::Range<usize>,
+    pub(crate) sheet: Sheet,
+}
+
+/// The lists of a plan. They serve the next stripe, so that nothing is allocated for an event.
+#[derive(Default)]
+pub(crate) struct Sheet {
+    /// The index of the first of `steps`. The only shard of a replica forgets the steps that have run.
+    pub(super) first: u32,
+    pub(super) steps: Vec<Step>,
+    /// The submitters that are still to come, the next one last.
+    pub(super) seeds: Vec<Seeds>,
     /// Responses to those who open sources.
-    pub(crate) replies: Vec<[u8; 24]>,
-    /// The entities of the events to be evaluated, one after the other.
-    pub(crate) ids: Vec<EntityId>,
-    /// Where each of `ids` is.
-    pub(crate) refs: Vec<EntityRef>,
+    pub(super) replies: Vec<[u8; 24]>,
+    /// The *uses*: the entities of the events to be evaluated, one after the other.
+    pub(crate) names: Vec<Name>,
+    /// Where each of `names` is: a row of `loans`, or a record where there is one shard.
+    pub(crate) places: Vec<u32>,
     pub(crate) loans: Loans,
-    /// The events that are to be evaluated and did not run when the stripe's turn came, by index.
-    pub(crate) waiting: Vec<u32>,
-    /// In which order those may run.
-    pub(crate) uses: Uses,
-    /// What has run, unless all ran at once.
-    pub(crate) pieces: Pieces,
+    pub(crate) groups: Groups,
+    /// What has run and is not composed, in the order of running, and by event where that lies.
+    pub(super) ran: Vec<u8>,
+    pub(super) pieces: Vec<Piece>,
+}
+
+/// What the bodies of one submitter's events are hashed with (S8, S9).
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Seeds {
+    /// The index behind its last event.
+    pub(super) until: u32,
+    /// That under which its new keys are recorded.
+    pub(super) own: u64,
+    /// The other one that it is answered under.
+    pub(super) other: u64,
 }
 
 /// One event.
@@ -39,7 +65,7 @@ pub(crate) struct Plan {
 pub(crate) struct Step {
     /// Where its bytes begin in the stripe.
     pub(crate) offset: u32,
-    /// Its first entity in `ids`.
+    /// Its first entity in `names`.
     pub(crate) entities_from: u32,
     pub(crate) entities: u8,
     pub(crate) domain: DomainId,
@@ -68,30 +94,11 @@ pub(crate) enum Decision {
     Unreadable,
 }
 
-/// An entity of a stripe: a record of this shard, or a loan.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct EntityRef(u32);
-
-impl EntityRef {
-    /// At home here; its record is looked up when the stripe's turn comes.
-    pub(crate) const LOCAL: EntityRef = EntityRef(REMOTE - 1);
-
-    pub(crate) fn record(at: u32) -> EntityRef {
-        assert!(at < REMOTE - 1, "record {at} does not fit a reference");
-        EntityRef(at)
-    }
-
-    pub(crate) fn loan(at: u32) -> EntityRef {
-        EntityRef(REMOTE | at)
-    }
-
-    /// The number of the record, or `Err` with that of the loan.
-    pub(crate) fn place(self) -> Result<u32, u32> {
-        if self.0 & REMOTE == 0 { Ok(self.0) } else { Err(self.0 & !REMOTE) }
-    }
-
-    pub(crate) fn is_local(self) -> bool {
-        self.0 & REMOTE == 0
+impl Step {
+    /// Its places among the stripe's uses. None unless it is to be evaluated.
+    #[inline]
+    pub(super) fn uses(&self) -> core::ops::Range<usize> {
+        self.entities_from as usize..self.entities_from as usize + usize::from(self.entities)
     }
 }
 
@@ -101,52 +108,33 @@ impl Plan {
         assize_wire::stripe::Stripe::parse((*self.bytes).as_ref()).map_or(&[], |stripe| stripe.submitters)
     }
 
-    pub(crate) fn new(
-        ordered: Arc<OrderedSlot>,
-        bytes: StripeBytes,
-        logic: LogicVersions,
-        loans: Loans,
-    ) -> Plan {
-        Plan {
-            ordered,
-            bytes,
-            logic,
-            steps: Vec::new(),
-            replies: Vec::new(),
-            ids: Vec::new(),
-            refs: Vec::new(),
-            loans,
-            waiting: Vec::new(),
-            uses: Uses::default(),
-            pieces: Pieces::default(),
-        }
-    }
-
     pub(crate) fn slot(&self) -> Slot {
         self.ordered.manifest.slot
     }
 
-    /// All events that are to be evaluated are waiting.
-    pub(crate) fn wait_for_all(&mut self) {
-        let evaluated = (0..).zip(&self.steps).filter(|(_, step)| step.entities > 0);
-        self.waiting.extend(evaluated.map(|(event, _)| event));
-    }
-
-    /// Forgets the last stripe, for the next one.
-    pub(crate) fn reset(&mut self, ordered: Arc<OrderedSlot>, bytes: StripeBytes, logic: LogicVersions) {
-        self.ordered = ordered;
-        self.bytes = bytes;
-        self.logic = logic;
-        self.steps.clear();
-        self.replies.clear();
-        self.ids.clear();
-        self.refs.clear();
-        self.loans.clear();
-        self.waiting.clear();
-        self.uses.clear();
+    /// Ends it. The stripe's buffer is free for another stripe from here on.
+    pub(crate) fn into_sheet(self) -> Sheet {
+        let mut sheet = self.sheet;
+        sheet.forget_steps();
+        sheet.first = 0;
+        sheet.seeds.clear();
+        sheet.replies.clear();
+        sheet.loans.clear();
+        sheet.groups.clear();
+        sheet.ran.clear();
+        sheet.pieces.clear();
+        sheet
     }
 }
 
-const REMOTE: u32 = 1 << 31;
+impl Sheet {
+    /// All that is examined is composed.
+    pub(crate) fn forget_steps(&mut self) {
+        self.first += self.steps.len() as u32;
+        self.steps.clear();
+        self.names.clear();
+        self.places.clear();
+    }
+}
 
 const _: () = assert!(size_of::<Step>() <= 32, "two steps share a cache line");

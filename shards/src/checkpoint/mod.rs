@@ -234,7 +234,7 @@ impl Shard {
         let mut encoded = Vec::new();
         for at in self.entities.iter() {
             let Some(state) = self.entities.state(at) else { continue };
-            let (domain, id) = self.entities.name(at);
+            let (domain, id) = (self.entities.name(at).domain(), self.entities.name(at).id());
             encoded.clear();
             SavedEntity { domain, id, state }.encode(&mut encoded);
             add_entities(&mut digest, &encoded);

@@ -71,9 +71,8 @@ impl ShardRestore {
             if saved.state.len() > self.shard.state_bytes_max {
                 return Err(RestoreError::StateTooLong { domain, entity: id, bytes: saved.state.len() });
             }
-            let hash = entities.hash(domain, id);
-            let at = entities.find_or_add(hash, domain, id);
-            if entities.store(at, Some(saved.state)) != 1 {
+            let at = entities.find_or_add(&crate::Name::new(domain, id));
+            if entities.store(at, crate::state::State::of(Some(saved.state))) != 1 {
                 return Err(RestoreError::EntityTwice { domain, entity: id });
             }
         }

@@ -339,11 +339,11 @@ impl Clerk {
     fn keep_pieces(&mut self, own: &mut Published) {
         if self.has_peers {
             let evaluated = core::mem::take(&mut own.evaluated);
-            self.pieces_bytes += evaluated.0.len();
+            self.pieces_bytes += evaluated.size();
             self.pieces.push_back((own.slot, evaluated));
             while self.pieces_bytes > PIECES_BYTES_MAX || self.pieces.len() > STRIPES_IN_PIECES_MAX {
                 let Some((_, oldest)) = self.pieces.pop_front() else { break };
-                self.pieces_bytes -= oldest.0.len();
+                self.pieces_bytes -= oldest.size();
             }
         }
     }

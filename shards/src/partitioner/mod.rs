@@ -1,4 +1,4 @@
-//! **Partitioner**: which events of a stripe have nothing to do with each other (X2).
+//! **Partitioner**: which events of a stripe have nothing to do with each other (X10).
 //!
 //! Union-find over the stripe's entities, which are numbered densely: an event unites its entities, so two events are
 //! in one group exactly if a chain of shared entities leads from one to the other. Groups may run independently. It
@@ -9,7 +9,7 @@
 //!
 //! Invariants:
 //! * from every entity its parents lead to a root, rank rising at each step;
-//! * what is held is held for the whole group: only a root's mark counts.
+//! * a root counts the late entities of its whole group.
 
 #[cfg(test)]
 mod tests;
@@ -29,8 +29,8 @@ struct Node {
     /// Its own number if it is a root.
     parent: u32,
     rank: u8,
-    /// Of a root: whether its group waits for something.
-    held: bool,
+    /// Of a root: how many entities its group waits for.
+    late: u32,
 }
 
 impl Partitioner {
@@ -42,12 +42,7 @@ impl Partitioner {
     /// The next entity, a group of its own. What is not here holds its group.
     pub(crate) fn add(&mut self, here: bool) {
         let parent = self.nodes.len() as u32;
-        self.nodes.push(Node { parent, rank: 0, held: !here });
-    }
-
-    /// How many entities there are.
-    pub(crate) fn len(&self) -> u32 {
-        self.nodes.len() as u32
+        self.nodes.push(Node { parent, rank: 0, late: u32::from(!here) });
     }
 
     /// One event touches all of these.
@@ -65,14 +60,21 @@ impl Partitioner {
         }
     }
 
-    /// Whether the entity's group waits for something.
-    pub(crate) fn is_held(&mut self, entity: u32) -> bool {
+    /// Whether the group of this root waits for something.
+    pub(crate) fn is_held(&self, root: u32) -> bool {
+        self.nodes[root as usize].late > 0
+    }
+
+    /// A late entity has come. Returns the root of its group if that waits for nothing more.
+    pub(crate) fn arrive(&mut self, entity: u32) -> Option<u32> {
         let root = self.root(entity);
-        self.nodes[root as usize].held
+        self.nodes[root as usize].late -= 1;
+        (!self.is_held(root)).then_some(root)
     }
 
     /// The entity that stands for the group, and compresses the path to it.
-    fn root(&mut self, entity: u32) -> u32 {
+    #[inline]
+    pub(crate) fn root(&mut self, entity: u32) -> u32 {
         let mut root = entity;
         while self.parent(root) != root {
             root = self.parent(root);
@@ -91,9 +93,9 @@ impl Partitioner {
         }
         let (rank_a, rank_b) = (self.nodes[a as usize].rank, self.nodes[b as usize].rank);
         let (root, below) = if rank_a >= rank_b { (a, b) } else { (b, a) };
-        let held = self.nodes[below as usize].held;
+        let late = self.nodes[below as usize].late;
         self.nodes[below as usize].parent = root;
-        self.nodes[root as usize].held |= held;
+        self.nodes[root as usize].late += late;
         if rank_a == rank_b {
             self.nodes[root as usize].rank += 1;
         }

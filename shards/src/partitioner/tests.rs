@@ -36,7 +36,7 @@ proptest! {
 
     // EntitiesUnited, GroupHeld, GroupsAreComponents.
     #[test]
-    fn x2_groups_are_the_connected_components(
+    fn x10_groups_are_the_connected_components(
         (count, events, held) in scenario(),
         (_, other, _) in scenario(),
     ) {
@@ -53,11 +53,17 @@ proptest! {
         let component = flooded(count, &events);
         for a in 0..count {
             let waits = held.iter().any(|entity| component[*entity as usize] == component[a as usize]);
-            prop_assert_eq!(partitioner.is_held(a), waits, "entity {}", a);
+            let root = partitioner.root(a);
+            prop_assert_eq!(partitioner.is_held(root), waits, "entity {}", a);
             for b in 0..count {
                 let together = partitioner.root(a) == partitioner.root(b);
                 prop_assert_eq!(together, component[a as usize] == component[b as usize]);
             }
+        }
+        let mut late: Vec<u32> = (0..count).filter(|entity| held.contains(entity)).collect();
+        while let Some(entity) = late.pop() {
+            let waits = late.iter().any(|other| component[*other as usize] == component[entity as usize]);
+            prop_assert_eq!(partitioner.arrive(entity).is_none(), waits, "entity {}", entity);
         }
         partitioner.check_invariants();
     }

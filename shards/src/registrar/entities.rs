@@ -1,6 +1,6 @@
 //! The records of a shard's entities: an index by (domain, id) over a slab of records of one fixed size.
 //!
-//! A record is id 16, domain 2, length 1, flags 1, queue 4, then the state: one cache line for a small state, and never
+//! A record is id 16, domain 2, length (or that it is absent) 1, flags 1, queue 4, then the state: one cache line for a small state, and never
 //! more of them than its size needs. The slab grows by chunks, so that growing never copies. What a checkpoint takes of
 //! them is in `saving.rs`.
 //!
@@ -14,13 +14,14 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use ahash::RandomState;
-use assize_wire::{DomainId, EntityId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 use super::growth::{Growth, first_positions};
 use super::saving::Saving;
-use crate::index::{Index, Probe};
+use crate::Name;
+use crate::index::Index;
 use crate::prefetch::{AHEAD, prefetch};
+use crate::state::{ABSENT, State};
 
 /// The records.
 pub(crate) struct Entities {
@@ -81,25 +82,8 @@ impl Entities {
     }
 
     #[inline]
-    pub(crate) fn hash(&self, domain: DomainId, id: EntityId) -> u64 {
-        self.hasher.hash_one((domain.0, id.0))
-    }
-
-    /// Announces look-ups of these few hashes.
-    pub(crate) fn prefetch_all(&self, hashes: &[u64]) {
-        hashes.iter().for_each(|hash| self.index.prefetch(*hash));
-        hashes.iter().for_each(|hash| self.prefetch_record(self.index.guess(*hash)));
-    }
-
-    /// The first of these hashes is looked up now: announces later ones, in the index first and then their records.
-    #[inline]
-    pub(crate) fn prefetch_ahead(&self, hashes: &[u64]) {
-        if let Some(hash) = hashes.get(2 * AHEAD) {
-            self.index.prefetch(*hash);
-        }
-        if let Some(hash) = hashes.get(AHEAD) {
-            self.prefetch_record(self.index.guess(*hash));
-        }
+    pub(super) fn hash(&self, name: &Name) -> u64 {
+        self.hasher.hash_one(name.id().0 ^ u128::from(name.domain().0) << 112)
     }
 
     /// Announces the use of a record, if there is such a one.
@@ -110,41 +94,56 @@ impl Entities {
         }
     }
 
+    /// Tells `found` the record of each name in turn, a new one if it has none. A new one is absent, and goes with
+    /// [`Entities::tidy`]. The misses of a block overlap: first in the index, then in the records.
+    #[inline]
+    pub(crate) fn look_up(&mut self, names: &[Name], mut found: impl FnMut(&mut Entities, u32)) {
+        let (mut hashes, mut guesses) = ([0; 2 * AHEAD], [0; 2 * AHEAD]);
+        for names in names.chunks(2 * AHEAD) {
+            for (hash, name) in hashes.iter_mut().zip(names) {
+                *hash = self.hash(name);
+                self.index.prefetch(*hash);
+            }
+            for (guess, hash) in guesses.iter_mut().zip(&hashes[..names.len()]) {
+                *guess = self.index.guess(*hash);
+                self.prefetch_record(*guess);
+            }
+            for (name, guess) in names.iter().zip(guesses) {
+                let at = if guess < self.fresh && self.is_of(guess, name) {
+                    guess
+                } else {
+                    self.find_or_add(name)
+                };
+                found(self, at);
+            }
+        }
+    }
+
     /// The record of an entity, if it has one.
-    pub(crate) fn find(&self, domain: DomainId, id: EntityId) -> Option<u32> {
-        self.find_hashed(self.hash(domain, id), domain, id)
+    pub(crate) fn find(&self, name: &Name) -> Option<u32> {
+        let (hash, is_it) = (self.hash(name), |at| self.is_of(at, name));
+        self.index.find(hash, is_it).or_else(|| self.growth.old.as_ref()?.0.find(hash, is_it))
     }
 
     #[inline]
-    fn find_hashed(&self, hash: u64, domain: DomainId, id: EntityId) -> Option<u32> {
-        if let Probe::Found { position, .. } = self.probe(hash, domain, id) {
-            return Some(position);
-        }
-        let (old, _) = self.growth.old.as_ref()?;
-        match old.probe(hash, |at| self.name(at) == (domain, id) && self.record(at)[FLAGS] & IN_USE != 0) {
-            Probe::Found { position, .. } => Some(position),
-            Probe::Vacant { .. } => None,
-        }
+    fn is_of(&self, at: u32, name: &Name) -> bool {
+        let record = self.record(at);
+        name_in(record) == name && record[FLAGS] & IN_USE != 0
     }
 
-    /// The record of an entity, a new one if it has none. A new one is absent, and goes with [`Entities::tidy`].
-    #[inline]
-    pub(crate) fn find_or_add(&mut self, hash: u64, domain: DomainId, id: EntityId) -> u32 {
-        self.find_hashed(hash, domain, id).unwrap_or_else(|| self.add(hash, domain, id))
+    /// The record of an entity, a new one if it has none.
+    pub(crate) fn find_or_add(&mut self, name: &Name) -> u32 {
+        self.find(name).unwrap_or_else(|| self.add(name))
     }
 
-    fn add(&mut self, hash: u64, domain: DomainId, id: EntityId) -> u32 {
+    fn add(&mut self, name: &Name) -> u32 {
         let at = self.free.pop().unwrap_or_else(|| self.add_fresh());
-        let Probe::Vacant { slot } = self.probe(hash, domain, id) else {
-            panic!("entity {id} appeared while the index grew");
-        };
-        self.index.fill(slot, hash, at);
+        self.index.insert(self.hash(name), at);
         // A checkpoint begins when every record that its slot needs is there: it does not want a new one.
         let saved_flag = self.saved_flag;
         let record = self.record_mut(at);
-        record[ID..DOMAIN].copy_from_slice(&id.0.to_le_bytes());
-        record[DOMAIN..LENGTH].copy_from_slice(&domain.0.to_le_bytes());
-        record[LENGTH] = 0;
+        record[..MARK].copy_from_slice(name.as_bytes());
+        record[MARK] = ABSENT;
         record[FLAGS] = IN_USE | saved_flag;
         record[QUEUE..STATE].copy_from_slice(&NOBODY.to_le_bytes());
         at
@@ -153,27 +152,30 @@ impl Entities {
     /// The state, or nothing if the entity is absent.
     #[inline]
     pub(crate) fn state(&self, at: u32) -> Option<&[u8]> {
-        let record = self.record(at);
-        assert!(record[FLAGS] & IN_USE != 0, "record {at} is not in use");
-        let length = usize::from(record[LENGTH]);
-        (record[FLAGS] & PRESENT != 0).then(|| &record[STATE..STATE + length])
+        self.load(at).get()
+    }
+
+    /// The state, to be copied.
+    #[inline]
+    pub(crate) fn load(&self, at: u32) -> State<'_> {
+        let (head, bytes) = self.record(at).split_at(STATE);
+        assert!(head[FLAGS] & IN_USE != 0, "record {at} is not in use");
+        State { mark: head[MARK], bytes }
     }
 
     /// Sets the state and returns by how much the number of entities changed.
     #[inline]
-    pub(crate) fn store(&mut self, at: u32, state: Option<&[u8]>) -> i64 {
-        let record = self.record_mut(at);
-        assert!(record[FLAGS] & IN_USE != 0, "record {at} is not in use");
-        let before = record[FLAGS] & PRESENT != 0;
-        let bytes = state.unwrap_or(&[]);
-        let bytes_before = u64::from(record[LENGTH]);
-        record[STATE..STATE + bytes.len()].copy_from_slice(bytes);
-        record[LENGTH] = bytes.len() as u8;
-        let present = if state.is_some() { PRESENT } else { 0 };
-        record[FLAGS] = record[FLAGS] & !PRESENT | present;
-        let change = i64::from(state.is_some()) - i64::from(before);
+    pub(crate) fn store(&mut self, at: u32, state: State<'_>) -> i64 {
+        let (head, bytes) = self.record_mut(at).split_at_mut(STATE);
+        assert!(head[FLAGS] & IN_USE != 0, "record {at} is not in use");
+        state.copy_to(bytes);
+        let before = State { mark: core::mem::replace(&mut head[MARK], state.mark), bytes: &[] };
+        if before.mark == state.mark {
+            return 0;
+        }
+        let change = i64::from(state.is_present()) - i64::from(before.is_present());
         self.present = self.present.checked_add_signed(change).expect("entities are counted");
-        self.state_bytes = self.state_bytes + bytes.len() as u64 - bytes_before;
+        self.state_bytes = self.state_bytes + state.len() as u64 - before.len() as u64;
         change
     }
 
@@ -189,12 +191,13 @@ impl Entities {
         found.is_some()
     }
 
-    /// The last in the queue for this entity, or [`NOBODY`].
+    /// The last row that claimed this entity and has not come back, or [`NOBODY`].
     #[inline]
     pub(crate) fn queue(&self, at: u32) -> u32 {
         u32::from_le_bytes(self.record(at)[QUEUE..STATE].try_into().expect("four bytes"))
     }
 
+    #[inline]
     pub(crate) fn set_queue(&mut self, at: u32, last: u32) {
         self.record_mut(at)[QUEUE..STATE].copy_from_slice(&last.to_le_bytes());
     }
@@ -202,29 +205,22 @@ impl Entities {
     /// Gives up the record if the entity is absent and nobody has it or waits for it.
     #[inline]
     pub(crate) fn tidy(&mut self, at: u32) {
-        if self.record(at)[FLAGS] & !SAVED == IN_USE && self.queue(at) == NOBODY {
+        let record = self.record(at);
+        if record[MARK] == ABSENT && record[FLAGS] & IN_USE != 0 && self.queue(at) == NOBODY {
             self.give_up(at);
         }
     }
 
     fn give_up(&mut self, at: u32) {
-        let (domain, id) = self.name(at);
-        if let Probe::Found { slot, position } = self.probe(self.hash(domain, id), domain, id) {
-            assert!(position == at, "entity {id} has records {at} and {position}");
-            let Entities { index, chunks, hasher, stride, .. } = self;
-            index.remove(slot, |at| {
-                let (domain, id) = name_in(record_in(chunks, *stride, at));
-                hasher.hash_one((domain.0, id.0))
-            });
-        } else {
-            assert!(self.find(domain, id) == Some(at), "record {at} of entity {id} is in no index");
-        }
+        let name = *self.name(at);
+        let was_indexed = self.index.remove(self.hash(&name), at);
+        assert!(was_indexed || self.find(&name) == Some(at), "record {at} of {name:?} is in no index");
         self.record_mut(at)[FLAGS] = 0;
         self.free.push(at);
     }
 
     #[inline]
-    pub(crate) fn name(&self, at: u32) -> (DomainId, EntityId) {
+    pub(crate) fn name(&self, at: u32) -> &Name {
         name_in(self.record(at))
     }
 
@@ -245,8 +241,8 @@ impl Entities {
         let bytes = self.iter().filter_map(|at| self.state(at)).map(|state| state.len() as u64).sum::<u64>();
         assert!(bytes == self.state_bytes, "states have {bytes} bytes, {} are counted", self.state_bytes);
         for at in self.iter() {
-            let (domain, id) = self.name(at);
-            assert!(self.find(domain, id) == Some(at), "record {at} of entity {id} is not in the index");
+            let id = self.name(at).id();
+            assert!(self.find(self.name(at)) == Some(at), "record {at} of entity {id} is not in the index");
             assert!(
                 self.state(at).is_some() || self.queue(at) != NOBODY,
                 "record {at} of entity {id} is neither present nor wanted"
@@ -256,11 +252,6 @@ impl Entities {
         let (in_use, indexed) = (self.iter().count() as u32, self.index.used());
         assert_eq!(in_use, self.records(), "of {} records", self.fresh);
         assert!(indexed == in_use || self.growth.old.is_some(), "{indexed} of {in_use} records are indexed");
-    }
-
-    #[inline]
-    fn probe(&self, hash: u64, domain: DomainId, id: EntityId) -> Probe {
-        self.index.probe(hash, |at| self.name(at) == (domain, id))
     }
 
     fn add_fresh(&mut self) -> u32 {
@@ -276,7 +267,8 @@ impl Entities {
 
     #[inline]
     pub(super) fn record(&self, at: u32) -> &[u8] {
-        record_in(&self.chunks, self.stride, at)
+        let from = at as usize % CHUNK_RECORDS * self.stride;
+        &self.chunks[at as usize / CHUNK_RECORDS].as_bytes()[from..from + self.stride]
     }
 
     #[inline]
@@ -284,12 +276,6 @@ impl Entities {
         let from = at as usize % CHUNK_RECORDS * self.stride;
         &mut self.chunks[at as usize / CHUNK_RECORDS].as_mut_bytes()[from..from + self.stride]
     }
-}
-
-#[inline]
-fn record_in(chunks: &[Box<[CacheLine]>], stride: usize, at: u32) -> &[u8] {
-    let from = at as usize % CHUNK_RECORDS * stride;
-    &chunks[at as usize / CHUNK_RECORDS].as_bytes()[from..from + stride]
 }
 
 /// What one entity takes, beside the index.
@@ -314,25 +300,20 @@ struct CacheLine([u8; CACHE_LINE_BYTES]);
 const CACHE_LINE_BYTES: usize = 64;
 
 #[inline]
-fn name_in(record: &[u8]) -> (DomainId, EntityId) {
-    let id = u128::from_le_bytes(record[ID..DOMAIN].try_into().expect("sixteen bytes"));
-    let domain = u16::from_le_bytes(record[DOMAIN..LENGTH].try_into().expect("two bytes"));
-    (DomainId(domain), EntityId(id))
+fn name_in(record: &[u8]) -> &Name {
+    Name::ref_from_prefix(record).expect("a record begins with a name").0
 }
 
-/// In place of the last in a queue: the entity is here and nobody wants it.
+/// In place of a row: the entity is here and nobody wants it.
 pub(crate) const NOBODY: u32 = u32::MAX;
 
 const CHUNK_RECORDS: usize = 1024;
 
 /// Where the fields of a record begin.
-const ID: usize = 0;
-const DOMAIN: usize = 16;
-const LENGTH: usize = 18;
+const MARK: usize = size_of::<Name>();
 pub(super) const FLAGS: usize = 19;
 const QUEUE: usize = 20;
 const STATE: usize = 24;
 
 pub(super) const IN_USE: u8 = 1;
-const PRESENT: u8 = 2;
 pub(super) const SAVED: u8 = 4;

@@ -7,7 +7,7 @@
 //!    those are found in the old index, which no longer changes.
 
 use super::entities::Entities;
-use crate::index::{Clearing, Index, POSITIONS_MAX, Probe};
+use crate::index::{Clearing, Index, POSITIONS_MAX};
 
 /// What there is beside the index while it grows.
 #[derive(Default)]
@@ -47,10 +47,9 @@ impl Entities {
         let end = old.positions().min(first + BROUGHT_OVER);
         // No record is free while a fresh one is needed. One that was used again since is in the new index already.
         for at in first..end {
-            let (domain, id) = self.name(at);
-            let hash = self.hash(domain, id);
-            if let Probe::Vacant { slot } = self.index.probe(hash, |found| found == at) {
-                self.index.fill(slot, hash, at);
+            let hash = self.hash(self.name(at));
+            if self.index.find(hash, |found| found == at).is_none() {
+                self.index.insert(hash, at);
             }
         }
         self.growth.old = (end < old.positions()).then_some((old, end));

@@ -34,9 +34,3 @@ pub struct ReadAnswer {
     /// By the request's indexes, in its order: the state, or nothing if the entity is absent.
     pub states: Vec<(u32, Option<Vec<u8>>)>,
 }
-
-/// A read that waits for entities to come back.
-#[derive(Clone, Debug)]
-pub(crate) struct PendingRead {
-    pub(crate) answer: ReadAnswer,
-}

@@ -51,8 +51,8 @@ impl Entities {
     }
 
     /// A turn of `slot` has the entity from now on, and may change it; every earlier turn is over for it. The one place
-    /// where an entity passes to a new holder, whether the turn joins queues or not. A shard's own stripe comes here at
-    /// each of its uses of an entity that it finds free, so a second time for the same turn must change nothing.
+    /// where an entity passes to a new holder. The only shard of a replica comes here at each use of an entity, so a
+    /// second time for the same turn must change nothing.
     #[inline]
     pub(crate) fn acquire(&mut self, at: u32, slot: Slot) {
         if self.saving.as_ref().is_some_and(|saving| slot > saving.slot) && !canary::armed(Canary::NoPreImage)
@@ -116,7 +116,7 @@ impl Entities {
 
     /// Appends the entity if it exists, and says whether it does.
     fn save(&mut self, at: u32, out: &mut Vec<u8>) -> bool {
-        let (domain, id) = self.name(at);
+        let (domain, id) = (self.name(at).domain(), self.name(at).id());
         let state = self.state(at);
         if let Some(state) = state {
             SavedEntity { domain, id, state }.encode(out);

@@ -1,97 +1,122 @@
-//! What other shards have of this home: claims taken, entities granted, entities given back.
-
-use alloc::vec::Vec;
+//! What stripes have of this home: claims taken, rows granted, rows given back.
 
 use assize_wire::canary::{self, Canary};
 use assize_wire::{ShardId, Slot};
 
 use super::Shard;
-use crate::exchange::{Claim, Exchange, Grant, Return, StateList, StateOf};
-use crate::prefetch::AHEAD;
-use crate::registrar::Holder;
+use crate::exchange::{Claim, ClaimWriter, Columns, Exchange};
+use crate::registrar::TurnId;
+
+/// A turn that has the rows of some of its claim's names.
+pub(super) struct Opening {
+    turn: TurnId,
+    claimant: ShardId,
+    claim: Claim,
+    joined: usize,
+}
 
 impl Shard {
+    /// Sends a message. One to this shard itself arrives at once.
+    pub(super) fn send(&mut self, to: ShardId, message: Exchange) {
+        match to == self.rules.shard {
+            true => self.take_exchange(to, message),
+            false => self.outbox.push_back((to, message)),
+        }
+    }
+
+    /// Sends what came free. Returns go first: those to this shard itself set more free.
+    pub(super) fn post(&mut self) {
+        self.send_returns();
+        while let Some(slot) = self.turns.granting() {
+            let room = self.room_in(slot);
+            let (claimant, rows) = self.turns.grant(room, &self.entities, &mut self.buffers);
+            self.send(claimant, Exchange::Grant(rows));
+        }
+    }
+
+    pub(super) fn take_exchange(&mut self, from: ShardId, message: Exchange) {
+        match message {
+            Exchange::Claim(claim) => self.take_claim(from, claim),
+            Exchange::Grant(rows) => {
+                self.take_grant(from, &rows.open());
+                self.buffers.give_rows(rows);
+            }
+            Exchange::Return(rows) => {
+                self.take_return(from, &rows.open());
+                self.buffers.give_rows(rows);
+            }
+        }
+    }
+
     /// A claim waits until its turn comes.
-    pub(super) fn take_claim(&mut self, from: ShardId, mut claim: Claim) {
-        let known = self.executed.0 + self.slots.len() as u64;
-        if canary::armed(Canary::GrantOutOfOrder) && claim.slot.0 <= known && !claim.entities.is_empty() {
-            let entities = core::mem::take(&mut claim.entities);
-            self.open_claimed_turn(claim.slot, from, Claim { slot: claim.slot, entities });
+    fn take_claim(&mut self, from: ShardId, mut claim: Claim) {
+        let is_known = |claim: &Claim| claim.slot().0 <= self.executed.0 + self.slots.len() as u64;
+        if canary::armed(Canary::GrantOutOfOrder) && is_known(&claim) && self.opening.is_none() {
+            let slot = claim.slot();
+            self.begin_turn(slot, from, core::mem::replace(&mut claim, ClaimWriter::default().finish(slot)));
         }
         self.claims[usize::from(from.0)].push_back(claim);
     }
 
-    /// The turn of another shard's stripe, which needs something of this home.
-    pub(super) fn open_claimed_turn(&mut self, slot: Slot, claimant: ShardId, claim: Claim) {
-        self.work_of(slot).turns_open += 1;
-        self.counters.entities_lent += claim.entities.len() as u64;
-        let turn = self.turns.open(slot, Holder::Claimant(claimant));
-        for names in claim.entities.chunks(AHEAD) {
-            self.hashes.clear();
-            self.hashes.extend(names.iter().map(|(domain, id)| self.entities.hash(*domain, *id)));
-            self.entities.prefetch_all(&self.hashes);
-            for ((domain, id), hash) in names.iter().zip(&self.hashes) {
-                let at = self.entities.find_or_add(*hash, *domain, *id);
-                self.turns.join(&mut self.entities, turn, at);
-            }
+    /// Goes on to the next turn at this home, once every earlier one is open (X1). False if it has to wait.
+    pub(super) fn begin_next_turn(&mut self) -> bool {
+        if self.turned == self.examined || self.opening.is_some() {
+            return false;
         }
-    }
-
-    /// Grants what came to the front of its queue, one grant for each claim.
-    pub(super) fn send_grants(&mut self) {
-        while let Some((turn, slot, claimant)) = self.turns.poll_granting() {
-            let mut positions = Vec::new();
-            self.records.clear();
-            self.turns.grant(turn, &mut positions, &mut self.records);
-            let mut states = StateList::with_capacity(positions.len(), self.state_bytes_max);
-            for at in &self.records {
-                states.push(match self.entities.state(*at) {
-                    Some(state) => StateOf::Present(state),
-                    None => StateOf::Absent,
-                });
-            }
-            let room = self.room_in(slot);
-            let grant = Grant { slot, room, positions, states };
-            self.outbox.push_back((claimant, Exchange::Grant(grant)));
+        let is_alone = self.is_alone();
+        let work = &mut self.slots[self.turned];
+        let slot = work.ordered.manifest.slot;
+        let Some(stripe) = work.ordered.manifest.stripes.get(work.next_stripe).filter(|_| !is_alone) else {
+            self.turned += 1;
+            self.checkpoint_turned(slot);
+            return true;
+        };
+        let claimant = stripe.id.shard;
+        if stripe.home_mask >> self.rules.shard.0 & 1 == 0 {
+            work.next_stripe += 1;
+            return true;
         }
-    }
-
-    /// A claimant has had its last use of some entities. Whoever is next has them.
-    pub(super) fn take_return(&mut self, from: ShardId, returned: &Return) {
-        let slot = returned.slot;
-        let turn = self
-            .turns
-            .find_claimant(slot, from)
-            .unwrap_or_else(|| panic!("shard {from} returns for slot {slot} what it does not have"));
+        let Some(claim) = self.claims[usize::from(claimant.0)].pop_front() else { return false };
         assert!(
-            returned.positions.len() == returned.states.len(),
-            "shard {from} returns {} entities with {} states",
-            returned.positions.len(),
-            returned.states.len()
+            claim.slot() == slot,
+            "shard {claimant} claims for slot {}; slot {slot} is its next",
+            claim.slot()
         );
-        let mut change = 0;
-        let mut over = false;
-        for (index, (position, state)) in returned.positions.iter().zip(&returned.states).enumerate() {
-            if index.is_multiple_of(AHEAD) {
-                let next = returned.positions[index..].iter().take(AHEAD);
-                let records = next.filter_map(|position| self.turns.granted(turn, *position));
-                records.for_each(|record| self.entities.prefetch_record(record));
-            }
-            let at = self.turns.granted(turn, *position).unwrap_or_else(|| {
-                panic!("shard {from} returns entity {position} of slot {slot}, which it does not have")
-            });
-            match state {
-                StateOf::Present(state) => change += self.entities.store(at, Some(state)),
-                StateOf::Absent => change += self.entities.store(at, None),
-                StateOf::Unchanged => {}
-            }
-            over = self.turns.leave(&mut self.entities, turn, *position);
+        work.next_stripe += 1;
+        self.last_turn = slot;
+        self.begin_turn(slot, claimant, claim);
+        true
+    }
+
+    fn begin_turn(&mut self, slot: Slot, claimant: ShardId, claim: Claim) {
+        if claim.names().is_empty() {
+            return self.buffers.give_claim(claim);
         }
-        if over {
-            self.turns.end(turn);
+        self.work_of(slot).turns_open += 1;
+        self.opening = Some(Opening { turn: self.turns.begin(slot, claimant), claimant, claim, joined: 0 });
+    }
+
+    /// Finds the rows of so many names of the turn that is being opened.
+    pub(super) fn step_turn(&mut self, names: u32) -> u32 {
+        let Opening { turn, claimant, claim, joined } = self.opening.take().expect("a turn is being opened");
+        let rest = &claim.names()[joined..];
+        let count = rest.len().min(names as usize);
+        self.turns.join(turn, &rest[..count], &mut self.entities);
+        if count < rest.len() {
+            self.opening = Some(Opening { turn, claimant, claim, joined: joined + count });
+        } else {
+            let rows = self.turns.opened(turn);
+            self.counters.entities_lent += if claimant == self.rules.shard { 0 } else { u64::from(rows) };
+            self.buffers.give_claim(claim);
         }
-        let work = self.work_of(slot);
-        work.turns_open -= u32::from(over);
+        count as u32
+    }
+
+    /// A stripe has had its last use of some entities. Whoever is next has them.
+    fn take_return(&mut self, from: ShardId, returned: &Columns<'_>) {
+        let (change, is_over) = self.turns.take_return(from, returned, &mut self.entities);
+        let work = self.work_of(returned.slot);
+        work.turns_open -= u32::from(is_over);
         work.entities_change += change;
     }
 }

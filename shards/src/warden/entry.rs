@@ -101,7 +101,10 @@ impl Entry {
         assert!((status == Status::Rejected) == (reason != 0), "{status} with reason {reason}");
         let mut inline = [0; RESPONSE_INLINE_BYTES_MAX];
         let length = if response.len() <= inline_max(status) {
-            inline[..response.len()].copy_from_slice(response);
+            match response.first_chunk() {
+                Some(whole) => inline = *whole,
+                None => inline[..response.len()].copy_from_slice(response),
+            }
             response.len() as u64
         } else {
             if checked {

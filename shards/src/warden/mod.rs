@@ -24,7 +24,6 @@ mod tests;
 
 use alloc::vec;
 use alloc::vec::Vec;
-use core::hint::black_box;
 
 use ahash::RandomState;
 use assize_wire::canary::{self, Canary};
@@ -36,7 +35,7 @@ use entry::{ENTRY_WORDS, Entry, RESPONSE_WORD, TIME_WORD};
 pub(crate) use saving::KeyNumbers;
 pub use saving::{KeysError, SavedKeys};
 
-use crate::index::{Index, Probe};
+use crate::index::Index;
 use crate::limits::warden_reserve;
 use crate::prefetch::{AHEAD, prefetch};
 use saving::Saving;
@@ -84,9 +83,9 @@ pub enum Look {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Seen(pub(crate) u64);
 
-/// Where [`Warden::look`] found that a key is not live.
+/// A key is not live. The ring may still have an expired entry of it, at this position.
 #[derive(Clone, Copy, Debug)]
-pub struct Vacancy(Probe);
+pub struct Vacancy(Option<u32>);
 
 /// Why a key is not admitted. Nothing is recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -151,6 +150,7 @@ impl Warden {
 
     /// The index's hash of a key, for [`Warden::look`] and [`Warden::admit`].
     #[must_use]
+    #[inline]
     pub fn hash(&self, key: EventKey) -> u64 {
         self.hasher.hash_one(key.0)
     }
@@ -161,23 +161,21 @@ impl Warden {
         self.index.prefetch(hash);
     }
 
-    /// Brings into the cache what admitting so many keys takes out of the ring and the index: the oldest entries and,
-    /// of each, its neighbours in the index.
-    pub(crate) fn touch_oldest(&self, keys: usize) {
-        let free = self.ring.len() as u64 - (self.next - self.first);
-        let oldest = self.first..self.live.min(self.first + (keys as u64).saturating_sub(free));
-        let hashes = || oldest.clone().map(|number| self.hash(self.entry(number).key()));
-        black_box(hashes().fold(0, |all, hash| all ^ self.index.touch(hash)));
-        let neighbours = hashes().flat_map(|hash| self.index.neighbours(hash));
-        black_box(neighbours.fold(0, |all, at| all ^ self.ring[at as usize][0]));
+    /// Announces that the key is admitted which comes so many after the next: it may push the oldest out of the index.
+    #[inline]
+    pub(crate) fn prefetch_oldest(&self, ahead: usize) {
+        let pushed_out = (self.next + ahead as u64).checked_sub(self.ring.len() as u64);
+        if let Some(number) = pushed_out.filter(|number| (self.first..self.next).contains(number)) {
+            self.index.prefetch(self.hash(self.key_at(self.position(number))));
+        }
     }
 
     /// What is known under `key`, with the hash of its body (W1, W2).
     #[must_use]
     #[inline]
     pub fn look(&self, hash: u64, key: EventKey, body: u64) -> Look {
-        let probe = self.probe(hash, key);
-        if let Probe::Found { position, .. } = probe {
+        let found = self.find(hash, key);
+        if let Some(position) = found {
             let number = self.number(position);
             if number >= self.live {
                 let any_body = canary::armed(Canary::ConflictAsDuplicate);
@@ -188,7 +186,7 @@ impl Warden {
                 };
             }
         }
-        Look::Absent(Vacancy(probe))
+        Look::Absent(Vacancy(found))
     }
 
     /// Records a key that [`Warden::look`] found absent just before, or says why not (W1, W3).
@@ -216,11 +214,12 @@ impl Warden {
             }
             self.live += 1;
         }
-        let mut probe = vacancy.0;
+        if let Some(expired) = vacancy.0 {
+            // It stays in the ring until its turn to be removed, without an index slot.
+            self.index.remove(hash, expired);
+        }
         if self.next - self.first == self.ring.len() as u64 {
             self.remove_oldest();
-            // Removing may have moved index slots.
-            probe = self.probe(hash, key);
         }
         let number = self.next;
         self.next += 1;
@@ -228,13 +227,9 @@ impl Warden {
             self.lap = number;
         }
         let position = self.position(number);
-        self.ring.get(position as usize + AHEAD).into_iter().for_each(|later| prefetch(&later[0]));
+        self.ring.get(position as usize + RING_AHEAD).into_iter().for_each(|later| prefetch(&later[0]));
         self.ring[position as usize] = Entry::seen(key, body, self.now, self.slot, index).words();
-        match probe {
-            Probe::Vacant { slot } => self.index.fill(slot, hash, position),
-            // The key's expired entry stays in the ring until its turn to be removed, without an index slot.
-            Probe::Found { slot, .. } => self.index.repoint(slot, hash, position),
-        }
+        self.index.insert(hash, position);
         Ok(Seen(number))
     }
 
@@ -295,7 +290,7 @@ impl Warden {
     /// Bytes of the whole table.
     #[cfg(test)]
     fn table_bytes(&self) -> usize {
-        self.ring.len() * size_of::<[u64; ENTRY_WORDS]>() + self.index.bytes()
+        self.ring.len() * size_of::<[u64; ENTRY_WORDS]>() + Index::bytes_for(self.ring.len())
     }
 
     /// Panics when a promise at the head of this file is broken.
@@ -312,13 +307,13 @@ impl Warden {
             before = entry.time();
             let young = self.now.0 - entry.time().0 < self.ttl_ns;
             assert!(young == (number >= live), "entry {number} of {}, live from {live}", entry.time());
-            match self.probe(self.hash(entry.key()), entry.key()) {
-                Probe::Found { position, .. } if self.number(position) == number => pointed += 1,
-                Probe::Found { position, .. } => assert!(
+            match self.find(self.hash(entry.key()), entry.key()) {
+                Some(position) if self.number(position) == number => pointed += 1,
+                Some(position) => assert!(
                     self.number(position) > number && number < live,
                     "entry {number} is live and has no slot"
                 ),
-                Probe::Vacant { .. } => panic!("entry {number} of key {} has no slot", entry.key()),
+                None => panic!("entry {number} of key {} has no slot", entry.key()),
             }
         }
         assert!(pointed == self.index.used(), "{pointed} entries have a slot of {}", self.index.used());
@@ -351,28 +346,26 @@ impl Warden {
         now.0 - self.entry(number).time().0 >= ttl_ns
     }
 
+    #[inline]
     fn remove_oldest(&mut self) {
         assert!(self.first < self.live, "the ring of {} entries is full of live keys", self.ring.len());
-        let entry = self.entry(self.first);
-        let key = entry.key();
-        if let Some(saving) = &mut self.saving {
-            saving.keep(self.first, entry, self.written);
-        }
         let position = self.position(self.first);
-        // A key that came again after its TTL has its slot on the newer entry; that one stays.
-        if let Probe::Found { slot, position: found } = self.probe(self.hash(key), key)
-            && found == position
-        {
-            let (ring, hasher) = (&self.ring, &self.hasher);
-            self.index
-                .remove(slot, |position| hasher.hash_one(Entry::from_words(ring[position as usize]).key().0));
+        if let Some(saving) = &mut self.saving {
+            saving.keep(self.first, Entry::from_words(self.ring[position as usize]), self.written);
         }
+        // A key that came again after its TTL has its slot on the newer entry; that one stays.
+        self.index.remove(self.hash(self.key_at(position)), position);
         self.first += 1;
     }
 
     #[inline]
-    fn probe(&self, hash: u64, key: EventKey) -> Probe {
-        self.index.probe(hash, |position| Entry::from_words(self.ring[position as usize]).key() == key)
+    fn find(&self, hash: u64, key: EventKey) -> Option<u32> {
+        self.index.find(hash, |position| self.key_at(position) == key)
+    }
+
+    #[inline]
+    fn key_at(&self, position: u32) -> EventKey {
+        Entry::from_words(self.ring[position as usize]).key()
     }
 
     fn entry(&self, number: u64) -> Entry {
@@ -394,6 +387,7 @@ impl Warden {
         if number < self.next { number } else { number - self.ring.len() as u64 }
     }
 
+    #[inline]
     fn assert_held(&self, seen: Seen) {
         assert!(
             (self.first..self.next).contains(&seen.0),
@@ -404,3 +398,6 @@ impl Warden {
         );
     }
 }
+
+/// The ring is asked for so many entries ahead: further than [`Warden::prefetch_oldest`] reads it.
+const RING_AHEAD: usize = 3 * AHEAD;

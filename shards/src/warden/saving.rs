@@ -16,7 +16,6 @@ use assize_wire::{Slot, StreamTime};
 
 use super::Warden;
 use super::entry::{ENTRY_WORDS, Entry};
-use crate::index::Probe;
 
 /// A checkpoint of a Warden that is being taken.
 ///
@@ -225,13 +224,13 @@ impl Warden {
             }
             let key = entry.key();
             let hash = self.hash(key);
-            let Probe::Vacant { slot } = self.probe(hash, key) else {
+            if self.find(hash, key).is_some() {
                 return Err(KeysError::Entry { number });
-            };
+            }
             self.next += 1;
             let position = self.position(number);
             self.ring[position as usize] = entry.words();
-            self.index.fill(slot, hash, position);
+            self.index.insert(hash, position);
         }
         (self.saved, self.written, self.flagged) = (self.next, self.next, self.next);
         Ok(())

@@ -1,8 +1,8 @@
 //! Lending between two shards, message by message.
 
 use assize_kit::drive::LogSlot;
-use assize_shards::exchange::StateOf;
-use assize_shards::{Exchange, Shard};
+use assize_shards::exchange::Lent;
+use assize_shards::{Exchange, Name, Shard, Work};
 use assize_wire::routing::Routing;
 use assize_wire::{EntityId, EventKey, ShardId, Slot};
 
@@ -34,11 +34,17 @@ fn slots(drafts: Vec<Drafts>) -> Vec<LogSlot> {
 
 fn choose(shard: &mut Shard, at: usize, slot: &LogSlot) {
     shard.handle_chosen(slot.ordered.clone(), slot.stripe(at), false);
+    shard.run();
     shard.check_invariants();
 }
 
+fn tell(shard: &mut Shard, from: u16, message: Exchange) {
+    shard.handle_exchange(ShardId(from), message);
+    shard.run();
+}
+
 #[test]
-fn x1_x2_a_stripe_that_names_only_its_own_home_never_waits_for_anyone() {
+fn x1_x7_a_stripe_that_names_only_its_own_home_never_waits_for_anyone() {
     let (a, b) = (account(0), account(1));
     let drafts = Drafts::new(10, 2).stripe(0, vec![spread(0, 0, &[a])]).stripe(1, vec![spread(1, 0, &[b])]);
     let log = slots(vec![drafts]);
@@ -46,7 +52,7 @@ fn x1_x2_a_stripe_that_names_only_its_own_home_never_waits_for_anyone() {
     for (at, shard) in replica.shards.iter_mut().enumerate() {
         choose(shard, at, &log[0]);
         assert!(shard.poll_published().is_some() && shard.poll_exchange().is_none());
-        assert_eq!((shard.executed(), shard.counters().stripes_unhindered), (Slot(1), 1));
+        assert_eq!((shard.executed(), shard.counters().stripes_divided), (Slot(1), 0));
     }
 }
 
@@ -67,8 +73,8 @@ fn x1_an_entity_is_lent_in_slot_order_and_c8_a_read_waits_for_its_return() {
     choose(zero, 0, &log[0]);
     choose(zero, 0, &log[1]);
     let claim = zero.poll_exchange().unwrap().1;
-    assert!(matches!(&claim, Exchange::Claim(claim) if claim.entities == [(BANK, EntityId(b))]));
-    one.handle_exchange(ShardId(0), claim);
+    assert!(matches!(&claim, Exchange::Claim(claim) if claim.names() == [Name::new(BANK, EntityId(b))]));
+    tell(one, 0, claim);
     one.check_invariants();
     assert!(one.poll_published().is_none(), "slot 1 has the account");
     assert_eq!(one.executed(), Slot(0));
@@ -78,10 +84,10 @@ fn x1_an_entity_is_lent_in_slot_order_and_c8_a_read_waits_for_its_return() {
     assert!(one.poll_read().is_none(), "C8: it is away");
     let grant = one.poll_exchange().unwrap().1;
     assert!(zero.poll_published().is_none());
-    zero.handle_exchange(ShardId(1), grant);
+    tell(zero, 1, grant);
     assert!(zero.poll_published().is_some() && zero.executed() == Slot(2));
     let returned = zero.poll_exchange().unwrap().1;
-    one.handle_exchange(ShardId(0), returned);
+    tell(one, 0, returned);
     one.check_invariants();
     assert!(one.poll_published().is_some() && one.executed() == Slot(2));
     let answer = one.poll_read().unwrap();
@@ -100,14 +106,14 @@ fn c8_an_entity_that_was_only_read_goes_home_unchanged() {
     };
     choose(one, 1, &log[0]);
     choose(zero, 0, &log[0]);
-    one.handle_exchange(ShardId(0), zero.poll_exchange().unwrap().1);
-    zero.handle_exchange(ShardId(1), one.poll_exchange().unwrap().1);
+    tell(one, 0, zero.poll_exchange().unwrap().1);
+    tell(zero, 1, one.poll_exchange().unwrap().1);
     let published = zero.poll_published().unwrap();
     assert_eq!(published.outcomes.iter().next().unwrap().response, [0]);
     let returned = zero.poll_exchange().unwrap().1;
     let Exchange::Return(states) = &returned else { panic!("not a return: {returned:?}") };
-    assert!(states.states.iter().eq([StateOf::Unchanged]));
-    one.handle_exchange(ShardId(0), returned);
+    assert!(states.open().rows().eq([(0, Lent::Unchanged)]));
+    tell(one, 0, returned);
     one.check_invariants();
     assert_eq!((one.executed(), one.counters().entities), (Slot(1), 0));
 }
@@ -126,9 +132,9 @@ fn x1_a_claim_goes_to_every_home_of_the_mask_even_if_it_is_empty() {
     choose(zero, 0, &log[0]);
     assert!(zero.poll_published().is_some());
     let (to, claim) = zero.poll_exchange().unwrap();
-    assert!(to == ShardId(1) && matches!(&claim, Exchange::Claim(claim) if claim.entities.is_empty()));
+    assert!(to == ShardId(1) && matches!(&claim, Exchange::Claim(claim) if claim.names().is_empty()));
     assert!(zero.poll_exchange().is_none());
-    one.handle_exchange(ShardId(0), claim);
+    tell(one, 0, claim);
     assert_eq!(one.executed(), Slot(1));
     assert!(one.poll_exchange().is_none(), "an empty claim is not answered");
 }
@@ -167,119 +173,119 @@ fn read_balance(shard: &mut Shard, account: u128) -> Option<u8> {
     answer.states[0].1.as_ref().map(|state| state[0])
 }
 
-/// Positions of a grant.
-fn granted(message: &Exchange) -> &[u32] {
-    match message {
-        Exchange::Grant(grant) => &grant.positions,
-        other => panic!("not a grant: {other:?}"),
-    }
+/// Rows of a grant.
+fn granted(message: &Exchange) -> Vec<u32> {
+    let Exchange::Grant(grant) = message else { panic!("not a grant: {message:?}") };
+    grant.open().rows().map(|(row, _)| row).collect()
 }
 
-/// Positions of a return.
-fn returned(message: &Exchange) -> &[u32] {
-    match message {
-        Exchange::Return(returned) => &returned.positions,
-        other => panic!("not a return: {other:?}"),
-    }
+/// Rows of a return.
+fn returned(message: &Exchange) -> Vec<u32> {
+    let Exchange::Return(returned) = message else { panic!("not a return: {message:?}") };
+    returned.open().rows().map(|(row, _)| row).collect()
 }
 
-// GroupHeld, GroupsAreComponents, FreeGroupsRun.
+/// Shard 0 with its stripe in slot 2. Slot 1 of shard 1 has `late`, and what gives that back is returned.
+fn behind_a_loan(late: u128, events: Vec<Draft>, later: Vec<Drafts>) -> (Shard, Exchange, Vec<LogSlot>) {
+    let first = Drafts::new(10, 3).stripe(1, vec![spread_three(1, 0, &[late])]);
+    let log = slots_three([first, Drafts::new(11, 3).stripe(0, events)].into_iter().chain(later).collect());
+    let mut shards = replica(THREE).shards.into_iter();
+    let (mut zero, mut one) = (shards.next().unwrap(), shards.next().unwrap());
+    choose(&mut zero, 0, &log[0]);
+    choose(&mut one, 1, &log[0]);
+    tell(&mut zero, 1, sent(&mut one).remove(0).1);
+    tell(&mut one, 0, sent(&mut zero).remove(0).1);
+    zero.handle_chosen(log[1].ordered.clone(), log[1].stripe(0), false);
+    (zero, sent(&mut one).remove(0).1, log)
+}
+
+// GroupHeld, GroupsAreComponents, GroupRuns.
 #[test]
-fn x2_what_lacks_nothing_runs_and_passes_its_entities_on_though_a_loan_never_comes() {
-    let (free, held, away) = (of_three(0, 0), of_three(0, 1), of_three(1, 0));
-    let first_only = of_three(0, 3);
-    let first = vec![
-        spread_three(0, 5, &[held, first_only]),
-        spread_three(0, 0, &[held, away]),
-        spread_three(0, 1, &[free]),
-        spread_three(0, 2, &[held]),
-        spread_three(0, 3, &[free]),
-    ];
-    let log = slots_three(vec![
-        Drafts::new(10, 3).stripe(0, first),
-        Drafts::new(11, 3).stripe(2, vec![spread_three(2, 0, &[free])]),
-        Drafts::new(12, 3).stripe(0, vec![spread_three(0, 4, &[of_three(0, 2)])]),
-    ]);
-    let mut replica = replica(THREE);
-    let [zero, _, two] = &mut replica.shards[..] else {
-        panic!("three shards");
-    };
-    choose(zero, 0, &log[0]);
-    assert!(matches!(&sent(zero)[..], [(1, Exchange::Claim(_))]), "and nobody answers it");
-    assert_eq!(read_balance(zero, free), Some(2), "both its events ran");
-    assert_eq!(read_balance(zero, held), None, "its later events wait, though it is here");
-    assert_eq!(read_balance(zero, first_only), Some(1), "the first of them lacked nothing and ran");
-    for slot in &log {
-        choose(two, 2, slot);
-    }
-    let [(0, claim)] = &sent(two)[..] else {
-        panic!("one claim");
-    };
-    choose(zero, 0, &log[1]);
-    zero.handle_exchange(ShardId(2), claim.clone());
-    let grant = sent(zero);
-    assert_eq!(granted(&grant[0].1), [0], "the next turn has it at once");
-    two.handle_exchange(ShardId(0), grant[0].1.clone());
-    let back = sent(two);
-    zero.handle_exchange(ShardId(2), back[0].1.clone());
-    assert_eq!(read_balance(zero, free), Some(3));
-    choose(zero, 0, &log[2]);
-    assert_eq!(read_balance(zero, of_three(0, 2)), Some(1), "a later stripe runs before an earlier one");
+fn x10_a_group_that_lacks_nothing_runs_and_passes_its_entities_on_though_a_row_is_late() {
+    let [free, held, late, other] = [0, 1, 2, 3].map(|n| of_three(0, n));
+    let events = [&[held, late][..], &[free], &[held], &[free]];
+    let events = events.iter().enumerate().map(|(n, accounts)| spread_three(0, n, accounts)).collect();
+    let later = Drafts::new(12, 3).stripe(0, vec![spread_three(0, 4, &[other, free])]);
+    let (mut zero, back, log) = behind_a_loan(late, events, vec![later]);
+    zero.run();
+    assert_eq!(read_balance(&mut zero, free), Some(2), "both its events ran");
+    assert_eq!(read_balance(&mut zero, held), None, "its group waits, though it is here");
+    choose(&mut zero, 0, &log[2]);
+    assert_eq!(read_balance(&mut zero, free), Some(3), "a later stripe runs before an earlier one");
     assert!(zero.poll_published().is_none() && zero.executed() == Slot(0), "and is published after it");
+    tell(&mut zero, 1, back);
+    assert_eq!(zero.poll_read().unwrap().states[0].1.as_ref().unwrap()[0], 2, "C8: the read of `held`");
+    assert_eq!((zero.executed(), read_balance(&mut zero, late)), (Slot(3), Some(2)));
 }
 
-// EventRuns, EntityReturned, GrantSent.
+// StripeRunsWhole.
 #[test]
-fn x2_an_entity_returns_after_its_last_use_while_the_stripe_waits_for_another() {
-    let (soon, late) = (of_three(1, 0), of_three(2, 0));
-    let events = vec![spread_three(0, 0, &[late]), spread_three(0, 1, &[soon]), spread_three(0, 2, &[soon])];
-    let log = slots_three(vec![
-        Drafts::new(10, 3).stripe(0, events),
-        Drafts::new(11, 3).stripe(2, vec![spread_three(2, 0, &[soon])]),
-    ]);
-    let mut replica = replica(THREE);
-    let [zero, one, two] = &mut replica.shards[..] else {
-        panic!("three shards");
-    };
-    choose(zero, 0, &log[0]);
-    let claims = sent(zero);
-    assert!(matches!(&claims[..], [(1, Exchange::Claim(_)), (2, Exchange::Claim(_))]));
-    for slot in &log {
-        choose(one, 1, slot);
-        choose(two, 2, slot);
+fn x11_a_stripe_is_divided_last_of_all_and_not_at_all_if_its_rows_come_first() {
+    let [free, late] = [0, 1].map(|n| of_three(0, n));
+    let (mut zero, back, _) =
+        behind_a_loan(late, vec![spread_three(0, 0, &[late]), spread_three(0, 1, &[free])], vec![]);
+    for work in [Work::Examine, Work::Turn] {
+        assert_eq!(zero.due(), Some(work));
+        zero.step(8);
     }
-    one.handle_exchange(ShardId(0), claims[0].1.clone());
-    let [(0, grant)] = &sent(one)[..] else {
-        panic!("one grant");
-    };
-    let later = sent(two);
-    one.handle_exchange(ShardId(2), later[0].1.clone());
-    assert!(sent(one).is_empty(), "slot 1 has it");
-    zero.handle_exchange(ShardId(1), grant.clone());
-    let back = sent(zero);
+    assert_eq!(zero.due(), Some(Work::Divide));
+    zero.handle_exchange(ShardId(1), back);
+    assert!(zero.poll_exchange().is_none() && zero.due() == Some(Work::Run));
+    zero.run();
+    assert_eq!((zero.executed(), zero.counters().stripes_divided), (Slot(2), 0));
+}
+
+#[test]
+fn x12_a_step_does_no_more_than_it_was_given_and_c8_a_read_sees_no_half_of_a_stripe() {
+    for agreed in [Agreed { routing: Routing { seed: 3, shards: 1 }, ..TWO }, TWO] {
+        let ours = |key: &u128| agreed.routing.shard_of_key(EventKey(*key)) == ShardId(0);
+        let events =
+            (0..).filter(ours).take(80).map(|key| Draft::new(key, 500, Op::Spread, 0, &[account(0)]));
+        let mut log = Vec::new();
+        let drafts = Drafts::new(10, agreed.routing.shards).stripe(0, events.collect());
+        drafts.append(&mut log, &agreed.routing, |_, _| {});
+        let mut shard = replica(agreed).shards.remove(0);
+        shard.handle_chosen(log[0].ordered.clone(), log[0].stripe(0), false);
+        let (mut steps, mut seen) = (0, std::collections::BTreeSet::new());
+        while let spent @ 1.. = shard.step(2) {
+            assert!(spent <= 2);
+            steps += 1;
+            let read = assize_shards::ReadEntity { index: 0, domain: BANK, entity: EntityId(account(0)) };
+            shard.handle_read(assize_shards::ReadRequest { token: 1, entities: vec![read] });
+        }
+        while let Some(answer) = shard.poll_read() {
+            seen.insert(answer.states[0].1.as_ref().map(|state| state[0]));
+        }
+        seen.remove(&None);
+        assert!(steps >= 40 && seen == [Some(80)].into(), "{steps} steps, and reads saw {seen:?}");
+    }
+}
+
+// GroupRuns, EntityReturned.
+#[test]
+fn x10_an_entity_returns_after_its_last_use_while_the_stripe_waits_for_another() {
+    let (soon, late) = (of_three(2, 0), of_three(0, 0));
+    let events = vec![spread_three(0, 0, &[late]), spread_three(0, 1, &[soon]), spread_three(0, 2, &[soon])];
+    let (mut zero, back, log) = behind_a_loan(late, events, vec![]);
+    let mut two = replica(THREE).shards.remove(2);
+    log.iter().for_each(|slot| choose(&mut two, 2, slot));
+    zero.run();
+    let [(2, claim)] = &sent(&mut zero)[..] else { panic!("one claim") };
+    assert!(matches!(claim, Exchange::Claim(claim) if claim.names().len() == 2), "X7: a name for each use");
+    tell(&mut two, 0, claim.clone());
+    tell(&mut zero, 2, sent(&mut two).remove(0).1);
+    let [(2, rows)] = &sent(&mut zero)[..] else { panic!("one return") };
+    assert_eq!(returned(rows), [0]);
     assert!(zero.poll_published().is_none(), "it waits for the other");
-    assert_eq!((back.len(), back[0].0, returned(&back[0].1)), (1, 1, &[0][..]));
-    one.handle_exchange(ShardId(0), back[0].1.clone());
-    let [(2, grant)] = &sent(one)[..] else {
-        panic!("one grant");
-    };
-    two.handle_exchange(ShardId(1), grant.clone());
-    let back = sent(two);
-    assert!(two.poll_published().is_none(), "its turn comes when the claim of slot 1 is known");
-    assert!(back.is_empty());
-    two.handle_exchange(ShardId(0), claims[1].1.clone());
-    let done = sent(two);
-    assert!(two.poll_published().is_some() && zero.poll_published().is_none());
-    assert_eq!(done.len(), 2, "a grant to slot 1 and the return of slot 2");
-    let ours = done.iter().find(|(to, _)| *to == 0).unwrap();
-    zero.handle_exchange(ShardId(2), ours.1.clone());
-    assert_eq!(returned(&sent(zero)[0].1), [0]);
+    tell(&mut two, 0, rows.clone());
+    assert_eq!((two.executed(), read_balance(&mut two, soon)), (Slot(2), Some(2)));
+    tell(&mut zero, 1, back);
     assert!(zero.poll_published().is_some());
 }
 
 // EntityTaken, GrantSent, EntityReturned.
 #[test]
-fn x1_x2_grants_carry_what_is_free_and_are_coalesced_as_returns_are() {
+fn x1_x9_grants_carry_what_is_free_and_are_coalesced_as_returns_are() {
     let accounts: Vec<u128> = (0..4).map(|n| of_three(1, n)).collect();
     let events = |shard| accounts.iter().enumerate().map(move |(n, id)| spread_three(shard, n, &[*id]));
     let log = slots_three(vec![
@@ -296,27 +302,27 @@ fn x1_x2_grants_carry_what_is_free_and_are_coalesced_as_returns_are() {
         choose(two, 2, slot);
     }
     let (first, second) = (sent(zero), sent(two));
-    one.handle_exchange(ShardId(2), second[0].1.clone());
+    tell(one, 2, second[0].1.clone());
     assert!(sent(one).is_empty(), "slot 1 comes first, and its claim is not here");
-    one.handle_exchange(ShardId(0), first[0].1.clone());
+    tell(one, 0, first[0].1.clone());
     let grants = sent(one);
     assert_eq!(grants.iter().map(|(to, _)| *to).collect::<Vec<_>>(), [0, 2], "one for each claim");
-    assert_eq!((granted(&grants[0].1), granted(&grants[1].1)), (&[0, 1][..], &[2, 3][..]));
-    two.handle_exchange(ShardId(1), grants[1].1.clone());
+    assert_eq!((granted(&grants[0].1), granted(&grants[1].1)), (vec![0, 1], vec![2, 3]));
+    tell(two, 1, grants[1].1.clone());
     let back = sent(two);
     assert_eq!(back.len(), 1, "one return for what ran in one round");
-    one.handle_exchange(ShardId(2), back[0].1.clone());
+    tell(one, 2, back[0].1.clone());
     assert!(sent(one).is_empty() && two.poll_published().is_none());
-    zero.handle_exchange(ShardId(1), grants[0].1.clone());
+    tell(zero, 1, grants[0].1.clone());
     let back = sent(zero);
-    assert_eq!((back.len(), returned(&back[0].1)), (1, &[0, 1][..]));
-    one.handle_exchange(ShardId(0), back[0].1.clone());
+    assert_eq!((back.len(), returned(&back[0].1)), (1, vec![0, 1]));
+    tell(one, 0, back[0].1.clone());
     let rest = sent(one);
-    assert_eq!((rest.len(), granted(&rest[0].1)), (1, &[0, 1][..]), "what came free follows");
-    two.handle_exchange(ShardId(1), rest[0].1.clone());
+    assert_eq!((rest.len(), granted(&rest[0].1)), (1, vec![0, 1]), "what came free follows");
+    tell(two, 1, rest[0].1.clone());
     assert!(two.poll_published().is_some());
     let back = sent(two);
-    one.handle_exchange(ShardId(2), back[0].1.clone());
+    tell(one, 2, back[0].1.clone());
     assert_eq!(one.executed(), Slot(2));
     assert!(accounts.iter().take(2).all(|id| read_balance(one, *id) == Some(2)));
 }

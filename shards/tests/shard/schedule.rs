@@ -17,6 +17,7 @@ pub(crate) struct Seen {
     pub statuses: BTreeSet<(Status, u16)>,
     pub messages: u64,
     pub partial_grants: u64,
+    pub divided: u64,
     pub answers: u64,
 }
 
@@ -39,6 +40,7 @@ pub(crate) fn run(shards: u16, seed: u64, seen: &mut Seen) {
         compare(&replica, &model);
         seen.messages += replica.messages.seen;
         seen.partial_grants += replica.messages.partial_grants;
+        seen.divided += replica.shards.iter().map(|shard| shard.counters().stripes_divided).sum::<u64>();
         seen.answers += replica.answers.len() as u64;
     }
     seen.statuses.extend(model.statuses);

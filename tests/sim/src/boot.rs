@@ -87,6 +87,7 @@ impl Replica {
         self.cores = (0..cores).map(build).collect();
         self.channels = (0..=cores).map(|_| (0..cores).map(|_| VecDeque::new()).collect()).collect();
         self.listening = vec![false; cores];
+        self.paused = vec![false; cores];
         (self.serving, self.halted) = (vec![false; cores], vec![false; cores]);
         self.starts += 1;
         self.failed = false;

@@ -174,6 +174,8 @@ pub struct Replica {
     pub(crate) boot: Boot,
     /// By core: whether clients may connect.
     pub(crate) listening: Vec<bool>,
+    /// By core: it stopped between two steps, and has more to do.
+    pub(crate) paused: Vec<bool>,
     /// By core: whether it serves.
     pub serving: Vec<bool>,
     /// By core: whether it has halted.
@@ -254,6 +256,7 @@ impl Replica {
             sockets: Vec::new(),
             boot: Boot::default(),
             listening: Vec::new(),
+            paused: Vec::new(),
             serving: Vec::new(),
             halted: Vec::new(),
             lose_one_in: 0,
@@ -310,6 +313,7 @@ impl Replica {
         self.hand_overs.open.clear();
         self.quarantined = None;
         self.listening.fill(false);
+        self.paused.fill(false);
         self.serving.fill(false);
         (self.failed, self.start_again, self.stopping) = (false, false, false);
         for socket in &mut self.sockets {
@@ -400,9 +404,7 @@ impl Replica {
     pub fn settle(&mut self) {
         self.run_until("all is quiet", |replica| {
             let sent = |socket: &Socket| socket.open && !socket.closing && !socket.sent.is_empty();
-            replica.disk.under_way() == 0
-                && replica.channels.iter().flatten().all(VecDeque::is_empty)
-                && !replica.sockets.iter().any(sent)
+            replica.disk.under_way() == 0 && replica.is_quiet() && !replica.sockets.iter().any(sent)
         });
     }
 
@@ -418,14 +420,16 @@ impl Replica {
         }
     }
 
-    /// Lets a core do all it can, and carries out what it asks for.
+    /// Lets a core do all it can, or stops it where the engine takes in what has come. Carries out what it asks for.
     pub(crate) fn run_core(&mut self, core: usize) {
         self.touch(core);
         let mut rounds = Budget::new("a core has nothing more to do", 1_000_000);
         loop {
             let more = self.cores[core].step();
             self.carry_out(core);
-            if !more && !self.give_turns(core) {
+            let listens = self.cores[core].wants_pause() || self.cores[core].is_lending();
+            self.paused[core] = more && listens && !self.halted[core] && self.random.below(4) == 0;
+            if self.paused[core] || !more && !self.give_turns(core) {
                 break;
             }
             // As the engine does between two rounds.

@@ -8,7 +8,12 @@ use crate::replica::Replica;
 
 #[derive(Clone, Copy, Debug)]
 enum Choice {
-    Message { from: usize, to: usize },
+    Message {
+        from: usize,
+        to: usize,
+    },
+    /// A core that stopped between two steps goes on.
+    Resume(usize),
     Disk,
     Bytes(usize),
     Close(usize),
@@ -30,9 +35,9 @@ impl Replica {
         self.is_up() && (self.disk.under_way() > 0 || !self.is_quiet() || self.choices().1 > 0)
     }
 
-    /// Whether its cores have heard all that they told each other.
+    /// Whether its cores have heard all that they told each other, and have done all that follows.
     pub(crate) fn is_quiet(&self) -> bool {
-        self.channels.iter().flatten().all(|channel| channel.is_empty())
+        self.channels.iter().flatten().all(|channel| channel.is_empty()) && !self.paused.contains(&true)
     }
 
     /// One thing happens, drawn from all that may.
@@ -69,6 +74,7 @@ impl Replica {
                 let count = 1 + self.random.below(waiting);
                 self.deliver(from, to, count);
             }
+            Choice::Resume(core) => self.run_core(core),
             Choice::Disk => {
                 if let Some(completion) = self.disk.step() {
                     self.complete(completion);
@@ -86,7 +92,7 @@ impl Replica {
                 }
                 (0..self.cores.len()).for_each(|core| self.run_core(core));
                 let overdue = self.next_deadline().is_some_and(|due| due <= self.now.monotonic_ns);
-                self.seen.overdue += u64::from(overdue);
+                self.seen.overdue += u64::from(overdue && !self.paused.contains(&true));
             }
         }
     }
@@ -106,6 +112,8 @@ impl Replica {
         let starving = matches!(self.schedule, Schedule::Starve { .. });
         let scale = if starving { STARVE_SCALE } else { 1 };
         choices.iter_mut().for_each(|(weight, _)| *weight *= if *weight > 1 { scale } else { 1 });
+        let paused = (0..self.cores.len()).filter(|core| self.paused[*core]);
+        choices.extend(paused.map(|core| (MESSAGE_WEIGHT * scale, Choice::Resume(core))));
         if self.disk.under_way() > 0 {
             choices.push((self.disk.habits.weight * scale, Choice::Disk));
         }

@@ -77,6 +77,8 @@ pub struct Shape {
     pub checkpoint_bytes: u64,
     /// Keys that are written together, ahead of a checkpoint.
     pub keys_together: u64,
+    /// Events of one step of the shards.
+    pub step_events: u32,
     /// Writes of a log that may be under way.
     pub writes_in_flight: usize,
     /// How long a key is live.
@@ -137,6 +139,7 @@ impl Shape {
             segments_max: 1000,
             checkpoint_bytes: u64::MAX,
             keys_together: 5,
+            step_events: 8,
             writes_in_flight: 4,
             ttl_ns: TTL_NS,
             warden_capacity: 10_000,
@@ -344,6 +347,7 @@ pub fn build_core(
         guard: Arc::new(Guard),
         logic,
         keys_together: shape.keys_together,
+        step_events: shape.step_events,
         patience_ns: shape.election.patience_ns(),
         quarantine: superblock.quarantine,
         rehearsal: shape.rehearsal,

@@ -4,7 +4,8 @@
 //! | file | is |
 //! |---|---|
 //! | `mod.rs` | [`Execution`]: from a chosen slot to published outcomes |
-//! | `pause.rs` | the pause before a long slot |
+//! | `work.rs` | which shard takes the next step |
+//! | `pause.rs` | the pauses around long steps |
 //! | `pending.rs` | chosen slots that the shards were not given yet |
 //! | `digests.rs` | digests of a shard's peers, and questions for those that did not come |
 //! | `old_digests.rs` | digests of slots that were published long ago |
@@ -19,6 +20,7 @@ mod old_digests;
 mod pause;
 mod pending;
 mod reads;
+mod work;
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
@@ -51,6 +53,10 @@ pub(crate) struct Execution {
     pub(crate) shards: Vec<Shard>,
     pending: Pending,
     pub(crate) pause: Pause,
+    /// How much the shards do in one step, in events.
+    step_events: u32,
+    /// The last slot that was given to them with enough events to be worth pauses.
+    long_through: Slot,
     /// As `shards`: stripes that were run and are not published, in slot order.
     running: Vec<VecDeque<Running>>,
     /// As `shards`.
@@ -82,6 +88,7 @@ impl Execution {
         executed: Slot,
         rehearsal: Option<Rehearsal>,
         limits: &UsherLimits,
+        step_events: u32,
     ) -> Execution {
         for shard in &mut shards {
             assert_eq!(shard.executed(), executed, "shard {} stands elsewhere than the others", shard.id());
@@ -104,7 +111,9 @@ impl Execution {
             rehearsal,
             just_ran: Vec::new(),
             window: limits.window as u64,
-            pause: Pause::new(limits.stripe_events),
+            pause: Pause::default(),
+            step_events,
+            long_through: executed,
         }
     }
 
@@ -138,7 +147,7 @@ impl Execution {
 
     /// Whether every slot that was chosen was run.
     pub(crate) fn has_run_all(&self) -> bool {
-        self.pending.is_empty()
+        self.pending.is_empty() && !self.shards.iter().any(Shard::examines)
     }
 
     /// A peer's checkpoint is taken over: none is taken after a slot that still waits.
@@ -146,8 +155,8 @@ impl Execution {
         self.pending.give_up_checkpoints();
     }
 
-    /// The next slot that the shards can be given: it has all its bytes, and the outcome stream surely takes what it
-    /// and all that runs come to.
+    /// The next slot that the shards can be given: they have examined what they can, it has all its bytes, and the
+    /// outcome stream surely takes what it and all that runs come to.
     pub(crate) fn next_ready<T: Copy>(
         &mut self,
         room: &mut Room,
@@ -157,10 +166,8 @@ impl Execution {
         let next = self.pending.first()?;
         let slot = next.ordered.manifest.slot;
         let stalled = matches!(self.rehearsal, Some(Rehearsal::Stall(from)) if slot >= from);
-        if !next.is_complete() || stalled || !self.takes_outcomes(next, room, outcomes, at) {
-            return None;
-        }
-        if !self.pause.lets_run(next.stripes.iter().map(|stripe| stripe.events).sum()) {
+        let is_busy = self.shards.iter().any(Shard::examines);
+        if is_busy || !next.is_complete() || stalled || !self.takes_outcomes(next, room, outcomes, at) {
             return None;
         }
         let mut next = self.pending.take_first()?;
@@ -194,6 +201,9 @@ impl Execution {
     /// Gives the shards a slot. They take their part of a checkpoint after it if it says so.
     pub(crate) fn run(&mut self, slot: PendingSlot) {
         let PendingSlot { ordered, checkpoint, stripes } = slot;
+        if 4 * ordered.manifest.stripes.iter().map(|stripe| stripe.events).sum::<u32>() >= self.step_events {
+            self.long_through = ordered.manifest.slot;
+        }
         let mut stripes = stripes.into_iter().peekable();
         for (shard, running) in self.shards.iter_mut().zip(&mut self.running) {
             let own = stripes.next_if(|stripe| stripe.shard == shard.id());

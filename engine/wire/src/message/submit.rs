@@ -74,6 +74,7 @@ struct AnswerHeader {
 
 impl<'a> Answer<'a> {
     /// Appends it to `out`, padded.
+    #[inline]
     pub fn encode(&self, out: &mut Vec<u8>) {
         let length = self.response.len();
         assert!(length <= RESPONSE_BYTES_MAX, "a response of {length} bytes");
@@ -90,8 +91,7 @@ impl<'a> Answer<'a> {
             reserved: [0; 4],
         };
         out.extend_from_slice(header.as_bytes());
-        out.extend_from_slice(self.response);
-        out.resize(out.len() + padded(length) - length, 0);
+        crate::limits::append_padded(self.response, out);
     }
 
     fn parse(bytes: &'a [u8]) -> Result<(Answer<'a>, &'a [u8]), MessageError> {

@@ -1,9 +1,10 @@
-//! What the messages between shards must keep to, whatever the schedule (X1, X2).
+//! What the messages between shards must keep to, whatever the schedule (X1, X8, X9).
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use assize_shards::Exchange;
-use assize_wire::{DomainId, EntityId, ShardId, Slot};
+use assize_shards::exchange::Columns;
+use assize_shards::{Exchange, Name};
+use assize_wire::{ShardId, Slot};
 
 /// Watches every message as it is sent.
 #[derive(Default)]
@@ -15,16 +16,31 @@ pub struct Messages {
     /// Claims under way or open, by (slot, claimant, home).
     claims: BTreeMap<(Slot, ShardId, ShardId), Claimed>,
     /// Entities that are lent, with their holder.
-    lent: BTreeMap<(DomainId, EntityId), (Slot, ShardId)>,
+    lent: BTreeMap<Name, (Slot, ShardId)>,
     /// Who had each entity last.
-    last: BTreeMap<(DomainId, EntityId), (Slot, ShardId)>,
+    last: BTreeMap<Name, (Slot, ShardId)>,
 }
 
+#[derive(Default)]
 struct Claimed {
-    entities: Vec<(DomainId, EntityId)>,
+    names: Vec<Name>,
+    /// From the first grant on: the entity of each row.
+    rows: BTreeMap<u32, Name>,
     granted: BTreeSet<u32>,
     returned: BTreeSet<u32>,
-    room: Option<bool>,
+}
+
+impl Claimed {
+    /// X8: each use has a row, and each entity has exactly one.
+    fn number(&mut self, grant: &Columns<'_>) {
+        assert_eq!(grant.uses().len(), self.names.len(), "X8: a row for each use");
+        for (row, name) in grant.uses().zip(&self.names) {
+            assert_eq!(self.rows.entry(row).or_insert(*name), name, "X8: row {row} is of two entities");
+        }
+        let entities: BTreeSet<_> = self.names.iter().collect();
+        assert!(self.rows.keys().copied().eq(0..grant.claimed), "X8: rows are numbered from 0");
+        assert_eq!(entities.len(), self.rows.len(), "X8: an entity has two rows");
+    }
 }
 
 impl Messages {
@@ -39,26 +55,23 @@ impl Messages {
             let slot = message.slot();
             match message {
                 Exchange::Claim(claim) => {
-                    let claimed = Claimed {
-                        entities: claim.entities.clone(),
-                        granted: BTreeSet::new(),
-                        returned: BTreeSet::new(),
-                        room: None,
-                    };
+                    let claimed = Claimed { names: claim.names().to_vec(), ..Claimed::default() };
                     let before = self.claims.insert((slot, from, *to), claimed);
                     assert!(before.is_none(), "X1: shard {from} claims twice of {to} for slot {slot}");
                 }
                 Exchange::Grant(grant) => {
-                    assert!(coalesced.insert((0, *to, slot)), "X2: two grants in one round");
-                    assert!(!grant.positions.is_empty(), "a grant of nothing");
-                    let claimed = self.claims.get_mut(&(slot, *to, from)).expect("X1: a claim");
-                    let whole = grant.positions.len() == claimed.entities.len();
-                    self.partial_grants += u64::from(!whole);
-                    assert!(claimed.room.is_none_or(|room| room == grant.room), "D5: room changed");
-                    claimed.room = Some(grant.room);
-                    for position in &grant.positions {
-                        assert!(claimed.granted.insert(*position), "X1: granted twice for one claim");
-                        let name = claimed.entities[*position as usize];
+                    assert!(coalesced.insert((0, *to, slot)), "X9: two grants in one round");
+                    let (grant, claimed) =
+                        (grant.open(), self.claims.get_mut(&(slot, *to, from)).expect("X1: a claim"));
+                    if claimed.rows.is_empty() {
+                        claimed.number(&grant);
+                    } else {
+                        assert!(grant.rows().next().is_some(), "a late grant of nothing");
+                    }
+                    self.partial_grants += u64::from(grant.rows().count() < claimed.rows.len());
+                    for (row, _) in grant.rows() {
+                        assert!(claimed.granted.insert(row), "X1: granted twice for one claim");
+                        let name = claimed.rows[&row];
                         let holder = (slot, *to);
                         let other = self.lent.insert(name, holder);
                         assert!(other.is_none(), "X1: {name:?} is with {other:?} and lent to {holder:?}");
@@ -67,20 +80,20 @@ impl Messages {
                     }
                 }
                 Exchange::Return(returned) => {
-                    assert!(coalesced.insert((1, *to, slot)), "X2: two returns in one round");
-                    assert!(!returned.positions.is_empty(), "a return of nothing");
+                    assert!(coalesced.insert((1, *to, slot)), "X9: two returns in one round");
+                    assert!(returned.open().rows().next().is_some(), "a return of nothing");
                     let claimed = self.claims.get_mut(&(slot, from, *to)).expect("X1: a claim");
-                    for position in &returned.positions {
-                        assert!(claimed.granted.contains(position), "X1: returned and never granted");
-                        assert!(claimed.returned.insert(*position), "X1: returned twice");
-                        let name = claimed.entities[*position as usize];
+                    for (row, _) in returned.open().rows() {
+                        assert!(claimed.granted.contains(&row), "X1: returned and never granted");
+                        assert!(claimed.returned.insert(row), "X1: returned twice");
+                        let name = claimed.rows[&row];
                         assert_eq!(
                             self.lent.remove(&name),
                             Some((slot, from)),
                             "X1: {name:?} is not with it"
                         );
                     }
-                    if claimed.returned.len() == claimed.entities.len() {
+                    if claimed.returned.len() == claimed.rows.len() {
                         self.claims.remove(&(slot, from, *to));
                     }
                 }
@@ -94,7 +107,7 @@ impl Messages {
     /// When something is.
     pub fn end(&self) {
         assert!(self.lent.is_empty(), "X1: {:?} never came back", self.lent);
-        let open = self.claims.values().find(|claimed| !claimed.entities.is_empty());
+        let open = self.claims.values().find(|claimed| !claimed.names.is_empty());
         assert!(open.is_none(), "X1: a claim was never served");
     }
 }

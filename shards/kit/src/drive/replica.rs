@@ -1,9 +1,10 @@
-//! All shards of one replica in one thread: slots, messages and reads in any order that is possible.
+//! All shards of one replica in one thread: slots, messages, steps and reads in any order that is possible.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use assize_domain::DomainRegistry;
+use assize_shards::limits::STEP_EVENTS;
 use assize_shards::{
     CheckpointStep, Exchange, FirstResponse, PartRecord, Published, ReadAnswer, ReadEntity, ReadRequest,
     RestoreError, SavedKeys, Shard, ShardConfig, ShardRestore,
@@ -148,6 +149,9 @@ impl Replica {
                 if self.shards[shard].is_taking_checkpoint() {
                     choices.push((STEP, shard));
                 }
+                if self.shards[shard].due().is_some() {
+                    choices.push((WORK, shard));
+                }
             }
             if choices.is_empty() {
                 break;
@@ -168,7 +172,9 @@ impl Replica {
                 );
                 continue;
             }
-            if from == to {
+            if from == WORK {
+                self.shards[to].step(*dice.one_of(&[1, 2, STEP_EVENTS, STEP_EVENTS]));
+            } else if from == to {
                 let slot = &log[self.handed[to]];
                 self.handed[to] += 1;
                 let checkpoint = self.checkpoint == Some(slot.ordered.manifest.slot);
@@ -318,4 +324,6 @@ pub fn restore(
     restore.finish()
 }
 
+/// In place of a sender: a step of a checkpoint, and one of the shard's own work.
 const STEP: usize = usize::MAX;
+const WORK: usize = STEP - 1;

@@ -1,0 +1,220 @@
+//! When the events of a stripe run that has borrowed its entities (X10, X11).
+//!
+//! A stripe runs whole, by index, once no row is late. While it waits for that, a core that has nothing else to do
+//! divides it into the Partitioner's groups. Then each group runs as soon as it has its own rows, and a row goes back
+//! after its last use. But if one waiting group has most of the events, later stripes wait for that group. It then runs
+//! with all that still waits, without any bookkeeping.
+
+use alloc::vec::Vec;
+
+use assize_wire::ShardId;
+use assize_wire::canary::{self, Canary};
+
+use super::evaluate::Piece;
+use super::{Arbiter, Composer, Plan, Rules, Sheet};
+use crate::exchange::Columns;
+use crate::partitioner::Partitioner;
+use crate::shard::Work;
+
+/// How far one stripe has run.
+#[derive(Default)]
+pub(crate) struct Groups {
+    stage: Stage,
+    partitioner: Partitioner,
+    /// By row.
+    members: Vec<Member>,
+    /// By event, the next one of its group.
+    next: Vec<u32>,
+    /// By use, whether it is the last one of its row.
+    is_last: Vec<bool>,
+    /// Events whose groups have all their rows, the next one last.
+    ready: Vec<u32>,
+    /// Events that wait for all rows, likewise.
+    rest: Vec<u32>,
+    /// Events of groups that are not ready.
+    waiting: u32,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Stage {
+    #[default]
+    Waiting,
+    /// So many events are united.
+    Uniting(usize),
+    /// So many have run, by index.
+    Whole(usize),
+    /// Each group runs by itself.
+    Divided,
+    /// The groups that were ready at once run by themselves, and the others together.
+    DividedOnce,
+    /// Everything has run; by index or not.
+    Run { in_order: bool },
+}
+
+#[derive(Clone, Copy)]
+struct Member {
+    /// Of a root: the first event of its group, and how many it has.
+    first: u32,
+    events: u16,
+    is_used: bool,
+}
+
+impl Groups {
+    pub(super) fn clear(&mut self) {
+        self.stage = Stage::Waiting;
+    }
+
+    fn arrive(&mut self, row: u32) {
+        let Some(root) = self.partitioner.arrive(row).filter(|_| self.stage == Stage::Divided) else {
+            return;
+        };
+        let (from, first) = (self.ready.len(), self.members[root as usize].first);
+        let following = |event: &u32| Some(self.next[*event as usize]).filter(|next| *next != NONE);
+        self.ready.extend(core::iter::successors(Some(first), following));
+        self.waiting -= (self.ready.len() - from) as u32;
+        if !canary::armed(Canary::SkipUseOrder) {
+            self.ready[from..].reverse();
+        }
+    }
+}
+
+impl Sheet {
+    /// Rows have come from a home.
+    pub(crate) fn take_grant(&mut self, from: ShardId, grant: &Columns<'_>) {
+        let Sheet { loans, places, groups, names, .. } = self;
+        places.resize(names.len(), 0);
+        match groups.stage {
+            Stage::Uniting(_) | Stage::Divided => {
+                loans.take_grant(from, grant, places, |row| groups.arrive(row))
+            }
+            _ => loans.take_grant(from, grant, places, |_| {}),
+        }
+    }
+
+    /// What can be done for an examined stripe until all has run.
+    pub(crate) fn due(&self) -> Option<Work> {
+        let (groups, has_all) = (&self.groups, self.loans.late() == 0);
+        match groups.stage {
+            _ if !self.loans.has_all_rows() => None,
+            Stage::Waiting | Stage::Uniting(_) if !has_all => Some(Work::Divide),
+            Stage::Run { .. } => None,
+            _ => (has_all || !groups.ready.is_empty()).then_some(Work::Run),
+        }
+    }
+
+    /// Whether all its events have run and, if so, whether each left its piece behind that of the one before.
+    pub(crate) fn has_run(&self) -> Option<bool> {
+        let Stage::Run { in_order } = self.groups.stage else { return None };
+        Some(in_order)
+    }
+
+    /// One step of dividing: unites so many events, or sorts all into their groups. Says how many it looked at.
+    pub(crate) fn divide(&mut self, events: usize) -> usize {
+        let Sheet { steps, places, loans, groups, .. } = self;
+        let from = match groups.stage {
+            Stage::Uniting(united) if united == steps.len() => return self.sort(),
+            Stage::Uniting(united) => united,
+            _ => {
+                groups.partitioner.clear();
+                loans.here().for_each(|is_here| groups.partitioner.add(is_here));
+                0
+            }
+        };
+        let through = steps.len().min(from + events);
+        steps[from..through].iter().for_each(|step| groups.partitioner.unite(&places[step.uses()]));
+        groups.stage = Stage::Uniting(through);
+        through - from
+    }
+
+    /// In one step, so that no group becomes ready in the middle of it.
+    fn sort(&mut self) -> usize {
+        let Sheet { steps, places, loans, groups, .. } = self;
+        let Groups { partitioner, members, next, is_last, ready, rest, .. } = groups;
+        members.clear();
+        members.resize(loans.here().len(), Member { first: NONE, events: 0, is_used: false });
+        next.resize(steps.len(), NONE);
+        is_last.resize(places.len(), false);
+        let mut largest = 0;
+        for (event, step) in steps.iter().enumerate().rev().filter(|(_, step)| step.entities > 0) {
+            for at in step.uses() {
+                is_last[at] = !core::mem::replace(&mut members[places[at] as usize].is_used, true);
+            }
+            let root = partitioner.root(places[step.entities_from as usize]);
+            if !partitioner.is_held(root) {
+                ready.push(event as u32);
+                continue;
+            }
+            let group = &mut members[root as usize];
+            next[event] = core::mem::replace(&mut group.first, event as u32);
+            group.events += 1;
+            largest = largest.max(group.events);
+            rest.push(event as u32);
+        }
+        if canary::armed(Canary::SkipUseOrder) {
+            ready.reverse();
+            rest.reverse();
+        }
+        if canary::armed(Canary::ReturnTooEarly) {
+            is_last.fill(true);
+        }
+        groups.waiting = rest.len() as u32;
+        groups.stage =
+            if 2 * usize::from(largest) > steps.len() { Stage::DividedOnce } else { Stage::Divided };
+        if groups.stage == Stage::Divided {
+            rest.clear();
+        }
+        steps.len()
+    }
+}
+
+impl Plan {
+    /// Runs at most so many events that may run, and says how many it looked at.
+    pub(crate) fn run(&mut self, events: usize, rules: &Rules, arbiter: &mut Arbiter) -> usize {
+        if self.sheet.pieces.is_empty() {
+            self.sheet.pieces.resize(self.sheet.steps.len(), Piece::NONE);
+            let mut ran = core::mem::take(&mut self.sheet.ran);
+            Composer::write_head(rules, self, &mut ran);
+            self.sheet.ran = ran;
+        }
+        let Plan { ordered, bytes, logic, sheet, .. } = self;
+        let Sheet { steps, names, places, loans, groups, ran, pieces, .. } = sheet;
+        let mut bench = arbiter.bench(rules, (ordered, (**bytes).as_ref(), logic), (names, places));
+        let from = match groups.stage {
+            Stage::Waiting | Stage::Uniting(_) => Some(0),
+            Stage::Whole(from) => Some(from),
+            _ => None,
+        };
+        if let Some(from) = from {
+            let through = steps.len().min(from + events);
+            for (event, step) in (from..).zip(&steps[from..through]).filter(|(_, step)| step.entities > 0) {
+                pieces[event] = bench.run(step, event as u32, loans, ran);
+            }
+            groups.stage = Stage::Whole(through);
+            if through == steps.len() {
+                loans.give_all_back();
+                groups.stage = Stage::Run { in_order: steps.iter().all(|step| step.entities > 0) };
+            }
+            return through - from;
+        }
+        let is_rest = groups.ready.is_empty();
+        let list = if is_rest { &mut groups.rest } else { &mut groups.ready };
+        let count = events.min(list.len());
+        for event in list.drain(list.len() - count..).rev() {
+            let step = &steps[event as usize];
+            pieces[event as usize] = bench.run(step, event, loans, ran);
+            step.uses()
+                .filter(|at| !is_rest && groups.is_last[*at])
+                .for_each(|at| loans.give_back(places[at]));
+        }
+        groups.waiting -= if is_rest { count as u32 } else { 0 };
+        if groups.waiting == 0 && groups.ready.is_empty() {
+            if is_rest {
+                loans.give_all_back();
+            }
+            groups.stage = Stage::Run { in_order: false };
+        }
+        count
+    }
+}
+
+const NONE: u32 = u32::MAX;

@@ -1,0 +1,56 @@
+//! An entity's state on its way between records, messages and domains.
+//!
+//! Most states are short, and a copy of a fixed width takes a few instructions where a call of `memcpy` takes dozens. So
+//! a state comes with whatever lies behind it, and those bytes are copied along. Nothing ever reads them.
+
+/// A state, or that the entity is absent.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct State<'a> {
+    /// Its length, or [`ABSENT`].
+    pub(crate) mark: u8,
+    /// The state, and perhaps more.
+    pub(crate) bytes: &'a [u8],
+}
+
+impl<'a> State<'a> {
+    #[inline]
+    pub(crate) fn of(state: Option<&'a [u8]>) -> State<'a> {
+        state.map_or(State { mark: ABSENT, bytes: &[] }, |bytes| State { mark: bytes.len() as u8, bytes })
+    }
+
+    #[inline]
+    pub(crate) fn get(self) -> Option<&'a [u8]> {
+        self.is_present().then(|| &self.bytes[..self.mark.into()])
+    }
+
+    #[inline]
+    pub(crate) fn is_present(self) -> bool {
+        self.mark < ABSENT
+    }
+
+    #[inline]
+    pub(crate) fn len(self) -> usize {
+        if self.is_present() { self.mark.into() } else { 0 }
+    }
+
+    /// The state and what follows it, if it is present and short.
+    #[inline]
+    pub(crate) fn short(self) -> Option<&'a [u8; SHORT_BYTES]> {
+        self.bytes.first_chunk().filter(|_| usize::from(self.mark) <= SHORT_BYTES)
+    }
+
+    /// Copies it to the beginning of `to`, whose other bytes may change.
+    #[inline]
+    pub(crate) fn copy_to(self, to: &mut [u8]) {
+        match (self.short(), to.first_chunk_mut()) {
+            (Some(short), Some(to)) => *to = *short,
+            _ => to[..self.len()].copy_from_slice(&self.bytes[..self.len()]),
+        }
+    }
+}
+
+/// In place of a length.
+pub(crate) const ABSENT: u8 = 254;
+
+/// A state of up to so many bytes is short.
+pub(crate) const SHORT_BYTES: usize = 32;
