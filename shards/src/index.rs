@@ -2,10 +2,11 @@
 //!
 //! A bucket is one cache line: 15 slots, which a probe compares all at once. What a position's number leaves free of a
 //! slot is filled with bits of the hash, so that a probe seldom looks at the table (a cache miss) in vain. There are 8
-//! bytes for each position, so a bucket is about half full. One in a hundred overflows into the next, and counts that.
-//! So taking a position out needs no tombstone, and moves nothing.
+//! bytes for each position, so a bucket is about half full. One position in a hundred overflows into the next,
+//! and the full bucket counts it. So taking a position out needs no tombstone, and moves nothing.
 //!
-//! Invariant: a bucket's count is the number of positions that lie behind it and whose probes pass through it.
+//! Invariant: a bucket counts the positions that lie behind it and whose probes pass through it. It has eight counts of
+//! four bits, chosen by the hash, so that few probes go on in vain. A count that has reached 15 stays there.
 
 use alloc::vec::Vec;
 
@@ -19,13 +20,25 @@ pub(crate) struct Index {
     used: u32,
 }
 
-/// The slots, and then the count. A slot is 0 while it is empty; else it has `position + 1` in the bits of
+/// The slots, and then the counts. A slot is 0 while it is empty; else it has `position + 1` in the bits of
 /// `position_mask`, and bits of the hash above them.
 #[derive(Clone, Copy)]
 #[repr(C, align(64))]
 struct Bucket([u32; SLOTS + 1]);
 
 impl Bucket {
+    /// How many positions with this hash's count have gone on to later buckets.
+    #[inline]
+    fn passed(&self, hash: u64) -> u32 {
+        self.0[COUNT] >> count_shift(hash) & 15
+    }
+
+    fn count(&mut self, hash: u64, change: i32) {
+        if self.passed(hash) < 15 {
+            self.0[COUNT] = self.0[COUNT].wrapping_add_signed(change << count_shift(hash));
+        }
+    }
+
     /// A bit for each slot whose bits under `mask` are `value`.
     #[inline]
     fn matching(&self, mask: u32, value: u32) -> u32 {
@@ -48,6 +61,12 @@ impl Bucket {
     fn matching_portably(&self, mask: u32, value: u32) -> u32 {
         (0..SLOTS).fold(0, |found, at| found | u32::from(self.0[at] & mask == value) << at)
     }
+}
+
+/// By bits of the hash that neither the bucket nor the tag depend on.
+#[inline]
+fn count_shift(hash: u64) -> u32 {
+    (hash as u32 & 7) * 4
 }
 
 const SLOTS: usize = 15;
@@ -144,8 +163,11 @@ impl Index {
                 }
                 matching &= matching - 1;
             }
+            if bucket.passed(hash) == 0 {
+                return None;
+            }
             at = self.after(at);
-            if bucket.0[COUNT] == 0 || at == home {
+            if at == home {
                 return None;
             }
         }
@@ -164,7 +186,7 @@ impl Index {
                 bucket.0[empty.trailing_zeros() as usize & SLOTS] = value;
                 return;
             }
-            bucket.0[COUNT] += 1;
+            bucket.count(hash, 1);
             at = self.after(at);
         }
     }
@@ -181,7 +203,7 @@ impl Index {
                 bucket.0[matching.trailing_zeros() as usize & SLOTS] = 0;
                 break;
             }
-            let is_last = bucket.0[COUNT] == 0;
+            let is_last = bucket.passed(hash) == 0;
             at = self.after(at);
             if is_last || at == home {
                 return false;
@@ -190,7 +212,7 @@ impl Index {
         self.used -= 1;
         let mut passed = home;
         while passed != at {
-            self.buckets[passed].0[COUNT] -= 1;
+            self.buckets[passed].count(hash, -1);
             passed = self.after(passed);
         }
         true
@@ -199,19 +221,22 @@ impl Index {
     /// Panics when the promise at the head of this file is broken. `hash_of` gives the hash of a position.
     #[cfg(test)]
     fn check_invariants(&self, hash_of: impl Fn(u32) -> u64) {
-        let (mut used, mut counts) = (0, alloc::vec![0; self.buckets.len()]);
+        let (mut used, mut counts) = (0, alloc::vec![[0; 8]; self.buckets.len()]);
         for (at, bucket) in self.buckets.iter().enumerate() {
             for value in bucket.0[..SLOTS].iter().filter(|value| **value != 0) {
                 used += 1;
-                let mut passed = self.home(hash_of((value & self.position_mask) - 1));
+                let hash = hash_of((value & self.position_mask) - 1);
+                let mut passed = self.home(hash);
                 while passed != at {
-                    counts[passed] += 1;
+                    counts[passed][hash as usize & 7] += 1;
                     passed = self.after(passed);
                 }
             }
         }
         assert_eq!(used, self.used);
-        assert!(self.buckets.iter().map(|bucket| bucket.0[COUNT]).eq(counts));
+        for (bucket, counts) in self.buckets.iter().zip(counts) {
+            assert!((0..).zip(counts).all(|(hash, count)| [count, 15].contains(&bucket.passed(hash))));
+        }
     }
 
     /// Never 0, so that no empty slot has it.

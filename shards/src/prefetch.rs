@@ -10,5 +10,16 @@ pub(crate) fn prefetch<T: Copy>(value: &T) {
     core::hint::black_box(*value);
 }
 
+/// Asks for the line that a walk through `all` reaches a little later than this place. A processor that does so by
+/// itself stops at the end of each page, and loses track of many walks at once.
+#[inline]
+pub(crate) fn prefetch_stream<T: Copy>(all: &[T], at: usize) {
+    if let Some(later) = all.get(at + STREAM_BYTES / size_of::<T>()) {
+        prefetch(later);
+    }
+}
+
+const STREAM_BYTES: usize = 2048;
+
 /// By how many look-ups an announcement is ahead.
 pub(crate) const AHEAD: usize = 32;

@@ -118,6 +118,7 @@ pub struct OutcomesIter<'a> {
 impl<'a> Iterator for OutcomesIter<'a> {
     type Item = Outcome<'a>;
 
+    #[inline]
     fn next(&mut self) -> Option<Outcome<'a>> {
         if self.rest.is_empty() {
             return None;

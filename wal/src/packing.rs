@@ -15,45 +15,68 @@
 //! A general compressor searches for repetitions. Here their distance is known, so a word takes a few instructions and
 //! no branch.
 
-use alloc::vec::Vec;
-
 use crate::block::BlockBuffer;
 use crate::limits::{BLOCK_BYTES, PAYLOAD_BYTES_MAX};
 
 type Word = [u8; WORD_BYTES];
 
-/// The payload packed, if its record then takes fewer blocks. `packed` is memory for it.
-pub(crate) fn pack<'a>(payload: &[u8], packed: &'a mut Vec<u8>) -> Option<&'a [u8]> {
-    let (words, []) = payload.as_chunks::<WORD_BYTES>() else { return None };
+/// Packs the payload into an empty buffer, if its record then takes fewer blocks. Says whether it did.
+pub(crate) fn pack(payload: &[u8], buffer: &mut BlockBuffer) -> bool {
+    let (words, []) = payload.as_chunks::<WORD_BYTES>() else { return false };
     if BlockBuffer::record_bytes(payload.len()) == BLOCK_BYTES {
-        return None;
+        return false;
     }
     let row = words_in_row(words);
     let (head, others) = ((1 + row) * WORD_BYTES, words.len() - row);
-    let longest = head + others.div_ceil(2) + (others + 1) * WORD_BYTES;
-    packed.resize(longest.max(packed.len()), 0);
+    let packed = buffer.extend_stale(head + others.div_ceil(2) + (others + 1) * WORD_BYTES);
     packed[..4].copy_from_slice(&(payload.len() as u32).to_le_bytes());
     packed[4..8].copy_from_slice(&(row as u32).to_le_bytes());
     packed[8..head].copy_from_slice(words[..row].as_flattened());
     let (lengths, bytes) = packed[head..].split_at_mut(others.div_ceil(2));
     let mut end = 0;
-    let mut put = |word: &Word, above: &Word| {
-        let difference = u64::from_le_bytes(*word) ^ u64::from_le_bytes(*above);
-        let length = significant_bytes(difference);
+    let (blocks, rest) = words[row..].as_chunks::<TOGETHER>();
+    for ((words, above), lengths) in blocks.iter().zip(words.as_chunks().0).zip(lengths.as_chunks_mut().0) {
+        end += pack_block(
+            words,
+            above,
+            lengths,
+            bytes[end..].first_chunk_mut().expect("there is room for the longest"),
+        );
+    }
+    let (mut last, mut above, mut last_lengths) =
+        ([[0; WORD_BYTES]; TOGETHER], [[0; WORD_BYTES]; TOGETHER], [0; TOGETHER / 2]);
+    last[..rest.len()].copy_from_slice(rest);
+    above[..rest.len()].copy_from_slice(&words[others - rest.len()..others]);
+    let mut last_bytes = [0; TOGETHER * WORD_BYTES];
+    let length = pack_block(&last, &above, &mut last_lengths, &mut last_bytes);
+    lengths[blocks.len() * TOGETHER / 2..].copy_from_slice(&last_lengths[..rest.len().div_ceil(2)]);
+    bytes[end..end + length].copy_from_slice(&last_bytes[..length]);
+    bytes[end + length..][..WORD_BYTES].fill(0);
+    let packed_bytes = head + others.div_ceil(2) + end + length + WORD_BYTES;
+    let is_shorter = BlockBuffer::record_bytes(packed_bytes) < BlockBuffer::record_bytes(payload.len());
+    buffer.truncate(if is_shorter { packed_bytes } else { 0 });
+    is_shorter
+}
+
+/// Says how many bytes the differences take. With a fixed number of words the compiler checks no bounds.
+#[inline(always)]
+fn pack_block(
+    words: &[Word; TOGETHER],
+    above: &[Word; TOGETHER],
+    lengths: &mut [u8; TOGETHER / 2],
+    bytes: &mut [u8; TOGETHER * WORD_BYTES],
+) -> usize {
+    let (mut skipped, mut all_zeros) = (0, 0);
+    for at in 0..TOGETHER {
+        let end = at * WORD_BYTES - skipped;
+        let difference = u64::from_le_bytes(words[at]) ^ u64::from_le_bytes(above[at]);
+        let zeros = upper_zeros(difference);
         bytes[end..end + WORD_BYTES].copy_from_slice(&difference.to_le_bytes());
-        end += usize::from(length);
-        length
-    };
-    let (pairs, odd) = words[row..].as_chunks::<2>();
-    for ((pair, above), length) in pairs.iter().zip(words.as_chunks::<2>().0).zip(&mut *lengths) {
-        *length = put(&pair[0], &above[0]) | put(&pair[1], &above[1]) << 4;
+        skipped += zeros;
+        all_zeros += (zeros as u32) << (4 * at);
     }
-    if let [word] = odd {
-        lengths[pairs.len()] = put(word, &words[others - 1]);
-    }
-    bytes[end..end + WORD_BYTES].fill(0);
-    let packed = &packed[..head + others.div_ceil(2) + end + WORD_BYTES];
-    (BlockBuffer::record_bytes(packed.len()) < BlockBuffer::record_bytes(payload.len())).then_some(packed)
+    *lengths = (0x8888_8888 - all_zeros).to_le_bytes();
+    TOGETHER * WORD_BYTES - skipped
 }
 
 /// The payload that was packed; none if [`pack`] cannot have made these bytes.
@@ -85,17 +108,20 @@ fn words_in_row(words: &[Word]) -> usize {
     let bytes = |row: &usize| -> usize {
         let pairs = sample[ROW_WORDS_MAX..].iter().zip(&sample[ROW_WORDS_MAX - row..]);
         let differences = pairs.map(|(word, above)| u64::from_le_bytes(*word) ^ u64::from_le_bytes(*above));
-        differences.map(|difference| usize::from(significant_bytes(difference))).sum()
+        differences.map(|difference| WORD_BYTES - upper_zeros(difference)).sum()
     };
     (1..=ROW_WORDS_MAX).min_by_key(bytes).expect("there are lengths to choose from")
 }
 
-fn significant_bytes(word: u64) -> u8 {
+/// How many bytes at the upper end are zero.
+fn upper_zeros(word: u64) -> usize {
     // Counting leading zeros is slow on some processors, unless the program is built for newer ones alone.
-    (8 - word.swap_bytes().trailing_zeros() / 8) as u8
+    word.swap_bytes().trailing_zeros() as usize / 8
 }
 
 const WORD_BYTES: usize = 8;
+/// Words that are packed in one go.
+const TOGETHER: usize = 8;
 const ROW_WORDS_MAX: usize = 24;
 const SAMPLE_WORDS: usize = 128;
 
@@ -110,6 +136,8 @@ const _: () = assert!(
 
 #[cfg(test)]
 mod tests {
+    use alloc::vec::Vec;
+
     use assize_wire::Hash;
 
     use super::*;
@@ -126,7 +154,10 @@ mod tests {
     }
 
     fn packed(payload: &[u8]) -> Option<Vec<u8>> {
-        pack(payload, &mut Vec::from([0xff; 20_000])).map(Vec::from)
+        let mut buffer = BlockBuffer::for_record(0);
+        buffer.extend_from_slice(&[0xff; 20_000]);
+        buffer.clear();
+        pack(payload, &mut buffer).then(|| buffer.payload().to_vec())
     }
 
     #[test]

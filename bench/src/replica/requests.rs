@@ -70,6 +70,7 @@ impl Requests {
         self.request += 1;
         let mut payload = Vec::new();
         frame(FrameKind::Submit, self.request, |out| {
+            out.reserve(80 * events as usize + 64);
             out.extend_from_slice(&Submit::header(events));
             for at in 0..events {
                 payload.clear();

@@ -1,16 +1,17 @@
 //! A forecast for more cores than the host has. Each production core has a clock of its own, and the core whose clock
-//! is lowest takes the next step. The step's real duration moves that clock, and what the step says leaves at its end.
+//! is lowest takes the next step. The step's CPU time moves that clock, and what the step says leaves at its end.
 //! A core that has nothing to do waits, and that counts.
 //!
 //! The kernel, the disk and the network are not there: they have the prices at the end of this file. All cores share
 //! this thread's caches, which stands in for the lines that real cores take from each other.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::time::Instant;
 
 use assize_node::{ConnectionId, Core, CoreMessage, Now, Output};
 use assize_wal::{Completion, Done, Operation};
 use assize_wire::StreamTime;
+
+use crate::kernel::thread_cpu_time;
 
 use super::requests::{Requests, applied};
 use super::{Replica, Shape, TTL_NS};
@@ -125,7 +126,7 @@ impl World {
         let looks = it.looks || !it.more;
         let mut kernel_ps = if looks { LOOK_NS * 1000 } else { 0 };
         kernel_ps += request.as_ref().map_or(0, |bytes| bytes.len() as u64 * SOCKET_BYTE_PS);
-        let begun = Instant::now();
+        let begun = cpu_ns();
         it.core.handle_now(Now { monotonic_ns: now, wall_ns: self.wall_ns });
         while let Some(message) = it.inbox.first_entry().filter(|first| first.key().0 <= now) {
             it.core.handle_message(message.remove());
@@ -143,7 +144,7 @@ impl World {
         while let Some(client) = it.core.poll_connection() {
             it.core.take_bytes(client, &mut self.answers);
         }
-        let measured_ns = begun.elapsed().as_nanos() as u64;
+        let measured_ns = cpu_ns() - begun;
         kernel_ps += self.answers.len() as u64 * SOCKET_BYTE_PS;
         kernel_ps += outputs.iter().map(|output| written(output) * DISK_BYTE_PS).sum::<u64>();
         let took_ns = measured_ns + kernel_ps / 1000;
@@ -208,6 +209,10 @@ impl Clocked {
         let all = [self.more.then_some(0), message, completion, request, self.core.next_deadline()];
         all.into_iter().flatten().min().map_or(u64::MAX, |due| due.max(self.clock))
     }
+}
+
+fn cpu_ns() -> u64 {
+    thread_cpu_time().expect("the thread has a clock").as_nanos() as u64
 }
 
 fn written(output: &Output) -> u64 {

@@ -70,11 +70,11 @@ pub const ALIGN_BYTES: usize = 16;
 /// `bytes` rounded up to [`ALIGN_BYTES`].
 #[must_use]
 pub const fn padded(bytes: usize) -> usize {
-    bytes.next_multiple_of(ALIGN_BYTES)
+    (bytes + ALIGN_BYTES - 1) & !(ALIGN_BYTES - 1)
 }
 
 /// Appends `bytes`, and zeros up to a multiple of [`ALIGN_BYTES`].
-#[inline]
+#[inline(always)]
 pub(crate) fn append_padded(bytes: &[u8], out: &mut alloc::vec::Vec<u8>) {
     match bytes.len() {
         0 => {}

@@ -53,8 +53,12 @@ impl Status {
 
     /// The status with this number.
     #[must_use]
+    #[inline]
     pub fn from_number(number: u8) -> Option<Status> {
-        Status::ALL.into_iter().find(|status| *status as u8 == number)
+        match number {
+            1..=8 => Some(Status::ALL[usize::from(number) - 1]),
+            _ => Status::ALL.into_iter().find(|status| *status as u8 == number),
+        }
     }
 
     /// Whether the Warden keeps the key (W3).
@@ -118,7 +122,7 @@ impl<'a> Outcome<'a> {
     ///
     /// # Panics
     /// When the response is over [`RESPONSE_BYTES_MAX`]: the caller's own broken promise.
-    #[inline]
+    #[inline(always)]
     pub fn encode(&self, out: &mut Vec<u8>) {
         let length = self.response.len();
         assert!(length <= RESPONSE_BYTES_MAX, "a response of {length} bytes");
@@ -142,7 +146,7 @@ impl<'a> Outcome<'a> {
     ///
     /// # Errors
     /// [`OutcomeError`] when the bytes are not an outcome's.
-    #[inline]
+    #[inline(always)]
     pub fn parse(bytes: &'a [u8]) -> Result<(Outcome<'a>, &'a [u8]), OutcomeError> {
         let (header, rest) = OutcomeHeader::ref_from_prefix(bytes).map_err(|_| OutcomeError::Truncated)?;
         let length = header.response_bytes.get() as usize;

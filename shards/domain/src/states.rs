@@ -26,14 +26,16 @@ impl Entities {
     /// When it is called without end ([`CALLS_MAX`]): the event's outcome is `fault`.
     #[inline]
     pub fn push(&mut self, entity: EntityId) {
-        if self.length == EVENT_ENTITIES_MAX {
-            self.overflowed = true;
-            self.refused += 1;
-            assert!(self.refused < CALLS_MAX, "a domain that names entities without end");
-            return;
-        }
-        self.ids[self.length] = entity;
+        let Some(place) = self.ids.get_mut(self.length) else { return self.refuse() };
+        *place = entity;
         self.length += 1;
+    }
+
+    #[cold]
+    fn refuse(&mut self) {
+        self.overflowed = true;
+        self.refused += 1;
+        assert!(self.refused < CALLS_MAX, "a domain that names entities without end");
     }
 
     /// Forgets all, for the next event.
@@ -52,11 +54,15 @@ impl Entities {
 
     /// Whether there is at least one, none too many and none twice.
     #[must_use]
-    #[inline]
+    #[inline(always)]
     pub fn is_valid(&self) -> bool {
-        let ids = self.as_slice();
-        let distinct = ids.iter().enumerate().all(|(at, id)| !ids[..at].contains(id));
-        !ids.is_empty() && !self.overflowed && distinct
+        match self.as_slice() {
+            [] => false,
+            [_] => true,
+            // The ids were just stored in halves: a load of a whole one would wait for that.
+            [first, second] => first.0 as u64 != second.0 as u64 || core::hint::black_box(first) != second,
+            ids => !self.overflowed && ids.iter().enumerate().all(|(at, id)| !ids[..at].contains(id)),
+        }
     }
 }
 

@@ -19,6 +19,7 @@ use super::duplicate::settle;
 use super::evaluate::{CHANGE_HEAD_BYTES, Piece};
 use super::plan::Step;
 use super::{Arbiter, Decision, Plan, Records, Rules, Sheet};
+use crate::prefetch::{AHEAD, prefetch, prefetch_stream};
 use crate::shard::Counters;
 use crate::warden::Warden;
 use crate::{DuplicateResponse, Evaluated, Outcomes, Published};
@@ -96,6 +97,17 @@ impl Composer {
                 continue;
             }
             assert!(piece.bytes > 0, "event {index} has not run");
+            prefetch_stream(&sheet.steps, index as usize);
+            if let Some(later) = sheet.pieces.get(index as usize + AHEAD / 2) {
+                let ran = if in_order { &self.digested } else { &sheet.ran };
+                [0, 64, 128]
+                    .into_iter()
+                    .filter_map(|line| ran.get(later.from as usize + line))
+                    .for_each(prefetch);
+            }
+            if let Decision::Evaluate(seen) = step.decision {
+                books.warden.prefetch_behind(seen);
+            }
             if !in_order {
                 let from = core::mem::replace(&mut piece.from, self.end as u32);
                 self.digested.extend_from_slice(&sheet.ran[from as usize..][..piece.bytes.into()]);
@@ -128,7 +140,7 @@ impl Composer {
     }
 
     /// The next event was evaluated, and its piece lies in `digested`.
-    #[inline]
+    #[inline(always)]
     fn take(&mut self, sheet: &Sheet, step: &Step, piece: Piece, books: &mut Books<'_>) {
         self.end = piece.from as usize + usize::from(piece.bytes);
         let bytes = &mut self.digested[piece.from as usize..self.end];

@@ -13,10 +13,12 @@ use assize_wire::limits::EVENT_ENTITIES_MAX;
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::{LogicVersions, Slot, StreamTime};
 
+use super::loans::Loans;
 use super::plan::Step;
 use super::{Logic, Rules};
+use crate::prefetch::prefetch;
 use crate::registrar::Entities;
-use crate::state::{ABSENT, SHORT_BYTES, State};
+use crate::state::{ABSENT, State};
 use crate::{Name, OrderedSlot};
 
 /// The scratch of evaluation: nothing is allocated for an event.
@@ -45,7 +47,7 @@ impl Stock for Records<'_> {
         self.entities.load(at)
     }
 
-    #[inline]
+    #[inline(always)]
     fn store(&mut self, at: u32, state: State<'_>) {
         self.entities.store(at, state);
     }
@@ -112,8 +114,16 @@ impl Arbiter {
 }
 
 impl Bench<'_> {
-    /// Runs one event: stores what it changed, and appends its piece to `out`.
+    /// Announces an event that runs on borrowed entities.
     #[inline]
+    pub(super) fn prefetch(&self, step: &Step, loans: &Loans) {
+        let bytes = [0, 64].into_iter().filter_map(|line| self.bytes.get(step.offset as usize + line));
+        bytes.for_each(prefetch);
+        self.places[step.uses()].iter().for_each(|at| loans.prefetch(*at));
+    }
+
+    /// Runs one event: stores what it changed, and appends its piece to `out`.
+    #[inline(always)]
     pub(super) fn run(
         &mut self,
         step: &Step,
@@ -146,8 +156,14 @@ impl Bench<'_> {
             for ((cell, at), name) in self.cells.iter().zip(places).zip(&self.names[step.uses()]) {
                 if cell.is_changed() {
                     count += 1;
-                    stock.store(*at, state_in(cell));
-                    write_change(name, state_in(cell), out);
+                    let state = state_in(cell);
+                    // Twice the same: the compiler leaves out all that a short state does not need.
+                    if state.short().is_some() {
+                        stock.store(*at, state);
+                        write_change(name, state, out);
+                    } else {
+                        write_back(stock, *at, name, state, out);
+                    }
                 }
             }
             out[count_at] = count;
@@ -204,18 +220,26 @@ fn state_in(cell: &Cell) -> State<'_> {
     State { mark: length.unwrap_or(ABSENT), bytes }
 }
 
-#[inline]
+#[inline(never)]
+fn write_back(stock: &mut impl Stock, at: u32, name: &Name, state: State<'_>, out: &mut Vec<u8>) {
+    stock.store(at, state);
+    write_change(name, state, out);
+}
+
+#[inline(always)]
 fn write_change(name: &Name, state: State<'_>, out: &mut Vec<u8>) {
-    let end = out.len() + CHANGE_HEAD_BYTES + state.len();
-    let mut change = [0; CHANGE_HEAD_BYTES + SHORT_BYTES];
-    change[..2].copy_from_slice(&name.domain().0.to_le_bytes());
-    change[2..18].copy_from_slice(&name.id().0.to_le_bytes());
-    (change[18], change[19]) = (state.is_present().into(), state.len() as u8);
-    change[CHANGE_HEAD_BYTES..].copy_from_slice(&state.bytes[..SHORT_BYTES]);
-    out.extend_from_slice(&change);
-    match state.len() > SHORT_BYTES {
-        true => out.extend_from_slice(&state.bytes[SHORT_BYTES..state.len()]),
-        false => out.truncate(end),
+    let mut head = [0; CHANGE_HEAD_BYTES];
+    head[..2].copy_from_slice(&name.domain().0.to_le_bytes());
+    head[2..18].copy_from_slice(&name.id().0.to_le_bytes());
+    (head[18], head[19]) = (state.is_present().into(), state.len() as u8);
+    out.extend_from_slice(&head);
+    match state.short() {
+        Some(short) => {
+            let end = out.len() + usize::from(state.mark);
+            out.extend_from_slice(short);
+            out.truncate(end);
+        }
+        None => out.extend_from_slice(&state.bytes[..state.len()]),
     }
 }
 

@@ -5,6 +5,7 @@
 //! its domain cannot read or that reaches outside the stripe's mask; the deadline; the Warden's capacity.
 
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 use assize_domain::{EVENT_ENTITIES_MAX, EngineReason, Entities as EntityList, Event};
 use assize_wire::canary::{self, Canary};
@@ -18,16 +19,15 @@ use assize_wire::{DomainId, LogicVersions, Slot};
 
 use super::plan::{Seeds, Step};
 use super::{Decision, Logic, Plan, Rules, Sheet};
-use crate::prefetch::AHEAD;
+use crate::prefetch::{AHEAD, prefetch_stream};
 use crate::sources::Sources;
-use crate::warden::{Look, Refusal, Vacancy, Warden};
+use crate::warden::{Look, Refusal, Seen, Vacancy, Warden};
 use crate::{Name, OrderedSlot, StripeBytes};
 
-/// An event that was read, before the Warden is asked.
+/// An event under a key, before the Warden is asked.
 #[derive(Clone, Copy)]
 struct Read<'a> {
     event: Event<'a>,
-    offset: u32,
     hash: u64,
     /// The hash of its body as a new key records it.
     body: u64,
@@ -62,6 +62,7 @@ impl Rules {
             events: named.events,
             examined: 0,
             mask: named.home_mask,
+            ahead: unread.start,
             unread,
             sheet,
         }
@@ -98,57 +99,76 @@ impl Examiner<'_> {
     /// Examines so many more events of a plan, or all that are left.
     pub(crate) fn examine(&mut self, plan: &mut Plan, events: u32) {
         let (slot, through) = (plan.slot(), plan.events.min(plan.examined.saturating_add(events)));
-        let Plan { bytes, logic, examined, mask, unread, sheet, .. } = plan;
+        let Plan { bytes, logic, examined, mask, unread, ahead, sheet, .. } = plan;
         let mut rest = (**bytes).as_ref().get(unread.clone()).unwrap_or_default();
         let logic = Logic::new(self.rules, logic);
         let mut stripe = Examined { sheet, logic, slot, mask: *mask, homes: [0; EVENT_ENTITIES_MAX] };
-        let mut block: [Option<Read<'_>>; AHEAD] = [None; AHEAD];
+        let mut announced = (**bytes).as_ref().get(*ahead..unread.end).unwrap_or_default();
+        if *examined == 0 {
+            (0..AHEAD as u32).for_each(|index| self.announce(index, &mut announced, stripe.sheet));
+        }
         while *examined < through {
             while stripe.sheet.seeds.pop_if(|seeds| seeds.until <= *examined).is_some() {}
             let seeds = *stripe.sheet.seeds.last().expect("the last run has no end");
-            let block = &mut block[..AHEAD.min((through.min(seeds.until) - *examined) as usize)];
-            for (ahead, read) in block.iter_mut().enumerate() {
+            let until = through.min(seeds.until);
+            for index in core::mem::replace(examined, until)..until {
                 let offset = (unread.end - rest.len()) as u32;
-                // Where the event behind an unreadable one begins is unknown.
-                let parsed = Event::parse(rest).ok();
-                rest = parsed.map_or(&[], |(_, after)| after);
-                *read = parsed.map(|(event, _)| {
-                    let hash = self.warden.hash(event.key());
-                    self.warden.prefetch(hash);
-                    self.warden.prefetch_oldest(ahead);
-                    // A source belongs to whoever opened it last, and its duplicates have no response.
-                    let seed = if event.number().is_some() { self.rules.body_seed } else { seeds.own };
-                    Read { event, offset, hash, body: body_hash(&event, seed) }
-                });
-            }
-            for read in &*block {
-                let Some(read) = read else {
+                let Ok((event, after)) = Event::parse(rest) else {
+                    // Where the event behind it begins is unknown, so none of those can be read either.
                     stripe.sheet.steps.push(Step::UNREADABLE);
                     continue;
                 };
-                let entities_from = stripe.sheet.names.len();
-                let decision = match read.event.number() {
-                    Some(number) => self.decide_numbered(read, number, &mut stripe),
-                    None => self.decide(read, seeds.other, &mut stripe),
+                rest = after;
+                let hash = stripe.sheet.hashes[index as usize % AHEAD];
+                self.announce(index, &mut announced, stripe.sheet);
+                let entities_from = stripe.sheet.names.len() as u32;
+                let decided = match event.number() {
+                    // A source belongs to whoever opened it last, and its duplicates have no response.
+                    Some(number) => Err(self.decide_numbered(event, number, &mut stripe)),
+                    None => self.decide(
+                        &Read { event, hash, body: body_hash(&event, seeds.own) },
+                        seeds.other,
+                        &mut stripe,
+                    ),
                 };
-                stripe.sheet.steps.push(Step {
-                    offset: read.offset,
-                    entities_from: entities_from as u32,
-                    entities: (stripe.sheet.names.len() - entities_from) as u8,
-                    domain: read.event.domain(),
-                    decision,
-                });
+                let entities = (stripe.sheet.names.len() as u32 - entities_from) as u8;
+                let step =
+                    Step { offset, entities_from, entities, domain: event.domain(), ..Step::UNREADABLE };
+                // The usual step has a line of its own, so that it is built in registers.
+                match decided {
+                    Ok(seen) => stripe.sheet.steps.push(Step { decision: Decision::Evaluate(seen), ..step }),
+                    Err(decision) => push_unusual(&mut stripe.sheet.steps, step, decision),
+                }
             }
-            *examined += block.len() as u32;
         }
-        unread.start = unread.end - rest.len();
+        (unread.start, *ahead) = (unread.end - rest.len(), unread.end - announced.len());
     }
 
+    /// Hashes the key of the first of `events` and asks for what the Warden will look at, some events before it does.
+    /// One at a time, so that the misses are spread over the work in between.
     #[inline(always)]
-    fn decide(&mut self, read: &Read<'_>, other_seed: u64, stripe: &mut Examined<'_>) -> Decision {
+    fn announce(&self, index: u32, events: &mut &[u8], sheet: &mut Sheet) {
+        let Ok((event, after)) = Event::parse(events) else { return };
+        prefetch_stream(events, 0);
+        prefetch_stream(events, 64);
+        *events = after;
+        let hash = self.warden.hash(event.key());
+        sheet.hashes[index as usize % AHEAD] = hash;
+        self.warden.prefetch(hash);
+        self.warden.prefetch_oldest(AHEAD);
+    }
+
+    /// The new entry of a key whose event is to be evaluated, or what else becomes of it.
+    #[inline(always)]
+    fn decide(
+        &mut self,
+        read: &Read<'_>,
+        other_seed: u64,
+        stripe: &mut Examined<'_>,
+    ) -> Result<Seen, Decision> {
         let key = read.event.key();
         if self.rules.routing.shard_of_key(key) != self.rules.shard {
-            return Decision::Invalid(EngineReason::WrongShard as u16);
+            return Err(Decision::Invalid(EngineReason::WrongShard as u16));
         }
         match self.warden.look(read.hash, key, read.body) {
             Look::Absent(vacancy) => self.decide_absent(read, vacancy, stripe),
@@ -156,9 +176,9 @@ impl Examiner<'_> {
                 if canary::armed(Canary::RenewOnDuplicate) {
                     self.warden.renew(first);
                 }
-                Decision::Duplicate(first)
+                Err(Decision::Duplicate(first))
             }
-            Look::Conflict => self.decide_conflict(read, other_seed),
+            Look::Conflict => Err(self.decide_conflict(read, other_seed)),
         }
     }
 
@@ -172,30 +192,35 @@ impl Examiner<'_> {
     }
 
     #[inline(always)]
-    fn decide_absent(&mut self, read: &Read<'_>, vacancy: Vacancy, stripe: &mut Examined<'_>) -> Decision {
+    fn decide_absent(
+        &mut self,
+        read: &Read<'_>,
+        vacancy: Vacancy,
+        stripe: &mut Examined<'_>,
+    ) -> Result<Seen, Decision> {
         let event = &read.event;
         let named = stripe.name_entities(self.rules, event, self.entities);
         if let Err(Unnamed::Invalid(reason)) = named {
-            return Decision::Invalid(reason);
+            return Err(Decision::Invalid(reason));
         }
         let index = stripe.sheet.first + stripe.sheet.steps.len() as u32;
         match self.warden.admit(vacancy, read.hash, event.key(), read.body, event.deadline(), index) {
-            Err(Refusal::Expired) => Decision::Expired,
-            Err(Refusal::Full) => Decision::Full,
+            Err(Refusal::Expired) => Err(Decision::Expired),
+            Err(Refusal::Full) => Err(Decision::Full),
             Ok(seen) if named.is_err() || self.rules.declared.contains(&(stripe.slot, event.key())) => {
-                Decision::Fault(seen)
+                Err(Decision::Fault(seen))
             }
             Ok(seen) => {
                 self.note_entities(event.domain(), stripe);
-                Decision::Evaluate(seen)
+                Ok(seen)
             }
         }
     }
 
     /// An event of an ordered source. The Warden, the deadline and the TTL play no part (K2).
     #[inline(never)]
-    fn decide_numbered(&mut self, read: &Read<'_>, number: u64, stripe: &mut Examined<'_>) -> Decision {
-        let (event, key) = (&read.event, read.event.key());
+    fn decide_numbered(&mut self, event: Event<'_>, number: u64, stripe: &mut Examined<'_>) -> Decision {
+        let (event, key, body) = (&event, event.key(), body_hash(&event, self.rules.body_seed));
         if SourceId::in_key(key).0.shard(self.rules.routing.shards) != self.rules.shard {
             return Decision::Invalid(EngineReason::WrongShard as u16);
         }
@@ -206,12 +231,12 @@ impl Examiner<'_> {
                 return Decision::Invalid(EngineReason::Unreadable as u16);
             };
             let (ending, replies) =
-                (self.sources.command(key, number, read.body, command), &mut stripe.sheet.replies);
+                (self.sources.command(key, number, body, command), &mut stripe.sheet.replies);
             let reply = matches!(command, Command::Open { .. }).then_some(replies.len() as u16);
             replies.extend(reply.map(|_| self.sources.progress(key).encode()));
             return Decision::OfSource(ending, reply);
         }
-        let source = match self.sources.expecting(key, number, read.body) {
+        let source = match self.sources.expecting(key, number, body) {
             Ok(source) => source,
             Err(ending) => return Decision::OfSource(ending, None),
         };
@@ -219,7 +244,7 @@ impl Examiner<'_> {
         if let Err(Unnamed::Invalid(reason)) = named {
             return Decision::Invalid(reason);
         }
-        source.take(number, read.body);
+        source.take(number, body);
         if named.is_err() || self.rules.declared.contains(&(stripe.slot, event.unique_key())) {
             return Decision::OfSource((Status::Fault, 0), None);
         }
@@ -231,11 +256,10 @@ impl Examiner<'_> {
     #[inline(always)]
     fn note_entities(&self, domain: DomainId, Examined { sheet, homes, .. }: &mut Examined<'_>) {
         for (id, home) in self.entities.as_slice().iter().zip(homes) {
-            let name = Name::new(domain, *id);
             if self.rules.routing.shards > 1 {
-                sheet.loans.need(*home, &name, sheet.names.len() as u32);
+                sheet.loans.need(*home, Name::new(domain, *id), sheet.names.len() as u32);
             }
-            sheet.names.push(name);
+            sheet.names.push(Name::new(domain, *id));
         }
     }
 }
@@ -273,6 +297,11 @@ impl Examined<'_> {
         }
         Ok(())
     }
+}
+
+#[inline(never)]
+fn push_unusual(steps: &mut Vec<Step>, step: Step, decision: Decision) {
+    steps.push(Step { decision, ..step });
 }
 
 /// Why an event's entities are not known.

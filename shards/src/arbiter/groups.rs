@@ -14,6 +14,7 @@ use super::evaluate::Piece;
 use super::{Arbiter, Composer, Plan, Rules, Sheet};
 use crate::exchange::Columns;
 use crate::partitioner::Partitioner;
+use crate::prefetch::{prefetch, prefetch_stream};
 use crate::shard::Work;
 
 /// How far one stripe has run.
@@ -187,6 +188,9 @@ impl Plan {
         if let Some(from) = from {
             let through = steps.len().min(from + events);
             for (event, step) in (from..).zip(&steps[from..through]).filter(|(_, step)| step.entities > 0) {
+                prefetch_stream(steps, event);
+                prefetch_stream(names, step.entities_from as usize);
+                steps.get(event + EVENTS_AHEAD).into_iter().for_each(|later| bench.prefetch(later, loans));
                 pieces[event] = bench.run(step, event as u32, loans, ran);
             }
             groups.stage = Stage::Whole(through);
@@ -199,7 +203,13 @@ impl Plan {
         let is_rest = groups.ready.is_empty();
         let list = if is_rest { &mut groups.rest } else { &mut groups.ready };
         let count = events.min(list.len());
-        for event in list.drain(list.len() - count..).rev() {
+        for _ in 0..count {
+            let ahead = |events: usize| {
+                list.get(list.len().wrapping_sub(events)).map(|later| &steps[*later as usize])
+            };
+            ahead(2 * EVENTS_AHEAD).into_iter().for_each(prefetch);
+            ahead(EVENTS_AHEAD).into_iter().for_each(|later| bench.prefetch(later, loans));
+            let event = list.pop().expect("there are so many");
             let step = &steps[event as usize];
             pieces[event as usize] = bench.run(step, event, loans, ran);
             step.uses()
@@ -218,3 +228,6 @@ impl Plan {
 }
 
 const NONE: u32 = u32::MAX;
+
+/// By how many events the bytes and rows of an event are asked for ahead.
+const EVENTS_AHEAD: usize = 12;

@@ -13,6 +13,7 @@ use assize_wire::{ShardId, Slot};
 use super::evaluate::Stock;
 use crate::Name;
 use crate::exchange::{Buffers, Claim, ClaimWriter, Columns, Head, Rows, RowsWriter};
+use crate::prefetch::{AHEAD, prefetch};
 use crate::state::{ABSENT, SHORT_BYTES, State};
 
 /// What one stripe borrows.
@@ -70,9 +71,9 @@ impl Loans {
 
     /// The stripe's use of this number is of this entity.
     #[inline]
-    pub(super) fn need(&mut self, home: u8, name: &Name, number: u32) {
+    pub(super) fn need(&mut self, home: u8, name: Name, number: u32) {
         let home = &mut self.homes[usize::from(home)];
-        home.claim.push(name);
+        home.claim.push(&name);
         home.uses.push(number);
     }
 
@@ -111,7 +112,10 @@ impl Loans {
             self.late += grant.claimed;
         }
         let first = home.rows.start;
-        for (row, state) in grant.states() {
+        for (place, (row, state)) in grant.states().enumerate() {
+            if let Some(later) = grant.row(place + AHEAD) {
+                self.prefetch(first + later);
+            }
             let at = first + row;
             assert!(self.rows[at as usize].stage == Stage::Late, "shard {from} grants row {row} twice");
             self.put(at, state.expect("a grant has states"), Stage::Here);
@@ -133,6 +137,14 @@ impl Loans {
     /// Of each row, whether it has come.
     pub(super) fn here(&self) -> impl ExactSizeIterator<Item = bool> {
         self.rows.iter().map(|row| row.stage != Stage::Late)
+    }
+
+    /// Announces the use of a row.
+    #[inline]
+    pub(super) fn prefetch(&self, at: u32) {
+        let row = &self.rows[at as usize];
+        prefetch(&row.short[0]);
+        prefetch(&row.mark);
     }
 
     /// A row has had its last use, and goes back with the next return.
@@ -177,7 +189,7 @@ impl Loans {
         self.long.clear();
     }
 
-    #[inline]
+    #[inline(always)]
     fn put(&mut self, at: u32, state: State<'_>, stage: Stage) {
         let row = &mut self.rows[at as usize];
         (row.mark, row.stage) = (state.mark, stage);
@@ -204,7 +216,7 @@ impl Stock for Loans {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn store(&mut self, at: u32, state: State<'_>) {
         self.put(at, state, Stage::Changed);
     }

@@ -8,6 +8,7 @@ use assize_wire::{DomainId, LogicVersions, Slot};
 use super::evaluate::Piece;
 use super::groups::Groups;
 use super::loans::Loans;
+use crate::prefetch::AHEAD;
 use crate::sources::Ending;
 use crate::warden::Seen;
 use crate::{Name, OrderedSlot, StripeBytes};
@@ -23,8 +24,9 @@ pub(crate) struct Plan {
     pub(crate) examined: u32,
     /// The homes that its events may touch (X6).
     pub(crate) mask: u64,
-    /// Where the events lie that are not examined. Empty once one could not be read.
+    /// Where the events lie that are not examined, and the first of them whose key is not hashed.
     pub(super) unread: core::ops::Range<usize>,
+    pub(super) ahead: usize,
     pub(crate) sheet: Sheet,
 }
 
@@ -34,6 +36,8 @@ pub(crate) struct Sheet {
     /// The index of the first of `steps`. The only shard of a replica forgets the steps that have run.
     pub(super) first: u32,
     pub(super) steps: Vec<Step>,
+    /// The hashes of the next keys, by their index modulo the length.
+    pub(super) hashes: [u64; AHEAD],
     /// The submitters that are still to come, the next one last.
     pub(super) seeds: Vec<Seeds>,
     /// Responses to those who open sources.

@@ -15,6 +15,7 @@ use rkyv::{Archive, Place, Serialize};
 use zerocopy::{FromBytes, IntoBytes};
 
 use crate::Name;
+use crate::prefetch::prefetch_stream;
 use crate::state::{ABSENT, SHORT_BYTES, State};
 
 /// The entities of one home that a stripe needs: a name for each use, in the stripe's order (X7).
@@ -179,6 +180,7 @@ impl<'a> Columns<'a> {
             let head = u32::from_ne_bytes(*head);
             let state = State { mark: head as u8, bytes: rest };
             if state.is_present() {
+                prefetch_stream(rest, 0);
                 rest = &rest[state.len().max(SHORT_BYTES)..];
             }
             (head >> 8, (state.mark != UNCHANGED).then_some(state))

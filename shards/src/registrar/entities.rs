@@ -109,11 +109,7 @@ impl Entities {
                 self.prefetch_record(*guess);
             }
             for (name, guess) in names.iter().zip(guesses) {
-                let at = if guess < self.fresh && self.is_of(guess, name) {
-                    guess
-                } else {
-                    self.find_or_add(name)
-                };
+                let at = if self.is_of(guess, name) { guess } else { self.find_or_add(name) };
                 found(self, at);
             }
         }
@@ -127,8 +123,10 @@ impl Entities {
 
     #[inline]
     fn is_of(&self, at: u32, name: &Name) -> bool {
-        let record = self.record(at);
-        name_in(record) == name && record[FLAGS] & IN_USE != 0
+        at < self.fresh && {
+            let record = self.record(at);
+            name_in(record) == name && record[FLAGS] & IN_USE != 0
+        }
     }
 
     /// The record of an entity, a new one if it has none.
@@ -164,7 +162,7 @@ impl Entities {
     }
 
     /// Sets the state and returns by how much the number of entities changed.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn store(&mut self, at: u32, state: State<'_>) -> i64 {
         let (head, bytes) = self.record_mut(at).split_at_mut(STATE);
         assert!(head[FLAGS] & IN_USE != 0, "record {at} is not in use");

@@ -93,32 +93,24 @@ impl Entry {
         StreamTime(self.words[TIME_WORD])
     }
 
-    /// Adds how the event ended.
-    #[inline]
-    pub(crate) fn decide(&mut self, status: Status, reason: u16, response: &[u8], checked: bool) {
+    /// Adds how the event ended, where its entry lies.
+    #[inline(always)]
+    pub(crate) fn decide(
+        words: &mut [u64; ENTRY_WORDS],
+        status: Status,
+        reason: u16,
+        response: &[u8],
+        checked: bool,
+    ) {
         assert!(status.is_recorded(), "{status} is not recorded");
-        assert!(self.words[4] >> STATUS_SHIFT == 0, "{} is decided twice", self.key());
+        assert!(words[4] >> STATUS_SHIFT == 0, "{} is decided twice", Entry::from_words(*words).key());
         assert!((status == Status::Rejected) == (reason != 0), "{status} with reason {reason}");
-        let mut inline = [0; RESPONSE_INLINE_BYTES_MAX];
-        let length = if response.len() <= inline_max(status) {
-            match response.first_chunk() {
-                Some(whole) => inline = *whole,
-                None => inline[..response.len()].copy_from_slice(response),
-            }
-            response.len() as u64
-        } else {
-            if checked {
-                inline[..CHECK_BYTES].copy_from_slice(&FirstResponse::check_of(response).to_le_bytes());
-            }
-            LENGTH_IN_STREAM
+        let (length, inline) = match response.try_into() {
+            Ok(whole) if reason == 0 => (RESPONSE_INLINE_BYTES_MAX as u64, u128::from_le_bytes(whole)),
+            _ => kept(status, reason, response, checked),
         };
-        if status == Status::Rejected {
-            inline[REASON_OFFSET..].copy_from_slice(&reason.to_le_bytes());
-        }
-        self.words[4] |= (status as u64) << STATUS_SHIFT | length << LENGTH_SHIFT;
-        let [low, high] = words_of(inline);
-        self.words[5] = low;
-        self.words[6] = high;
+        words[4] |= (status as u64) << STATUS_SHIFT | length << LENGTH_SHIFT;
+        [words[5], words[6]] = [inline as u64, (inline >> 64) as u64];
     }
 
     /// What a duplicate is answered with.
@@ -143,6 +135,25 @@ impl Entry {
         };
         First { slot, index, status, reason, response }
     }
+}
+
+/// What an entry keeps of an outcome: the length that it notes, and its last two words.
+#[inline(never)]
+fn kept(status: Status, reason: u16, response: &[u8], checked: bool) -> (u64, u128) {
+    let mut inline = [0; RESPONSE_INLINE_BYTES_MAX];
+    let length = if response.len() <= inline_max(status) {
+        inline[..response.len()].copy_from_slice(response);
+        response.len() as u64
+    } else {
+        if checked {
+            inline[..CHECK_BYTES].copy_from_slice(&FirstResponse::check_of(response).to_le_bytes());
+        }
+        LENGTH_IN_STREAM
+    };
+    if status == Status::Rejected {
+        inline[REASON_OFFSET..].copy_from_slice(&reason.to_le_bytes());
+    }
+    (length, u128::from_le_bytes(inline))
 }
 
 /// Response bytes that an entry holds.

@@ -37,7 +37,7 @@ pub use saving::{KeysError, SavedKeys};
 
 use crate::index::Index;
 use crate::limits::warden_reserve;
-use crate::prefetch::{AHEAD, prefetch};
+use crate::prefetch::{AHEAD, prefetch, prefetch_stream};
 use saving::Saving;
 
 /// The table of one shard. Call order for a stripe: [`Warden::begin`], then for each event in order
@@ -170,6 +170,12 @@ impl Warden {
         }
     }
 
+    /// Announces [`Warden::decide`] for the entries that follow this one.
+    #[inline]
+    pub(crate) fn prefetch_behind(&self, seen: Seen) {
+        prefetch_stream(&self.ring, self.position(seen.0) as usize);
+    }
+
     /// What is known under `key`, with the hash of its body (W1, W2).
     #[must_use]
     #[inline]
@@ -237,13 +243,11 @@ impl Warden {
     ///
     /// # Panics
     /// When the status is not one that is recorded, or the entry is no longer there.
-    #[inline]
+    #[inline(always)]
     pub fn decide(&mut self, seen: Seen, status: Status, reason: u16, response: &[u8], checked: bool) {
         self.assert_held(seen);
         let position = self.position(seen.0) as usize;
-        let mut entry = Entry::from_words(self.ring[position]);
-        entry.decide(status, reason, response, checked);
-        self.ring[position] = entry.words();
+        Entry::decide(&mut self.ring[position], status, reason, response, checked);
     }
 
     /// One bit of the newest response that lies here turns over, if there is one: a rehearsed fault.

@@ -118,7 +118,8 @@ impl Warden {
         // Nobody wants what has expired.
         let first = self.written.max(self.live);
         let next = first + count;
-        if next > self.next || !(first..next).rev().all(|number| self.entry(number).is_decided()) {
+        // Keys are decided in the order of their numbers.
+        if next > self.next || !(first..next).next_back().is_none_or(|last| self.entry(last).is_decided()) {
             return None;
         }
         self.write(first, next, out);
@@ -163,8 +164,7 @@ impl Warden {
     fn write(&mut self, first: u64, next: u64, out: &mut Vec<u8>) {
         for number in first..next {
             let entry = self.wanted(number);
-            // Panics if it is not decided yet.
-            let _decided = entry.first();
+            assert!(entry.is_decided(), "{} is seen and not decided", entry.key());
             out.extend_from_slice(&entry.to_bytes());
         }
         self.written = next;

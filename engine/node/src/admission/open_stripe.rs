@@ -91,8 +91,13 @@ impl OpenStripe {
         self.buffer.extend_from_slice(bytes);
         self.events += indexes.len() as u32;
         self.home_mask |= mask;
-        for index in indexes {
-            add_to_runs(&mut self.runs, connection, request, *index);
+        match *indexes {
+            // They ascend, so these have no gap.
+            [first, .., last] if (last - first) as usize == indexes.len() - 1 => {
+                add_to_runs(&mut self.runs, connection, request, first);
+                self.runs.last_mut().into_iter().for_each(|run| run.events += last - first);
+            }
+            _ => indexes.iter().for_each(|index| add_to_runs(&mut self.runs, connection, request, *index)),
         }
     }
 }

@@ -3,7 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use assize_domain::EngineReason;
+use assize_domain::{Domain, DomainId, EngineReason};
 use assize_wire::event::Event;
 use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Answer, Answers, Submit};
@@ -97,7 +97,7 @@ impl Usher {
         let full_mask = u64::MAX >> (64 - u32::from(self.layout.shards()));
         let mut rest = piece.events;
         let mut only: Option<ShardId> = None;
-        let mut whole = true;
+        let (mut whole, mut last_domain) = (true, None);
         for index in piece.first..piece.first + piece.count {
             let (event, after) = parse(rest, index)?;
             let consumed = piece.events.len() - rest.len();
@@ -105,8 +105,8 @@ impl Usher {
             let shard = self.routing.shard_of_key(event.key());
             let batch = &mut self.batches[usize::from(shard.0)];
             if let Err(reason) = validate(
-                &self.domains,
-                &self.logic,
+                (&self.domains, &self.logic),
+                &mut last_domain,
                 &*self.guard,
                 &self.limits,
                 &self.routing,
@@ -289,6 +289,7 @@ pub(crate) fn check_form(submit: &Submit<'_>) -> Result<(), String> {
     check_end(rest, submit.count)
 }
 
+#[inline(always)]
 fn parse(bytes: &[u8], index: u32) -> Result<(Event<'_>, &[u8]), String> {
     Event::parse(bytes).map_err(|error| alloc::format!("event {index}: {error}"))
 }
@@ -301,11 +302,13 @@ fn check_end(rest: &[u8], events: u32) -> Result<(), String> {
     }
 }
 
-/// Whether the event is one that its domain can read; adds the homes of its entities to `mask`.
+/// Whether the event is one that its domain can read; adds the homes of its entities to `mask`. `last` is the
+/// domain of the event before it.
 #[allow(clippy::too_many_arguments, reason = "parts of an Usher of which another is borrowed")]
-fn validate(
-    domains: &assize_domain::DomainRegistry,
-    logic: &LogicVersions,
+#[inline(always)]
+fn validate<'a>(
+    (domains, logic): (&'a assize_domain::DomainRegistry, &LogicVersions),
+    last: &mut Option<(DomainId, &'a dyn Domain)>,
     guard: &dyn assize_shards::PanicGuard,
     limits: &UsherLimits,
     routing: &assize_wire::routing::Routing,
@@ -323,9 +326,11 @@ fn validate(
             .map(drop)
             .ok_or(EngineReason::Unreadable as u16);
     }
-    let version = logic.get(domain).ok_or(EngineReason::UnknownDomain as u16)?;
-    let logic = LogicVersion { domain, version };
-    let domain = domains.get(logic).ok_or(EngineReason::UnknownDomain as u16)?;
+    if last.is_none_or(|(last, _)| last != domain) {
+        let found = logic.get(domain).and_then(|version| domains.get(LogicVersion { domain, version }));
+        *last = found.map(|found| (domain, found));
+    }
+    let (_, domain) = last.ok_or(EngineReason::UnknownDomain as u16)?;
     entities.clear();
     let mut named = Ok(());
     let completed = guard.run(&mut || named = domain.entities(event, entities));

@@ -207,7 +207,8 @@ impl Checkpoints {
             let own = taking.iter_mut().flat_map(|taking| &mut taking.parts);
             own.for_each(|part| part.handle_durable(false, sequence, location));
         }
-        while let Some(Durable { sequence, entry, location, .. }) = keys.poll_durable() {
+        while let Some(Durable { sequence, entry, location, buffer, .. }) = keys.poll_durable() {
+            keys.recycle(buffer);
             if let assize_wal::Entry::Keys { shard, first, next } = entry {
                 let incarnation = keys.incarnation();
                 let record = KeysRecord { shard, first, next, incarnation, location };

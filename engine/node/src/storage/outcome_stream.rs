@@ -323,7 +323,8 @@ impl<T: Copy> OutcomeStream<T> {
     /// Takes note of chunks that became durable.
     pub(crate) fn handle_durable(&mut self, retention: &mut Retention) {
         let mut any = false;
-        while let Some(Durable { sequence, entry, location, .. }) = self.log.poll_durable() {
+        while let Some(Durable { sequence, entry, location, buffer, .. }) = self.log.poll_durable() {
+            self.log.recycle(buffer);
             self.durable = sequence;
             if let Entry::Outcomes { shard, first, last, time } = entry {
                 // What comes from a peer's checkpoint is no chunk of this stream's.

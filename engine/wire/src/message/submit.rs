@@ -74,7 +74,7 @@ struct AnswerHeader {
 
 impl<'a> Answer<'a> {
     /// Appends it to `out`, padded.
-    #[inline]
+    #[inline(always)]
     pub fn encode(&self, out: &mut Vec<u8>) {
         let length = self.response.len();
         assert!(length <= RESPONSE_BYTES_MAX, "a response of {length} bytes");

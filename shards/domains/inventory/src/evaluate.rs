@@ -254,7 +254,7 @@ pub(crate) fn load(states: &States<'_>, index: usize) -> Option<ItemState> {
         .map(|bytes| ItemState::parse(bytes).expect("the state is an item's, and its invariants hold"))
 }
 
-#[inline]
+#[inline(always)]
 pub(crate) fn read<'a>(event: &Event<'a>) -> Result<InventoryEvent<'a>, Malformed> {
     if event.version() != VERSION {
         return Err(Malformed::UnknownVersion);

@@ -135,7 +135,7 @@ impl<'a> InventoryEvent<'a> {
     ///
     /// # Errors
     /// [`Malformed`] when the bytes are not exactly what [`InventoryEvent::encode_payload`] writes.
-    #[inline]
+    #[inline(always)]
     pub fn parse(payload: &'a [u8]) -> Result<InventoryEvent<'a>, Malformed> {
         let (head, rest) = Head::ref_from_prefix(payload).map_err(|_| Malformed::WrongLength)?;
         let value = head.value.get();
@@ -210,7 +210,7 @@ impl<'a> InventoryEvent<'a> {
     }
 
     /// Adds the entities that the event touches, each once, in the order of their first appearance.
-    #[inline]
+    #[inline(always)]
     pub fn entities(&self, entities: &mut Entities) {
         match *self {
             InventoryEvent::Adjust { item, .. } | InventoryEvent::SetLimits { item, .. } => {
