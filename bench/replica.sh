@@ -34,11 +34,12 @@ serve() {
 }
 
 # configure SHARDS CORES CHECKPOINT_BYTES FLAGS...: a data directory anew, formatted with the flags. The shards are spread
-# over the cores, the last CPU first.
+# over the cores, from `first_cpu` or the last CPU downwards.
 configure() {
     local shards=$1 cores=$2 checkpoint_bytes=$3
-    local assignments="" cpu=$(($(nproc) - 1)) owned core shard
+    local assignments="" first=${first_cpu:-$(($(nproc) - 1))} cpu owned core shard
     shift 3
+    cpu=$first
     for core in $(seq 0 $((cores - 1))); do
         owned=""
         for shard in $(seq "$core" "$cores" $((shards - 1))); do owned="$owned $shard,"; done
@@ -50,7 +51,7 @@ data_directory = "$scratch/data"
 failure_domain = "bench"
 [cores]
 assignments = [$assignments ]
-control = $(($(nproc) - 1))
+control = $first
 [listen]
 client = "127.0.0.1:0"
 http = "$http_listen"

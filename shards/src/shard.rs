@@ -53,7 +53,7 @@ use crate::registrar::{Entities, ReadAnswer, ReadRequest, Turns};
 use crate::rehearsal::Rehearsal;
 use crate::sources::Sources;
 use crate::warden::Warden;
-use crate::{OrderedSlot, Published, StripeBytes};
+use crate::{Effort, OrderedSlot, Published, StripeBytes};
 
 /// What a shard is started with. All but `replica` and `copies` is agreed (D2).
 #[derive(Clone, Debug)]
@@ -181,6 +181,7 @@ pub struct Shard {
 
     outbox: VecDeque<(ShardId, Exchange)>,
     counters: Counters,
+    pub(crate) effort: Effort,
     /// Of spent plans and messages, to be used again.
     sheets: Vec<Sheet>,
     buffers: Buffers,
@@ -269,6 +270,7 @@ impl Shard {
             rehearsal: None,
             outbox: VecDeque::new(),
             counters: Counters::default(),
+            effort: Effort::default(),
             sheets: Vec::new(),
             buffers: Buffers::default(),
             scratch: EntityList::new(),
@@ -355,13 +357,15 @@ impl Shard {
             Work::Turn | Work::Divide => 8,
         };
         let count = events.saturating_mul(pace);
-        let done = match work {
-            Work::Run | Work::Divide => self.step_own(work, count),
-            Work::Turn => self.step_turn(count),
-            Work::Compose => self.step_composing(count),
-            Work::Examine if self.is_alone() => self.step_alone(count),
-            Work::Examine => self.step_examining(count),
+        let (done, counted) = match work {
+            Work::Run => (self.step_own(work, count), &mut self.effort.ran),
+            Work::Turn => (self.step_turn(count), &mut self.effort.joined),
+            Work::Compose => (self.step_composing(count), &mut self.effort.composed),
+            Work::Examine if self.is_alone() => (self.step_alone(count), &mut self.effort.alone),
+            Work::Examine => (self.step_examining(count), &mut self.effort.examined),
+            Work::Divide => (self.step_own(work, count), &mut self.effort.divided),
         };
+        *counted += u64::from(done);
         self.post();
         self.advance();
         done.div_ceil(pace).max(1)
@@ -444,6 +448,12 @@ impl Shard {
     #[must_use]
     pub fn counters(&self) -> &Counters {
         &self.counters
+    }
+
+    /// The work that it has done.
+    #[must_use]
+    pub fn effort(&self) -> Effort {
+        self.effort
     }
 
     /// Raises the entity capacity, from the next slot on. Only a restore may: all replicas must do it at one slot.

@@ -3,12 +3,14 @@
 //! By count: what one event costs in messages and writes, and under callgrind in instructions. Nothing waits there.
 //! With `--virtual-time` each core has a clock, and the result is a forecast of the rate.
 
+use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::time::Duration;
 
 // For its allocator.
 use assize as _;
 use assize_bench::host;
+use assize_bench::replica::prices::{ByKind, KINDS, fit};
 use assize_bench::replica::virtual_time::{Load, forecast};
 use assize_bench::replica::{Counted, Replica, Shape};
 use clap::Parser;
@@ -65,6 +67,10 @@ struct Arguments {
     #[arg(long)]
     virtual_time: bool,
 
+    /// In virtual time: what work costs, as `fitted` of an earlier run names it. Else steps are measured
+    #[arg(long, requires = "virtual_time", value_name = "JSON", value_parser = parse_prices)]
+    prices: Option<ByKind>,
+
     /// In virtual time: clients send any key to any core
     #[arg(long, requires = "virtual_time")]
     unrouted: bool,
@@ -93,11 +99,24 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
+fn parse_prices(text: &str) -> Result<ByKind, serde_json::Error> {
+    let prices: BTreeMap<String, f64> = serde_json::from_str(text)?;
+    Ok(KINDS.map(|kind| prices.get(kind).copied().unwrap_or(0.0)))
+}
+
 fn in_virtual_time(arguments: &Arguments, shape: Shape) -> serde_json::Value {
     let [warm_up, counted] =
         [arguments.warm_up, arguments.rounds].map(|rounds| u64::from(rounds) * u64::from(arguments.events));
-    let mut run =
-        forecast(shape, Load { events: arguments.events, routed: !arguments.unrouted, warm_up, counted });
+    let mut run = forecast(
+        shape,
+        Load {
+            events: arguments.events,
+            routed: !arguments.unrouted,
+            warm_up,
+            counted,
+            prices: arguments.prices,
+        },
+    );
     run.steps_ns.sort_unstable();
     let step_us = |share: f64| run.steps_ns[((run.steps_ns.len() - 1) as f64 * share) as usize] / 1000;
     let a_second = |count: u64| (count as f64 * 1e9 / run.elapsed_ns as f64).round();
@@ -111,6 +130,12 @@ fn in_virtual_time(arguments: &Arguments, shape: Shape) -> serde_json::Value {
     put("busy", json!(run.busy_ns as f64 / run.elapsed_ns as f64 / f64::from(shape.cores)));
     put("ns_per_event", json!(run.busy_ns as f64 / run.events as f64));
     put("step_us", json!({ "p50": step_us(0.5), "p99": step_us(0.99), "longest": step_us(1.0) }));
+    put("priced", json!(arguments.prices.is_some()));
+    let fitted = KINDS.into_iter().zip(fit(&run.measured)).filter(|(_, price)| *price > 0.0);
+    put(
+        "fitted",
+        fitted.map(|(kind, price)| (kind.to_owned(), json!((price * 100.0).round() / 100.0))).collect(),
+    );
     put("messages_per_s", json!(a_second(run.messages)));
     put("written_bytes_per_s", json!(a_second(run.written_bytes)));
     serde_json::Value::Object(record)

@@ -5,6 +5,7 @@
 //! core a clock, and so counts the waiting, too.
 
 mod parts;
+pub mod prices;
 mod requests;
 pub mod virtual_time;
 
@@ -167,6 +168,8 @@ impl Replica {
     fn stock(&mut self) {
         for first in (0..self.shape.items).step_by(1000) {
             let last = self.shape.items.min(first + 1000);
+            // So that no table of keys is too small for all items.
+            self.now.wall_ns += TTL_NS / 8;
             let request = self.requests.stock(first..last, self.deadline());
             self.receive(0, &request);
             self.run();

@@ -1,9 +1,9 @@
 //! A forecast for more cores than the host has. Each production core has a clock of its own, and the core whose clock
-//! is lowest takes the next step. The step's CPU time moves that clock, and what the step says leaves at its end.
-//! A core that has nothing to do waits, and that counts.
+//! is lowest takes the next step. The step's cost moves that clock, and what the step says leaves at its end. A core
+//! that has nothing to do waits, and that counts.
 //!
-//! The kernel, the disk and the network are not there: they have the prices at the end of this file. All cores share
-//! this thread's caches, which stands in for the lines that real cores take from each other.
+//! A step costs its work at given [prices](super::prices), or else the CPU time that it takes here. The kernel, the disk
+//! and the network are not there: they have the prices at the end of this file.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,6 +13,7 @@ use assize_wire::StreamTime;
 
 use crate::kernel::thread_cpu_time;
 
+use super::prices::{ByKind, KINDS, cost, work_of};
 use super::requests::{Requests, applied};
 use super::{Replica, Shape, TTL_NS};
 
@@ -27,6 +28,8 @@ pub struct Load {
     pub warm_up: u64,
     /// Events of each core that are counted.
     pub counted: u64,
+    /// What work costs. Without them, steps are measured.
+    pub prices: Option<ByKind>,
 }
 
 /// What came of a load.
@@ -40,6 +43,8 @@ pub struct Forecast {
     pub busy_ns: u64,
     /// Of each step, how long it took.
     pub steps_ns: Vec<u32>,
+    /// Of each step, its work and the CPU time that it took here.
+    pub measured: Vec<(ByKind, f64)>,
     /// Messages between cores.
     pub messages: u64,
     /// Bytes that went to the disk.
@@ -76,13 +81,19 @@ struct World {
     /// Stream time goes by the events that were sent, so that the ring of keys is full at any rate.
     wall_ns: u64,
     numbered: u64,
+    /// What reading the CPU time takes itself.
+    reading_ns: u64,
     answers: Vec<u8>,
     forecast: Forecast,
 }
 
 /// Runs a load on a replica of this shape.
+///
+/// # Panics
+/// When a shard has too few keys for the load, or an event is not applied.
 #[must_use]
 pub fn forecast(shape: Shape, load: Load) -> Forecast {
+    assert!(shape.keys >= 8 * REQUESTS as u32 * load.events, "events would expire while they wait");
     let Replica { cores, clients, requests, now, .. } = Replica::serving(shape, || 0);
     let clocked = |(core, client)| Clocked {
         core,
@@ -99,7 +110,9 @@ pub fn forecast(shape: Shape, load: Load) -> Forecast {
     };
     let cores = cores.into_iter().zip(clients).map(clocked).collect();
     let (wall_ns, answers, forecast) = (now.wall_ns + TTL_NS, Vec::new(), Forecast::default());
-    let mut world = World { shape, load, cores, requests, wall_ns, numbered: 0, answers, forecast };
+    let reading_ns = (0..100).map(|_| cpu_ns().abs_diff(cpu_ns())).min().unwrap_or(0);
+    let mut world =
+        World { shape, load, cores, requests, wall_ns, numbered: 0, reading_ns, answers, forecast };
     let begun = world.run_for(load.warm_up);
     world.forecast = Forecast::default();
     let ended = world.run_for(load.counted);
@@ -126,7 +139,7 @@ impl World {
         let looks = it.looks || !it.more;
         let mut kernel_ps = if looks { LOOK_NS * 1000 } else { 0 };
         kernel_ps += request.as_ref().map_or(0, |bytes| bytes.len() as u64 * SOCKET_BYTE_PS);
-        let begun = cpu_ns();
+        let (before, begun) = (work_of(&it.core), cpu_ns());
         it.core.handle_now(Now { monotonic_ns: now, wall_ns: self.wall_ns });
         while let Some(message) = it.inbox.first_entry().filter(|first| first.key().0 <= now) {
             it.core.handle_message(message.remove());
@@ -144,10 +157,15 @@ impl World {
         while let Some(client) = it.core.poll_connection() {
             it.core.take_bytes(client, &mut self.answers);
         }
-        let measured_ns = cpu_ns() - begun;
+        let measured_ns = (cpu_ns() - begun).saturating_sub(self.reading_ns);
         kernel_ps += self.answers.len() as u64 * SOCKET_BYTE_PS;
-        kernel_ps += outputs.iter().map(|output| written(output) * DISK_BYTE_PS).sum::<u64>();
-        let took_ns = measured_ns + kernel_ps / 1000;
+        let written: u64 = outputs.iter().map(written).sum();
+        let mut work = work_of(&it.core);
+        work.iter_mut().zip(before).for_each(|(count, before)| *count -= before);
+        (work[0], work[KINDS.len() - 1]) = (1.0, written as f64);
+        self.forecast.measured.push((work, measured_ns as f64));
+        let own_ns = self.load.prices.map_or(measured_ns, |prices| cost(&work, &prices) as u64);
+        let took_ns = own_ns + (kernel_ps + written * DISK_BYTE_PS) / 1000;
         it.clock = now + took_ns;
         self.forecast.busy_ns += took_ns;
         self.forecast.steps_ns.push(took_ns as u32);
@@ -160,7 +178,7 @@ impl World {
         let it = &mut self.cores[at];
         let looks = (it.looks || !it.more) && it.held.is_none();
         it.sent.pop_front_if(|arrives| looks && *arrives <= now)?;
-        let live_keys = u64::from(self.shape.keys) * u64::from(self.shape.shards) / 4 * 3;
+        let live_keys = u64::from(self.shape.keys) * u64::from(self.shape.shards) / 2;
         self.wall_ns += (TTL_NS * u64::from(self.load.events)).div_ceil(live_keys);
         let deadline = StreamTime(self.wall_ns + TTL_NS / 2);
         Some(self.requests.transfers(self.load.events, self.load.routed.then_some(at), deadline))

@@ -144,7 +144,7 @@ impl Core {
     /// Whether other cores may wait for what this one says in its next steps, or it for what they say.
     #[must_use]
     pub fn is_lending(&self) -> bool {
-        self.execution.is_long() && self.standing.layout.cores().count() > 1
+        self.execution.is_long() && self.execution.shards.len() < self.standing.layout.shards().into()
     }
 
     /// The next thing to be done outside.

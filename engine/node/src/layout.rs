@@ -56,4 +56,20 @@ impl Layout {
     pub fn cores(&self) -> impl Iterator<Item = CoreId> + use<> {
         (0..self.cores).map(CoreId)
     }
+
+    /// How many cores have a shard.
+    fn owners(&self) -> u32 {
+        self.cores().filter(|core| self.owners.contains(core)).count() as u32
+    }
+
+    /// Events at which a stripe is sealed at the latest. Large stripes on few entities can only run one after the other,
+    /// and small ones fall into groups (X10). So more cores share a slot of about the same size.
+    pub(crate) fn stripe_events(&self) -> u32 {
+        (16_384 / self.owners()).max(1024)
+    }
+
+    /// The size of a step, where few cores take so many events in one. Many cores wait for each other more often.
+    pub(crate) fn step_events(&self, of_few: u32) -> u32 {
+        if self.owners() > 2 { of_few.div_ceil(2) } else { of_few }
+    }
 }

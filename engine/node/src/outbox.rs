@@ -130,4 +130,5 @@ pub(crate) struct Tally {
     pub(crate) divergences: u64,
     pub(crate) checkpoints_taken: u64,
     pub(crate) checkpoints_failed: u64,
+    pub(crate) effort: crate::Effort,
 }

@@ -112,6 +112,8 @@ impl Core {
         let stripe_events = limits.stripe_events.min(stripe_events_max(segment_bytes, limits.annex_bytes));
         let limits = UsherLimits { stripe_events, ..limits };
         let room = Room::new(&limits, shards.len(), layout.shards(), control.is_some(), segment_bytes);
+        let limits = UsherLimits { stripe_events: stripe_events.min(layout.stripe_events()), ..limits };
+        let step_events = layout.step_events(config.step_events);
         let outcomes = OutcomeStream::new(logs.outcomes, index, stored, greeting.warden_ttl_ns);
         let accepts = if control.is_some() { accepts } else { BTreeMap::new() };
         let logs = (logs.stripes, logs.parts, logs.keys);
@@ -122,6 +124,7 @@ impl Core {
             let ControlStart { docket, start, coordinator, times, seed, clock_skew_ns, leases, .. } = control;
             let accepted = || start.accepted.iter().map(|(ordered, _)| &ordered.manifest);
             Control::new(ControlParts {
+                replicas: greeting.replicas,
                 meetings: Meetings::new(&coordinator.superblock, greeting.replicas, control.peers_wait_ns),
                 tip: Chosen { slot: start.tip.slot, hash: start.tip.hash },
                 coordinator: Coordinator::new(&coordinator, &greeting, own.1),
@@ -151,7 +154,7 @@ impl Core {
             clients: Clients::new(&limits, Arc::clone(&domains)),
             admission: Usher::new(id, Arc::clone(&layout), routing, domains, guard, logic, limits),
             checkpoints: Checkpoints::new(checkpoints, shards.len(), config.keys_together, &storage.keys),
-            execution: Execution::new(shards, tip.slot, rehearsal, &limits, config.step_events),
+            execution: Execution::new(shards, tip.slot, rehearsal, &limits, step_events),
             storage,
             federation: Federation::new(federation),
             control,

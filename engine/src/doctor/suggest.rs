@@ -1,7 +1,7 @@
 //! A `[cores]` section for a host. Pure.
 
 use super::facts::CpuFacts;
-use crate::config::{Assignment, Cores, Cpu};
+use crate::config::{Assignment, Cores, Cpu, Idle};
 use assize_wire::ShardId;
 use assize_wire::limits::SHARDS_MAX;
 use std::collections::BTreeSet;
@@ -11,9 +11,8 @@ use std::fmt::Write;
 const CORES_MANY: usize = 4;
 
 /// Which CPU should own which shards here. One CPU of each physical core is used, within one NUMA node if that has
-/// enough, and CPUs are left for clients, interrupts and the rest: one of a few, two of eight or more. With fewer
-/// than four CPUs for shards each gets two, so that the cluster, whose shard count is fixed, can later move to a
-/// larger machine. `shards` asks for another number of them.
+/// enough, and CPUs are left for clients, interrupts and the rest: one of a few, two of eight or more. Each CPU gets one
+/// shard, since a second one on the same CPU only adds lending. `shards` asks for another number of them.
 #[must_use]
 pub fn suggest_cores(cpus: &CpuFacts, shards: Option<u16>) -> Cores {
     let mut physical: Vec<Cpu> = physical(cpus);
@@ -29,8 +28,7 @@ pub fn suggest_cores(cpus: &CpuFacts, shards: Option<u16>) -> Cores {
     let mut owners = physical.split_off(left);
     let wished = usize::from(shards.unwrap_or(u16::MAX)).clamp(1, SHARDS_MAX);
     owners.truncate(wished);
-    let per_owner = if owners.len() < CORES_MANY { 2 } else { 1 };
-    let count = if shards.is_some() { wished } else { owners.len() * per_owner };
+    let count = if shards.is_some() { wished } else { owners.len() };
     let control = match physical.last() {
         Some(own) if owners.len() >= CORES_MANY => *own,
         _ => owners[0],
@@ -43,7 +41,9 @@ pub fn suggest_cores(cpus: &CpuFacts, shards: Option<u16>) -> Cores {
     for (index, assignment) in assignments.iter_mut().enumerate() {
         assignment.shards.extend(ids.by_ref().take(each + usize::from(index < more)));
     }
-    Cores { assignments, control, ..Cores::default() }
+    // Many cores pass entities on all the time, and each wake would hold up the others.
+    let idle = if owners.len() >= CORES_MANY { Idle::Spin } else { Idle::Park };
+    Cores { assignments, control, idle, ..Cores::default() }
 }
 
 /// The section as it stands in a configuration.
@@ -55,6 +55,9 @@ pub fn cores_section(cores: &Cores) -> String {
         let _ = writeln!(text, "    {{ cpu = {}, shards = [{}] }},", assignment.cpu, shards.join(", "));
     }
     let _ = writeln!(text, "]\ncontrol = {}", cores.control);
+    if cores.idle == Idle::Spin {
+        text.push_str("idle = \"spin\"\n");
+    }
     text
 }
 
@@ -97,24 +100,24 @@ mod tests {
     }
 
     #[test]
-    fn few_cpus_share_shards_and_leave_one_for_clients() {
-        assert_eq!(shape(&suggest_cores(&host(1, 1, 1), None)), [(0, 2)]);
+    fn few_cpus_have_a_shard_each_and_leave_one_for_clients() {
+        assert_eq!(shape(&suggest_cores(&host(1, 1, 1), None)), [(0, 1)]);
         let two = suggest_cores(&host(2, 1, 1), None);
-        assert_eq!((shape(&two), two.control), (vec![(1, 2)], Cpu(1)));
-        assert_eq!(shape(&suggest_cores(&host(4, 1, 1), None)), [(1, 2), (2, 2), (3, 2)]);
+        assert_eq!((shape(&two), two.control), (vec![(1, 1)], Cpu(1)));
+        assert_eq!(shape(&suggest_cores(&host(4, 1, 1), None)), [(1, 1), (2, 1), (3, 1)]);
     }
 
     #[test]
     fn many_cpus_have_a_shard_each_and_the_control_thread_its_own() {
         let eight = suggest_cores(&host(8, 1, 1), None);
         assert_eq!(shape(&eight), [(2, 1), (3, 1), (4, 1), (5, 1), (6, 1), (7, 1)]);
-        assert_eq!((eight.control, eight.control_core()), (Cpu(1), None));
+        assert_eq!((eight.control, eight.control_core(), eight.idle), (Cpu(1), None, Idle::Spin));
     }
 
     #[test]
     fn siblings_and_other_nodes_are_left_alone() {
         let smt = suggest_cores(&host(8, 2, 1), None);
-        assert_eq!(shape(&smt), [(1, 2), (2, 2), (3, 2)]);
+        assert_eq!(shape(&smt), [(1, 1), (2, 1), (3, 1)]);
         let numa = suggest_cores(&host(16, 1, 2), None);
         assert!(numa.assignments.iter().all(|assignment| assignment.cpu >= Cpu(8)), "{numa:?}");
     }

@@ -130,6 +130,7 @@ impl fmt::Debug for Event<'_> {
 ///
 /// # Errors
 /// [`EventError::PayloadTooLong`], with nothing appended.
+#[inline]
 pub fn encode_event(
     out: &mut Vec<u8>,
     key: EventKey,

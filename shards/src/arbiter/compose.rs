@@ -114,7 +114,7 @@ impl Composer {
             }
             self.take(sheet, step, piece, books);
         }
-        self.hash_some();
+        self.hash_some(books.rules.keeps_pieces || in_order);
     }
 
     /// Runs and composes the events that are examined, in one go. Their places are records.
@@ -136,7 +136,7 @@ impl Composer {
                 self.take(sheet, step, piece, books);
             }
         }
-        self.hash_some();
+        self.hash_some(books.rules.keeps_pieces);
     }
 
     /// The next event was evaluated, and its piece lies in `digested`.
@@ -180,12 +180,16 @@ impl Composer {
         self.end = self.digested.len();
     }
 
-    /// Hashes whole blocks while they are in the cache.
-    fn hash_some(&mut self) {
+    /// Hashes whole blocks while they are in the cache. Unless they are to be kept, the next ones take their place there.
+    fn hash_some(&mut self, keeps: bool) {
         let through = self.end / HASHED_TOGETHER * HASHED_TOGETHER;
         if through > self.hashed {
             self.hasher.get_or_insert_default().add(&self.digested[self.hashed..through]);
-            self.hashed = through;
+            self.hashed = if keeps { through } else { 0 };
+            if !keeps {
+                self.digested.drain(..through);
+                self.end -= through;
+            }
         }
     }
 

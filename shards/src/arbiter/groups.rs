@@ -1,7 +1,7 @@
 //! When the events of a stripe run that has borrowed its entities (X10, X11).
 //!
 //! A stripe runs whole, by index, once no row is late. While it waits for that, a core that has nothing else to do
-//! divides it into the Partitioner's groups. Then each group runs as soon as it has its own rows, and a row goes back
+//! divides it into the Partitioner's groups. Then groups run in waves as they get their own rows, and a row goes back
 //! after its last use. But if one waiting group has most of the events, later stripes wait for that group. It then runs
 //! with all that still waits, without any bookkeeping.
 
@@ -34,6 +34,8 @@ pub(crate) struct Groups {
     rest: Vec<u32>,
     /// Events of groups that are not ready.
     waiting: u32,
+    /// Some of the ready events have run, and others have not.
+    is_in_wave: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -63,6 +65,12 @@ struct Member {
 impl Groups {
     pub(super) fn clear(&mut self) {
         self.stage = Stage::Waiting;
+    }
+
+    /// Whether enough events are ready to be worth a step and its messages. Each group by itself would cause returns
+    /// of a row or two, and those grants of as few: all cores would do little else. A wave runs to its end.
+    fn is_wave_due(&self) -> bool {
+        !self.ready.is_empty() && (self.is_in_wave || 3 * self.ready.len() > self.waiting as usize)
     }
 
     fn arrive(&mut self, row: u32) {
@@ -97,10 +105,15 @@ impl Sheet {
         let (groups, has_all) = (&self.groups, self.loans.late() == 0);
         match groups.stage {
             _ if !self.loans.has_all_rows() => None,
-            Stage::Waiting | Stage::Uniting(_) if !has_all => Some(Work::Divide),
+            Stage::Waiting | Stage::Uniting(_) if !has_all => (!self.is_dense()).then_some(Work::Divide),
             Stage::Run { .. } => None,
-            _ => (has_all || !groups.ready.is_empty()).then_some(Work::Run),
+            _ => (has_all || groups.is_wave_due()).then_some(Work::Run),
         }
+    }
+
+    /// Whether its events link its rows so often that one group surely has most of them.
+    fn is_dense(&self) -> bool {
+        self.names.len().saturating_sub(self.steps.len()) * 5 >= self.loans.here().len() * 4
     }
 
     /// Whether all its events have run and, if so, whether each left its piece behind that of the one before.
@@ -216,6 +229,7 @@ impl Plan {
                 .filter(|at| !is_rest && groups.is_last[*at])
                 .for_each(|at| loans.give_back(places[at]));
         }
+        groups.is_in_wave = !groups.ready.is_empty();
         groups.waiting -= if is_rest { count as u32 } else { 0 };
         if groups.waiting == 0 && groups.ready.is_empty() {
             if is_rest {

@@ -214,7 +214,7 @@ impl Shard {
     /// while there are fewer, or while a checkpoint has not got all of its own. Whoever takes them writes them, or says
     /// so with [`Shard::write_keys_again`].
     pub fn write_keys_ahead(&mut self, count: u64, out: &mut Vec<u8>) -> Option<SavedKeys> {
-        self.warden.write_ahead(count, out)
+        self.warden.write_ahead(count, out).inspect(|_| self.effort.keys += count)
     }
 
     /// What was given out of the keys from this number on, since the last active checkpoint, is not to be relied on: it

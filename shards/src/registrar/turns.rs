@@ -48,6 +48,8 @@ struct Turn {
     uses: Vec<u32>,
     /// Rows whose entities are here and not granted yet.
     free: Vec<u32>,
+    /// Rows whose entities an earlier turn still has.
+    late: u32,
     /// It is being opened, or is in `granting`: what comes free needs no further notice.
     is_noted: bool,
     readers: Vec<Reader>,
@@ -110,6 +112,7 @@ impl Turns {
                 turn.free.push(row);
             } else {
                 self.turns[earlier].rows[earlier_row as usize].link = place(id, row);
+                turn.late += 1;
             }
         });
         turn.held = turn.rows.len() as u32;
@@ -184,7 +187,10 @@ impl Turns {
             let next = &mut self.turns[later];
             entities.acquire(record, next.slot);
             next.free.push(row);
-            if !core::mem::replace(&mut next.is_noted, true) {
+            next.late -= 1;
+            // A few rows are not worth a message while many more are to come.
+            if !next.is_noted && next.free.len() as u32 >= next.late {
+                next.is_noted = true;
                 self.granting.push_back(TurnId(later as u32));
             }
         }

@@ -18,6 +18,7 @@ pub(super) struct Opening {
 impl Shard {
     /// Sends a message. One to this shard itself arrives at once.
     pub(super) fn send(&mut self, to: ShardId, message: Exchange) {
+        self.count_message(&message);
         match to == self.rules.shard {
             true => self.take_exchange(to, message),
             false => self.outbox.push_back((to, message)),
@@ -35,6 +36,7 @@ impl Shard {
     }
 
     pub(super) fn take_exchange(&mut self, from: ShardId, message: Exchange) {
+        self.count_message(&message);
         match message {
             Exchange::Claim(claim) => self.take_claim(from, claim),
             Exchange::Grant(rows) => {
@@ -45,6 +47,13 @@ impl Shard {
                 self.take_return(from, &rows.open());
                 self.buffers.give_rows(rows);
             }
+        }
+    }
+
+    fn count_message(&mut self, message: &Exchange) {
+        self.effort.messages += 1;
+        if let Exchange::Grant(rows) | Exchange::Return(rows) = message {
+            self.effort.moved += rows.open().states().len() as u64;
         }
     }
 

@@ -77,10 +77,14 @@ impl Generator {
     }
 
     /// Keeps some answered events, about as many as will be resubmitted.
-    pub(super) fn handle_answered(&mut self, batch: &Batch, event: usize, first: First) {
-        if self.duplicate_below == 0 {
-            return;
+    #[inline]
+    pub(super) fn handle_answered(&mut self, batch: &Batch, event: usize, answer: &Answer<'_>) {
+        if self.duplicate_below > 0 {
+            self.keep(batch, event, First::of(answer));
         }
+    }
+
+    fn keep(&mut self, batch: &Batch, event: usize, first: First) {
         let past = &mut self.past[usize::from(batch.shard)];
         let (full, keep) = (past.events.len() == PAST_EVENTS, self.duplicate_below * 2);
         if full && self.rng.next() & 0xffff_ffff >= keep {

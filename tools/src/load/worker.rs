@@ -200,7 +200,7 @@ impl Context<'_> {
         }
         generator.settle(batch, event, answer);
         if answer.first_status.is_recorded() {
-            generator.handle_answered(batch, event, First::of(answer));
+            generator.handle_answered(batch, event, answer);
             if self.plan.journal {
                 self.journal.push(JournalEntry {
                     event: batch.event(event).to_vec(),

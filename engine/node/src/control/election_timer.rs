@@ -64,6 +64,8 @@ pub(crate) struct Election {
     quick: u32,
     /// The connection to the leader of that ballot was lost since.
     leader_gone: bool,
+    /// And nothing was heard after that: this replica stands at this time, if the timeout is not sooner.
+    stands_at: Option<u64>,
     heartbeat_at: u64,
     /// What counts as progress (P9), and since when it stands still.
     progress: (Watermarks, u64),
@@ -84,6 +86,7 @@ impl Election {
             ballot: (Ballot::NONE, 0),
             quick: 0,
             leader_gone: false,
+            stands_at: None,
             heartbeat_at: 0,
             progress: (Watermarks::default(), 0),
             progress_since: 0,
@@ -93,7 +96,7 @@ impl Election {
     /// A leader was heard, or an election begins: the timeout is drawn anew.
     pub(crate) fn reset(&mut self, now: u64) {
         (self.heard, self.counted) = (now, now);
-        self.told_silence = false;
+        (self.told_silence, self.stands_at) = (false, None);
         let timeout = self.timeout_ns();
         self.timeout_at = now + timeout + self.next_random() % timeout;
     }
@@ -104,7 +107,7 @@ impl Election {
     pub(crate) fn handle_heartbeat(&mut self, now: u64) {
         if now < self.counted + self.timeout_ns() {
             self.timeout_at += now - self.heard;
-            self.heard = now;
+            (self.heard, self.stands_at) = (now, None);
         }
     }
 
@@ -128,8 +131,23 @@ impl Election {
     }
 
     /// Whoever leads under the present ballot is not connected any more: its process has ended, or it is cut off.
-    pub(crate) fn handle_leader_gone(&mut self) {
+    ///
+    /// That is a surer sign than silence, so the wait ends with the lease, before which nobody could be elected anyway
+    /// (P11). A leader that lives has that long to connect again. Replicas stand one after the other, by their `rank`
+    /// behind the leader, so that no draw is needed to keep them apart.
+    pub(crate) fn handle_leader_gone(&mut self, rank: u8) {
         self.leader_gone = true;
+        // The others heard the leader a little later perhaps, and their clocks may be slower.
+        let (margin, apart) = (self.timeout_ns() / 32, self.timeout_ns() / 10);
+        self.stands_at = Some(self.heard + self.times.lease_ns() + margin + apart * u64::from(rank));
+    }
+
+    fn silent_at(&self) -> u64 {
+        self.heard + if self.stands_at.is_some() { self.times.lease_ns() } else { self.timeout_ns() }
+    }
+
+    fn times_out_at(&self) -> u64 {
+        self.timeout_at.min(self.stands_at.unwrap_or(u64::MAX))
     }
 
     fn is_calm(&self, now: u64) -> bool {
@@ -177,11 +195,11 @@ impl Election {
             }
             return None;
         }
-        if !self.told_silence && now >= self.heard + self.timeout_ns() {
+        if !self.told_silence && now >= self.silent_at() {
             self.told_silence = true;
             return Some(Due::Silence);
         }
-        if now >= self.timeout_at {
+        if now >= self.times_out_at() {
             self.reset(now);
             return Some(Due::Timeout);
         }
@@ -195,8 +213,8 @@ impl Election {
                 self.heartbeat_at.min(self.progress_since + STUCK_TIMEOUTS * self.timeout_ns())
             }
             Role::Leader => self.heartbeat_at,
-            _ if self.told_silence => self.timeout_at,
-            _ => self.timeout_at.min(self.heard + self.timeout_ns()),
+            _ if self.told_silence => self.times_out_at(),
+            _ => self.times_out_at().min(self.silent_at()),
         }
     }
 
@@ -241,6 +259,32 @@ mod tests {
         assert_eq!(poll(&mut election, Role::Follower, timeout), Some(Due::Timeout));
         election.reset(timeout + 5);
         assert_eq!(election.next_due(Role::Follower, false), timeout + 1_005);
+    }
+
+    #[test]
+    fn p9_a_leader_whose_connection_is_closed_is_replaced_when_its_lease_is_over() {
+        for (rank, stands) in [(0, 782), (1, 882)] {
+            let mut election = Election::new(TIMES, 7, false);
+            election.reset(1);
+            election.handle_leader_gone(rank);
+            assert_eq!(election.next_due(Role::Follower, false), 1 + TIMES.lease_ns());
+            assert_eq!(poll(&mut election, Role::Follower, stands - 1), Some(Due::Silence));
+            assert_eq!(poll(&mut election, Role::Follower, stands - 1), None);
+            assert_eq!(poll(&mut election, Role::Follower, stands), Some(Due::Timeout));
+            assert!(
+                election.next_due(Role::Follower, false) >= stands + 1_000,
+                "the next wait is a usual one"
+            );
+        }
+    }
+
+    #[test]
+    fn p9_a_leader_that_connects_again_has_the_whole_timeout() {
+        let mut election = Election::new(TIMES, 7, false);
+        election.reset(1);
+        election.handle_leader_gone(0);
+        election.handle_heartbeat(500);
+        assert_eq!(election.next_due(Role::Follower, false), 1_500);
     }
 
     /// StuckLeaderWaitedFor.
@@ -307,7 +351,7 @@ mod tests {
         }
         assert_eq!(found, [2, 2, 4, 4, 8, 8, 16, 16, 16]);
         // One whose leader went away is neither quick nor slow.
-        election.handle_leader_gone();
+        election.handle_leader_gone(0);
         election.handle_ballot(Ballot::new(10, ReplicaId(1)), now);
         assert_eq!(gives_up_after(&mut election, now).map(|took| took / 1_000), Some(16));
         // A ballot that lasted is the end of it.
@@ -322,7 +366,7 @@ mod tests {
         for round in 1..=9 {
             let now = 20_000 + round;
             election.handle_ballot(Ballot::new(round, ReplicaId(0)), now);
-            election.handle_leader_gone();
+            election.handle_leader_gone(0);
         }
         assert_eq!(election.timeout_ns(), TIMES.timeout_ns);
     }

@@ -90,6 +90,8 @@ pub(crate) struct Control {
     pub(crate) docket: Docket,
     pub(crate) coordinator: Coordinator,
     pub(crate) superblock: SuperblockWriter,
+    /// Which replica this is, and of how many.
+    place: (ReplicaId, u8),
     election: Election,
     lease: Lease,
     clocks: Clocks,
@@ -142,6 +144,7 @@ pub(crate) struct ControlParts {
     pub(crate) mark: Mark,
     /// What this replica shares with others when it fails.
     pub(crate) failure_domain: (ReplicaId, u64),
+    pub(crate) replicas: u8,
     /// It is quarantined since before this start.
     pub(crate) quarantined: bool,
 }
@@ -171,6 +174,7 @@ impl Control {
             docket,
             coordinator,
             superblock: start.superblock,
+            place: (failure_domain.0, start.replicas),
             election,
             lease,
             clocks,
@@ -310,7 +314,8 @@ impl Control {
     /// The Dockets talk no more.
     fn part_from(&mut self, peer: ReplicaId) {
         if self.docket.leader() == Some(peer) {
-            self.election.handle_leader_gone();
+            let (own, replicas) = self.place;
+            self.election.handle_leader_gone((own.0 + replicas - peer.0 - 1) % replicas);
         }
         self.docket.handle_disconnected(peer);
         self.clocks.forget(peer);

@@ -94,6 +94,7 @@ impl<'a> Answer<'a> {
         crate::limits::append_padded(self.response, out);
     }
 
+    #[inline(always)]
     fn parse(bytes: &'a [u8]) -> Result<(Answer<'a>, &'a [u8]), MessageError> {
         let (header, rest) = AnswerHeader::ref_from_prefix(bytes).map_err(|_| MessageError::Truncated)?;
         let length = header.response_bytes.get() as usize;
@@ -157,6 +158,7 @@ impl<'a> Answers<'a> {
 impl<'a> Iterator for Answers<'a> {
     type Item = Result<Answer<'a>, MessageError>;
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         self.count = self.count.checked_sub(1)?;
         let read = Answer::parse(self.rest);

@@ -84,6 +84,7 @@ impl<'a> InventoryEvent<'a> {
     ///
     /// # Panics
     /// When a `TransferLines` has no lines or more than [`LINES_MAX`].
+    #[inline]
     pub fn encode_payload(&self, out: &mut Vec<u8>) {
         match *self {
             InventoryEvent::Adjust { item, delta, reason } => {

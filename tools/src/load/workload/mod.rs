@@ -179,6 +179,7 @@ impl Drawer {
     }
 
     /// Books what the log decided of an event.
+    #[inline]
     pub(super) fn settle(&mut self, batch: &Batch, event: usize, answer: &Answer<'_>, told: &mut Told) {
         if answer.first_status == Status::Applied {
             for delta in batch.deltas(event) {
