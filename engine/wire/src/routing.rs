@@ -29,16 +29,31 @@ impl Routing {
     #[must_use]
     #[inline]
     pub fn home_of(&self, domain: DomainId, entity: EntityId) -> ShardId {
-        let mut bytes = [0; 18];
-        bytes[..16].copy_from_slice(&entity.0.to_le_bytes());
-        bytes[16..].copy_from_slice(&domain.0.to_le_bytes());
-        self.reduce(xxh3_64_with_seed(&bytes, self.seed))
+        self.reduce(hash_of_name(domain, entity, self.seed))
     }
 
     /// A number below `shards`, by the high bits of the product (Lemire's reduction), so no modulus on the hot path.
     fn reduce(&self, hash: u64) -> ShardId {
         ShardId(((u128::from(hash) * u128::from(self.shards)) >> 64) as u16)
     }
+}
+
+/// XXH3-64 of the id's 16 bytes and then the domain's 2, as its specification defines it for that length. The library
+/// would read words across both from memory, and a processor stalls on a word that two stores have just written.
+#[inline]
+fn hash_of_name(domain: DomainId, entity: EntityId, seed: u64) -> u64 {
+    let mix = |words: u128, [low, high]: [u64; 2]| {
+        let (first, second) =
+            (words as u64 ^ low.wrapping_add(seed), (words >> 64) as u64 ^ high.wrapping_sub(seed));
+        let product = u128::from(first) * u128::from(second);
+        product as u64 ^ (product >> 64) as u64
+    };
+    let first = mix(entity.0, [0xbe4b_a423_396c_feb8, 0x1cad_21f7_2c81_017c]);
+    let last =
+        mix(entity.0 >> 16 | u128::from(domain.0) << 112, [0xdb97_9083_e96d_d4de, 0x1f67_b3b7_a4a4_4072]);
+    let sum = 0x9e37_79b1_85eb_ca87_u64.wrapping_mul(18).wrapping_add(first).wrapping_add(last);
+    let spread = (sum ^ sum >> 37).wrapping_mul(0x1656_6791_9e37_79f9);
+    spread ^ spread >> 32
 }
 
 /// The hash by which the Warden tells another body under a live key (W2), keyed by the agreed `seed`, so that a
@@ -52,6 +67,18 @@ pub fn body_hash(event: &Event<'_>, seed: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn d3_the_hash_of_a_name_is_the_librarys() {
+        let mut words = (0_u64..).map(|number| xxh3_64_with_seed(&number.to_le_bytes(), 1));
+        let mut word = || words.next().unwrap();
+        for round in 0..10_000_u32 {
+            let id = (u128::from(word()) << 64 | u128::from(word())) >> (round % 128);
+            let (domain, seed) = (word() as u16, word() >> (round % 64));
+            let bytes = [&id.to_le_bytes()[..], &domain.to_le_bytes()].concat();
+            assert_eq!(hash_of_name(DomainId(domain), EntityId(id), seed), xxh3_64_with_seed(&bytes, seed));
+        }
+    }
 
     #[test]
     fn keys_and_entities_reach_every_shard_about_equally() {

@@ -96,25 +96,30 @@ impl Turns {
     /// The next names of the turn's claim. It waits for no entity (X8).
     pub(crate) fn join(&mut self, id: TurnId, names: &[Name], entities: &mut Entities) {
         let mut turn = core::mem::take(&mut self.turns[id.0 as usize]);
-        let lends_twice = canary::armed(Canary::LendTwice);
+        let first = turn.rows.len();
+        // Whether a name is a repeat cannot be predicted, so this takes no branch on it. A new row's link holds the
+        // row before it for the moment.
         entities.look_up(names, |entities, record| {
-            let last = entities.queue(record);
+            let (last, rows) = (entities.queue(record), turn.rows.len());
             let (earlier, earlier_row) = turn_and_row(last);
-            if earlier == id.0 as usize {
-                return turn.uses.push(earlier_row);
-            }
-            let row = turn.rows.len() as u32;
+            let is_new = earlier != id.0 as usize;
+            let row = core::hint::select_unpredictable(is_new, rows as u32, earlier_row);
             turn.uses.push(row);
-            turn.rows.push(Row { record, link: NOBODY });
+            turn.rows.push(Row { record, link: last });
+            turn.rows.truncate(rows + usize::from(is_new));
             entities.set_queue(record, place(id, row));
-            if last == NOBODY || lends_twice {
-                entities.acquire(record, turn.slot);
+        });
+        for (row, Row { record, link }) in (first as u32..).zip(&mut turn.rows[first..]) {
+            let last = core::mem::replace(link, NOBODY);
+            if last == NOBODY || canary::armed(Canary::LendTwice) {
+                entities.acquire(*record, turn.slot);
                 turn.free.push(row);
             } else {
+                let (earlier, earlier_row) = turn_and_row(last);
                 self.turns[earlier].rows[earlier_row as usize].link = place(id, row);
                 turn.late += 1;
             }
-        });
+        }
         turn.held = turn.rows.len() as u32;
         self.turns[id.0 as usize] = turn;
     }

@@ -162,6 +162,7 @@ impl Warden {
     }
 
     fn write(&mut self, first: u64, next: u64, out: &mut Vec<u8>) {
+        out.reserve((next - first) as usize * SAVED_KEY_BYTES);
         for number in first..next {
             let entry = self.wanted(number);
             assert!(entry.is_decided(), "{} is seen and not decided", entry.key());

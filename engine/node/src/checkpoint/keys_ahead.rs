@@ -105,7 +105,7 @@ impl KeysAhead {
                 // The next checkpoint asks again, and says what is missing.
                 LogSpace::None => return,
             }
-            let mut payload = Vec::with_capacity(payload_bytes);
+            let mut payload = Vec::new();
             let Some(SavedKeys { first, next }) = shard.write_keys_ahead(self.together, &mut payload) else {
                 return;
             };

@@ -105,13 +105,12 @@ impl Clocks {
             };
             Some(ClockAhead { replica, ahead_ns: narrow(ahead) })
         });
-        let clocks: Vec<ClockAhead> = clocks.collect();
         let majority = self.offsets.len() / 2 + 1;
-        let agree = |one: &ClockAhead| {
-            let near = |other: &&ClockAhead| one.ahead_ns.abs_diff(other.ahead_ns) <= self.skew_ns;
-            clocks.iter().filter(near).count() >= majority
+        let agree = |one: ClockAhead| {
+            let near = |other: &ClockAhead| one.ahead_ns.abs_diff(other.ahead_ns) <= self.skew_ns;
+            clocks.clone().filter(near).count() >= majority
         };
-        (clocks.len() >= majority && !clocks.iter().any(agree)).then_some(clocks)
+        (clocks.clone().count() >= majority && !clocks.clone().any(agree)).then(|| clocks.clone().collect())
     }
 
     /// How far the clock by which clients are told the time is ahead of this replica's own. It is the leader's, which a
