@@ -2,7 +2,7 @@
 //!
 //! A slot goes through it in four stages, each as early as it can be, and each in short steps (X12):
 //! 1. *examined*, in slot order: the Warden and the domains say what each event of the own stripe is and which entities
-//!    it needs; claims go to their homes. Depends on the log alone, so later slots are examined while earlier ones wait.
+//!    it needs; claims go to their homes. Depends on the log alone, so later slots are examined meanwhile.
 //! 2. *turns*, in (slot, shard) order: each stripe that may touch this home gets a row for each entity that it claims.
 //! 3. *running*: the own stripe runs on the rows that it was granted, whole or in groups, and gives them back.
 //! 4. *composed*: its outcomes and their digest are put together; own stripes do so in slot order.
@@ -16,8 +16,8 @@
 //! not given everything back.
 //! 1. Every stripe of a slot below n is finished, so once the messages under way have arrived, every shard has executed
 //!    n - 1 and, as n is chosen, examines n: the claims of n's stripes are sent.
-//! 2. A home opens turns in (slot, shard) order, and waits in that for claims only. So the turn of (n, s) opens at every
-//!    home of its mask, and each sends a first grant, which waits for no entity.
+//! 2. A home opens turns in (slot, shard) order, and waits in that for claims only. So the turn of (n, s) opens at
+//!    every home of its mask, and each sends a first grant, which waits for no entity.
 //! 3. A late row waits for an earlier stripe, which has given everything back. So all rows come, and the stripe runs.
 //! 4. Own stripes of shard s in slots below n are composed, so this one is, too.
 //!
@@ -135,8 +135,8 @@ pub enum Work {
 
 /// The deterministic core of one shard.
 ///
-/// Call order: any `handle_*` or [`Shard::step`], then every `poll_*` until it returns nothing. Slots come in slot order
-/// without a gap, beginning at slot 1; messages of one shard in the order in which it sent them.
+/// Call order: any `handle_*` or [`Shard::step`], then every `poll_*` until it returns nothing. Slots come in slot
+/// order without a gap, beginning at slot 1; messages of one shard in the order in which it sent them.
 pub struct Shard {
     pub(crate) rules: Rules,
     pub(crate) warden: Warden,

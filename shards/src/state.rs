@@ -1,7 +1,7 @@
 //! An entity's state on its way between records, messages and domains.
 //!
-//! Most states are short, and a copy of a fixed width takes a few instructions where a call of `memcpy` takes dozens. So
-//! a state comes with whatever lies behind it, and those bytes are copied along. Nothing ever reads them.
+//! Most states are short, and a copy of a fixed width takes a few instructions where a call of `memcpy` takes dozens.
+//! So a state comes with whatever lies behind it, and those bytes are copied along. Nothing ever reads them.
 
 /// A state, or that the entity is absent.
 #[derive(Clone, Copy, Debug)]

@@ -2,8 +2,8 @@
 //! is lowest takes the next step. The step's cost moves that clock, and what the step says leaves at its end. A core
 //! that has nothing to do waits, and that counts.
 //!
-//! A step costs its work at given [prices](super::prices), or else the CPU time that it takes here. The kernel, the disk
-//! and the network are not there: they have the prices at the end of this file.
+//! A step costs its work at given [prices](super::prices), or else the CPU time that it takes here. The kernel, the
+//! disk and the network are not there: they have the prices at the end of this file.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -253,3 +253,25 @@ const DISK_NS: u64 = 100_000;
 const DISK_BYTES_A_NS: u64 = 2;
 /// From an answer to the next request.
 const CLIENT_NS: u64 = 100_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Events in a virtual millisecond, where evaluating is all that takes time.
+    fn rate(cores: u16, items: u64) -> u64 {
+        let prices = KINDS.map(|kind| if matches!(kind, "alone" | "ran") { 20_000.0 } else { 1.0 });
+        let shape = Shape { items, keys: 1 << 14, stripe_events: 64, ..Shape::new(cores, cores) };
+        let run = forecast(
+            shape,
+            Load { events: 64, routed: true, warm_up: 256, counted: 2048, prices: Some(prices) },
+        );
+        run.events * 1_000_000 / run.elapsed_ns
+    }
+
+    #[test]
+    fn x10_more_cores_gain_where_events_are_independent_and_nothing_where_all_share_an_entity() {
+        let (one, spread, hot) = (rate(1, 20_000), rate(4, 20_000), rate(4, 2));
+        assert!(spread >= 3 * one && hot * 10 <= one * 11, "{one} on one core; {spread} and {hot} on four");
+    }
+}

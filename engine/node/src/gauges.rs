@@ -102,6 +102,11 @@ pub struct ShardGauges<'a> {
 }
 
 impl Core {
+    /// The work that this core has done, and that of each of its shards.
+    pub fn effort(&self) -> (crate::Effort, impl Iterator<Item = assize_shards::Effort>) {
+        (self.out.tally.effort, self.execution.shards.iter().map(assize_shards::Shard::effort))
+    }
+
     /// What this core is at.
     #[must_use]
     pub fn gauges(&self) -> CoreGauges {

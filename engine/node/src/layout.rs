@@ -62,8 +62,8 @@ impl Layout {
         self.cores().filter(|core| self.owners.contains(core)).count() as u32
     }
 
-    /// Events at which a stripe is sealed at the latest. Large stripes on few entities can only run one after the other,
-    /// and small ones fall into groups (X10). So more cores share a slot of about the same size.
+    /// Events at which a stripe is sealed at the latest. Large stripes on few entities can only run one after the
+    /// other, and small ones fall into groups (X10). So more cores share a slot of about the same size.
     pub(crate) fn stripe_events(&self) -> u32 {
         (16_384 / self.owners()).max(1024)
     }

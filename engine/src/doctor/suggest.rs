@@ -11,8 +11,8 @@ use std::fmt::Write;
 const CORES_MANY: usize = 4;
 
 /// Which CPU should own which shards here. One CPU of each physical core is used, within one NUMA node if that has
-/// enough, and CPUs are left for clients, interrupts and the rest: one of a few, two of eight or more. Each CPU gets one
-/// shard, since a second one on the same CPU only adds lending. `shards` asks for another number of them.
+/// enough, and CPUs are left for clients, interrupts and the rest: one of a few, two of eight or more. Each CPU gets
+/// one shard, since a second one on the same CPU only adds lending. `shards` asks for another number of them.
 #[must_use]
 pub fn suggest_cores(cpus: &CpuFacts, shards: Option<u16>) -> Cores {
     let mut physical: Vec<Cpu> = physical(cpus);

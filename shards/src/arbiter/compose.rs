@@ -1,10 +1,10 @@
 //! Outcomes and digest of a stripe, put together by index. That is when the Warden learns how events ended, so that a
 //! duplicate finds the outcome of the first.
 //!
-//! The digest is blake3 over the manifest's hash, the shard (2 bytes), and the piece of each event (`evaluate.rs`). From
-//! version 6 of the engine on the piece of a duplicate has one change, for what its key remembers: domain 0, the key,
-//! and the first response or its check. What a version of the engine digests otherwise counts from the slot on in which
-//! it is in force (V3).
+//! The digest is blake3 over the manifest's hash, the shard (2 bytes), and the piece of each event (`evaluate.rs`).
+//! From version 6 of the engine on the piece of a duplicate has one change, for what its key remembers: domain 0, the
+//! key, and the first response or its check. What a version of the engine digests otherwise counts from the slot on in
+//! which it is in force (V3).
 
 use alloc::vec::Vec;
 
@@ -180,7 +180,8 @@ impl Composer {
         self.end = self.digested.len();
     }
 
-    /// Hashes whole blocks while they are in the cache. Unless they are to be kept, the next ones take their place there.
+    /// Hashes whole blocks while they are in the cache. Unless they are to be kept, the next ones take their place
+    /// there.
     fn hash_some(&mut self, keeps: bool) {
         let through = self.end / HASHED_TOGETHER * HASHED_TOGETHER;
         if through > self.hashed {

@@ -1,8 +1,8 @@
 //! The records of a shard's entities: an index by (domain, id) over a slab of records of one fixed size.
 //!
-//! A record is id 16, domain 2, length (or that it is absent) 1, flags 1, queue 4, then the state: one cache line for a small state, and never
-//! more of them than its size needs. The slab grows by chunks, so that growing never copies. What a checkpoint takes of
-//! them is in `saving.rs`.
+//! A record is id 16, domain 2, length (or that it is absent) 1, flags 1, queue 4, then the state: one cache line for a
+//! small state, and never more of them than its size needs. The slab grows by chunks, so that growing never copies.
+//! What a checkpoint takes of them is in `saving.rs`.
 //!
 //! Invariants:
 //! * `present` records are present;

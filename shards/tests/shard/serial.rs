@@ -12,7 +12,7 @@ use super::schedule::{self, Seen};
 use super::seeds::for_each_seed;
 
 // UnreadableInvalid, LogicSwitched, OutsideMaskInvalid, OnlyValidEventsApply, ClaimsSent, TurnOpened, StripeOpened,
-// EntityTaken, GrantSent, EventRuns, EntityReturned, TurnOver, OutcomeAssembled, StripeAssembled, ReadAnswered,
+// EntityTaken, GrantSent, GroupRuns, EntityReturned, TurnOver, OutcomeAssembled, StripeAssembled, ReadAnswered,
 // NeverLentTwice, SerialPerEntity, NoDeadlock.
 #[test]
 fn d1_x1_x4_w1_d4_d5_any_schedule_gives_the_serial_result() {
