@@ -259,7 +259,7 @@ fn draw_shape(random: &mut Random) -> Shape {
     shape.stripe_bytes = 4300 + random.below(more) as usize;
     // As drawn already, so that it takes nothing from what is drawn next.
     shape.keys_together = [2, 20, 2048][shape.stripe_bytes % 3];
-    shape.step_events = [1, 6, 24, 512][(shape.entropy % 4) as usize];
+    shape.step_events = [1, 6, 24, 512][shape.stripe_bytes / 3 % 4];
     shape.segment_bytes = [64 << 10, 128 << 10, 256 << 10, 512 << 10][random.below(4) as usize];
     shape.writes_in_flight = [1, 2, 4, 16][random.below(4) as usize];
     shape.credit_events = [40, 64, 200][random.below(3) as usize];
