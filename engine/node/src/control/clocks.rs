@@ -93,7 +93,7 @@ impl Clocks {
         }
     }
 
-    /// If the clocks that are known could be a majority, and no majority of all replicas agrees: each of them, with
+    /// If the clocks that were heard lately could be a majority, and no majority of all replicas agrees: each of them, with
     /// how far it is ahead of this one's. Then no replica can form a slot, whoever leads.
     pub(crate) fn apart(&self, wall_ns: u64, monotonic_ns: u64) -> Option<Vec<ClockAhead>> {
         let own = i128::from(wall_ns) - i128::from(monotonic_ns);
@@ -110,7 +110,10 @@ impl Clocks {
             let near = |other: &ClockAhead| one.ahead_ns.abs_diff(other.ahead_ns) <= self.skew_ns;
             clocks.clone().filter(near).count() >= majority
         };
-        (clocks.clone().count() >= majority && !clocks.clone().any(agree)).then(|| clocks.clone().collect())
+        // Followers hear each other only in elections. What one said then may have been set right long ago.
+        let is_fresh = |offset: &&Offset| monotonic_ns - offset.since_ns < FRESH_PERIODS * CLOCK_PERIOD_NS;
+        let fresh = 1 + self.offsets.iter().flatten().filter(is_fresh).count();
+        (fresh >= majority && !clocks.clone().any(agree)).then(|| clocks.clone().collect())
     }
 
     /// How far the clock by which clients are told the time is ahead of this replica's own. It is the leader's, which a
@@ -149,6 +152,9 @@ impl Clocks {
     }
 }
 
+/// Longer than the longest pause between two elections.
+const FRESH_PERIODS: u64 = 5;
+
 /// Clocks that are centuries apart are far enough apart.
 fn narrow(difference: i128) -> i64 {
     difference.clamp(i64::MIN.into(), i64::MAX.into()) as i64
@@ -157,6 +163,17 @@ fn narrow(difference: i128) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn n27_what_followers_said_long_ago_does_not_put_clocks_apart() {
+        let (mut clocks, later) = (Clocks::new(ReplicaId(0), 5, 100), FRESH_PERIODS * CLOCK_PERIOD_NS);
+        for (from, clock_ns) in [(1, 0), (2, 1_000), (3, 2_000)] {
+            clocks.handle_clock(ReplicaId(from), clock_ns, 0);
+        }
+        assert!(clocks.apart(0, 0).is_some());
+        clocks.handle_clock(ReplicaId(1), later, later);
+        assert_eq!(clocks.apart(later, later), None, "only the leader is heard, and it agrees");
+    }
 
     #[test]
     fn p13_a_late_message_does_not_make_a_clock_wrong() {
