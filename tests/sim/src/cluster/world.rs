@@ -218,6 +218,8 @@ impl ClusterWorld {
         self.clients.patience_ns = self.clients.patience_ns.max(PATIENCE_NS);
         let mut budget = Budget::new("every event ends, and every replica has published all", FINISH_STEPS);
         let mut ended = self.ended();
+        // If every copy is needed, no event can end while a replica replays the log. That is work with an end, too.
+        let (to_replay, mut replayed) = (self.checkers.log().len() as u64, 0);
         loop {
             let under_way = self.clients.unanswered() + self.library.unanswered();
             // A sender's last events may still be on their way, and would change the books while they are counted.
@@ -243,8 +245,10 @@ impl ClusterWorld {
             }
             budget.spend(|| self.state());
             self.step();
-            if self.ended() > ended {
-                ended = self.ended();
+            let published =
+                self.cluster.replicas.iter().map(|of| of.watermarks().published.0.min(to_replay)).sum();
+            if self.ended() > ended || published > replayed {
+                (ended, replayed) = (self.ended(), replayed.max(published));
                 budget = Budget::new("every event ends, and every replica has published all", FINISH_STEPS);
             }
         }
