@@ -25,9 +25,15 @@ final class StreamsBeside {
         var site = new Site(1);
         site.startBrokers("");
         site.tls = false;
-        site.startReplicas(site.plainBrokers(), "", "512MiB");
+        site.startReplicas(site.plainBrokers(), "form = \"compact\"", "512MiB");
         site.start("bridge0");
-        var sides = new ArrayList<>(List.of(new StreamsBeside(site, "Assize", "orders", "outcomes")));
+        var alone = new Shop(site, "alone");
+        alone.out = "form = \"compact\"";
+        site.create(alone.in, Map.of());
+        site.create(alone.outcomes, Map.of());
+        alone.open("--entity-capacity 1M --warden-capacity 1M").connect();
+        var sides = new ArrayList<>(List.of(new StreamsBeside(site, "Assize, three replicas", "orders", "outcomes"),
+            new StreamsBeside(site, "Assize, one replica", alone.in, alone.outcomes)));
         for (int interval : new int[] {100, 10}) {
             String name = "streams" + interval;
             site.create(name + "-in", Map.of());
@@ -37,14 +43,16 @@ final class StreamsBeside {
         }
         // The JVMs compile during this run.
         sides.forEach(side -> side.latencies(2 * events, 0));
-        for (int round = 0; round < 3; round++) {
+        sides.forEach(side -> side.latencies(40_000, 100_000));
+        for (int round = 0; round < 5; round++) {
             for (var side : sides) {
                 double rate = events * 1e9 / side.latencies(events, 0)[events - 1];
-                long[] paced = side.latencies(10_000, 500_000);
-                side.rounds.add(new double[] {rate, paced[5000] / 1e6, paced[9900] / 1e6});
+                long[] paced = side.latencies(40_000, 100_000);
+                side.rounds.add(new double[] {rate, paced[20_000] / 1e6, paced[39_600] / 1e6});
+                System.err.printf("%s: %,.0f/s, p50 %.1f ms%n", side.name, rate, paced[20_000] / 1e6);
             }
         }
-        System.out.println("| | events/s | p50 at 2,000/s | p99 |\n|---|---|---|---|");
+        System.out.println("| | events/s | p50 at 10,000/s | p99 |\n|---|---|---|---|");
         sides.forEach(side ->
             System.out.printf("| %s | %,.0f | %.0f ms | %.0f ms |%n", side.name, side.median(0), side.median(1), side.median(2)));
         System.exit(0);

@@ -52,7 +52,8 @@ pub(crate) fn serve(
     let leadership = Leadership::new(move |ask, to: Option<u8>| hand_over(ask, to.map(ReplicaId)));
     let switch = replica.switch();
     let upgrade = Upgrade::new(move |ask, to| switch(ask, EngineVersion(to)));
-    let outcomes = replica.outcomes.take().map(|start| Outcomes::start(start, Arc::clone(&replica.board)));
+    let outcomes =
+        replica.outcomes.take().map(|(start, tap)| Outcomes::start(start, &tap, Arc::clone(&replica.board)));
     let scanner = Arc::clone(&replica.scanner);
     http.serve(Faces {
         walk: Arc::new(move |shard, domain, from| {

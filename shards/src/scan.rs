@@ -2,6 +2,7 @@
 
 use alloc::vec::Vec;
 
+use assize_wire::version::ENGINE;
 use assize_wire::{DomainId, EntityId};
 
 use crate::Shard;
@@ -21,9 +22,13 @@ pub struct Scanned {
 
 impl Shard {
     /// The next entities of a domain; a walk begins at 0. Records do not move, so it meets an entity exactly once if
-    /// that exists all the while.
+    /// that exists all the while. The entities of domain 0 are the ordered sources.
     #[must_use]
     pub fn scan(&self, domain: DomainId, from: u32) -> Scanned {
+        if domain == ENGINE {
+            let sources = self.sources.states().map(|(id, state)| (id, Some(state)));
+            return Scanned { entities: sources.collect(), ..Scanned::default() };
+        }
         let (records, end) = (&self.entities, self.entities.fresh_records());
         let to = end.min(from.saturating_add(CHECKPOINT_STEP_ENTITIES));
         let found = records.in_use(from..to).filter(|at| records.name(*at).domain() == domain).map(|at| {

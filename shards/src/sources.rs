@@ -111,13 +111,19 @@ impl Sources {
         self.0.len()
     }
 
-    /// Each source as a checkpoint stores it: as an entity of domain 0.
+    /// Each source as an entity of domain 0: sender, taken, last, origin, the last body's hash, and the name.
+    pub(crate) fn states(&self) -> impl Iterator<Item = (EntityId, Vec<u8>)> {
+        self.0.iter().map(|(id, Source { progress, origin, last_body, name })| {
+            let state = [&progress.encode()[..], &origin.to_le_bytes(), &last_body.to_le_bytes(), name];
+            (EntityId(id.0.into()), state.concat())
+        })
+    }
+
+    /// The same as a checkpoint stores them.
     pub(crate) fn saved(&self) -> Vec<Vec<u8>> {
-        let saved = self.0.iter().map(|(id, Source { progress, origin, last_body, name })| {
-            let state =
-                [&progress.encode()[..], &origin.to_le_bytes(), &last_body.to_le_bytes(), name].concat();
+        let saved = self.states().map(|(id, state)| {
             let mut bytes = Vec::new();
-            SavedEntity { domain: ENGINE, id: EntityId(id.0.into()), state: &state }.encode(&mut bytes);
+            SavedEntity { domain: ENGINE, id, state: &state }.encode(&mut bytes);
             bytes
         });
         saved.collect()

@@ -15,10 +15,15 @@ final class Mistakes {
         startSecured(site);
         site.create("thin", Map.of("min.insync.replicas", "2"));
         site.create("closed", Map.of());
+        site.create("sealed", Map.of());
         try (var admin = site.admin()) {
             var entry = new AccessControlEntry("User:other", "*", AclOperation.ALL, AclPermissionType.ALLOW);
-            admin.createAcls(List.of(new AclBinding(new ResourcePattern(ResourceType.TOPIC, "closed", PatternType.LITERAL), entry)))
-                .all().get();
+            var reads = new AccessControlEntry("User:assize", "*", AclOperation.READ, AclPermissionType.ALLOW);
+            var acls = new ArrayList<AclBinding>();
+            Map.of("closed", entry, "sealed", reads, "uncreated", reads).forEach((topic, may) ->
+                acls.add(new AclBinding(new ResourcePattern(ResourceType.TOPIC, topic, PatternType.LITERAL), may)));
+            acls.add(new AclBinding(new ResourcePattern(ResourceType.CLUSTER, "kafka-cluster", PatternType.LITERAL), entry));
+            admin.createAcls(acls).all().get();
         }
         System.out.print(site.run(0, Site.assize("kafka check --config 0.toml")));
         site.write("guess", "wrong");
@@ -27,6 +32,9 @@ final class Mistakes {
             {"\"orders\"", "\"odrers\"", "odrers: there is no such topic"},
             {"\"orders\"", "\"closed\"", "closed: not allowed"},
             {"\"outcomes\"", "\"thin\"", "thin: too few in-sync replicas"},
+            {"\"outcomes\"", "\"sealed\"", "sealed: not allowed"},
+            {"\"positions\"", "\"uncreated\"", "give this user Create"},
+            {"tls/kafka.pem", "tls/idle.pem", "it lacks `follow`, `operate`, `sources`, `submit inventory`"},
             {"\"password\"", "\"guess\"", "refuses the user or the password"},
             {"ca_file = \"broker.pem\"", "", "another name or authority"},
         };
@@ -35,8 +43,20 @@ final class Mistakes {
             String said = site.run(11, Site.assize("kafka check --config wrong.toml"));
             Site.require(said.contains(mistake[2]), "expected \"" + mistake[2] + "\" in " + said);
         }
+        useAToken(site);
         k12ItNeverJumps(site);
         System.exit(0);
+    }
+
+    /** From here on the connector logs in by OAUTHBEARER, and has a setting of the library. */
+    private static void useAToken(Site site) throws Exception {
+        var base64 = Base64.getUrlEncoder().withoutPadding();
+        long now = System.currentTimeMillis() / 1000;
+        site.write("token", base64.encodeToString("{\"alg\":\"none\"}".getBytes()) + "."
+            + base64.encodeToString("{\"sub\":\"assize\",\"iat\":%d,\"exp\":%d}".formatted(now, now + 3600).getBytes()) + ".\n");
+        String settings = Files.readString(site.home.resolve("0.toml")).replace("PLAIN", "OAUTHBEARER").replace("\"password\"", "\"token\"");
+        site.write("0.toml", settings + "[kafka.library]\n\"client.id\" = \"given\"\n");
+        site.run(0, Site.assize("kafka check --config 0.toml"));
     }
 
     private static void k12ItNeverJumps(Site site) throws Exception {
@@ -44,6 +64,11 @@ final class Mistakes {
         send(site, "no event", Books.adjust("item:1:1", 1));
         awaitQuantity(site, 1);
         site.whose("offset 0 is no event");
+        try (var admin = site.admin()) {
+            var groups = List.of("assize-" + Books.parse(site.get(0, "/v1/status")).get("cluster").asText());
+            var members = admin.describeConsumerGroups(groups).all().get().get(groups.get(0)).members();
+            Site.require(members.iterator().next().clientId().equals("given"), members);
+        }
         Site.require(site.get(0, "/metrics").lines().anyMatch(line -> line.matches("assize_kafka_bad_total.*orders/0.* 1(.0)?")), "K13");
         site.kill("bridge0");
         send(site, Books.adjust("item:1:1", 10), Books.adjust("item:1:1", 100));
@@ -83,13 +108,14 @@ final class Mistakes {
             listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:SASL_SSL
             ssl.keystore.location=broker.p12
             ssl.keystore.password=for-tests
-            sasl.enabled.mechanisms=PLAIN
+            sasl.enabled.mechanisms=PLAIN,OAUTHBEARER
+            listener.name.secure.oauthbearer.sasl.jaas.config=%s required unsecuredLoginStringClaim_sub="broker";
             listener.name.secure.plain.sasl.jaas.config=%s required user_assize="for-tests";
             authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
             allow.everyone.if.no.acl.found=true
             super.users=User:ANONYMOUS
             """.formatted(site.servers(), site.address("controller0"), site.address("secure"),
-                "org.apache.kafka.common.security.plain.PlainLoginModule"));
+                "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule", "org.apache.kafka.common.security.plain.PlainLoginModule"));
         site.startReplicas("""
             brokers = ["%s"]
             tls = { ca_file = "broker.pem" }

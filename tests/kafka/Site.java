@@ -20,7 +20,7 @@ final class Site {
     static final int PARTITIONS = 4;
     final Path home = Files.createTempDirectory("site");
     final int brokers;
-    private final Map<String, List<String>> commands = new HashMap<>();
+    private final Map<String, List<String>> commands = new ConcurrentHashMap<>();
     private final Map<String, Process> running = new ConcurrentHashMap<>();
     private final Map<String, String> addresses = new ConcurrentHashMap<>();
     private int port = 20000 + new Random().nextInt(9000);
@@ -36,7 +36,7 @@ final class Site {
     }
 
     /** Below the ports of outgoing connections, so that none takes it while its process is dead. */
-    String address(String name) {
+    synchronized String address(String name) {
         return addresses.computeIfAbsent(name, unused -> {
             while (true) {
                 try (var free = new ServerSocket(port += 2, 1, InetAddress.getLoopbackAddress())) {
@@ -84,9 +84,16 @@ final class Site {
     }
 
     void create(String topic, Map<String, String> settings) throws Exception {
+        create(topic, PARTITIONS, settings);
+    }
+
+    void create(String topic, int partitions, Map<String, String> settings) throws Exception {
         try (var admin = admin()) {
             until("the brokers", () -> admin.describeCluster().nodes().get().size() == brokers);
-            admin.createTopics(List.of(new NewTopic(topic, PARTITIONS, (short) brokers).configs(settings))).all().get();
+            admin.createTopics(List.of(new NewTopic(topic, partitions, (short) brokers).configs(settings))).all().get();
+        }
+        try (var consumer = consumer(topic, partitions)) {
+            consumer.endOffsets(consumer.assignment());
         }
     }
 
@@ -95,11 +102,14 @@ final class Site {
 
     /** Keys live for two seconds. `kafka` and `out` are further lines of those sections. */
     void startReplicas(String kafka, String out, String checkpoint) throws Exception {
-        run(0, assize("certificates tls --client kafka"));
+        run(0, assize("certificates tls --client kafka --client idle"));
         write("tls/access.toml", """
             [kafka]
             certificates = ["kafka.client.assize"]
             may = ["submit inventory", "sources", "follow", "watch", "operate"]
+            [idle]
+            certificates = ["idle.client.assize"]
+            may = ["watch"]
             """);
         String same = "", peers = joined(3, n -> '"' + address("peer" + n) + '"');
         for (int n = 0; n < 3; n++) {
@@ -138,7 +148,11 @@ final class Site {
 
     /** Empty while the replica is down. */
     String get(int replica, String path) {
-        try (var body = URI.create("http://" + address("http" + replica) + path).toURL().openStream()) {
+        return get(address("http" + replica), path);
+    }
+
+    static String get(String address, String path) {
+        try (var body = URI.create("http://" + address + path).toURL().openStream()) {
             return new String(body.readAllBytes(), StandardCharsets.UTF_8);
         } catch (java.io.IOException down) {
             return "";
@@ -164,6 +178,22 @@ final class Site {
 
     void kill(String name) {
         running.remove(name).destroyForcibly().onExit().join();
+    }
+
+    /** Asks it to end, and waits for that. */
+    void stop(String name) {
+        Process process = running.remove(name);
+        process.destroy();
+        process.onExit().join();
+    }
+
+    /** Kills those whose names begin so. */
+    void killAll(String prefix) {
+        running.keySet().stream().filter(name -> name.startsWith(prefix)).forEach(this::kill);
+    }
+
+    long pid(String name) {
+        return running.get(name).pid();
     }
 
     void signal(String name, String signal) throws Exception {
@@ -193,10 +223,19 @@ final class Site {
 
     /** Reads what is committed, from the start. */
     KafkaConsumer<String, String> consumer(String topic) {
+        try (var admin = admin()) {
+            return consumer(topic, admin.describeTopics(List.of(topic)).allTopicNames().get().get(topic).partitions().size());
+        } catch (InterruptedException | java.util.concurrent.ExecutionException error) {
+            throw new AssertionError(topic, error);
+        }
+    }
+
+    private KafkaConsumer<String, String> consumer(String topic, int partitions) {
         Map<String, Object> settings =
-            Map.of("bootstrap.servers", servers(), "isolation.level", "read_committed", "auto.offset.reset", "earliest");
+            Map.of("bootstrap.servers", servers(), "isolation.level", "read_committed", "auto.offset.reset", "earliest",
+                "fetch.max.wait.ms", 100);
         var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
-        consumer.assign(IntStream.range(0, PARTITIONS).mapToObj(partition -> new TopicPartition(topic, partition)).toList());
+        consumer.assign(IntStream.range(0, partitions).mapToObj(partition -> new TopicPartition(topic, partition)).toList());
         return consumer;
     }
 
@@ -228,10 +267,10 @@ final class Site {
         return new ProcessBuilder(command).directory(home.toFile()).redirectErrorStream(true);
     }
 
-    private String said(String name) {
+    String said(String name) {
         try {
             String all = Files.readString(home.resolve(name + ".log"));
-            return all.substring(Math.max(0, all.length() - 500));
+            return all.substring(Math.max(0, all.length() - 1500));
         } catch (java.io.IOException neverStarted) {
             return "";
         }

@@ -14,6 +14,8 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     "engine/src/reactor/ring.rs",
     "engine/src/reactor/wake.rs",
     "engine/src/signals.rs",
+    // What the wrapper of librdkafka lacks.
+    "tools/kafka/connector/src/native.rs",
     "wal/device/src/preparer.rs",
     "wal/device/src/quickest.rs",
     "wal/device/src/ring.rs",

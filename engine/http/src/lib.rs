@@ -7,6 +7,7 @@
 //! | `entities.rs` | `GET /v1/entities/{domain}/{entity}` |
 //! | `listing.rs` | `GET /v1/entities/{domain}` |
 //! | `kafka.rs` | `POST /v1/kafka` |
+//! | `sources.rs` | `GET /v1/sources` |
 //! | `whole.rs` | objects whose members have names |
 //! | `notation.rs` | domains, entities, events and states as JSON names them |
 //! | `gateway.rs` | the way from there into the engine, wherever it is led |
@@ -58,6 +59,7 @@ mod process;
 mod routes;
 mod server;
 mod silence;
+mod sources;
 mod status;
 mod upgrade;
 mod whole;
@@ -82,7 +84,7 @@ pub use leadership::{Leadership, LeadershipAnswer, LeadershipBody, LeadershipPro
 pub use limits::HttpLimits;
 pub use listing::Walk;
 pub use local::{LocalError, LocalReader};
-pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, OutcomeLine, Outcomes, OutcomesStart};
+pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, OutcomeLine, Outcomes, OutcomesStart, Tap};
 pub use problem::Problem;
 pub use routes::ROUTES;
 pub use server::Bound;

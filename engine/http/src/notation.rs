@@ -1,8 +1,8 @@
 //! Domains, entities, events and states as JSON names them. A domain without a notation of its own is spoken to in its
 //! bytes, in base64, and its entities by their ids.
 //!
-//! While a cluster moves from one version of a domain's logic to the next, a program has both. Events are then written
-//! in the form that the older one reads: the newer one reads it, too, and it does not matter which is in force. What
+//! While a cluster moves from one version of a domain's logic to the next, a program has both. An event is then written
+//! by the oldest that knows it: newer ones read that, too, and it does not matter which is in force. What
 //! is shown is read by whichever of them can, the newest first.
 
 use assize_domain::notation::DomainName;
@@ -36,13 +36,13 @@ pub(crate) fn event_of(
     domain: DomainId,
     event: &Value,
 ) -> Result<Payload, Problem> {
-    let Some(notation) = oldest(domains, domain) else {
+    let Some(read) = domains.event_from_json(domain, event) else {
         let shown = domain_shown(domains, domain);
         let detail =
             format!("events of {shown} have no form in JSON: give `version` and `payload`, in base64");
         return Err(Problem::malformed(detail));
     };
-    notation.event_from_json(event).map_err(|error| Problem::malformed(format!("event: {error}")))
+    read.map_err(|error| Problem::malformed(format!("event: {error}")))
 }
 
 /// An entity: by the name that its domain gives it, or else by its id, 1 to 32 hexadecimal digits.

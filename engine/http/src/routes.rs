@@ -31,6 +31,7 @@ pub const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/whoami", "GET", Needs::Identity),
     ("/v1/status", "GET", Needs::Right(Right::Watch)),
     ("/v1/cluster", "GET", Needs::Right(Right::Watch)),
+    ("/v1/sources", "GET", Needs::Right(Right::Watch)),
     ("/v1/leadership", "POST", Needs::Right(Right::Operate)),
     ("/v1/engine", "POST", Needs::Right(Right::Operate)),
     ("/v1/kafka", "POST", Needs::Right(Right::Operate)),
@@ -55,6 +56,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         .route("/v1/whoami", get(whoami))
         .route("/v1/status", get(status))
         .route("/v1/cluster", get(cluster::cluster))
+        .route("/v1/sources", get(crate::sources::list))
         .route("/v1/leadership", post(leadership::hand_over).route_layer(audited.clone()))
         .route("/v1/engine", post(upgrade::switch).route_layer(audited))
         .route("/v1/kafka", post(crate::kafka::report))

@@ -156,6 +156,12 @@ impl Board {
         (written, durable)
     }
 
+    /// Whether the replica is quarantined. This is much cheaper than [`Board::read`].
+    #[must_use]
+    pub fn is_quarantined(&self) -> bool {
+        self.cores.iter().any(|core| core.load().quarantined == 1)
+    }
+
     /// All of it.
     #[must_use]
     pub fn read(&self) -> Readings {

@@ -158,6 +158,18 @@ impl Core {
         self.storage.logs().map(gauges)
     }
 
+    /// Gives `take` what each shard has published since the last call (L10). Call it after every turn. While it is not
+    /// `wanted`, the core keeps nothing for it.
+    pub fn poll_fresh(&mut self, wanted: bool, mut take: impl FnMut(crate::Fresh)) {
+        if !wanted || self.standing.quarantine.is_some() {
+            return self.storage.outcomes.forget_fresh();
+        }
+        for (seat, shard) in self.execution.shards.iter().enumerate() {
+            let published = self.execution.published_through(seat);
+            self.storage.outcomes.take_fresh(shard.id(), published).into_iter().for_each(&mut take);
+        }
+    }
+
     /// What each of its shards is at.
     pub fn shard_gauges(&self) -> impl Iterator<Item = ShardGauges<'_>> {
         self.execution.shards.iter().enumerate().map(|(seat, shard)| {

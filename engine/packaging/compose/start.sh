@@ -7,8 +7,17 @@ if [ ! -e /var/lib/assize/secret ]; then
     (umask 077 && echo "$ASSIZE_SECRET" > /var/lib/assize/secret)
 fi
 unset ASSIZE_SECRET
+config=/etc/assize/replica.toml
+# The broker's name exists only with the profile `kafka`. Then the connector runs beside the replica.
+if getent hosts kafka > /dev/null; then
+    config=/var/lib/assize/replica.toml
+    cat /etc/assize/replica.toml /etc/assize/kafka.toml > "$config"
+    while true; do
+        assize kafka serve --config "$config" || sleep 5
+    done &
+fi
 if [ ! -e /var/lib/assize/data/superblock.0 ]; then
-    assize format --config /etc/assize/replica.toml --replicas 3 \
+    assize format --config "$config" --replicas 3 \
         --cluster "$ASSIZE_CLUSTER" --routing-seed "$ASSIZE_ROUTING_SEED" --body-seed "$ASSIZE_BODY_SEED" \
         --warden-capacity 4M --entity-capacity 1M
 fi
@@ -17,7 +26,7 @@ fi
 stopped=''
 trap 'stopped=yes; kill -TERM "${replica:-}" 2> /dev/null || true' TERM INT
 for _ in 1 2 3 4 5; do
-    assize serve --config /etc/assize/replica.toml &
+    assize serve --config "$config" &
     replica=$! code=0
     wait "$replica" || code=$?
     if [ -n "$stopped" ]; then

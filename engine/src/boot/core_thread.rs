@@ -50,12 +50,14 @@ pub(super) struct CoreThread {
     pub(super) board: Arc<Board>,
     /// What keeps outcomes beyond the TTL.
     pub(super) hold: Arc<crate::hold::Hold>,
+    /// Where published outcomes go for readers.
+    pub(super) tap: assize_http::Tap,
 }
 
 impl CoreThread {
     /// Starts it.
     pub(super) fn start(self, plan: CorePlan) -> io::Result<JoinHandle<()>> {
-        let CoreThread { cpu, data, device, inbox, parker, peers, notices, board, hold, network } = self;
+        let CoreThread { cpu, data, device, inbox, parker, peers, notices, board, hold, tap, network } = self;
         let id = plan.id;
         let cores = &plan.config.cores;
         let spin = match cores.idle {
@@ -89,6 +91,7 @@ impl CoreThread {
                 idle,
                 board,
                 hold,
+                tap,
             });
         })
     }

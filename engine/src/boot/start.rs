@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 use assize_device::{DataDirectory, DeviceOptions, quickest};
 use assize_domain::DomainRegistry;
 use assize_gate::{Gate, Port};
-use assize_http::{Bound, OutcomesStart};
+use assize_http::{Bound, OutcomesStart, Tap};
 use assize_metrics::{Board, DomainName};
 use assize_node::boot::{begin_incarnation, newest_engine, peers_of};
 use assize_node::{CoreMessage, Greeting, Layout, LogIds, ToControl};
@@ -54,8 +54,8 @@ pub struct Replica {
     pub board: Arc<Board>,
     /// The domains of the program.
     pub domains: Arc<DomainRegistry>,
-    /// What was published before, for whoever gives it out.
-    pub outcomes: Option<OutcomesStart>,
+    /// What was published before, and what is from now on, for whoever gives it out.
+    pub outcomes: Option<(OutcomesStart, Tap)>,
     pub(crate) scanner: Arc<Scanner>,
     pub(crate) gate: Arc<Gate>,
     pub(crate) layout: Arc<Layout>,
@@ -375,7 +375,7 @@ fn run(
     let mut outcomes = stored_outcomes(config, &directory, &superblock, &recovered, (&agreed, &domains));
     let hold = hold(config, &mut outcomes)?;
     let recovered = Arc::new(recovered);
-    let (board, mut threads) = (board(&agreed, cores.len()), Vec::new());
+    let (board, tap, mut threads) = (board(&agreed, cores.len()), Tap::default(), Vec::new());
     for (index, ((receiver, parker), network)) in ends.into_iter().zip(networks).enumerate() {
         let id = CoreId(index as u16);
         let plan = CorePlan {
@@ -404,6 +404,7 @@ fn run(
             notices: notices.clone(),
             board: Arc::clone(&board),
             hold: Arc::clone(&hold),
+            tap: tap.clone(),
         };
         threads.push(thread.start(plan).map_err(failed("starting a core's thread"))?);
     }
@@ -428,7 +429,7 @@ fn run(
         durable,
         board,
         domains,
-        outcomes,
+        outcomes: outcomes.map(|stored| (stored, tap)),
         replayer,
         hold,
         gate,

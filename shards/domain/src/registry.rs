@@ -10,7 +10,9 @@ use assize_wire::outcome::Status;
 use assize_wire::{DomainId, EntityId, LogicVersion, LogicVersions, Speaks};
 use serde_json::Value;
 
-use crate::{Domain, ENGINE_REASONS, EngineReason, Mention, Notation, SourceReason, Verdict};
+use crate::{
+    Domain, ENGINE_REASONS, EngineReason, Mention, Notation, NotationError, Payload, SourceReason, Verdict,
+};
 
 /// Every version of every domain's logic that a replica has. More than one of a domain is needed while a running
 /// cluster switches from one to the other (R5).
@@ -124,8 +126,20 @@ impl DomainRegistry {
         self.iter().filter(|known| known.id() == domain).filter_map(Domain::notation).last()
     }
 
-    /// A domain's notations, the oldest first. Events are written by the oldest, so that a retry has the same bytes
-    /// after an upgrade. States and responses are shown by the newest that can read them.
+    /// An event's bytes, from the oldest notation that knows it, so that a retry has the same bytes after an upgrade. The
+    /// error is that of the newest. `None` if the domain has no notation.
+    #[must_use]
+    pub fn event_from_json(&self, domain: DomainId, json: &Value) -> Option<Result<Payload, NotationError>> {
+        let mut read = None;
+        for notation in self.notations(domain) {
+            if read.insert(notation.event_from_json(json)).is_ok() {
+                break;
+            }
+        }
+        read
+    }
+
+    /// A domain's notations, the oldest first. States and responses are shown by the newest that can read them.
     pub fn notations(&self, domain: DomainId) -> impl DoubleEndedIterator<Item = &dyn Notation> {
         let versions = self.domains.iter().filter(move |(logic, _)| logic.domain == domain);
         versions.filter_map(|(_, known)| known.notation())
@@ -308,11 +322,10 @@ mod tests {
     use super::*;
     use crate::notation::DomainName;
     use crate::{Entities, Event, InvalidEvent, Response, States, StreamTime, Verdict};
-    use crate::{EntityId, NotationError, Payload};
     use alloc::string::{String, ToString};
     use serde_json::Value;
 
-    /// A domain that does nothing. From version 2 on it has a notation, and other words.
+    /// A domain that does nothing. Its even versions have a notation, and from version 2 on it has other words.
     struct Idle(u16, &'static str, u16);
 
     impl Domain for Idle {
@@ -350,12 +363,15 @@ mod tests {
         }
 
         fn notation(&self) -> Option<&dyn Notation> {
-            (self.2 == 2).then_some(self)
+            self.2.is_multiple_of(2).then_some(self)
         }
     }
 
     impl Notation for Idle {
-        fn event_from_json(&self, _: &Value) -> Result<Payload, NotationError> {
+        fn event_from_json(&self, json: &Value) -> Result<Payload, NotationError> {
+            if json.as_u64() > Some(self.2.into()) {
+                return Err(NotationError::new(alloc::format!("version {} does not know it", self.2)));
+            }
             Ok(Payload { version: self.2, bytes: Vec::new() })
         }
 
@@ -386,6 +402,16 @@ mod tests {
             domains.register(domain).unwrap();
         }
         domains
+    }
+
+    #[test]
+    fn an_event_is_written_by_the_oldest_notation_that_knows_it() {
+        let mut domains = registry();
+        domains.register(Idle(3, "idle", 4)).unwrap();
+        let read = |since: u16| domains.event_from_json(DomainId(3), &since.into()).unwrap();
+        assert_eq!([2, 4].map(|since| read(since).unwrap().version), [2, 4]);
+        assert!(read(5).unwrap_err().to_string().contains("version 4"));
+        assert!(domains.event_from_json(DomainId(4), &Value::Null).is_none());
     }
 
     #[test]

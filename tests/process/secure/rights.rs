@@ -23,7 +23,7 @@ fn right_of(path: &str) -> Option<&'static str> {
     Some(match path {
         "/" | "/assets/{name}" | "/healthz" | "/readyz" | "/v1/openapi.json" => return None,
         "/v1/whoami" => "",
-        "/metrics" | "/v1/status" | "/v1/cluster" => "watch",
+        "/metrics" | "/v1/status" | "/v1/cluster" | "/v1/sources" => "watch",
         "/v1/leadership" | "/v1/engine" | "/v1/kafka" => "operate",
         "/v1/events" | "/v1/events/check" => "submit inventory",
         "/v1/entities/{domain}" | "/v1/entities/{domain}/{entity}" => "read",

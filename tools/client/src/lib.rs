@@ -24,6 +24,7 @@ mod session;
 mod shell;
 mod sites;
 mod source;
+mod source_link;
 mod unfinished;
 
 pub use assize_tls::{Identity, Stream, TlsError};
@@ -42,6 +43,7 @@ pub use session::{Session, SessionEvent};
 pub use shell::Waker;
 pub use sites::Sites;
 pub use source::Source;
+pub use source_link::{SenderTurn, SourceLink};
 
 /// Compiles the example of the page.
 #[cfg(doctest)]

@@ -89,6 +89,11 @@ impl Sender {
         self.command(self.numbered + 1, Command::Bad);
     }
 
+    /// Queues what [`crate::Source::move_to`] does. Afterwards only a new sender knows where the source stands.
+    pub fn move_to(&mut self, taken: u64) {
+        self.command(0, Command::Move { taken });
+    }
+
     pub(crate) fn command(&mut self, number: u64, command: Command<'_>) {
         self.push(number, ENGINE, COMMAND_VERSION, &command.encode()).expect("a command is short");
     }

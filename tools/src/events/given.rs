@@ -89,14 +89,14 @@ impl GivenEvent {
     /// What is wrong with it, and what is accepted.
     pub fn encode(&self, domains: &DomainRegistry) -> Result<(DomainId, Payload), String> {
         let domain = self.domain.find(domains).map_err(|error| format!("\"domain\": {error}"))?;
-        let payload = match (&self.what, domains.notations(domain).next()) {
-            (What::Event(event), Some(oldest)) => {
-                oldest.event_from_json(event).map_err(|error| format!("event: {error}"))
-            }
-            (What::Event(_), None) => Err(format!(
-                "\"domain\": events of {domain} have no form in JSON: give \"version\" and \"payload\", in base64"
-            )),
-            (What::Payload(version, payload), _) => match STANDARD.decode(payload) {
+        let payload = match &self.what {
+            What::Event(event) => match domains.event_from_json(domain, event) {
+                Some(read) => read.map_err(|error| format!("event: {error}")),
+                None => Err(format!(
+                    "\"domain\": events of {domain} have no form in JSON: give \"version\" and \"payload\", in base64"
+                )),
+            },
+            What::Payload(version, payload) => match STANDARD.decode(payload) {
                 Ok(bytes) => Ok(Payload { version: *version, bytes }),
                 Err(error) => Err(format!("\"payload\" is not base64: {error}")),
             },

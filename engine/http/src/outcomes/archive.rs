@@ -1,11 +1,12 @@
-//! The stored outcome stream of all shards: where its chunks lie, how far it is complete, from where on it is kept.
+//! The outcome stream of all shards: where its chunks lie, how far it is complete, from where on it is kept.
 //!
 //! Each core's log of outcomes is followed from where the last start left it; what that found is known from the start.
 //! A shard may have been another core's before, so its chunks lie in several logs, of which some nobody writes any
 //! more.
 //!
 //! Invariants:
-//! 1. All that was published of slots from `kept_from` through `complete` is in chunks that the index names.
+//! 1. All that was published of slots from `kept_from` through `complete` is in chunks that the index names, or in
+//!    `recent`.
 //! 2. The index loses a chunk only together with every slot of it: `kept_from` is above its last one.
 //!
 //! How 1 is known after a start, where nothing tells what was given up before:
@@ -19,6 +20,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use assize_domain::DomainRegistry;
+use assize_domain::notation::moment;
+use assize_node::Fresh;
 use assize_wal::follow::{Follower, read_record};
 use assize_wal::log::LogEnd;
 use assize_wal::superblock::find;
@@ -29,7 +32,8 @@ use assize_wire::{Incarnation, LogId, ShardId, Slot, StreamTime};
 
 use super::merge::{Merge, Step};
 use super::outcome_line::{Form, OutcomeLine};
-use super::{After, BATCH_BYTES, CHUNKS_CACHED_BYTES, Ended};
+use super::recent::Recent;
+use super::{After, BATCH_BYTES, CHUNKS_CACHED_BYTES, Ended, RECENT_BYTES};
 
 /// What a start knows of the stored outcomes.
 pub struct OutcomesStart {
@@ -69,7 +73,9 @@ pub(super) struct Archive {
     index: OutcomeIndex,
     domains: Arc<DomainRegistry>,
     kept_from: Slot,
-    complete: Slot,
+    /// By shard: all that it published through here is in the index.
+    written: Vec<Slot>,
+    recent: Recent,
     /// Chunks that were read last, the newest at the back. Subscribers who follow the live stream want the same.
     cache: VecDeque<(RecordLocation, Arc<[u8]>)>,
 }
@@ -103,7 +109,8 @@ impl Archive {
             index,
             domains,
             kept_from: Slot(1),
-            complete: Slot::ZERO,
+            written: vec![Slot::ZERO; shards.into()],
+            recent: Recent::new(shards, RECENT_BYTES),
             cache: VecDeque::new(),
         };
         if let Some((slot, old)) = checkpoint {
@@ -115,7 +122,13 @@ impl Archive {
 
     /// Through which slot everything published can be had.
     pub(super) fn complete(&self) -> Slot {
-        self.complete
+        let shards = (0..).map(ShardId).zip(&self.written);
+        shards.map(|(shard, written)| self.recent.complete(shard, *written)).min().unwrap_or_default()
+    }
+
+    /// Takes in what a core has just published.
+    pub(super) fn push(&mut self, fresh: Fresh) {
+        self.recent.push(fresh);
     }
 
     /// The first place from which on everything is there.
@@ -133,8 +146,7 @@ impl Archive {
             while self.follow(at, *below)? {}
         }
         // What was said once holds, also if less is said now.
-        let through = written.iter().copied().min().unwrap_or_default();
-        self.complete = self.complete.max(Slot(through));
+        self.written.iter_mut().zip(written).for_each(|(known, said)| *known = Slot(*said).max(*known));
         Ok(())
     }
 
@@ -174,7 +186,7 @@ impl Archive {
         form: Form,
     ) -> Result<Batch, Ended> {
         self.check_kept(after)?;
-        let through = through.min(self.complete);
+        let through = through.min(self.complete());
         let mut batch = Batch { bytes: Vec::new(), outcomes: 0, after };
         if after.whole_slot() >= through {
             return Ok(batch);
@@ -193,8 +205,17 @@ impl Archive {
                     Err(ended) => return Err(ended),
                 },
                 Step::Stripe(found) => {
+                    let mut time = None;
                     let given = found.outcomes(after, |stripe, position, outcome, touched, by| {
-                        let line = OutcomeLine::new(&self.domains, stripe, position, outcome, touched, by);
+                        let time = time.get_or_insert_with(|| moment::to_text(stripe.time.0));
+                        let line = OutcomeLine::new(
+                            &self.domains,
+                            (stripe.time, time),
+                            position,
+                            outcome,
+                            touched,
+                            &by,
+                        );
                         form.outcome(&line, &mut batch.bytes);
                         batch.outcomes += 1;
                         batch.after = After::Outcome(position);
@@ -247,7 +268,8 @@ impl Archive {
 
     /// The chunk that holds a shard's first stripe at or behind a slot; none if there is none through another.
     fn chunk(&mut self, shard: ShardId, slot: Slot, through: Slot) -> Result<Option<Arc<[u8]>>, Ended> {
-        let Some((first, _, location)) = self.index.resume(shard, slot) else { return Ok(None) };
+        let stored = self.index.resume(shard, slot).filter(|_| !self.recent.covers(shard, slot, through));
+        let Some((first, _, location)) = stored else { return Ok(self.recent.piece(shard, slot)) };
         if first > through {
             return Ok(None);
         }

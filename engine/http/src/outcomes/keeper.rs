@@ -3,12 +3,14 @@
 //! number; what they have not taken yet they hold themselves, a batch each.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::{Arc, OnceLock, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use assize_metrics::Board;
+use assize_node::Fresh;
 use assize_wire::Slot;
 use tokio::sync::{Semaphore, oneshot};
 
@@ -22,6 +24,24 @@ pub struct Outcomes {
     requests: Sender<Request>,
     /// A place for each subscriber.
     pub(super) places: Arc<Semaphore>,
+}
+
+/// The cores' way to the thread (L10). No core waits here.
+#[derive(Clone, Debug, Default)]
+pub struct Tap(Arc<(AtomicBool, OnceLock<Sender<Request>>)>);
+
+impl Tap {
+    /// Whether somebody follows the stream, or has just done so.
+    #[must_use]
+    pub fn is_wanted(&self) -> bool {
+        self.0.0.load(Ordering::Relaxed)
+    }
+
+    /// Hands over what a shard has published.
+    pub fn give(&self, fresh: Fresh) {
+        // If the thread has ended, so has everybody who could read this.
+        let _ = self.0.1.get().map(|requests| requests.send(Request::Fresh(fresh)));
+    }
 }
 
 /// Where somebody wants to begin.
@@ -56,6 +76,7 @@ pub(super) struct Wanted {
 
 #[derive(Debug)]
 enum Request {
+    Fresh(Fresh),
     Open(Begin, oneshot::Sender<Result<Opened, Ended>>),
     Next(Wanted, oneshot::Sender<Result<Batch, Ended>>),
 }
@@ -65,10 +86,13 @@ impl Outcomes {
     ///
     /// # Errors
     /// The thread cannot be started.
-    pub fn start(start: OutcomesStart, board: Arc<Board>) -> io::Result<Outcomes> {
+    pub fn start(start: OutcomesStart, tap: &Tap, board: Arc<Board>) -> io::Result<Outcomes> {
         let (requests, received) = channel();
-        let run =
-            move || Keeper { archive: Archive::open(start), board, received, waiting: Vec::new() }.run();
+        tap.0.1.get_or_init(|| requests.clone());
+        let (tap, waiting) = (Arc::downgrade(&tap.0), Vec::new());
+        let run = move || {
+            Keeper { archive: Archive::open(start), board, received, waiting, tap, asked: None }.run()
+        };
         thread::Builder::new().name("outcomes".to_owned()).spawn(run)?;
         Ok(Outcomes { requests, places: Arc::new(Semaphore::new(OUTCOME_SUBSCRIBERS_MAX)) })
     }
@@ -103,6 +127,10 @@ struct Keeper {
     board: Arc<Board>,
     received: Receiver<Request>,
     waiting: Vec<Waiting>,
+    /// Weak, or the thread would keep its own channel open.
+    tap: Weak<(AtomicBool, OnceLock<Sender<Request>>)>,
+    /// When a subscriber last asked or waited.
+    asked: Option<Instant>,
 }
 
 struct Waiting {
@@ -125,16 +153,36 @@ impl Keeper {
             while let Ok(request) = self.received.try_recv() {
                 self.take(request);
             }
-            self.advance();
+            if !self.waiting.is_empty() {
+                self.asked = Some(Instant::now());
+            }
+            self.want_fresh();
             for waiting in std::mem::take(&mut self.waiting) {
                 self.serve(waiting);
             }
+            // Afterwards, since this reads the disk.
+            self.advance();
+        }
+    }
+
+    fn want_fresh(&self) {
+        let wanted = self.archive.is_ok() && self.asked.is_some_and(|asked| asked.elapsed() < FRESH_KEPT_FOR);
+        // The cores read this line in every turn, so it is written only when it changes.
+        if let Some(tap) = self.tap.upgrade().filter(|tap| tap.0.load(Ordering::Relaxed) != wanted) {
+            tap.0.store(wanted, Ordering::Relaxed);
         }
     }
 
     fn take(&mut self, request: Request) {
         match request {
+            Request::Fresh(fresh) => {
+                if let Ok(archive) = &mut self.archive {
+                    archive.push(fresh);
+                }
+            }
             Request::Open(from, answer) => {
+                self.asked = Some(Instant::now());
+                self.want_fresh();
                 self.advance();
                 // Whoever asked may be gone, here and below.
                 let _ = answer.send(self.open(from));
@@ -203,8 +251,7 @@ impl Keeper {
     }
 
     fn check_quarantine(&self) -> Result<(), Ended> {
-        let quarantined = self.board.read().cores.iter().any(|core| core.quarantined == 1);
-        if quarantined { Err(Ended::Quarantined) } else { Ok(()) }
+        if self.board.is_quarantined() { Err(Ended::Quarantined) } else { Ok(()) }
     }
 }
 
@@ -214,3 +261,6 @@ const IDLE_TURN: Duration = Duration::from_millis(250);
 
 /// Whoever has heard nothing for so long is told so: a proxy would else close the connection.
 const STILL_AFTER: Duration = Duration::from_secs(15);
+
+/// Cores go on handing their outcomes over for so long after the last subscriber, who may be about to come back.
+const FRESH_KEPT_FOR: Duration = Duration::from_secs(5);

@@ -4,22 +4,24 @@
 //! |---|---|
 //! | `mod.rs` | what a request may say, and what it is answered |
 //! | `after.rs` | positions as text |
-//! | `line.rs` | an outcome as JSON, on a line or as a server-sent event |
+//! | `outcome_line.rs` | an outcome as JSON, on a line or as a server-sent event |
 //! | `keeper.rs` | the thread that reads for all subscribers |
 //! | `archive.rs` | where the chunks lie, how far the stream is complete, from where on it is kept |
+//! | `recent.rs` | the newest outcomes, in memory |
 //! | `merge.rs` | the shards' streams, merged in order |
 //! | `outcomes.allium` | the rules |
 //!
 //! What is in the stream was agreed on by `copies` replicas, so every replica gives the same, and a subscriber may go
-//! on at another one. No core is asked: the logs' files are read, as far as the board says that they are durable. A
-//! position is behind one outcome, so whoever asks from the position of the last outcome that it took in gets each
-//! outcome exactly once.
+//! on at another one. No core is asked. Cores hand over what they publish, and older outcomes come from the logs'
+//! files. A position is behind one outcome, so whoever asks from the position of the last outcome that it took in gets
+//! each outcome exactly once.
 
 mod after;
 mod archive;
 mod keeper;
 mod merge;
 mod outcome_line;
+mod recent;
 
 use std::convert::Infallible;
 
@@ -36,7 +38,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 pub use after::{After, NoPosition};
 pub use archive::OutcomesStart;
-pub use keeper::Outcomes;
+pub use keeper::{Outcomes, Tap};
 pub use outcome_line::OutcomeLine;
 
 use crate::{Faces, Problem};
@@ -248,6 +250,9 @@ const BATCH_BYTES: usize = 256 << 10;
 
 /// Chunks that are kept for whoever wants the same: some of each shard's newest.
 const CHUNKS_CACHED_BYTES: usize = 64 << 20;
+
+/// The newest outcomes of all shards that stay in memory.
+const RECENT_BYTES: usize = 32 << 20;
 
 #[cfg(test)]
 mod tests;

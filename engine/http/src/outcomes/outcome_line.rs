@@ -1,13 +1,14 @@
 //! One outcome as JSON.
 
-use assize_domain::notation::moment;
+use std::borrow::Cow;
+use std::fmt::Display;
+
 use assize_domain::{DomainRegistry, Mention};
-use assize_wire::Position;
 use assize_wire::annex::{Change, Touched};
 use assize_wire::outcome::{Outcome, Status};
-use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::submitters::Submitter;
-use serde::Serialize;
+use assize_wire::{EventKey, Position, StreamTime};
+use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use super::After;
@@ -15,26 +16,29 @@ use crate::notation::{base64, domain_name, entity_name, state_shown};
 
 /// An outcome, on a line of its own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct OutcomeLine {
+pub struct OutcomeLine<'a> {
     /// Where it is: what is asked for from there begins with the next one.
-    position: String,
+    #[serde(serialize_with = "as_text")]
+    position: After,
     slot: u64,
     shard: u16,
     index: u32,
     /// Stream time of its slot, in nanoseconds.
     time_ns: u64,
     /// The same as a text, to the nanosecond.
-    time: String,
+    time: &'a str,
     /// The event's key, in hexadecimal.
-    key: String,
+    #[serde(serialize_with = "as_hexadecimal")]
+    key: EventKey,
     /// The event's domain, by its name if this program knows one; none of an event that cannot be read.
     #[serde(skip_serializing_if = "Option::is_none")]
-    domain: Option<String>,
+    domain: Option<Cow<'a, str>>,
     /// The identity that submitted it, if there was one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    by: Option<String>,
+    by: Option<&'a str>,
     /// How it ended.
-    status: String,
+    #[serde(serialize_with = "as_text")]
+    status: Status,
     /// Of a duplicate: how the first submission ended, and where it is. Its response is there.
     #[serde(skip_serializing_if = "Option::is_none")]
     first_status: Option<String>,
@@ -68,15 +72,16 @@ struct ChangeLine {
     state_bytes: Option<String>,
 }
 
-impl OutcomeLine {
+impl<'a> OutcomeLine<'a> {
+    /// The time comes with its text, which a whole stripe shares.
     pub(super) fn new(
         domains: &DomainRegistry,
-        stripe: &PublishedStripe<'_>,
+        (time_ns, time): (StreamTime, &'a str),
         at: Position,
         outcome: &Outcome<'_>,
         touched: Touched<'_>,
-        by: Submitter,
-    ) -> OutcomeLine {
+        by: &'a Submitter,
+    ) -> OutcomeLine<'a> {
         let Position { slot, shard, index } = at;
         let Outcome { domain, reason, response, .. } = *outcome;
         let duplicate = (outcome.status == Status::Duplicate && outcome.number == 0).then(|| {
@@ -93,16 +98,20 @@ impl OutcomeLine {
             state_bytes: state.map(base64),
         };
         OutcomeLine {
-            position: After::Outcome(at).to_string(),
+            position: After::Outcome(at),
             slot: slot.0,
             shard: shard.0,
             index,
-            time_ns: stripe.time.0,
-            time: moment::to_text(stripe.time.0),
-            key: format!("{:032x}", outcome.key.0),
-            domain: (domain.0 > 0).then(|| domain_name(domains, domain)),
-            by: by.name().map(str::to_owned),
-            status: outcome.status.to_string(),
+            time_ns: time_ns.0,
+            time,
+            key: outcome.key,
+            domain: (domain.0 > 0).then(|| {
+                domains
+                    .newest_of(domain)
+                    .map_or_else(|| domain_name(domains, domain).into(), |known| known.name().into())
+            }),
+            by: by.name(),
+            status: outcome.status,
             first_status: duplicate.as_ref().map(|_| outcome.first_status.to_string()),
             original: duplicate,
             reason: Some(reason).filter(|reason| *reason > 0),
@@ -116,6 +125,16 @@ impl OutcomeLine {
             changes: touched.changes.map(|changes| changes.into_iter().map(change).collect()),
         }
     }
+}
+
+fn as_text<S: Serializer>(value: &impl Display, to: S) -> Result<S::Ok, S::Error> {
+    to.collect_str(value)
+}
+
+fn as_hexadecimal<S: Serializer>(key: &EventKey, to: S) -> Result<S::Ok, S::Error> {
+    let digits: [u8; 32] =
+        std::array::from_fn(|at| b"0123456789abcdef"[(key.0 >> (124 - 4 * at)) as usize & 15]);
+    to.serialize_str(str::from_utf8(&digits).unwrap_or_default())
 }
 
 /// What the outcomes come as.
@@ -137,7 +156,7 @@ impl Form {
     }
 
     /// An outcome.
-    pub(super) fn outcome(self, line: &OutcomeLine, out: &mut Vec<u8>) {
+    pub(super) fn outcome(self, line: &OutcomeLine<'_>, out: &mut Vec<u8>) {
         match self {
             Form::Events => {
                 out.extend_from_slice(format!("id: {}\ndata: ", line.position).as_bytes());
@@ -193,8 +212,8 @@ fn json(value: &impl Serialize, out: &mut Vec<u8>) {
 mod tests {
     use assize_domain::{Cell, Domain, Event, Notation, Response, States};
     use assize_inventory::{INVENTORY, InventoryDomain, Named, ThirdInventory};
+    use assize_wire::Slot;
     use assize_wire::event::encode_event;
-    use assize_wire::{EventKey, Hash, Slot, StreamTime};
     use serde_json::json;
 
     use super::*;
@@ -235,11 +254,9 @@ mod tests {
             number: 0,
             response: response.as_slice(),
         };
-        let (slot, time, annex) = (Slot(1), StreamTime(0), Default::default());
-        let stripe = PublishedStripe { slot, time, digest: Hash::ZERO, events: 1, outcomes: &[], annex };
-        let domains = assize_client::bundled_domains();
+        let (domains, by) = (assize_client::bundled_domains(), Submitter::default());
         let line =
-            OutcomeLine::new(&domains, &stripe, Position::default(), &outcome, touched, Submitter::default());
+            OutcomeLine::new(&domains, (StreamTime(0), ""), Position::default(), &outcome, touched, &by);
         let changed: Vec<&str> = line.changes.iter().flatten().map(|change| &change.entity[..]).collect();
         assert_eq!((line.entity.as_deref(), changed), (Some("sku:1:a"), vec!["sku:1:a", "hold:h"]));
     }

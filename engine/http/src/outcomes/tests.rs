@@ -293,6 +293,41 @@ fn l9_what_is_given_ends_where_a_shard_is_not_complete() {
     assert_eq!(positions(&mut archive, "2", 9), Ok(all[3..].to_vec()), "what was said once holds");
 }
 
+/// A stripe in each of these slots, after a slot and through another.
+fn fresh(shard: u16, after: u64, slots: &[u64], through: u64) -> assize_node::Fresh {
+    let mut stripes = Vec::new();
+    slots.iter().for_each(|slot| stripe(&mut stripes, shard, *slot, 1));
+    let last = Slot(slots.last().copied().unwrap_or(after));
+    assize_node::Fresh { shard: ShardId(shard), after: Slot(after), through: Slot(through), last, stripes }
+}
+
+#[test]
+fn l10_memory_goes_on_where_the_disk_ends_and_never_across_a_gap() {
+    let mut world = World::new();
+    let mut archive = world.archive(LogEnd::default(), OutcomeIndex::default(), None);
+    let all = |archive: &mut Archive| positions(archive, "0", 99).expect("it can be read").join(" ");
+    archive.push(fresh(0, 2, &[3, 5], 5));
+    archive.push(fresh(1, 0, &[4], 4));
+    assert_eq!(all(&mut archive), "", "slots 1 and 2 of shard 0 are neither here nor there");
+    world.chunk(0, 1..=3);
+    world.settle();
+    archive.advance(&[3, 0], &[world.log.durable_through()]).expect("it can be read");
+    assert_eq!(all(&mut archive), "1.0.0 2.0.0 3.0.0 4.1.0", "shard 1 may still have slot 5");
+    archive.push(fresh(1, 4, &[], 9));
+    assert_eq!(all(&mut archive), "1.0.0 2.0.0 3.0.0 4.1.0 5.0.0");
+    archive.push(fresh(0, 7, &[8], 9));
+    assert_eq!(all(&mut archive), "1.0.0 2.0.0 3.0.0", "shard 0 lacks slots 6 and 7");
+}
+
+#[test]
+fn l10_memory_is_bounded_and_claims_nothing_that_it_has_dropped() {
+    let (shard, piece) = (ShardId(0), |slot| fresh(0, slot - 1, &[slot], slot));
+    let mut recent = super::recent::Recent::new(1, 2 * piece(1).stripes.len());
+    (1..=5).for_each(|slot| recent.push(piece(slot)));
+    assert_eq!([3, 4].map(|from| recent.covers(shard, Slot(from), Slot(5))), [false, true]);
+    assert_eq!([2, 3].map(|written| recent.complete(shard, Slot(written)).0), [2, 5]);
+}
+
 /// Chunks of one slot a block, so that sixteen of them are a segment.
 fn fill(world: &mut World, slots: std::ops::RangeInclusive<u64>) {
     slots.for_each(|slot| world.chunk((slot % 2) as u16, slot..=slot));
@@ -400,7 +435,8 @@ fn served(world: &World, ready: u64, quarantined: u64) -> Served {
         domains: domains(),
         checkpoint: None,
     };
-    let outcomes = super::Outcomes::start(start, Arc::clone(&board)).expect("a thread");
+    let outcomes =
+        super::Outcomes::start(start, &super::Tap::default(), Arc::clone(&board)).expect("a thread");
     Served { outcomes, board }
 }
 

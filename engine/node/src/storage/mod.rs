@@ -11,12 +11,14 @@
 //! | `accept_records.rs` | accept records, read back for a peer that lacks their slots |
 //! | `read_back.rs` | records of the log of stripes that are read back, and what for |
 //! | `outcome_stream.rs` | the published outcomes |
+//! | `fresh.rs` | the newest of them, for readers |
 //! | `space.rs` | how much the logs can still take |
 //! | `disk_full.rs` | what follows when they can take no more |
 //! | `retention.rs` | which segments are still wanted |
 
 mod accept_records;
 mod disk_full;
+mod fresh;
 mod logs;
 mod missing_stripes;
 mod outcome_stream;
@@ -36,6 +38,7 @@ use assize_wire::{Ballot, LogId, ReplicaId, Slot, StripeId};
 use crate::messages::ActiveCheckpoint;
 
 use accept_records::AcceptRecords;
+pub use fresh::Fresh;
 pub use logs::{CoreLogs, LogIds};
 pub(crate) use outcome_stream::{Found, OutcomeStream, Wanted};
 pub(crate) use read_back::ReadFor;

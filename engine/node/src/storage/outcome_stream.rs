@@ -10,6 +10,7 @@ use assize_wire::outcome::Outcome;
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{Hash, LogId, ShardId, Slot, StreamTime};
 
+use super::fresh::Fresh;
 use super::retention::Retention;
 use super::space;
 use crate::limits::{OUTCOME_CHUNK_AGE_NS, OUTCOME_CHUNK_WAIT_NS};
@@ -77,11 +78,20 @@ struct ShardStream {
     spare: Vec<u8>,
     /// The first slots of the chunks that were appended to the log and are not durable.
     under_way: VecDeque<Slot>,
+    /// What readers have not got yet; none while nobody reads.
+    fresh: Option<Fresh>,
 }
 
 impl ShardStream {
     fn new(shard: ShardId, through: Slot) -> ShardStream {
-        ShardStream { shard, through, chunk: None, spare: Vec::new(), under_way: VecDeque::new() }
+        ShardStream {
+            shard,
+            through,
+            chunk: None,
+            spare: Vec::new(),
+            under_way: VecDeque::new(),
+            fresh: None,
+        }
     }
 }
 
@@ -146,6 +156,7 @@ impl<T: Copy> OutcomeStream<T> {
             return;
         }
         stream.through = stripe.slot;
+        stream.fresh.iter_mut().for_each(|fresh| fresh.push(stripe));
         let chunk = stream.chunk.get_or_insert_with(|| Chunk {
             buffer: core::mem::take(&mut stream.spare),
             first: stripe.slot,
@@ -161,6 +172,28 @@ impl<T: Copy> OutcomeStream<T> {
             self.unflushed_since.get_or_insert(opened);
             self.close_chunk(shard);
         }
+    }
+
+    /// What a shard has published since the last call (L10). The first call gives the open chunk, which may be far from
+    /// the disk. Older chunks are on their way there.
+    pub(crate) fn take_fresh(&mut self, shard: ShardId, published: Slot) -> Option<Fresh> {
+        let ShardStream { fresh, chunk, through, .. } = self.shard(shard);
+        let begin = || match chunk {
+            Some(Chunk { buffer, first, last, .. }) => Fresh {
+                shard,
+                after: Slot(first.0 - 1),
+                through: *last,
+                last: *last,
+                stripes: buffer.clone(),
+            },
+            None => Fresh::after(shard, *through),
+        };
+        fresh.get_or_insert_with(begin).take(published)
+    }
+
+    /// Nobody reads any more.
+    pub(crate) fn forget_fresh(&mut self) {
+        self.shards.iter_mut().for_each(|stream| stream.fresh = None);
     }
 
     /// Somebody waits for room: chunks do not wait to be filled.
@@ -620,6 +653,36 @@ mod tests {
         stream.handle_durable(&mut Retention::default());
         assert_eq!(written(&stream), 19);
         assert_eq!(stream.written(SHARD, Slot(15)).0, 15);
+    }
+
+    #[test]
+    fn l10_fresh_pieces_join_without_a_gap_while_chunks_close() {
+        let mut stream = stream(OWN);
+        let append = |stream: &mut OutcomeStream<()>, slot| {
+            let (slot, time, digest, annex) = (Slot(slot), StreamTime(slot), Hash::ZERO, Default::default());
+            stream.append(SHARD, &PublishedStripe { slot, time, digest, events: 0, outcomes: &[], annex }, 0);
+        };
+        let take = |stream: &mut OutcomeStream<()>, published| {
+            let fresh = stream.take_fresh(SHARD, Slot(published))?;
+            let slots: Vec<u64> = stripes_of(SHARD, &fresh.stripes).map(|stripe| stripe.slot.0).collect();
+            Some((fresh.after.0, slots, fresh.through.0))
+        };
+        append(&mut stream, 12);
+        assert_eq!(take(&mut stream, 13), Some((11, [12].into(), 13)), "the open chunk");
+        assert_eq!(take(&mut stream, 13), None);
+        append(&mut stream, 14);
+        stream.close_all();
+        append(&mut stream, 16);
+        assert_eq!(take(&mut stream, 16), Some((13, [14, 16].into(), 16)));
+        assert_eq!(take(&mut stream, 18), Some((16, [].into(), 18)), "other shards had these slots");
+        stream.forget_fresh();
+        append(&mut stream, 20);
+        stream.close_all();
+        assert_eq!(
+            take(&mut stream, 21),
+            Some((20, [].into(), 21)),
+            "it claims no stripe that it has not kept"
+        );
     }
 
     /// However many first responses of a chunk are wanted, it is read once while that read is under way.

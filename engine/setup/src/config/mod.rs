@@ -34,7 +34,10 @@ pub use error::{ConfigError, Source};
 pub use federation::{FederationSection, SecretError, create_secret};
 pub use format_args::{Entropy, FormatArgs};
 pub use http::HttpSection;
-pub use kafka::{Kafka, KafkaInput, KafkaOutput, KafkaSasl, KafkaTls, RecordFormat};
+pub use kafka::{
+    Envelope, Kafka, KafkaInput, KafkaOutput, KafkaSasl, KafkaTls, KeyPlace, LibrarySetting, OutcomeForm,
+    RecordFormat,
+};
 pub use tls::{TlsSection, WithoutCertificate};
 pub use units::{UnitError, bytes, count, duration_ns, show_bytes, show_duration_ns};
 

@@ -1,21 +1,27 @@
 //! `assize-kafka serve`. The consumer group only shares the tasks out (K9, K16). Two programs may run one task for a
 //! moment: the log fences the older reader, and Kafka the older writer.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rdkafka::consumer::{CommitMode, Consumer as _};
-use rdkafka::error::RDKafkaErrorCode;
+use rdkafka::error::RDKafkaErrorCode as Code;
 use rdkafka::{Offset, TopicPartitionList};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
-use crate::brokers::{self, Consumer};
+use crate::brokers::Consumer;
+use crate::input::reader::{self, Assigned};
+use crate::input::survey::{Missed, Survey};
+use crate::output::writer;
 use crate::task::Task;
-use crate::{Bridge, Failure, reader, writer};
+use crate::topics::{Admin, Topics};
+use crate::{Bridge, Failure};
 
 type Tasks = BTreeMap<(String, i32), Arc<Task>>;
 
@@ -24,6 +30,9 @@ struct Member {
     /// For failures of the group itself.
     own: Arc<Task>,
     tasks: Mutex<Tasks>,
+    survey: Survey,
+    /// The topics that the group shares out, each with a task for what is wrong with the whole topic.
+    topics: Vec<(String, Arc<Task>)>,
 }
 
 pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<(), Failure> {
@@ -37,20 +46,44 @@ pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<(), Failure> {
     for signal in [SIGTERM, SIGINT] {
         signal_hook::flag::register(signal, Arc::clone(&stop))?;
     }
+    // Each client has a connection to each broker, and systemd gives 1,024 files unless asked.
+    let files = getrlimit(Resource::Nofile);
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files });
+    let config = &bridge.config;
+    let topics =
+        config.inputs.iter().map(|input| &input.topic).chain(config.out.as_ref().map(|out| &out.positions));
     let member = Arc::new(Member {
         bridge: Arc::clone(bridge),
         own: Task::named("group".to_owned()),
         tasks: Mutex::default(),
+        survey: Survey::default(),
+        topics: topics.map(|topic| (topic.clone(), Task::named(format!("{topic}/*")))).collect(),
     });
-    let reporter = Arc::clone(&member);
+    let (surveyor, reporter, known) =
+        (Arc::clone(&member), Arc::clone(&member), Topics::new(&bridge.brokers)?);
+    thread::spawn(move || surveyor.survey(&known));
     thread::spawn(move || reporter.report());
+    // The replica beside it needs CPUs, too, and each reader makes requests of its own.
+    let count = (thread::available_parallelism().map_or(1, usize::from) / 2).clamp(1, 4);
+    let (readers, threads): (Vec<_>, Vec<_>) = (0..count)
+        .map(|_| {
+            let ((sender, coming), member) = (channel(), Arc::clone(&member));
+            (sender, thread::spawn(move || reader::read(&member.bridge, &member.survey, &coming)))
+        })
+        .unzip();
     while !stop.load(Ordering::Relaxed) {
-        let ended = member.take_part(&stop);
+        let ended = member.take_part(&readers, &stop);
         std::mem::take(&mut *member.tasks()).values().for_each(|task| task.end());
         if let Err(failure) = ended {
             member.own.fail(&failure);
             thread::sleep(SECOND);
         }
+    }
+    // K26: a reader that ends by itself notes that nothing is under way.
+    drop(readers);
+    let began = Instant::now();
+    while began.elapsed() < 3 * SECOND && !threads.iter().all(thread::JoinHandle::is_finished) {
+        thread::sleep(SECOND / 100);
     }
     Ok(())
 }
@@ -60,37 +93,48 @@ impl Member {
         self.tasks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn take_part(&self, stop: &AtomicBool) -> Result<(), Failure> {
+    fn take_part(&self, readers: &[Sender<Assigned>], stop: &AtomicBool) -> Result<(), Failure> {
         let Bridge { config, brokers, replicas, .. } = &*self.bridge;
         replicas.look()?;
-        let consumer = brokers.consumer(&self.bridge.group()?, &MEMBER)?;
+        let consumer = brokers.consumer(&[&MEMBER[..], &[("group.id", &self.bridge.group()?)]].concat())?;
         let positions = config.out.as_ref().map(|out| out.positions.as_str());
-        let topics: Vec<&str> =
-            config.inputs.iter().map(|input| input.topic.as_str()).chain(positions).collect();
-        for topic in &topics {
-            match brokers::partitions(&consumer, topic) {
-                Err(failure)
-                    if Some(*topic) == positions && failure == RDKafkaErrorCode::UnknownTopic.into() =>
-                {
-                    brokers.create_positions(topic)?;
-                    // The brokers learn of it a moment later. Until then a subscription fails.
-                    thread::sleep(SECOND);
-                }
-                found => drop(found.map_err(|failure| format!("{topic}: {failure}"))?),
-            }
-        }
-        consumer.subscribe(&topics)?;
-        self.own.figures().stopped = false;
-        let mut committed = Instant::now();
+        let (mut subscribed, mut committed) = (Vec::new(), Instant::now());
         while !stop.load(Ordering::Relaxed) {
-            brokers::next(&consumer, SECOND / 10)?;
+            let there = self.topics.iter().map(|(topic, _)| topic.as_str()).filter(|topic| {
+                match self.survey.of(topic) {
+                    Some(Ok(_)) => true,
+                    Some(Err(Missed { is_absent: false, .. })) => subscribed.contains(topic),
+                    _ => false,
+                }
+            });
+            let there: Vec<&str> = there.collect();
+            if there != subscribed {
+                if there.is_empty() {
+                    consumer.unsubscribe()
+                } else {
+                    consumer.subscribe(&there)?
+                }
+                subscribed = there;
+            }
+            // The library mends a lost connection by itself, and the survey tells what is wrong with a topic.
+            match consumer.poll(SECOND / 10).and_then(|polled| polled.err()?.rdkafka_error_code()) {
+                None | Some(Code::BrokerTransportFailure | Code::Resolve | Code::AllBrokersDown) => {}
+                Some(
+                    Code::UnknownTopicOrPartition
+                    | Code::UnknownTopic
+                    | Code::UnknownPartition
+                    | Code::TopicAuthorizationFailed,
+                ) => {}
+                Some(code) => return Err(code.into()),
+            }
             // A program that is cut off from the cluster leaves its tasks to one that is not.
             if replicas.unseen_for() > 15 * SECOND {
                 return Err("no replica answers".into());
             }
-            self.follow(&consumer)?;
+            self.follow(&consumer, readers)?;
             if committed.elapsed() >= SECOND {
                 committed = Instant::now();
+                self.own.figures().stopped = false;
                 self.commit(&consumer, positions)?;
             }
         }
@@ -98,29 +142,63 @@ impl Member {
     }
 
     /// Starts and ends tasks as the group has assigned them.
-    fn follow(&self, consumer: &Consumer) -> Result<(), Failure> {
+    fn follow(&self, consumer: &Consumer, readers: &[Sender<Assigned>]) -> Result<(), Failure> {
         let assignment = consumer.assignment()?;
-        let assigned: Vec<(String, i32)> =
+        let assigned: BTreeSet<(String, i32)> =
             assignment.elements().iter().map(|of| (of.topic().to_owned(), of.partition())).collect();
         let mut tasks = self.tasks();
         tasks.extract_if(.., |partition, _| !assigned.contains(partition)).for_each(|(_, task)| task.end());
         if tasks.len() < assigned.len() {
-            // Each task reads with a consumer of its own, so that one that waits holds up no other.
+            // The readers fetch with consumers of their own, from where the log has taken each partition.
             consumer.pause(&assignment)?;
         }
         for (topic, partition) in assigned {
             let input = self.bridge.config.inputs.iter().position(|input| input.topic == topic);
-            let (bridge, name) = (Arc::clone(&self.bridge), format!("{topic}/{partition}"));
             if input.is_some() || partition == 0 {
-                tasks.entry((topic, partition)).or_insert_with(|| match input {
-                    Some(at) => Task::start(name, move |task| {
-                        reader::read(&bridge, &bridge.config.inputs[at], partition, task)
-                    }),
-                    None => Task::start("writer".to_owned(), move |task| writer::write(&bridge, task)),
+                tasks.entry((topic, partition)).or_insert_with_key(|(topic, _)| match input {
+                    Some(at) => {
+                        let task = Task::named(format!("{topic}/{partition}"));
+                        // A reader's thread ends only with the process.
+                        let _ = readers[(at + partition as usize) % readers.len()].send((
+                            at,
+                            partition,
+                            Arc::clone(&task),
+                        ));
+                        task
+                    }
+                    None => {
+                        let bridge = Arc::clone(&self.bridge);
+                        Task::start("writer".to_owned(), move |task| writer::write(&bridge, task))
+                    }
                 });
             }
         }
         Ok(())
+    }
+
+    fn survey(&self, known: &Topics) {
+        let Bridge { config, brokers, .. } = &*self.bridge;
+        loop {
+            for (at, (topic, whole)) in self.topics.iter().enumerate() {
+                let is_input = at < config.inputs.len();
+                let own = self
+                    .tasks()
+                    .range((topic.clone(), 0)..=(topic.clone(), i32::MAX))
+                    .map(|((_, partition), task)| (*partition, Arc::clone(task)))
+                    .collect::<Vec<_>>();
+                self.survey.ask(known, topic, if is_input { &own } else { &[] });
+                match self.survey.of(topic) {
+                    Some(Err(missed)) if !is_input && missed.failure == Code::UnknownTopic.into() => {
+                        let created =
+                            Admin::new(brokers).and_then(|admin| admin.create_positions(topic, false));
+                        created.err().into_iter().for_each(|failure| whole.fail(&failure));
+                    }
+                    Some(Err(missed)) => whole.fail(&missed.failure),
+                    _ => whole.figures().stopped = false,
+                }
+            }
+            self.survey.rest();
+        }
     }
 
     /// K15: for Kafka's own tools. Nothing here reads these offsets, so a commit may fail.
@@ -148,7 +226,8 @@ impl Member {
                 figures.lag = published.ok()?.saturating_sub(figures.reached?);
                 figures.written_ns
             });
-            let own = Some(self.own.report()).filter(|own| own.stopped);
+            let own = self.topics.iter().map(|(_, whole)| whole).chain([&self.own]);
+            let own = own.map(|task| task.report()).filter(|figures| figures.stopped);
             let tasks: Vec<_> = self.tasks().values().map(|task| task.report()).chain(own).collect();
             replicas.report(&json!({"tasks": tasks}), written_ns);
             thread::sleep(SECOND);

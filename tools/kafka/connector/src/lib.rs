@@ -4,40 +4,42 @@
 //! | file | is |
 //! |---|---|
 //! | `group.rs` | the consumer group, which says who runs which task |
-//! | `task.rs` | a task's thread, and its figures |
-//! | `reader.rs`, `record.rs` | one partition, from records to events |
-//! | `writer.rs`, `output.rs` | from outcomes to records, in transactions |
-//! | `brokers.rs`, `tails.rs`, `words.rs` | Kafka's clients, the last record of a partition, errors in plain words |
+//! | `task.rs` | a task, and its figures |
+//! | `input/` | from records to events |
+//! | `output/` | from outcomes to records, in transactions |
+//! | `brokers.rs`, `native.rs`, `topics.rs`, `words.rs` | Kafka's clients, questions about topics, errors in plain words |
 //! | `replicas.rs` | the cluster |
 //! | `check.rs`, `moving.rs` | the commands `check` and `move` |
 //!
 //! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
 #![cfg(feature = "kafka")]
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 
 mod brokers;
 mod check;
 mod group;
+mod input;
 mod moving;
+mod native;
 mod output;
-mod reader;
-mod record;
 mod replicas;
-mod tails;
 mod task;
+mod topics;
 mod words;
-mod writer;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
 use assize_domain::DomainRegistry;
-use assize_setup::config::{ConfigFile, Kafka};
+use assize_setup::config::{ConfigFile, Kafka, KafkaOutput};
 use assize_tools::aside;
 use clap::{Parser, Subcommand};
 
 use brokers::Brokers;
+use native::Fetcher;
 use replicas::Replicas;
 use words::Failure;
 
@@ -60,14 +62,18 @@ enum Command {
     Check,
     /// Set where reading or writing goes on
     Move(moving::Move),
+    /// Write the state of every entity to `states`, and wait until that is done
+    Fill,
 }
 
 /// What all tasks share.
 struct Bridge {
     config: Kafka,
-    domains: DomainRegistry,
+    domains: Arc<DomainRegistry>,
     brokers: Brokers,
     replicas: Replicas,
+    /// The largest batch that no output topic has refused.
+    batch_bytes: AtomicUsize,
 }
 
 /// Runs `assize-kafka` with these domains, and returns its exit code.
@@ -92,6 +98,7 @@ pub fn run(domains: DomainRegistry) -> ExitCode {
         Command::Serve => (1, group::serve(&bridge)),
         Command::Check => (11, check::check(&bridge)),
         Command::Move(command) => (1, command.carry_out(&bridge)),
+        Command::Fill => (1, output::fill::fill(&bridge)),
     };
     done.map_or_else(|failure| ended(code, failure), |()| ExitCode::SUCCESS)
 }
@@ -102,14 +109,34 @@ impl Bridge {
         file.check_kafka()?;
         let config = file.config.kafka.clone().ok_or_else(|| format!("{} has no [kafka]", path.display()))?;
         for input in &config.inputs {
-            record::Reading::of(input, &domains)?;
+            input::record::Reading::of(input, &domains)?;
         }
         Ok(Bridge {
             brokers: Brokers::new(&config)?,
             replicas: Replicas::new(&file.config)?,
             config,
-            domains,
+            domains: Arc::new(domains),
+            batch_bytes: topics::BATCH_BYTES_MAX.into(),
         })
+    }
+
+    fn out(&self) -> Result<&KafkaOutput, Failure> {
+        Ok(self.config.out.as_ref().ok_or("the configuration has no [kafka.out]")?)
+    }
+
+    /// A consumer for partitions that are assigned by hand. It needs a group's name, and does not join the group.
+    fn fetcher(&self, more: &[(&str, &str)]) -> Result<Rc<Fetcher>, Failure> {
+        let group = self.group().unwrap_or_else(|_| "assize".to_owned());
+        Ok(Fetcher::new(
+            self.brokers
+                .consumer(&[&[("group.id", &group[..]), ("enable.partition.eof", "true")], more].concat())?,
+        ))
+    }
+
+    /// Those for outcomes first, then those for states.
+    fn output_topics(&self) -> Vec<String> {
+        let patterns = self.config.out.iter().flat_map(|out| [&out.outcomes].into_iter().chain(&out.states));
+        patterns.flat_map(|pattern| self.topics(pattern)).collect()
     }
 
     fn group(&self) -> Result<String, Failure> {

@@ -1,8 +1,8 @@
 //! The cluster. The replica on this host tells where the others are; after that any of them will do.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader};
-use std::sync::mpsc::SyncSender;
+use std::fmt;
+use std::io::{BufRead, BufReader, Read};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -12,11 +12,11 @@ use assize_setup::config::WithoutCertificate::{Everybody, Loopback};
 use assize_setup::config::{Address, Config};
 use assize_tools::web::Web;
 use assize_wire::ClusterId;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::Failure;
-use crate::output::Line;
-use crate::writer::slot_of;
+use crate::output::position::{Place, position_of};
 
 /// The way to the replicas.
 pub(crate) struct Replicas {
@@ -33,13 +33,46 @@ struct Known {
     seen: Option<Instant>,
 }
 
-/// What comes of following the outcomes.
-pub(crate) enum Followed {
-    Outcome(Box<Line>),
-    /// The outcomes through this slot are kept nowhere; the stream goes on after it.
+/// Why a replica gives no outcomes after a position.
+pub(crate) enum Refusal {
+    /// It has none before this position.
     Gone(String),
-    Nothing,
-    Failed(Failure),
+    /// A restore has kept only the slots through this one.
+    Undone(u64),
+}
+
+/// A shard's table of entities.
+#[derive(Deserialize)]
+pub(crate) struct Table {
+    pub(crate) executed_slot: u64,
+    entities: u64,
+    entities_capacity: u64,
+}
+
+/// An ordered source.
+#[derive(Deserialize)]
+pub(crate) struct SourceSeen {
+    pub(crate) name: String,
+    pub(crate) taken: u64,
+    /// In hexadecimal.
+    pub(crate) origin: String,
+}
+
+impl Table {
+    pub(crate) fn free(&self) -> u64 {
+        self.entities_capacity.saturating_sub(self.entities)
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Refusal::Gone(oldest) => write!(f, "the oldest position is {oldest}"),
+            Refusal::Undone(slot) => {
+                write!(f, "a restore has given up this position, and kept the slots through {slot}")
+            }
+        }
+    }
 }
 
 impl Replicas {
@@ -66,23 +99,28 @@ impl Replicas {
     }
 
     /// Where they are asked by HTTP, the own one first.
-    fn addresses(&self) -> Vec<String> {
+    pub(crate) fn addresses(&self) -> Vec<String> {
         let known = self.known();
         let others =
             known.places.values().filter_map(|[http, _]| http.clone()).filter(|http| *http != self.own);
         [self.own.clone()].into_iter().chain(others).collect()
     }
 
-    /// Learns where the replicas are, and returns the highest published slot.
-    pub(crate) fn look(&self) -> Result<u64, Failure> {
+    /// The first answer that any replica gives.
+    fn ask_any<T>(&self, ask: impl Fn(&str) -> Result<T, Failure>) -> Result<T, Failure> {
         let mut first = None;
         for address in self.addresses() {
-            match self.look_at(&address) {
-                Ok(published) => return Ok(published),
+            match ask(&address) {
+                Ok(answer) => return Ok(answer),
                 Err(failure) => first = first.or(Some(format!("the replica at {address}: {failure}"))),
             }
         }
         Err(first.unwrap_or_default().into())
+    }
+
+    /// Learns where the replicas are, and returns the highest published slot.
+    pub(crate) fn look(&self) -> Result<u64, Failure> {
+        self.ask_any(|address| self.look_at(address))
     }
 
     fn look_at(&self, address: &str) -> Result<u64, Failure> {
@@ -139,77 +177,119 @@ impl Replicas {
         }
     }
 
-    /// The position that `oldest`, `now` or a position means.
-    pub(crate) fn resolve(&self, from: &str) -> Result<String, Failure> {
-        let mut lines = self
-            .stream(&self.own, from, "&limit=0")?
-            .map_err(|oldest| format!("the oldest position is {oldest}"))?;
-        Ok(lines
-            .find_map(|line| Some(line.strip_prefix("id: ")?.to_owned()))
-            .ok_or("the replica names no position")?)
+    /// What this program's identity may do, as the access list spells it.
+    pub(crate) fn rights(&self) -> Result<Vec<String>, Failure> {
+        let caller = self.ask_any(|address| Ok(self.web.document(address, "/v1/whoami", None)?))?;
+        Ok(Vec::deserialize(&caller["may"]).unwrap_or_default())
     }
 
-    /// Sends each outcome after a position once, from whichever replica has it, until nobody receives.
-    pub(crate) fn follow(&self, mut after: String, to: &SyncSender<Followed>) -> Option<()> {
-        let mut served = Instant::now();
-        loop {
-            let (addresses, mut gone, mut failure) = (self.addresses(), Vec::new(), None);
-            for address in &addresses {
-                to.send(Followed::Nothing).ok()?;
-                // A silent replica is left, too: it may be cut off from the others.
-                match self.look_at(address).and_then(|_| self.stream(address, &after, "")) {
-                    Ok(Ok(lines)) => {
-                        // A line that is cut off, or a problem, ends it.
-                        for line in lines
-                            .filter_map(|line| Some(line.strip_prefix("data: ")?.to_owned()))
-                            .map_while(Line::parse)
-                        {
-                            after.clone_from(&line.position);
-                            to.send(Followed::Outcome(Box::new(line))).ok()?;
-                        }
-                        served = Instant::now();
-                    }
-                    Ok(Err(oldest)) => gone.push(oldest),
-                    Err(other) => failure = Some(format!("the replica at {address}: {other}")),
-                }
+    /// By shard, as the first replica that answers has them, or the one that is furthest.
+    pub(crate) fn tables(&self, furthest: bool) -> Result<Vec<Table>, Failure> {
+        let ask = |address: &str| -> Result<Vec<Table>, Failure> {
+            let status = self.web.document(address, "/v1/status", None)?;
+            Ok(Vec::deserialize(&status["shards"]).map_err(|_| "it is no replica")?)
+        };
+        let all = self.addresses().into_iter().filter(|_| furthest).filter_map(|address| ask(&address).ok());
+        all.max_by_key(|tables| tables.iter().map(|table| table.executed_slot).min())
+            .map_or_else(|| self.ask_any(ask), Ok)
+    }
+
+    /// The ordered sources, at this slot or later. None if the replica is of release 0.1.1, which does not list them.
+    pub(crate) fn sources(&self, slot: u64) -> Result<Vec<SourceSeen>, Failure> {
+        let ask = |address: &str| {
+            let asked = self.web.get(address, "/v1/sources").config().timeout_global(Some(WITHIN)).build();
+            let (head, body) = asked.call().map_err(|error| self.web.in_words(&error))?.into_parts();
+            if head.status == 404 {
+                return Ok(Vec::new());
             }
-            // A replica that is down may still have them.
-            let waited = served.elapsed() > ABSENT_WAITED_FOR;
-            let nowhere = gone.len() == addresses.len() || waited;
-            if let Some(oldest) = gone.into_iter().min_by_key(|oldest| slot_of(oldest)).filter(|_| nowhere) {
-                after.clone_from(&oldest);
-                to.send(Followed::Gone(oldest)).ok()?;
-            } else if let Some(failure) = failure.filter(|_| waited) {
-                to.send(Followed::Failed(failure.into())).ok()?;
-            }
+            let listed: Value =
+                serde_json::from_reader(BufReader::new(body.into_reader())).unwrap_or_default();
+            let sources =
+                Vec::deserialize(&listed["sources"]).ok().filter(|_| listed["slot"].as_u64() >= Some(slot));
+            sources.ok_or_else(|| {
+                listed["detail"]
+                    .as_str()
+                    .map_or(format!("it has not reached slot {slot}"), str::to_owned)
+                    .into()
+            })
+        };
+        // A replica tells how far it is a moment after it has published.
+        self.ask_any(ask).or_else(|_| {
             thread::sleep(Duration::from_millis(100));
-        }
+            self.ask_any(ask)
+        })
     }
 
-    /// The lines of a replica's stream until it falls silent; or the oldest position, if this one is gone.
+    /// A page of a domain's entities, in JSON. Only the replica that began a list can go on with it.
+    pub(crate) fn entities(&self, domain: &str, from: Option<&str>) -> Result<String, Failure> {
+        let from = from.map(|from| format!("?from={from}")).unwrap_or_default();
+        Ok(self.web.document(&self.own, &format!("/v1/entities/{domain}{from}"), None)?.to_string())
+    }
+
+    /// The position that `oldest`, `now` or a position means.
+    pub(crate) fn resolve(&self, from: &str) -> Result<Result<String, Refusal>, Failure> {
+        let position = |lines| {
+            BufReader::new(lines).lines().find_map(|line| Some(line.ok()?.strip_prefix("id: ")?.to_owned()))
+        };
+        self.ask_any(|address| {
+            match self.stream(address, &format!("{from}&limit=0"), "text/event-stream")? {
+                Ok(lines) => Ok(Ok(position(lines).ok_or("it names no position")?)),
+                Err(refusal) => Ok(Err(refusal)),
+            }
+        })
+    }
+
+    /// The first outcome after a position, if one is published and kept.
+    pub(crate) fn outcome_after(&self, position: &str) -> Result<Option<Value>, Failure> {
+        self.ask_any(|address| {
+            let Ok(mut lines) = self.stream(address, &format!("{position}&limit=1&follow=false"), LINES)?
+            else {
+                return Ok(None);
+            };
+            let mut line = String::new();
+            lines.read_to_string(&mut line)?;
+            Ok(serde_json::from_str(&line).ok())
+        })
+    }
+
+    /// The outcome at a place, if there is one.
+    pub(crate) fn outcome_at(&self, place: Place) -> Result<Option<Value>, Failure> {
+        let before = match place {
+            [slot, 0, 0, _] => slot.saturating_sub(1).to_string(),
+            [slot, shard, 0, _] => format!("{slot}.{}.{}", shard - 1, u32::MAX),
+            [slot, shard, index, _] => format!("{slot}.{shard}.{}", index - 1),
+        };
+        Ok(self.outcome_after(&before)?.filter(|line| line["position"] == position_of(place)))
+    }
+
+    /// The lines of a replica's outcomes, until it falls silent.
+    pub(crate) fn follow(
+        &self,
+        address: &str,
+        after: &str,
+    ) -> Result<Result<impl Read + use<>, Refusal>, Failure> {
+        self.look_at(address)?;
+        self.stream(address, after, LINES)
+    }
+
     fn stream(
         &self,
         address: &str,
         from: &str,
-        more: &str,
-    ) -> Result<Result<impl Iterator<Item = String> + use<>, String>, Failure> {
-        let asked = self
-            .web
-            .get(address, &format!("/v1/outcomes?from={from}{more}"))
-            .header("accept", "text/event-stream");
+        form: &str,
+    ) -> Result<Result<impl Read + use<>, Refusal>, Failure> {
+        let asked = self.web.get(address, &format!("/v1/outcomes?from={from}")).header("accept", form);
         let asked = asked.config().timeout_recv_response(Some(WITHIN)).timeout_per_read(Some(WITHIN)).build();
         let (head, body) = asked.call().map_err(|error| self.web.in_words(&error))?.into_parts();
         if head.status.is_success() {
-            return Ok(Ok(BufReader::with_capacity(64 << 10, body.into_reader())
-                .lines()
-                .map_while(Result::ok)));
+            return Ok(Ok(body.into_reader()));
         }
         let problem: Value = serde_json::from_reader(body.into_reader()).unwrap_or_default();
-        let oldest =
-            problem["oldest"].as_str().ok_or(problem["detail"].as_str().unwrap_or("it is no replica"))?;
-        Ok(Err(oldest.to_owned()))
+        let undone = problem["slot"].as_u64().filter(|_| head.status == 409).map(Refusal::Undone);
+        let refusal = undone.or(problem["oldest"].as_str().map(|oldest| Refusal::Gone(oldest.to_owned())));
+        Ok(Err(refusal.ok_or(problem["detail"].as_str().unwrap_or("it is no replica"))?))
     }
 }
 
+const LINES: &str = "application/x-ndjson";
 const WITHIN: Duration = Duration::from_secs(3);
-const ABSENT_WAITED_FOR: Duration = Duration::from_secs(60);

@@ -1,4 +1,4 @@
-//! A task is the reader of one partition, or the writer. It has a thread, and begins again after any failure (K19).
+//! A task is the reader of one partition, or the writer. It begins again after any failure (K19).
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -27,7 +27,7 @@ pub(crate) struct Figures {
     rate: u64,
     pub(crate) lag: u64,
     pub(crate) stopped: bool,
-    last_error: Option<String>,
+    pub(crate) last_error: Option<String>,
     /// A reader's next offset, or the slot that the writer has reached.
     #[serde(skip)]
     pub(crate) reached: Option<u64>,
@@ -43,7 +43,7 @@ impl Task {
         Arc::new(Task { figures: Mutex::new(Figures { name, ..Figures::default() }), ..Task::default() })
     }
 
-    /// Runs `work` until the task is over.
+    /// Runs `work` on a thread until the task is over.
     pub(crate) fn start(
         name: String,
         mut work: impl FnMut(&Task) -> Result<(), Failure> + Send + 'static,
@@ -54,8 +54,7 @@ impl Task {
             while own.goes_on() {
                 if let Err(failure) = work(&own) {
                     own.fail(&failure);
-                    // Long enough to hear from the group that another one has the task, and not to take it back.
-                    thread::sleep(Duration::from_secs(2));
+                    thread::sleep(RETRIED_AFTER);
                 }
             }
         });
@@ -89,6 +88,15 @@ impl Task {
         (figures.bad, figures.last_error) = (figures.bad + count, Some(what));
     }
 
+    /// Shows a condition that stops nothing, or takes it back when it is over. Its text has `sign` in it.
+    pub(crate) fn remark(&self, sign: &str, condition: Option<String>) {
+        let mut figures = self.figures();
+        if !figures.stopped {
+            let before = figures.last_error.take().filter(|text| !text.contains(sign));
+            figures.last_error = condition.or(before);
+        }
+    }
+
     /// Its figures, with the rate since the last call.
     pub(crate) fn report(&self) -> Figures {
         let mut figures = self.figures();
@@ -98,4 +106,18 @@ impl Task {
         }
         figures.clone()
     }
+}
+
+/// Long enough to hear from the group that another one has the task, and not to take it back.
+pub(crate) const RETRIED_AFTER: Duration = Duration::from_secs(2);
+
+/// For a command that competes with a running task, which may fence it.
+pub(crate) fn again<T>(mut work: impl FnMut() -> Result<T, Failure>) -> Result<T, Failure> {
+    for _ in 0..4 {
+        if let Ok(done) = work() {
+            return Ok(done);
+        }
+        thread::sleep(RETRIED_AFTER / 8);
+    }
+    work()
 }

@@ -25,13 +25,14 @@ macro_rules! says_it_itself {
 }
 
 says_it_itself!(String, &str, std::io::Error, assize_setup::config::ConfigError);
-says_it_itself!(assize_client::ClientError, assize_client::SourceError);
+says_it_itself!(assize_client::ClientError, assize_client::SourceError, assize_wire::event::EventError);
 
 impl From<KafkaError> for Failure {
     fn from(error: KafkaError) -> Failure {
         match error {
             KafkaError::ClientCreation(why) => {
-                format!("the files of `kafka.tls` cannot be used: {why}").into()
+                format!("the files of `kafka.tls`, or the settings of `kafka.library`, cannot be used: {why}")
+                    .into()
             }
             error => error.rdkafka_error_code().map_or_else(|| error.to_string().into(), Failure::from),
         }
@@ -57,6 +58,14 @@ impl From<Code> for Failure {
             Code::Fenced | Code::ProducerFenced | Code::InvalidProducerEpoch => {
                 "another writer has taken over"
             }
+            Code::MessageSizeTooLarge | Code::MessageBatchTooLarge => {
+                "a batch of records is larger than the topic allows: raise its max.message.bytes"
+            }
+            Code::BadCompression => {
+                "its batch cannot be unpacked: it is damaged, or has over 100 MB. For the latter, raise \
+                 \"receive.message.max.bytes\" in [kafka.library]"
+            }
+            Code::Authentication => "the login of `kafka.sasl` fails",
             Code::PurgeQueue | Code::PurgeInflight => "Kafka has ended the transaction; it is begun again",
             Code::AutoOffsetReset | Code::OffsetOutOfRange => "the next record is no longer in the topic",
             Code::OperationTimedOut

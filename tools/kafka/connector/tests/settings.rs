@@ -11,6 +11,11 @@ fn a_wrong_section_is_refused_with_its_cause() {
         ("'bad'", "'in'", "named only here"),
         ("bad_records = 'bad'", "", "kafka.bad_records"),
         ("'inventory'", "'stock'", "stock"),
+        ("'inventory'", "'inventory'\nkey = 'value'", "header:NAME"),
+        ("'inventory'", "'inventory'\nformat = 'binary'\nversion = 1\nkey = 'member'", "binary records"),
+        ("'bad'", "'bad'\nlibrary.'isolation.level' = 'read_uncommitted'", "exactly-once depends on it"),
+        ("'bad'", "'bad'\nlibrary.'linger.mss' = 5", "linger.mss"),
+        ("'bad'", "'bad'\nlibrary.linger.ms = 5", "in quotes"),
     ] {
         std::fs::write(&file, format!("listen.http = '127.0.0.1:2'\n{}", good.replace(right, wrong)))
             .unwrap();

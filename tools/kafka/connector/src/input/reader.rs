@@ -1,219 +1,310 @@
-//! The reader of one partition (K9 to K14). Offset `o` has number `o + 1`, so the number taken is the next offset.
+//! A reader: one thread, one consumer and one link to the cluster for any number of partitions (K9 to K14). A partition
+//! that stops is no longer fetched, so it holds up no other.
 
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
-use assize_client::{Source, SourceError};
-use assize_domain::{EngineReason, Payload, SourceReason};
-use assize_setup::config::KafkaInput;
+use assize_client::{Client, SourceLink};
 use assize_tools::shown::shortened;
-use assize_wire::outcome::Status;
-use assize_wire::source::fingerprint;
+use base64::Engine as _;
 use rdkafka::consumer::Consumer as _;
-use rdkafka::error::RDKafkaErrorCode;
-use rdkafka::message::{BorrowedMessage, Header, OwnedHeaders};
-use rdkafka::producer::BaseRecord;
-use rdkafka::{Message, Offset, TopicPartitionList};
+use rdkafka::error::RDKafkaErrorCode as Code;
+use rdkafka::{Offset, TopicPartitionList};
 
-use crate::brokers::{self, Consumer, PATIENCE, Producer};
-use crate::record::{Reading, source_name};
-use crate::task::Task;
+use super::bad::BadRecords;
+use super::partition::{Item, Partition, Stage, What};
+use super::record::Reading;
+use super::room::Room;
+use super::survey::{Survey, Surveyed};
+use super::{keyed, numbered, opening};
+use crate::native::{Fetched, Fetcher, Polled};
+use crate::task::{RETRIED_AFTER, Task};
 use crate::{Bridge, Failure};
 
-struct Reader<'a> {
+/// A partition that the group has given this program: the place of its input in the configuration, its number, its task.
+pub(crate) type Assigned = (usize, i32, Arc<Task>);
+
+type Partitions<'a> = BTreeMap<(usize, i32), Partition<'a>>;
+
+/// Lives until something fails that all partitions share.
+struct Reader<'a, 'b> {
     bridge: &'a Bridge,
-    topic: &'a str,
-    partition: i32,
-    reading: Reading<'a>,
-    task: &'a Task,
-    /// For bad records; made at the first.
-    producer: Option<Producer>,
-    /// The number of an event that only the cluster knew to be over its limits.
-    too_large: u64,
+    partitions: &'b mut Partitions<'a>,
+    /// By input: how it is read, and the id of the topic that the library fetches from.
+    inputs: Vec<(Reading<'a>, Option<u128>)>,
+    fetcher: Rc<Fetcher>,
+    client: Client,
+    link: SourceLink,
+    room: Room,
+    bad: BadRecords<'a>,
+    /// A topic was created anew. The library carries on at the old offsets, so it is replaced.
+    spoilt: bool,
 }
 
-/// Reads until the task is over, or something fails.
-pub(crate) fn read(bridge: &Bridge, input: &KafkaInput, partition: i32, task: &Task) -> Result<(), Failure> {
-    let reading = Reading::of(input, &bridge.domains)?;
-    let mut reader =
-        Reader { bridge, topic: &input.topic, partition, reading, task, producer: None, too_large: 0 };
-    let consumer = bridge.brokers.consumer(&bridge.group()?, &[])?;
-    let origin = consumer.client().fetch_cluster_id(PATIENCE).ok_or(RDKafkaErrorCode::AllBrokersDown)?;
-    let client = bridge.replicas.client()?;
-    while task.goes_on() {
-        let source =
-            client.source_from(&source_name(&input.topic, partition), fingerprint(origin.as_bytes()));
-        let mut source = source.map_err(|error| reader.explain(error))?;
-        reader.seek(&consumer, &mut source)?;
-        reader.follow(&consumer, &mut source)?;
-    }
-    Ok(())
-}
-
-/// The offset after the last record or marker that a consumer of one partition has handed out.
-pub(crate) fn position(consumer: &Consumer) -> Result<Option<i64>, Failure> {
-    Ok(consumer
-        .position()?
-        .elements()
-        .first()
-        .and_then(|of| of.offset().to_raw())
-        .filter(|offset| *offset >= 0))
-}
-
-impl Reader<'_> {
-    /// Goes to where the log has taken the partition. It never jumps (K12), except to a new topic's oldest record.
-    fn seek(&self, consumer: &Consumer, source: &mut Source) -> Result<(), Failure> {
-        let (low, high) = self.ends(consumer, source.numbered())?;
-        let opened = source.sender().opened().unwrap_or_default();
-        let taken = opened.taken;
-        if taken > high {
-            return Err(self.stuck(&format!(
-                "the partition ends at offset {high}, and was read to {taken}: it has another history"
-            )));
+/// Reads the partitions that come, until nobody can send any more.
+pub(crate) fn read(bridge: &Bridge, survey: &Survey, coming: &Receiver<Assigned>) {
+    let mut partitions = Partitions::new();
+    loop {
+        if partitions.is_empty() {
+            let Ok(first) = coming.recv() else { return };
+            add(bridge, &mut partitions, first);
         }
-        if (1..low).contains(&taken) {
-            return Err(self.stuck(&format!("Kafka has deleted the offsets {taken} to {} unread", low - 1)));
+        let ended = Reader::new(bridge, &mut partitions).and_then(|reader| reader.run(survey, coming));
+        for partition in partitions.values_mut() {
+            partition.assigned = false;
+            match &ended {
+                Ok(()) => partition.begin_again(),
+                Err(failure) => partition.stop(failure),
+            }
         }
-        let from = if opened.last > low { opened.last - 1 } else { taken.max(low) };
-        let mut assigned = TopicPartitionList::new();
-        assigned.add_partition_offset(self.topic, self.partition, Offset::Offset(from.cast_signed()))?;
-        Ok(consumer.assign(&assigned)?)
+        if ended.is_err() {
+            std::thread::sleep(RETRIED_AFTER);
+        }
+        coming.try_iter().for_each(|assigned| add(bridge, &mut partitions, assigned));
+        partitions.retain(|_, partition| partition.task.goes_on());
+    }
+}
+
+fn add<'a>(bridge: &'a Bridge, partitions: &mut Partitions<'a>, (at, number, task): Assigned) {
+    let input = &bridge.config.inputs[at];
+    let partition = Partition {
+        topic: &input.topic,
+        number,
+        domain: Reading::of(input, &bridge.domains).expect("it was checked at the start").domain,
+        has_keys: input.key.is_some(),
+        task,
+        open: None,
+        due: Instant::now(),
+        moved: false,
+        assigned: partitions.get(&(at, number)).is_some_and(|before| before.assigned),
+        bad_run: (0, 0),
+        too_large: 0,
+    };
+    partitions.insert((at, number), partition);
+}
+
+impl<'a, 'b> Reader<'a, 'b> {
+    fn new(bridge: &'a Bridge, partitions: &'b mut Partitions<'a>) -> Result<Reader<'a, 'b>, Failure> {
+        let inputs =
+            bridge.config.inputs.iter().map(|input| Ok((Reading::of(input, &bridge.domains)?, None)));
+        let mut client = bridge.replicas.client()?;
+        client.set_domains(Arc::clone(&bridge.domains));
+        Ok(Reader {
+            bridge,
+            partitions,
+            inputs: inputs.collect::<Result<_, String>>()?,
+            // K25: its log is the only place where the library tells which topic it fetches from.
+            fetcher: bridge.fetcher(&[("debug", "topic")])?,
+            link: client.source_link(),
+            client,
+            room: Room::new(bridge)?,
+            bad: BadRecords::new(bridge),
+            spoilt: false,
+        })
     }
 
-    /// The first offset and the last stable one. Notes the lag.
-    fn ends(&self, consumer: &Consumer, taken: u64) -> Result<(u64, u64), Failure> {
-        let (low, high) = consumer.fetch_watermarks(self.topic, self.partition, PATIENCE)?;
-        self.task.figures().lag = high.cast_unsigned().saturating_sub(taken);
-        Ok((low.cast_unsigned(), high.cast_unsigned()))
-    }
-
-    /// Sends one batch at a time, so it reads no faster than the cluster decides. Returns if it must open again.
-    fn follow(&mut self, consumer: &Consumer, source: &mut Source) -> Result<(), Failure> {
-        let (began, mut measured) = (Instant::now(), Instant::now());
-        while self.task.goes_on() {
-            let (mut records, mut bytes, mut bad, mut wait) = (0, 0, Vec::new(), Duration::from_millis(200));
-            while records < BATCH_RECORDS
-                && bytes < BATCH_BYTES
-                && let Some(record) = brokers::next(consumer, wait)?
-            {
-                records += u64::from(record.offset().cast_unsigned() >= source.numbered());
-                (bytes, wait) = (bytes + record.payload_len() + record.key_len(), Duration::ZERO);
-                bad.extend(self.queue(&record, source)?);
+    fn run(mut self, survey: &Survey, coming: &Receiver<Assigned>) -> Result<(), Failure> {
+        let mut tended: Option<Instant> = None;
+        while !self.spoilt && !self.partitions.is_empty() {
+            if tended.is_none_or(|tended| tended.elapsed() >= TENDED_EVERY) {
+                coming.try_iter().for_each(|assigned| add(self.bridge, self.partitions, assigned));
+                self.tend(survey)?;
+                tended = Some(Instant::now());
             }
-            if records == 0
-                && let Some(next) = position(consumer)?
-            {
-                // K10: otherwise a last marker that Kafka deletes later would look like a lost record.
-                source.sender().skip_through(next.cast_unsigned());
-            }
-            // K13: the copy is safe before the number is taken.
-            self.producer.as_ref().map(brokers::deliver).transpose()?;
-            let answers = match source.flush() {
-                Err(SourceError::Refused { number, reason, .. })
-                    if reason == EngineReason::BadEntities.number() =>
-                {
-                    self.too_large = number;
-                    return Ok(());
-                }
-                flushed => flushed.map_err(|error| self.explain(error))?,
-            };
-            if let Some(last) = bad.last() {
-                self.task.note_bad(bad.len() as u64, last.clone());
-            }
-            if measured.elapsed() >= MEASURED_EVERY {
-                measured = Instant::now();
-                self.ends(consumer, source.numbered())?;
-            }
-            let mut figures = self.task.figures();
-            (figures.records, figures.reached) = (figures.records + records, Some(source.numbered()));
-            figures.stopped &= answers.is_empty() && began.elapsed() < MEASURED_EVERY;
+            self.fetch()?;
+            self.submit()?;
+            self.unassign()?;
         }
         Ok(())
     }
 
-    /// Queues a record, and the skip over the offsets before it. Says why if it is bad.
-    fn queue(
-        &mut self,
-        record: &BorrowedMessage<'_>,
-        source: &mut Source,
-    ) -> Result<Option<String>, Failure> {
-        let (sender, number) = (source.sender(), record.offset().cast_unsigned() + 1);
-        let is_last = sender.opened().is_some_and(|opened| opened.last == number);
-        if number <= sender.numbered() && !is_last {
-            return Ok(None);
+    /// Lets go of partitions that the group has taken away, and brings closed ones to reading.
+    fn tend(&mut self, survey: &Survey) -> Result<(), Failure> {
+        for partition in self.partitions.values_mut() {
+            let idle = if partition.task.goes_on() { Duration::from_secs(1) } else { Duration::ZERO };
+            partition
+                .open
+                .iter_mut()
+                .flat_map(|open| &mut open.deadline)
+                .for_each(|deadline| deadline.clear_after(idle));
         }
-        let event = match record.payload() {
-            Some(_) if number == self.too_large => {
-                Some(Err("it is larger than this cluster accepts".to_owned()))
+        keyed::store(&mut self.link, self.partitions.values_mut())?;
+        self.partitions
+            .values_mut()
+            .filter(|partition| !partition.task.goes_on())
+            .for_each(Partition::begin_again);
+        self.unassign()?;
+        self.partitions.retain(|_, partition| partition.task.goes_on());
+        self.bad.tend();
+        let topics: Vec<_> = self.inputs.iter().map(|(reading, _)| survey.of(&reading.input.topic)).collect();
+        let (mut begun, mut closed) = (TopicPartitionList::new(), Vec::<(_, &Surveyed)>::new());
+        for ((at, number), partition) in self.partitions.iter_mut() {
+            match (partition.open.as_ref().map(|open| (open.stage, open.topic_id)), &topics[*at]) {
+                (None, _) if partition.due > Instant::now() => {}
+                (None, Some(Ok(topic))) => closed.push((partition, topic)),
+                (None | Some((Stage::Opened(_), _)), Some(Err(missed))) => partition.stop(&missed.failure),
+                (Some((_, id)), Some(Ok(topic))) if id != topic.id => partition.begin_again(),
+                (Some((Stage::Opened(since), _)), Some(Ok(topic))) if topic.asked > since => {
+                    match topic.ends.get(number) {
+                        Some(ends) => {
+                            if let Some(from) = opening::begin(&mut self.link, partition, *ends)? {
+                                begun
+                                    .add_partition(partition.topic, *number)
+                                    .set_offset(Offset::Offset(from.cast_signed()))?;
+                                partition.assigned = true;
+                            }
+                        }
+                        None => partition.stop(&"no broker leads this partition".into()),
+                    }
+                }
+                _ => {}
             }
-            value => value.map(|value| self.reading.event(value)),
+        }
+        if !closed.is_empty() {
+            opening::open(self.bridge, &mut self.link, closed)?;
+            survey.hurry();
+        }
+        if begun.count() > 0 {
+            self.fetcher.consumer.incremental_assign(&begun)?;
+        }
+        opening::bind(&mut self.link, self.partitions.values_mut())
+    }
+
+    /// Stops fetching what is closed. The library drops what it holds of those partitions.
+    fn unassign(&mut self) -> Result<(), Failure> {
+        let mut closed = TopicPartitionList::new();
+        for partition in
+            self.partitions.values_mut().filter(|partition| partition.assigned && partition.open.is_none())
+        {
+            closed.add_partition(partition.topic, partition.number);
+            partition.assigned = false;
+        }
+        if closed.count() > 0 {
+            self.fetcher.consumer.incremental_unassign(&closed)?;
+        }
+        Ok(())
+    }
+
+    /// Takes what has come, up to one batch.
+    fn fetch(&mut self) -> Result<(), Failure> {
+        let (mut records, mut bytes, mut wait) = (0, 0, TENDED_EVERY);
+        while records < BATCH_RECORDS
+            && bytes < BATCH_BYTES
+            && !self.spoilt
+            && let Some(polled) = self.fetcher.poll(std::mem::take(&mut wait))
+        {
+            match polled {
+                Polled::Record(record) => {
+                    (records, bytes) = (records + 1, bytes + record.value().map_or(0, <[u8]>::len));
+                    let Some(at) = self.input_of(record.topic()) else { continue };
+                    let (number, next) = (record.partition(), record.offset() + 1);
+                    self.take((at, number), next, Some(record))?;
+                }
+                Polled::End(end) => {
+                    let Some(at) = self.input_of(end.topic.as_bytes()) else { continue };
+                    self.take((at, end.partition), end.offset, None)?;
+                }
+                Polled::Failed(Some(place), code) => {
+                    let key = self.input_of(place.topic.as_bytes()).map(|at| (at, place.partition));
+                    let open = key.and_then(|key| self.partitions.get_mut(&key)?.open.as_mut());
+                    if let Some(open) =
+                        open.filter(|_| !matches!(code, Code::BrokerTransportFailure | Code::Resolve))
+                    {
+                        open.then.get_or_insert(
+                            format!("offset {}: {}", place.offset, Failure::from(code)).into(),
+                        );
+                    }
+                }
+                // The library mends a lost connection by itself, and the survey tells of a missing topic.
+                Polled::Failed(None, code) if !matches!(code, Code::Fatal | Code::Authentication) => {}
+                Polled::Failed(None, code) => return Err(code.into()),
+                Polled::Log(line) => {
+                    if let Some((at, id)) =
+                        new_id(&line).and_then(|(topic, id)| Some((self.input_of(topic.as_bytes())?, id)))
+                    {
+                        self.spoilt |= self.inputs[at].1.replace(id).is_some_and(|before| before != id);
+                    }
+                }
+            }
+        }
+        opening::bind(&mut self.link, self.partitions.values_mut())
+    }
+
+    fn input_of(&self, topic: &[u8]) -> Option<usize> {
+        self.inputs.iter().position(|(reading, _)| reading.input.topic.as_bytes() == topic)
+    }
+
+    /// Lets a record wait, or the news that the partition ends at `next`.
+    fn take(&mut self, key: (usize, i32), next: u64, record: Option<Fetched>) -> Result<(), Failure> {
+        let (Some(partition), (reading, fetched_id)) =
+            (self.partitions.get_mut(&key), &mut self.inputs[key.0])
+        else {
+            return Ok(());
         };
-        sender.skip_through(number - 1);
-        match event {
-            Some(Ok(Payload { version, bytes })) => sender
-                .push(number, self.reading.domain, version, &bytes)
-                .map_err(|error| error.to_string())?,
-            _ if is_last => return Err(self.stuck(OTHER_HISTORY)),
-            None => sender.skip_through(number),
-            Some(Err(reason)) => {
-                let reason = shortened(&reason);
-                self.copy(record, &reason)?;
-                sender.push_bad();
-                return Ok(Some(format!("offset {} is no event: {reason}", record.offset())));
+        let is_fetched =
+            |open: &&mut super::partition::Open| open.then.is_none() && open.sender.undecided().len() == 0;
+        let Some(open) = partition.open.as_mut().filter(is_fetched).filter(|_| partition.assigned) else {
+            return Ok(());
+        };
+        if fetched_id.is_some_and(|id| id != open.topic_id) {
+            open.then = Some("the topic was created anew".into());
+            return Ok(());
+        }
+        let what = record.map_or(What::End, |record| match reading.record(&record) {
+            None => What::Tombstone,
+            Some(_) if next == partition.too_large => {
+                What::Bad(record, "it is larger than this cluster accepts".to_owned())
             }
+            Some(Ok(said)) => What::Event(record, said),
+            Some(Err(reason)) => What::Bad(record, shortened(&reason)),
+        });
+        let item = Item { next, what };
+        if open.stage == Stage::Comparing {
+            opening::compare(self.bridge, &mut self.link, partition, &item)?;
         }
-        if is_last {
-            // K11: alone, since the log would take what follows it in the same request.
-            source.flush().map_err(|error| self.explain(error))?;
+        if let Some(open) = partition.open.as_mut().filter(|open| open.stage == Stage::Reading)
+            && (next > open.sender.numbered() || matches!(item.what, What::End))
+        {
+            open.waiting.push_back(item);
         }
-        Ok(None)
+        Ok(())
     }
 
-    fn copy(&mut self, record: &BorrowedMessage<'_>, reason: &str) -> Result<(), Failure> {
-        let producer = self.producer.take().map_or_else(|| self.bridge.brokers.producer(None), Ok)?;
-        let (partition, offset) = (self.partition.to_string(), record.offset().to_string());
-        let said =
-            [("topic", self.topic), ("partition", &partition), ("offset", &offset), ("reason", reason)];
-        let headers = said
-            .into_iter()
-            .fold(OwnedHeaders::new(), |all, (key, value)| all.insert(Header { key, value: Some(value) }));
-        let mut copy =
-            BaseRecord::to(self.bridge.config.bad_records.as_deref().unwrap_or_default()).headers(headers);
-        [copy.key, copy.payload] = [record.key(), record.payload()]
-            .map(|of| of.map(|bytes| &bytes[..bytes.len().min(COPIED_BYTES)]));
-        brokers::send(self.producer.insert(producer), copy)
-    }
-
-    fn explain(&self, error: SourceError) -> Failure {
-        match error {
-            SourceError::Refused { status: Status::Conflict, .. } => self.stuck(OTHER_HISTORY),
-            SourceError::Refused { reason, .. } if reason == SourceReason::OtherOrigin.number() => {
-                self.stuck("it was read from another Kafka cluster before")
+    /// Sends all that waits, in as many rounds as keys and room ask for.
+    fn submit(&mut self) -> Result<(), Failure> {
+        let Reader { bridge, partitions, client, link, room, bad, .. } = self;
+        loop {
+            let mut busy = Vec::new();
+            for partition in partitions.values_mut() {
+                match &mut partition.open {
+                    Some(open) if !open.waiting.is_empty() => busy.push(partition),
+                    Some(open) => open.then.take().into_iter().for_each(|failure| partition.stop(&failure)),
+                    None => {}
+                }
             }
-            SourceError::Refused { number: number @ 1.., reason, .. }
-                if SourceReason::from_number(reason).is_none() =>
-            {
-                let words =
-                    self.bridge.domains.reason(self.reading.domain, reason).unwrap_or("no reason is known");
-                format!(
-                    "offset {} waits for logic that the cluster does not have in force: {words}",
-                    number - 1
-                )
-                .into()
+            if busy.is_empty() {
+                return Ok(());
             }
-            other => other.into(),
+            room.allow(bridge, client, &mut busy)?;
+            if busy.iter().any(|partition| partition.has_keys) {
+                keyed::submit(bridge, (client, link), room, &mut busy)?;
+            }
+            numbered::submit(bridge, link, (room, bad), &mut busy)?;
         }
-    }
-
-    fn stuck(&self, why: &str) -> Failure {
-        let Reader { topic, partition, .. } = self;
-        format!("{why}. Decide with `assize kafka move --topic {topic} --partition {partition} --to start|end|OFFSET`").into()
     }
 }
 
-const OTHER_HISTORY: &str = "the last record that was read is another one now: the topic has another history";
-const BATCH_RECORDS: u64 = 4000;
+/// The topic and its id, if the library's line says that it has learnt one. That line comes before any record of it.
+fn new_id(line: &str) -> Option<(&str, u128)> {
+    let (before, ids) = line.split_once(" changed id from ")?;
+    let id = base64::engine::general_purpose::STANDARD_NO_PAD.decode(ids.rsplit(' ').next()?).ok()?;
+    Some((before.rsplit(' ').next()?, u128::from_be_bytes(id.try_into().ok()?)))
+}
+
+/// One request to the cluster has room for this many.
+pub(super) const BATCH_RECORDS: usize = 8000;
 const BATCH_BYTES: usize = 4 << 20;
-/// Of a bad record's key, and of its value. The whole may be too large for any topic.
-const COPIED_BYTES: usize = 256 << 10;
-/// The question for the lag waits behind a fetch, so it is not asked often.
-const MEASURED_EVERY: Duration = Duration::from_secs(2);
+const TENDED_EVERY: Duration = Duration::from_millis(50);

@@ -1,22 +1,36 @@
 //! From a record's value to an event, or to the reason why it is none.
 
-use assize_domain::notation::{DomainName, ExactJson};
-use assize_domain::{Domain, DomainId, DomainRegistry, Entities, Event, Payload, StreamTime};
-use assize_setup::config::KafkaInput;
+use assize_domain::notation::DomainName;
+use assize_domain::{Domain, DomainId, DomainRegistry, Entities, EntityId, Event, Payload, StreamTime};
+use assize_setup::config::{KafkaInput, KeyPlace};
 use assize_tools::events::EVENT_MEMBERS;
-use assize_wire::EventKey;
 use assize_wire::event::encode_event;
 use assize_wire::source::{NAME_BYTES_MAX, fingerprint};
+use assize_wire::{EventKey, Hash};
 use base64::Engine as _;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::envelope;
+use crate::native::Fetched;
+
 /// How the records of one topic are read.
 pub(crate) struct Reading<'a> {
+    pub(crate) input: &'a KafkaInput,
     pub(crate) domain: DomainId,
     domains: &'a DomainRegistry,
-    /// The layout version of binary records; none for JSON.
-    binary: Option<u16>,
+    /// Kept between records, to spare allocations.
+    scratch: (Vec<u8>, Entities),
+}
+
+/// What a good record says.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Said {
+    pub(crate) payload: Payload,
+    pub(crate) entities: Vec<EntityId>,
+    pub(crate) key: Option<EventKey>,
+    /// Only beside a key.
+    pub(crate) deadline_ns: Option<u64>,
 }
 
 /// The ordered source of a partition. A long topic name is cut, and ends with its hash.
@@ -27,14 +41,22 @@ pub(crate) fn source_name(topic: &str, partition: i32) -> String {
     }
 }
 
+/// The topic and the partition that a source reads. `Err` if the name may be cut.
+pub(crate) fn partition_named(name: &str) -> Option<Result<(&str, u32), &str>> {
+    let (topic, partition) = name.strip_prefix("kafka:")?.rsplit_once('/')?;
+    let is_name = topic.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+    let partition = partition.parse().ok().filter(|_| is_name)?;
+    Some(if topic.len() < NAME_BYTES_MAX - 20 { Ok((topic, partition)) } else { Err(topic) })
+}
+
 impl<'a> Reading<'a> {
     /// Refuses a configuration under which every record would be bad.
-    pub(crate) fn of(input: &KafkaInput, domains: &'a DomainRegistry) -> Result<Reading<'a>, String> {
+    pub(crate) fn of(input: &'a KafkaInput, domains: &'a DomainRegistry) -> Result<Reading<'a>, String> {
         let KafkaInput { topic, domain: name, version, .. } = input;
         let domain = DomainName::Name(name.clone())
             .find(domains)
             .map_err(|error| format!("topic {topic}: {error}"))?;
-        let reading = Reading { domain, domains, binary: *version };
+        let reading = Reading { input, domain, domains, scratch: (Vec::new(), Entities::new()) };
         match version {
             Some(version) => reading.logic_for(*version).map(|_| reading),
             None => domains
@@ -44,60 +66,79 @@ impl<'a> Reading<'a> {
         }
     }
 
-    pub(crate) fn event(&self, value: &[u8]) -> Result<Payload, String> {
-        let payload = match self.binary {
-            Some(version) => Payload { version, bytes: value.to_vec() },
+    /// None for a tombstone.
+    pub(crate) fn record(&mut self, record: &Fetched) -> Option<Result<Said, String>> {
+        let key = match &self.input.key {
+            Some(KeyPlace::Record) => record.key(),
+            Some(KeyPlace::Header(name)) => record.header(name),
+            Some(KeyPlace::Member) | None => None,
+        };
+        Some(self.event(record.value()?, key))
+    }
+
+    fn event(&mut self, value: &[u8], key: Option<&[u8]>) -> Result<Said, String> {
+        let (payload, line) = match self.input.version {
+            Some(version) => (Payload { version, bytes: value.to_vec() }, Value::Null),
             None => self.of_json(value)?,
         };
-        let mut bytes = Vec::new();
-        let encoded = encode_event(
-            &mut bytes,
-            EventKey(0),
-            StreamTime(0),
-            self.domain,
-            payload.version,
-            &payload.bytes,
-        );
-        let (event, _) = encoded.and_then(|()| Event::parse(&bytes)).map_err(|error| error.to_string())?;
-        let (logic, mut entities) = (self.logic_for(payload.version)?, Entities::new());
+        let key = match (&self.input.key, &line["key"]) {
+            (Some(KeyPlace::Member), Value::String(text)) => Some(text.as_bytes()),
+            (Some(KeyPlace::Member), other) if !other.is_null() => {
+                return Err("its key is no text".to_owned());
+            }
+            _ => key,
+        };
+        let key = key.map(key_of).transpose()?;
+        let deadline = Some(&line["deadline_ns"]).filter(|deadline| key.is_some() && !deadline.is_null());
+        let deadline_ns = deadline
+            .map(|deadline| deadline.as_u64().ok_or("its deadline_ns is no whole number"))
+            .transpose()?;
+        Ok(Said { entities: self.entities(&payload)?, payload, key, deadline_ns })
+    }
+
+    fn entities(&mut self, payload: &Payload) -> Result<Vec<EntityId>, String> {
+        let logic = self.logic_for(payload.version);
+        let (bytes, entities) = &mut self.scratch;
+        bytes.clear();
+        entities.clear();
+        let encoded =
+            encode_event(bytes, EventKey(0), StreamTime(0), self.domain, payload.version, &payload.bytes);
+        let (event, _) = encoded.and_then(|()| Event::parse(bytes)).map_err(|error| error.to_string())?;
+        let logic = logic?;
         logic
-            .entities(&event, &mut entities)
+            .entities(&event, entities)
             .map_err(|invalid| logic.reason(invalid.reason).unwrap_or("its domain cannot read it"))?;
         entities
             .is_valid()
-            .then_some(payload)
+            .then(|| entities.as_slice().to_vec())
             .ok_or_else(|| "it names no entity, one twice, or more than 16".to_owned())
     }
 
-    /// The event alone, or a line as `assizectl submit` reads it.
-    fn of_json(&self, value: &[u8]) -> Result<Payload, String> {
-        let text = match value {
-            [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [b'{', 0, ..] | [0, b'{', ..] => {
-                return Err("it is UTF-16: write UTF-8".to_owned());
-            }
-            [0, ..] => return Err("it begins like a schema registry's record: write plain JSON".to_owned()),
-            [0xef, 0xbb, 0xbf, text @ ..] | text => text,
+    /// The event alone, or a line as `assizectl submit` reads it. That line is returned, too.
+    fn of_json(&self, value: &[u8]) -> Result<(Payload, Value), String> {
+        let json = envelope::unwrap(value, &self.input.envelopes)?;
+        let read = |event: &Value| match self.domains.event_from_json(self.domain, event) {
+            Some(read) => read.map_err(|error| error.to_string()),
+            None => Err("its domain has no JSON form".to_owned()),
         };
-        let ExactJson(json) =
-            serde_json::from_slice(text).map_err(|error| format!("it is no valid JSON: {error}"))?;
-        let line = json.as_object().filter(|line| line.contains_key("event") || line.contains_key("payload"));
-        if let Some(line) = line {
-            if let Some(unknown) = line.keys().find(|member| !EVENT_MEMBERS.contains(&member.as_str())) {
-                return Err(format!("it has the unknown member {unknown:?}"));
-            }
-            let named =
-                line.get("domain").map(|name| DomainName::deserialize(name).ok()?.find(self.domains).ok());
-            if named.is_some_and(|named| named != Some(self.domain)) {
-                return Err("it names another domain than its topic has".to_owned());
-            }
-            if line.contains_key("payload") {
-                return in_base64(&json)
-                    .ok_or_else(|| "give `event`, or `version` and `payload` in base64".to_owned());
-            }
+        let Some(line) =
+            json.as_object().filter(|line| line.contains_key("event") || line.contains_key("payload"))
+        else {
+            return Ok((read(&json)?, Value::Null));
+        };
+        if let Some(unknown) = line.keys().find(|member| !EVENT_MEMBERS.contains(&member.as_str())) {
+            return Err(format!("it has the unknown member {unknown:?}"));
         }
-        // The oldest notation: every later logic reads its bytes, and they stay the same across upgrades (K11).
-        let notation = self.versions().find_map(Domain::notation).ok_or("its domain has no JSON form")?;
-        notation.event_from_json(line.map_or(&json, |_| &json["event"])).map_err(|error| error.to_string())
+        let named =
+            line.get("domain").map(|name| DomainName::deserialize(name).ok()?.find(self.domains).ok());
+        if named.is_some_and(|named| named != Some(self.domain)) {
+            return Err("it names another domain than its topic has".to_owned());
+        }
+        let payload = match line.contains_key("payload") {
+            true => in_base64(&json).ok_or("give `event`, or `version` and `payload` in base64")?,
+            false => read(&json["event"])?,
+        };
+        Ok((payload, json))
     }
 
     fn versions(&self) -> impl Iterator<Item = &'a dyn Domain> + use<'a> {
@@ -113,6 +154,14 @@ impl<'a> Reading<'a> {
     }
 }
 
+/// For a text this is [`EventKey::of_text`], so that `submit` and HTTP mean the same key.
+fn key_of(bytes: &[u8]) -> Result<EventKey, &'static str> {
+    match bytes {
+        [] => Err("its key is empty"),
+        bytes => Ok(EventKey(u128::from_le_bytes(Hash::of(bytes).0.as_chunks().0[0]))),
+    }
+}
+
 fn in_base64(line: &Value) -> Option<Payload> {
     let bytes = base64::engine::general_purpose::STANDARD.decode(line["payload"].as_str()?).ok()?;
     line["event"].is_null().then_some(Payload { version: line["version"].as_u64()?.try_into().ok()?, bytes })
@@ -124,9 +173,49 @@ mod tests {
 
     const EVENT: &str = r#"{"adjust": {"item": "item:1:1", "delta": 5, "reason": 0}}"#;
 
+    fn said(settings: &str, value: impl AsRef<[u8]>, key: Option<&str>) -> Result<Said, String> {
+        let input =
+            serde_json::from_str(&format!(r#"{{"topic": "t", "domain": "inventory"{settings}}}"#)).unwrap();
+        Reading::of(&input, &assize_client::bundled_domains())?.event(value.as_ref(), key.map(str::as_bytes))
+    }
+
     fn read(binary: Option<u16>, value: impl AsRef<[u8]>) -> Result<Payload, String> {
-        Reading { domain: DomainId(1), domains: &assize_client::bundled_domains(), binary }
-            .event(value.as_ref())
+        let settings = binary.map(|version| format!(r#", "version": {version}"#)).unwrap_or_default();
+        said(&settings, value, None).map(|said| said.payload)
+    }
+
+    #[test]
+    fn an_envelope_is_read_with_its_setting_and_named_without() {
+        let (text, base64) = (Value::from(EVENT), base64::engine::general_purpose::STANDARD.encode(EVENT));
+        for (name, value) in [
+            ("schema-registry", format!("\0\0\0\0\x07{EVENT}")),
+            ("connect", format!(r#"{{"schema": null, "payload": {EVENT}}}"#)),
+            ("connect", format!(r#"{{"schema": {{"type": "string"}}, "payload": {text}}}"#)),
+            ("cloudevents", format!(r#"{{"specversion": "1.0", "id": "1", "data": {EVENT}}}"#)),
+            ("cloudevents", format!(r#"{{"specversion": "1.0", "id": "1", "data_base64": "{base64}"}}"#)),
+        ] {
+            let with = said(&format!(r#", "envelopes": ["{name}"]"#), &value, None);
+            assert_eq!(with.unwrap().payload, read(None, EVENT).unwrap(), "{value}");
+            assert!(read(None, &value).unwrap_err().contains(&format!("add \"{name}\"")), "{value}");
+        }
+        assert!(read(None, "\0\0\0\0\x07\x02avro").unwrap_err().contains("Avro"));
+    }
+
+    #[test]
+    fn k26_a_key_is_that_of_submit_and_counts_only_with_its_setting() {
+        let line = format!(r#"{{"key": "order-1", "deadline_ns": 7, "event": {EVENT}}}"#);
+        let keyed =
+            |settings, value: &str, key| said(settings, value, key).map(|said| (said.key, said.deadline_ns));
+        let (member, key) = (r#", "key": "member""#, Some(EventKey::of_text("order-1")));
+        assert_eq!(keyed("", &line, None), Ok((None, None)));
+        assert_eq!(keyed(member, &line, None), Ok((key, Some(7))));
+        assert_eq!(keyed(member, EVENT, None), Ok((None, None)));
+        assert_eq!(keyed(r#", "key": "record""#, EVENT, Some("order-1")), Ok((key, None)));
+        for wrong in ["1", "\"\""] {
+            assert!(
+                keyed(member, &line.replace("\"order-1\"", wrong), None).unwrap_err().contains("its key is")
+            );
+        }
     }
 
     #[test]

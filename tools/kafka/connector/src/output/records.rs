@@ -1,125 +1,282 @@
 //! From a line of the outcome stream to records (K20, K21). The same line always gives the same records.
 
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::ops::Range;
+
 use assize_domain::SourceReason;
-use assize_setup::config::{KafkaInput, KafkaOutput};
-use assize_wire::EventKey;
+use assize_setup::config::{KafkaOutput, OutcomeForm};
 use assize_wire::source::SourceId;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::value::RawValue;
 
-use crate::record::source_name;
+use super::position::Place;
+use crate::input::record::{partition_named, source_name};
+use crate::{Bridge, Failure};
 
-/// What the writer must know of an outcome. The rest of its line goes into the record as it is.
+/// An outcome, read in place. What is only passed on stays JSON.
 #[derive(Deserialize)]
-pub(crate) struct Line {
-    #[serde(skip)]
-    text: String,
-    pub(crate) position: String,
-    pub(crate) slot: u64,
+pub(super) struct Line<'a> {
+    position: &'a str,
+    slot: u64,
     shard: u64,
     index: u64,
-    pub(crate) time_ns: u64,
-    key: String,
-    domain: Option<String>,
-    status: String,
+    time_ns: u64,
+    time: &'a str,
+    key: &'a str,
+    domain: Option<&'a str>,
+    by: Option<&'a RawValue>,
+    status: &'a str,
     reason: Option<u16>,
+    reason_text: Option<&'a RawValue>,
+    response: Option<&'a RawValue>,
+    response_bytes: &'a str,
     number: Option<u64>,
-    entity: Option<String>,
-    changes: Option<Vec<Value>>,
+    #[serde(borrow)]
+    entity: Option<Text<'a>>,
+    changes: Option<Vec<State<'a>>>,
 }
 
-/// A record's place in the order of writing: slot, shard, index, and which of the event's changes it is.
-pub(crate) type Place = [u64; 4];
+/// Copied only if it has an escape.
+#[derive(Deserialize)]
+struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
 
-/// One record.
-pub(crate) struct Record {
-    pub(crate) topic: String,
-    pub(crate) key: String,
+/// An entity's state; none if it is gone.
+#[derive(Deserialize)]
+pub(super) struct State<'a> {
+    #[serde(borrow)]
+    entity: Text<'a>,
+    state: Option<&'a RawValue>,
+    state_bytes: Option<&'a str>,
+    /// Only in a list of entities.
+    pub(super) slot: Option<u64>,
+}
+
+/// Records in one buffer.
+#[derive(Default)]
+pub(super) struct Piece {
+    pub(super) text: String,
+    pub(super) records: Vec<Record>,
+    /// The position of the last line, and its time.
+    pub(super) after: String,
+    pub(super) time_ns: u64,
+    pub(super) outcomes: u64,
+    /// An event changed entities, and the replica has not kept how.
+    pub(super) lacks_states: bool,
+}
+
+pub(super) struct Record {
+    /// Its place in [`Bridge::output_topics`].
+    pub(super) topic: usize,
+    pub(super) key: Range<usize>,
     /// None is a tombstone.
-    pub(crate) value: Option<String>,
-    pub(crate) place: Place,
+    pub(super) value: Option<Range<usize>>,
+    pub(super) place: Place,
 }
 
-/// Which topics there are.
-pub(crate) struct Output<'a> {
-    topics: &'a KafkaOutput,
-    /// Each input, with the source of its partition 0.
-    inputs: Vec<(SourceId, &'a KafkaInput)>,
-}
-
-impl Line {
-    pub(crate) fn parse(text: String) -> Option<Line> {
-        let line = serde_json::from_str(&text).ok()?;
-        Some(Line { text, ..line })
-    }
-
-    /// Whether it changed entities, and the replica has not kept how.
-    pub(crate) fn lacks_states(&self) -> bool {
-        self.status == "applied" && self.domain.is_some() && self.changes.is_none()
-    }
+/// Knows which topics there are.
+pub(super) struct Output<'a> {
+    bridge: &'a Bridge,
+    out: &'a KafkaOutput,
+    /// By domain: its topics for outcomes and for states.
+    routes: Vec<(&'a str, usize, Option<usize>)>,
+    /// The topic and the partition of each source that was met. None for a source that is not Kafka's.
+    sources: HashMap<u64, Option<(String, u32)>>,
 }
 
 impl<'a> Output<'a> {
-    pub(crate) fn new(topics: &'a KafkaOutput, inputs: &'a [KafkaInput]) -> Output<'a> {
-        Output {
-            topics,
-            inputs: inputs.iter().map(|input| (SourceId::of(&source_name(&input.topic, 0)), input)).collect(),
-        }
+    pub(super) fn new(bridge: &'a Bridge, out: &'a KafkaOutput) -> Output<'a> {
+        let topics = bridge.output_topics();
+        let find = |pattern: &str, domain: &str| {
+            topics.iter().position(|topic| *topic == pattern.replace("{domain}", domain))
+        };
+        let routes = bridge.domains.iter().filter_map(|domain| {
+            let name = domain.name();
+            Some((
+                name,
+                find(&out.outcomes, name)?,
+                out.states.as_ref().and_then(|states| find(states, name)),
+            ))
+        });
+        Output { bridge, out, routes: routes.collect(), sources: HashMap::new() }
     }
 
-    /// The outcome's record, then its states. None for a duplicate, a refusal or a skip.
-    pub(crate) fn records(&self, line: &Line) -> Vec<Record> {
-        let source = self.source_of(line);
-        let (domain, text) = match (&line.domain, line.status.as_str(), source) {
-            (Some(domain), "applied" | "rejected" | "fault", _) => (domain, line.text.clone()),
-            (None, "rejected", Some((input, ..))) if line.reason == Some(SourceReason::Bad.number()) => {
-                (&input.domain, line.text.replacen(r#""status":"rejected""#, r#""status":"invalid""#, 1))
-            }
-            _ => return Vec::new(),
+    /// Appends the outcome's record, then its states. Nothing for a duplicate, a refusal or a skip.
+    pub(super) fn push(&mut self, text: &str, line: &Line<'_>, piece: &mut Piece) -> Result<(), Failure> {
+        line.position.clone_into(&mut piece.after);
+        piece.time_ns = line.time_ns;
+        let is_bad = line.domain.is_none() && line.reason == Some(SourceReason::Bad.number());
+        if !matches!(line.status, "applied" | "rejected" | "fault") || line.domain.is_none() && !is_bad {
+            return Ok(());
+        }
+        let id = line.number.and_then(|_| u64::from_str_radix(line.key.get(..16)?, 16).ok());
+        if let Some(id) = id.filter(|id| !self.sources.contains_key(id)) {
+            self.learn(id, line.slot)?;
+        }
+        let source = id.and_then(|id| self.sources[&id].as_ref()).zip(line.number);
+        let source = source.map(|((topic, partition), number)| (topic.as_str(), *partition, number - 1));
+        let domain = match (line.domain, source) {
+            (Some(domain), _) => domain,
+            (None, Some((topic, ..))) => self.domain_of(topic)?,
+            (None, None) => return Ok(()),
         };
-        let value = match (source, text.trim_end().strip_suffix('}')) {
+        let (outcomes, states) = self.route(domain)?;
+        let key = piece.append(&[line.entity.as_ref().map_or(line.key, |entity| &entity.0)]);
+        let from = piece.text.len();
+        match self.out.form {
+            OutcomeForm::Full if is_bad => {
+                piece.text += &text.replacen(r#""status":"rejected""#, r#""status":"invalid""#, 1)
+            }
+            OutcomeForm::Full => piece.text += text,
+            OutcomeForm::Compact => {
+                compact(line, if is_bad { "invalid" } else { line.status }, source.is_none(), piece)
+            }
+        }
+        if let Some((topic, partition, offset)) = source {
+            piece.text.pop();
+            let (mut one, mut other) = (itoa::Buffer::new(), itoa::Buffer::new());
             // The name of a topic needs no escaping.
-            (Some((KafkaInput { topic, .. }, partition, offset)), Some(open)) => {
-                format!(
-                    r#"{open},"source":{{"topic":"{topic}","partition":{partition},"offset":{offset}}}}}"#
-                )
-            }
-            _ => text,
-        };
-        let record = |topic: &str, key: &str, value, change| Record {
-            topic: topic.replace("{domain}", domain),
-            key: key.to_owned(),
-            value,
-            place: [line.slot, line.shard, line.index, change],
-        };
-        let mut records =
-            vec![record(&self.topics.outcomes, line.entity.as_ref().unwrap_or(&line.key), Some(value), 0)];
-        let Some(states) = &self.topics.states else { return records };
-        for (at, change) in (1..).zip(line.changes.iter().flatten()) {
-            let (entity, bytes) = (change["entity"].as_str().unwrap_or_default(), &change["state_bytes"]);
-            let value = (!bytes.is_null()).then(|| {
-                json!({"position": line.position, "state": change["state"], "state_bytes": bytes}).to_string()
-            });
-            // Two domains may name entities alike, and compaction would keep one of them.
-            let key =
-                if states.contains("{domain}") { entity.to_owned() } else { format!("{domain}/{entity}") };
-            records.push(record(states, &key, value, at));
+            piece.append(&[r#","source":{"topic":""#, topic, r#"","partition":"#, one.format(partition)]);
+            piece.append(&[r#","offset":"#, other.format(offset), "}}"]);
         }
-        records
+        let place = |change| [line.slot, line.shard, line.index, change];
+        piece.records.push(Record {
+            topic: outcomes,
+            key,
+            value: Some(from..piece.text.len()),
+            place: place(0),
+        });
+        piece.outcomes += 1;
+        if states.is_some() {
+            piece.lacks_states |= line.status == "applied" && line.changes.is_none();
+            for (at, state) in (1..).zip(line.changes.iter().flatten()) {
+                self.push_state(domain, state, (line.position, place(at)), piece)?;
+            }
+        }
+        Ok(())
     }
 
-    /// The topic, partition and offset that the event came from.
-    fn source_of(&self, line: &Line) -> Option<(&'a KafkaInput, u32, u64)> {
-        let offset = line.number?.checked_sub(1)?;
-        let (id, _) = SourceId::in_key(EventKey(u128::from_str_radix(&line.key, 16).ok()?));
-        self.inputs
+    /// Appends a record for `states`.
+    pub(super) fn push_state(
+        &self,
+        domain: &str,
+        state: &State<'_>,
+        (position, place): (&str, Place),
+        piece: &mut Piece,
+    ) -> Result<(), Failure> {
+        let (Some(pattern), (_, Some(topic))) = (&self.out.states, self.route(domain)?) else {
+            return Ok(());
+        };
+        // Two domains may name entities alike, and compaction would keep one of them.
+        let key = match pattern.contains("{domain}") {
+            true => piece.append(&[&state.entity.0]),
+            false => piece.append(&[domain, "/", &state.entity.0]),
+        };
+        let json = state.state.map_or("null", RawValue::get);
+        let value = state.state_bytes.map(|bytes| {
+            piece.append(&[
+                r#"{"position":""#,
+                position,
+                r#"","state":"#,
+                json,
+                r#","state_bytes":""#,
+                bytes,
+                "\"}",
+            ])
+        });
+        piece.records.push(Record { topic, key, value, place });
+        Ok(())
+    }
+
+    /// A domain that this program lacks can still go to topics that all domains share.
+    fn route(&self, domain: &str) -> Result<(usize, Option<usize>), Failure> {
+        let are_shared =
+            || !self.out.states.iter().chain([&self.out.outcomes]).any(|topic| topic.contains("{domain}"));
+        let route = self
+            .routes
             .iter()
-            .find_map(|(first, input)| Some((*input, id.0.wrapping_sub(first.0).try_into().ok()?, offset)))
+            .find(|(name, ..)| *name == domain)
+            .or_else(|| self.routes.first().filter(|_| are_shared()));
+        route
+            .map(|(_, outcomes, states)| (*outcomes, *states))
+            .ok_or_else(|| format!("this program lacks the domain {domain}").into())
+    }
+
+    /// The log does not say which domain a bad record was meant for. That matters only if each has its own topic.
+    fn domain_of(&self, topic: &str) -> Result<&'a str, Failure> {
+        let input = self
+            .bridge
+            .config
+            .inputs
+            .iter()
+            .find(|input| input.topic == topic)
+            .map(|input| input.domain.as_str());
+        let any =
+            self.routes.first().filter(|_| !self.out.outcomes.contains("{domain}")).map(|(name, ..)| *name);
+        any.or(input).ok_or_else(|| unknown_input(topic))
+    }
+
+    /// K31: another program may read a topic that this one's configuration lacks.
+    fn learn(&mut self, id: u64, slot: u64) -> Result<(), Failure> {
+        let configured = self.bridge.config.inputs.iter().find_map(|input| {
+            Some((
+                input.topic.clone(),
+                id.wrapping_sub(SourceId::of(&source_name(&input.topic, 0)).0).try_into().ok()?,
+            ))
+        });
+        let mut found = configured;
+        if found.is_none() {
+            for source in
+                self.bridge.replicas.sources(slot)?.iter().filter(|source| SourceId::of(&source.name).0 == id)
+            {
+                found = partition_named(&source.name)
+                    .transpose()
+                    .map_err(unknown_input)?
+                    .map(|(topic, at)| (topic.to_owned(), at));
+            }
+        }
+        self.sources.insert(id, found);
+        Ok(())
+    }
+}
+
+fn unknown_input(topic: &str) -> Failure {
+    format!("another assize-kafka reads {topic}: add that [[kafka.in]] to this one, and restart it").into()
+}
+
+/// Each fact once. The key of an event from Kafka only repeats its source.
+fn compact(line: &Line<'_>, status: &str, with_key: bool, piece: &mut Piece) {
+    piece.append(&[r#"{"position":""#, line.position, r#"","time":""#, line.time, "\""]);
+    let (mut reason, has_bytes) =
+        (itoa::Buffer::new(), line.response.is_none() && !line.response_bytes.is_empty());
+    for (name, quote, value) in [
+        ("key", "\"", Some(line.key).filter(|_| with_key)),
+        ("domain", "\"", line.domain),
+        ("by", "", line.by.map(RawValue::get)),
+        ("status", "\"", Some(status)),
+        ("reason", "", line.reason.map(|number| reason.format(number))),
+        ("reason_text", "", line.reason_text.map(RawValue::get)),
+        ("response", "", line.response.map(RawValue::get)),
+        ("response_bytes", "\"", Some(line.response_bytes).filter(|_| has_bytes)),
+    ] {
+        if let Some(value) = value {
+            piece.append(&[",\"", name, "\":", quote, value, quote]);
+        }
+    }
+    piece.text.push('}');
+}
+
+impl Piece {
+    #[inline]
+    pub(super) fn append(&mut self, parts: &[&str]) -> Range<usize> {
+        let from = self.text.len();
+        parts.iter().for_each(|part| self.text += part);
+        from..self.text.len()
     }
 }
 
 /// The partition that Kafka's Java clients choose for a key, so that joins work: Austin Appleby's MurmurHash2.
-pub(crate) fn partition_of(key: &[u8], partitions: usize) -> usize {
+pub(super) fn partition_of(key: &[u8], partitions: usize) -> usize {
     let mix = |word: u32| word.wrapping_mul(0x5bd1_e995);
     let (words, rest) = key.as_chunks::<4>();
     let words = words.iter().map(|word| mix(u32::from_le_bytes(*word)));

@@ -1,0 +1,27 @@
+//! `GET /v1/sources`: the ordered sources, as this replica's shards have them.
+
+use assize_wire::ShardId;
+use assize_wire::source::words;
+use assize_wire::version::ENGINE;
+use axum::Json;
+use serde_json::{Value, json};
+
+use crate::guard::Acting;
+use crate::{Problem, listing};
+
+pub(crate) async fn list(Acting(faces, _): Acting) -> Result<Json<Value>, Problem> {
+    // Before the walk, so that the list is at least as new as this slot.
+    let readings = faces.board.read();
+    if !readings.is_readable() {
+        return Err(Problem::not_ready_at(&faces, &readings));
+    }
+    let mut sources = Vec::new();
+    for shard in 0..readings.shards.len() as u16 {
+        let (found, _) = listing::step(&faces, ShardId(shard), ENGINE, 0).await?;
+        sources.extend(found.iter().filter_map(|(_, state)| {
+            let ([_, taken, _, origin, _], name) = words(state.as_ref()?)?;
+            Some(json!({"name": String::from_utf8_lossy(name), "taken": taken, "origin": format!("{origin:016x}")}))
+        }));
+    }
+    Ok(Json(json!({"slot": readings.control.published, "sources": sources})))
+}

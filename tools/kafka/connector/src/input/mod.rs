@@ -1,0 +1,23 @@
+//! From topics into the cluster. Offset `o` has number `o + 1`, so the number taken is the next offset.
+//!
+//! | file | is |
+//! |---|---|
+//! | `reader.rs` | a thread that reads many partitions |
+//! | `partition.rs` | one of them |
+//! | `opening.rs` | where a partition goes on, and whether it may |
+//! | `survey.rs` | ids and ends of the topics |
+//! | `record.rs`, `envelope.rs` | from a record to an event |
+//! | `numbered.rs`, `keyed.rs` | events under their offsets, and under keys of their own |
+//! | `room.rs` | room for new entities |
+//! | `bad.rs` | copies of bad records |
+
+mod bad;
+mod envelope;
+pub(crate) mod keyed;
+mod numbered;
+pub(crate) mod opening;
+mod partition;
+pub(crate) mod reader;
+pub(crate) mod record;
+mod room;
+pub(crate) mod survey;

@@ -1,0 +1,162 @@
+//! Holds back an event that would find no room for a new entity (K29). The log would reject it and take its number.
+
+use std::collections::{HashSet, VecDeque};
+use std::time::{Duration, Instant};
+
+use assize_client::{AnswerOwned, Client};
+use assize_domain::{DomainId, EntityId};
+use assize_wire::routing::Routing;
+
+use super::partition::{Item, Partition, What};
+use crate::replicas::Table;
+use crate::{Bridge, Failure};
+
+/// What one reader knows of the tables of entities.
+pub(super) struct Room {
+    may_read: bool,
+    /// Events may name so many more entities before it looks again.
+    budget: u64,
+    looked: Instant,
+    /// Rounds that the last look may not include: the slot of the last answer, and the entities that were named.
+    sent: VecDeque<(u64, u64)>,
+}
+
+impl Room {
+    pub(super) fn new(bridge: &Bridge) -> Result<Room, Failure> {
+        let may_read = bridge.replicas.rights()?.iter().any(|right| right == "read");
+        Ok(Room { may_read, budget: 0, looked: Instant::now(), sent: VecDeque::new() })
+    }
+
+    pub(super) fn note_answer(&mut self, answer: &AnswerOwned) {
+        if let Some((slot, _)) = self.sent.back_mut() {
+            *slot = answer.position.slot.0.max(*slot);
+        }
+    }
+
+    /// Says for each partition how many of its items may go. One whose next event needs a full table stops.
+    pub(super) fn allow(
+        &mut self,
+        bridge: &Bridge,
+        client: &mut Client,
+        busy: &mut [&mut Partition<'_>],
+    ) -> Result<(), Failure> {
+        let mut named = 0;
+        for open in busy.iter_mut().filter_map(|partition| partition.open.as_mut()) {
+            open.allowed = open.waiting.len();
+            named += open.waiting.iter().map(|item| entities(item).len() as u64).sum::<u64>();
+        }
+        if named == 0 {
+            return Ok(());
+        }
+        if named > self.budget || self.looked.elapsed() > LOOKED_EVERY {
+            let tables = self.look(bridge, named)?;
+            if named > self.budget {
+                self.ration(client, &tables, busy)?;
+            }
+        }
+        self.budget = self.budget.saturating_sub(named);
+        self.sent.push_back((0, named));
+        Ok(())
+    }
+
+    /// Asks until the budget is enough, or the figures include all that this reader has sent.
+    fn look(&mut self, bridge: &Bridge, wanted: u64) -> Result<Vec<Table>, Failure> {
+        let began = Instant::now();
+        loop {
+            // The own replica may be cut off from the others.
+            let tables = bridge.replicas.tables(began.elapsed() > Duration::from_millis(100))?;
+            let executed = tables.iter().map(|table| table.executed_slot).min().unwrap_or(0);
+            self.sent.retain(|(slot, _)| *slot > executed);
+            let least = tables.iter().map(|table| table.free() / SHARES).min().unwrap_or(0);
+            (self.budget, self.looked) =
+                (least.saturating_sub(self.sent.iter().map(|sent| sent.1).sum()), Instant::now());
+            if self.budget >= wanted || self.sent.is_empty() {
+                return Ok(tables);
+            }
+            if began.elapsed() > Duration::from_secs(10) {
+                return Err("no replica tells how full its tables are".into());
+            }
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    }
+
+    /// A table is nearly full. Only entities that do not exist count, and few of them go at a time.
+    fn ration(
+        &self,
+        client: &mut Client,
+        tables: &[Table],
+        busy: &mut [&mut Partition<'_>],
+    ) -> Result<(), Failure> {
+        let routing = Routing { seed: client.welcome().routing_seed, shards: tables.len() as u16 };
+        let (mut absent, mut shares) = (
+            self.absent(client, busy)?,
+            tables.iter().map(|of| of.free().div_ceil(SHARES)).collect::<Vec<_>>(),
+        );
+        for partition in busy {
+            let Some(open) = &mut partition.open else { continue };
+            let (domain, mut full_at) = (partition.domain, None);
+            for (at, item) in open.waiting.iter().enumerate() {
+                let new = entities(item).iter().filter(|id| absent.contains(&(domain, **id)));
+                let homes: Vec<usize> = new.map(|id| routing.home_of(domain, *id).0.into()).collect();
+                if homes.iter().any(|home| shares[*home] == 0) {
+                    full_at = (at == 0 && homes.iter().any(|home| tables[*home].free() == 0))
+                        .then_some(item.next - 1);
+                    open.allowed = at;
+                    break;
+                }
+                homes.iter().for_each(|home| shares[*home] = shares[*home].saturating_sub(1));
+                if self.may_read {
+                    for id in entities(item) {
+                        absent.remove(&(domain, *id));
+                    }
+                }
+                if homes.iter().any(|home| shares[*home] == 0) {
+                    // Nothing follows it, so that it can be taken back if another client was quicker.
+                    open.allowed = at + 1;
+                    break;
+                }
+            }
+            if let Some(offset) = full_at {
+                partition.stop(&waits(offset));
+            }
+        }
+        Ok(())
+    }
+
+    /// The entities that the waiting events name, without those that are known to exist.
+    fn absent(
+        &self,
+        client: &mut Client,
+        busy: &[&mut Partition<'_>],
+    ) -> Result<HashSet<(DomainId, EntityId)>, Failure> {
+        let mut absent = HashSet::new();
+        for partition in busy {
+            let items = partition.open.iter().flat_map(|open| &open.waiting);
+            absent.extend(items.flat_map(entities).map(|id| (partition.domain, *id)));
+        }
+        let domains: HashSet<DomainId> =
+            busy.iter().map(|partition| partition.domain).filter(|_| self.may_read).collect();
+        for domain in domains {
+            let ids: Vec<EntityId> =
+                absent.iter().filter(|(of, _)| *of == domain).map(|(_, id)| *id).collect();
+            for (id, _) in ids.iter().zip(client.read(domain, &ids)?).filter(|(_, state)| state.is_some()) {
+                absent.remove(&(domain, *id));
+            }
+        }
+        Ok(absent)
+    }
+}
+
+fn entities(item: &Item) -> &[EntityId] {
+    if let What::Event(_, said) = &item.what { &said.entities } else { &[] }
+}
+
+pub(super) fn waits(offset: u64) -> Failure {
+    format!("offset {offset} waits: a table of entities is full. It goes on when there is room: see operating/full-table.md").into()
+}
+
+pub(super) const NO_ROOM: &str = "the cluster had no room for a new entity";
+
+/// A reader takes this part of the free room for its own. Other readers and clients do the same meanwhile.
+const SHARES: u64 = 16;
+const LOOKED_EVERY: Duration = Duration::from_millis(500);

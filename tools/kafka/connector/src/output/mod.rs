@@ -1,0 +1,19 @@
+//! From the cluster's outcomes to topics.
+//!
+//! | file | is |
+//! |---|---|
+//! | `writer.rs` | the task that commits transactions |
+//! | `position.rs` | how far Kafka has the outcomes, and what that means for this cluster |
+//! | `handover.rs` | what a writer finds in the topics, and how it writes to them |
+//! | `tails.rs` | the last records of partitions |
+//! | `stream.rs` | the thread that follows the outcomes |
+//! | `records.rs` | from an outcome to records |
+//! | `fill.rs` | all states, for a topic that lacks some |
+
+pub(crate) mod fill;
+pub(crate) mod handover;
+pub(crate) mod position;
+mod records;
+mod stream;
+pub(crate) mod tails;
+pub(crate) mod writer;
