@@ -43,7 +43,7 @@ final class StreamsBeside {
         }
         // The JVMs compile during this run.
         sides.forEach(side -> side.latencies(2 * events, 0));
-        sides.forEach(side -> side.latencies(40_000, 100_000));
+        sides.forEach(side -> side.latencies(100_000, 100_000));
         for (int round = 0; round < 5; round++) {
             for (var side : sides) {
                 double rate = events * 1e9 / side.latencies(events, 0)[events - 1];

@@ -35,7 +35,7 @@ final class InputCases {
     private static void readsAllOnceMoved(Shop shop) throws Exception {
         shop.stopped(shop.in + "/0", HISTORY);
         Site.require(shop.quantity(ITEM) == 10, "it read on");
-        shop.kafka(0, "move --topic " + shop.in + " --to start", "goes on at offset 0");
+        shop.kafka(0, "move --topic " + shop.in + " --to start --repeat", "goes on at offset 0");
         shop.awaitQuantity(ITEM, 30);
         shop.task(shop.in + "/0", task -> !task.get("stopped").asBoolean());
     }
@@ -43,9 +43,8 @@ final class InputCases {
     /** K12: "nothing is taken" does not mean "new". A reader that is new begins at the oldest record. */
     static void retention(Shop shop) throws Exception {
         shop.open().connect();
-        Site.until("an open source", () -> shop.site.run(0, shop.command("kafka check --config " + shop.name + ".toml")).contains("goes on after"));
-        shop.task(shop.in + "/0", task -> true);
-        Site.until("a bound source", () -> shop.get("/v1/outcomes?from=oldest&follow=false").lines().count() >= 4);
+        // It opens the source, moves it to the oldest record, and takes it over again with the topic's id.
+        Site.until("the second open", () -> shop.get("/v1/outcomes?from=oldest&follow=false").lines().count() >= 4);
         shop.disconnect();
         shop.send(Shop.adding(ITEM, 10, 1));
         shop.deleteBelow(shop.in, 8);

@@ -175,6 +175,28 @@ final class OutputCases {
         shop.task("writer", task -> task.get("records").asInt() == 2000 && task.get("last_error").isNull());
     }
 
+    /** The compact form is made from stripes, and the full one from lines. Both must say the same, also from within a stripe. */
+    static void compactForm(Shop shop) throws Exception {
+        shop.withStates().open().submit("by-http", Books.adjust("item:1:2", 7));
+        shop.send(Books.adjust(ITEM, 5), "no event", Books.adjust(ITEM, -9),
+            "{\"transfer\":{\"source\":\"item:1:1\",\"destination\":\"item:1:2\",\"quantity\":2}}");
+        var full = shop.connect().await(shop.outcomes, 5);
+        var states = shop.await(shop.states, 4).stream().map(record -> record.key() + record.value()).toList();
+        shop.disconnect();
+        shop.out = "form = \"compact\"";
+        shop.kafka(0, "move --outcomes --repeat --to oldest", "goes on");
+        var compact = shop.connect().await(shop.outcomes, 10).subList(5, 10);
+        for (int n = 0; n < 5; n++) {
+            var line = (com.fasterxml.jackson.databind.node.ObjectNode) Books.parse(full.get(n).value());
+            line.remove(List.of("slot", "shard", "index", "time_ns", "response_bytes", "number", "entity", "changes"));
+            line.remove(List.of(line.has("source") ? "key" : "", line.get("response").isNull() ? "response" : ""));
+            Site.require(line.equals(Books.parse(compact.get(n).value())) && full.get(n).key().equals(compact.get(n).key()), compact.get(n));
+        }
+        Site.require(shop.await(shop.states, 8).stream().skip(4).map(record -> record.key() + record.value()).toList().equals(states), states);
+        shop.kafka(0, "move --outcomes --repeat --to " + position(full.get(3)), "goes on");
+        Site.require(shop.await(shop.outcomes, 11).get(10).value().equals(compact.get(4).value()), "it has not begun behind the position");
+    }
+
     static void checkLeavesNothing(Shop shop) throws Exception {
         shop.withStates().open().kafka(0, "check", "it will begin with the oldest outcome");
         try (var admin = shop.site.admin()) {

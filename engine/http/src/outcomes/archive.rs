@@ -204,6 +204,12 @@ impl Archive {
                     Err(Ended::Gone { .. }) if batch.outcomes > 0 => break,
                     Err(ended) => return Err(ended),
                 },
+                Step::Stripe(found) if form == Form::Stripes => {
+                    if let Some((last, events)) = found.copy(after, &mut batch.bytes).map_err(unreadable)? {
+                        (batch.outcomes, batch.after) =
+                            (batch.outcomes + u64::from(events), After::Outcome(last));
+                    }
+                }
                 Step::Stripe(found) => {
                     let mut time = None;
                     let given = found.outcomes(after, |stripe, position, outcome, touched, by| {

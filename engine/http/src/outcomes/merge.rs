@@ -119,6 +119,27 @@ impl Merge {
 }
 
 impl Found {
+    /// Appends it whole, after its length and shard. Returns the position of its last outcome and how many it has, unless
+    /// none lies behind `after`.
+    ///
+    /// # Errors
+    /// [`ChunkError`]: its bytes are not those of a stripe.
+    pub(super) fn copy(
+        &self,
+        after: After,
+        out: &mut Vec<u8>,
+    ) -> Result<Option<(Position, u32)>, ChunkError> {
+        let (shard, slot) = (self.shard, self.slot);
+        let (stripe, _) = PublishedStripe::parse(&self.chunk[self.at..])
+            .map_err(|error| ChunkError::Malformed { shard, error })?;
+        let last = stripe.events.checked_sub(1).map(|index| Position { slot, shard, index });
+        let Some(last) = last.filter(|last| after.is_before(*last)) else { return Ok(None) };
+        out.extend_from_slice(&((PUBLISHED_HEADER_BYTES + stripe.body_bytes()) as u32).to_le_bytes());
+        out.extend_from_slice(&shard.0.to_le_bytes());
+        stripe.encode(out);
+        Ok(Some((last, stripe.events)))
+    }
+
     /// Calls `give` with each outcome of it that lies behind `after`, as long as that is true.
     ///
     /// # Errors

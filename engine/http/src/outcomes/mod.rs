@@ -194,11 +194,13 @@ fn from(query: &OutcomesQuery, headers: &HeaderMap) -> Result<Begin, Problem> {
 
 fn form(headers: &HeaderMap) -> Form {
     let accepted = headers.get_all(header::ACCEPT).iter().filter_map(|accepted| accepted.to_str().ok());
-    let events = accepted.flat_map(|accepted| accepted.split(',')).any(|kind| {
-        let kind = kind.split(';').next().unwrap_or_default().trim();
-        kind.eq_ignore_ascii_case(Form::Events.content_type())
+    let kinds = accepted
+        .flat_map(|accepted| accepted.split(','))
+        .map(|kind| kind.split(';').next().unwrap_or_default().trim());
+    let mut forms = kinds.filter_map(|kind| {
+        [Form::Events, Form::Stripes].into_iter().find(|form| kind.eq_ignore_ascii_case(form.content_type()))
     });
-    if events { Form::Events } else { Form::Lines }
+    forms.next().unwrap_or(Form::Lines)
 }
 
 /// Somebody who follows. What is asked for next is asked for when what came before was taken.
@@ -223,7 +225,7 @@ impl Subscriber {
             let Subscriber { after, through, left, form, .. } = *self;
             match self.outcomes.next(Wanted { after, through, limit: left, form }).await {
                 Ok(batch) => {
-                    (self.after, self.left) = (batch.after, left - batch.outcomes);
+                    (self.after, self.left) = (batch.after, left.saturating_sub(batch.outcomes));
                     if batch.outcomes > 0 {
                         return Some(batch.bytes);
                     }

@@ -144,6 +144,9 @@ pub(super) enum Form {
     Events,
     /// One JSON value a line.
     Lines,
+    /// For `assize-kafka`: whole stripes as the stream stores them, each after its length (4 bytes) and shard (2). The
+    /// first may begin before the position, and the last may end after the limit.
+    Stripes,
 }
 
 impl Form {
@@ -152,6 +155,7 @@ impl Form {
         match self {
             Form::Events => "text/event-stream",
             Form::Lines => "application/x-ndjson",
+            Form::Stripes => "application/vnd.assize.stripes-1",
         }
     }
 
@@ -167,6 +171,8 @@ impl Form {
                 json(line, out);
                 out.push(b'\n');
             }
+            // They go out whole.
+            Form::Stripes => {}
         }
     }
 
@@ -174,7 +180,7 @@ impl Form {
     pub(super) fn still(self, after: After) -> Vec<u8> {
         match self {
             Form::Events => format!(": nothing new\nid: {after}\n\n").into_bytes(),
-            Form::Lines => Vec::new(),
+            Form::Lines | Form::Stripes => Vec::new(),
         }
     }
 
@@ -195,6 +201,8 @@ impl Form {
                 json(&Line { problem }, &mut out);
                 out.push(b'\n');
             }
+            // The reader asks again, and is told then.
+            Form::Stripes => {}
         }
         out
     }

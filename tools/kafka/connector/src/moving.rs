@@ -1,7 +1,5 @@
 //! `assize-kafka move`: an operator decides where a reader or the writer goes on. It works while they run.
 
-use assize_client::SourceError;
-use assize_domain::SourceReason;
 use assize_tools::aside;
 use clap::{ArgGroup, Args};
 
@@ -57,13 +55,7 @@ impl Move {
         for partition in partitions {
             let name = source_name(topic, partition);
             // First, so that a running reader cannot pass the end meanwhile.
-            let mut opened = client.source_from(&name, origins.cluster);
-            let is_other = |opened: &Result<_, _>| matches!(opened, Err(SourceError::Refused { reason, .. }) if *reason == SourceReason::OtherOrigin.number());
-            if is_other(&opened) {
-                opened = client.source_from(&name, origins.topic);
-            }
-            let (is_same_history, source) =
-                if is_other(&opened) { (false, client.source(&name)?) } else { (true, opened?) };
+            let source = client.source(&name)?;
             let Ends { low, stable, .. } = topics.ends(topic, &[partition])?[&partition];
             let to = match self.to.as_str() {
                 "start" => Some(low),
@@ -73,7 +65,7 @@ impl Move {
             let to = to
                 .ok_or_else(|| format!("{topic}/{partition}: --to takes start, end, or {low} to {stable}"))?;
             let from = source.numbered();
-            if to < from && is_same_history && !self.repeat {
+            if to < from && !self.repeat {
                 return Err(format!(
                     "{topic}/{partition} was read to offset {from}. To go back to {to}, add --repeat"
                 )

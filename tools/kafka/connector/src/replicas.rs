@@ -233,7 +233,7 @@ impl Replicas {
         };
         self.ask_any(|address| {
             match self.stream(address, &format!("{from}&limit=0"), "text/event-stream")? {
-                Ok(lines) => Ok(Ok(position(lines).ok_or("it names no position")?)),
+                Ok((lines, _)) => Ok(Ok(position(lines).ok_or("it names no position")?)),
                 Err(refusal) => Ok(Err(refusal)),
             }
         })
@@ -242,7 +242,8 @@ impl Replicas {
     /// The first outcome after a position, if one is published and kept.
     pub(crate) fn outcome_after(&self, position: &str) -> Result<Option<Value>, Failure> {
         self.ask_any(|address| {
-            let Ok(mut lines) = self.stream(address, &format!("{position}&limit=1&follow=false"), LINES)?
+            let Ok((mut lines, _)) =
+                self.stream(address, &format!("{position}&limit=1&follow=false"), LINES)?
             else {
                 return Ok(None);
             };
@@ -262,14 +263,15 @@ impl Replicas {
         Ok(self.outcome_after(&before)?.filter(|line| line["position"] == position_of(place)))
     }
 
-    /// The lines of a replica's outcomes, until it falls silent.
+    /// A replica's outcomes until it falls silent, and whether they are stripes. Release 0.1.1 sends lines in any case.
     pub(crate) fn follow(
         &self,
         address: &str,
         after: &str,
-    ) -> Result<Result<impl Read + use<>, Refusal>, Failure> {
+        stripes: bool,
+    ) -> Result<Result<(impl Read + use<>, bool), Refusal>, Failure> {
         self.look_at(address)?;
-        self.stream(address, after, LINES)
+        self.stream(address, after, if stripes { STRIPES } else { LINES })
     }
 
     fn stream(
@@ -277,12 +279,15 @@ impl Replicas {
         address: &str,
         from: &str,
         form: &str,
-    ) -> Result<Result<impl Read + use<>, Refusal>, Failure> {
+    ) -> Result<Result<(impl Read + use<>, bool), Refusal>, Failure> {
         let asked = self.web.get(address, &format!("/v1/outcomes?from={from}")).header("accept", form);
         let asked = asked.config().timeout_recv_response(Some(WITHIN)).timeout_per_read(Some(WITHIN)).build();
         let (head, body) = asked.call().map_err(|error| self.web.in_words(&error))?.into_parts();
         if head.status.is_success() {
-            return Ok(Ok(body.into_reader()));
+            return Ok(Ok((
+                body.into_reader(),
+                head.headers.get("content-type").is_some_and(|kind| kind == STRIPES),
+            )));
         }
         let problem: Value = serde_json::from_reader(body.into_reader()).unwrap_or_default();
         let undone = problem["slot"].as_u64().filter(|_| head.status == 409).map(Refusal::Undone);
@@ -292,4 +297,5 @@ impl Replicas {
 }
 
 const LINES: &str = "application/x-ndjson";
+const STRIPES: &str = "application/vnd.assize.stripes-1";
 const WITHIN: Duration = Duration::from_secs(3);

@@ -36,6 +36,8 @@ struct Reader<'a, 'b> {
     /// By input: how it is read, and the id of the topic that the library fetches from.
     inputs: Vec<(Reading<'a>, Option<u128>)>,
     fetcher: Rc<Fetcher>,
+    /// Whether it was made with [`GATHERING`].
+    gathers: bool,
     client: Client,
     link: SourceLink,
     room: Room,
@@ -90,14 +92,16 @@ impl<'a, 'b> Reader<'a, 'b> {
     fn new(bridge: &'a Bridge, partitions: &'b mut Partitions<'a>) -> Result<Reader<'a, 'b>, Failure> {
         let inputs =
             bridge.config.inputs.iter().map(|input| Ok((Reading::of(input, &bridge.domains)?, None)));
-        let mut client = bridge.replicas.client()?;
+        let (mut client, gathers) = (bridge.replicas.client()?, partitions.len() <= GATHERED_PARTITIONS_MAX);
         client.set_domains(Arc::clone(&bridge.domains));
         Ok(Reader {
             bridge,
             partitions,
             inputs: inputs.collect::<Result<_, String>>()?,
             // K25: its log is the only place where the library tells which topic it fetches from.
-            fetcher: bridge.fetcher(&[("debug", "topic")])?,
+            fetcher: bridge
+                .fetcher(&[&[("debug", "topic")][..], if gathers { &GATHERING[..] } else { &[] }].concat())?,
+            gathers,
             link: client.source_link(),
             client,
             room: Room::new(bridge)?,
@@ -108,7 +112,10 @@ impl<'a, 'b> Reader<'a, 'b> {
 
     fn run(mut self, survey: &Survey, coming: &Receiver<Assigned>) -> Result<(), Failure> {
         let mut tended: Option<Instant> = None;
-        while !self.spoilt && !self.partitions.is_empty() {
+        while !self.spoilt
+            && !self.partitions.is_empty()
+            && self.gathers == (self.partitions.len() <= GATHERED_PARTITIONS_MAX)
+        {
             if tended.is_none_or(|tended| tended.elapsed() >= TENDED_EVERY) {
                 coming.try_iter().for_each(|assigned| add(self.bridge, self.partitions, assigned));
                 self.tend(survey)?;
@@ -308,3 +315,8 @@ fn new_id(line: &str) -> Option<(&str, u128)> {
 pub(super) const BATCH_RECORDS: usize = 8000;
 const BATCH_BYTES: usize = 4 << 20;
 const TENDED_EVERY: Duration = Duration::from_millis(50);
+
+/// A broker answers after 5 ms, and not at each record. Under load that spares more time than it takes. But an idle
+/// reader then asks 200 times a second, and each request lists all partitions. So a reader of many waits for a record.
+const GATHERING: [(&str, &str); 2] = [("fetch.min.bytes", "65536"), ("fetch.wait.max.ms", "5")];
+const GATHERED_PARTITIONS_MAX: usize = 64;

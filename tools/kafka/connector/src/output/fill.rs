@@ -8,8 +8,9 @@ use assize_tools::aside;
 use serde::Deserialize;
 
 use super::handover::{Found, Holder};
+use super::outcome::State;
 use super::position::{Place, States, place_after};
-use super::records::{Output, Piece, State};
+use super::records::{Output, Piece};
 use super::tails::Tails;
 use crate::task::again;
 use crate::{Bridge, Failure};

@@ -190,7 +190,7 @@ impl<'a> Holder<'a> {
         Ok(())
     }
 
-    /// Begins a transaction. The old position goes first, so that one request adds all partitions to it.
+    /// Begins a transaction. With `early` the old position goes first, so that one request adds all partitions to it.
     pub(crate) fn begin(&self, early: bool) -> Result<(), Failure> {
         self.producer.begin_transaction()?;
         if early { self.send_position() } else { Ok(()) }

@@ -7,11 +7,12 @@
 //! | `handover.rs` | what a writer finds in the topics, and how it writes to them |
 //! | `tails.rs` | the last records of partitions |
 //! | `stream.rs` | the thread that follows the outcomes |
-//! | `records.rs` | from an outcome to records |
+//! | `outcome.rs`, `records.rs` | from an outcome to records |
 //! | `fill.rs` | all states, for a topic that lacks some |
 
 pub(crate) mod fill;
 pub(crate) mod handover;
+mod outcome;
 pub(crate) mod position;
 mod records;
 mod stream;

@@ -1,56 +1,16 @@
 //! From a line of the outcome stream to records (K20, K21). The same line always gives the same records.
 
-use std::borrow::Cow;
 use std::collections::HashMap;
 use std::ops::Range;
 
 use assize_domain::SourceReason;
 use assize_setup::config::{KafkaOutput, OutcomeForm};
 use assize_wire::source::SourceId;
-use serde::Deserialize;
-use serde_json::value::RawValue;
 
+use super::outcome::{Line, State};
 use super::position::Place;
 use crate::input::record::{partition_named, source_name};
 use crate::{Bridge, Failure};
-
-/// An outcome, read in place. What is only passed on stays JSON.
-#[derive(Deserialize)]
-pub(super) struct Line<'a> {
-    position: &'a str,
-    slot: u64,
-    shard: u64,
-    index: u64,
-    time_ns: u64,
-    time: &'a str,
-    key: &'a str,
-    domain: Option<&'a str>,
-    by: Option<&'a RawValue>,
-    status: &'a str,
-    reason: Option<u16>,
-    reason_text: Option<&'a RawValue>,
-    response: Option<&'a RawValue>,
-    response_bytes: &'a str,
-    number: Option<u64>,
-    #[serde(borrow)]
-    entity: Option<Text<'a>>,
-    changes: Option<Vec<State<'a>>>,
-}
-
-/// Copied only if it has an escape.
-#[derive(Deserialize)]
-struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
-
-/// An entity's state; none if it is gone.
-#[derive(Deserialize)]
-pub(super) struct State<'a> {
-    #[serde(borrow)]
-    entity: Text<'a>,
-    state: Option<&'a RawValue>,
-    state_bytes: Option<&'a str>,
-    /// Only in a list of entities.
-    pub(super) slot: Option<u64>,
-}
 
 /// Records in one buffer.
 #[derive(Default)]
@@ -172,7 +132,7 @@ impl<'a> Output<'a> {
             true => piece.append(&[&state.entity.0]),
             false => piece.append(&[domain, "/", &state.entity.0]),
         };
-        let json = state.state.map_or("null", RawValue::get);
+        let json = state.state.map_or("null", |json| json.0);
         let value = state.state_bytes.map(|bytes| {
             piece.append(&[
                 r#"{"position":""#,
@@ -252,11 +212,11 @@ fn compact(line: &Line<'_>, status: &str, with_key: bool, piece: &mut Piece) {
     for (name, quote, value) in [
         ("key", "\"", Some(line.key).filter(|_| with_key)),
         ("domain", "\"", line.domain),
-        ("by", "", line.by.map(RawValue::get)),
+        ("by", "", line.by.map(|json| json.0)),
         ("status", "\"", Some(status)),
         ("reason", "", line.reason.map(|number| reason.format(number))),
-        ("reason_text", "", line.reason_text.map(RawValue::get)),
-        ("response", "", line.response.map(RawValue::get)),
+        ("reason_text", "", line.reason_text.map(|json| json.0)),
+        ("response", "", line.response.map(|json| json.0)),
         ("response_bytes", "\"", Some(line.response_bytes).filter(|_| has_bytes)),
     ] {
         if let Some(value) = value {

@@ -5,6 +5,9 @@ use std::sync::mpsc::SyncSender;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use assize_setup::config::OutcomeForm;
+
+use super::outcome::each_of_stripe;
 use super::position::place_after;
 use super::records::{Output, Piece};
 use crate::replicas::Refusal;
@@ -21,16 +24,19 @@ pub(super) enum Followed {
 
 /// Sends the records of each outcome after a position once, from whichever replica has it, until nobody receives.
 pub(super) fn follow(bridge: &Bridge, mut after: String, to: &SyncSender<Followed>) -> Option<()> {
-    let (mut output, mut served) = (Output::new(bridge, bridge.config.out.as_ref()?), Instant::now());
+    let out = bridge.config.out.as_ref()?;
+    let (mut output, mut served) = (Output::new(bridge, out), Instant::now());
     loop {
         let (addresses, began, mut gone, mut failure) =
             (bridge.replicas.addresses(), Instant::now(), Vec::new(), None);
         for address in &addresses {
             to.send(Followed::Nothing).ok()?;
             // A silent replica is left, too: it may be cut off from the others.
-            match bridge.replicas.follow(address, &after) {
-                Ok(Ok(lines)) => {
-                    pass_on(BufReader::with_capacity(256 << 10, lines), &mut output, &mut after, to)?;
+            // The full form is the replica's own line.
+            match bridge.replicas.follow(address, &after, out.form == OutcomeForm::Compact) {
+                Ok(Ok((body, are_stripes))) => {
+                    let body = BufReader::with_capacity(256 << 10, body);
+                    pass_on(bridge, (body, are_stripes), &mut output, &mut after, to)?;
                     served = Instant::now();
                 }
                 Ok(Err(Refusal::Gone(oldest))) => gone.push(oldest),
@@ -51,32 +57,55 @@ pub(super) fn follow(bridge: &Bridge, mut after: String, to: &SyncSender<Followe
     }
 }
 
-/// Until the replica falls silent, a line is cut off, or a problem comes. None if it is all over.
+/// Until the replica falls silent, something is cut off, or a problem comes. None if it is all over.
 fn pass_on(
-    mut lines: BufReader<impl Read>,
+    bridge: &Bridge,
+    (mut body, are_stripes): (BufReader<impl Read>, bool),
     output: &mut Output<'_>,
     after: &mut String,
     to: &SyncSender<Followed>,
 ) -> Option<()> {
-    let (mut text, mut piece) = (String::new(), Piece::default());
+    let (mut bytes, mut piece, from) = (Vec::new(), Piece::default(), place_after(after));
     loop {
-        text.clear();
-        let whole = lines.read_line(&mut text).ok().and_then(|_| text.strip_suffix('\n'));
-        let line = whole.and_then(|text| Some((text, serde_json::from_str(text).ok()?)));
-        if let Some(Err(failure)) = line.as_ref().map(|(text, line)| output.push(text, line, &mut piece)) {
+        bytes.clear();
+        let pushed = match are_stripes {
+            true => next_stripe(&mut body, &mut bytes).map(|shard| {
+                each_of_stripe(&bridge.domains, (shard, &bytes), from, |line| {
+                    output.push("", line, &mut piece)
+                })
+            }),
+            false => next_line(&mut body, &mut bytes)
+                .and_then(|text| Some(output.push(text, &serde_json::from_str(text).ok()?, &mut piece))),
+        };
+        if let Some(Err(failure)) = pushed {
             let _ = to.send(Followed::Failed(failure));
             return None;
         }
-        let is_due = line.is_none() || lines.buffer().is_empty() || piece.text.len() >= PIECE_BYTES;
+        let is_due = pushed.is_none() || body.buffer().is_empty() || piece.text.len() >= PIECE_BYTES;
         if is_due && !piece.after.is_empty() {
             after.clone_from(&piece.after);
             let next = Piece { text: String::with_capacity(piece.text.len()), ..Piece::default() };
             to.send(Followed::Records(std::mem::replace(&mut piece, next))).ok()?;
         }
-        if line.is_none() {
+        if pushed.is_none() {
             return Some(());
         }
     }
+}
+
+fn next_line<'a>(body: &mut impl BufRead, bytes: &'a mut Vec<u8>) -> Option<&'a str> {
+    body.read_until(b'\n', bytes).ok()?;
+    str::from_utf8(bytes).ok()?.strip_suffix('\n')
+}
+
+/// Reads a stripe, and returns its shard.
+fn next_stripe(body: &mut impl Read, bytes: &mut Vec<u8>) -> Option<u64> {
+    let mut head = [0; 6];
+    body.read_exact(&mut head).ok()?;
+    let [length @ .., low, high] = head;
+    let length = u32::from_le_bytes(length);
+    (body.take(length.into()).read_to_end(bytes).ok()? == length as usize)
+        .then(|| u16::from_le_bytes([low, high]).into())
 }
 
 const PIECE_BYTES: usize = 256 << 10;

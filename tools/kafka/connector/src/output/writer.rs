@@ -77,6 +77,8 @@ impl Writer<'_> {
         while self.task.goes_on() {
             if watched.is_none_or(|watched| watched.elapsed() >= WATCHED_EVERY) {
                 if self.has_changed()? {
+                    // If another writer has taken over, the group says so meanwhile.
+                    thread::sleep(WATCHED_EVERY);
                     return Ok(());
                 }
                 watched = Some(Instant::now());
@@ -89,7 +91,7 @@ impl Writer<'_> {
                     (Some(place_after(&position.after)[0]), position.time_ns.checked_sub(1));
                 figures.stopped
             };
-            let is_filling = position.states == States::Filling;
+            let is_filling = self.is_filling();
             match followed.recv_timeout(if is_filling { Duration::ZERO } else { Duration::from_millis(200) })
             {
                 Ok(Followed::Nothing) => {}
@@ -105,6 +107,11 @@ impl Writer<'_> {
         Ok(())
     }
 
+    fn is_filling(&self) -> bool {
+        self.holder.position.states == States::Filling
+            && self.bridge.out().is_ok_and(|out| out.states.is_some())
+    }
+
     fn has_nothing_to_write(&self) -> bool {
         self.bridge.replicas.outcome_after(&self.holder.position.after).is_ok_and(|next| next.is_none())
     }
@@ -113,7 +120,7 @@ impl Writer<'_> {
     fn transact(&mut self, waiting: impl Iterator<Item = Followed>) -> Result<(), Failure> {
         thread::sleep(self.rest.saturating_sub(self.committed.elapsed()));
         let (began, mut bytes, mut outcomes) = (Instant::now(), 0, 0);
-        self.holder.begin(std::env::var_os("EARLY").is_some())?;
+        self.holder.begin(true)?;
         for next in waiting {
             match next {
                 Followed::Nothing => {}
@@ -121,6 +128,8 @@ impl Writer<'_> {
                 Followed::Gone(oldest) => {
                     let after = std::mem::replace(&mut self.holder.position.after, oldest.clone());
                     self.holder.send_missing(&after, &oldest)?;
+                    // The lost outcomes may have changed what it has written.
+                    self.fill = Fill::default();
                     self.task.note_bad(
                         1,
                         format!("no replica has the outcomes after {after} through slot {oldest} any more"),
@@ -148,7 +157,7 @@ impl Writer<'_> {
             }
         }
         self.fill.passed(&self.holder.position.after);
-        if self.holder.position.states == States::Filling {
+        if self.is_filling() {
             self.fill.step(self.bridge, &mut self.holder)?;
         }
         self.holder.deliver()?;
@@ -156,11 +165,7 @@ impl Writer<'_> {
             true => (self.rest + Duration::from_micros(500)).min(REFUSAL_COSTS / 2),
             false => self.rest.saturating_sub(Duration::from_micros(25)),
         };
-        let d = began.elapsed();
         self.holder.commit()?;
-        if std::env::var_os("TRACE").is_some() {
-            eprintln!("T {outcomes} {:?} {d:?} {:?}", self.rest, began.elapsed() - d);
-        }
         self.committed = Instant::now();
         let mut figures = self.task.figures();
         (figures.records, figures.stopped) = (figures.records + outcomes, false);
@@ -207,7 +212,7 @@ impl Writer<'_> {
 }
 
 const TRANSACTION_BYTES: usize = 8 << 20;
-const PIECES_AHEAD: usize = 256;
+const PIECES_AHEAD: usize = 64;
 /// librdkafka's fixed wait after a broker has answered `CONCURRENT_TRANSACTIONS`.
 const REFUSAL_COSTS: Duration = Duration::from_millis(20);
 /// A transaction of this size takes much less than that.
