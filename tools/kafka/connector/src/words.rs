@@ -34,6 +34,10 @@ impl From<KafkaError> for Failure {
                 format!("the files of `kafka.tls`, or the settings of `kafka.library`, cannot be used: {why}")
                     .into()
             }
+            // Its code says nothing here.
+            KafkaError::Transaction(error) if matches!(error.code(), Code::Unknown | Code::State) => {
+                format!("the transaction fails: {}", error.string()).into()
+            }
             error => error.rdkafka_error_code().map_or_else(|| error.to_string().into(), Failure::from),
         }
     }

@@ -256,8 +256,8 @@ impl<'a, 'b> Reader<'a, 'b> {
         let Some(open) = partition.open.as_mut().filter(is_fetched).filter(|_| partition.assigned) else {
             return Ok(());
         };
-        if fetched_id.is_some_and(|id| id != open.topic_id) {
-            open.then = Some("the topic was created anew".into());
+        if fetched_id.unwrap_or(0) != open.topic_id {
+            open.then = Some("the library fetches from a topic with another id: it was created anew".into());
             return Ok(());
         }
         let what = record.map_or(What::End, |record| match reading.record(&record) {
