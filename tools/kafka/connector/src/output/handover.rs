@@ -16,6 +16,9 @@ use crate::native::Fetched;
 use crate::topics::Admin;
 use crate::{Bridge, Failure};
 
+/// A record's run and place.
+type Mark = (u64, Place);
+
 /// Holds the transactional id until somebody else takes it.
 pub(crate) struct Holder<'a> {
     bridge: &'a Bridge,
@@ -24,8 +27,8 @@ pub(crate) struct Holder<'a> {
     batch_bytes: usize,
     /// What the next commit stores.
     pub(crate) position: Position,
-    /// In the order of [`Bridge::output_topics`]: the name, and for each partition the run and place of its last record.
-    topics: Vec<(String, Vec<Option<(u64, Place)>>)>,
+    /// In the order of [`Bridge::output_topics`]: the name, and for each partition the mark of its last record.
+    topics: Vec<(String, Vec<Option<Mark>>)>,
     header: String,
 }
 
@@ -33,7 +36,7 @@ pub(crate) struct Holder<'a> {
 pub(crate) enum Found {
     Position(Position, Standing),
     /// No position. The highest run of any record, and the last place that this cluster has written, if there are such.
-    Records(u64, Option<(u64, Place)>),
+    Records(u64, Option<Mark>),
 }
 
 impl Found {
@@ -146,7 +149,7 @@ impl<'a> Holder<'a> {
     }
 
     /// Whether a record was written under the position that was found (K32). Other clusters may share the topic.
-    fn judge(&self, record: &Fetched, position_ms: i64) -> Result<Seen<(u64, Place)>, Failure> {
+    fn judge(&self, record: &Fetched, position_ms: i64) -> Result<Seen<Mark>, Failure> {
         let Position { cluster, run, after, topics, .. } = &self.position;
         let is_own = match (place_of(record), record.header(CLUSTER)) {
             (None, _) => false,
@@ -324,7 +327,7 @@ fn has_nothing(tails: &Tails, topic: &str, partitions: usize) -> Result<bool, Fa
     Ok(ends.values().all(|ends| ends.low == ends.high))
 }
 
-fn place_of(record: &Fetched) -> Option<(u64, Place)> {
+fn place_of(record: &Fetched) -> Option<Mark> {
     let text = str::from_utf8(record.header(PLACE)?).ok()?;
     let numbers: Vec<u64> = text.split('.').map(|number| number.parse().ok()).collect::<Option<_>>()?;
     let [run, place @ ..]: [u64; 5] = numbers.try_into().ok()?;
