@@ -1,9 +1,9 @@
 //! Domains, entities, events and states as JSON names them. A domain without a notation of its own is spoken to in its
 //! bytes, in base64, and its entities by their ids.
 //!
-//! While a cluster moves from one version of a domain's logic to the next, a program has both. An event is then written
-//! by the oldest that knows it: newer ones read that, too, and it does not matter which is in force. What
-//! is shown is read by whichever of them can, the newest first.
+//! While a cluster moves from one version of a domain's logic to the next, a program has both. The oldest that knows an
+//! event writes it: newer ones read that, too, so it does not matter which is in force. What is shown is read by
+//! whichever of them can, the newest first.
 
 use assize_domain::notation::DomainName;
 use assize_domain::{Domain, DomainRegistry, Mention, Notation, Payload};

@@ -126,8 +126,8 @@ impl DomainRegistry {
         self.iter().filter(|known| known.id() == domain).filter_map(Domain::notation).last()
     }
 
-    /// An event's bytes, from the oldest notation that knows it, so that a retry has the same bytes after an upgrade. The
-    /// error is that of the newest. `None` if the domain has no notation.
+    /// An event's bytes, from the oldest notation that knows it, so that a retry has the same bytes after an upgrade.
+    /// The error is that of the newest. `None` if the domain has no notation.
     #[must_use]
     pub fn event_from_json(&self, domain: DomainId, json: &Value) -> Option<Result<Payload, NotationError>> {
         let mut read = None;

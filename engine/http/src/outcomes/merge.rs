@@ -119,8 +119,8 @@ impl Merge {
 }
 
 impl Found {
-    /// Appends it whole, after its length and shard. Returns the position of its last outcome and how many it has, unless
-    /// none lies behind `after`.
+    /// Appends it whole, after its length and shard. Returns the position of its last outcome and how many it has,
+    /// unless none lies behind `after`.
     ///
     /// # Errors
     /// [`ChunkError`]: its bytes are not those of a stripe.

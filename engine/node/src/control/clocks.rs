@@ -93,7 +93,7 @@ impl Clocks {
         }
     }
 
-    /// If the clocks that were heard lately could be a majority, and no majority of all replicas agrees: each of them, with
+    /// If the clocks heard lately could be a majority, and no majority of all replicas agrees: each of them, with
     /// how far it is ahead of this one's. Then no replica can form a slot, whoever leads.
     pub(crate) fn apart(&self, wall_ns: u64, monotonic_ns: u64) -> Option<Vec<ClockAhead>> {
         let own = i128::from(wall_ns) - i128::from(monotonic_ns);

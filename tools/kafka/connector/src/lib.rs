@@ -7,7 +7,7 @@
 //! | `task.rs` | a task, and its figures |
 //! | `input/` | from records to events |
 //! | `output/` | from outcomes to records, in transactions |
-//! | `brokers.rs`, `native.rs`, `topics.rs`, `words.rs` | Kafka's clients, questions about topics, errors in plain words |
+//! | `brokers.rs`, `native.rs`, `topics.rs`, `words.rs` | Kafka's clients and topics, errors in plain words |
 //! | `replicas.rs` | the cluster |
 //! | `check.rs`, `moving.rs` | the commands `check` and `move` |
 //!

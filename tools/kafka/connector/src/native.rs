@@ -1,5 +1,5 @@
-//! The calls into librdkafka that its Rust wrapper lacks: topic ids, errors that name their partition, a flush that ends
-//! the linger, and a token before the first poll.
+//! The calls into librdkafka that its Rust wrapper lacks: topic ids, errors that name their partition, a flush that
+//! ends the linger, and a token before the first poll.
 #![allow(unsafe_code, reason = "these are C functions")]
 
 use std::borrow::Cow;
@@ -58,6 +58,7 @@ pub(crate) struct Fetched {
 }
 
 /// An object of the library, with the function that destroys it.
+// SAFETY: only `drop` calls that function.
 struct Owned<T>(*mut T, unsafe extern "C" fn(*mut T));
 
 impl<T> Drop for Owned<T> {
@@ -79,8 +80,8 @@ impl Fetcher {
     }
 
     pub(crate) fn poll(self: &Rc<Fetcher>, wait: Duration) -> Option<Polled> {
-        // SAFETY: the queue lives. Each accessor gets an event of its own type, and what it returns lives as long as that
-        // event: texts are copied here, and a record keeps its event.
+        // SAFETY: the queue lives. Each accessor gets an event of its own type, and what it returns lives as long as
+        // that event: texts are copied here, and a record keeps its event.
         unsafe {
             let event = c::rd_kafka_queue_poll(self.queue.0, wait.as_millis() as i32);
             let event = Owned(event, c::rd_kafka_event_destroy);
@@ -179,8 +180,8 @@ impl Fetched {
 pub(crate) fn describe(client: &Client<Noted>, topic: &str) -> Result<Described, Code> {
     let name = CString::new(topic).map_err(|_| Code::InvalidTopic)?;
     let (client, mut names, mut said) = (client.native_ptr(), [name.as_ptr()], [0; 256]);
-    // SAFETY: the client and the name outlive these calls, which copy what they keep. All that is read below lies in the
-    // event, within the counts that the library gives.
+    // SAFETY: the client and the name outlive these calls, which copy what they keep. All that is read below lies in
+    // the event, within the counts that the library gives.
     unsafe {
         let topics = c::rd_kafka_TopicCollection_of_topic_names(names.as_mut_ptr(), 1);
         let topics = Owned(topics, c::rd_kafka_TopicCollection_destroy);

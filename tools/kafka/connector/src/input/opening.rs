@@ -49,7 +49,10 @@ pub(super) fn open(
     let deadlines = open_all(link, deadlines)?;
     let unbound = closed.iter().map(|(of, topic)| (!of.moved).then(|| (name(of), topic.origins.cluster)));
     let mut unbound = open_all(link, unbound)?;
-    let is_bound = |opened: &mut Result<Sender, SourceError>| matches!(opened, Err(SourceError::Refused { reason, .. }) if *reason == SourceReason::OtherOrigin.number());
+    let is_bound = |opened: &mut Result<Sender, SourceError>| match opened {
+        Err(SourceError::Refused { reason, .. }) => *reason == SourceReason::OtherOrigin.number(),
+        _ => false,
+    };
     unbound.iter_mut().for_each(|opened| drop(opened.take_if(is_bound)));
     let bound = closed
         .iter()

@@ -115,4 +115,5 @@ impl Partition<'_> {
     }
 }
 
-pub(crate) const OTHER_HISTORY: &str = "the topic has another history than was read: it was created anew, has lost records, or is in another Kafka cluster";
+pub(crate) const OTHER_HISTORY: &str = "the topic has another history than was read: it was created anew, has lost records, \
+     or is in another Kafka cluster";

@@ -24,7 +24,8 @@ use crate::native::{Fetched, Fetcher, Polled};
 use crate::task::{RETRIED_AFTER, Task};
 use crate::{Bridge, Failure};
 
-/// A partition that the group has given this program: the place of its input in the configuration, its number, its task.
+/// A partition that the group has given this program: the place of its input in the configuration, its number, its
+/// task.
 pub(crate) type Assigned = (usize, i32, Arc<Task>);
 
 type Partitions<'a> = BTreeMap<(usize, i32), Partition<'a>>;

@@ -126,7 +126,8 @@ impl<'a> Holder<'a> {
                 (*run, [*slot, *shard, *index, 0]) > (position.run, place_after(&position.after))
             });
             match position.topics.get(&topic).filter(|before| before.id == layout.id) {
-                // K30: an entity's next state must replace its last one, and a repeated record must meet its first copy.
+                // K30: an entity's next state must replace its last one, and a repeated record must meet its first
+                // copy.
                 Some(before) if states.contains(&topic) || is_half_written => {
                     layout.partitions = before.partitions
                 }
