@@ -103,7 +103,8 @@ final class InputCases {
         var limited = new ArrayList<>(List.of("sh", "-c", "ulimit -S -n 256 && ulimit -H -n 1024 && exec \"$@\"", "sh"));
         limited.addAll(shop.command("kafka serve --config " + shop.name + ".toml"));
         shop.site.start(shop.connector(), limited);
-        shop.send(Map.of(), IntStream.range(0, 3000).mapToObj(n -> new ProducerRecord<String, String>(shop.in, n % 1000, null, Books.adjust(ITEM, 1))).toList());
+        shop.send(Map.of(), IntStream.range(0, 3000)
+            .mapToObj(n -> new ProducerRecord<String, String>(shop.in, n % 1000, null, Books.adjust(ITEM, 1))).toList());
         shop.await(shop.outcomes, 3000);
         shop.awaitQuantity(ITEM, 3000);
         Path process = Path.of("/proc", String.valueOf(shop.site.pid(shop.connector())));

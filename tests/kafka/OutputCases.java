@@ -48,7 +48,8 @@ final class OutputCases {
         shop.connect().send(Shop.adding(ITEM, 10, 1));
         var all = shop.await(shop.outcomes, 30);
         String cluster = Books.parse(shop.get("/v1/status")).get("cluster").asText();
-        Site.require(quantities(all.stream().filter(record -> cluster.equals(Shop.header(record, "assize-cluster"))).toList()).equals(range(1, 20)), all);
+        var own = all.stream().filter(record -> cluster.equals(Shop.header(record, "assize-cluster"))).toList();
+        Site.require(quantities(own).equals(range(1, 20)), all);
     }
 
     /** K24: the second cluster never takes the transactional id. */
@@ -56,7 +57,8 @@ final class OutputCases {
         shop.open().connect().send(Books.adjust(ITEM, 1));
         shop.await(shop.outcomes, 1);
         try (var admin = shop.site.admin()) {
-            java.util.concurrent.Callable<Integer> epoch = () -> admin.describeTransactions(List.of(shop.positions)).description(shop.positions).get().producerEpoch();
+            java.util.concurrent.Callable<Integer> epoch =
+                () -> admin.describeTransactions(List.of(shop.positions)).description(shop.positions).get().producerEpoch();
             int before = epoch.call();
             var other = new Shop(shop.site, shop.name + ".other");
             other.positions = shop.positions;
@@ -200,7 +202,8 @@ final class OutputCases {
     static void checkLeavesNothing(Shop shop) throws Exception {
         shop.withStates().open().kafka(0, "check", "it will begin with the oldest outcome");
         try (var admin = shop.site.admin()) {
-            var asked = Stream.of(shop.outcomes, shop.states, shop.bad).collect(Collectors.toMap(topic -> new TopicPartition(topic, 0), topic -> OffsetSpec.latest()));
+            var asked = Stream.of(shop.outcomes, shop.states, shop.bad)
+                .collect(Collectors.toMap(topic -> new TopicPartition(topic, 0), topic -> OffsetSpec.latest()));
             Site.require(admin.listOffsets(asked).all().get().values().stream().allMatch(end -> end.offset() == 0), "it has written");
             Site.require(!admin.listTopics().names().get().contains(shop.positions), "it has created a topic");
         }

@@ -27,7 +27,8 @@ final class RecordCases {
         var reasons = shop.await(shop.bad, 2).stream().map(record -> Shop.header(record, "reason")).toList();
         Site.require(reasons.equals(List.of("its key was used for another event", "its deadline_ns has passed")), reasons);
         shop.submit("order-2", Books.adjust(ITEM, 100));
-        String last = shop.get("/v1/outcomes?from=oldest&follow=false").lines().filter(line -> line.contains("\"duplicate\"")).reduce("", (a, b) -> b);
+        String last = shop.get("/v1/outcomes?from=oldest&follow=false").lines()
+            .filter(line -> line.contains("\"duplicate\"")).reduce("", (a, b) -> b);
         Site.require(Books.parse(last).get("key").equals(applied.get(3).get("key")) && shop.quantity(ITEM) == 100, last);
     }
 
@@ -127,11 +128,13 @@ final class RecordCases {
         shop.site.write("given.toml", shop.configuration().replaceFirst("(?s)\\[kafka].*", "") + settings);
         shop.send(Files.readAllLines(compose.resolve("orders.jsonl")).toArray(String[]::new));
         shop.site.start(shop.connector(), shop.command("kafka serve --config given.toml"));
-        var said = shop.await(shop.outcomes, 5).stream().map(record -> record.value().replaceFirst("^\\{\"position\":\"[0-9.]+\",\"time\":\"[^\"]+Z\",", "")
+        var said = shop.await(shop.outcomes, 5).stream()
+            .map(record -> record.value().replaceFirst("^\\{\"position\":\"[0-9.]+\",\"time\":\"[^\"]+Z\",", "")
             .replaceFirst("[0-9a-f]{32}", "KEY")).sorted().toList();
         String source = "\"source\":{\"topic\":\"example-orders\",\"partition\":0,\"offset\":";
-        Site.require(said.get(0).equals("\"domain\":\"inventory\",\"status\":\"applied\",\"response\":{\"quantities\":[100]}," + source + "0}}"), said);
-        Site.require(said.contains("\"key\":\"KEY\",\"domain\":\"inventory\",\"status\":\"applied\",\"response\":{\"quantities\":[97]}}"), said);
+        String applied = "\"domain\":\"inventory\",\"status\":\"applied\",\"response\":{\"quantities\":";
+        Site.require(said.get(0).equals(applied + "[100]}," + source + "0}}"), said);
+        Site.require(said.contains("\"key\":\"KEY\"," + applied + "[97]}}"), said);
         Site.require(shop.quantity("item:1:1001") == 117, said);
     }
 }
