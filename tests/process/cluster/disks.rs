@@ -8,9 +8,10 @@ use assize_inventory::item_id;
 
 use super::namespaces::{SmallDisk, in_namespaces};
 use super::replicas::{Cluster, REPLICAS, Running};
-use super::steady::{Steady, check_all, events};
+use super::steady::{Steady, check_all, check_results, events};
 use crate::damage::flip;
 use crate::engine::DEADLINE;
+use crate::faces::{Answer, ask, ask_until};
 use crate::load::{WAREHOUSE, adjust};
 use crate::rng::Rng;
 
@@ -92,7 +93,18 @@ fn survive_full_disk(test: &str, of_leader: bool) {
             running.spawn(replica);
         }
         let report = load.finish();
-        check_all(running, &report);
+        check_results(&cluster, &report);
+        // Else it is stopped far behind, and all three must replay the whole load to come to one slot.
+        running.wait_until_serving();
+        let slot = |answer: &Answer, name: &str| answer.json()["slots"][name].as_u64();
+        let chosen = slot(&ask(running.engine(cluster.leader()), "GET", "/v1/status"), "chosen");
+        let mut reached = None;
+        while reached < chosen {
+            let status =
+                ask_until(running.engine(replica), "/v1/status", |now| slot(now, "published") > reached);
+            reached = slot(&status, "published");
+        }
+        running.settle();
     });
 }
 

@@ -140,9 +140,16 @@ impl Steady {
 /// What must hold of replicas that all run, and of which nobody is owed anything: the model's outcomes and items, the
 /// first answer for every key that is sent again, and one state on all of them.
 pub(crate) fn check_all(mut running: Running<'_>, report: &LoadReport) {
+    check_results(running.cluster, report);
+    running.wait_until_serving();
+    running.settle();
+}
+
+/// The same without the replicas' states.
+pub(crate) fn check_results(cluster: &Cluster, report: &LoadReport) {
     let items = (0..ITEMS as u64).map(|item| (item_id(WAREHOUSE, item).0, STOCK)).collect();
     let model = Model::check(items, &report.journal);
-    let mut client = running.cluster.client();
+    let mut client = cluster.client();
     check_journal(&mut client, &report.journal);
     let ids: Vec<EntityId> = model.held.keys().map(|id| EntityId(*id)).collect();
     let states = client.read(INVENTORY, &ids).unwrap_or_else(|error| panic!("reading the items: {error}"));
@@ -151,9 +158,6 @@ pub(crate) fn check_all(mut running: Running<'_>, report: &LoadReport) {
     let found: BTreeMap<u128, u64> =
         ids.iter().map(|id| id.0).zip(states.into_iter().map(quantity)).collect();
     assert_eq!(found, model.held, "the items are not what the model says");
-    drop(client);
-    running.wait_until_serving();
-    running.settle();
 }
 
 struct Unseen;
