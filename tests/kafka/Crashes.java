@@ -15,7 +15,8 @@ final class Crashes {
     private Crashes(Site site, int batch) {
         this.site = site;
         this.batch = batch;
-        producer = site.producer(Map.of());
+        // Else it forgets the partitions when the only broker dies, and each `send` blocks for a minute.
+        producer = site.producer(Map.of("metadata.recovery.strategy", "none"));
         outcomes = site.consumer("outcomes");
     }
 
