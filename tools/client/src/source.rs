@@ -80,7 +80,7 @@ impl Source {
     /// Sends what is queued, and returns one answer for each.
     ///
     /// # Errors
-    /// [`SourceError`]; a time-out when nothing was decided for [`Options::call_timeout`].
+    /// [`SourceError`]; a time-out when nothing was decided for [`crate::Options::call_timeout`].
     pub fn flush(&mut self) -> Result<Vec<AnswerOwned>, SourceError> {
         let mut turn = [SenderTurn {
             sender: &mut self.sender,
