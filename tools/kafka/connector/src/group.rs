@@ -76,6 +76,7 @@ pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<(), Failure> {
         std::mem::take(&mut *member.tasks()).values().for_each(|task| task.end());
         if let Err(failure) = ended {
             member.own.fail(&failure);
+            // Without a pause it would spin while the brokers or the replicas are away.
             thread::sleep(SECOND);
         }
     }
@@ -83,6 +84,7 @@ pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<(), Failure> {
     drop(readers);
     let began = Instant::now();
     while began.elapsed() < 3 * SECOND && !threads.iter().all(thread::JoinHandle::is_finished) {
+        // A thread cannot be joined with a time limit, and a reader may wait for the cluster.
         thread::sleep(SECOND / 100);
     }
     Ok(())
@@ -230,6 +232,7 @@ impl Member {
             let own = own.map(|task| task.report()).filter(|figures| figures.stopped);
             let tasks: Vec<_> = self.tasks().values().map(|task| task.report()).chain(own).collect();
             replicas.report(&json!({"tasks": tasks}), written_ns);
+            // The replica calls this program silent after ten seconds without a report.
             thread::sleep(SECOND);
         }
     }

@@ -54,6 +54,7 @@ impl Task {
             while own.goes_on() {
                 if let Err(failure) = work(&own) {
                     own.fail(&failure);
+                    // Time to hear from the group whether the task is still this program's.
                     thread::sleep(RETRIED_AFTER);
                 }
             }
@@ -117,6 +118,7 @@ pub(crate) fn again<T>(mut work: impl FnMut() -> Result<T, Failure>) -> Result<T
         if let Ok(done) = work() {
             return Ok(done);
         }
+        // The other side needs a moment to fail, and then waits longer than this.
         thread::sleep(RETRIED_AFTER / 8);
     }
     work()

@@ -64,6 +64,7 @@ pub(crate) fn read(bridge: &Bridge, survey: &Survey, coming: &Receiver<Assigned>
             }
         }
         if ended.is_err() {
+            // No partition is due before this, and new clients would fail as quickly.
             std::thread::sleep(RETRIED_AFTER);
         }
         coming.try_iter().for_each(|assigned| add(bridge, &mut partitions, assigned));

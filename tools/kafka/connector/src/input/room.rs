@@ -76,6 +76,7 @@ impl Room {
             if began.elapsed() > Duration::from_secs(10) {
                 return Err("no replica tells how full its tables are".into());
             }
+            // A busy core writes its figures only every few milliseconds.
             std::thread::sleep(Duration::from_millis(1));
         }
     }

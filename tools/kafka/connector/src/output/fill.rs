@@ -108,6 +108,7 @@ pub(crate) fn fill(bridge: &Bridge) -> Result<(), Failure> {
                 return Ok(());
             }
             Some((_, at_ms)) if at_ms != written => (written, heard) = (at_ms, Instant::now()),
+            // The writer may run on another host, so only its position tells how far it is.
             _ => std::thread::sleep(Duration::from_millis(200)),
         }
     }

@@ -53,6 +53,7 @@ pub(super) fn follow(bridge: &Bridge, mut after: String, to: &SyncSender<Followe
         } else if let Some(failure) = failure.filter(|_| waited) {
             to.send(Followed::Failed(failure.into())).ok()?;
         }
+        // Without a pause it would spin while every replica refuses at once.
         thread::sleep(Duration::from_millis(100).saturating_sub(began.elapsed()));
     }
 }

@@ -91,6 +91,7 @@ impl Tails {
             if began.elapsed() > PATIENCE {
                 return Err(format!("{topic}/{partition} waits for an open transaction").into());
             }
+            // Kafka tells nobody when a transaction ends.
             std::thread::sleep(Duration::from_millis(20));
             now = ask()?;
         }

@@ -118,6 +118,7 @@ impl Writer<'_> {
 
     /// A transaction takes what came during the one before, so there is no commit interval to choose.
     fn transact(&mut self, waiting: impl Iterator<Item = Followed>) -> Result<(), Failure> {
+        // A transaction that begins too soon is refused, which costs more than this rest.
         thread::sleep(self.rest.saturating_sub(self.committed.elapsed()));
         let (began, mut bytes, mut outcomes) = (Instant::now(), 0, 0);
         self.holder.begin(true)?;
