@@ -3,32 +3,31 @@
 
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::config::Config;
 
 /// Waits until every host that is to be listened on is an address of this machine, for as long as it takes, and says
-/// so. Called before signals are taken: whoever does not want to wait ends it as any process.
-pub(crate) fn wait(config: &Config) {
+/// so. `pause` waits for the time that it is given, and returns false to give up. Then this returns false, too.
+pub(crate) fn wait(config: &Config, pause: impl Fn(Duration) -> bool) -> bool {
     let listen = &config.listen;
     let peers = (config.federation.replicas.len() > 1).then_some(("[listen] federation", &listen.federation));
     let http = listen.http.as_ref().map(|http| ("[listen] http", http));
-    for (key, address) in [Some(("[listen] client", &listen.client)), peers, http].into_iter().flatten() {
+    [Some(("[listen] client", &listen.client)), peers, http].into_iter().flatten().all(|(key, address)| {
         wait_until_there(
             || missing(&address.host),
             |why| tracing::warn!("{why}: waiting for it. If it is wrong, correct {key} in the configuration"),
-            || thread::sleep(LOOKED_EVERY),
-        );
-    }
+            || pause(LOOKED_EVERY),
+        )
+    })
 }
 
 /// Says why it is waited, at once, whenever that changes, and now and then.
 fn wait_until_there(
     mut missing: impl FnMut() -> Option<String>,
     mut say: impl FnMut(&str),
-    mut pause: impl FnMut(),
-) {
+    mut pause: impl FnMut() -> bool,
+) -> bool {
     let mut said: Option<(String, Instant)> = None;
     while let Some(why) = missing() {
         if said.as_ref().is_none_or(|(before, at)| *before != why || at.elapsed() >= SAID_EVERY) {
@@ -36,8 +35,11 @@ fn wait_until_there(
             said = Some((why, Instant::now()));
         }
         // Nobody tells when an address comes.
-        pause();
+        if !pause() {
+            return false;
+        }
     }
+    true
 }
 
 /// Why this host cannot be listened on yet; nothing if it can, or for a reason that does not pass.
@@ -67,7 +69,10 @@ mod tests {
         wait_until_there(
             || seen.pop().flatten().map(str::to_owned),
             |why| said.push(why.to_owned()),
-            || pauses += 1,
+            || {
+                pauses += 1;
+                true
+            },
         );
         assert_eq!((said, pauses), (vec!["no name".to_owned(), "no address".to_owned()], 4));
     }

@@ -128,9 +128,9 @@ fn parse_key(text: &str) -> Result<u128, &'static str> {
 /// `assize serve`.
 #[derive(Clone, Debug, PartialEq, Args)]
 pub struct ServeCommand {
-    /// The replica's configuration
-    #[arg(long, value_name = "FILE")]
-    pub config: PathBuf,
+    /// The replica's configuration. Give it several times to serve several independent clusters (rings) in one process
+    #[arg(long, value_name = "FILE", required = true)]
+    pub config: Vec<PathBuf>,
 
     /// Write the latencies of each stage to this file at the end, as JSON
     #[arg(long, value_name = "FILE")]

@@ -1,6 +1,6 @@
 //! What people and other systems see: the HTTP server of `engine/http`, given this replica's board.
 
-use std::io::{self, Write};
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use assize_consensus::HandOverRefused;
 use assize_http::{
     About, Bound, Bulletin, Faces, Gateway, Hosts, HttpLimits, Leadership, LeadershipProblem, LocalReader,
-    Neighbours, Outcomes, Passing, Problem, Upgrade, UpgradeProblem,
+    Neighbours, Outcomes, Passing, Problem, Serving, Upgrade, UpgradeProblem,
 };
 use assize_node::{CheckpointEnd, HandOverEnd, PeerNotice, RefusedPeer, SwitchEnd};
 use assize_wire::peer::{PeerPorts, PeerRefusal};
@@ -18,8 +18,7 @@ use crate::boot::Replica;
 use crate::config::{ConfigFile, HttpSection};
 use crate::reactor::Notice;
 
-/// Serves where the boot listened, and says where on standard output, for those that gave port 0. Where it did not,
-/// nothing is served.
+/// Serves where the boot listened, until the result is dropped. Where it did not listen, nothing is served.
 pub(crate) fn serve(
     file: &ConfigFile,
     replica: &mut Replica,
@@ -55,7 +54,7 @@ pub(crate) fn serve(
     let outcomes =
         replica.outcomes.take().map(|(start, tap)| Outcomes::start(start, &tap, Arc::clone(&replica.board)));
     let scanner = Arc::clone(&replica.scanner);
-    http.serve(Faces {
+    let _serving = http.serve(Faces {
         walk: Arc::new(move |shard, domain, from| {
             scanner.step(shard, domain, from).map(|step| (step.entities, step.next))
         }),
@@ -74,15 +73,15 @@ pub(crate) fn serve(
         limits,
     })?;
     tracing::info!(%address, "HTTP");
-    // Whoever closed standard output does not need to be told.
-    let _ = writeln!(std::io::stdout(), "http {address}");
-    Ok(Some(Asked { leadership, upgrade }))
+    Ok(Some(Asked { leadership, upgrade, address, _serving }))
 }
 
 /// Where the control core answers what operators asked by HTTP.
 pub(crate) struct Asked {
     pub(crate) leadership: Leadership,
     pub(crate) upgrade: Upgrade,
+    pub(crate) address: SocketAddr,
+    _serving: Serving,
 }
 
 /// Tells whoever ordered a version of the engine by HTTP which is in force, or why not that one.

@@ -17,32 +17,56 @@ pub(crate) fn note(event: Option<(Slot, EventKey)>) {
     LAST.set(event);
 }
 
-/// From now on an abort within a domain names its event.
+/// From now on an abort within a domain names its event, unless the program handles SIGABRT itself.
 pub(crate) fn tell_at_abort() {
     // SAFETY: zeros are a valid `sigaction` with an empty mask. The handler neither allocates nor locks.
     unsafe {
-        let mut action: libc::sigaction = std::mem::zeroed();
+        let (mut before, mut action): (libc::sigaction, libc::sigaction) = std::mem::zeroed();
+        libc::sigaction(libc::SIGABRT, std::ptr::null(), &raw mut before);
+        if ![libc::SIG_DFL, libc::SIG_IGN].contains(&before.sa_sigaction) {
+            return;
+        }
         action.sa_sigaction = tell as extern "C" fn(libc::c_int) as usize;
         action.sa_flags = libc::SA_RESETHAND | libc::SA_ONSTACK;
         libc::sigaction(libc::SIGABRT, &raw const action, std::ptr::null_mut());
     }
 }
 
-/// Gives this thread a stack for signals with room for two: that of a stack overflow, and the abort that follows.
-pub(crate) fn widen_signal_stack() {
-    let memory = Vec::leak(vec![0_u8; 64 << 10]);
-    let stack = libc::stack_t { ss_sp: memory.as_mut_ptr().cast(), ss_flags: 0, ss_size: memory.len() };
-    // SAFETY: the memory is never freed, and nothing else uses it.
-    unsafe { libc::sigaltstack(&raw const stack, std::ptr::null_mut()) };
+/// This thread's stack for signals, with room for two: that of a stack overflow, and the abort that follows.
+pub(crate) struct SignalStack {
+    before: libc::stack_t,
+    _memory: Vec<u8>,
+}
+
+impl SignalStack {
+    /// The thread has it until it is dropped.
+    pub(crate) fn widen() -> SignalStack {
+        let mut memory = vec![0_u8; 64 << 10];
+        let stack = libc::stack_t { ss_sp: memory.as_mut_ptr().cast(), ss_flags: 0, ss_size: memory.len() };
+        let mut before =
+            libc::stack_t { ss_sp: std::ptr::null_mut(), ss_flags: libc::SS_DISABLE, ss_size: 0 };
+        // SAFETY: nothing else uses the memory, and `drop` takes it from the kernel before it is freed.
+        unsafe { libc::sigaltstack(&raw const stack, &raw mut before) };
+        SignalStack { before, _memory: memory }
+    }
+}
+
+impl Drop for SignalStack {
+    fn drop(&mut self) {
+        // SAFETY: the type is not `Send`, so this is the same thread, whose first stack lives until the thread ends.
+        unsafe { libc::sigaltstack(&raw const self.before, std::ptr::null_mut()) };
+    }
 }
 
 extern "C" fn tell(signal: libc::c_int) {
-    let mut line = io::Cursor::new([0; 256]);
+    let mut line = io::Cursor::new([0; 256 + libc::PATH_MAX as usize]);
     if let Some((slot, key)) = LAST.get().filter(|_| DomainGuard::entered()) {
+        let ring = assize_gate::crew::ring();
+        let file = ring.as_deref().unwrap_or("FILE");
         let _fits = writeln!(
             line,
             "assize: a domain ended the process while it evaluated an event. If it does so on every replica, run on each: \
-             assize declare-fault --config FILE --slot {slot} --key {key}"
+             assize declare-fault --config {file} --slot {slot} --key {key}"
         );
     }
     // SAFETY: both calls are allowed in a signal handler, and so many bytes were written to the buffer.

@@ -13,7 +13,9 @@
 //! This crate is the shell: threads, sockets, files, signals. It holds no decision about an event; those
 //! are in the pure crates below it, composed by `assize-node`.
 //!
-//! Only `run` is stable. The rest is internal, and may change in any commit.
+//! A program with a `main` of its own starts each replica as a [`Ring`].
+//!
+//! Only `run`, `Ring` and `RingError` are stable. The rest is internal, and may change in any commit.
 #![warn(missing_docs)]
 
 mod addresses;
@@ -35,6 +37,7 @@ mod lookout;
 mod missing_lanes;
 mod peer_log;
 pub mod reactor;
+mod rings;
 mod run;
 mod scanner;
 mod serve;
@@ -42,4 +45,5 @@ mod signals;
 mod sweeper;
 
 pub use assize_setup::config;
+pub use rings::{Ring, RingError};
 pub use run::run;

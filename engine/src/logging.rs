@@ -6,9 +6,10 @@
 
 use crate::config::{Level, LogFormat, Logging};
 use crate::exit::Exit;
+use assize_gate::crew;
 use std::cell::Cell;
 use std::fmt;
-use std::io::IsTerminal;
+use std::io::{self, IsTerminal, Write};
 use std::marker::PhantomData;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
@@ -55,10 +56,11 @@ pub fn start(logging: &Logging) -> Result<(), LoggingError> {
     // Files and journals are searched, and an escape sequence is in the way of every pattern.
     let unwanted = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
     let colours = std::io::stderr().is_terminal() && !unwanted;
+    let format = logging.format;
     let lines = tracing_subscriber::fmt()
         .with_ansi(colours)
         .with_env_filter(filter)
-        .with_writer(std::io::stderr)
+        .with_writer(move || RingLines(format))
         // A line that cannot be written is lost; to say so on the same stream would panic.
         .log_internal_errors(false)
         .with_thread_names(true);
@@ -67,6 +69,33 @@ pub fn start(logging: &Logging) -> Result<(), LoggingError> {
         LogFormat::Json => lines.json().flatten_event(true).finish().try_init(),
     }
     .map_err(LoggingError::Twice)
+}
+
+/// Standard error, where each line ends with the name of its ring, if it has one. A write is one whole message.
+struct RingLines(LogFormat);
+
+impl Write for RingLines {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        let named = crew::ring().map(|ring| with_ring(line, &ring, self.0));
+        io::stderr().write_all(named.as_deref().unwrap_or(line)).map(|()| line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
+    }
+}
+
+fn with_ring(line: &[u8], ring: &str, format: LogFormat) -> Vec<u8> {
+    let (end, named) = match format {
+        LogFormat::Text => ("\n", format!(" ring={ring}\n")),
+        LogFormat::Json => ("}\n", format!(",\"ring\":{}}}\n", serde_json::Value::from(ring))),
+    };
+    [line.strip_suffix(end.as_bytes()).unwrap_or(line), named.as_bytes()].concat()
+}
+
+/// What ends a line of text of this thread: the name of its ring, if it has one.
+pub(crate) fn ring_field() -> String {
+    crew::ring().map(|ring| format!(" ring={ring}")).unwrap_or_default()
 }
 
 fn filter(level: Level, variable: Option<String>) -> Result<EnvFilter, LoggingError> {
@@ -173,16 +202,27 @@ impl Drop for DomainGuard {
 ///
 /// Nothing is flushed or finished: what is not durable was not promised to anyone.
 pub fn abort_on_panic(caught: fn() -> bool) {
-    std::panic::set_hook(Box::new(move |panic| {
-        if DomainGuard::entered() || caught() {
-            return;
-        }
-        let thread = std::thread::current();
-        let name = thread.name().unwrap_or("without a name");
-        let words = last_words(name, panic.location().map(ToString::to_string), panic.payload_as_str());
-        assize_tools::aside::say(words);
-        Exit::Assertion.now()
+    std::panic::set_hook(Box::new(move |panic| end_process(panic, caught)));
+}
+
+/// The same for the threads of named rings only. All other panics go to the hook that the program has.
+pub(crate) fn abort_on_panic_in_rings(caught: fn() -> bool) {
+    let others = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| match crew::ring() {
+        Some(_) => end_process(panic, caught),
+        None => others(panic),
     }));
+}
+
+fn end_process(panic: &std::panic::PanicHookInfo<'_>, caught: fn() -> bool) {
+    if DomainGuard::entered() || caught() {
+        return;
+    }
+    let thread = std::thread::current();
+    let name = thread.name().unwrap_or("without a name");
+    let words = last_words(name, panic.location().map(ToString::to_string), panic.payload_as_str());
+    assize_tools::aside::say(words + &ring_field());
+    Exit::Assertion.now()
 }
 
 fn last_words(thread: &str, location: Option<String>, reason: Option<&str>) -> String {
@@ -229,6 +269,13 @@ mod tests {
         assert!(caught.is_err() && DomainGuard::entered());
         drop(outer);
         assert!(!DomainGuard::entered());
+    }
+
+    #[test]
+    fn a_json_line_with_its_ring_is_still_json() {
+        let line = with_ring(b"{\"level\":\"INFO\"}\n", "a \"b\".toml", LogFormat::Json);
+        let parsed: serde_json::Value = serde_json::from_slice(&line).unwrap();
+        assert_eq!(parsed, serde_json::json!({"level": "INFO", "ring": "a \"b\".toml"}));
     }
 
     #[test]

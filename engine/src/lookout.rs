@@ -1,4 +1,4 @@
-//! What the main thread of a replica looks at once a second.
+//! What a replica's own thread looks at once a second.
 
 use assize_http::{Bulletin, Passing};
 

@@ -1,147 +1,273 @@
-//! `assize serve`: runs a replica until it is told to stop.
+//! The life of one replica: it starts, serves, starts again if it must, and ends. `rings/` runs one or several.
 
+use std::fmt::{Arguments, Display};
 use std::io::Write;
-use std::path::PathBuf;
-use std::thread;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use assize_consensus::HandOverRefused;
 use assize_domain::DomainRegistry;
+use assize_gate::crew::Crew;
+use assize_http::Bulletin;
 use assize_node::boot::ReadError;
 use assize_node::{CheckpointEnd, CheckpointFailure, HandOverEnd, StartAgain};
-use assize_shards::StateDigest;
+use assize_shards::{Rehearsal, StateDigest};
 use assize_wal::Quarantine;
 use assize_wire::version::ENGINE;
 use assize_wire::{LogicVersion, Slot};
-use crossbeam_channel::{Receiver, Sender, select, tick, unbounded};
+use crossbeam_channel::{Receiver, select, tick};
 
 use crate::addresses;
 use crate::boot::{self, BootError, Replica};
-use crate::cli::ServeCommand;
 use crate::config::{Agreed, ConfigFile};
 use crate::exit::{Exit, complain};
-use crate::faces;
+use crate::faces::{self, Asked};
 use crate::gate_watch;
 use crate::logging;
 use crate::lookout::Lookout;
 use crate::peer_log::PeerLog;
 use crate::reactor::{Failure, Notice, StageHistograms};
+use crate::rings::{Claim, RingError, Started};
 
-/// Runs a replica in this process until SIGTERM or SIGINT.
-pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
-    let file = match ConfigFile::load(&command.config) {
-        Ok(file) => file,
-        Err(error) => return complain(&error, Exit::Usage),
-    };
-    if let Err(error) = logging::start(&file.config.logging) {
-        return complain(&error, Exit::Usage);
-    }
-    if let Some(fault) = command.fault {
-        if !file.config.rehearsal.allow_faults {
-            let accepted = "true, where --fault may make this replica wrong on purpose";
-            let error = file.source.refuse("rehearsal.allow_faults", "false".to_owned(), accepted.to_owned());
-            return complain(&error, Exit::Usage);
-        }
-        tracing::warn!(%fault, "this replica is going to be wrong on purpose");
-    }
-    watch_failures();
-    // Before the wait for an address that would be refused anyway. The start checks again, for names that come late.
-    let warn = |text: &String| tracing::warn!("{text}");
-    let warned = match boot::check_exposed(&file) {
-        Ok(warning) => warning.inspect(warn).is_some(),
-        Err(error) => return complain(&error, error.exit()),
-    };
-    addresses::wait(&file.config);
-    boot::check_exposed(&file).ok().flatten().filter(|_| !warned).inspect(warn);
-    let (asked, requests) = unbounded();
-    let watched = watch_signals(asked.clone());
-    let watched = watched.and_then(|()| if command.until_stdin_closes { watch_stdin(asked) } else { Ok(()) });
-    if let Err(error) = watched {
-        return complain(&error, Exit::Host);
-    }
-    run(command, &file, domains, &requests)
+/// What a replica keeps through all its starts.
+pub(crate) struct Life {
+    /// Its configuration. Each start reads it anew.
+    pub(crate) path: PathBuf,
+    pub(crate) domains: Arc<DomainRegistry>,
+    pub(crate) requests: Receiver<Request>,
+    pub(crate) setting: Setting,
 }
 
-/// Starts the cores, and listens to them until all have halted.
-fn run(
-    command: &ServeCommand,
-    file: &ConfigFile,
-    domains: DomainRegistry,
-    requests: &Receiver<Request>,
-) -> Exit {
-    let started = std::time::Instant::now();
-    let mut replica = match boot::start(file, domains, command.fault) {
-        Ok(replica) => replica,
-        Err(error) => return complain(&error, error.exit()),
-    };
-    log_recovered(file, &replica);
-    let bulletin = faces::bulletin(file, &replica);
-    let asked = match faces::serve(file, &mut replica, &bulletin, started) {
-        Ok(asked) => asked,
-        Err(error) => return complain(&format!("serving HTTP: {error}"), Exit::Host),
-    };
-    if let Err(error) = crate::sweeper::start(&file.config, &replica) {
-        return complain(&format!("starting a thread: {error}"), Exit::Host);
-    }
-    let (mut lookout, seconds) =
-        (Lookout::new(&file.config, &replica), tick(std::time::Duration::from_secs(1)));
-    let (mut end, mut serving, mut halted) = (Exit::Success, 0, 0);
-    let mut stages = StageHistograms::default();
-    let mut digests = Vec::new();
-    let mut peers = PeerLog::new(&replica.agreed);
-    while halted < replica.mailboxes.len() {
-        select! {
-            recv(seconds) -> _ => lookout.look(&replica, &bulletin),
-            recv(requests) -> request => match request {
-                Ok(Request::Measure) => replica.measure(),
-                Ok(Request::Stop(signal)) => {
-                    tracing::info!(signal, "stopping: no more events are admitted");
-                    replica.stop();
-                }
-                Err(_) => return complain(&"the signal thread has ended without a word", Exit::Internal),
-            },
-            recv(replica.notices) -> notice => match notice.inspect(|notice| post(notice, &replica, &bulletin, &mut lookout)) {
-                Ok(Notice::Serving(_)) => {
-                    serving += 1;
-                    if serving == replica.mailboxes.len() {
-                        announce(&replica, started.elapsed());
-                    }
-                }
-                Ok(Notice::Scanned(ask, step)) => replica.scanner.answer(ask, step),
-                Ok(Notice::Replayed(slot)) => replica.handle_replayed(slot),
-                Ok(Notice::Checkpoint(end)) => log_checkpoint(&end),
-                Ok(Notice::StartAgain(why)) => return start_again(why),
-                Ok(Notice::LogicMissing(slot, logic)) => {
-                    log_missing(slot, logic, &replica.agreed);
-                    replica.stop();
-                    end = Exit::DataDirectory;
-                }
-                Ok(Notice::Peer(notice)) => peers.log(&notice),
-                Ok(Notice::Told(notice)) => crate::reactor::notices::log(&notice),
-                Ok(Notice::Denied(_) | Notice::PeerTls(_) | Notice::DialFailed(_)) => {}
-                Ok(Notice::ClockContradicted(contradicted)) => log_clock(contradicted),
-                Ok(Notice::Quarantined(quarantine)) => log_quarantine(&quarantine),
-                Ok(Notice::Switch(ask, end)) => faces::switched(asked.as_ref(), ask, &end),
-                Ok(Notice::HandOver(ask, end)) => {
-                    log_hand_over(end);
-                    if let (Some(asked), Some(ask)) = (&asked, ask) {
-                        asked.leadership.answer(ask, faces::handed_over(end, file.config.replica));
-                    }
-                }
-                Ok(Notice::Halted { stages: of_core, digests: of_shards }) => {
-                    halted += 1;
-                    stages.add(&of_core);
-                    digests.extend(of_shards);
-                }
-                Ok(Notice::Failed(core, failure)) => return fail(core.0, &failure),
-                Err(_) => return complain(&"every core's thread has ended without a word", Exit::Internal),
+/// In which kind of process a replica lives.
+pub(crate) enum Setting {
+    /// `assize serve` with one configuration, and its options.
+    Alone { fault: Option<Rehearsal>, stages: Option<PathBuf> },
+    /// `assize serve` with several.
+    Supervised(Arc<Claim>),
+    /// A user's program, which owns standard output and gets failures as values.
+    Embedded(Claim, Started),
+}
+
+/// What a replica is asked to do.
+#[derive(Clone, Copy)]
+pub(crate) enum Request {
+    /// Forget the latencies so far.
+    Measure,
+    /// Stop, for this reason.
+    Stop(&'static str),
+}
+
+/// How one start ends, unless it fails.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Next {
+    Stop,
+    Start,
+}
+
+impl Life {
+    /// Runs the replica until it stops or fails. `prepared` is the configuration of the first start, if
+    /// [`Life::prepare`] has seen it already.
+    pub(crate) fn live(&self, mut prepared: Option<ConfigFile>) -> Result<(), RingError> {
+        loop {
+            let (crew, end) = Crew::gather(self.claim().map(Claim::ring), || match prepared.take() {
+                Some(file) => self.run(&file),
+                None => self.load_and_run(),
+            });
+            // A process that ends waits for no thread: a disk or a domain may hang.
+            if self.claim().is_some() || end == Ok(Next::Start) {
+                crew.join();
+            }
+            if end? == Next::Stop
+                || self.requests.try_iter().any(|request| matches!(request, Request::Stop(_)))
+            {
+                return Ok(());
             }
         }
     }
-    replica.gate.flush();
-    replica.join();
-    tell_digest(&digests);
-    tracing::info!("stopped: what was answered is durable");
-    command.stages.as_ref().map_or(end, |path| write_stages(path, &stages, end))
+
+    /// Checks what needs no data directory, and waits for the addresses.
+    pub(crate) fn prepare(&self, file: &ConfigFile) -> Result<Next, RingError> {
+        if let Some(fault) = self.fault() {
+            if !file.config.rehearsal.allow_faults {
+                let accepted = "true, where --fault may make this replica wrong on purpose";
+                let error =
+                    file.source.refuse("rehearsal.allow_faults", "false".to_owned(), accepted.to_owned());
+                return Err(self.complain(&error, Exit::Usage));
+            }
+            tracing::warn!(%fault, "this replica is going to be wrong on purpose");
+        }
+        // Before the wait for an address that would be refused anyway. The start checks again, for names that come late.
+        let warn = |text: &String| tracing::warn!("{text}");
+        let warned = boot::check_exposed(file).map_err(|error| self.refuse(&error))?.inspect(warn).is_some();
+        let pause = |time| !matches!(self.requests.recv_timeout(time), Ok(Request::Stop(_)));
+        // `Ring::start` must return: its caller hears that the address is missing.
+        if !matches!(self.setting, Setting::Embedded(..)) && !addresses::wait(&file.config, pause) {
+            return Ok(Next::Stop);
+        }
+        boot::check_exposed(file).ok().flatten().filter(|_| !warned).inspect(warn);
+        Ok(Next::Start)
+    }
+
+    fn load_and_run(&self) -> Result<Next, RingError> {
+        let mut file = ConfigFile::load(&self.path).map_err(|error| self.complain(&error, Exit::Usage))?;
+        if let Some(claim) = self.claim() {
+            let open_files = claim.renew(&file).map_err(|error| self.refuse(&error))?;
+            file.config.limits.connections_max = boot::connections_max(&file.config, open_files);
+        }
+        match self.prepare(&file)? {
+            Next::Start => self.run(&file),
+            Next::Stop => Ok(Next::Stop),
+        }
+    }
+
+    /// One start. When it returns, it has told all its threads to end.
+    fn run(&self, file: &ConfigFile) -> Result<Next, RingError> {
+        let started = Instant::now();
+        let replica = boot::start(file, Arc::clone(&self.domains), self.fault());
+        let mut replica = replica.map_err(|error| self.refuse(&error))?;
+        log_recovered(file, &replica);
+        if let Some(claim) = self.claim() {
+            claim.add_memory(assize_setup::full_bytes(&replica.agreed, self.domains.state_bytes_max()));
+        }
+        let bulletin = faces::bulletin(file, &replica);
+        let asked = faces::serve(file, &mut replica, &bulletin, started)
+            .map_err(|error| self.complain(&format!("serving HTTP: {error}"), Exit::Host))?;
+        asked.iter().for_each(|asked| self.print(format_args!("http {}", asked.address)));
+        let _sweepers = crate::sweeper::start(&file.config, &replica)
+            .map_err(|error| self.complain(&format!("starting a thread: {error}"), Exit::Host))?;
+        if let Setting::Embedded(_, tell) = &self.setting {
+            tell.set(replica.addresses[0]);
+        }
+        let scanner = Arc::clone(&replica.scanner);
+        let end = self.listen(file, replica, &bulletin, asked.as_ref(), started);
+        scanner.close();
+        end
+    }
+
+    /// Listens to the cores until all have halted, or until the replica cannot go on.
+    fn listen(
+        &self,
+        file: &ConfigFile,
+        replica: Replica,
+        bulletin: &Bulletin,
+        asked: Option<&Asked>,
+        started: Instant,
+    ) -> Result<Next, RingError> {
+        let (mut lookout, seconds) = (Lookout::new(&file.config, &replica), tick(Duration::from_secs(1)));
+        // `end` is set once the cores were asked to stop.
+        let (mut end, mut serving, mut halted) = (None, 0, 0);
+        let mut stages = StageHistograms::default();
+        let mut digests = Vec::new();
+        let mut peers = PeerLog::new(&replica.agreed);
+        while halted < replica.mailboxes.len() {
+            select! {
+                recv(seconds) -> _ => lookout.look(&replica, bulletin),
+                recv(self.requests) -> request => match request {
+                    Ok(Request::Measure) => replica.measure(),
+                    Ok(Request::Stop(signal)) => {
+                        tracing::info!(signal, "stopping: no more events are admitted");
+                        replica.stop();
+                        end.get_or_insert(Ok(Next::Stop));
+                    }
+                    Err(_) => return Err(self.complain(&"the signal thread has ended without a word", Exit::Internal)),
+                },
+                recv(replica.notices) -> notice => match notice.inspect(|notice| post(notice, &replica, bulletin, &mut lookout)) {
+                    Ok(Notice::Serving(_)) => {
+                        serving += 1;
+                        if serving == replica.mailboxes.len() {
+                            self.announce(&replica, started.elapsed());
+                        }
+                    }
+                    Ok(Notice::Scanned(ask, step)) => replica.scanner.answer(ask, step),
+                    Ok(Notice::Replayed(slot)) => replica.handle_replayed(slot),
+                    Ok(Notice::Checkpoint(end)) => log_checkpoint(&end),
+                    Ok(Notice::StartAgain(why)) => return end.unwrap_or_else(|| Ok(start_again(why))),
+                    Ok(Notice::LogicMissing(slot, logic)) => {
+                        log_missing(slot, logic, &replica.agreed);
+                        replica.stop();
+                        let why = "the cluster has switched to logic that this program does not have";
+                        end = Some(Err(RingError::new(&why, Exit::DataDirectory)));
+                    }
+                    Ok(Notice::Peer(notice)) => peers.log(&notice),
+                    Ok(Notice::Told(notice)) => crate::reactor::notices::log(&notice),
+                    Ok(Notice::Denied(_) | Notice::PeerTls(_) | Notice::DialFailed(_)) => {}
+                    Ok(Notice::ClockContradicted(contradicted)) => log_clock(contradicted),
+                    Ok(Notice::Quarantined(quarantine)) => log_quarantine(&quarantine),
+                    Ok(Notice::Switch(ask, end)) => faces::switched(asked, ask, &end),
+                    Ok(Notice::HandOver(ask, end)) => {
+                        log_hand_over(end);
+                        if let (Some(asked), Some(ask)) = (asked, ask) {
+                            asked.leadership.answer(ask, faces::handed_over(end, file.config.replica));
+                        }
+                    }
+                    Ok(Notice::Halted { stages: of_core, digests: of_shards }) => {
+                        halted += 1;
+                        stages.add(&of_core);
+                        digests.extend(of_shards);
+                    }
+                    Ok(Notice::Failed(core, failure)) => return Err(self.complain(&failure, fail(core.0, &failure))),
+                    Err(_) => return Err(self.complain(&"every core's thread has ended without a word", Exit::Internal)),
+                }
+            }
+        }
+        replica.gate.flush();
+        replica.join();
+        self.tell_digest(&digests);
+        tracing::info!("stopped: what was answered is durable");
+        if let Setting::Alone { stages: Some(path), .. } = &self.setting {
+            write_stages(path, &stages).map_err(|error| self.complain(&error, Exit::Internal))?;
+        }
+        end.unwrap_or(Ok(Next::Stop))
+    }
+
+    /// Tells people and programs where clients connect: the line on standard output is for those that started this
+    /// process and gave it port 0.
+    fn announce(&self, replica: &Replica, after: Duration) {
+        let address = replica.addresses[0];
+        tracing::info!(%address, after_ms = after.as_millis() as u64, "serving");
+        self.print(format_args!("serving {address}"));
+    }
+
+    /// Tells what this replica's entities come to, for whoever compares replicas: `digest SLOT HEX`. Replicas that
+    /// executed the same slots have the same.
+    fn tell_digest(&self, digests: &[StateDigest]) {
+        // A quarantined replica's state is not to be compared.
+        if let Some((slot, digest)) = StateDigest::of_all(digests) {
+            self.print(format_args!("digest {slot} {digest}"));
+        }
+    }
+
+    fn print(&self, line: Arguments<'_>) {
+        if !matches!(self.setting, Setting::Embedded(..)) {
+            // Whoever closed standard output does not need to be told.
+            let _ = writeln!(std::io::stdout(), "{line}{}", logging::ring_field());
+        }
+    }
+
+    /// Says why the replica ends, before it waits for its threads.
+    fn complain(&self, error: &dyn Display, exit: Exit) -> RingError {
+        if !matches!(self.setting, Setting::Embedded(..)) {
+            complain(&format_args!("{error}{}", logging::ring_field()), exit);
+        }
+        RingError::new(error, exit)
+    }
+
+    fn refuse(&self, error: &BootError) -> RingError {
+        self.complain(error, error.exit())
+    }
+
+    fn claim(&self) -> Option<&Claim> {
+        match &self.setting {
+            Setting::Alone { .. } => None,
+            Setting::Supervised(claim) => Some(claim),
+            Setting::Embedded(claim, _) => Some(claim),
+        }
+    }
+
+    fn fault(&self) -> Option<Rehearsal> {
+        if let Setting::Alone { fault, .. } = self.setting { fault } else { None }
+    }
 }
 
 /// Gives what a core told to all who keep track of such things.
@@ -162,30 +288,6 @@ fn log_recovered(file: &ConfigFile, replica: &Replica) {
         replaying = replica.replay_through.0,
         "recovered"
     );
-}
-
-/// Whatever ends the process from within says why.
-fn watch_failures() {
-    logging::abort_on_panic(assize_gate::is_in_handshake);
-    crate::last_event::tell_at_abort();
-}
-
-/// Tells people and programs where clients connect: the line on standard output is for those that started this
-/// process and gave it port 0.
-fn announce(replica: &Replica, after: std::time::Duration) {
-    let address = replica.addresses[0];
-    tracing::info!(%address, after_ms = after.as_millis() as u64, "serving");
-    // Whoever closed standard output does not need to be told.
-    let _ = writeln!(std::io::stdout(), "serving {address}");
-}
-
-/// Tells what this replica's entities come to, for whoever compares replicas: `digest SLOT HEX`. Replicas that executed
-/// the same slots have the same.
-fn tell_digest(digests: &[StateDigest]) {
-    // A quarantined replica's state is not to be compared.
-    if let Some((slot, digest)) = StateDigest::of_all(digests) {
-        let _ = writeln!(std::io::stdout(), "digest {slot} {digest}");
-    }
 }
 
 /// A checkpoint that failed leaves the one before it active: the log grows until one succeeds.
@@ -252,11 +354,9 @@ fn log_missing(slot: Slot, logic: LogicVersion, agreed: &Agreed) {
     );
 }
 
-/// A checkpoint of a peer was taken over, or what came of one is wrong: the process becomes a new one of the same
-/// program, arguments and number, and begins from what is there now. Nothing of what it had in memory may go on, and
-/// nothing under way is of use to anybody.
-fn start_again(why: StartAgain) -> Exit {
-    use std::os::unix::process::CommandExt;
+/// A checkpoint of a peer was taken over, or what came of one is wrong: the replica begins from what is on its disk
+/// now. Nothing of what it had in memory may go on, and nothing under way is of use to anybody.
+fn start_again(why: StartAgain) -> Next {
     match why {
         StartAgain::From(Slot(slot)) => {
             tracing::warn!(slot, "starting again from the checkpoint that was taken over");
@@ -265,14 +365,7 @@ fn start_again(why: StartAgain) -> Exit {
             tracing::error!("starting again, to be rebuilt: nothing that is stored here counts any more");
         }
     }
-    let error = match std::env::current_exe() {
-        Ok(program) => std::process::Command::new(program).args(std::env::args_os().skip(1)).exec(),
-        Err(error) => error,
-    };
-    complain(
-        &format!("the program could not start itself again, so start it by hand: {error}"),
-        Exit::Internal,
-    )
+    Next::Start
 }
 
 fn fail(core: u16, failure: &Failure) -> Exit {
@@ -284,56 +377,10 @@ fn fail(core: u16, failure: &Failure) -> Exit {
         Failure::Io(_) => Exit::Host,
     };
     tracing::error!(core, %failure, "the replica stops");
-    complain(failure, exit)
+    exit
 }
 
-fn write_stages(path: &PathBuf, stages: &StageHistograms, end: Exit) -> Exit {
-    let json = match serde_json::to_vec_pretty(&stages.lines()) {
-        Ok(json) => json,
-        Err(error) => return complain(&error, Exit::Internal),
-    };
-    match std::fs::write(path, json) {
-        Ok(()) => end,
-        Err(error) => complain(&format!("{}: {error}", path.display()), Exit::Internal),
-    }
-}
-
-/// What this process is asked to do.
-enum Request {
-    /// Forget the latencies so far.
-    Measure,
-    /// Stop, for this reason.
-    Stop(&'static str),
-}
-
-/// Makes the end of standard input a reason to stop, and a line `measure` the begin of the latencies.
-fn watch_stdin(requests: Sender<Request>) -> Result<(), BootError> {
-    let wait = move || {
-        // An error is an end, too.
-        for line in std::io::stdin().lines().map_while(Result::ok) {
-            if line == "measure" {
-                let _ = requests.send(Request::Measure);
-            }
-        }
-        let _ = requests.send(Request::Stop("end of standard input"));
-    };
-    let thread = thread::Builder::new().name("stdin".to_owned()).spawn(wait);
-    thread.map(drop).map_err(|error| BootError::Io("starting the thread that reads standard input", error))
-}
-
-/// Turns SIGTERM and SIGINT into messages. Called before any other thread is started, so that all inherit the mask.
-fn watch_signals(requests: Sender<Request>) -> Result<(), BootError> {
-    let set = crate::signals::block().map_err(|error| BootError::Io("blocking signals", error))?;
-    let wait = move || {
-        while let Ok(name) = set.wait() {
-            if requests.send(Request::Stop(name)).is_err() {
-                return;
-            }
-        }
-    };
-    thread::Builder::new()
-        .name("signals".to_owned())
-        .spawn(wait)
-        .map(drop)
-        .map_err(|error| BootError::Io("starting the signal thread", error))
+fn write_stages(path: &Path, stages: &StageHistograms) -> Result<(), String> {
+    let json = serde_json::to_vec_pretty(&stages.lines()).map_err(|error| error.to_string())?;
+    std::fs::write(path, json).map_err(|error| format!("{}: {error}", path.display()))
 }

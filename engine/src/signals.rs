@@ -1,4 +1,4 @@
-//! SIGTERM and SIGINT as values: blocked in every thread, waited for in one.
+//! SIGTERM, SIGINT and SIGHUP as values: blocked in every thread, waited for in one.
 
 use std::io;
 use std::mem::MaybeUninit;
@@ -9,14 +9,27 @@ pub(crate) struct StopSignals {
     set: libc::sigset_t,
 }
 
-/// Blocks the signals in this thread and in those it starts from now on.
+/// Blocks SIGTERM and SIGINT in this thread and in those it starts from now on.
 pub(crate) fn block() -> io::Result<StopSignals> {
+    block_all(&[libc::SIGTERM, libc::SIGINT])
+}
+
+/// The same with SIGHUP, which stops or starts single rings.
+pub(crate) fn block_with_hangup() -> io::Result<StopSignals> {
+    block_all(&[libc::SIGTERM, libc::SIGINT, libc::SIGHUP])
+}
+
+/// The name that [`StopSignals::wait`] gives SIGHUP.
+pub(crate) const HANGUP: &str = "SIGHUP";
+
+fn block_all(signals: &[libc::c_int]) -> io::Result<StopSignals> {
     let mut set = MaybeUninit::uninit();
     // SAFETY: `sigemptyset` initializes the set, which the later calls only read or add to; no other pointer is kept.
     let (set, result) = unsafe {
         libc::sigemptyset(set.as_mut_ptr());
-        libc::sigaddset(set.as_mut_ptr(), libc::SIGTERM);
-        libc::sigaddset(set.as_mut_ptr(), libc::SIGINT);
+        for signal in signals {
+            libc::sigaddset(set.as_mut_ptr(), *signal);
+        }
         let set = set.assume_init();
         (set, libc::pthread_sigmask(libc::SIG_BLOCK, &raw const set, std::ptr::null_mut()))
     };
@@ -31,6 +44,7 @@ impl StopSignals {
         let result = unsafe { libc::sigwait(&raw const self.set, &raw mut signal) };
         match (result, signal) {
             (0, libc::SIGTERM) => Ok("SIGTERM"),
+            (0, libc::SIGHUP) => Ok(HANGUP),
             (0, _) => Ok("SIGINT"),
             (error, _) => Err(io::Error::from_raw_os_error(error)),
         }

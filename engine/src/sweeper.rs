@@ -1,15 +1,17 @@
 //! Removes the entities that an earlier version of a domain's logic left behind. The leader looks for them and submits
 //! ordinary events, so every replica removes the same entities at the same positions.
 
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use assize_client::{AnswerOwned, Client, Identity, NewEvent, Options};
+use assize_client::{Client, Identity, NewEvent, Options, Outcome};
 use assize_domain::{Domain, Payload, Sweep};
+use assize_gate::crew;
 use assize_wire::{EntityId, ShardId};
+use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
 use crate::boot::Replica;
 use crate::config::{Agreed, Config};
@@ -21,10 +23,14 @@ struct Sweeper {
     agreed: Agreed,
     address: SocketAddr,
     identity: Option<Identity>,
+    /// Closes when the replica ends.
+    wanted: Receiver<Infallible>,
 }
 
-/// Starts a thread for each version in `[logic]` that sweeps. It ends when nothing is left.
-pub(crate) fn start(config: &Config, replica: &Replica) -> io::Result<()> {
+/// Starts a thread for each version in `[logic]` that sweeps. It ends when nothing is left, or when the result is
+/// dropped.
+pub(crate) fn start(config: &Config, replica: &Replica) -> io::Result<Sender<Infallible>> {
+    let (sweeping, wanted) = bounded(0);
     for logic in replica.domains.versions() {
         let is_wanted = |domain: &dyn Domain| config.logic.get(domain.name()) == Some(&logic.version);
         if !replica.domains.get(logic).is_some_and(is_wanted) {
@@ -36,15 +42,15 @@ pub(crate) fn start(config: &Config, replica: &Replica) -> io::Result<()> {
             agreed: replica.agreed.clone(),
             identity: replica.gate.engine_identity(),
             address: reachable(replica.addresses[0]),
+            wanted: wanted.clone(),
         };
-        thread::Builder::new().name("sweeper".to_owned()).spawn(move || {
+        crew::spawn("sweeper", move || {
             let Some((domain, sweep)) = domains.get(logic).and_then(|of| Some((of, of.sweep()?))) else {
                 return;
             };
             // One clean pass is not enough: slots from before the switch may have been under way during it.
             let mut clean_passes = 0;
-            while clean_passes < 2 {
-                thread::sleep(BETWEEN_PASSES);
+            while clean_passes < 2 && sweeper.is_wanted_after(BETWEEN_PASSES) {
                 match (board.read().control.leads == 1).then(|| sweeper.pass(domain, sweep)).flatten() {
                     Some(0) => clean_passes += 1,
                     Some(entities) => {
@@ -55,7 +61,7 @@ pub(crate) fn start(config: &Config, replica: &Replica) -> io::Result<()> {
             }
         })?;
     }
-    Ok(())
+    Ok(sweeping)
 }
 
 impl Sweeper {
@@ -79,18 +85,39 @@ impl Sweeper {
                     NewEvent::new(domain.id(), version, bytes)
                 });
                 client = client.or_else(|| self.connect());
-                let answers = client.as_mut()?.submit_in_any_order(&events.collect::<Vec<_>>()).ok()?;
-                removed += answers.iter().all(AnswerOwned::took_effect).then_some(left.len())?;
+                self.submit(client.as_mut()?, events)?;
+                removed += left.len();
             }
         }
         Some(removed)
     }
 
+    /// Waits until all events took effect. A blocking call of the client would hold up the end of the replica.
+    fn submit(&self, client: &mut Client, events: impl Iterator<Item = NewEvent>) -> Option<()> {
+        let mut open = events.map(|event| client.enqueue(&event).ok()).collect::<Option<Vec<_>>>()?.len();
+        let until = Instant::now() + Options::default().call_timeout;
+        while open > 0 && Instant::now() < until && self.is_wanted_after(Duration::ZERO) {
+            for completion in client.poll(TURN).ok()? {
+                open -= matches!(completion.outcome, Outcome::Answered(answer) if answer.took_effect())
+                    .then_some(1)?;
+            }
+        }
+        (open == 0).then_some(())
+    }
+
+    fn is_wanted_after(&self, pause: Duration) -> bool {
+        self.wanted.recv_timeout(pause) == Err(RecvTimeoutError::Timeout)
+    }
+
     fn connect(&self) -> Option<Client> {
-        let options = Options { cluster: self.agreed.cluster, ..Options::default() };
+        let options =
+            Options { cluster: self.agreed.cluster, connect_timeout: BETWEEN_PASSES, ..Options::default() };
         Client::connect_as(&[self.address.to_string()], options, self.identity.clone()).ok()
     }
 }
 
 /// Nothing wakes the sweeper when its replica begins to lead, so it looks this often.
 const BETWEEN_PASSES: Duration = Duration::from_secs(1);
+
+/// How soon a sweeper that waits for answers notices the end of its replica.
+const TURN: Duration = Duration::from_millis(100);

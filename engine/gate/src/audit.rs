@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
+use std::mem;
 use std::net::IpAddr;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
-use std::{mem, thread};
 
 use assize_domain::notation::moment;
 use assize_node::access::Caller;
@@ -17,7 +17,7 @@ use assize_setup::config::Config;
 use assize_wire::submitters::Submitter;
 use serde::Serialize;
 
-use crate::{Port, locked};
+use crate::{Port, crew, locked};
 
 /// The `event` of a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -81,6 +81,8 @@ impl Entry {
 #[derive(Serialize)]
 struct Line<'a> {
     time: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ring: Option<&'a str>,
     replica: u8,
     event: Happened,
     by: Option<&'a str>,
@@ -121,6 +123,7 @@ impl Waiting {
 }
 
 pub(crate) struct Audit {
+    ring: Option<Arc<str>>,
     replica: u8,
     /// Empty for standard error. The lock keeps two writes in order.
     path: Mutex<PathBuf>,
@@ -134,6 +137,7 @@ impl Audit {
         let (path, (wake, woken)) = (config.logging.audit.clone(), sync_channel(1));
         let wake = (open(&path)?.is_some() || config.tls().is_some()).then_some(wake);
         let audit = Arc::new(Audit {
+            ring: crew::ring(),
             replica: config.replica,
             path: Mutex::new(path),
             waiting: Mutex::default(),
@@ -141,9 +145,11 @@ impl Audit {
         });
         if audit.is_on() {
             let (weak, mut second) = (Arc::downgrade(&audit), Instant::now());
-            thread::Builder::new().name("audit".to_owned()).spawn(move || {
-                while let Some(audit) = weak.upgrade() {
+            crew::spawn("audit", move || {
+                loop {
+                    // It waits without holding the log, so the end of the log wakes it.
                     let _ = woken.recv_timeout(SECOND.saturating_sub(second.elapsed()));
+                    let Some(audit) = weak.upgrade() else { return };
                     let is_over = second.elapsed() >= SECOND;
                     second = if is_over { Instant::now() } else { second };
                     audit.write(is_over);
@@ -180,8 +186,18 @@ impl Audit {
         let mut text = Vec::new();
         for &(Entry { event, ref by, address, port, ref detail }, (at, count)) in &lines {
             let time = moment::to_text(at.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos() as u64);
-            let line =
-                Line { time, replica: self.replica, event, by: by.name(), address, port, detail, count };
+            let ring = self.ring.as_deref();
+            let line = Line {
+                time,
+                ring,
+                replica: self.replica,
+                event,
+                by: by.name(),
+                address,
+                port,
+                detail,
+                count,
+            };
             serde_json::to_writer(&mut text, &line).expect("a line is JSON");
             text.push(b'\n');
         }
@@ -199,6 +215,12 @@ impl Audit {
     pub(crate) fn counts(&self) -> [u64; 2] {
         let waiting = locked(&self.waiting);
         [waiting.refused, waiting.lost]
+    }
+}
+
+impl Drop for Audit {
+    fn drop(&mut self) {
+        self.write(true);
     }
 }
 

@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use crate::accept::with_certificate;
 use crate::audit::Audit;
+use crate::crew::Badge;
 use crate::trust::Trust;
 use crate::watch::{Files, Seen};
 use crate::{Entry, Happened, Pass, Proof, locked};
@@ -39,6 +40,8 @@ pub struct Gate {
     pub(crate) audit: Arc<Audit>,
     pub(crate) replica: u8,
     cores: Cores,
+    /// The crew waits for whoever holds the gate.
+    badge: Option<Badge>,
 }
 
 impl Gate {
@@ -73,6 +76,7 @@ impl Gate {
             audit,
             replica: config.replica,
             cores: config.cores.clone(),
+            badge: Badge::of_this_thread(),
         }))
     }
 
@@ -160,8 +164,10 @@ impl Gate {
         self.audit.write(true);
     }
 
-    /// Keeps the calling thread off the CPUs of the pinned cores, if the host has others.
+    /// Keeps the calling thread off the CPUs of the pinned cores, if the host has others. The thread joins the gate's
+    /// crew, so its messages name the ring.
     pub fn leave_pinned_cpus(&self) {
+        self.badge.iter().for_each(Badge::wear);
         let Some(mut cpus) = sched_getaffinity(None).ok().filter(|_| self.cores.pin && self.has_tls()) else {
             return;
         };

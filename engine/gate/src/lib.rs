@@ -11,6 +11,7 @@
 //! | `accept.rs` | the handshake of a connection that comes in |
 //! | `dial.rs` | the handshake of a connection to another replica |
 //! | `audit.rs` | the audit log |
+//! | `crew.rs` | the threads of one start: the name of their ring, and their end |
 //! | `issue.rs` | a small authority, and tokens |
 //!
 //! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
@@ -19,6 +20,7 @@
 
 mod accept;
 mod audit;
+pub mod crew;
 mod dial;
 mod expiry;
 mod gate;

@@ -2,16 +2,15 @@
 //! the caller's keys, to whichever replica leads. A connection has one identity, so each identity gets a thread (S5).
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread;
 use std::time::Duration;
 
 use assize_client::{
     AnswerOwned, Client, ClientError, Completion, EntityRead, NewEvent, Options, Outcome, Ticket, Waker,
 };
 use assize_domain::DomainRegistry;
-use assize_gate::Gate;
+use assize_gate::{Gate, crew};
 use assize_wire::event::EventError;
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 use assize_wire::submitters::Submitter;
@@ -141,6 +140,14 @@ impl Gateway {
         Gateway { by, ..self.clone() }
     }
 
+    /// Ends all threads, which give up what is not decided. Nobody may wait for an answer any more.
+    pub(crate) fn close(&self) {
+        for Way { requests, waker } in std::mem::take(&mut *self.shared.threads()).into_values() {
+            drop(requests);
+            waker.wake();
+        }
+    }
+
     /// Submits events and waits until all of them are decided. Dropping the future gives them up: what is under way may
     /// take effect, and nothing is sent again.
     ///
@@ -154,7 +161,7 @@ impl Gateway {
         Ok(outcomes.await.unwrap_or_else(|_| panic!("the gateway's thread has ended")))
     }
 
-    /// Takes events in, to be submitted until they are decided, or until their deadlines: as long as this process runs.
+    /// Takes events in, to be submitted until they are decided, or until their deadlines: as long as this replica runs.
     ///
     /// # Errors
     /// [`GatewayError`]
@@ -275,7 +282,7 @@ impl Loop {
             reads: BTreeMap::new(),
             submissions: 0,
         };
-        thread::Builder::new().name("gateway".to_owned()).spawn(move || state.run()).ok()?;
+        crew::spawn("gateway", move || state.run()).ok()?;
         Some(Way { requests, waker })
     }
 
@@ -294,7 +301,13 @@ impl Loop {
                 let Some(request) = self.next_request() else { return };
                 self.early.push_back(request);
             }
-            self.early.extend(self.received.try_iter());
+            loop {
+                match self.received.try_recv() {
+                    Ok(request) => self.early.push_back(request),
+                    Err(TryRecvError::Empty) => break,
+                    Err(TryRecvError::Disconnected) => return,
+                }
+            }
             self.follow_places();
             if self.client.is_welcomed() {
                 while let Some(request) = self.early.pop_front() {

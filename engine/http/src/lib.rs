@@ -87,7 +87,7 @@ pub use local::{LocalError, LocalReader};
 pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, OutcomeLine, Outcomes, OutcomesStart, Tap};
 pub use problem::Problem;
 pub use routes::ROUTES;
-pub use server::Bound;
+pub use server::{Bound, Serving};
 pub use status::Status;
 pub use upgrade::{Upgrade, UpgradeAnswer, UpgradeBody, UpgradeProblem};
 
@@ -143,6 +143,6 @@ pub struct About {
     pub keys_live: Duration,
     /// Which shard owns a key.
     pub routing: assize_wire::routing::Routing,
-    /// When the program began.
+    /// When this start of the replica began.
     pub began: Instant,
 }

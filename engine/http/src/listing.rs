@@ -2,8 +2,9 @@
 //!
 //! A walk over this replica's shards finds candidates. What is told of each comes from a linearizable read (C8).
 
-use std::sync::{Arc, LazyLock};
-use std::time::{Duration, UNIX_EPOCH};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use assize_domain::notation::DomainName;
 use assize_wire::{DomainId, EntityId, ShardId};
@@ -42,7 +43,7 @@ pub(crate) async fn list(
     let Query(ListQuery { of, from }) = query.map_err(|error| Problem::malformed(error.body_text()))?;
     let domain = domain_of(&faces.domains, &DomainName::Name(domain))?;
     let owner = of.map(|owner| entity_of(&faces.domains, domain, &owner)).transpose()?;
-    let from = from.map_or(Some((0, 0)), |text| place_of(&text)).ok_or_else(|| {
+    let from = from.map_or(Some((0, 0)), |text| place_of(faces.about.began, &text)).ok_or_else(|| {
         Problem::malformed(
             "`from` is no `next` that this replica gave since its start: begin the list again".to_owned(),
         )
@@ -77,7 +78,8 @@ async fn page(
     let (mut entities, mut steps) = (Vec::new(), 0);
     while usize::from(shard) < readings.shards.len() {
         if entities.len() >= PAGE_ENTITIES || steps == PAGE_STEPS {
-            return Ok(json!({"entities": entities, "next": format!("{}.{shard}.{from}", *START)}));
+            let next = format!("{}.{shard}.{from}", start_name(faces.about.began));
+            return Ok(json!({"entities": entities, "next": next}));
         }
         let (candidates, next) = step(faces, ShardId(shard), domain, from).await?;
         let worth =
@@ -108,14 +110,15 @@ pub(crate) async fn step(
     stepped.ok().flatten().ok_or_else(|| Problem::unanswered(faces.limits.request_timeout))
 }
 
-fn place_of(text: &str) -> Option<(u16, u32)> {
-    let (shard, from) = text.strip_prefix(START.as_str())?.strip_prefix('.')?.split_once('.')?;
+fn place_of(began: Instant, text: &str) -> Option<(u16, u32)> {
+    let (shard, from) = text.strip_prefix(&start_name(began))?.strip_prefix('.')?.split_once('.')?;
     Some((shard.parse().ok()?, from.parse().ok()?))
 }
 
-/// Names this process: another one has its entities in other places.
-static START: LazyLock<String> =
-    LazyLock::new(|| format!("{:x}", UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos()));
+/// Names one start of one replica: another start has its entities in other places, also in the same process.
+fn start_name(began: Instant) -> String {
+    format!("{:x}", BuildHasherDefault::<DefaultHasher>::default().hash_one(began))
+}
 
 /// A page ends with the step that brings it to this many entities, or after this many steps.
 const PAGE_ENTITIES: usize = 1000;

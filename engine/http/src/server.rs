@@ -4,10 +4,9 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::pin::pin;
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
 
-use assize_gate::{Io, Lobby, Port, Proof};
+use assize_gate::{Io, Lobby, Port, Proof, crew};
 use axum::Router;
 use futures_util::future::select;
 use hyper::Request;
@@ -19,7 +18,7 @@ use hyper_util::service::TowerToHyperService;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{sleep, timeout};
 
 use crate::guard::Visit;
@@ -61,15 +60,29 @@ impl Bound {
         self.address.port()
     }
 
-    /// Serves on a thread of its own, until the process ends.
+    /// Serves on a thread of its own, until the result is dropped.
     ///
     /// # Errors
     /// The thread, or what it runs on, cannot be had.
-    pub fn serve(self, faces: Faces) -> io::Result<()> {
+    pub fn serve(self, faces: Faces) -> io::Result<Serving> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().enable_time().build()?;
-        let serve = move || runtime.block_on(accept(self.listener, faces));
-        thread::Builder::new().name("http".to_owned()).spawn(serve).map(drop)
+        let (_wanted, unwanted) = oneshot::channel();
+        crew::spawn("http", move || {
+            let gateway = faces.gateway.clone();
+            runtime.block_on(select(pin!(accept(self.listener, faces)), unwanted));
+            // The requests go first: each of them relies on an answer from the gateway.
+            drop(runtime);
+            gateway.close();
+        })?;
+        Ok(Serving { _wanted })
     }
+}
+
+/// The server runs as long as this lives. Then it closes its port and all connections.
+#[must_use = "the server ends with it"]
+#[derive(Debug)]
+pub struct Serving {
+    _wanted: oneshot::Sender<()>,
 }
 
 /// Accepts for ever, and serves each connection in a task of its own, as many at once as the limits allow.

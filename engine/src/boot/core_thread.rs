@@ -3,12 +3,12 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use assize_consensus::DocketConfig;
 use assize_device::{DataDirectory, DeviceOptions, DirectDevice};
 use assize_domain::DomainRegistry;
+use assize_gate::crew::{self, Worker};
 use assize_metrics::Board;
 use assize_node::FederationConfig;
 use assize_node::boot::{ReadError, docket_start, restore_shard};
@@ -56,7 +56,7 @@ pub(super) struct CoreThread {
 
 impl CoreThread {
     /// Starts it.
-    pub(super) fn start(self, plan: CorePlan) -> io::Result<JoinHandle<()>> {
+    pub(super) fn start(self, plan: CorePlan) -> io::Result<Worker> {
         let CoreThread { cpu, data, device, inbox, parker, peers, notices, board, hold, tap, network } = self;
         let id = plan.id;
         let cores = &plan.config.cores;
@@ -65,13 +65,13 @@ impl CoreThread {
             Idle::Spin => Duration::from_micros(cores.spin_us.into()),
         };
         let waker = peers[usize::from(id.0)].waker();
-        thread::Builder::new().name(format!("core-{id}")).spawn(move || {
+        crew::spawn(format!("core-{id}"), move || {
             if let Some(cpu) = cpu
                 && !core_affinity::set_for_current(core_affinity::CoreId { id: cpu as usize })
             {
                 tracing::warn!(cpu, "the thread cannot be pinned: it runs wherever the kernel puts it");
             }
-            crate::last_event::widen_signal_stack();
+            let _stack = crate::last_event::SignalStack::widen();
             let others = peers.len() as u32 - 1;
             let device = DirectDevice::new(&data, DISK_TAG, DeviceOptions { others, ..device }, waker);
             let core = match plan.build() {
@@ -94,6 +94,15 @@ impl CoreThread {
                 tap,
             });
         })
+    }
+}
+
+/// Abandons the cores that still run when it is dropped, so that no core outlives its replica or a start that failed.
+pub(super) struct Leash(pub(super) Vec<Mailbox>);
+
+impl Drop for Leash {
+    fn drop(&mut self) {
+        self.0.iter().for_each(Mailbox::abandon);
     }
 }
 

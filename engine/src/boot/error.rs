@@ -25,6 +25,13 @@ pub enum BootError {
     Host(String),
     /// It has not the memory for what was agreed.
     Tables(TablesTooLarge),
+    /// The process may not open the files that its rings need.
+    OpenFiles {
+        /// For all rings.
+        needed: u64,
+        /// The process's limit.
+        limit: u64,
+    },
     /// The data directory cannot be used.
     Directory(DirectoryError),
     /// It cannot be formatted.
@@ -82,6 +89,7 @@ impl BootError {
             | BootError::RejoinWithout(_) => Exit::Usage,
             BootError::Host(_)
             | BootError::Tables(_)
+            | BootError::OpenFiles { .. }
             | BootError::Io(..)
             | BootError::Format(FormatError::Tables(_) | FormatError::Io(..)) => Exit::Host,
             BootError::Directory(_)
@@ -113,6 +121,11 @@ impl fmt::Display for BootError {
                     "{error}: what was agreed cannot be changed, so give the host more memory, or move the replica"
                 )
             }
+            BootError::OpenFiles { needed, limit } => write!(
+                f,
+                "the rings of this process need {needed} open files together, and it may open {limit}: raise ulimit -n \
+                 (LimitNOFILE), or lower [limits] connections_max of the rings that run already"
+            ),
             BootError::Directory(whole @ DirectoryError::Io { root, error, .. })
                 if error.kind() == io::ErrorKind::PermissionDenied
                     && let Some(foreign) = Foreign::of(&root.join("lock")) =>

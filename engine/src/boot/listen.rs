@@ -60,7 +60,7 @@ const PORT_RELEASED_WITHIN: Duration = Duration::from_secs(3);
 const PORT_LOOKED_AT_EVERY: Duration = Duration::from_millis(10);
 
 /// Where to listen. A name with both kinds of address is listened on by the older kind, which every client reaches.
-pub(super) fn resolve(address: &Address) -> io::Result<SocketAddr> {
+pub(crate) fn resolve(address: &Address) -> io::Result<SocketAddr> {
     let mut resolved: Vec<SocketAddr> = (address.host.as_str(), address.port).to_socket_addrs()?.collect();
     resolved.sort_by_key(SocketAddr::is_ipv6);
     resolved.first().copied().ok_or_else(|| io::Error::other("the name has no address"))

@@ -29,10 +29,12 @@ mod start;
 pub use assize_setup::NewDisk;
 pub use error::BootError;
 pub use format::{FormatReport, format, format_on};
+pub(crate) use listen::resolve;
 pub(crate) use ports::check_exposed;
 pub(crate) use rebuild::declare_fault;
 pub use rebuild::rebuild;
 pub use start::{Replica, start, start_on};
+pub(crate) use start::{connections_max, core_count, files_own};
 
 use assize_domain::DomainRegistry;
 

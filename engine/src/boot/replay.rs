@@ -2,9 +2,9 @@
 //! have published.
 
 use std::sync::Arc;
-use std::thread;
 
 use assize_device::DataDirectory;
+use assize_gate::crew;
 use assize_node::boot::{ReadError, SlotReader};
 use assize_node::{CoreMessage, ToControl};
 use assize_wal::LogIdentity;
@@ -44,8 +44,7 @@ impl Replayer {
                 drop(plan.notices.send(Notice::Failed(CoreId(0), Failure::Read(error))));
             }
         };
-        let thread = thread::Builder::new().name("replay".to_owned()).spawn(run);
-        thread.map_err(|error| BootError::Io("starting the replay thread", error))?;
+        crew::spawn("replay", run).map_err(|error| BootError::Io("starting the replay thread", error))?;
         Ok(Replayer { published })
     }
 
@@ -64,7 +63,7 @@ fn replay(plan: &ReplayPlan, published: &Receiver<Slot>) -> Result<(), ReadError
         while slot.slot.0 - through > window * AHEAD {
             match published.recv() {
                 Ok(slot) => through = slot.0,
-                // The process is ending.
+                // The replica is ending.
                 Err(_) => return Ok(()),
             }
         }

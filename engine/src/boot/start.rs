@@ -2,10 +2,10 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::thread::JoinHandle;
 
 use assize_device::{DataDirectory, DeviceOptions, quickest};
 use assize_domain::DomainRegistry;
+use assize_gate::crew::Worker;
 use assize_gate::{Gate, Port};
 use assize_http::{Bound, OutcomesStart, Tap};
 use assize_metrics::{Board, DomainName};
@@ -22,7 +22,7 @@ use assize_wire::{CoreId, EngineVersion, ReplicaId, ShardId, Slot, StreamTime};
 use crossbeam_channel::{Receiver, Sender, unbounded};
 
 use super::BootError;
-use super::core_thread::{CorePlan, CoreThread, log_identity};
+use super::core_thread::{CorePlan, CoreThread, Leash, log_identity};
 use super::logic::{self, Logic};
 use super::peers::{Peers, identity};
 use super::ports::{Ports, check_exposed};
@@ -34,7 +34,7 @@ use crate::hold::Hold;
 use crate::reactor::{Mailbox, Notice, mailbox};
 use crate::scanner::Scanner;
 
-/// A replica whose cores run.
+/// A replica whose cores run. If it is dropped they end at once, as in a crash.
 pub struct Replica {
     /// One mailbox a core.
     pub mailboxes: Vec<Mailbox>,
@@ -62,7 +62,8 @@ pub struct Replica {
     hold: Arc<Hold>,
     control: Mailbox,
     replayer: Replayer,
-    threads: Vec<JoinHandle<()>>,
+    threads: Vec<Worker>,
+    _leash: Leash,
     /// Holds the lock of the data directory.
     _directory: DataDirectory,
 }
@@ -128,10 +129,7 @@ impl Replica {
 
     /// Waits for the threads of halted cores.
     pub fn join(self) {
-        for thread in self.threads {
-            // A panic there has ended the process already.
-            let _ = thread.join();
-        }
+        self.threads.into_iter().for_each(Worker::wait);
     }
 }
 
@@ -142,7 +140,7 @@ impl Replica {
 /// [`BootError`]: nothing was changed but, at most, what recovery repairs of the superblock.
 pub fn start(
     file: &ConfigFile,
-    domains: DomainRegistry,
+    domains: impl Into<Arc<DomainRegistry>>,
     rehearsal: Option<Rehearsal>,
 ) -> Result<Replica, BootError> {
     let mode = quickest(&file.config.data_directory);
@@ -156,11 +154,11 @@ pub fn start(
 /// As [`start`].
 pub fn start_on(
     file: &ConfigFile,
-    domains: DomainRegistry,
+    domains: impl Into<Arc<DomainRegistry>>,
     device: &DeviceOptions,
     rehearsal: Option<Rehearsal>,
 ) -> Result<Replica, BootError> {
-    let config = &file.config;
+    let (config, domains) = (&file.config, domains.into());
     file.check_cpus(&doctor::allowed_cpus())?;
     let host = doctor::collect(&config.data_directory, false);
     let fatal = doctor::fatal_findings(&host, &doctor::Needs::of(config));
@@ -205,7 +203,6 @@ pub fn start_on(
     );
     let wanted = logic::wanted(file, &domains)?;
     check_exposed(file)?;
-    let domains = Arc::new(domains);
     let gate = Gate::open(file, agreed.replicas, Arc::clone(&domains))?;
     give_up_pins(&directory);
 
@@ -229,7 +226,7 @@ pub fn start_on(
     let locked = agreed.locked(needs.max(has.lowest));
     let superblock = begin(&directory, found, &recovered, config, locked)?;
     let mut config = config.clone();
-    config.limits.connections_max = connections_max(&config, &agreed, &host.open_files);
+    config.limits.connections_max = connections_max(&config, host.open_files.soft);
     run(&config, agreed, gate, domains, directory, recovered, superblock, device, rehearsal, logic)
 }
 
@@ -269,15 +266,9 @@ fn warn_of_damage(recovered: &Recovered, superblock: &Superblock) {
 
 /// Clients that one core may have at once. A log that cannot open its next segment stops the replica, so clients get
 /// what open files the logs leave.
-fn connections_max(config: &Config, agreed: &Agreed, open_files: &doctor::Limit) -> u32 {
+pub(crate) fn connections_max(config: &Config, open_files: Option<u64>) -> u32 {
     let wanted = config.limits.connections_max;
-    // To each peer one for each lane, and as many again while they are replaced.
-    let of_peers = 2 * u64::from(agreed.replicas - 1) * (u64::from(agreed.shard_count) + 1);
-    let of_strangers =
-        config.tls().map_or(0, |_| Port::Client.seats() + Port::Federation.seats() + Port::Http.seats())
-            as u64;
-    let of_clients =
-        open_files.soft.map(|soft| soft.saturating_sub(doctor::FILES_OWN + of_peers + of_strangers));
+    let of_clients = open_files.map(|files| files.saturating_sub(files_own(config)));
     let of_core = of_clients.map_or(wanted.into(), |files| files / core_count(config) as u64);
     let allowed = u32::try_from(of_core).unwrap_or(u32::MAX).clamp(1, wanted);
     if allowed < wanted {
@@ -288,6 +279,15 @@ fn connections_max(config: &Config, agreed: &Agreed, open_files: &doctor::Limit)
         );
     }
     allowed
+}
+
+/// Files that a replica opens beside those of its clients.
+pub(crate) fn files_own(config: &Config) -> u64 {
+    // To each peer one for each lane, and as many again while they are replaced.
+    let of_peers = 2 * config.federation.replicas.len().saturating_sub(1) * (config.cores.shard_count() + 1);
+    let of_strangers =
+        config.tls().map_or(0, |_| Port::Client.seats() + Port::Federation.seats() + Port::Http.seats());
+    doctor::FILES_OWN + (of_peers + of_strangers) as u64
 }
 
 fn check(file: &ConfigFile, superblock: &Superblock, agreed: &Agreed) -> Result<(), BootError> {
@@ -326,7 +326,7 @@ fn begin(
 }
 
 /// Threads of this replica: one for each assignment, and one more if the control thread is on a CPU of its own.
-fn core_count(config: &Config) -> usize {
+pub(crate) fn core_count(config: &Config) -> usize {
     config.cores.assignments.len() + usize::from(config.cores.control_core().is_none())
 }
 
@@ -365,6 +365,7 @@ fn run(
         mailboxes.push(sender);
         ends.push((receiver, parker));
     }
+    let _leash = Leash(mailboxes.clone());
     let Ports { networks, addresses, http } = Ports::bind(config, &gate, &mailboxes)?;
     let peers = Peers::draw(gate.secret(), &agreed)?;
     let durable = !doctor::filesystem(&config.data_directory).is_memory;
@@ -435,6 +436,7 @@ fn run(
         gate,
         layout,
         threads,
+        _leash,
         _directory: directory,
     })
 }

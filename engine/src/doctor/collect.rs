@@ -12,12 +12,11 @@ use std::path::Path;
 #[must_use]
 pub fn collect(directory: &Path, measure: bool) -> HostFacts {
     let limits = read("/proc/self/limits");
-    let unlimited = Limit { soft: None, hard: None };
     HostFacts {
         kernel: read("/proc/sys/kernel/osrelease"),
         io_uring: io_uring(),
-        memlock: limit(&limits, "Max locked memory").unwrap_or(unlimited),
-        open_files: limit(&limits, "Max open files").unwrap_or(unlimited),
+        memlock: limit(&limits, "Max locked memory").unwrap_or(UNLIMITED),
+        open_files: open_files(),
         cpus: cpus(),
         memory_available_bytes: memory_available(&read("/proc/meminfo")),
         memory_limit_bytes: assize_setup::memory(),
@@ -28,6 +27,13 @@ pub fn collect(directory: &Path, measure: bool) -> HostFacts {
         disk: disk::collect(directory, measure),
     }
 }
+
+/// How many files this process may open.
+pub(crate) fn open_files() -> Limit {
+    limit(&read("/proc/self/limits"), "Max open files").unwrap_or(UNLIMITED)
+}
+
+const UNLIMITED: Limit = Limit { soft: None, hard: None };
 
 fn io_uring() -> IoUringFacts {
     let disabled = read("/proc/sys/kernel/io_uring_disabled").parse().ok();

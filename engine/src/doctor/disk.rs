@@ -8,6 +8,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 const BLOCK_BYTES: usize = 4096;
@@ -103,7 +104,10 @@ struct Tried {
 
 /// Writes with O_DIRECT into a file of its own and removes it.
 fn try_direct(directory: &Path, measure: bool) -> Tried {
-    let path = directory.join(format!(".assize-doctor-{}", std::process::id()));
+    // Rings whose directories are missing try the same parent at the same time.
+    static TRIES: AtomicU64 = AtomicU64::new(0);
+    let name = format!(".assize-doctor-{}-{}", std::process::id(), TRIES.fetch_add(1, Ordering::Relaxed));
+    let path = directory.join(name);
     let result = write_direct(&path, measure);
     // What could not be created need not be removed; what was is ours alone.
     let created = !matches!(&result, Err((step, _)) if *step == "open");

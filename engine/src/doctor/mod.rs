@@ -22,6 +22,7 @@ mod syscalls;
 
 pub use assize_setup::allowed_cpus;
 pub use collect::collect;
+pub(crate) use collect::open_files;
 pub use disk::filesystem;
 pub use facts::{CpuFacts, DirectIo, DiskFacts, Filesystem, HostFacts, IoUringFacts, Latency, Limit};
 pub use judge::{FILES_OWN, Finding, Needs, Verdict, fatal_findings, judge};

@@ -3,10 +3,9 @@
 
 use std::io;
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
 
-use assize_gate::{Admitted, Gate, Lobby, Port};
+use assize_gate::{Admitted, Gate, Lobby, Port, crew};
 use assize_node::Dial;
 use assize_wire::CoreId;
 use crossbeam_channel::{Receiver, Sender, unbounded};
@@ -40,10 +39,11 @@ impl Entrance {
         (Entrance { sender, wake }, receiver)
     }
 
-    pub(super) fn deliver(&self, arrival: Arrival) {
-        // A core that is gone needs no connection.
-        let _ = self.sender.send(arrival);
+    /// False if the core is gone, and needs no more connections.
+    pub(super) fn deliver(&self, arrival: Arrival) -> bool {
+        let is_there = self.sender.send(arrival).is_ok();
         (self.wake)();
+        is_there
     }
 }
 
@@ -68,9 +68,7 @@ impl Door {
                 tokio::spawn(accept(listener, port, Arc::clone(&gate), Arc::clone(&lobby), entrance));
             }
         };
-        thread::Builder::new()
-            .name(format!("door-{port:?}").to_lowercase())
-            .spawn(move || runtime.block_on(serve))?;
+        crew::spawn(format!("door-{port:?}").to_lowercase(), move || runtime.block_on(serve))?;
         Ok(Door(door))
     }
 
@@ -111,8 +109,7 @@ async fn accept(listener: TcpListener, port: Port, gate: Arc<Gate>, lobby: Arc<L
             };
             let (admitted, permit) = seat.during(admitted).await??;
             seat.leave();
-            entrance.deliver(Arrival::Accepted(port, admitted, permit));
-            Some(())
+            entrance.deliver(Arrival::Accepted(port, admitted, permit)).then_some(())
         };
         if has_tls {
             tokio::spawn(admit);

@@ -96,6 +96,27 @@ impl Sockets {
         self.flush_place(self.by_link[id.index as usize], Owner::Peer(id), core, ring);
     }
 
+    /// Shuts all sockets down, which completes what is in flight on them.
+    pub(super) fn shut_down(&mut self) {
+        self.places.iter_mut().flatten().for_each(Socket::shut_down);
+    }
+
+    /// Takes in the completion of a receive that the core does not hear of.
+    pub(super) fn discard_received(&mut self, place: u32) {
+        self.socket(place).receiving = false;
+    }
+
+    /// The same of a send.
+    pub(super) fn discard_sent(&mut self, place: u32) {
+        self.sending -= 1;
+        self.socket(place).sending = false;
+    }
+
+    /// Whether the kernel holds a buffer of any socket.
+    pub(super) fn is_busy(&self) -> bool {
+        self.places.iter().flatten().any(Socket::is_busy)
+    }
+
     /// Takes a connected socket in.
     fn open(
         &mut self,

@@ -21,13 +21,20 @@ pub struct Mailbox {
 impl Mailbox {
     /// Puts a message into the channel; [`Mailbox::wake`] must follow, once for any number of messages.
     pub fn post(&self, message: CoreMessage) {
-        // A core that is gone has failed, and the process is ending with its reason.
+        // A core that is gone has failed, and the replica is ending with its reason.
         let _ = self.sender.send(message);
     }
 
     /// Wakes the core if it sleeps.
     pub fn wake(&self) {
         self.wake.wake();
+    }
+
+    /// Tells the core to end at once, as in a crash: it finishes nothing and answers nobody.
+    pub(crate) fn abandon(&self) {
+        self.wake.abandoned.store(true, Ordering::SeqCst);
+        // Also if it is awake: it may have looked at the flag, and be about to sleep.
+        self.wake.write();
     }
 
     /// A callback that wakes the core, for other threads that have something ready for it.
@@ -41,6 +48,7 @@ impl Mailbox {
 struct Wake {
     /// Whether the core's thread sleeps, or is about to.
     parked: AtomicBool,
+    abandoned: AtomicBool,
     event: OwnedFd,
 }
 
@@ -48,11 +56,15 @@ impl Wake {
     fn wake(&self) {
         // Sequentially consistent on both sides: either the sender sees the flag, or the sleeper sees the message.
         if self.parked.swap(false, Ordering::SeqCst) {
-            let one = 1u64;
-            // SAFETY: the descriptor is open as long as `self` lives, and eight bytes of `one` are read.
-            let written = unsafe { libc::write(self.event.as_raw_fd(), ptr::from_ref(&one).cast(), 8) };
-            assert_eq!(written, 8, "an eventfd does not take a wake: {}", io::Error::last_os_error());
+            self.write();
         }
+    }
+
+    fn write(&self) {
+        let one = 1u64;
+        // SAFETY: the descriptor is open as long as `self` lives, and eight bytes of `one` are read.
+        let written = unsafe { libc::write(self.event.as_raw_fd(), ptr::from_ref(&one).cast(), 8) };
+        assert_eq!(written, 8, "an eventfd does not take a wake: {}", io::Error::last_os_error());
     }
 }
 
@@ -61,6 +73,8 @@ pub struct Parker {
     wake: Arc<Wake>,
     /// Where the ring reads the eventfd's counter. Boxed: the kernel holds its address.
     counter: Box<u64>,
+    /// Whether the ring holds a read into the counter.
+    pub(super) reading: bool,
 }
 
 impl Parker {
@@ -74,8 +88,18 @@ impl Parker {
         self.wake.parked.store(false, Ordering::SeqCst);
     }
 
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.wake.abandoned.load(Ordering::SeqCst)
+    }
+
+    /// Completes the ring's read.
+    pub(super) fn end_read(&self) {
+        self.wake.write();
+    }
+
     /// The ring's entry that completes at the next wake.
     pub(super) fn read_entry(&mut self, user_data: u64) -> squeue::Entry {
+        self.reading = true;
         let buffer = ptr::from_mut(&mut *self.counter).cast();
         opcode::Read::new(types::Fd(self.wake.event.as_raw_fd()), buffer, 8).build().user_data(user_data)
     }
@@ -83,8 +107,10 @@ impl Parker {
 
 impl Drop for Parker {
     fn drop(&mut self) {
-        // The ring may still hold a read into the counter.
-        Box::leak(std::mem::take(&mut self.counter));
+        if self.reading {
+            // The kernel may still write to it.
+            Box::leak(std::mem::take(&mut self.counter));
+        }
     }
 }
 
@@ -102,8 +128,8 @@ pub fn mailbox() -> io::Result<(Mailbox, Receiver<CoreMessage>, Parker)> {
         OwnedFd::from_raw_fd(fd)
     };
     let (sender, receiver) = unbounded();
-    let wake = Arc::new(Wake { parked: AtomicBool::new(false), event });
-    let parker = Parker { wake: Arc::clone(&wake), counter: Box::new(0) };
+    let wake = Arc::new(Wake { parked: AtomicBool::new(false), abandoned: AtomicBool::new(false), event });
+    let parker = Parker { wake: Arc::clone(&wake), counter: Box::new(0), reading: false };
     Ok((Mailbox { sender, wake }, receiver, parker))
 }
 

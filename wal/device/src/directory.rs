@@ -21,7 +21,7 @@ use crate::trace::{DiskEvent, Tracer, tell};
 pub struct DataDirectory {
     root: PathBuf,
     /// Held as long as this lives; the kernel lets go of it when the process dies.
-    _lock: Arc<File>,
+    _lock: Arc<Lock>,
     tracer: Option<Arc<dyn Tracer>>,
     /// Names for a tracer what is done here.
     operations: Arc<AtomicU64>,
@@ -50,7 +50,12 @@ impl DataDirectory {
         match lock.try_lock() {
             Ok(()) => {
                 let operations = Arc::new(AtomicU64::new(BLOCKING_OPERATIONS));
-                Ok(DataDirectory { root: root.to_owned(), _lock: Arc::new(lock), tracer: None, operations })
+                Ok(DataDirectory {
+                    root: root.to_owned(),
+                    _lock: Arc::new(Lock(lock)),
+                    tracer: None,
+                    operations,
+                })
             }
             Err(TryLockError::WouldBlock) => Err(DirectoryError::InUse { root: root.to_owned() }),
             Err(TryLockError::Error(error)) => Err(failed("locking")(error)),
@@ -111,6 +116,16 @@ impl DataDirectory {
 
     fn tell(&self, event: impl FnOnce() -> DiskEvent) {
         tell(self.tracer.as_ref(), event);
+    }
+}
+
+#[derive(Debug)]
+struct Lock(File);
+
+impl Drop for Lock {
+    fn drop(&mut self) {
+        // Closing is not enough: a child process that is just being started has a copy of the descriptor.
+        let _ = self.0.unlock();
     }
 }
 

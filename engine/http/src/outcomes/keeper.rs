@@ -6,9 +6,9 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, OnceLock, Weak};
-use std::thread;
 use std::time::{Duration, Instant};
 
+use assize_gate::crew;
 use assize_metrics::Board;
 use assize_node::Fresh;
 use assize_wire::Slot;
@@ -93,7 +93,7 @@ impl Outcomes {
         let run = move || {
             Keeper { archive: Archive::open(start), board, received, waiting, tap, asked: None }.run()
         };
-        thread::Builder::new().name("outcomes".to_owned()).spawn(run)?;
+        crew::spawn("outcomes", run)?;
         Ok(Outcomes { requests, places: Arc::new(Semaphore::new(OUTCOME_SUBSCRIBERS_MAX)) })
     }
 
