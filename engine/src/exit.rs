@@ -75,7 +75,8 @@ Exit codes:
   4  data directory refused: not formatted, formatted already, in use, or corrupted
   5  books not balanced, or replicas of a demo that hold different states at one slot
   6  a write or flush failed; the replica stopped rather than retry
-  7  an assertion of the engine failed; the message names it";
+  7  an assertion of the engine failed; the message names it
+With several --config, serve exits with the code of the first ring whose last run failed.";
 
 #[cfg(test)]
 mod tests {

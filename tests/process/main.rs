@@ -17,6 +17,7 @@
 //! | `replay.rs` | does a replayed file end as its lines expect, once, and as duplicates from then on |
 //! | `quarantine.rs` | is a replica that computes wrongly found out, and kept out |
 //! | `start.rs`, `damage.rs` | what is refused at a start, in which words; how does a good process end |
+//! | `rings/` | do several clusters in one process serve, fail and restart each by itself |
 //! | `demo.rs` | do three fresh processes become a cluster, and survive the death of their leader |
 //! | `site.rs`, `engine.rs` | a data directory with its configuration; a running process |
 //! | `load.rs` | clients that keep the same keys through restarts, and remember every answer |
@@ -44,6 +45,7 @@ mod outcomes;
 mod quarantine;
 mod raw;
 mod replay;
+mod rings;
 mod secure;
 mod site;
 mod start;
