@@ -97,7 +97,7 @@ impl Life {
             }
             tracing::warn!(%fault, "this replica is going to be wrong on purpose");
         }
-        // Before the wait for an address that would be refused anyway. The start checks again, for names that come late.
+        // Before the wait for an address that would be refused anyway. The start checks late names again.
         let warn = |text: &String| tracing::warn!("{text}");
         let warned = boot::check_exposed(file).map_err(|error| self.refuse(&error))?.inspect(warn).is_some();
         let pause = |time| !matches!(self.requests.recv_timeout(time), Ok(Request::Stop(_)));
