@@ -9,9 +9,13 @@ use crate::config::Config;
 
 /// Waits until every host that is to be listened on is an address of this machine, for as long as it takes, and says
 /// so. `pause` waits for the time that it is given, and returns false to give up. Then this returns false, too.
-pub(crate) fn wait(config: &Config, pause: impl Fn(Duration) -> bool) -> bool {
+pub(crate) fn wait(
+    config: &Config,
+    list: Option<&assize_wire::List>,
+    pause: impl Fn(Duration) -> bool,
+) -> bool {
     let listen = &config.listen;
-    let peers = (config.federation.replicas.len() > 1).then_some(("[listen] federation", &listen.federation));
+    let peers = config.has_peers(list).then_some(("[listen] federation", &listen.federation));
     let http = listen.http.as_ref().map(|http| ("[listen] http", http));
     [Some(("[listen] client", &listen.client)), peers, http].into_iter().flatten().all(|(key, address)| {
         wait_until_there(

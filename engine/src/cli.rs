@@ -82,7 +82,8 @@ pub struct CertificatesCommand {
     /// The authority's directory. A new one gets all that a cluster needs
     #[arg(value_name = "DIR", default_value = "tls")]
     pub directory: PathBuf,
-    /// The host of each replica, as clients name it; join further names of one with + [default: three on localhost]
+    /// The host of each replica, as clients name it; join further names of one with +. ID=HOST issues that
+    /// member's alone [default: three on localhost]
     #[arg(long, value_name = "HOST,...", value_delimiter = ',')]
     pub replicas: Vec<String>,
     /// Issue NAME.pem for a client or an operator
@@ -158,6 +159,10 @@ pub struct DemoCommand {
     #[arg(long, value_enum, value_name = "WHICH")]
     pub kill: Option<Kill>,
 
+    /// Under load, add two voters, and then replace the leader's machine
+    #[arg(long, conflicts_with_all = ["kill", "fault"])]
+    pub grow: bool,
+
     /// Let the last replica commit a fault at a slot, as `assize serve --fault` does: it is found out and quarantined,
     /// and the others go on
     #[arg(long, value_name = "FAULT@SLOT", value_parser = fault, conflicts_with = "kill")]
@@ -204,7 +209,7 @@ pub struct DemoCommand {
     pub json: Option<PathBuf>,
 
     /// The port on which replica 0 serves HTTP; the others take the next ones [default: free ones]
-    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=i64::from(u16::MAX) - 4))]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=i64::from(u16::MAX) - 5))]
     pub http: Option<u16>,
 
     /// Where to put the data directories [default: a directory of its own on a disk]

@@ -23,7 +23,7 @@ impl EntityAlarm {
             self.told = level;
             let text = format!(
                 "shard {shard} has used {level} % of its room for {} entities. A full shard rejects events that create \
-                 one. Remove entities, or raise the capacity with `assizectl restore --entity-capacity`",
+                 one. Remove entities, or raise the capacity with `assizectl members set --entity-capacity`",
                 shards[shard].entities_capacity
             );
             tracing::error!("{text}");

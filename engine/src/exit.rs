@@ -25,11 +25,13 @@ pub enum Exit {
     Device = 6,
     /// An assertion of the engine failed; the message names it. Please report it.
     Assertion = 7,
+    /// The cluster has removed this replica from its members. A restart ends the same way.
+    Removed = 8,
 }
 
 impl Exit {
     /// All of them, ascending.
-    pub const ALL: [Exit; 8] = [
+    pub const ALL: [Exit; 9] = [
         Exit::Success,
         Exit::Internal,
         Exit::Usage,
@@ -38,6 +40,7 @@ impl Exit {
         Exit::Books,
         Exit::Device,
         Exit::Assertion,
+        Exit::Removed,
     ];
 
     /// The exit code.
@@ -76,6 +79,7 @@ Exit codes:
   5  books not balanced, or replicas of a demo that hold different states at one slot
   6  a write or flush failed; the replica stopped rather than retry
   7  an assertion of the engine failed; the message names it
+  8  the cluster has removed this replica; its data directory is left as it is
 With several --config, serve exits with the code of the first ring whose last run failed.";
 
 #[cfg(test)]

@@ -7,15 +7,17 @@ use std::time::{Duration, Instant};
 
 use assize_consensus::HandOverRefused;
 use assize_http::{
-    About, Bound, Bulletin, Faces, Gateway, Hosts, HttpLimits, Leadership, LeadershipProblem, LocalReader,
-    Neighbours, Outcomes, Passing, Problem, Serving, Upgrade, UpgradeProblem,
+    About, Bound, Bulletin, Changing, Faces, Gateway, Hosts, HttpLimits, Leadership, LeadershipProblem,
+    LocalReader, Neighbours, Outcomes, Passing, Problem, Serving, Upgrade, UpgradeProblem, Wanted,
 };
 use assize_node::{CheckpointEnd, HandOverEnd, PeerNotice, RefusedPeer, SwitchEnd};
 use assize_wire::peer::{PeerPorts, PeerRefusal};
 use assize_wire::{EngineVersion, ReplicaId};
+use crossbeam_channel::{Receiver, unbounded};
 
 use crate::boot::Replica;
 use crate::config::{ConfigFile, HttpSection};
+use crate::membership;
 use crate::reactor::Notice;
 
 /// Serves where the boot listened, until the result is dropped. Where it did not listen, nothing is served.
@@ -34,6 +36,7 @@ pub(crate) fn serve(
         copies: agreed.copies,
         version: env!("CARGO_PKG_VERSION"),
         engine: [speaks.lowest.0, speaks.highest.0],
+        lock: replica.lock.0,
         keys_live: Duration::from_nanos(agreed.warden_ttl_ns),
         routing: agreed.routing(),
         began,
@@ -51,6 +54,9 @@ pub(crate) fn serve(
     let leadership = Leadership::new(move |ask, to: Option<u8>| hand_over(ask, to.map(ReplicaId)));
     let switch = replica.switch();
     let upgrade = Upgrade::new(move |ask, to| switch(ask, EngineVersion(to)));
+    let (ordering, orders) = unbounded();
+    let changing = Changing::new(move |ask, wanted| drop(ordering.send((ask, wanted))));
+    let first_list = Arc::new(membership::first_list(&file.config, agreed));
     let outcomes =
         replica.outcomes.take().map(|(start, tap)| Outcomes::start(start, &tap, Arc::clone(&replica.board)));
     let scanner = Arc::clone(&replica.scanner);
@@ -68,18 +74,23 @@ pub(crate) fn serve(
         gate: Arc::clone(&replica.gate),
         leadership: leadership.clone(),
         upgrade: upgrade.clone(),
+        changing: changing.clone(),
+        first_list,
         local: LocalReader::new(agreed.cluster, reachable(replica.addresses[0]), Arc::clone(&replica.gate)),
         outcomes: outcomes.transpose()?,
         limits,
     })?;
     tracing::info!(%address, "HTTP");
-    Ok(Some(Asked { leadership, upgrade, address, _serving }))
+    Ok(Some(Asked { leadership, upgrade, changing, orders, address, _serving }))
 }
 
 /// Where the control core answers what operators asked by HTTP.
 pub(crate) struct Asked {
     pub(crate) leadership: Leadership,
     pub(crate) upgrade: Upgrade,
+    pub(crate) changing: Changing,
+    /// What `changing` was asked. The replica's own thread checks it first.
+    pub(crate) orders: Receiver<(u64, Wanted)>,
     pub(crate) address: SocketAddr,
     _serving: Serving,
 }
@@ -122,7 +133,7 @@ pub(crate) fn handed_over(end: HandOverEnd, own: u8) -> Result<u8, Problem> {
             HandOverRefused::NotConnected { .. } => LeadershipProblem::NotConnected,
             HandOverRefused::Silent { .. } => LeadershipProblem::NotAnswering,
             HandOverRefused::Behind { .. } => LeadershipProblem::TooFarBehind,
-            HandOverRefused::Unable { .. } => LeadershipProblem::NotAble,
+            HandOverRefused::Unable { .. } | HandOverRefused::Learner { .. } => LeadershipProblem::NotAble,
             HandOverRefused::Alone | HandOverRefused::NobodyAble => LeadershipProblem::NobodyAble,
         },
     };
@@ -131,7 +142,7 @@ pub(crate) fn handed_over(end: HandOverEnd, own: u8) -> Result<u8, Problem> {
 
 /// The names that this machine and the other replicas are known by, and those that requests may be for besides.
 fn hosts(file: &ConfigFile) -> Hosts {
-    let replicas = file.config.federation.replicas.iter().map(|address| address.host.clone());
+    let replicas = file.config.federation.replicas.iter().map(|peer| peer.address.host.clone());
     // A machine without a name is known by its addresses.
     let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let listens = file.config.listen.http.iter().map(|address| address.host.clone());
@@ -151,21 +162,10 @@ fn limits(http: &HttpSection) -> HttpLimits {
     }
 }
 
-/// Where the replicas are: this one as it listens, the others on the hosts that the configuration names.
+/// The bulletin of a start, with the members that it knows.
 pub(crate) fn bulletin(file: &ConfigFile, replica: &Replica) -> Arc<Bulletin> {
-    let (own, has_tls) = (file.config.replica, file.config.tls().is_some());
-    let hosts = (0..replica.agreed.replicas).map(|number| {
-        match file.config.federation.replicas.get(usize::from(number)) {
-            Some(address) if number != own => address.host.clone(),
-            // With TLS a caller needs a name that the certificate has.
-            Some(address) if has_tls && replica.addresses[0].ip().is_unspecified() => address.host.clone(),
-            _ if has_tls && !replica.addresses[0].ip().is_unspecified() => {
-                file.config.listen.client.host.clone()
-            }
-            _ => reachable(replica.addresses[0]).ip().to_string(),
-        }
-    });
-    let bulletin = Bulletin::new(hosts.collect());
+    let (own, bulletin) = (file.config.replica, Bulletin::new(Vec::new()));
+    bulletin.set_members(membership::hosts(&file.config, replica), replica.list.clone());
     if file.config.kafka.is_some() {
         bulletin.expect_kafka();
     }
@@ -195,6 +195,7 @@ pub(crate) fn post(bulletin: &Bulletin, notice: &Notice) {
             bulletin.alarm(text, Some(Passing::Checkpoint));
         }
         Notice::Checkpoint(CheckpointEnd { result: Ok(_), .. }) => bulletin.over(Passing::Checkpoint),
+        Notice::ListWaits(waits) => bulletin.set_waits(waits.map(|waits| waits.to_string())),
         Notice::Quarantined(quarantine) => bulletin.set_quarantine(quarantine.to_string()),
         _ => {}
     }

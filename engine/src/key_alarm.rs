@@ -18,6 +18,10 @@ impl KeyAlarm {
         KeyAlarm { ttl_s: (ttl_ns / 1_000_000_000).max(1), told: 0, seen: VecDeque::new() }
     }
 
+    pub(crate) fn set_ttl(&mut self, ttl_ns: u64) {
+        self.ttl_s = KeyAlarm::new(ttl_ns).ttl_s;
+    }
+
     /// Raises the alarm at each new level, and ends it well below that level, so that it does not flap.
     pub(crate) fn look(&mut self, readings: &Readings, bulletin: &Bulletin) {
         let shards = readings.shards.iter().enumerate().filter(|(_, shard)| shard.keys_capacity > 0);
@@ -37,8 +41,8 @@ impl KeyAlarm {
                 left_s.map_or(String::new(), |left| format!(", and is full in {} at this rate", span(left)));
             let text = format!(
                 "shard {shard} has used {level} % of its room for {capacity} keys{left}. It carries {} new events a \
-                 second; a full shard refuses new keys. Let clients send less, or raise the capacity with `assizectl restore \
-                 --warden-capacity`, which keeps the data",
+                 second; a full shard refuses new keys. Let clients send less, or raise the capacity with `assizectl members \
+                 set --warden-capacity`, which needs no stop",
                 capacity / self.ttl_s
             );
             tracing::warn!(code = %"keys-filling", "{text}");

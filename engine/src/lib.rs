@@ -34,6 +34,7 @@ mod key_alarm;
 mod last_event;
 pub mod logging;
 mod lookout;
+mod membership;
 mod missing_lanes;
 mod peer_log;
 pub mod reactor;

@@ -22,13 +22,19 @@ pub(crate) struct Lookout {
 impl Lookout {
     pub(crate) fn new(config: &Config, replica: &Replica) -> Lookout {
         Lookout {
-            lanes: MissingLanes::new(config, &replica.layout),
+            lanes: MissingLanes::new(config, &replica.layout, replica.list.as_deref()),
             gate: GateWatch::default(),
             entities: EntityAlarm::default(),
-            keys: KeyAlarm::new(replica.agreed.warden_ttl_ns),
+            keys: KeyAlarm::new(replica.ttl_ns()),
             bad_certificate: false,
             stuck: false,
         }
+    }
+
+    /// The replica has another list.
+    pub(crate) fn follow(&mut self, config: &Config, replica: &Replica) {
+        self.lanes.follow(config, replica.list.as_deref());
+        self.keys.set_ttl(replica.ttl_ns());
     }
 
     pub(crate) fn look(&mut self, replica: &Replica, bulletin: &Bulletin) {

@@ -1,12 +1,12 @@
 //! Tells the operator which peer and which port a replica has been missing for a while (R6).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use assize_http::{Bulletin, Passing};
 use assize_node::{ElectionTimes, Layout, PeerNotice};
 use assize_wire::peer::Lane;
-use assize_wire::{ReplicaId, ShardId};
+use assize_wire::{List, ReplicaId, ShardId};
 
 use crate::config::{Address, Config};
 use crate::reactor::Notice;
@@ -14,7 +14,9 @@ use crate::reactor::Notice;
 /// The lanes that do not stand.
 pub(crate) struct MissingLanes {
     own: ReplicaId,
-    addresses: Vec<Address>,
+    addresses: BTreeMap<ReplicaId, Vec<Address>>,
+    /// The lanes that stand. A new member may connect before this hears of its list.
+    standing: BTreeSet<(ReplicaId, Lane)>,
     /// The core of this replica that has each lane.
     cores: Vec<(Lane, u16)>,
     missing: Vec<Missing>,
@@ -32,30 +34,56 @@ struct Missing {
 
 impl MissingLanes {
     /// At a start all are missing.
-    pub(crate) fn new(config: &Config, layout: &Layout) -> MissingLanes {
-        let (own, addresses) = (ReplicaId(config.replica), config.federation.replicas.clone());
+    pub(crate) fn new(config: &Config, layout: &Layout, list: Option<&List>) -> MissingLanes {
         let shards =
             (0..layout.shards()).map(ShardId).map(|shard| (Lane::Shard(shard), layout.owner(shard).0));
         let cores: Vec<(Lane, u16)> = [(Lane::Control, layout.control.0)].into_iter().chain(shards).collect();
-        let peers = (0..addresses.len() as u8).map(ReplicaId).filter(|peer| *peer != own);
-        let since = Instant::now();
-        let missing = peers.flat_map(|peer| {
-            cores.iter().map(move |(lane, _)| Missing { peer, lane: *lane, since, dialled: None })
-        });
-        MissingLanes { own, addresses, missing: missing.collect(), cores, told: BTreeMap::new() }
+        let mut lanes = MissingLanes {
+            own: ReplicaId(config.replica),
+            addresses: BTreeMap::new(),
+            standing: BTreeSet::new(),
+            cores,
+            missing: Vec::new(),
+            told: BTreeMap::new(),
+        };
+        lanes.follow(config, list);
+        lanes
+    }
+
+    /// The members are those of this list from now on.
+    pub(crate) fn follow(&mut self, config: &Config, list: Option<&List>) {
+        let before = std::mem::replace(&mut self.addresses, config.federation.addresses(list));
+        self.missing.retain(|it| self.addresses.contains_key(&it.peer));
+        self.told.retain(|peer, _| self.addresses.contains_key(peer));
+        for &peer in self.addresses.keys().filter(|peer| **peer != self.own && !before.contains_key(peer)) {
+            let lanes = self
+                .cores
+                .iter()
+                .map(|(lane, _)| *lane)
+                .filter(|lane| !self.standing.contains(&(peer, *lane)));
+            self.missing.extend(lanes.map(|lane| Missing {
+                peer,
+                lane,
+                since: Instant::now(),
+                dialled: None,
+            }));
+        }
     }
 
     /// Takes what a core told, if it is about a lane.
     pub(crate) fn take(&mut self, notice: &Notice, bulletin: &Bulletin) {
         match notice {
             Notice::Peer(PeerNotice::Connected { peer, lane, .. }) => {
+                self.standing.insert((*peer, *lane));
                 self.missing.retain(|it| (it.peer, it.lane) != (*peer, *lane));
                 if self.missing.iter().all(|it| it.peer != *peer) && self.told.remove(peer).is_some() {
                     bulletin.over(Passing::Unreached(peer.0));
                 }
             }
             Notice::Peer(PeerNotice::Disconnected { peer, lane, .. }) => {
-                self.missing.push(Missing { peer: *peer, lane: *lane, since: Instant::now(), dialled: None });
+                self.standing.remove(&(*peer, *lane));
+                let missing = Missing { peer: *peer, lane: *lane, since: Instant::now(), dialled: None };
+                self.missing.extend(self.addresses.contains_key(peer).then_some(missing));
             }
             Notice::DialFailed(dial) => {
                 let same = self.missing.iter_mut().filter(|it| (it.peer, it.lane) == (dial.peer, dial.lane));
@@ -67,7 +95,7 @@ impl MissingLanes {
 
     /// Raises an alarm for each peer that has been missed for long enough.
     pub(crate) fn look(&mut self, bulletin: &Bulletin) {
-        for peer in (0..self.addresses.len() as u8).map(ReplicaId) {
+        for &peer in self.addresses.keys() {
             let Some(text) = self.in_words(peer) else { continue };
             if self.told.insert(peer, text.clone()).as_ref() != Some(&text) {
                 tracing::warn!(peer = peer.0, code = %"peer-unreached", "{text}");
@@ -79,7 +107,7 @@ impl MissingLanes {
     fn in_words(&self, peer: ReplicaId) -> Option<String> {
         let long = self.missing.iter().filter(|it| it.peer == peer && it.since.elapsed() >= PATIENCE);
         // The replica with the higher number dials.
-        let listens = &self.addresses[usize::from(peer.min(self.own).0)];
+        let listens = self.addresses.get(&peer.min(self.own))?.first()?;
         let core = |it: &Missing| match peer < self.own {
             true => it.dialled,
             false => self.cores.iter().find(|(lane, _)| *lane == it.lane).map(|(_, core)| *core),

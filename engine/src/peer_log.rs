@@ -1,28 +1,30 @@
 //! What an operator reads of the connections between replicas: a line when all of a peer's stand, and when they no
 //! longer do; each lane by itself is for developers.
 
-use assize_node::PeerNotice;
-use assize_node::RefusedPeer;
+use std::collections::BTreeMap;
+
+use assize_node::{PeerNotice, RefusedPeer};
+use assize_wire::{Members, ReplicaId};
 
 use crate::config::Agreed;
 
 /// Counts the lanes that stand, by peer.
 pub(crate) struct PeerLog {
-    connected: Vec<usize>,
+    connected: BTreeMap<ReplicaId, usize>,
     lanes: usize,
 }
 
 impl PeerLog {
     pub(crate) fn new(agreed: &Agreed) -> PeerLog {
         // A lane for each shard, and the Docket's.
-        PeerLog { connected: vec![0; agreed.replicas.into()], lanes: usize::from(agreed.shard_count) + 1 }
+        PeerLog { connected: BTreeMap::new(), lanes: usize::from(agreed.shard_count) + 1 }
     }
 
-    pub(crate) fn log(&mut self, notice: &PeerNotice) {
+    pub(crate) fn log(&mut self, notice: &PeerNotice, members: &Members) {
         match notice {
             PeerNotice::Connected { peer, lane, .. } => {
                 tracing::debug!(peer = peer.0, %lane, "a lane is connected");
-                let connected = &mut self.connected[usize::from(peer.0)];
+                let connected = self.connected.entry(*peer).or_default();
                 *connected += 1;
                 if *connected == self.lanes {
                     tracing::info!(peer = peer.0, lanes = self.lanes, "connected to a replica");
@@ -30,8 +32,8 @@ impl PeerLog {
             }
             PeerNotice::Disconnected { peer, lane, why } => {
                 tracing::debug!(peer = peer.0, %lane, ?why, "a lane is lost");
-                let connected = &mut self.connected[usize::from(peer.0)];
-                if *connected == self.lanes {
+                let connected = self.connected.entry(*peer).or_default();
+                if *connected == self.lanes && members.all.has(*peer) {
                     tracing::warn!(
                         peer = peer.0,
                         ?why,

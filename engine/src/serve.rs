@@ -16,7 +16,7 @@ use assize_shards::{Rehearsal, StateDigest};
 use assize_wal::Quarantine;
 use assize_wire::version::ENGINE;
 use assize_wire::{LogicVersion, Slot};
-use crossbeam_channel::{Receiver, select, tick};
+use crossbeam_channel::{Receiver, after, never, select, tick};
 
 use crate::addresses;
 use crate::boot::{self, BootError, Replica};
@@ -26,6 +26,7 @@ use crate::faces::{self, Asked};
 use crate::gate_watch;
 use crate::logging;
 use crate::lookout::Lookout;
+use crate::membership;
 use crate::peer_log::PeerLog;
 use crate::reactor::{Failure, Notice, StageHistograms};
 use crate::rings::{Claim, RingError, Started};
@@ -98,14 +99,20 @@ impl Life {
             tracing::warn!(%fault, "this replica is going to be wrong on purpose");
         }
         // Before the wait for an address that would be refused anyway. The start checks late names again.
+        let list = boot::list_in(&file.config.data_directory);
         let warn = |text: &String| tracing::warn!("{text}");
-        let warned = boot::check_exposed(file).map_err(|error| self.refuse(&error))?.inspect(warn).is_some();
+        let warned = boot::check_exposed(file, list.as_deref())
+            .map_err(|error| self.refuse(&error))?
+            .inspect(warn)
+            .is_some();
         let pause = |time| !matches!(self.requests.recv_timeout(time), Ok(Request::Stop(_)));
         // `Ring::start` must return: its caller hears that the address is missing.
-        if !matches!(self.setting, Setting::Embedded(..)) && !addresses::wait(&file.config, pause) {
+        if !matches!(self.setting, Setting::Embedded(..))
+            && !addresses::wait(&file.config, list.as_deref(), pause)
+        {
             return Ok(Next::Stop);
         }
-        boot::check_exposed(file).ok().flatten().filter(|_| !warned).inspect(warn);
+        boot::check_exposed(file, list.as_deref()).ok().flatten().filter(|_| !warned).inspect(warn);
         Ok(Next::Start)
     }
 
@@ -128,7 +135,10 @@ impl Life {
         let mut replica = replica.map_err(|error| self.refuse(&error))?;
         log_recovered(file, &replica);
         if let Some(claim) = self.claim() {
-            claim.add_memory(assize_setup::full_bytes(&replica.agreed, self.domains.state_bytes_max()));
+            claim.add_memory(assize_setup::full_bytes(
+                &replica.agreed.under(replica.list.as_deref()),
+                self.domains.state_bytes_max(),
+            ));
         }
         let bulletin = faces::bulletin(file, &replica);
         let asked = faces::serve(file, &mut replica, &bulletin, started)
@@ -149,7 +159,7 @@ impl Life {
     fn listen(
         &self,
         file: &ConfigFile,
-        replica: Replica,
+        mut replica: Replica,
         bulletin: &Bulletin,
         asked: Option<&Asked>,
         started: Instant,
@@ -160,9 +170,17 @@ impl Life {
         let mut stages = StageHistograms::default();
         let mut digests = Vec::new();
         let mut peers = PeerLog::new(&replica.agreed);
+        let (orders, mut removed) = (asked.map_or_else(never, |asked| asked.orders.clone()), never());
         while halted < replica.mailboxes.len() {
             select! {
                 recv(seconds) -> _ => lookout.look(&replica, bulletin),
+                recv(removed) -> _ => return Err(self.refuse(&BootError::Removed(file.config.data_directory.clone()))),
+                recv(orders) -> order => order.into_iter().zip(asked).for_each(|((ask, wanted), asked)| {
+                    match membership::order(file, &mut replica, wanted) {
+                        Ok(order) => replica.order(ask, order),
+                        Err(problem) => asked.changing.answer(ask, Err(problem)),
+                    }
+                }),
                 recv(self.requests) -> request => match request {
                     Ok(Request::Measure) => replica.measure(),
                     Ok(Request::Stop(signal)) => {
@@ -189,7 +207,14 @@ impl Life {
                         let why = "the cluster has switched to logic that this program does not have";
                         end = Some(Err(RingError::new(&why, Exit::DataDirectory)));
                     }
-                    Ok(Notice::Peer(notice)) => peers.log(&notice),
+                    Ok(Notice::List(list)) => {
+                        membership::follow(file, &mut replica, bulletin, list);
+                        lookout.follow(&file.config, &replica);
+                    }
+                    Ok(Notice::ListOrdered(ask, end)) => asked.iter().for_each(|at| at.changing.answer(ask, membership::answer(&end))),
+                    Ok(Notice::ListWaits(waits)) => waits.iter().for_each(|why| tracing::info!("the members wait to change: {why}")),
+                    Ok(Notice::Removed) => removed = after(LAST_WORDS),
+                    Ok(Notice::Peer(notice)) => peers.log(&notice, &replica.agreed.members(replica.list.as_deref())),
                     Ok(Notice::Told(notice)) => crate::reactor::notices::log(&notice),
                     Ok(Notice::Denied(_) | Notice::PeerTls(_) | Notice::DialFailed(_)) => {}
                     Ok(Notice::ClockContradicted(contradicted)) => log_clock(contradicted),
@@ -384,3 +409,6 @@ fn write_stages(path: &Path, stages: &StageHistograms) -> Result<(), String> {
     let json = serde_json::to_vec_pretty(&stages.lines()).map_err(|error| error.to_string())?;
     std::fs::write(path, json).map_err(|error| format!("{}: {error}", path.display()))
 }
+
+/// For so long a replica that was removed still tells clients where the members are.
+const LAST_WORDS: Duration = Duration::from_secs(2);

@@ -40,7 +40,7 @@ use assize_domain::{DomainRegistry, Entities as EntityList};
 use assize_wire::annex::Detail;
 use assize_wire::canary::{self, Canary};
 use assize_wire::routing::Routing;
-use assize_wire::{Control, EventKey, Hash, LogicVersions, ReplicaId, ShardId, Slot};
+use assize_wire::{EventKey, Hash, LogicVersions, Members, ReplicaId, ShardId, Slot};
 
 use crate::arbiter::{Arbiter, Composer, PanicGuard, Plan, Rules, Sheet};
 use crate::checkpoint::Taking;
@@ -55,15 +55,15 @@ use crate::sources::Sources;
 use crate::warden::Warden;
 use crate::{Effort, OrderedSlot, Published, StripeBytes};
 
-/// What a shard is started with. All but `replica` and `copies` is agreed (D2).
+/// What a shard is started with. All but `replica` and `members` is agreed (D2).
 #[derive(Clone, Debug)]
 pub struct ShardConfig {
     /// Which shard this is.
     pub shard: ShardId,
     /// Which replica it runs on. No outcome depends on it.
     pub replica: ReplicaId,
-    /// Voting replicas of the cluster.
-    pub replicas: u8,
+    /// Whose digests count, and how many equal ones release a stripe's outcomes.
+    pub members: Members,
     /// Where keys and entities belong.
     pub routing: Routing,
     /// Keys the hash of event bodies.
@@ -74,8 +74,6 @@ pub struct ShardConfig {
     pub warden_capacity: u32,
     /// Entities at which the shard stops taking new ones (D5). Slots under way may overshoot it.
     pub entity_capacity: u32,
-    /// Equal digests that release a stripe's outcomes.
-    pub copies: u8,
     /// What evaluates the first slot (R5).
     pub logic: LogicVersions,
 }
@@ -146,7 +144,9 @@ pub struct Shard {
     arbiter: Arbiter,
     composer: Composer,
     clerk: Clerk,
-    entity_capacity: u64,
+    pub(crate) entity_capacity: u64,
+    /// What the last list that was examined says of that. It counts once its slot is finished.
+    pub(crate) listed_entity_capacity: Option<u32>,
     pub(crate) state_bytes_max: usize,
     /// What evaluates the next slot to be examined (P12, R5).
     pub(crate) logic: LogicVersions,
@@ -240,7 +240,7 @@ impl Shard {
                 body_seed: config.body_seed,
                 domains,
                 guard,
-                keeps_pieces: config.replicas > 1,
+                keeps_pieces: !config.members.is_alone(),
                 declared: Vec::new(),
                 detail: Detail::None,
             },
@@ -250,8 +250,9 @@ impl Shard {
             turns: Turns::default(),
             composer: Composer::default(),
             arbiter: Arbiter::new(),
-            clerk: Clerk::new(config.replica, config.replicas, config.copies, executed),
+            clerk: Clerk::new(config.replica, config.members, executed),
             entity_capacity: config.entity_capacity.into(),
+            listed_entity_capacity: None,
             state_bytes_max,
             logic: config.logic,
             slots: VecDeque::new(),
@@ -349,6 +350,9 @@ impl Shard {
     pub fn step(&mut self, events: u32) -> u32 {
         self.post();
         let Some(work) = self.due() else { return 0 };
+        if !self.composer.has_begun() {
+            self.rules.keeps_pieces = self.clerk.has_peers();
+        }
         // How many of its things each kind of step gets through in the time of a whole event.
         let pace = match work {
             Work::Examine if self.is_alone() => 1,
@@ -374,6 +378,11 @@ impl Shard {
     /// Takes every step that is due.
     pub fn run(&mut self) {
         while self.step(STEP_EVENTS) > 0 {}
+    }
+
+    /// The replica goes by a newer list (M13). No outcome depends on that.
+    pub fn handle_members(&mut self, members: Members) {
+        self.clerk.handle_members(members);
     }
 
     /// What a replica, this one or another, shares with others when it fails (C1).
@@ -456,8 +465,8 @@ impl Shard {
         self.effort
     }
 
-    /// Raises the entity capacity, from the next slot on. Only a restore may: all replicas must do it at one slot.
-    pub fn raise_entity_capacity(&mut self, capacity: u64) {
+    /// Raises the entity capacity, from the next slot on.
+    pub(crate) fn raise_entity_capacity(&mut self, capacity: u64) {
         if capacity > self.entity_capacity {
             self.entity_capacity = capacity;
             self.room.fill(self.entities_executed < capacity);
@@ -551,8 +560,9 @@ impl Shard {
         let SlotWork { ordered, checkpoint, .. } = &self.slots[self.examined];
         let (manifest, checkpoint) = (&ordered.manifest, *checkpoint);
         let (slot, time, flagged) = (manifest.slot, manifest.time, manifest.checkpoint);
-        for Control::SwitchLogic(version) in &manifest.controls {
-            self.logic.set(*version);
+        manifest.switches().for_each(|version| self.logic.set(version));
+        if let Some(list) = manifest.list().cloned() {
+            self.take_parameters(&list, time);
         }
         self.examined += 1;
         if checkpoint {
@@ -576,6 +586,9 @@ impl Shard {
             .entities_executed
             .checked_add_signed(work.entities_change)
             .expect("a slot removes no more entities than there are");
+        if let Some(list) = work.ordered.manifest.list() {
+            self.entity_capacity = self.entity_capacity.max(list.parameters.entity_capacity.into());
+        }
         // D5: whatever runs in between, the slot a window above sees exactly this count.
         self.room[(self.executed.0 % WINDOW_SLOTS_MAX) as usize] =
             self.entities_executed < self.entity_capacity;

@@ -157,6 +157,7 @@ fn run(
                 | Notice::StartAgain(_)
                                 | Notice::HandOver(..)
                 | Notice::Scanned(..) | Notice::Switch(..)
+                | Notice::List(_) | Notice::ListOrdered(..) | Notice::ListWaits(_) | Notice::Removed
                 | Notice::LogicMissing(..) => panic!("it has no peers"),
                 Notice::Halted { .. } => halted += 1,
                 Notice::Failed(core, failure) => {

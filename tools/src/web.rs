@@ -40,6 +40,16 @@ impl Web {
         let mut bearer =
             bearer.map_err(|_| "ASSIZE_TOKEN must be the first line that `assize token` printed")?;
         bearer.iter_mut().for_each(|bearer| bearer.set_sensitive(true));
+        Ok(Web::of(within, identity, bearer))
+    }
+
+    /// One without TLS or a token, whatever the environment says.
+    #[must_use]
+    pub fn plain(within: Duration) -> Web {
+        Web::of(within, None, None)
+    }
+
+    fn of(within: Duration, identity: Option<Identity>, bearer: Option<HeaderValue>) -> Web {
         let config = Agent::config_builder()
             // A replica explains its errors in the body.
             .http_status_as_error(false)
@@ -56,7 +66,7 @@ impl Web {
             ),
             None => config.build().new_agent(),
         };
-        Ok(Web { agent, within, identity, bearer })
+        Web { agent, within, identity, bearer }
     }
 
     /// Who it is, if it speaks TLS.

@@ -32,12 +32,19 @@
 //! | 507..512 | | 0 |
 //! | 512..552 | generations | u64 for each of 5 replicas: the last disk that was met of it, its own among them |
 //! | 552..572 | meetings | u32 for each of 5 replicas: the number of the pair (N7) |
-//! | 572..576 | | 0 |
+//! | 572..574 | list | bytes of the manifest of the newest list; 0 if there is none |
+//! | 574 | later | number of replicas above id 4 of which a disk is known |
+//! | 575 | | 0 |
 //! | 576.. | cuts | 32 bytes each: log u16, u16 0, first previous u32, incarnation u64, offset u64, first segment u64 |
 //! | then | parameters | the engine's own bytes |
-//! | then | declared | 24 bytes each: slot u64, key u128; then zeros |
+//! | then | declared | 24 bytes each: slot u64, key u128 |
+//! | then | later | 13 bytes each: id u8, disk u64, number of the pair u32 |
+//! | then | list | its manifest; then zeros |
+//!
+//! Only a directory that is locked for version 7 has the last two (V4).
 
 mod error;
+mod members;
 mod quarantine;
 mod remembered;
 mod store;
@@ -52,8 +59,11 @@ use alloc::vec::Vec;
 
 use assize_wire::canary::{self, Canary};
 use assize_wire::limits::REPLICAS_MAX;
+use assize_wire::manifest::ChosenList;
 use assize_wire::peer::{Generation, Generations};
-use assize_wire::{Ballot, ClusterId, EventKey, Hash, Incarnation, LogId, ReplicaId, Slot, StreamTime};
+use assize_wire::{
+    Ballot, ByReplica, ClusterId, EventKey, Hash, Incarnation, LogId, ReplicaId, Slot, StreamTime,
+};
 use zerocopy::IntoBytes;
 
 use crate::block::Block;
@@ -88,7 +98,9 @@ pub struct Superblock {
     /// told enough this replica has no vote (R3).
     pub rejoins: bool,
     /// By peer, a number that only rises and that the peer keeps, too: an older copy of a disk shows by it (N7).
-    pub meetings: [u32; REPLICAS_MAX],
+    pub meetings: ByReplica<u32>,
+    /// The newest list of members, if the cluster has had a change (M4).
+    pub list: Option<ChosenList>,
     /// A peer's disk was set back, so slots here may be the only copy of what was answered (N12).
     pub guards: bool,
     /// Events that an operator has declared `fault`, by slot and key (D4); at most [`DECLARED_MAX`].
@@ -156,7 +168,8 @@ impl Superblock {
             quarantine: None,
             generations: Generations::default(),
             rejoins: false,
-            meetings: [0; REPLICAS_MAX],
+            meetings: ByReplica::default(),
+            list: None,
             guards: false,
             declared: Vec::new(),
             segment_bytes,
@@ -188,7 +201,9 @@ impl Superblock {
         }
         assert!(self.declared.len() <= DECLARED_MAX, "{} events are declared", self.declared.len());
         put(REJOINS_AT, &[self.rejoins.into(), self.guards.into(), self.declared.len() as u8]);
-        put(MEETINGS_AT, self.meetings.map(u32::to_le_bytes).as_flattened());
+        for id in 0..REPLICAS_MAX {
+            put(MEETINGS_AT + 4 * id, &self.meetings[ReplicaId(id as u8)].to_le_bytes());
+        }
         put(GENERATIONS_AT, &self.generations.to_bytes());
         put(12, &(self.cuts.len() as u16).to_le_bytes());
         put(14, &(self.parameters.len() as u16).to_le_bytes());
@@ -223,6 +238,10 @@ impl Superblock {
             put(at, &slot.0.to_le_bytes());
             put(at + 8, &key.0.to_le_bytes());
         }
+        let (lengths, members) = self.encode_members();
+        put(MEMBERS_AT, &lengths);
+        let declared_at = FIXED_BYTES + self.cuts.len() * CUT_BYTES + self.parameters.len();
+        put(declared_at + self.declared.len() * DECLARED_BYTES, &members);
         let checksum = checksum_of(bytes);
         bytes[CHECKSUM_AT..CHECKSUM_AT + 4].copy_from_slice(&checksum.to_le_bytes());
         blocks
@@ -280,7 +299,7 @@ impl Superblock {
             let key = u128::from_le_bytes(bytes[at + 8..at + DECLARED_BYTES].try_into().expect("16 bytes"));
             (Slot(u64_at(bytes, at)), EventKey(key))
         };
-        Ok(Superblock {
+        let mut superblock = Superblock {
             cluster: ClusterId(u128::from_le_bytes(bytes[16..32].try_into().expect("16 bytes"))),
             replica: ReplicaId(bytes[7]),
             sequence: u64_at(bytes, 32),
@@ -290,7 +309,8 @@ impl Superblock {
             quarantine,
             generations: Generations::from_bytes(generations),
             rejoins,
-            meetings: core::array::from_fn(|peer| u32_at(bytes, MEETINGS_AT + 4 * peer)),
+            meetings: ByReplica::default(),
+            list: None,
             guards: bytes[REJOINS_AT + 1] != 0,
             declared: (0..bytes[REJOINS_AT + 2].into()).map(declared_at).collect(),
             segment_bytes: u64_at(bytes, 56),
@@ -299,7 +319,13 @@ impl Superblock {
             certain: Remembered::decode(&bytes[296..424]),
             cuts: (0..cuts).map(cut_at).collect(),
             parameters: bytes[parameters_at..parameters_at + parameters].to_vec(),
-        })
+        };
+        for id in 0..REPLICAS_MAX {
+            superblock.meetings[ReplicaId(id as u8)] = u32_at(bytes, MEETINGS_AT + 4 * id);
+        }
+        let members = &bytes[parameters_at + parameters + superblock.declared.len() * DECLARED_BYTES..];
+        superblock.decode_members(&bytes[MEMBERS_AT..], members).ok_or(SuperblockFault::NotASuperblock)?;
+        Ok(superblock)
     }
 
     /// This disk.
@@ -429,6 +455,7 @@ const CHECKSUM_AT: usize = 8;
 const REJOINS_AT: usize = 504;
 const GENERATIONS_AT: usize = 512;
 const MEETINGS_AT: usize = 552;
+const MEMBERS_AT: usize = 572;
 const DECLARED_BYTES: usize = 24;
 const FIXED_BYTES: usize = 576;
 const CUT_BYTES: usize = 32;
@@ -508,7 +535,8 @@ mod tests {
             }),
             generations: Generations::from_bytes(&[3; Generations::BYTES]),
             rejoins: true,
-            meetings: [1, 2, 0, 4, u32::MAX],
+            meetings: (0..).map(ReplicaId).zip([1, 2, 0, 4, u32::MAX]).collect(),
+            list: None,
             guards: true,
             declared: vec![(Slot(71), EventKey(9 << 100)), (Slot(72), EventKey(3))],
             segment_bytes: 1 << 20,

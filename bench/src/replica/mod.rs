@@ -249,6 +249,10 @@ impl Replica {
             Output::Peer(_)
             | Output::ClockContradicted(_)
             | Output::GiveUpOutcomes
+            | Output::List(_)
+            | Output::ListOrdered { .. }
+            | Output::ListWaits(_)
+            | Output::Removed
             | Output::StartAgain { .. }
             | Output::LogicMissing { .. }
             | Output::Quarantined(_) => panic!("it has no peers"),

@@ -65,13 +65,12 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
         let config = ShardConfig {
             shard,
             replica: ReplicaId(0),
-            replicas: 1,
+            members: assize_wire::Members::first(1, 1),
             routing,
             body_seed: 11,
             ttl_ns: TTL_NS,
             warden_capacity: shape.keys,
             entity_capacity: (shape.items as u32).next_power_of_two(),
-            copies: 1,
             logic: in_force(&domains),
         };
         let (mut device, domains) = (MemoryDevice::new(0), Arc::clone(&domains));
@@ -107,7 +106,7 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
             peers_wait_ns: assize_node::PEERS_WAIT_NS,
             docket: DocketConfig {
                 replica: ReplicaId(0),
-                replicas: 1,
+                first: assize_wire::Members::first(1, 1),
                 shards: shape.shards,
                 window: 8,
                 lease_ns: 0,
@@ -115,6 +114,7 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
             start: docket_start(recovered, superblock).expect("an empty log"),
             times: ElectionTimes::DEFAULT,
             seed: 1,
+            memory: 0,
             clock_skew_ns: 500_000_000,
             leases: LeaseUse { reads: true, clock_rate_error_ppm: 500 },
             logic: LogicStart { program: Program::of(&domains), wanted: domains.newest() },
@@ -193,6 +193,6 @@ const SEGMENT_BYTES: u64 = 64 << 20;
 /// The newest of everything, so that the first slot is not one that switches to it.
 fn in_force(domains: &DomainRegistry) -> LogicVersions {
     let mut logic = domains.newest();
-    logic.set(LogicVersion { domain: ENGINE, version: EngineVersion::THIS.0 });
+    logic.set(LogicVersion { domain: ENGINE, version: EngineVersion::NEWEST.0 });
     logic
 }

@@ -74,6 +74,9 @@ impl Docket {
             if let Some(alarm) = self.contradiction(&first.ordered, first.from) {
                 return self.effects.push_back(Effect::Alarm(alarm));
             }
+            if !self.is_locked_for(first.ordered.manifest.needs()) {
+                return;
+            }
             let pending = self.intake.pop().expect("it was looked at above");
             self.write(pending);
         }

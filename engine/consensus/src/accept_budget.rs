@@ -40,7 +40,7 @@ impl Docket {
 
     /// Whether it could accept what it would propose, and anybody could count that.
     pub(crate) fn can_lead(&self) -> bool {
-        (self.accept_budget > 0 || self.budget_to_come) && self.has_vote()
+        (self.accept_budget > 0 || self.budget_to_come) && self.has_vote() && self.has_log_through_list()
     }
 }
 

@@ -72,7 +72,7 @@ impl Docket {
     }
 
     /// A slot is chosen: whether its value is here, in the chain or on its way there, and nothing need be fetched.
-    fn learn(&mut self, chosen: Chosen) {
+    pub(crate) fn learn(&mut self, chosen: Chosen) {
         let any = canary::armed(Canary::ChosenWithoutHash);
         if self.chain.get(chosen.slot).is_some_and(|held| held.ordered.hash == chosen.hash || any) {
             self.raise_fact(chosen.slot);
@@ -128,7 +128,7 @@ impl Docket {
     }
 
     /// Where the log stands at the last slot that is known chosen, written or not.
-    fn known_tip(&self) -> LogTip {
+    pub(crate) fn known_tip(&self) -> LogTip {
         match self.intake.chosen_tip().or_else(|| self.chain.tip_at(self.fact)) {
             Some(tip) => tip,
             None => panic!("slot {} is chosen and not in memory", self.fact),
@@ -147,6 +147,17 @@ impl Docket {
         if let Some(to) = named.or_else(|| self.connected.iter().next()) {
             self.fetch_from(to, known.next());
         }
+    }
+
+    /// At an election timeout. No heartbeat moves a fetch on to the next peer while nobody leads, and nobody does until
+    /// a voter has the log through its list. So each member is asked in turn (M6).
+    pub(crate) fn fetch_anew(&mut self) {
+        self.fetch = None;
+        if !self.has_log_through_list() {
+            self.fetched_from = self.connected.after(self.fetched_from).unwrap_or(self.fetched_from);
+            self.heard.from = self.fetched_from;
+        }
+        self.want_fetch();
     }
 
     fn fetch_from(&mut self, to: ReplicaId, from: Slot) {

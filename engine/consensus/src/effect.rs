@@ -4,9 +4,9 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
-use assize_wire::manifest::{Ordered, StripeRef};
+use assize_wire::manifest::{ChosenList, Ordered, StripeRef};
 use assize_wire::peer::{DocketMessage, Generations};
-use assize_wire::{Ballot, Hash, ReplicaId, Slot, StreamTime, StripeId};
+use assize_wire::{Ballot, EngineVersion, Hash, ReplicaId, Slot, StreamTime, StripeId};
 
 /// One thing to do. They are polled in the order in which they are to be done.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -21,6 +21,19 @@ pub enum Effect {
     },
     /// Write the promise into the superblock; answered with [`crate::Docket::handle_promise_durable`].
     WritePromise(Ballot),
+    /// Tell a replica of the newest list, on any connection that there is (M5); it may be lost.
+    SendList {
+        /// The receiver.
+        to: ReplicaId,
+        /// The list.
+        list: ChosenList,
+    },
+    /// This replica goes by a newer list (M4). Write it into the superblock, together with the promise of its opening
+    /// ballot and the lock for its version; answered with [`crate::Docket::handle_promise_durable`].
+    Adopt(ChosenList),
+    /// Lock programs without this version out of the data directory (V4); answered with
+    /// [`crate::Docket::handle_lock_durable`].
+    WriteLock(EngineVersion),
     /// Write into the superblock what is known of disks (R3); answered with
     /// [`crate::Docket::handle_generations_durable`].
     WriteGenerations(Generations),

@@ -7,13 +7,12 @@ use alloc::vec::Vec;
 use assize_wire::canary::{self, Canary};
 use assize_wire::manifest::Ordered;
 use assize_wire::peer::{Chosen, DocketMessage, Promised};
-use assize_wire::{Ballot, ReplicaId, Slot};
+use assize_wire::{Ballot, ReplicaId, ReplicaSet, Slot};
 
 use crate::chain::LogTip;
 use crate::docket::{Docket, State};
 use crate::effect::{Alarm, Effect};
 use crate::limits::{LAG_WINDOWS, PASSED_BY_MAX};
-use crate::quorum::{Replicas, majority};
 
 /// A ballot that is promised here, and what others promise under it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -24,7 +23,7 @@ pub(crate) struct Preparing {
     released: Ballot,
     votes: Vec<Vote>,
     /// Who rejoins, and so has nothing to say (R3).
-    voteless: Replicas,
+    voteless: ReplicaSet,
 }
 
 /// What one replica has.
@@ -74,7 +73,7 @@ impl Docket {
             self.role()
         );
         let ballot = self.next_ballot();
-        let mut granted = Replicas::default();
+        let mut granted = ReplicaSet::default();
         if !self.is_damaged() {
             // With damaged slots its own promise does not count, or only with all others', so it wins only with a
             // majority of others.
@@ -108,9 +107,12 @@ impl Docket {
     /// 2. The leader gives up, and the election timeout of 2 passes first.
     /// 3. It leads, and nobody is answered until it has executed seconds of load. Any other could go on at once.
     pub(crate) fn lags(&self) -> bool {
-        let others_wait = self.config.replicas > 1;
+        self.members.voters.count() > 1 && self.is_far_behind()
+    }
+
+    pub(crate) fn is_far_behind(&self) -> bool {
         let end = self.tip().slot.max(self.heard.chosen.slot);
-        others_wait && end.0 > self.published.0 + LAG_WINDOWS * u64::from(self.config.window)
+        end.0 > self.published.0 + LAG_WINDOWS * u64::from(self.config.window)
     }
 
     /// P1: above every ballot heard of, so above every one used before.
@@ -120,7 +122,7 @@ impl Docket {
         if canary::armed(Canary::BallotAgain) && some && highest.replica() == self.config.replica {
             return highest;
         }
-        Ballot::new(highest.round() + 1, self.config.replica)
+        highest.next(self.config.replica)
     }
 
     pub(crate) fn take_pre_vote_answer(
@@ -155,7 +157,7 @@ impl Docket {
 
     pub(crate) fn prepare_when_granted(&mut self) {
         if let State::PreVoting { granted, .. } = &self.state
-            && granted.count() >= majority(self.config.replicas)
+            && (*granted & self.members.voters).count() >= self.members.majority()
             && self.may_promise(Ballot::NONE)
         {
             self.start_preparing(Ballot::NONE);
@@ -186,8 +188,12 @@ impl Docket {
         self.write_promise();
         self.effects.push_back(Effect::ResetElectionTimer);
         let from = self.intake_tip().slot.next();
-        self.state =
-            State::Preparing(Preparing { from, released, votes: Vec::new(), voteless: Replicas::default() });
+        self.state = State::Preparing(Preparing {
+            from,
+            released,
+            votes: Vec::new(),
+            voteless: ReplicaSet::default(),
+        });
     }
 
     /// The own promise is durable: asks for those of others.
@@ -212,6 +218,7 @@ impl Docket {
         }
         self.hear_chosen(from, chosen, ballot);
         if let State::Preparing(preparing) = &mut self.state
+            && self.members.voters.has(from)
             && let Some(vote) = Vote::of_promise(from, preparing.from, entries)
         {
             preparing.forget(from);
@@ -241,8 +248,8 @@ impl Docket {
     /// until there is none, or none that chains.
     fn walk(&self, preparing: &Preparing) -> Walk {
         let own = self.own_vote();
-        let said = preparing.votes.len() + preparing.voteless.count();
-        let everybody = said + 1 == usize::from(self.config.replicas);
+        let said = preparing.votes.len() + (preparing.voteless & self.members.voters).count();
+        let everybody = said + 1 == self.members.voters.count();
         let mut tip: LogTip = self.intake_tip();
         let mut inherited = Vec::new();
         loop {
@@ -262,7 +269,7 @@ impl Docket {
             let votes = preparing.votes.iter().chain([&own]);
             let counted = votes.filter(|vote| vote.counts_at(slot, everybody, highest)).count();
             let chosen = highest == Some(Rank::Chosen);
-            if !chosen && counted < majority(self.config.replicas) {
+            if !chosen && counted < self.members.majority() {
                 return Walk::Wait;
             }
             let Some((rank, ordered, of)) = best else { break };

@@ -9,7 +9,7 @@ use core::fmt;
 
 use assize_wire::canary::{self, Canary};
 use assize_wire::peer::DocketMessage;
-use assize_wire::{Ballot, ReplicaId, Slot};
+use assize_wire::{Ballot, ReplicaId, ReplicaSet, Slot};
 
 use crate::docket::{Docket, State};
 use crate::effect::Effect;
@@ -37,8 +37,13 @@ pub enum HandOverRefused {
     NoSuchReplica {
         /// The one that was named.
         to: ReplicaId,
-        /// How many there are; their numbers begin at 0.
-        replicas: u8,
+        /// Those that there are.
+        replicas: ReplicaSet,
+    },
+    /// The one that was named has no vote.
+    Learner {
+        /// Which one.
+        to: ReplicaId,
     },
     /// It is the one that was named.
     LeadsAlready,
@@ -86,7 +91,9 @@ impl Docket {
         };
         match to {
             Heir::This(to) => self.may_take_over(leading, to)?,
-            Heir::Anybody if self.connected.count() == 0 => return Err(HandOverRefused::Alone),
+            Heir::Anybody if (self.connected & self.members.voters).is_empty() => {
+                return Err(HandOverRefused::Alone);
+            }
             Heir::Anybody if self.connected.iter().all(|to| self.may_take_over(leading, to).is_err()) => {
                 return Err(HandOverRefused::NobodyAble);
             }
@@ -114,9 +121,12 @@ impl Docket {
 
     /// Whether a replica could take over, once it has the rest of the log.
     fn may_take_over(&self, leading: &Leading, to: ReplicaId) -> Result<(), HandOverRefused> {
-        let (own, replicas) = (self.config.replica, self.config.replicas);
-        if to.0 >= replicas {
+        let (own, replicas) = (self.config.replica, self.members.all);
+        if !replicas.has(to) {
             return Err(HandOverRefused::NoSuchReplica { to, replicas });
+        }
+        if !self.members.voters.has(to) {
+            return Err(HandOverRefused::Learner { to });
         }
         if to == own {
             return Err(HandOverRefused::LeadsAlready);
@@ -124,7 +134,7 @@ impl Docket {
         if !self.connected.has(to) {
             return Err(HandOverRefused::NotConnected { to });
         }
-        let Peer { acked, answered, could_lead, .. } = &leading.peers[usize::from(to.0)];
+        let Peer { acked, answered, could_lead, .. } = &leading.peers[to];
         let slots = self.intake_tip().slot.0 - acked.0;
         if *answered == 0 {
             return Err(HandOverRefused::Silent { to });
@@ -152,7 +162,7 @@ impl Docket {
             Heir::This(this) => *to == this,
             Heir::Anybody => self.may_take_over(leading, *to).is_ok(),
         };
-        let has_all = |to: &ReplicaId| leading.peers[usize::from(to.0)].acked == tip;
+        let has_all = |to: &ReplicaId| leading.peers[*to].acked == tip;
         let ready = self.connected.iter().find(|to| is_heir(to) && has_all(to));
         if let Some(to) = ready
             && self.chosen == tip
@@ -173,12 +183,13 @@ impl Docket {
     }
 
     /// Whether it is of use as a leader, and its own promise is of use to itself.
-    fn may_begin_to_lead(&self) -> bool {
+    pub(crate) fn may_begin_to_lead(&self) -> bool {
         !self.quarantined && !self.is_damaged() && self.can_lead() && !self.short_of_room
     }
 
     /// The leader wants this replica to take over, and has given up its lease (P11). P12: inert when it comes late.
     pub(crate) fn take_handover(&mut self, from: ReplicaId, ballot: Ballot) {
+        self.succeeds |= ballot == self.promised && ballot == Ballot::opening(self.members.number);
         let in_time = ballot == self.promised && ballot.replica() == from;
         let able = self.may_begin_to_lead() && self.may_promise(ballot);
         if in_time && able && !matches!(self.state, State::Preparing(_)) {
@@ -197,7 +208,10 @@ impl fmt::Display for HandOverRefused {
                 f.write_str("this replica does not lead, and it hears nobody who does")
             }
             HandOverRefused::NoSuchReplica { to, replicas } => {
-                write!(f, "there is no replica {to}: this cluster has {replicas}, from 0 on")
+                write!(f, "there is no replica {to}: the members of this cluster are {replicas}")
+            }
+            HandOverRefused::Learner { to } => {
+                write!(f, "replica {to} is a learner, and only a voter can lead")
             }
             HandOverRefused::LeadsAlready => {
                 f.write_str("this replica is the one that is to lead, and it does")

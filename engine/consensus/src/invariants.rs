@@ -36,6 +36,7 @@ impl Docket {
                 self.promised
             );
         }
+        assert_eq!(self.promised.list(), self.members.number, "a promise of another list (M2)");
         let end = self.chain.tip().slot;
         assert!(self.damaged.iter().all(|(slot, _)| *slot > end), "damaged and readable: {:?}", self.damaged);
         if let State::Leading(_) | State::Preparing(_) = &self.state {

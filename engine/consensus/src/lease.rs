@@ -32,8 +32,13 @@ pub enum LeaseOver {
 }
 
 impl Leases {
-    pub(crate) fn at_start(length_ns: u64, replicas: u8) -> Leases {
-        Leases { length_ns, of_before: length_ns > 0 && replicas > 1, given: None, given_anew: false }
+    pub(crate) fn at_start(length_ns: u64, alone: bool) -> Leases {
+        Leases { length_ns, of_before: length_ns > 0 && !alone, given: None, given_anew: false }
+    }
+
+    /// The leader that has the last lease is known to lead no more.
+    pub(crate) fn end(&mut self) {
+        self.given = None;
     }
 
     /// A heartbeat under this ballot is answered. What the answer says of a lease.

@@ -1,5 +1,5 @@
 //! The **Docket**: which stripes fill which slot of the replicated log: multi-Paxos over manifests, for 1, 3 or 5
-//! replicas.
+//! voters and their learners.
 //!
 //! It elects a leader, forms manifests from the leader's offers, has them accepted in slot order by a majority, learns
 //! that they are chosen, catches up and keeps the watermarks. It never touches event bytes, never reads a clock and
@@ -29,6 +29,7 @@ mod invariants;
 mod leader;
 mod lease;
 pub mod limits;
+mod lists;
 mod offers;
 mod quorum;
 mod rejoin;

@@ -15,17 +15,19 @@
 //! dropped what the lost disk answered before: Q was never counted. That it knows is durable at z before it tells, so
 //! it is so after a start, too; and should z lose its disk in turn, it has no vote until some other replica that knows
 //! of the disk has told it.
+//!
+//! A disk that joins begins like that, too. While it is a learner nobody counts it, so it asks nobody. The list that
+//! promotes it names the disk, which has then forgotten nothing that it did as a voter. Any other disk of that member
+//! goes the way above, among the voters of one list (M9).
 
 use alloc::vec::Vec;
 
 use assize_wire::canary::{self, Canary};
 use assize_wire::peer::{DocketMessage, Generation, Generations};
-use assize_wire::{Ballot, ReplicaId, Slot};
+use assize_wire::{Ballot, ByReplica, List, ReplicaId, ReplicaSet, Slot};
 
 use crate::docket::{Docket, State};
 use crate::effect::Effect;
-use crate::limits::REPLICAS_MAX;
-use crate::quorum::{Replicas, majority};
 
 /// What is known of disks, this replica's own included.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -37,19 +39,18 @@ pub(crate) struct Disks {
     /// What of that is durable.
     durable: Generations,
     /// To which disk of each peer it is connected.
-    links: [Generation; REPLICAS_MAX],
+    links: ByReplica<Generation>,
     /// Somebody has met a disk that replaced this one, or contradicts it: this one has no vote any more.
     replaced: bool,
     /// Peers that rejoin and are told once it is durable that this replica knows.
-    asking: Replicas,
+    asking: ReplicaSet,
     rejoining: Option<Rejoining>,
 }
 
 /// What others have told one that rejoins. It is kept in memory: after a start it asks again.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Rejoining {
-    /// By replica.
-    told: [Option<Told>; REPLICAS_MAX],
+    told: ByReplica<Option<Told>>,
     /// It is being written that it has a vote again.
     ending: bool,
 }
@@ -79,16 +80,33 @@ impl Disks {
             own: known.of(replica),
             known,
             durable: known,
-            links: [Generation::NONE; REPLICAS_MAX],
+            links: ByReplica::default(),
             replaced: false,
-            asking: Replicas::default(),
+            asking: ReplicaSet::default(),
             rejoining: rejoins.then(Rejoining::default),
+        }
+    }
+
+    /// Replica `own` goes by a newer list (M9).
+    pub(crate) fn adopt(&mut self, own: ReplicaId, list: &List) {
+        let mut kept = list.summary().all;
+        kept.insert(own);
+        self.known.keep(kept);
+        self.asking = ReplicaSet::default();
+        let is_named = list.gives_vote_to(own, self.own);
+        match &mut self.rejoining {
+            Some(Rejoining { ending: true, .. }) | None => {}
+            Some(_) if is_named => self.rejoining = None,
+            Some(_) if canary::armed(Canary::VoteByIdAlone) && list.summary().voters.has(own) => {
+                self.rejoining = None
+            }
+            Some(rejoining) => *rejoining = Rejoining::default(),
         }
     }
 
     /// Whether the connection to a peer is one to its last disk.
     pub(crate) fn is_current(&self, peer: ReplicaId) -> bool {
-        self.links[usize::from(peer.0)] == self.known.of(peer)
+        self.links[peer] == self.known.of(peer)
     }
 }
 
@@ -105,8 +123,7 @@ impl Docket {
         if *told == self.disks.known {
             return;
         }
-        let replicas = (0..self.config.replicas).map(ReplicaId);
-        let news: Vec<_> = replicas.map(|replica| (replica, told.of(replica))).collect();
+        let news: Vec<_> = told.iter().filter(|(replica, _)| self.members.all.has(*replica)).collect();
         self.meet(&news);
     }
 
@@ -167,15 +184,21 @@ impl Docket {
         }
     }
 
-    /// Whether what this replica answers counts for anything: it does not rejoin, and its disk was not replaced.
+    /// Whether what this replica answers counts for anything: it is a voter, does not rejoin, and its disk was not
+    /// replaced.
     pub(crate) fn has_vote(&self) -> bool {
         let Disks { rejoining, replaced, .. } = &self.disks;
-        rejoining.is_none() && !replaced
+        rejoining.is_none() && !replaced && self.is_voter()
+    }
+
+    /// Whether it tells the leader how far it is. A learner may: no ballot of its list counts it.
+    pub(crate) fn reports(&self) -> bool {
+        self.has_vote() || !(self.is_voter() || self.disks.replaced)
     }
 
     /// A connection to a peer's disk. Says whether it is the last one.
     pub(crate) fn link(&mut self, peer: ReplicaId, generation: Generation) -> bool {
-        self.disks.links[usize::from(peer.0)] = generation;
+        self.disks.links[peer] = generation;
         self.meet(&[(peer, generation)]);
         self.disks.is_current(peer)
     }
@@ -188,8 +211,9 @@ impl Docket {
 
     pub(crate) fn ask_one(&mut self, peer: ReplicaId) {
         let Some(rejoining) = &self.disks.rejoining else { return };
-        let told = rejoining.told[usize::from(peer.0)];
-        if !rejoining.ending && told.is_none_or(|told| told.accepted > self.chosen) {
+        let told = rejoining.told[peer];
+        let both_vote = self.is_voter() && self.members.voters.has(peer);
+        if both_vote && !rejoining.ending && told.is_none_or(|told| told.accepted > self.chosen) {
             let generation = self.disks.own;
             self.send(peer, DocketMessage::Rejoin { generation });
         }
@@ -224,11 +248,12 @@ impl Docket {
     ) {
         self.seen = self.seen.max(promised);
         let Some(rejoining) = &mut self.disks.rejoining else { return };
-        if generation != self.disks.own || rejoining.ending {
+        let counts = promised.list() == self.members.number && self.members.voters.has(from);
+        if generation != self.disks.own || rejoining.ending || !counts {
             return;
         }
         // Whatever it tells is enough at the moment at which it tells it.
-        let told = &mut rejoining.told[usize::from(from.0)];
+        let told = &mut rejoining.told[from];
         if told.is_none_or(|before| accepted < before.accepted) {
             *told = Some(Told { promised, accepted });
         }
@@ -236,14 +261,15 @@ impl Docket {
 
     /// Once enough was told, and everything that it names is here, this replica has its vote again.
     pub(crate) fn end_rejoining_when_told(&mut self) {
-        let (chosen, needed) = (self.chosen, majority(self.config.replicas));
+        let (chosen, needed) = (self.chosen, self.members.majority());
         let needed = if canary::armed(Canary::VoteAfterEmptyDisk) { 0 } else { needed };
-        let Some(rejoining) = self.disks.rejoining.as_ref().filter(|rejoining| !rejoining.ending) else {
+        let Some(rejoining) = self.disks.rejoining.as_ref().filter(|it| !it.ending && self.is_voter()) else {
             return;
         };
-        let enough = rejoining.told.iter().flatten().filter(|told| told.accepted <= chosen);
-        let promised = enough.clone().map(|told| told.promised).max().unwrap_or(Ballot::NONE);
-        if enough.count() < needed {
+        let enough =
+            || rejoining.told.iter().filter_map(|(_, told)| *told).filter(|told| told.accepted <= chosen);
+        let promised = enough().map(|told| told.promised).max().unwrap_or(Ballot::NONE);
+        if enough().count() < needed {
             return;
         }
         if promised > self.promised {
@@ -270,15 +296,15 @@ impl Docket {
         self.advance();
     }
 
-    /// Whether the peer's disk is the last one that was met of it: what comes from another one is not taken.
+    /// Whether the peer is a member, and its disk the last one that was met of it. Nothing else is taken.
     #[must_use]
     pub fn takes_from(&self, peer: ReplicaId) -> bool {
-        self.disks.is_current(peer)
+        self.members.all.has(peer) && self.disks.is_current(peer)
     }
 
     /// One that rejoins has nothing to say of any slot: it does not count, and nobody waits for it.
     pub(crate) fn say_voteless(&mut self, to: ReplicaId, ballot: Ballot) {
-        if self.disks.rejoining.is_some() {
+        if self.disks.rejoining.is_some() && self.is_voter() {
             self.send(to, DocketMessage::Voteless { ballot });
         }
     }
@@ -299,15 +325,15 @@ impl Docket {
         }
     }
 
-    /// How far this replica is, if it rejoins.
+    /// How far this replica is, if it is a voter that rejoins.
     #[must_use]
     pub fn rejoining(&self) -> Option<RejoinStatus> {
-        let rejoining = self.disks.rejoining.as_ref()?;
-        let told = rejoining.told.iter().enumerate();
+        let rejoining = self.disks.rejoining.as_ref().filter(|_| self.is_voter())?;
+        let told = || rejoining.told.iter().filter_map(|(id, told)| Some((id, (*told)?)));
         Some(RejoinStatus {
-            told: told.filter(|(_, told)| told.is_some()).map(|(at, _)| ReplicaId(at as u8)).collect(),
-            needed: majority(self.config.replicas),
-            accepted: rejoining.told.iter().flatten().map(|told| told.accepted).max().unwrap_or_default(),
+            told: told().map(|(id, _)| id).collect(),
+            needed: self.members.majority(),
+            accepted: told().map(|(_, told)| told.accepted).max().unwrap_or_default(),
             chosen: self.chosen,
         })
     }

@@ -1,6 +1,7 @@
 //! What a Docket says of itself.
 
-use assize_wire::{Ballot, ReplicaId};
+use assize_wire::peer::Unfit;
+use assize_wire::{Ballot, ReplicaId, ReplicaSet};
 
 use crate::chain::LogTip;
 use crate::docket::{Docket, Readiness, Role, State};
@@ -36,9 +37,10 @@ impl Docket {
         self.leader
     }
 
-    /// The replicas whose disks messages reach, ascending.
-    pub fn connected(&self) -> impl Iterator<Item = ReplicaId> {
-        self.connected.iter()
+    /// The replicas whose disks messages reach.
+    #[must_use]
+    pub fn connected(&self) -> ReplicaSet {
+        self.connected
     }
 
     /// Where the log stands: on a leader the last slot it proposed.
@@ -80,6 +82,19 @@ impl Docket {
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.readiness == Readiness::Ready
+    }
+
+    /// Why this replica would be of no use as a voter now, as far as its log tells (M11).
+    #[must_use]
+    pub fn unfit(&self) -> Option<Unfit> {
+        let causes = [
+            (self.quarantined, Unfit::Quarantined),
+            (self.is_damaged(), Unfit::Damaged),
+            (!self.reports(), Unfit::Rejoins),
+            (self.short_of_room || (self.accept_budget == 0 && !self.budget_to_come), Unfit::Ailing),
+            (!self.is_ready() || !self.has_log_through_list() || self.is_far_behind(), Unfit::Behind),
+        ];
+        causes.into_iter().find_map(|(holds, unfit)| holds.then_some(unfit))
     }
 
     /// Whether something that was accepted here once, or may have been, can still not be read: until it is repaired the

@@ -65,6 +65,12 @@ impl Pass {
     pub(crate) fn review(&self, trust: &Trust, gate: &Gate) {
         let why = match trust.identify(&self.proof, self.caller.from) {
             Err(why) => why,
+            // The cores end the links of a replica that was dropped, once they have told it so.
+            Ok(caller)
+                if self.port == Port::Federation && caller.may.is_empty() && caller.by == self.caller.by =>
+            {
+                return;
+            }
             Ok(caller) if caller != self.caller => "its rights have changed".to_owned(),
             Ok(_) if self.secrets.iter().all(|secret| trust.secrets.contains(secret)) => return,
             Ok(_) => "a secret was withdrawn".to_owned(),
@@ -125,6 +131,10 @@ impl Gate {
         let (trust, proof) = (self.trust(), greeted.proof());
         let is_gateway = greeted.is_gateway();
         let caller = trust.identify(&proof, from).and_then(|caller| match caller.check(Right::Replicate) {
+            // A replica that was dropped is told the list there, and nothing else (M17).
+            Err(_) if port == Port::Federation && !is_gateway && trust.replica(&proof).is_some() => {
+                Ok(caller)
+            }
             Err(denied)
                 if is_gateway || port == Port::Federation && !(caller.by.is_nobody() && trust.is_open()) =>
             {
@@ -219,9 +229,8 @@ impl Gate {
             Port::Federation => &[Protocol::Peer],
             Port::Http => &[Protocol::Http],
         };
-        let (keys, name) = (Arc::clone(&own.keys), &own.replicas[usize::from(self.replica)]);
-        let accepting =
-            keys.accepting(protocols, trust.public.clone().map(|public| (public, name.clone())))?;
+        let (keys, name) = (Arc::clone(&own.keys), own.replicas.of(self.replica.into()));
+        let accepting = keys.accepting(protocols, trust.public.clone().map(|public| (public, name)))?;
         match TlsAcceptor::from(Arc::clone(&accepting.config)).accept(socket).into_fallible().await {
             Ok(stream) => Some(Greeted::Tls(Box::new(stream), keys)),
             Err((error, socket)) => {

@@ -91,11 +91,6 @@ impl Badge {
     pub(crate) fn of_this_thread() -> Option<Badge> {
         BADGE.with_borrow(Clone::clone)
     }
-
-    /// This thread belongs to the crew until it ends.
-    pub(crate) fn wear(&self) {
-        BADGE.set(Some(self.clone()));
-    }
 }
 
 thread_local! {

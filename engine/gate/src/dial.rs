@@ -40,7 +40,7 @@ impl Credentials for AsReplica {
     }
 
     fn callee(&self, site: usize, _host: &str, protocol: Protocol) -> (String, Protocol) {
-        let name = self.own().replicas.swap_remove(self.only.map_or(site, usize::from));
+        let name = self.own().replicas.of(self.only.map_or(site, usize::from));
         (name, self.by.map_or(protocol, |_| Protocol::Gateway))
     }
 
@@ -132,7 +132,7 @@ impl Gate {
         socket.set_nodelay(true)?;
         let trust = self.trust();
         let Some(Own { keys, replicas }) = &trust.own else { return Ok(Box::new(socket)) };
-        let (config, name) = keys.calling(&replicas[replica], protocol)?;
+        let (config, name) = keys.calling(&replicas.of(replica), protocol)?;
         let shaken = TlsConnector::from(config).connect(name, socket).await;
         let mut stream = shaken.map_err(|error| explained(error, keys, None))?;
         self.check_callee(stream.get_ref().1)?;

@@ -7,6 +7,7 @@ use assize_domain::DomainRegistry;
 use assize_node::Secret;
 use assize_node::access::{Caller, Denied, Right};
 use assize_setup::config::{ConfigError, ConfigFile, Cores};
+use assize_wire::Members;
 use rustix::thread::{sched_getaffinity, sched_setaffinity};
 use serde::Serialize;
 
@@ -41,21 +42,21 @@ pub struct Gate {
     pub(crate) replica: u8,
     cores: Cores,
     /// The crew waits for whoever holds the gate.
-    badge: Option<Badge>,
+    _badge: Option<Badge>,
 }
 
 impl Gate {
-    /// Reads the files that a valid configuration names, for a cluster of so many replicas.
+    /// Reads the files that a valid configuration names, for a cluster of these members.
     ///
     /// # Errors
     /// One of them cannot be used.
     pub fn open(
         file: &ConfigFile,
-        replicas: u8,
+        members: Members,
         domains: Arc<DomainRegistry>,
     ) -> Result<Arc<Gate>, ConfigError> {
         let config = &file.config;
-        let (files, trust) = Files::read(file, replicas, &domains)?;
+        let (files, trust) = Files::read(file, members, &domains)?;
         let audit = Audit::start(config).map_err(|error| {
             file.source.refuse(
                 "logging.audit",
@@ -76,7 +77,7 @@ impl Gate {
             audit,
             replica: config.replica,
             cores: config.cores.clone(),
-            badge: Badge::of_this_thread(),
+            _badge: Badge::of_this_thread(),
         }))
     }
 
@@ -84,8 +85,8 @@ impl Gate {
     ///
     /// # Errors
     /// As [`Gate::open`].
-    pub fn check(file: &ConfigFile, replicas: u8, domains: &DomainRegistry) -> Result<(), ConfigError> {
-        Files::read(file, replicas, domains).map(drop)
+    pub fn check(file: &ConfigFile, members: Members, domains: &DomainRegistry) -> Result<(), ConfigError> {
+        Files::read(file, members, domains).map(drop)
     }
 
     pub(crate) fn trust(&self) -> Arc<Trust> {
@@ -164,10 +165,8 @@ impl Gate {
         self.audit.write(true);
     }
 
-    /// Keeps the calling thread off the CPUs of the pinned cores, if the host has others. The thread joins the gate's
-    /// crew, so its messages name the ring.
+    /// Keeps the calling thread off the CPUs of the pinned cores, if the host has others.
     pub fn leave_pinned_cpus(&self) {
-        self.badge.iter().for_each(Badge::wear);
         let Some(mut cpus) = sched_getaffinity(None).ok().filter(|_| self.cores.pin && self.has_tls()) else {
             return;
         };

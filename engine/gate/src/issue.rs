@@ -25,9 +25,9 @@ pub type IssueError = Box<dyn Error>;
 /// What is to be issued.
 #[derive(Clone, Debug)]
 pub struct Order {
-    /// The cluster's name; by default the one in the directory's `replica-0.pem`, or `main`.
+    /// The cluster's name; by default the one in the directory's first `replica-N.pem`, or `main`.
     pub cluster: Option<String>,
-    /// For each replica its hosts, joined by `+`.
+    /// For each replica its hosts, joined by `+`. `ID=` in front names a replica other than by its place.
     pub replicas: Vec<String>,
     /// The names of clients.
     pub clients: Vec<String>,
@@ -73,7 +73,7 @@ impl Order {
             Ok::<_, IssueError>(key.serialize_pem() + &params.signed_by(&key, &issuer)?.pem() + &authority)
         };
         let cluster = self.cluster.clone().or_else(|| cluster_in(directory)).unwrap_or("main".to_owned());
-        for (replica, hosts) in self.replicas.iter().enumerate() {
+        for (replica, hosts) in self.hosts() {
             let mut names = vec![replica_name(replica, &cluster)];
             names.extend(
                 hosts.split('+').filter(|host| !LOOPBACK.contains(host)).chain(LOOPBACK).map(str::to_owned),
@@ -92,14 +92,25 @@ impl Order {
         Ok(made.files)
     }
 
+    /// Each replica with its hosts.
+    fn hosts(&self) -> impl Iterator<Item = (usize, &str)> {
+        self.replicas.iter().enumerate().map(|(place, entry)| {
+            let named =
+                entry.split_once('=').and_then(|(id, hosts)| Some((id.parse::<u8>().ok()?.into(), hosts)));
+            named.unwrap_or((place, entry))
+        })
+    }
+
     fn check(&self) -> Result<(), String> {
-        if ![0, 1, 3, 5].contains(&self.replicas.len()) {
-            return Err("--replicas takes the hosts of 1, 3 or 5 replicas".into());
+        let named: usize = self.replicas.iter().filter(|entry| entry.contains('=')).count();
+        if named != self.replicas.len() && (named > 0 || ![1, 3, 5].contains(&self.replicas.len())) {
+            return Err(
+                "--replicas takes the hosts of 1, 3 or 5 replicas, or ID=HOST for each that is meant".into(),
+            );
         }
         if let Some(host) = self
-            .replicas
-            .iter()
-            .flat_map(|hosts| hosts.split('+'))
+            .hosts()
+            .flat_map(|(_, hosts)| hosts.split('+'))
             .find(|host| ServerName::try_from(*host).is_err())
         {
             return Err(format!("--replicas takes host names or addresses without ports, and not {host:?}"));
@@ -212,8 +223,10 @@ fn params(
 }
 
 fn cluster_in(directory: &Path) -> Option<String> {
-    let names = Keys::read(directory.join("replica-0.pem").to_str()?).ok()?.own?.names;
-    Some(names.first()?.strip_prefix("replica-0.")?.strip_suffix(".assize")?.to_owned())
+    (0..u8::MAX).find_map(|id| {
+        let names = Keys::read(directory.join(format!("replica-{id}.pem")).to_str()?).ok()?.own?.names;
+        Some(names.first()?.strip_prefix(&format!("replica-{id}."))?.strip_suffix(".assize")?.to_owned())
+    })
 }
 
 const AUTHORITY: &str = "authority.pem";

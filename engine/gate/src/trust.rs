@@ -1,5 +1,6 @@
 //! From a proof to a caller, by the files as they were last read.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
@@ -7,8 +8,8 @@ use assize_node::Secret;
 use assize_node::access::{Caller, Right};
 use assize_setup::config::{TlsSection, WithoutCertificate};
 use assize_tls::{Certificate, Keys, PublicCertificate, sha256};
-use assize_wire::ReplicaId;
 use assize_wire::submitters::Submitter;
+use assize_wire::{Members, ReplicaId};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::{CommonState, Connection, ConnectionCommon};
 
@@ -78,31 +79,77 @@ impl Proof {
 #[derive(Clone, Debug)]
 pub(crate) struct Own {
     pub(crate) keys: Arc<Keys>,
-    pub(crate) replicas: Vec<String>,
+    pub(crate) replicas: Names,
+}
+
+/// What the certificate of a replica names. The list has no say in that: a replica may have missed it (M17).
+#[derive(Clone, Debug)]
+pub(crate) enum Names {
+    /// By id, as the configuration has them.
+    Listed(Vec<String>),
+    /// `replica-N.CLUSTER.assize`, of this cluster.
+    Of(String),
+}
+
+impl Names {
+    /// As the configuration has them, or else as the own certificate's `names` suggest.
+    fn new(tls: &TlsSection, names: &[String]) -> Names {
+        if !tls.names.is_empty() {
+            return Names::Listed(tls.names.iter().map(|name| normal_name(name)).collect());
+        }
+        let cluster = names
+            .iter()
+            .find_map(|name| name.strip_prefix("replica-")?.strip_suffix(".assize")?.split_once('.'));
+        Names::Of(cluster.map_or("CLUSTER", |(_, cluster)| cluster).to_owned())
+    }
+
+    /// The name of a replica. For one that the configuration lacks, it is one that says so in a message.
+    pub(crate) fn of(&self, replica: usize) -> String {
+        match self {
+            Names::Listed(names) => names
+                .get(replica)
+                .cloned()
+                .unwrap_or(format!("replica-{replica}.missing-in-tls-names.invalid")),
+            Names::Of(cluster) => replica_name(replica, cluster),
+        }
+    }
+
+    /// The replicas that a certificate with these names stands for.
+    fn among(&self, names: &[String]) -> Vec<u8> {
+        match self {
+            Names::Listed(listed) => {
+                (0..u8::MAX).zip(listed).filter(|(_, name)| names.contains(name)).map(|(id, _)| id).collect()
+            }
+            Names::Of(_) => {
+                let id = |name: &String| name.strip_prefix("replica-")?.split_once('.')?.0.parse::<u8>().ok();
+                let named =
+                    names.iter().filter_map(|name| id(name).filter(|id| self.of((*id).into()) == *name));
+                named.filter(|id| *id < u8::MAX).collect::<BTreeSet<u8>>().into_iter().collect()
+            }
+        }
+    }
 }
 
 impl Own {
     /// Reads the files, if this replica could serve with them (S17). `before` is what it serves with now.
-    pub(crate) fn read(tls: &TlsSection, own: u8, count: u8, before: Option<&Own>) -> Result<Own, String> {
+    pub(crate) fn read(tls: &TlsSection, own: u8, before: Option<&Own>) -> Result<Own, String> {
         let keys = Keys::read(&tls.identity).and_then(|keys| keys.verify_own().map(|()| keys));
         let keys = Arc::new(keys.map_err(|error| error.to_string())?);
         let names = keys.own.as_ref().map_or(&[][..], |own| &own.names);
-        let replicas =
-            before.map_or_else(|| names_of_replicas(tls, names, count), |before| before.replicas.clone());
-        let file = &tls.identity;
-        let wanted = replicas.get(usize::from(own)).ok_or(format!("there is no replica {own} of {count}"))?;
+        let replicas = before.map_or_else(|| Names::new(tls, names), |before| before.replicas.clone());
+        let (file, wanted) = (&tls.identity, replicas.of(own.into()));
         let advice = match (before, tls.names.is_empty()) {
             (Some(_), true) => "issue that, with the right --cluster",
             (None, true) => "issue that, or set tls.names",
             (_, false) => "issue that, or correct tls.names",
         };
-        match (0..).zip(&replicas).find(|(other, name)| *other != own && names.contains(name)) {
-            Some((other, _)) if names.contains(wanted) => {
+        match replicas.among(names).into_iter().find(|other| *other != own) {
+            Some(other) if names.contains(&wanted) => {
                 Err(format!("{file} names replica {other}, too: each replica needs a certificate of its own"))
             }
-            Some((other, _)) => Err(format!("this is replica {own}, and {file} belongs to replica {other}")),
-            None if names.contains(wanted) => {
-                keys.verify_own_as(wanted).map_err(|error| error.to_string())?;
+            Some(other) => Err(format!("this is replica {own}, and {file} belongs to replica {other}")),
+            None if names.contains(&wanted) => {
+                keys.verify_own_as(&wanted).map_err(|error| error.to_string())?;
                 Ok(Own { keys, replicas })
             }
             None => Err(format!(
@@ -110,18 +157,6 @@ impl Own {
             )),
         }
     }
-}
-
-/// As the configuration has them, or else as the own certificate's `names` suggest.
-fn names_of_replicas(tls: &TlsSection, names: &[String], count: u8) -> Vec<String> {
-    if !tls.names.is_empty() {
-        return tls.names.iter().map(|name| normal_name(name)).collect();
-    }
-    let cluster =
-        names.iter().find_map(|name| name.strip_prefix("replica-")?.strip_suffix(".assize")?.split_once('.'));
-    (0..count)
-        .map(|replica| replica_name(replica.into(), cluster.map_or("CLUSTER", |(_, cluster)| cluster)))
-        .collect()
 }
 
 /// S2. A cluster has a name here and not its id, because a restored cluster has a new id.
@@ -136,6 +171,8 @@ pub(crate) struct Trust {
     pub(crate) public: Option<Arc<PublicCertificate>>,
     pub(crate) list: Arc<AccessList>,
     pub(crate) secrets: Vec<Secret>,
+    /// By the newest list.
+    pub(crate) members: Members,
     pub(crate) without_certificate: WithoutCertificate,
 }
 
@@ -156,7 +193,9 @@ impl Trust {
                 self.verify(shown)?;
                 if let Some(replica) = self.replica(proof) {
                     let by = Submitter::named(&format!("replica-{replica}")).unwrap_or_default();
-                    return Ok(Caller { by, from, may: vec![Right::Watch, Right::Replicate] });
+                    let rights = [Right::Watch, Right::Replicate];
+                    let may = if self.members.has_dropped(replica) { Vec::new() } else { rights.to_vec() };
+                    return Ok(Caller { by, from, may });
                 }
                 self.list.holder(&shown.certificate)?
             }
@@ -181,10 +220,8 @@ impl Trust {
     /// The one replica that a certificate names.
     pub(crate) fn replica(&self, proof: &Proof) -> Option<ReplicaId> {
         let Proof::Certificate(shown) = proof else { return None };
-        let mut named = (0..)
-            .zip(&self.own.as_ref()?.replicas)
-            .filter(|(_, name)| shown.certificate.names.contains(name));
-        named.next().filter(|_| named.next().is_none()).map(|(replica, _)| ReplicaId(replica))
+        let [replica] = self.own.as_ref()?.replicas.among(&shown.certificate.names)[..] else { return None };
+        Some(ReplicaId(replica))
     }
 
     /// S18: a connection outlives its certificate's date, but not its authority.

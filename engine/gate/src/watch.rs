@@ -9,6 +9,7 @@ use assize_metrics::{Extra, Kind};
 use assize_node::Secret;
 use assize_setup::config::{ConfigError, ConfigFile, TlsSection};
 use assize_tls::{Certificate, PublicCertificate, Stamp, listed};
+use assize_wire::Members;
 use assize_wire::submitters::Submitter;
 use rustls::pki_types::UnixTime;
 
@@ -19,7 +20,7 @@ use crate::{Entry, Gate, Happened, Pass, Shown, locked};
 
 /// Each is read by itself, so that a broken certificate does not hold up a revocation.
 enum Part {
-    Identity(TlsSection, u8),
+    Identity(TlsSection),
     Public(TlsSection),
     Access(TlsSection),
     Secret,
@@ -28,7 +29,7 @@ enum Part {
 impl Part {
     fn stamp(&self, file: &ConfigFile) -> Stamp {
         match self {
-            Part::Identity(tls, _) => Stamp::of(listed(&tls.identity)),
+            Part::Identity(tls) => Stamp::of(listed(&tls.identity)),
             Part::Public(tls) => Stamp::of(listed(&tls.public)),
             Part::Access(tls) => Stamp::of([&tls.access]),
             Part::Secret => Stamp::of([&file.config.federation.secret_file]),
@@ -46,8 +47,8 @@ impl Part {
             file.source.refuse(key, why, "a file like the one that `assize certificates` makes".into())
         };
         Ok(match self {
-            Part::Identity(tls, replicas) => {
-                let own = Own::read(tls, file.config.replica, *replicas, trust.own.as_ref())
+            Part::Identity(tls) => {
+                let own = Own::read(tls, file.config.replica, trust.own.as_ref())
                     .map_err(|why| refuse("tls.identity", why))?;
                 let keys = &trust.own.insert(own).keys;
                 let fingerprint = keys.own.as_ref().map_or("", |own| &own.fingerprint);
@@ -89,7 +90,7 @@ pub(crate) struct Files {
 impl Files {
     pub(crate) fn read(
         file: &ConfigFile,
-        replicas: u8,
+        members: Members,
         domains: &DomainRegistry,
     ) -> Result<(Files, Trust), ConfigError> {
         // A cluster of one has no file for it, and proves it only to itself.
@@ -97,13 +98,14 @@ impl Files {
         getrandom::fill(&mut secret).expect("the system has random numbers");
         let (secrets, without_certificate) =
             (vec![Secret(secret)], file.config.listen.without_certificate.unwrap_or_default());
-        let mut trust = Trust { own: None, public: None, list: Arc::default(), secrets, without_certificate };
+        let mut trust =
+            Trust { own: None, public: None, list: Arc::default(), secrets, members, without_certificate };
         let mut parts = Vec::new();
         if let Some(tls) = file.config.tls() {
-            parts.extend([Part::Identity(tls.clone(), replicas), Part::Access(tls.clone())]);
+            parts.extend([Part::Identity(tls.clone()), Part::Access(tls.clone())]);
             parts.extend((!tls.public.is_empty()).then(|| Part::Public(tls.clone())));
         }
-        let parts = parts.into_iter().chain((replicas > 1).then_some(Part::Secret)).map(|part| {
+        let parts = parts.into_iter().chain((!members.is_alone()).then_some(Part::Secret)).map(|part| {
             let stamp = part.stamp(file);
             part.read(file, domains, &mut trust).map(|_| (part, stamp.clone(), stamp))
         });
@@ -165,6 +167,30 @@ impl Gate {
         // Many clients' certificates may end on one day, and must not push other alarms out.
         alarms.extend(expiring.take(ALARMS_OF_A_KIND_MAX));
         alarms
+    }
+
+    /// A replica that was alone is about to get peers: it reads the cluster's secret from now on (M15).
+    ///
+    /// # Errors
+    /// The file cannot be used.
+    pub fn take_secret(&self) -> Result<(), ConfigError> {
+        let Files { config, parts } = &mut *locked(&self.files);
+        if parts.iter().all(|(part, ..)| !matches!(part, Part::Secret)) {
+            let (mut trust, stamp) = (Trust::clone(&self.trust()), Part::Secret.stamp(config));
+            let in_force: String = Part::Secret.read(config, &self.domains, &mut trust)?;
+            *locked(&self.trust) = Arc::new(trust);
+            parts.push((Part::Secret, stamp.clone(), stamp));
+            self.note(Entry::of_replica(Happened::Changed, in_force));
+        }
+        Ok(())
+    }
+
+    /// The list has changed. A replica that it has dropped loses its rights (M17).
+    pub fn handle_members(&self, members: Members) {
+        // Whoever changes the trust holds the files meanwhile.
+        let _files = locked(&self.files);
+        let trust = Trust { members, ..Trust::clone(&self.trust()) };
+        *locked(&self.trust) = Arc::new(trust);
     }
 
     /// Raises an alarm that ends when it has not been raised for a while.

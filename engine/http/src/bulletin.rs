@@ -1,13 +1,14 @@
 //! What there is to say of a replica that is no number: where the others are, and what went wrong. The replica's main
 //! thread writes it as cores tell; the threads of this crate read it. No core ever waits for it.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use assize_metrics::{Readings, State};
+use assize_wire::manifest::ChosenList;
 use assize_wire::peer::PeerPorts;
 use serde::Serialize;
 
@@ -20,8 +21,14 @@ pub struct Bulletin(Mutex<News>);
 /// What a bulletin said when it was read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct News {
-    /// Where each replica is, this one included, by number.
-    pub places: Vec<Place>,
+    /// Where each member is, this one included, by id.
+    pub places: BTreeMap<u8, Place>,
+    /// The newest list; none before the first change.
+    pub list: Option<ChosenList>,
+    /// Why the wishes of that list wait, if this replica leads.
+    pub waits: Option<String>,
+    /// What each replica last said of its ports. It may say so before the list has it.
+    heard: BTreeMap<u8, PeerPorts>,
     /// Why this replica is quarantined, if it is.
     pub quarantine: Option<String>,
     /// Why it is not ready though it was, in words (R6).
@@ -94,16 +101,33 @@ impl Bulletin {
     /// Nothing yet, of replicas at these hosts.
     #[must_use]
     pub fn new(hosts: Vec<String>) -> Bulletin {
-        let places = hosts.into_iter().map(|host| Place { host, ports: None }).collect();
-        Bulletin(Mutex::new(News { places, ..News::default() }))
+        let bulletin = Bulletin(Mutex::default());
+        bulletin.set_members((0..).zip(hosts).collect(), None);
+        bulletin
+    }
+
+    /// The members are at these hosts from now on. What was told of others is over.
+    pub fn set_members(&self, hosts: BTreeMap<u8, String>, list: Option<ChosenList>) {
+        let mut news = self.news();
+        let gone: Vec<u8> = news.places.keys().copied().filter(|id| !hosts.contains_key(id)).collect();
+        let place = |(id, host): (u8, String)| (id, Place { host, ports: news.heard.get(&id).copied() });
+        (news.places, news.list) = (hosts.into_iter().map(place).collect(), list);
+        drop(news);
+        for id in gone {
+            [Passing::Peer(id), Passing::Unreached(id)].into_iter().for_each(|about| self.over(about));
+        }
+    }
+
+    /// Why the wishes of the list wait, or that they do not.
+    pub fn set_waits(&self, why: Option<String>) {
+        self.news().waits = why;
     }
 
     /// A replica was connected, and said where others than its peers reach it.
-    ///
-    /// # Panics
-    /// When there is no such replica.
     pub fn set_ports(&self, replica: u8, ports: PeerPorts) {
-        self.news().places[usize::from(replica)].ports = Some(ports);
+        let mut news = self.news();
+        news.heard.insert(replica, ports);
+        news.places.get_mut(&replica).into_iter().for_each(|place| place.ports = Some(ports));
     }
 
     /// `assize-kafka` should report from now on.
@@ -229,14 +253,14 @@ mod tests {
     fn a_replica_is_where_it_said_last_and_unknown_before() {
         let bulletin = Bulletin::new(vec!["127.0.0.1".to_owned(), "127.0.0.2".to_owned()]);
         assert!(
-            bulletin.read().places.iter().all(|place| place.client().is_none() && place.http().is_none())
+            bulletin.read().places.values().all(|place| place.client().is_none() && place.http().is_none())
         );
         bulletin.set_ports(1, PeerPorts { client: 7400, http: 0 });
-        let place = bulletin.read().places[1].clone();
+        let place = bulletin.read().places[&1].clone();
         assert_eq!(place.client().unwrap().unwrap().to_string(), "127.0.0.2:7400");
         assert_eq!(place.http(), None);
         bulletin.set_ports(1, PeerPorts { client: 7401, http: 7600 });
-        assert_eq!(bulletin.read().places[1].http(), Some(("127.0.0.2".to_owned(), 7600)));
+        assert_eq!(bulletin.read().places[&1].http(), Some(("127.0.0.2".to_owned(), 7600)));
     }
 
     #[test]

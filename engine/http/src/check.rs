@@ -73,7 +73,7 @@ pub(crate) async fn check(
 fn details(faces: &Faces, events: &[NewEvent]) -> Details {
     let (readings, places) = (faces.board.read(), faces.bulletin.read().places);
     let replicas = places
-        .into_iter()
+        .into_values()
         .filter_map(|place| Some(ClientPort { port: place.ports?.client, host: place.host }));
     let encoded = events.iter().map(|event| Encoded {
         domain: event.domain.0,

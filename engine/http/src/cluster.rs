@@ -1,6 +1,7 @@
 //! `GET /v1/cluster`: all replicas, as this one sees them. It asks the others for their status, at most once in a while
 //! and only while somebody wants to know, so that a page in a browser needs to reach one replica only.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -28,7 +29,7 @@ use crate::{Faces, Status};
 pub struct ClusterStatus {
     /// Which one.
     seen_by: u8,
-    /// By number.
+    /// The members, ascending by id.
     replicas: Vec<ReplicaSeen>,
 }
 
@@ -59,7 +60,7 @@ pub struct Neighbours(Arc<Mutex<Seen>>);
 struct Seen {
     asked_at: Option<Instant>,
     /// By replica.
-    last: Vec<LastSeen>,
+    last: BTreeMap<u8, LastSeen>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -73,11 +74,11 @@ struct LastSeen {
 pub(crate) async fn cluster(Acting(faces, caller): Acting) -> Json<ClusterStatus> {
     let own = faces.about.replica;
     let mut seen = faces.neighbours.0.lock().await;
-    if seen.asked_at.is_none_or(|asked| asked.elapsed() >= ASKED_EVERY) {
+    let has_changed: bool = !seen.last.keys().eq(faces.bulletin.read().places.keys());
+    if has_changed || seen.asked_at.is_none_or(|asked| asked.elapsed() >= ASKED_EVERY) {
         seen.ask(&faces).await;
     }
-    let replicas = seen.last.iter().enumerate().map(|(replica, last)| {
-        let replica = replica as u8;
+    let replicas = seen.last.iter().map(|(&replica, last)| {
         if replica == own {
             let status = serde_json::to_value(Status::of(&faces).shown_to(&caller));
             let status = status.unwrap_or_else(|error| panic!("a status is no JSON: {error}"));
@@ -117,20 +118,20 @@ impl Seen {
     /// Asks all others side by side.
     async fn ask(&mut self, faces: &Faces) {
         let places = faces.bulletin.read().places;
-        self.last.resize_with(places.len(), LastSeen::default);
+        self.last.retain(|replica, _| places.contains_key(replica));
         let mut asked = JoinSet::new();
-        for (replica, place) in places.iter().enumerate() {
-            let last = &mut self.last[replica];
+        for (&replica, place) in &places {
+            let last = self.last.entry(replica).or_default();
             let http = place.http();
             last.client = place.ports.map(|ports| shown(&place.host, ports.client));
             last.http = http.as_ref().map(|(host, port)| shown(host, *port));
-            if replica == usize::from(faces.about.replica) {
+            if replica == faces.about.replica {
                 continue;
             }
             let gate = Arc::clone(&faces.gate);
             match (http, place.ports) {
                 (Some((host, port)), _) => drop(asked.spawn(async move {
-                    let answer = timeout(ANSWERED_WITHIN, ask(&gate, replica, &host, port)).await;
+                    let answer = timeout(ANSWERED_WITHIN, ask(&gate, replica.into(), &host, port)).await;
                     (replica, answer.unwrap_or_else(|_| Err(format!("no answer within {ANSWERED_WITHIN:?}"))))
                 })),
                 (None, Some(_)) => last.problem = Some("it is not asked by HTTP ([listen] http)".to_owned()),
@@ -141,7 +142,7 @@ impl Seen {
         }
         while let Some(answer) = asked.join_next().await {
             let Ok((replica, answer)) = answer else { continue };
-            let last = &mut self.last[replica];
+            let last = self.last.entry(replica).or_default();
             match answer {
                 Ok(status) => (last.problem, last.status) = (None, Some((Instant::now(), status))),
                 Err(problem) => last.problem = Some(problem),

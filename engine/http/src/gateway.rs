@@ -242,7 +242,9 @@ struct Loop {
     shared: Arc<Shared>,
     by: Submitter,
     /// Where the client was told that the replicas are.
-    places: Vec<Place>,
+    places: BTreeMap<u8, Place>,
+    /// The client has a site for each id below this. It learns of later members from the replicas.
+    sites: usize,
     received: Receiver<Request>,
     /// What came before any replica had welcomed the client: a deadline needs stream time.
     early: VecDeque<Request>,
@@ -266,7 +268,8 @@ impl Loop {
     /// None if the host has no thread or descriptor left.
     fn start(shared: Arc<Shared>, by: Submitter) -> Option<Way> {
         let options = Options { cluster: shared.cluster, ..Options::default() };
-        let nowhere = vec![None; shared.bulletin.read().places.len()];
+        let sites = shared.bulletin.read().places.last_key_value().map_or(0, |(id, _)| usize::from(*id) + 1);
+        let nowhere = vec![None; sites];
         let mut client = Client::of_replicas_as(&nowhere, options, shared.gate.acting_for(by)).ok()?;
         client.set_domains(Arc::clone(&shared.domains));
         let ((requests, received), waker) = (channel(), client.waker().ok()?);
@@ -274,7 +277,8 @@ impl Loop {
             client,
             shared,
             by,
-            places: Vec::new(),
+            places: BTreeMap::new(),
+            sites,
             received,
             early: VecDeque::new(),
             open: BTreeMap::new(),
@@ -341,8 +345,11 @@ impl Loop {
         if places == self.places {
             return;
         }
-        for (replica, place) in places.iter().enumerate() {
-            if self.places.get(replica) == Some(place) {
+        let gone = self.places.keys().filter(|id| !places.contains_key(id)).map(|id| usize::from(*id));
+        gone.filter(|replica| *replica < self.sites).for_each(|replica| self.client.forget_address(replica));
+        for (id, place) in &places {
+            let replica = usize::from(*id);
+            if replica >= self.sites || self.places.get(id) == Some(place) {
                 continue;
             }
             match place.client() {

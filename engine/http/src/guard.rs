@@ -136,11 +136,10 @@ impl Visit {
 
 fn needs(request: &Parts) -> Needs {
     let Some(matched) = request.extensions.get::<MatchedPath>() else { return Needs::Identity };
+    let of_path = || ROUTES.iter().filter(|(path, ..)| *path == matched.as_str());
+    let route = of_path().find(|(_, method, _)| *method == request.method).or_else(|| of_path().next());
     // A route that somebody forgot to list is for nobody.
-    ROUTES
-        .iter()
-        .find(|(path, ..)| *path == matched.as_str())
-        .map_or(Needs::Right(Right::Replicate), |(.., needs)| *needs)
+    route.map_or(Needs::Right(Right::Replicate), |(.., needs)| *needs)
 }
 
 pub(crate) fn require(gate: &Gate, caller: &Caller, right: Right) -> Result<(), Problem> {
@@ -180,8 +179,12 @@ pub(crate) async fn audited(Acting(faces, caller): Acting, request: Request, nex
     // Both bodies are in memory already.
     let (head, body) = request.into_parts();
     let (path, order) = (head.uri.path().to_owned(), to_bytes(body, usize::MAX).await.unwrap_or_default());
-    let to = serde_json::from_slice::<Value>(&order).ok().and_then(|order| order["to"].as_u64());
-    let what = format!("POST {path}{}", to.map(|to| format!(" to {to}")).unwrap_or_default());
+    let what = match (serde_json::from_slice::<Value>(&order).unwrap_or_default(), path.as_str()) {
+        (order @ Value::Object(_), "/v1/members") => format!("POST {path} {:.400}", order.to_string()),
+        (order, _) => {
+            format!("POST {path}{}", order["to"].as_u64().map(|to| format!(" to {to}")).unwrap_or_default())
+        }
+    };
     faces.gate.note(Entry::of(Happened::Command, Port::Http, &caller, what.clone()));
     // A task of its own notes the end, also if the caller hangs up.
     let carried_out = tokio::spawn(async move {
@@ -212,7 +215,7 @@ impl FromRequestParts<Faces> for Acting {
 /// `GET /v1/whoami`: the caller, and the little that every tool must know of the replica.
 pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
     let may: Vec<String> = caller.may.iter().map(|right| right.name(&faces.domains)).collect();
-    let (about, readings) = (&faces.about, faces.board.read());
+    let (about, readings) = (faces.about_now(), faces.board.read());
     Json(json!({
         "identity": caller.by.name(), "may": may, "cluster": about.cluster, "replica": about.replica,
         "keys_live_ms": about.keys_live.as_millis() as u64, "ready": readings.is_ready(),

@@ -17,6 +17,7 @@
 //! | `cluster.rs` | `GET /v1/cluster`: all replicas, as this one sees them |
 //! | `leadership.rs` | `POST /v1/leadership`: has the leader hand over |
 //! | `upgrade.rs` | `POST /v1/engine`: has the cluster switch to another version |
+//! | `members.rs` | `/v1/members`: the list of members, and orders to change it |
 //! | `bulletin.rs` | where the others are, and what went wrong |
 //! | `process.rs` | what the system says of the process, for `GET /metrics` |
 //! | `openapi.rs` | `GET /v1/openapi.json`: all of this, for programs, in `openapi.json` |
@@ -50,6 +51,7 @@ mod leadership;
 mod limits;
 mod listing;
 mod local;
+mod members;
 mod negotiation;
 mod notation;
 mod openapi;
@@ -69,6 +71,7 @@ use std::time::{Duration, Instant};
 
 use assize_domain::DomainRegistry;
 use assize_metrics::Board;
+use assize_wire::manifest::ChosenList;
 
 pub use assize_domain::notation::DomainName;
 pub use bulletin::{ALARMS_MAX, Alarm, Bulletin, News, Passing, Place};
@@ -84,6 +87,7 @@ pub use leadership::{Leadership, LeadershipAnswer, LeadershipBody, LeadershipPro
 pub use limits::HttpLimits;
 pub use listing::Walk;
 pub use local::{LocalError, LocalReader};
+pub use members::{Changing, MembersProblem, Wanted};
 pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, OutcomeLine, Outcomes, OutcomesStart, Tap};
 pub use problem::Problem;
 pub use routes::ROUTES;
@@ -110,6 +114,10 @@ pub struct Faces {
     pub leadership: Leadership,
     /// Where it is asked to switch to another version of the engine.
     pub upgrade: Upgrade,
+    /// Where it is asked to change the members or the parameters.
+    pub changing: Changing,
+    /// List 0, as this replica is configured.
+    pub first_list: Arc<assize_wire::List>,
     /// Walks over this replica's entities.
     pub walk: Walk,
     /// Where local reads go.
@@ -124,14 +132,30 @@ pub struct Faces {
     pub limits: HttpLimits,
 }
 
-/// What does not change while a replica runs.
+impl About {
+    /// The same with what a list says.
+    pub(crate) fn under(&self, list: Option<&ChosenList>) -> About {
+        let Some(list) = list else { return self.clone() };
+        let (members, keys_live) = (list.summary(), Duration::from_nanos(list.parameters.ttl_ns));
+        About { replicas: members.voters.count() as u8, copies: members.copies, keys_live, ..self.clone() }
+    }
+}
+
+impl Faces {
+    /// Who this replica is, by its newest list.
+    pub(crate) fn about_now(&self) -> About {
+        self.about.under(self.bulletin.news().list.as_ref())
+    }
+}
+
+/// Who a replica is. A list may have changed `replicas`, `copies` and `keys_live` since.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct About {
     /// The cluster, in hexadecimal.
     pub cluster: String,
     /// Which of its replicas this is, from 0.
     pub replica: u8,
-    /// How many there are.
+    /// How many of them vote.
     pub replicas: u8,
     /// How many must have computed the same before it is published.
     pub copies: u8,
@@ -139,6 +163,8 @@ pub struct About {
     pub version: &'static str,
     /// The versions of the engine that the program has: the lowest and the highest.
     pub engine: [u16; 2],
+    /// The version that its data directory was locked for at the start.
+    pub lock: u16,
     /// How long a key is known after its event.
     pub keys_live: Duration,
     /// Which shard owns a key.

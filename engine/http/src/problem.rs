@@ -12,6 +12,7 @@ use serde::Serialize;
 use crate::gateway::{GatewayError, Submitted};
 use crate::leadership::LeadershipProblem;
 use crate::local::LocalError;
+use crate::members::MembersProblem;
 use crate::upgrade::UpgradeProblem;
 
 /// A problem document.
@@ -245,6 +246,13 @@ impl Problem {
     /// The cluster did not switch to the version that was ordered.
     #[must_use]
     pub fn upgrade(kind: UpgradeProblem, detail: String) -> Problem {
+        let (status, title, leader) = kind.parts();
+        Problem { leader, ..Problem::new(status, title, detail) }
+    }
+
+    /// The list was not changed as it was ordered.
+    #[must_use]
+    pub fn members(kind: MembersProblem, detail: String) -> Problem {
         let (status, title, leader) = kind.parts();
         Problem { leader, ..Problem::new(status, title, detail) }
     }

@@ -16,8 +16,8 @@ use crate::guard::{Acting, Needs, audited, guard, whoami};
 use crate::hosts::meant;
 use crate::negotiation::prefers;
 use crate::{
-    About, Faces, Problem, Status, cluster, dashboard, entities, events, leadership, listing, openapi,
-    outcomes, process, upgrade,
+    About, Faces, Problem, Status, cluster, dashboard, entities, events, leadership, listing, members,
+    openapi, outcomes, process, upgrade,
 };
 
 /// Every path that is served, with a method that it takes and what it needs. Each event needs its domain's right, too.
@@ -34,6 +34,8 @@ pub const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/sources", "GET", Needs::Right(Right::Watch)),
     ("/v1/leadership", "POST", Needs::Right(Right::Operate)),
     ("/v1/engine", "POST", Needs::Right(Right::Operate)),
+    ("/v1/members", "GET", Needs::Right(Right::Watch)),
+    ("/v1/members", "POST", Needs::Right(Right::Operate)),
     ("/v1/kafka", "POST", Needs::Right(Right::Operate)),
     ("/v1/events", "POST", Needs::Identity),
     ("/v1/events/check", "POST", Needs::Identity),
@@ -58,6 +60,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         .route("/v1/cluster", get(cluster::cluster))
         .route("/v1/sources", get(crate::sources::list))
         .route("/v1/leadership", post(leadership::hand_over).route_layer(audited.clone()))
+        .route("/v1/members", get(members::list).merge(post(members::change).route_layer(audited.clone())))
         .route("/v1/engine", post(upgrade::switch).route_layer(audited))
         .route("/v1/kafka", post(crate::kafka::report))
         .route("/v1/events", post(events::submit))
@@ -94,7 +97,7 @@ async fn readyz(State(faces): State<Faces>) -> Response {
 }
 
 async fn metrics(State(faces): State<Faces>, headers: HeaderMap) -> Response {
-    let About { cluster, replica, replicas, copies, version, began, .. } = (*faces.about).clone();
+    let About { cluster, replica, replicas, copies, version, began, .. } = faces.about_now();
     let identity = Identity { cluster, replica, replicas, copies, version };
     let process = process::numbers(SystemTime::now() - began.elapsed());
     let mut extras = faces.bulletin.read().kafka.map(|kafka| kafka.metrics()).unwrap_or_default();

@@ -3,7 +3,6 @@
 use assize_domain::notation::moment;
 use assize_metrics::{DomainReadings, LOGS, LogNumbers, Readings, STAGES, ShardNumbers, StageReadings};
 use assize_node::access::{Caller, Right};
-use assize_wire::EngineVersion;
 use serde::Serialize;
 
 use crate::bulletin::{Alarm, News};
@@ -14,7 +13,12 @@ use crate::{About, Faces};
 pub struct Status {
     cluster: String,
     replica: u8,
+    /// Those that vote.
     replicas: u8,
+    /// `voter` or `learner`.
+    role: &'static str,
+    /// The number of its newest list of members.
+    list: u64,
     copies: u8,
     version: &'static str,
     engine: EngineStatus,
@@ -164,11 +168,13 @@ impl Status {
 
     fn new(about: &About, readings: &Readings, news: News) -> Status {
         let About { cluster, replica, replicas, copies, version, engine, keys_live, began, .. } =
-            about.clone();
+            about.under(news.list.as_ref());
         let control = &readings.control;
         // The first slot of a new cluster switches to this version, so nobody can go back any more.
         let is_new = control.chosen == 0 && control.rejoins == 0;
-        let in_force = if is_new { control.engine.max(EngineVersion::THIS.0.into()) } else { control.engine };
+        let connected =
+            [control.connected, control.connected_64, control.connected_128, control.connected_192];
+        let in_force = if is_new { control.engine.max(about.lock.into()) } else { control.engine };
         let [log, outcomes] = ["stripes", "outcomes"].map(place_of);
         let cores = readings.cores.iter().zip(&readings.logs).enumerate();
         let cores = cores.map(|(core, (numbers, logs))| CoreStatus {
@@ -183,6 +189,8 @@ impl Status {
             cluster,
             replica,
             replicas,
+            role: if control.learner == 1 { "learner" } else { "voter" },
+            list: control.list,
             copies,
             version,
             engine: EngineStatus { in_force, lowest: engine[0], highest: engine[1] },
@@ -195,7 +203,9 @@ impl Status {
             quarantined: readings.is_quarantined(),
             leads: control.leads == 1,
             leader: control.leader.checked_sub(1),
-            connected: (0..64).filter(|replica| control.connected >> replica & 1 == 1).collect(),
+            connected: (0..=u8::MAX)
+                .filter(|id| connected[usize::from(id / 64)] >> (id % 64) & 1 == 1)
+                .collect(),
             ballot_round: control.ballot_round,
             quarantine: news.quarantine,
             alarms: news.alarms.into(),
@@ -316,6 +326,7 @@ mod tests {
             copies: 2,
             version: "0.1.0",
             engine: [6, 7],
+            lock: 6,
             keys_live: Duration::from_secs(60),
             began: Instant::now(),
         };

@@ -105,7 +105,25 @@ pub const METRICS: &[Metric] = &[
         "assize_replicas",
         ONE,
         Value::Replica(|all| all.identity.replicas.into()),
-        "Replicas of the cluster",
+        "Replicas of the cluster that vote",
+    ),
+    gauge(
+        "assize_learners",
+        ONE,
+        Value::Replica(|all| all.readings.control.learners),
+        "Replicas of the cluster without a vote",
+    ),
+    gauge(
+        "assize_is_learner",
+        ONE,
+        Value::Replica(|all| all.readings.control.learner),
+        "1 if this replica has no vote by the list of members",
+    ),
+    gauge(
+        "assize_list_number",
+        ONE,
+        Value::Replica(|all| all.readings.control.list),
+        "Number of the newest list of members that this replica knows: it rises with every change",
     ),
     gauge(
         "assize_copies",

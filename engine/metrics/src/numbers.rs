@@ -42,7 +42,19 @@ numbers! {
         leader,
         /// The replicas that it is connected to: bit n is that of replica n.
         connected,
-        /// Round of the highest ballot that it promised.
+        /// The same from replica 64 on.
+        connected_64,
+        /// The same from replica 128 on.
+        connected_128,
+        /// The same from replica 192 on.
+        connected_192,
+        /// The number of its newest list.
+        list,
+        /// The members without a vote.
+        learners,
+        /// 1 if it is one of them.
+        learner,
+        /// Round of the highest ballot that it promised, above the number of that ballot's list.
         ballot_round,
         /// Up to which slot it heard a value.
         formed,

@@ -21,6 +21,8 @@
 //! in layout 1. The first release reads layout 1 alone, so that it opens nothing that it would misread (V4). What is
 //! hashed is layout 1, and says nothing of programs.
 
+mod changing;
+
 use alloc::borrow::ToOwned;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -34,6 +36,8 @@ use assize_wire::routing::Routing;
 use assize_wire::{
     ClusterId, DomainId, EngineVersion, Hash, LogicVersion, LogicVersions, ReplicaId, ShardId, Speaks,
 };
+
+pub use changing::{lock_of, raise_lock};
 
 const MAGIC: [u8; 4] = *b"AGRE";
 const LAYOUT_VERSION: u16 = 1;
@@ -381,13 +385,12 @@ impl Agreed {
         ShardConfig {
             shard,
             replica,
-            replicas: self.replicas,
+            members: self.members(None),
             routing: self.routing(),
             body_seed: self.body_seed,
             ttl_ns: self.warden_ttl_ns,
             warden_capacity: u32::try_from(self.warden_capacity).expect("checked: no larger than a shard's"),
             entity_capacity: u32::try_from(self.entity_capacity).expect("checked: no larger than a shard's"),
-            copies: self.copies,
             logic,
         }
     }

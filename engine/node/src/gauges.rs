@@ -5,7 +5,9 @@ use alloc::vec::Vec;
 use assize_consensus::Watermarks;
 use assize_shards::Counters;
 use assize_wal::{Log, LogCounters};
-use assize_wire::{Ballot, EngineVersion, LogicVersions, ReplicaId, ShardId, Slot, StreamTime};
+use assize_wire::{
+    Ballot, EngineVersion, LogicVersions, Members, ReplicaId, ReplicaSet, ShardId, Slot, StreamTime,
+};
 
 use crate::core::Core;
 use crate::messages::ConnectionRef;
@@ -46,8 +48,14 @@ pub struct ControlGauges {
     pub leads: bool,
     /// Who leads, as far as it is heard.
     pub leader: Option<ReplicaId>,
-    /// The replicas that it is connected to: bit n is that of replica n.
-    pub connected: u64,
+    /// The replicas that it is connected to.
+    pub connected: ReplicaSet,
+    /// What its newest list comes to.
+    pub members: Members,
+    /// Whether that list has this replica as a voter.
+    pub votes: bool,
+    /// That list has open wishes, or an order to change it is under way here.
+    pub changes_list: bool,
     /// The highest ballot that it promised.
     pub promised: Ballot,
     /// How far it is.
@@ -135,7 +143,10 @@ impl Core {
         Some(ControlGauges {
             leads: self.standing.ballot != Ballot::NONE,
             leader: control.docket.leader(),
-            connected: control.docket.connected().fold(0, |all, peer| all | 1 << peer.0),
+            connected: control.docket.connected(),
+            members: *control.docket.members(),
+            changes_list: control.changes_list(),
+            votes: control.docket.members().voters.has(self.standing.greeting.replica),
             promised: control.docket.promised(),
             watermarks: control.docket.watermarks(),
             checkpoint: control.coordinator.active_slot(),

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use assize_wal::{Operation, OperationId};
-use assize_wire::{ReplicaId, ShardId};
+use assize_wire::{ReplicaId, ReplicaSet, ShardId};
 
 use crate::messages::ToControl;
 use crate::notices::Ailment;
@@ -45,20 +45,20 @@ impl Watch {
 pub(crate) struct Health {
     /// What is at the disk, and since when; the oldest first.
     at_disk: Vec<(OperationId, u64)>,
-    /// For each of its shards the peers that it reaches, a bit each.
-    lanes: Vec<(ShardId, u64)>,
-    peers_needed: u32,
+    /// For each of its shards the peers that it reaches.
+    lanes: Vec<(ShardId, ReplicaSet)>,
     /// Since when a shard reaches too few.
     short_since: Option<u64>,
     told: Option<Ailment>,
 }
 
 impl Health {
-    pub(crate) fn new(shards: Vec<ShardId>, replicas: u8, copies: u8) -> Health {
-        let peers_needed = if replicas > 1 { u32::from(copies.max(2) - 1) } else { 0 };
-        let short_since = (peers_needed > 0 && !shards.is_empty()).then_some(0);
-        let lanes = shards.into_iter().map(|shard| (shard, 0)).collect();
-        Health { at_disk: Vec::with_capacity(64), lanes, peers_needed, short_since, told: None }
+    pub(crate) fn new(at: &Standing) -> Health {
+        let lanes =
+            at.layout.owned_by(at.id).into_iter().map(|shard| (shard, ReplicaSet::default())).collect();
+        let mut health = Health { at_disk: Vec::with_capacity(64), lanes, short_since: None, told: None };
+        health.count_lanes(at);
+        health
     }
 
     pub(crate) fn handle_submitted(&mut self, operation: &Operation, at: &Standing) {
@@ -72,11 +72,38 @@ impl Health {
         self.at_disk.retain(|(other, _)| *other != id);
     }
 
-    pub(crate) fn handle_lane(&mut self, peer: ReplicaId, shard: ShardId, stands: bool, at: &Standing) {
+    pub(crate) fn handle_lane(
+        &mut self,
+        peer: ReplicaId,
+        shard: ShardId,
+        stands: bool,
+        at: &Standing,
+        out: &mut Outbox,
+    ) {
         for (_, peers) in self.lanes.iter_mut().filter(|(of, _)| *of == shard) {
-            *peers = *peers & !(1 << peer.0) | u64::from(stands) << peer.0;
+            if stands { peers.insert(peer) } else { peers.remove(peer) }
         }
-        let short = self.lanes.iter().any(|(_, peers)| peers.count_ones() < self.peers_needed);
+        self.count_lanes(at);
+        self.tell_lanes(at, out);
+    }
+
+    /// Tells the control core which peers all shards of this core reach (M11). Only a change of the list asks for that.
+    pub(crate) fn tell_lanes(&self, at: &Standing, out: &mut Outbox) {
+        if at.list.is_some() {
+            let reached = self.lanes.iter().fold(at.members.all, |all, (_, peers)| all & *peers);
+            out.send_control(at, ToControl::Lanes { core: at.id, reached });
+        }
+    }
+
+    /// Whether each shard reaches the voters that it compares with.
+    pub(crate) fn count_lanes(&mut self, at: &Standing) {
+        let (voters, copies) = (at.members.voters, usize::from(at.members.copies));
+        let needed = match voters.has(at.greeting.replica) {
+            true if voters.count() == 1 => 0,
+            true => copies.max(2) - 1,
+            false => copies,
+        };
+        let short = self.lanes.iter().any(|(_, peers)| (*peers & voters).count() < needed);
         self.short_since = self.short_since.or(Some(at.watch.watched_ns)).filter(|_| short);
     }
 

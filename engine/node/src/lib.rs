@@ -42,6 +42,7 @@ mod gauges;
 mod health;
 mod inputs;
 mod layout;
+mod lifetimes;
 mod limits;
 mod messages;
 mod notices;
@@ -58,6 +59,7 @@ pub use boot::CoreStart;
 pub use checkpoint::{Founded, Founding, FoundingError};
 pub use clients::Again;
 pub use control::{CoordinatorStart, ElectionTimes, LeaseUse, LogicStart, Program};
+pub use control::{ListChange, ListOrder, ParameterChange, survives};
 pub use core::Core;
 pub use effort::Effort;
 pub use execution::StripePayload;
@@ -71,7 +73,8 @@ pub use messages::{
 };
 pub use notices::{
     Ailment, CheckpointEnd, CheckpointFailure, ClockAhead, Condition, DivergenceReport, HandOverEnd, Level,
-    LogFields, Notice, PeerNotice, RefusedPeer, RejoinNotice, SwitchEnd,
+    ListEnd, ListRefused, ListWaits, LogFields, Loss, Notice, PeerNotice, RefusedPeer, RejoinNotice,
+    SwitchEnd,
 };
 pub use output::{Output, StartAgain};
 pub use stages::StripeStages;

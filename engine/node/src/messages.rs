@@ -8,14 +8,15 @@ use assize_consensus::Offer;
 use assize_shards::{Exchange, ReadEntity, StripeBytes};
 use assize_wal::{LogCut, Mark, Quarantine};
 use assize_wire::checkpoint::PartHead;
-use assize_wire::manifest::Ordered;
+use assize_wire::manifest::{ChosenList, Ordered};
 use assize_wire::message::Consistency;
 use assize_wire::peer::Generations;
 use assize_wire::submitters::Submitter;
 use assize_wire::{
-    Ballot, CoreId, DomainId, EngineVersion, Hash, ReplicaId, ShardId, Slot, StreamTime, StripeId,
+    Ballot, CoreId, DomainId, EngineVersion, Hash, ReplicaId, ReplicaSet, ShardId, Slot, StreamTime, StripeId,
 };
 
+use crate::control::ListOrder;
 use crate::notices::Ailment;
 
 /// One message. Between two cores they arrive in the order they were sent.
@@ -23,6 +24,8 @@ use crate::notices::Ailment;
 pub enum CoreMessage {
     /// Control core to all: more is known of the disks of replicas (R3).
     Generations(Generations),
+    /// Control core to all: the replica goes by a newer list (M4).
+    List(ChosenList),
     /// Usher to Usher: events whose key another core's shard owns.
     Forward {
         /// Who submitted them.
@@ -233,6 +236,21 @@ pub enum ToControl {
         ask: u64,
         /// The version.
         to: EngineVersion,
+    },
+    /// From the shell: an operator wants other members or parameters. Answered by
+    /// [`Output::ListOrdered`](crate::Output::ListOrdered).
+    Order {
+        /// The shell's number for it.
+        ask: u64,
+        /// What is wanted.
+        order: Arc<ListOrder>,
+    },
+    /// The peers that every shard of a core reaches.
+    Lanes {
+        /// The core.
+        core: CoreId,
+        /// The peers.
+        reached: ReplicaSet,
     },
     /// What a core finds wrong with its disk or its lanes now (R6).
     Health {

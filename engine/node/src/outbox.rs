@@ -23,16 +23,6 @@ pub(crate) enum To {
     All,
 }
 
-impl To {
-    /// Whether it goes to this peer.
-    pub(crate) fn includes(self, peer: ReplicaId) -> bool {
-        match self {
-            To::One(to) => to == peer,
-            To::All => true,
-        }
-    }
-}
-
 /// Of one core.
 pub(crate) struct Outbox {
     core: CoreId,

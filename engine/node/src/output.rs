@@ -4,11 +4,12 @@ use alloc::vec::Vec;
 
 use assize_shards::StateDigest;
 use assize_wal::{Operation, Quarantine};
+use assize_wire::manifest::ChosenList;
 use assize_wire::message::Refused;
 use assize_wire::{CoreId, Hash, LogId, LogicVersion, ShardId, Slot};
 
 use crate::messages::CoreMessage;
-use crate::notices::{CheckpointEnd, HandOverEnd, Notice, PeerNotice, SwitchEnd};
+use crate::notices::{CheckpointEnd, HandOverEnd, ListEnd, ListWaits, Notice, PeerNotice, SwitchEnd};
 use crate::stages::StripeStages;
 
 /// Work for the shell. What people only read is a [`Notice`].
@@ -73,6 +74,19 @@ pub enum Output {
         /// What became of it.
         end: SwitchEnd,
     },
+    /// The control core: the replica goes by a newer list.
+    List(ChosenList),
+    /// The control core: what became of an order to change the list.
+    ListOrdered {
+        /// Who asked.
+        ask: u64,
+        /// What became of it.
+        end: ListEnd,
+    },
+    /// The control core: why the members' wishes wait, while this replica leads and they do.
+    ListWaits(Option<ListWaits>),
+    /// The control core: the superblock has a list that has dropped this replica. It must stop (M18).
+    Removed,
     /// The control core: this slot switches a domain to logic that this replica's program does not have (R5). The cores
     /// were told no slot above it, and the replica must stop; a program that has it goes on from there.
     LogicMissing {

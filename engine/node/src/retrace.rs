@@ -11,7 +11,6 @@ use assize_consensus::LogTip;
 use assize_domain::DomainRegistry;
 use assize_shards::{Exchange, PanicGuard, Published, ReadEntity, ReadRequest, Shard, StateDigest};
 use assize_wal::{LogIdentity, Recovered, SegmentReader};
-use assize_wire::control::Control;
 use assize_wire::manifest::Ordered;
 use assize_wire::version::ENGINE;
 use assize_wire::{DomainId, EntityId, Hash, LogicVersion, LogicVersions, ReplicaId, ShardId, Slot};
@@ -59,7 +58,7 @@ impl Retrace {
         let shard = |shard| {
             let mut config = agreed.shard_config(ShardId(shard), ReplicaId(0), logic);
             // Nobody else is asked; and what each event changed is kept, as where there are peers to differ from.
-            (config.copies, config.replicas) = (1, config.replicas.max(3));
+            config.members = assize_wire::Members::first(3, 1);
             restore_shard(reader, identity, checkpoint, config, Arc::clone(&domains), Arc::clone(guard))
                 .map(|shard| shard.with_declared_faults(&recovered.declared))
         };
@@ -126,9 +125,7 @@ impl Retrace {
     }
 
     fn run(&mut self, ordered: &Arc<Ordered>, mut stripes: Vec<(ShardId, assize_shards::StripeBytes)>) {
-        for Control::SwitchLogic(version) in &ordered.manifest.controls {
-            self.logic.set(*version);
-        }
+        ordered.manifest.switches().for_each(|version| self.logic.set(version));
         for shard in &mut self.shards {
             let own = stripes.iter().position(|(of, _)| *of == shard.id());
             let stripe = own.map(|at| stripes.swap_remove(at).1);

@@ -5,12 +5,15 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use assize_wal::Quarantine;
-use assize_wire::message::{Refused, RefusedCode, Welcome};
+use assize_wire::manifest::ChosenList;
+use assize_wire::members::Address;
+use assize_wire::message::{MemberAddresses, Refused, RefusedCode, Welcome};
 use assize_wire::routing::Routing;
-use assize_wire::{Ballot, ClusterId, CoreId, ReplicaId, Slot, StreamTime};
+use assize_wire::{Ballot, ByReplica, ClusterId, CoreId, Members, ReplicaId, ReplicaSet, Slot, StreamTime};
 
 use crate::health::Watch;
 use crate::layout::Layout;
+use crate::lifetimes::Lifetimes;
 use crate::limits::RETRY_AFTER_US;
 use crate::notices::Ailment;
 
@@ -21,6 +24,12 @@ pub(crate) struct Standing {
     pub(crate) routing: Routing,
     /// Which replica of which cluster this is, as clients are told.
     pub(crate) greeting: Greeting,
+    /// The newest list that this core was told, if there was a change, and what it comes to.
+    pub(crate) list: Option<ChosenList>,
+    pub(crate) members: Members,
+    /// Where each member's first core listens for clients, as it said last.
+    pub(crate) client_ports: ByReplica<u16>,
+    pub(crate) lifetimes: Lifetimes,
     pub(crate) now: Now,
     pub(crate) watch: Watch,
     /// Why the replica cannot serve now, though it did (R6).
@@ -53,6 +62,53 @@ impl Standing {
     /// deadlines are judged at the time of a slot to come.
     pub(crate) fn time_to_come(&self) -> StreamTime {
         self.stream_time.max(StreamTime(self.now.wall_ns.saturating_add_signed(self.clock_ahead_ns)))
+    }
+
+    /// The other members.
+    pub(crate) fn peers(&self) -> ReplicaSet {
+        self.members.all.without(self.greeting.replica)
+    }
+
+    /// Whether no other replica has a vote, and this one has.
+    pub(crate) fn is_sole_voter(&self) -> bool {
+        self.members.is_sole_voter(self.greeting.replica)
+    }
+
+    /// The TTL of the newest list.
+    pub(crate) fn ttl_ns(&self) -> u64 {
+        self.list.as_ref().map_or(self.greeting.warden_ttl_ns, |list| list.parameters.ttl_ns)
+    }
+
+    /// What a client is told that connects now.
+    pub(crate) fn welcome(&self, credit_events: u32) -> Welcome {
+        let (greeting, stream_time) = (&self.greeting, self.time_to_come());
+        // A client proves from the TTL that an event never took effect, so it is told none that older keys lacked (V12).
+        let known_for =
+            self.list.as_ref().map_or(u64::MAX, |list| stream_time.0.saturating_sub(list.keys_known_from.0));
+        Welcome {
+            cluster: greeting.cluster,
+            replica: greeting.replica,
+            leader: self.is_admitting().then_some(greeting.replica).or(self.leader),
+            routing_seed: self.routing.seed,
+            stream_time,
+            warden_ttl_ns: self.ttl_ns().min(known_for.max(1)),
+            credit_events,
+            replicas: self.members.voters.count() as u8,
+            copies: self.members.copies,
+            durable: greeting.durable,
+            ports: greeting.ports.clone(),
+            next_slot: self.chosen.next(),
+        }
+    }
+
+    /// Where clients reach the members. Before the first change they have nothing to learn here.
+    pub(crate) fn member_addresses(&self) -> MemberAddresses {
+        let members = self.list.iter().flat_map(|list| &list.members);
+        let at = |id, host: &str| (id, Address { host: host.into(), port: self.client_ports[id] });
+        MemberAddresses {
+            list: self.members.number,
+            members: members.map(|it| at(it.id, &it.address.host)).collect(),
+        }
     }
 
     /// Whether events are admitted.
@@ -105,7 +161,7 @@ pub struct Greeting {
     pub cluster: ClusterId,
     /// This replica.
     pub replica: ReplicaId,
-    /// How long a key stays live, in nanoseconds.
+    /// How long a key stays live, in nanoseconds. This and the next two are those of list 0.
     pub warden_ttl_ns: u64,
     /// Voting replicas.
     pub replicas: u8,
@@ -115,30 +171,4 @@ pub struct Greeting {
     pub durable: bool,
     /// For each shard the port of its core.
     pub ports: Vec<u16>,
-}
-
-impl Greeting {
-    pub(crate) fn welcome(
-        &self,
-        leader: Option<ReplicaId>,
-        routing_seed: u64,
-        credit_events: u32,
-        stream_time: StreamTime,
-        next_slot: Slot,
-    ) -> Welcome {
-        Welcome {
-            cluster: self.cluster,
-            replica: self.replica,
-            leader,
-            routing_seed,
-            stream_time,
-            warden_ttl_ns: self.warden_ttl_ns,
-            credit_events,
-            replicas: self.replicas,
-            copies: self.copies,
-            durable: self.durable,
-            ports: self.ports.clone(),
-            next_slot,
-        }
-    }
 }

@@ -6,11 +6,12 @@ use alloc::vec::Vec;
 
 use assize_consensus::{Docket, DocketConfig, DocketStart};
 use assize_domain::DomainRegistry;
-use assize_shards::{PanicGuard, Rehearsal, Shard};
-use assize_wal::Quarantine;
+use assize_shards::{KeyLifetime, PanicGuard, Rehearsal, Shard};
+use assize_wal::{Mark, Quarantine};
+use assize_wire::canary::{self, Canary};
 use assize_wire::peer::Chosen;
 use assize_wire::routing::Routing;
-use assize_wire::{Ballot, CoreId, LogicVersions, Slot};
+use assize_wire::{Ballot, CoreId, LogicVersions, Members, Slot};
 
 use crate::admission::Usher;
 use crate::boot::CoreStart;
@@ -25,6 +26,7 @@ use crate::execution::Execution;
 use crate::federation::{Federation, FederationConfig};
 use crate::health::{Health, Watch};
 use crate::layout::Layout;
+use crate::lifetimes::Lifetimes;
 use crate::limits::UsherLimits;
 use crate::outbox::Outbox;
 use crate::output::Output;
@@ -89,6 +91,8 @@ pub struct ControlStart {
     pub leases: LeaseUse,
     /// Of the domains' logic (R5).
     pub logic: LogicStart,
+    /// The memory of this host in bytes, or 0 if that is not known (V10).
+    pub memory: u64,
 }
 
 impl Core {
@@ -99,6 +103,9 @@ impl Core {
         let CoreConfig { start, mut federation, control, quarantine, rehearsal, logic, .. } = config;
         let speaks = &mut federation.identity.speaks;
         speaks.lowest = speaks.lowest.max(logic.engine());
+        let list = federation.list.clone();
+        let first = Members::first(greeting.replicas, greeting.copies);
+        let members = list.as_ref().map_or(first, |list| list.summary());
         assert_eq!(
             control.is_some(),
             id == layout.control,
@@ -119,67 +126,92 @@ impl Core {
         let logs = (logs.stripes, logs.parts, logs.keys);
         let storage = Storage::new(logs, outcomes, stripes, retention, room, accepts);
         let own = (greeting.replica, federation.identity.failure_domain);
-        shards.iter_mut().for_each(|shard| shard.handle_failure_domain(own.0, own.1));
-        let control = control.map(|control| {
-            let ControlStart { docket, start, coordinator, times, seed, clock_skew_ns, leases, .. } = control;
-            let accepted = || start.accepted.iter().map(|(ordered, _)| &ordered.manifest);
-            Control::new(ControlParts {
-                replicas: greeting.replicas,
-                meetings: Meetings::new(&coordinator.superblock, greeting.replicas, control.peers_wait_ns),
-                tip: Chosen { slot: start.tip.slot, hash: start.tip.hash },
-                coordinator: Coordinator::new(&coordinator, &greeting, own.1),
-                superblock: SuperblockWriter::new(coordinator.superblock),
-                election: Election::new(times, seed, greeting.replicas == 1),
-                lease: Lease::new(leases, docket.lease_ns, docket.replicas),
-                clocks: Clocks::new(docket.replica, docket.replicas, clock_skew_ns),
-                logic: Logic::new(control.logic, (greeting.replica, greeting.replicas), logic, accepted()),
-                replay: Replay::through(accepted().next_back().map_or(Slot::ZERO, |last| last.slot)),
-                docket: Docket::new(docket, start),
-                mark,
-                failure_domain: own,
-                quarantined: quarantine.is_some(),
-            })
-        });
+        for shard in &mut shards {
+            shard.handle_failure_domain(own.0, own.1);
+            shard.handle_members(if canary::armed(Canary::OldVotersCompare) { first } else { members });
+        }
+        let ttl_ns = list.as_ref().map_or(greeting.warden_ttl_ns, |list| list.parameters.ttl_ns);
+        let lifetime = shards.first().map_or(KeyLifetime::of(ttl_ns), Shard::key_lifetime);
+        let control = control.map(|start| start.build(&members, own.1, logic, mark, quarantine.is_some()));
         let mut out = Outbox::new(id);
         if let (Some(quarantine), Some(_)) = (quarantine, &control) {
             out.tell(Output::Quarantined(quarantine));
         }
+        if control.is_some() && members.has_dropped(greeting.replica) {
+            out.tell(Output::Removed);
+        }
         // With peers a client can always be told who leads.
-        let listening = greeting.replicas > 1;
+        let listening = !members.is_alone();
         if listening {
             out.tell(Output::Listen);
         }
+        let standing = Standing {
+            id,
+            layout: Arc::clone(&layout),
+            routing,
+            client_ports: [(greeting.replica, federation.identity.ports.client)].into_iter().collect(),
+            greeting,
+            list,
+            members,
+            lifetimes: Lifetimes::new(lifetime),
+            now: Now::default(),
+            watch: Watch::new(config.patience_ns),
+            ailment: None,
+            stream_time: tip.time,
+            clock_ahead_ns: 0,
+            outcomes_held_after: assize_wire::StreamTime(u64::MAX),
+            chosen: tip.slot,
+            ballot: Ballot::NONE,
+            leader: None,
+            listening,
+            told_serving: false,
+            stopping: false,
+            undecided_until: 0,
+            drained: false,
+            quarantine,
+        };
         Core {
-            health: Health::new(layout.owned_by(id), greeting.replicas, greeting.copies),
+            health: Health::new(&standing),
             clients: Clients::new(&limits, Arc::clone(&domains)),
-            admission: Usher::new(id, Arc::clone(&layout), routing, domains, guard, logic, limits),
+            admission: Usher::new(id, layout, routing, domains, guard, logic, limits),
             checkpoints: Checkpoints::new(checkpoints, shards.len(), config.keys_together, &storage.keys),
             execution: Execution::new(shards, tip.slot, rehearsal, &limits, step_events),
             storage,
             federation: Federation::new(federation),
             control,
             out,
-            standing: Standing {
-                id,
-                layout,
-                routing,
-                greeting,
-                now: Now::default(),
-                watch: Watch::new(config.patience_ns),
-                ailment: None,
-                stream_time: tip.time,
-                clock_ahead_ns: 0,
-                outcomes_held_after: assize_wire::StreamTime(u64::MAX),
-                chosen: tip.slot,
-                ballot: Ballot::NONE,
-                leader: None,
-                listening,
-                told_serving: false,
-                stopping: false,
-                undecided_until: 0,
-                drained: false,
-                quarantine,
-            },
+            standing,
         }
+    }
+}
+
+impl ControlStart {
+    /// `members` are those of the superblock's list, and `logic` is in force at the checkpoint.
+    fn build(
+        self,
+        members: &Members,
+        domain: u64,
+        logic: LogicVersions,
+        mark: Mark,
+        quarantined: bool,
+    ) -> Control {
+        let ControlStart { docket, start, coordinator, times, seed, clock_skew_ns, leases, .. } = self;
+        let accepted = || start.accepted.iter().map(|(ordered, _)| &ordered.manifest);
+        Control::new(ControlParts {
+            memory: self.memory,
+            meetings: Meetings::new(&coordinator.superblock, members, self.peers_wait_ns),
+            tip: Chosen { slot: start.tip.slot, hash: start.tip.hash },
+            coordinator: Coordinator::new(&coordinator, members, domain),
+            superblock: SuperblockWriter::new(coordinator.superblock),
+            election: Election::new(times, seed, members.is_sole_voter(docket.replica)),
+            lease: Lease::new(leases, docket.lease_ns, members),
+            clocks: Clocks::new(docket.replica, members.voters, clock_skew_ns),
+            logic: Logic::new(self.logic, (docket.replica, members.all, start.lock), logic, accepted()),
+            replay: Replay::through(accepted().next_back().map_or(Slot::ZERO, |last| last.slot)),
+            failure_domain: (docket.replica, domain),
+            docket: Docket::new(docket, start),
+            mark,
+            quarantined,
+        })
     }
 }

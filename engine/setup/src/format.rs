@@ -13,6 +13,7 @@ use assize_wal::DeviceError;
 use assize_wal::formatted::{Formatted, formatted};
 use assize_wal::superblock::{Superblock, SuperblockStore};
 use assize_wire::EngineVersion;
+use assize_wire::manifest::ChosenList;
 use assize_wire::peer::{Generation, Generations};
 
 use crate::config::{ConfigError, ConfigFile, Cpu, Entropy};
@@ -54,13 +55,14 @@ pub enum FormatError {
 }
 
 /// Writes the first superblock of the replica that `config` describes, on a host that has these CPUs. A format that was
-/// cut off before its first copy was whole is started over; nothing else that is there is touched.
+/// cut off before its first copy was whole is started over; nothing else that is there is touched. A disk that rejoins a
+/// cluster whose members have changed is given the newest list.
 ///
 /// # Errors
 /// [`FormatError`]
 pub fn format(
     config: &ConfigFile,
-    agreed: &Agreed,
+    (agreed, list): (&Agreed, Option<&ChosenList>),
     state_bytes_max: usize,
     disk: NewDisk,
     cpus: &BTreeSet<Cpu>,
@@ -69,14 +71,17 @@ pub fn format(
     let addresses = config.config.federation.replicas.len();
     // Of a replica that rejoins the number is the cluster's, unless nothing was said of it.
     let is_chosen = disk == NewDisk::First || agreed.replicas == 1;
-    if is_chosen && matches!(addresses, 3 | 5) && addresses != usize::from(agreed.replicas) {
+    if is_chosen && list.is_none() && matches!(addresses, 3 | 5) && addresses != usize::from(agreed.replicas)
+    {
         return Err(FormatError::Replicas { addresses, replicas: agreed.replicas });
     }
-    if disk == NewDisk::Rejoins && agreed.replicas == 1 {
+    let members = agreed.members(list.map(|list| &**list));
+    let is_sole_voter = members.is_alone() || members.is_sole_voter(config.config.replica_id());
+    if disk == NewDisk::Rejoins && is_sole_voter {
         return Err(FormatError::NobodyToRejoin);
     }
-    config.validate(cpus, Some(agreed))?;
-    check_tables(agreed, state_bytes_max).map_err(FormatError::Tables)?;
+    config.validate_under(cpus, Some(agreed), list.map(|list| &**list))?;
+    check_tables(&agreed.under(list.map(|list| &**list)), state_bytes_max).map_err(FormatError::Tables)?;
     let replica = config.config.replica_id();
     let entropy = Entropy::draw()
         .map_err(|error| FormatError::Io("drawing a random key", io::Error::other(error.to_string())))?;
@@ -90,12 +95,15 @@ pub fn format(
     }
     let mut generations = Generations::default();
     generations.learn(replica, generation_now(disk)?);
-    let first = Superblock {
+    // A cluster of the release before may have to take this disk in, and may go back to its program.
+    let lock = if disk == NewDisk::Rejoins && list.is_none() { EngineVersion::V6 } else { EngineVersion::V7 };
+    let mut first = Superblock {
         generations,
         rejoins: disk == NewDisk::Rejoins,
-        parameters: agreed.locked(EngineVersion::THIS),
+        parameters: agreed.locked(lock),
         ..Superblock::first(agreed.cluster, replica, entropy.record_key, config.config.log.segment_bytes)
     };
+    list.into_iter().for_each(|list| first.adopt(list.clone()));
     SuperblockStore::format(first).drive(|copy, blocks| directory.write_superblock(copy, blocks))?;
     let made = [root.join("lock"), Place::Superblock(0).path(root), Place::Superblock(1).path(root)];
     let given = made.iter().try_for_each(|file| owner.give(file)).and_then(|()| owner.give_folders());

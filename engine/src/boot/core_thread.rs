@@ -153,13 +153,14 @@ impl CorePlan {
                 peers_wait_ns: assize_node::PEERS_WAIT_NS,
                 docket: DocketConfig {
                     replica: config.replica_id(),
-                    replicas: agreed.replicas,
+                    first: agreed.members(None),
                     shards: agreed.shard_count,
                     window: config.limits.window,
                     lease_ns: ElectionTimes::DEFAULT.lease_ns(),
                 },
                 start: docket_start(&recovered, &self.superblock)?,
                 times: ElectionTimes::DEFAULT,
+                memory: assize_setup::memory().unwrap_or_default(),
                 // Differs between replicas by their number, and between starts.
                 seed: self.superblock.incarnation.0 << 8 | u64::from(config.replica),
                 clock_skew_ns: agreed.clock_skew_ns_max,

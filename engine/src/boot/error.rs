@@ -38,6 +38,8 @@ pub enum BootError {
     Format(FormatError),
     /// A format of it was cut off before anything could be served from it.
     FormatUnfinished(PathBuf),
+    /// Its newest list has dropped this replica (M18).
+    Removed(PathBuf),
     /// A single replica has nobody to be rebuilt from.
     NobodyToRebuildFrom(PathBuf),
     /// It may hold the only copy of answered events, so it is not rebuilt (N13).
@@ -79,6 +81,7 @@ impl BootError {
     #[must_use]
     pub fn exit(&self) -> Exit {
         match self {
+            BootError::Removed(_) => Exit::Removed,
             BootError::Agreed(AgreedError::Newer { .. }) => Exit::DataDirectory,
             BootError::Config(_)
             | BootError::Agreed(_)
@@ -118,7 +121,7 @@ impl fmt::Display for BootError {
             BootError::Tables(error) => {
                 write!(
                     f,
-                    "{error}: what was agreed cannot be changed, so give the host more memory, or move the replica"
+                    "{error}: a capacity cannot fall, so give the host more memory, or move the replica"
                 )
             }
             BootError::OpenFiles { needed, limit } => write!(
@@ -149,6 +152,12 @@ impl fmt::Display for BootError {
                  `assize format --config FILE` again",
                 path.display()
             ),
+            BootError::Removed(path) => write!(
+                f,
+                "this replica was removed from its cluster. Nothing in {} was deleted. To use the machine again, add it \
+                 with `assizectl members add`, and give it an empty data directory",
+                path.display()
+            ),
             BootError::ToBeKept(path) => write!(
                 f,
                 "{} is not rebuilt: a disk of this cluster was set back, and answered events may be left only here. Keep it, \
@@ -163,7 +172,7 @@ impl fmt::Display for BootError {
             }
             BootError::NobodyToRebuildFrom(path) => write!(
                 f,
-                "{} holds the only replica of its cluster: nobody has another state to rebuild it from. Restore a backup",
+                "{} holds the only voter of its cluster: nobody has another state to rebuild it from. Restore a backup",
                 path.display()
             ),
             BootError::RejoinWithout(option) => write!(

@@ -55,7 +55,7 @@ pub fn format_on(
         says_whom_it_rejoins(args)?;
         warnings.extend(is_auto.contains(&true).then(|| OTHER_DEFAULTS.to_owned()));
     }
-    assize_setup::format(config, &agreed, state_bytes_max, disk, &allowed_cpus(), device)?;
+    assize_setup::format(config, (&agreed, None), state_bytes_max, disk, &allowed_cpus(), device)?;
     Ok(FormatReport { agreed, warnings })
 }
 

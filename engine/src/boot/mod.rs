@@ -53,3 +53,8 @@ pub(crate) fn domain_versions(domains: &DomainRegistry) -> Vec<DomainVersion> {
         })
         .collect()
 }
+
+/// The newest list of the replica in this directory, if it has one and that can be read. It takes no lock.
+pub(crate) fn list_in(directory: &std::path::Path) -> Option<assize_wire::manifest::ChosenList> {
+    assize_wal::superblock::find(assize_device::read_superblocks(directory).ok()?).ok()?.superblock.list
+}

@@ -13,24 +13,19 @@ use assize_wire::peer::{PeerIdentity, PeerPorts};
 use super::BootError;
 use crate::config::{Agreed, Config};
 
-/// What one start draws or reads for it. A cluster of one has nothing of it.
-pub(super) struct Peers(Option<Drawn>);
-
-struct Drawn {
+/// What one start draws or reads for it, also in a cluster of one, which may get peers at any time.
+pub(super) struct Peers {
     secret: Secret,
     entropy: [u8; 32],
 }
 
 impl Peers {
-    /// Draws random bytes, if there are peers.
-    pub(super) fn draw(secret: Secret, agreed: &Agreed) -> Result<Peers, BootError> {
-        if agreed.replicas == 1 {
-            return Ok(Peers(None));
-        }
+    /// Draws random bytes.
+    pub(super) fn draw(secret: Secret) -> Result<Peers, BootError> {
         let mut entropy = [0; 32];
         getrandom::fill(&mut entropy)
             .map_err(|error| BootError::Io("drawing nonces", io::Error::other(error.to_string())))?;
-        Ok(Peers(Some(Drawn { secret, entropy })))
+        Ok(Peers { secret, entropy })
     }
 
     /// What one core's Federation is told.
@@ -42,15 +37,14 @@ impl Peers {
         identity: &PeerIdentity,
     ) -> FederationConfig {
         let layout = Arc::clone(layout);
-        let Some(Drawn { secret, entropy }) = &self.0 else {
-            return FederationConfig::alone(core, layout, identity.cluster);
-        };
+        let Peers { secret, entropy } = self;
         FederationConfig {
             core,
             layout,
             identity: identity.clone(),
             incarnation: superblock.incarnation,
             generations: superblock.generations,
+            list: superblock.list.clone(),
             secret: secret.clone(),
             entropy: *entropy,
         }

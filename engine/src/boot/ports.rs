@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use assize_gate::{Gate, Port};
 use assize_http::Bound;
+use assize_wire::{CoreId, List};
 
 use super::BootError;
 use super::listen::{bind, bind_http, resolve};
@@ -18,12 +19,44 @@ pub(super) struct Ports {
     /// Where clients connect, by core.
     pub(super) addresses: Vec<SocketAddr>,
     pub(super) http: Option<Bound>,
+    pub(super) to_peers: ToPeers,
+}
+
+/// What a running replica needs to get other peers.
+pub(super) struct ToPeers {
+    pub(super) dialer: Dialer,
+    door: Door,
+    cores: usize,
+    is_open: bool,
+    /// The ports that were opened after the start. Those of a start belong to the cores.
+    late: Vec<Listener>,
+}
+
+impl ToPeers {
+    pub(super) fn is_open(&self) -> bool {
+        self.is_open
+    }
+
+    /// Listens for peers from now on.
+    pub(super) fn open(&mut self, config: &Config) -> Result<(), BootError> {
+        self.late = bind("[listen] federation", &config.listen.federation, self.cores)?;
+        for (core, listener) in (0..).map(CoreId).zip(&self.late) {
+            self.door.open(core, listener).map_err(|error| BootError::Io("listening for peers", error))?;
+        }
+        self.is_open = true;
+        Ok(())
+    }
 }
 
 impl Ports {
-    pub(super) fn bind(config: &Config, gate: &Arc<Gate>, cores: &[Mailbox]) -> Result<Ports, BootError> {
+    pub(super) fn bind(
+        config: &Config,
+        list: Option<&List>,
+        gate: &Arc<Gate>,
+        cores: &[Mailbox],
+    ) -> Result<Ports, BootError> {
         let clients = bind("[listen] client", &config.listen.client, cores.len())?;
-        let with_peers = if config.federation.replicas.len() > 1 { cores.len() } else { 0 };
+        let with_peers = if config.has_peers(list) { cores.len() } else { 0 };
         let mut peers = bind("[listen] federation", &config.listen.federation, with_peers)?.into_iter();
         let http = config.listen.http.as_ref().map(bind_http).transpose()?;
         let addresses = clients.iter().map(Listener::address).collect();
@@ -32,23 +65,26 @@ impl Ports {
         let failed = |error| BootError::Io("starting the threads that make connections", error);
         let of_clients = Door::start(Port::Client, gate, &entrances).map_err(failed)?;
         let of_peers = Door::start(Port::Federation, gate, &entrances).map_err(failed)?;
-        let dialer = Dialer::start(config.replica_id(), &config.federation.replicas, gate, entrances)
-            .map_err(failed)?;
+        let dialer = Dialer::new(config.replica_id(), gate, entrances);
+        dialer.follow(&config.federation.addresses(list)).map_err(failed)?;
         let networks = clients.into_iter().zip(arrivals).map(|(listener, arrivals)| Network {
             clients: (of_clients.clone(), listener),
             peers: peers.next().map(|listener| (of_peers.clone(), listener)),
             dialer: dialer.clone(),
             arrivals,
         });
-        Ok(Ports { networks: networks.collect(), addresses, http })
+        let networks = networks.collect();
+        let to_peers =
+            ToPeers { dialer, door: of_peers, cores: cores.len(), is_open: with_peers > 0, late: Vec::new() };
+        Ok(Ports { networks, addresses, http, to_peers })
     }
 }
 
 /// S20: refuses an address that is not loopback unless the configuration allows it. Returns a warning if strangers
 /// can come in there.
-pub(crate) fn check_exposed(file: &ConfigFile) -> Result<Option<String>, BootError> {
-    let Config { listen, federation, .. } = &file.config;
-    let peers = (federation.replicas.len() > 1).then_some(&listen.federation);
+pub(crate) fn check_exposed(file: &ConfigFile, list: Option<&List>) -> Result<Option<String>, BootError> {
+    let listen = &file.config.listen;
+    let peers = file.config.has_peers(list).then_some(&listen.federation);
     for (key, address) in [
         ("listen.client", Some(&listen.client)),
         ("listen.http", listen.http.as_ref()),

@@ -17,7 +17,7 @@ use crate::config::{Agreed, ConfigFile};
 /// [`BootError`]: nothing was changed.
 pub fn rebuild(file: &ConfigFile, has: Speaks) -> Result<Option<Quarantine>, BootError> {
     change(file, has, |superblock, agreed| {
-        if agreed.replicas == 1 {
+        if agreed.members(superblock.list.as_deref()).is_sole_voter(superblock.replica) {
             return Err(BootError::NobodyToRebuildFrom(file.config.data_directory.clone()));
         }
         if superblock.guards || superblock.quarantine.is_some_and(|quarantine| quarantine.keeps_disk()) {

@@ -9,23 +9,26 @@ use assize_gate::crew::Worker;
 use assize_gate::{Gate, Port};
 use assize_http::{Bound, OutcomesStart, Tap};
 use assize_metrics::{Board, DomainName};
-use assize_node::boot::{begin_incarnation, newest_engine, peers_of};
-use assize_node::{CoreMessage, Greeting, Layout, LogIds, ToControl};
+use assize_node::agreed::lock_of;
+use assize_node::boot::{begin_incarnation, newest_engine, recover_by};
+use assize_node::{CoreMessage, Greeting, Layout, ListOrder, LogIds, ToControl};
 use assize_setup::check_tables;
 use assize_shards::Rehearsal;
 use assize_wal::LogIdentity;
 use assize_wal::formatted::{Formatted, formatted};
 use assize_wal::recovery::{GapIn, Recovered};
 use assize_wal::superblock::{FoundSuperblock, Superblock, SuperblockError, SuperblockStore};
+use assize_wire::manifest::ChosenList;
+use assize_wire::members::Member;
 use assize_wire::peer::PeerPorts;
-use assize_wire::{CoreId, EngineVersion, ReplicaId, ShardId, Slot, StreamTime};
+use assize_wire::{CoreId, EngineVersion, List, ReplicaId, ShardId, Slot, StreamTime};
 use crossbeam_channel::{Receiver, Sender, unbounded};
 
 use super::BootError;
 use super::core_thread::{CorePlan, CoreThread, Leash, log_identity};
 use super::logic::{self, Logic};
 use super::peers::{Peers, identity};
-use super::ports::{Ports, check_exposed};
+use super::ports::{Ports, ToPeers, check_exposed};
 use super::recover::recover;
 use super::replay::{ReplayPlan, Replayer};
 use crate::config::{Agreed, AgreedError, Config, ConfigFile};
@@ -46,6 +49,10 @@ pub struct Replica {
     pub http: Option<Bound>,
     /// What is agreed.
     pub agreed: Agreed,
+    /// Its newest list; none before the first change.
+    pub list: Option<ChosenList>,
+    /// The version of the engine that its data directory was locked for at the start.
+    pub lock: EngineVersion,
     /// Slots that are being replayed before it serves.
     pub replay_through: Slot,
     /// Whether the data survives a power cut.
@@ -61,6 +68,7 @@ pub struct Replica {
     pub(crate) layout: Arc<Layout>,
     hold: Arc<Hold>,
     control: Mailbox,
+    to_peers: ToPeers,
     replayer: Replayer,
     threads: Vec<Worker>,
     _leash: Leash,
@@ -98,6 +106,45 @@ impl Replica {
         }
     }
 
+    /// Gives the control core an order to change the list. [`Notice::ListOrdered`] answers its number.
+    pub(crate) fn order(&self, ask: u64, order: ListOrder) {
+        self.control.post(CoreMessage::Control(ToControl::Order { ask, order: Arc::new(order) }));
+        self.control.wake();
+    }
+
+    /// A replica that is alone in `list` checks what a start with peers checks, and opens its ports for them (M15).
+    pub(crate) fn open_to_peers(&mut self, file: &ConfigFile, list: &List) -> Result<(), BootError> {
+        if self.to_peers.is_open() {
+            return Ok(());
+        }
+        let mut with_peer: List = list.clone();
+        with_peer.members.push(Member { votes: false, ..list.members[0].clone() });
+        file.validate_under(&doctor::allowed_cpus(), Some(&self.agreed), Some(&with_peer))?;
+        check_exposed(file, Some(&with_peer))?.inspect(|text| tracing::warn!("{text}"));
+        self.gate.take_secret()?;
+        self.to_peers.open(&file.config)
+    }
+
+    /// The cores go by a newer list, and so do the gate, the ports and the threads that dial.
+    pub(crate) fn handle_list(&mut self, file: &ConfigFile, list: ChosenList) -> Result<(), BootError> {
+        self.list = Some(list.clone());
+        self.gate.handle_members(list.summary());
+        let addresses = file.config.federation.addresses(Some(&list));
+        self.to_peers.dialer.follow(&addresses).map_err(failed("starting a thread that dials"))?;
+        // A start finds such a list in its log if the replica crashed before the superblock had it.
+        if list.members.len() > 1 { self.open_to_peers(file, &list) } else { Ok(()) }
+    }
+
+    /// All outcomes after this time are kept for Kafka, whatever the TTL says.
+    pub(crate) fn outcomes_held_after(&self) -> StreamTime {
+        self.hold.after()
+    }
+
+    /// How long a key lives, by the newest list.
+    pub(crate) fn ttl_ns(&self) -> u64 {
+        self.list.as_ref().map_or(self.agreed.warden_ttl_ns, |list| list.parameters.ttl_ns)
+    }
+
     /// Tells the control core whether new callers and peers refuse this replica's certificate (S27).
     pub(crate) fn note_certificate(&self, is_bad: bool) {
         self.control.post(CoreMessage::Control(ToControl::BadCertificate(is_bad)));
@@ -106,7 +153,7 @@ impl Replica {
 
     /// Kafka has the outcomes through this time: the cores may give them up after their TTL.
     pub(crate) fn release_outcomes(&self, written: StreamTime) {
-        match self.hold.advance(written, self.agreed.warden_ttl_ns, &self.board.read()) {
+        match self.hold.advance(written, self.ttl_ns(), &self.board.read()) {
             Ok(true) => self.tell_all(&CoreMessage::HoldOutcomes(self.hold.after())),
             Ok(false) => {}
             Err(error) => {
@@ -191,23 +238,28 @@ pub fn start_on(
     };
     let has = domains.speaks();
     let agreed = Agreed::decode_for(has, &found.superblock.parameters).map_err(BootError::Agreed)?;
+    let list = found.superblock.list.as_deref();
+    let (members, in_effect) = (agreed.members(list), agreed.under(list));
+    if members.has_dropped(found.superblock.replica) {
+        return Err(BootError::Removed(config.data_directory.clone()));
+    }
     check(file, &found.superblock, &agreed)?;
-    match check_tables(&agreed, domains.state_bytes_max()) {
+    match check_tables(&in_effect, domains.state_bytes_max()) {
         Err(tables) if tables.at_once => return Err(BootError::Tables(tables)),
         Err(tables) => tracing::warn!("the memory runs out before the tables are full: {tables}"),
         Ok(()) => {}
     }
     tracing::info!(
         "{}",
-        assize_setup::carried(&agreed, config.cores.assignments.len(), config.log.bytes_max)
+        assize_setup::carried(&in_effect, config.cores.assignments.len(), config.log.bytes_max)
     );
     let wanted = logic::wanted(file, &domains)?;
-    check_exposed(file)?;
-    let gate = Gate::open(file, agreed.replicas, Arc::clone(&domains))?;
+    check_exposed(file, list)?;
+    let gate = Gate::open(file, members, Arc::clone(&domains))?;
     give_up_pins(&directory);
 
-    let repair = peers_of(agreed.replicas.into());
-    let recovered = recover(&directory, &found.superblock, repair).map_err(BootError::Recovery)?;
+    let read = |peers| recover(&directory, &found.superblock, peers);
+    let recovered = recover_by(agreed.replicas, &found.superblock, read).map_err(BootError::Recovery)?;
     let in_force = logic::in_force(&agreed, &recovered);
     let needs = newest_engine(&recovered, in_force);
     if needs > has.highest {
@@ -223,7 +275,7 @@ pub fn start_on(
         tracing::info!(slot = checkpoint.at.slot.0, "starting from the checkpoint after this slot");
     }
     // Nothing was written yet, and what is from now on an older program may misread (V4).
-    let locked = agreed.locked(needs.max(has.lowest));
+    let locked = agreed.locked(needs.max(has.lowest).max(lock_of(&found.superblock.parameters)));
     let superblock = begin(&directory, found, &recovered, config, locked)?;
     let mut config = config.clone();
     config.limits.connections_max = connections_max(&config, host.open_files.soft);
@@ -284,14 +336,16 @@ pub(crate) fn connections_max(config: &Config, open_files: Option<u64>) -> u32 {
 /// Files that a replica opens beside those of its clients.
 pub(crate) fn files_own(config: &Config) -> u64 {
     // To each peer one for each lane, and as many again while they are replaced.
-    let of_peers = 2 * config.federation.replicas.len().saturating_sub(1) * (config.cores.shard_count() + 1);
+    // A cluster may grow while it runs, so there is room for four peers at least.
+    let of_peers =
+        2 * config.federation.replicas.len().saturating_sub(1).max(4) * (config.cores.shard_count() + 1);
     let of_strangers =
         config.tls().map_or(0, |_| Port::Client.seats() + Port::Federation.seats() + Port::Http.seats());
     doctor::FILES_OWN + (of_peers + of_strangers) as u64
 }
 
 fn check(file: &ConfigFile, superblock: &Superblock, agreed: &Agreed) -> Result<(), BootError> {
-    file.validate(&doctor::allowed_cpus(), Some(agreed))?;
+    file.validate_under(&doctor::allowed_cpus(), Some(agreed), superblock.list.as_deref())?;
     let refuse = |key, found: String, accepted: String| {
         Err(BootError::Config(file.source.refuse(key, found, accepted)))
     };
@@ -366,8 +420,9 @@ fn run(
         ends.push((receiver, parker));
     }
     let _leash = Leash(mailboxes.clone());
-    let Ports { networks, addresses, http } = Ports::bind(config, &gate, &mailboxes)?;
-    let peers = Peers::draw(gate.secret(), &agreed)?;
+    let Ports { networks, addresses, http, to_peers } =
+        Ports::bind(config, superblock.list.as_deref(), &gate, &mailboxes)?;
+    let peers = Peers::draw(gate.secret())?;
     let durable = !doctor::filesystem(&config.data_directory).is_memory;
     let greeting = greeting(config, &agreed, &layout, &addresses, durable);
     let ports = PeerPorts { client: addresses[0].port(), http: http.as_ref().map_or(0, Bound::port) };
@@ -426,6 +481,9 @@ fn run(
         addresses,
         http,
         agreed,
+        lock: lock_of(&superblock.parameters),
+        list: superblock.list,
+        to_peers,
         replay_through: recovered.accepted_through,
         durable,
         board,
@@ -493,7 +551,10 @@ fn stored_outcomes(
     config.listen.http.as_ref()?;
     let logs = (0..core_count(config) as u16).map(|core| LogIds::of(CoreId(core)).outcomes);
     // Its outcomes that were no younger than the TTL may have been given up (W2).
-    let old = |time: StreamTime| StreamTime(time.0.saturating_sub(agreed.warden_ttl_ns));
+    let list = superblock.list.as_deref();
+    let (ttl_ns, raised_at) =
+        (agreed.under(list).warden_ttl_ns, list.map_or(StreamTime(0), |list| list.keys_known_from));
+    let old = |time: StreamTime| StreamTime(time.0.saturating_sub(ttl_ns)).max(raised_at.min(time));
     Some(OutcomesStart {
         reader: Box::new(directory.clone()),
         identity: log_identity(superblock),

@@ -8,6 +8,7 @@ use assize_tools::load::{LiveLine, Phase, Progress, ProgressLine};
 use assize_wire::ReplicaId;
 
 use super::Ended;
+use super::growth::Growth;
 use super::replicas::Replicas;
 use crate::cli::Kill;
 
@@ -20,6 +21,8 @@ pub(super) struct Rehearsal<'a> {
     /// When the load began.
     began: Instant,
     killed: Option<Killed>,
+    /// Changes of the members, if they were asked for.
+    pub growth: Option<Growth>,
     /// What went wrong; the load ends by itself.
     pub failure: Option<Ended>,
 }
@@ -50,6 +53,7 @@ impl<'a> Rehearsal<'a> {
             seconds: seconds.into(),
             began: Instant::now(),
             killed: None,
+            growth: None,
             failure: None,
         }
     }
@@ -61,6 +65,11 @@ impl<'a> Rehearsal<'a> {
 
     /// Time passed: in the middle of the load one is killed, a second or so later it is started again.
     fn advance(&mut self, elapsed_s: f64, is_over: bool) -> Result<(), Ended> {
+        match &mut self.growth {
+            Some(growth) if is_over => growth.finish(self.replicas, self.began)?,
+            Some(growth) if elapsed_s >= GROWS_AT_S => growth.advance(self.replicas, self.began)?,
+            _ => {}
+        }
         let Some(kill) = self.kill else { return Ok(()) };
         match self.killed {
             None if elapsed_s >= self.seconds / 2.0 && !is_over => {
@@ -89,11 +98,14 @@ impl<'a> Rehearsal<'a> {
 
     fn note(&mut self, done: Result<(), Ended>) {
         if let Err(error) = done {
-            self.kill = None;
+            (self.kill, self.growth) = (None, None);
             self.failure = Some(error);
         }
     }
 }
+
+/// The load runs undisturbed for so long, and leaves the new members something to fetch.
+const GROWS_AT_S: f64 = 0.9;
 
 /// How long a killed replica stays away, so that it is missed.
 const DOWN_S: f64 = 0.5;

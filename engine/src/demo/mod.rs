@@ -12,12 +12,14 @@
 //! | `tls.rs` | their certificates |
 //! | `status.rs` | what replicas say of themselves: whether all are as far as any |
 //! | `rehearsal.rs` | one of them is killed in the middle of the load, if asked for |
+//! | `growth.rs` | the cluster grows and replaces a machine, if asked for |
 //! | `fault.rs` | whether one that was to do something wrong was found out |
 
 mod child;
 mod cpus;
 mod disruption;
 mod fault;
+mod growth;
 mod ports;
 mod replicas;
 mod served;
@@ -66,6 +68,9 @@ pub(crate) fn demo(command: &DemoCommand, domains: &DomainRegistry) -> Exit {
     if command.kill.is_some() && (command.replicas == 1 || too_short) {
         let why = "--kill wants --replicas 3 or 5, so that others go on, and --seconds 4 or more";
         return complain(&why, Exit::Usage);
+    }
+    if command.grow && (command.replicas == 5 || matches!(part, Part::Serve(_))) {
+        return complain(&"--grow wants --replicas 1 or 3, since 5 may vote, and a load", Exit::Usage);
     }
     let stop = Arc::new(AtomicBool::new(false));
     if let Err(error) = stop_on_signals(&stop, part) {
@@ -136,11 +141,14 @@ fn load(
         ..plan(command, sizing, replicas.addresses().to_vec(), stop)
     };
     let mut rehearsal = Rehearsal::new(live, &mut replicas, command.kill, seconds);
+    rehearsal.growth = command.grow.then(growth::Growth::default);
     let loaded = load::run(&plan, &mut rehearsal);
     aside::say("");
-    let (killed, failure) = (rehearsal.killed(), rehearsal.failure.take());
+    let (killed, growth, failure) = (rehearsal.killed(), rehearsal.growth.take(), rehearsal.failure.take());
     let fault = command.fault.map(|fault| tell_fault(fault, &replicas.statuses()));
-    let leader = loaded.as_ref().ok().and_then(|report| report.run.leader).map(ReplicaId);
+    let led = loaded.as_ref().ok().and_then(|report| report.run.leader).map(ReplicaId);
+    // The changes may have ended after the load.
+    let leader = if command.grow { replicas.leader().ok() } else { led };
     // A replica that failed is why the load could not be run to its end: its own word comes first.
     let stopped = replicas.stop(leader, killed.map(|killed| killed.replica));
     let (report, digests) = match (loaded, stopped, failure) {
@@ -152,6 +160,7 @@ fn load(
     if let Some(killed) = killed {
         println!("{}", tell_kill(&killed, leader, &report.run.gaps));
     }
+    growth.iter().for_each(|growth| println!("{}", growth.in_words(&report.run.gaps)));
     let leader = leader.unwrap_or_default();
     print!("{}", stages_table(replicas.stages(leader), leader)?);
     write_reports(command, sizing, &report)?;
@@ -166,7 +175,7 @@ fn load(
 
 /// What the stopped replicas hold, and what that is worth.
 fn tell_end(sizing: &Sizing, replicas: &Replicas, digests: &[Option<StateDigest>]) -> Exit {
-    let (told, equal) = tell_digests(digests);
+    let (told, equal) = tell_digests(digests, replicas.len());
     println!("{told}");
     if !sizing.durable {
         println!("durable: false, because the data directory is on a memory filesystem");
@@ -194,7 +203,7 @@ fn tell_kill(killed: &Killed, leader: Option<ReplicaId>, gaps: &[Gap]) -> String
 
 /// Whether the replicas hold the same, and a line that says so. What was not told, or executed to different slots,
 /// cannot be compared and is no failure.
-fn tell_digests(digests: &[Option<StateDigest>]) -> (String, bool) {
+fn tell_digests(digests: &[Option<StateDigest>], members: usize) -> (String, bool) {
     let told: Vec<(usize, &StateDigest)> = digests
         .iter()
         .enumerate()
@@ -204,7 +213,7 @@ fn tell_digests(digests: &[Option<StateDigest>]) -> (String, bool) {
         return ("State digests: no replica told its own".to_owned(), true);
     };
     if told.iter().all(|(_, other)| other.digest == first.digest) {
-        let of = match (told.len(), digests.len()) {
+        let of = match (told.len(), members) {
             (1, 1) => "one replica".to_owned(),
             (all, replicas) if all == replicas => "all replicas, equal".to_owned(),
             (some, replicas) => format!("{some} of {replicas} replicas, equal, the others told none"),
@@ -229,7 +238,7 @@ fn tell_digests(digests: &[Option<StateDigest>]) -> (String, bool) {
     let text = format!(
         "State digest of {} of {} replicas{equal}: {} through slot {}; behind, and not to be compared:",
         same.len(),
-        digests.len(),
+        members,
         newest.digest,
         newest.slot
     );
@@ -337,6 +346,10 @@ note: these replicas share one machine, one disk and one power supply. Their cop
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn tell_digests(digests: &[Option<StateDigest>]) -> (String, bool) {
+        super::tell_digests(digests, digests.len())
+    }
 
     #[test]
     fn a_kill_is_told_with_the_gap_that_it_made_and_not_with_a_longer_one() {

@@ -8,13 +8,14 @@ use assize_client::{Client, Identity, Options};
 use assize_domain::DomainRegistry;
 use assize_shards::Rehearsal;
 use assize_wire::ReplicaId;
+use assize_wire::manifest::ChosenList;
 
 use super::Ended;
 use super::child::{Child, StateDigest, state_digests};
 use super::sizing::Sizing;
 use super::status::{Status, ask_all, wait_until_caught_up};
 use crate::boot;
-use crate::config::{self, Address, Config, ConfigFile, Entropy, FormatArgs, create_secret};
+use crate::config::{self, Address, Agreed, Config, ConfigFile, Entropy, FormatArgs, create_secret};
 use crate::exit::Exit;
 
 /// All of them, by id.
@@ -25,6 +26,10 @@ pub(super) struct Replicas {
     addresses: Vec<String>,
     /// Where each says over HTTP how far it is.
     http: Vec<Address>,
+    /// What a machine needs to join: where each listens for peers, what is agreed, and the largest state.
+    joining: (Vec<Address>, Agreed, usize),
+    /// It has left the cluster, and ends by itself.
+    removed: Option<usize>,
     /// Who their clients are.
     pub(super) identity: Option<Identity>,
 }
@@ -39,15 +44,57 @@ impl Replicas {
     ) -> Result<Replicas, Ended> {
         let identity = super::tls::issue(sizing)
             .map_err(|error| (format!("making certificates: {error}"), Exit::Host))?;
-        let files = format(sizing, domains, fault.is_some())?;
+        let (files, agreed) = format(sizing, domains, fault.is_some())?;
         let mut children = Vec::new();
-        for (at, (config, stages)) in files.iter().enumerate() {
+        for (at, (config, stages)) in files[..sizing.founders].iter().enumerate() {
             let of_this = fault.filter(|_| at + 1 == files.len());
             children.push(Child::spawn(config, stages, of_this)?);
         }
-        let addresses = wait_until_serving(&mut children)?;
+        let addresses = wait_until_serving(children.iter_mut().collect())?;
         let http = sizing.configs.iter().filter_map(|config| config.listen.http.clone()).collect();
-        Ok(Replicas { children, files, addresses, http, identity })
+        let peers = sizing.configs.iter().map(|config| config.listen.federation.clone()).collect();
+        let joining = (peers, agreed, domains.state_bytes_max());
+        Ok(Replicas { children, files, addresses, http, joining, removed: None, identity })
+    }
+
+    /// Formats and starts the next machine, as a member of this list.
+    pub(super) fn join(&mut self, list: &ChosenList) -> Result<(), Ended> {
+        let ((config, stages), (_, agreed, state_bytes_max)) =
+            (&self.files[self.children.len()], &self.joining);
+        let file = ConfigFile::load(config).map_err(|error| (error.to_string(), Exit::Internal))?;
+        let (cpus, device) = (assize_setup::allowed_cpus(), assize_device::DeviceOptions::default());
+        assize_setup::format(
+            &file,
+            (agreed, Some(list)),
+            *state_bytes_max,
+            boot::NewDisk::Rejoins,
+            &cpus,
+            &device,
+        )
+        .map_err(|error| (error.to_string(), Exit::Host))?;
+        self.children.push(Child::spawn(config, stages, None)?);
+        self.addresses.push(file.config.listen.client.to_string());
+        Ok(())
+    }
+
+    /// Where a machine listens for peers.
+    pub(super) fn peer_address(&self, replica: usize) -> String {
+        self.joining.0[replica].to_string()
+    }
+
+    /// The list has dropped this one.
+    pub(super) fn note_removed(&mut self, replica: ReplicaId) {
+        self.removed = Some(replica.0.into());
+    }
+
+    /// How many were started, which is the next one's id.
+    pub(super) fn started(&self) -> usize {
+        self.children.len()
+    }
+
+    fn http_of_members(&self) -> Vec<Address> {
+        let members = (0..self.children.len()).filter(|at| Some(*at) != self.removed);
+        members.map(|at| self.http[at].clone()).collect()
     }
 
     /// Where they serve.
@@ -67,7 +114,7 @@ impl Replicas {
 
     /// Waits until all are as far as any.
     pub(super) fn settle(&self) {
-        wait_until_caught_up(&self.http, CAUGHT_UP_WITHIN);
+        wait_until_caught_up(&self.http_of_members(), CAUGHT_UP_WITHIN);
     }
 
     /// What each says of itself, once all are as far as any, or after a while if one does not get there.
@@ -118,11 +165,12 @@ impl Replicas {
         restarted: Option<ReplicaId>,
     ) -> Result<Vec<Option<StateDigest>>, Ended> {
         // One that was started again may still be reading its log, and is stopped when it has done so.
-        wait_until_serving(&mut self.children)?;
-        if restarted.is_some() {
+        let members = self.children.iter_mut().enumerate().filter(|(at, _)| Some(*at) != self.removed);
+        wait_until_serving(members.map(|(_, child)| child).collect())?;
+        if restarted.is_some() || self.removed.is_some() {
             self.settle();
         }
-        let mut order: Vec<usize> = (0..self.children.len()).collect();
+        let mut order: Vec<usize> = (0..self.children.len()).filter(|at| Some(*at) != self.removed).collect();
         order.sort_by_key(|at| {
             let replica = Some(ReplicaId(*at as u8));
             if replica == leader { 0 } else { 1 + u8::from(replica == restarted) }
@@ -138,18 +186,18 @@ impl Replicas {
         &self.files[usize::from(replica.0)].1
     }
 
-    /// How many there are.
+    /// How many members there are.
     pub(super) fn len(&self) -> usize {
-        self.children.len()
+        self.children.len() - usize::from(self.removed.is_some())
     }
 }
 
 /// Waits until all serve, and returns where; one that ends before is why the others wait.
-fn wait_until_serving(children: &mut [Child]) -> Result<Vec<String>, Ended> {
+fn wait_until_serving(mut children: Vec<&mut Child>) -> Result<Vec<String>, Ended> {
     let until = Instant::now() + SERVING_WITHIN;
     loop {
         let mut addresses = Vec::new();
-        for child in children.iter_mut() {
+        for child in &mut children {
             addresses.extend(child.serving(SERVING_ASKED)?.map(str::to_owned));
         }
         if addresses.len() == children.len() {
@@ -168,10 +216,10 @@ fn format(
     sizing: &Sizing,
     domains: &DomainRegistry,
     allow_faults: bool,
-) -> Result<Vec<(PathBuf, PathBuf)>, Ended> {
+) -> Result<(Vec<(PathBuf, PathBuf)>, Agreed), Ended> {
     let entropy = Entropy::draw();
     let entropy = entropy.map_err(|error| (format!("drawing random seeds: {error}"), Exit::Host))?;
-    let mut files = Vec::new();
+    let (mut files, mut of_all) = (Vec::new(), None);
     if sizing.configs.len() > 1 {
         let path = sizing.secret_file();
         create_secret(&path).map_err(|error| (format!("{}: {error}", path.display()), Exit::Host))?;
@@ -184,7 +232,7 @@ fn format(
         let file = ConfigFile::parse(&text, &path.display().to_string());
         let file = file.map_err(|error| (error.to_string(), Exit::Internal))?;
         let agreed = FormatArgs {
-            replicas: sizing.configs.len() as u8,
+            replicas: sizing.founders as u8,
             warden_capacity: sizing.warden_capacity,
             shards: Some(config.cores.shard_count() as u16),
             cluster: Some(entropy.cluster.0),
@@ -192,11 +240,13 @@ fn format(
             body_seed: Some(entropy.body_seed),
             ..FormatArgs::default()
         };
-        boot::format(&file, &agreed, boot::NewDisk::First, domains)
-            .map_err(|error| (error.to_string(), error.exit()))?;
+        if files.len() < sizing.founders {
+            let formatted = boot::format(&file, &agreed, boot::NewDisk::First, domains);
+            of_all = Some(formatted.map_err(|error| (error.to_string(), error.exit()))?.agreed);
+        }
         files.push((path, sizing.directory.join(format!("stages-{}.json", config.replica))));
     }
-    Ok(files)
+    Ok((files, of_all.expect("a cluster begins with a replica")))
 }
 
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(30);

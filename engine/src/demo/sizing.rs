@@ -7,11 +7,12 @@ use std::path::{Path, PathBuf};
 use assize_wire::limits::STRIPE_EVENTS_MAX;
 
 use super::cpus;
+use super::growth::Growth;
 use super::ports::free_ports;
 use super::workload::Part;
 use crate::cli::{DemoCommand, Rate};
 use crate::config::{
-    Address, Config, Cores, FederationSection, Level, Limits, Listen, Log, Logging, WithoutCertificate,
+    Address, Config, Cores, FederationSection, Level, Limits, Listen, Log, Logging, Peer, WithoutCertificate,
     show_bytes,
 };
 use crate::doctor;
@@ -26,6 +27,8 @@ pub(super) struct Sizing {
     filesystem: String,
     /// The replicas' configurations, by id.
     pub(super) configs: Vec<Config>,
+    /// With so many of them the cluster begins. The others join later.
+    pub(super) founders: usize,
     /// Keys that one shard remembers.
     pub(super) warden_capacity: u64,
     /// CPUs for the load generator, none if there is none to spare.
@@ -42,7 +45,8 @@ impl Sizing {
         let directory = directory(command.dir.as_deref())?;
         let host = doctor::collect(&directory, false);
         let filesystem = host.disk.filesystem.clone();
-        let replicas = u64::from(command.replicas);
+        let machines = command.replicas + if command.grow { Growth::MACHINES } else { 0 };
+        let (replicas, founders) = (u64::from(machines), usize::from(command.replicas));
         let suggested = doctor::suggest_cores(&host.cpus, command.shards);
         let used: Vec<u32> = suggested
             .assignments
@@ -50,7 +54,7 @@ impl Sizing {
             .map(|assignment| assignment.cpu.0)
             .chain([suggested.control.0])
             .collect();
-        let shares = cpus::share(&suggested, command.replicas, command.shards);
+        let shares = cpus::share(&suggested, machines, command.shards);
         let cores = &shares[0];
         // Beside threads that are not pinned, the load generator's need not be either.
         let spare = host.cpus.allowed.iter().filter(|cpu| cores.pin && !used.contains(&cpu.0));
@@ -103,7 +107,7 @@ impl Sizing {
             },
             ..Config::default()
         };
-        let mut configs = cluster(of_all, &shares, &directory, command.http)?;
+        let mut configs = cluster(of_all, (&shares, founders), &directory, command.http)?;
         if !command.no_tls {
             configs.iter_mut().for_each(|config| super::tls::switch_on(config, &directory));
         }
@@ -112,6 +116,7 @@ impl Sizing {
             filesystem: filesystem.name,
             directory,
             configs,
+            founders,
             warden_capacity,
             client_cpus,
             room,
@@ -139,7 +144,7 @@ fn events(command: &DemoCommand, part: Part) -> (u64, String) {
     };
     let (rate, guess) = match command.rate {
         Rate::PerSecond(rate) => (rate, "as asked for"),
-        Rate::Max if command.replicas == 1 => (RATE_BOUND, "at most, as assumed"),
+        Rate::Max if command.replicas == 1 && !command.grow => (RATE_BOUND, "at most, as assumed"),
         Rate::Max => (RATE_BOUND_OF_SEVERAL, "at most, as assumed"),
     };
     let room = format!("{rate} events/s {guess}, for the run, which is shorter than the TTL");
@@ -150,7 +155,7 @@ fn events(command: &DemoCommand, part: Part) -> (u64, String) {
 /// are chosen here, so that a replica that is started again is where its clients and peers look for it.
 fn cluster(
     of_all: Config,
-    shares: &[Cores],
+    (shares, founders): (&[Cores], usize),
     directory: &Path,
     http: Option<u16>,
 ) -> Result<Vec<Config>, (String, Exit)> {
@@ -165,7 +170,7 @@ fn cluster(
         None => address(2 * shares.len() + replica),
     };
     let (mut configs, count) = (Vec::new(), shares.len());
-    let peers: Vec<Address> = (count..2 * count).map(address).collect();
+    let peers: Vec<Peer> = (count..count + founders).map(|block| address(block).into()).collect();
     for (replica, cores) in shares.iter().enumerate() {
         configs.push(Config {
             replica: replica as u8,
@@ -180,7 +185,7 @@ fn cluster(
                 without_certificate: Some(WithoutCertificate::Loopback),
             },
             federation: FederationSection {
-                replicas: if count > 1 { peers.clone() } else { Vec::new() },
+                replicas: if founders > 1 { peers.clone() } else { Vec::new() },
                 secret_file: secret_file(directory),
                 ..of_all.federation.clone()
             },
@@ -192,7 +197,7 @@ fn cluster(
 
 impl fmt::Display for Sizing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (cores, replicas) = (&self.configs[0].cores, self.configs.len());
+        let (cores, replicas) = (&self.configs[0].cores, self.founders);
         let processes = if replicas == 1 { "one replica".to_owned() } else { format!("{replicas} replicas") };
         let shards = match cores.shard_count() {
             1 => "1 shard".to_owned(),
@@ -242,9 +247,10 @@ impl fmt::Display for Sizing {
             None => writeln!(f, "  TLS     off")?,
         }
         for config in &self.configs {
+            let later = if usize::from(config.replica) < replicas { "" } else { ", joins later" };
             writeln!(
                 f,
-                "  replica {} at {}, {}",
+                "  replica {} at {}, {}{later}",
                 config.replica, config.listen.client, config.failure_domain
             )?;
             if let Some(http) = &config.listen.http {

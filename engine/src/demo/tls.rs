@@ -19,8 +19,10 @@ pub(super) fn issue(sizing: &Sizing) -> Result<Option<Identity>, IssueError> {
     if sizing.configs[0].tls().is_none() {
         return Ok(None);
     }
-    let order =
-        Order { replicas: vec!["localhost".to_owned(); sizing.configs.len()], ..Order::for_days(400) };
+    let order = Order {
+        replicas: sizing.configs.iter().map(|config| format!("{}=localhost", config.replica)).collect(),
+        ..Order::for_days(400)
+    };
     order.issue(&sizing.directory.join("tls"))?;
     Ok(Some(Identity::read(&format!("{}/tls/client.pem", sizing.directory.display()))?))
 }

@@ -48,7 +48,8 @@ pub(crate) fn run_for(
         ..Config::default()
     });
     let mut findings = judge(&facts, &Needs::of(&config));
-    findings.extend(tables(formatted, &config, domains));
+    let list = crate::boot::list_in(&config.data_directory);
+    findings.extend(tables(formatted.map(|agreed| agreed.under(list.as_deref())), &config, domains));
     let fatal = findings.iter().any(|finding| finding.verdict == Verdict::Fatal);
     findings.extend(refused.as_ref().map(|refused| configuration(refused.as_ref())));
     let refused = refused.flatten();
@@ -74,9 +75,11 @@ fn refusal(
     agreed: Option<&Agreed>,
     domains: &DomainRegistry,
 ) -> Option<ConfigError> {
-    let replicas =
-        agreed.map_or(file.config.federation.replicas.len().max(1) as u8, |agreed| agreed.replicas);
-    file.validate(&facts.cpus.allowed, agreed).and_then(|()| Gate::check(file, replicas, domains)).err()
+    let list = crate::boot::list_in(&file.config.data_directory);
+    let configured = assize_wire::Members::first(file.config.federation.replicas.len().max(1) as u8, 1);
+    let members = agreed.map_or(configured, |agreed| agreed.members(list.as_deref()));
+    let valid = file.validate_under(&facts.cpus.allowed, agreed, list.as_deref());
+    valid.and_then(|()| Gate::check(file, members, domains)).err()
 }
 
 /// Of what the directory was formatted with, or of what `format` would choose.

@@ -3,17 +3,17 @@
 //! One thread for each peer that this replica dials, so that one that is gone holds up nobody else's. It hands a core
 //! connected sockets and wakes it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
 use std::net::{TcpStream, ToSocketAddrs};
-use std::sync::Arc;
-use std::thread;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
-use assize_gate::Gate;
+use assize_gate::{Gate, crew};
 use assize_node::Dial;
 use assize_tls::TlsError;
+use assize_wire::peer::Lane;
 use assize_wire::{CoreId, ReplicaId};
 use crossbeam_channel::{Receiver, Sender, unbounded};
 
@@ -21,69 +21,88 @@ use super::{Arrival, Entrance};
 use crate::config::Address;
 
 /// Asks the threads that dial; each core has one.
-#[derive(Clone, Default)]
-pub struct Dialer {
-    /// By peer; none where the peer dials.
-    peers: Vec<Option<Sender<(CoreId, Dial)>>>,
+#[derive(Clone)]
+pub struct Dialer(Arc<Shared>);
+
+struct Shared {
+    own: ReplicaId,
+    gate: Arc<Gate>,
+    ends: Arc<[Entrance]>,
+    peers: Mutex<BTreeMap<ReplicaId, Way>>,
+}
+
+/// To the thread of one peer, which ends when this is dropped.
+struct Way {
+    addresses: Vec<Address>,
+    requests: Sender<(CoreId, Dial)>,
 }
 
 impl Dialer {
-    /// Starts a thread for each replica below `own`. They end when nobody can ask them any more.
+    /// One that knows no peer yet.
+    #[must_use]
+    pub fn new(own: ReplicaId, gate: &Arc<Gate>, ends: Vec<Entrance>) -> Dialer {
+        Dialer(Arc::new(Shared { own, gate: Arc::clone(gate), ends: ends.into(), peers: Mutex::default() }))
+    }
+
+    /// The members are at these addresses from now on. It starts a thread for each below this replica. No core may
+    /// call it: a thread inherits the CPUs of the thread that starts it.
     ///
     /// # Errors
     /// The host has no thread left.
-    pub fn start(
-        own: ReplicaId,
-        replicas: &[Address],
-        gate: &Arc<Gate>,
-        ends: Vec<Entrance>,
-    ) -> io::Result<Dialer> {
-        let ends = Arc::new(ends);
-        let peer = |(index, address): (usize, &Address)| {
-            let peer = ReplicaId(index as u8);
-            if peer >= own {
-                return Ok(None);
+    pub fn follow(&self, members: &BTreeMap<ReplicaId, Vec<Address>>) -> io::Result<()> {
+        self.peers().retain(|peer, way| members.get(peer) == Some(&way.addresses));
+        for (&peer, addresses) in members.range(..self.0.own) {
+            if !self.peers().contains_key(&peer) {
+                let ((requests, asked), addresses) = (unbounded(), addresses.clone());
+                let (at, gate, ends) =
+                    (addresses.clone(), Arc::clone(&self.0.gate), Arc::clone(&self.0.ends));
+                crew::spawn(format!("dial-{peer}"), move || dial_all(peer, &at, &asked, &gate, &ends))?;
+                self.peers().insert(peer, Way { addresses, requests });
             }
-            let (sender, requests) = unbounded();
-            let (address, gate, ends) = (address.clone(), Arc::clone(gate), Arc::clone(&ends));
-            let thread = thread::Builder::new().name(format!("dial-{peer}"));
-            thread.spawn(move || dial_all(peer, &address, &requests, &gate, &ends)).map(|_| Some(sender))
-        };
-        Ok(Dialer { peers: replicas.iter().enumerate().map(peer).collect::<io::Result<_>>()? })
+        }
+        Ok(())
     }
 
     /// Asks for a connection. The answer comes to the core's [`Entrance`].
-    ///
-    /// # Panics
-    /// When this replica does not dial that peer: the caller's own broken promise.
     pub fn dial(&self, core: CoreId, dial: Dial) {
-        match self.peers.get(usize::from(dial.peer.0)) {
-            // The threads live as long as this does.
-            Some(Some(thread)) => drop(thread.send((core, dial))),
-            _ => panic!("{dial:?} is nothing that this replica dials"),
+        // A core hears of a new member a moment before this does, and tries again.
+        if self.peers().get(&dial.peer).is_none_or(|way| way.requests.send((core, dial)).is_err()) {
+            self.0.ends[usize::from(core.0)].deliver(Arrival::Dialed(dial, None));
         }
+    }
+
+    fn peers(&self) -> MutexGuard<'_, BTreeMap<ReplicaId, Way>> {
+        self.0.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl fmt::Debug for Dialer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Dialer({} peers)", self.peers.iter().flatten().count())
+        write!(f, "Dialer({} peers)", self.peers().len())
     }
 }
 
 fn dial_all(
     peer: ReplicaId,
-    address: &Address,
+    addresses: &[Address],
     requests: &Receiver<(CoreId, Dial)>,
     gate: &Arc<Gate>,
     ends: &[Entrance],
 ) {
     gate.leave_pinned_cpus();
     // An operator is told when it begins and when it ends, not at each try.
-    let mut unreachable = BTreeSet::new();
+    let mut unreachable: BTreeSet<(usize, u16)> = BTreeSet::new();
+    // By lane: the address that was tried last, and when that try ended.
+    let mut tried: BTreeMap<Lane, (usize, Instant)> = BTreeMap::new();
     for (core, dial) in requests {
-        let connected = gate.dial(peer, || connect(address, dial.core_offset));
-        let address = address.of_core(dial.core_offset.into()).unwrap_or_else(|| address.clone());
+        // Another replica may answer at an old address, so what counts is whether the link lasted (M19).
+        let next =
+            |(nth, at): &(usize, Instant)| (nth + usize::from(at.elapsed() < LASTED)) % addresses.len();
+        let nth: usize = tried.get(&dial.lane).map_or(0, next);
+        let connected = gate.dial(peer, || connect(&addresses[nth], dial.core_offset));
+        tried.insert(dial.lane, (nth, Instant::now()));
+        let address =
+            addresses[nth].of_core(dial.core_offset.into()).unwrap_or_else(|| addresses[nth].clone());
         match connected.as_ref().err().and_then(TlsError::inside) {
             Some(TlsError::Plain) => {
                 gate.trouble(format!("no TLS with replica {peer} at {address}: give it [tls], too"))
@@ -92,15 +111,17 @@ fn dial_all(
             None => {}
         }
         match &connected {
-            Ok(_) if unreachable.remove(&dial.core_offset) => {
+            Ok(_) if unreachable.remove(&(nth, dial.core_offset)) => {
                 tracing::info!(peer = peer.0, %address, "the replica can be reached again")
             }
-            Err(error) if unreachable.insert(dial.core_offset) => {
+            Err(error) if unreachable.insert((nth, dial.core_offset)) => {
                 tracing::warn!(peer = peer.0, %address, %error, "a replica cannot be reached: it is tried until it can");
             }
             _ => {}
         }
-        ends[usize::from(core.0)].deliver(Arrival::Dialed(dial, connected.ok()));
+        if !ends[usize::from(core.0)].deliver(Arrival::Dialed(dial, connected.ok())) {
+            return;
+        }
     }
 }
 
@@ -124,3 +145,6 @@ fn connect(address: &Address, core_offset: u16) -> io::Result<TcpStream> {
 
 /// How long one address is tried.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A lane that is dialled again sooner than this tries the peer's next address. It is longer than any pause of a core.
+const LASTED: Duration = Duration::from_secs(10);

@@ -73,7 +73,7 @@ impl Door {
     }
 
     /// A core's port takes connections from now on.
-    pub(super) fn open(&self, core: CoreId, listener: &Listener) -> io::Result<()> {
+    pub(crate) fn open(&self, core: CoreId, listener: &Listener) -> io::Result<()> {
         self.0
             .send((core, listener.listen()?))
             .map_err(|_| io::Error::other("the thread that accepts has ended"))

@@ -77,12 +77,20 @@ impl Numbers {
 }
 
 fn of_control(control: &ControlGauges) -> ControlNumbers {
-    let marks = control.watermarks;
+    let (marks, members) = (control.watermarks, control.members);
+    let [connected, connected_64, connected_128, connected_192] = control.connected.to_words();
     ControlNumbers {
         leads: control.leads.into(),
         leader: control.leader.map_or(0, |leader| u64::from(leader.0) + 1),
-        connected: control.connected,
-        ballot_round: control.promised.round(),
+        connected,
+        connected_64,
+        connected_128,
+        connected_192,
+        list: members.number.into(),
+        learners: (members.all.count() - members.voters.count()) as u64,
+        learner: (!control.votes).into(),
+        // Rounds begin anew under each list, and whoever reads this expects it to rise.
+        ballot_round: u64::from(control.promised.list()) << 32 | control.promised.round(),
         formed: marks.formed.0,
         accepted: marks.accepted.0,
         chosen: marks.chosen.0,

@@ -110,7 +110,7 @@ impl Taken {
     /// It looks names up, so it may block.
     fn of(file: &ConfigFile) -> Taken {
         let (config, cores) = (&file.config, boot::core_count(&file.config));
-        let has_peers = config.federation.replicas.len() > 1;
+        let has_peers = config.has_peers(boot::list_in(&config.data_directory).as_deref());
         let ports = [
             ("listen.client", Some(&config.listen.client), cores),
             ("listen.federation", has_peers.then_some(&config.listen.federation), cores),

@@ -138,6 +138,36 @@ pub enum Canary {
     NameNotHashed,
     /// S9: an identity's retry of a key that is not private reads `conflict`.
     SharedKeyMissed,
+    /// M4: a replica goes by a list when it executes its slot, and ignores what peers tell.
+    AdoptedWhenExecuted = 110,
+    /// M4: a replica goes by a list as soon as it has accepted it.
+    AdoptedUnchosen,
+    /// M3: a leader forms slots above a list that is not chosen.
+    FormedAboveList,
+    /// M5: nobody tells a peer of a list.
+    ListUntold,
+    /// M6: a voter stands for election though it lacks the log through its list.
+    StandsBelowList,
+    /// M5: a replica goes by every list that it executes, also by an older one.
+    OlderListReplayed,
+    /// M17: a replica refuses a peer that its own list does not have.
+    StrangerRefused,
+    /// M8: one list takes a voter's vote and drops it.
+    VoterDroppedAtOnce,
+    /// M9: any disk of a promoted learner has the vote.
+    VoteByIdAlone,
+    /// M11: a learner is promoted whatever its clock says.
+    UnfitPromoted,
+    /// M13: outcomes are compared among the voters that a start's checkpoint had.
+    OldVotersCompare,
+    /// M13: a learner's digest counts.
+    LearnerCounted,
+    /// M14: a replica that began alone answers reads without asking.
+    AloneForEver,
+    /// V12: a longer TTL makes keys live again that had expired unseen.
+    LongerTtlRevives,
+    /// V12: a shorter TTL ends older keys at once.
+    ShorterTtlAtOnce,
 }
 
 impl Canary {
@@ -208,6 +238,21 @@ impl Canary {
         Canary::TakenNotRestored,
         Canary::NameNotHashed,
         Canary::SharedKeyMissed,
+        Canary::AdoptedWhenExecuted,
+        Canary::AdoptedUnchosen,
+        Canary::FormedAboveList,
+        Canary::ListUntold,
+        Canary::StandsBelowList,
+        Canary::OlderListReplayed,
+        Canary::StrangerRefused,
+        Canary::VoterDroppedAtOnce,
+        Canary::VoteByIdAlone,
+        Canary::UnfitPromoted,
+        Canary::OldVotersCompare,
+        Canary::LearnerCounted,
+        Canary::AloneForEver,
+        Canary::LongerTtlRevives,
+        Canary::ShorterTtlAtOnce,
     ];
 }
 

@@ -33,11 +33,15 @@ pub enum FrameKind {
     Ping = 8,
     /// Replica: the answer to `Ping`.
     Pong = 9,
+    /// Client: where are the members? Only to a replica whose `Welcome` has named a list.
+    MembersWanted = 10,
+    /// Replica: the answer to `MembersWanted`.
+    Members = 11,
 }
 
 impl FrameKind {
     /// All of them: what is not here is not read.
-    pub const ALL: [FrameKind; 9] = [
+    pub const ALL: [FrameKind; 11] = [
         FrameKind::Hello,
         FrameKind::Welcome,
         FrameKind::Submit,
@@ -47,6 +51,8 @@ impl FrameKind {
         FrameKind::Refused,
         FrameKind::Ping,
         FrameKind::Pong,
+        FrameKind::MembersWanted,
+        FrameKind::Members,
     ];
 }
 

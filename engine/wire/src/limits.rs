@@ -6,8 +6,20 @@ pub const SHARDS_MAX: usize = 64;
 /// Domains of a cluster, and control events of one manifest.
 pub const DOMAINS_MAX: usize = 8;
 
-/// Voting replicas of a cluster.
+/// Voting replicas of a cluster. Released messages and superblocks have room for so many, so it never changes.
 pub const REPLICAS_MAX: usize = 5;
+
+/// Voters and learners of a cluster.
+pub const MEMBERS_MAX: usize = 9;
+
+/// Lists that a cluster may go through: a ballot has 24 bits for the number (M2).
+pub const LISTS_MAX: u32 = (1 << 24) - 1;
+
+/// Bytes of a member's host, as of any DNS name.
+pub const HOST_BYTES_MAX: usize = 253;
+
+/// Bytes of a list. Its accept record is one block.
+pub const LIST_BYTES_MAX: usize = 3 << 10;
 
 /// Entities that one event may touch (X6).
 pub const EVENT_ENTITIES_MAX: usize = 16;

@@ -1,8 +1,9 @@
 //! The layout of a manifest, the value of one slot: a 64-byte header, then 64 bytes for each stripe it orders,
-//! then 16 bytes for each control event.
+//! then 16 bytes for each control event, then the list if it has one.
 //!
 //! The ballot is not part of it: a new leader re-proposes the same bytes. Manifests form a hash chain.
 
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -11,7 +12,8 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use crate::control::{CONTROL_BYTES, RawControl};
 use crate::limits::{DOMAINS_MAX, SHARDS_MAX, STRIPE_BYTES_MAX, STRIPE_EVENTS_MAX};
-use crate::{Control, Hash, ShardId, Slot, StreamTime, StripeId};
+use crate::version::ENGINE;
+use crate::{Control, EngineVersion, Hash, List, LogicVersion, ShardId, Slot, StreamTime, StripeId};
 
 /// One stripe as a manifest orders it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -50,12 +52,36 @@ impl Manifest {
         self.stripes.iter().find(|stripe| stripe.id.shard == shard)
     }
 
+    /// The list that it orders, if it does.
+    #[must_use]
+    pub fn list(&self) -> Option<&Arc<List>> {
+        match self.controls.first() {
+            Some(Control::List(list)) => Some(list),
+            _ => None,
+        }
+    }
+
+    /// The versions that it switches to.
+    pub fn switches(&self) -> impl Iterator<Item = LogicVersion> {
+        self.controls.iter().filter_map(|control| match control {
+            Control::SwitchLogic(version) => Some(*version),
+            Control::List(_) => None,
+        })
+    }
+
+    /// The version of the engine that a program needs for a log with this slot (V4).
+    #[must_use]
+    pub fn needs(&self) -> EngineVersion {
+        needed_by(&self.controls)
+    }
+
     /// How many bytes it takes.
     #[must_use]
     pub fn encoded_bytes(&self) -> usize {
         MANIFEST_HEADER_BYTES
             + self.stripes.len() * MANIFEST_STRIPE_BYTES
             + self.controls.len() * CONTROL_BYTES
+            + self.list().map_or(0, |list| list.encoded_bytes())
     }
 
     /// Its bytes.
@@ -69,6 +95,9 @@ impl Manifest {
         assert!(ascending, "stripes of {} are not ascending by shard: {:?}", self.slot, self.stripes);
         let controls = self.controls.len();
         assert!(controls <= DOMAINS_MAX, "{controls} control events in {}", self.slot);
+        let has_list = self.controls.iter().any(|control| matches!(control, Control::List(_)));
+        let is_alone = controls == 1 && self.stripes.is_empty() && !self.checkpoint;
+        assert!(!has_list || is_alone, "slot {} orders a list and more (M3)", self.slot);
         let header = ManifestHeader {
             magic: U32::new(MAGIC),
             version: U16::new(VERSION),
@@ -97,6 +126,7 @@ impl Manifest {
         for control in &self.controls {
             bytes.extend_from_slice(control.to_raw().as_bytes());
         }
+        self.list().inspect(|list| list.encode(&mut bytes));
         bytes
     }
 
@@ -125,8 +155,14 @@ impl Manifest {
         };
         let (entries, rest) = <[StripeEntry]>::ref_from_prefix_with_elems(rest, header.stripes.get().into())
             .map_err(|_| length)?;
-        let controls = <[RawControl]>::ref_from_bytes_with_elems(rest, count).map_err(|_| length)?;
-        let controls: Option<Vec<Control>> = controls.iter().map(Control::from_raw).collect();
+        let (controls, tail) = <[RawControl]>::ref_from_prefix_with_elems(rest, count).map_err(|_| length)?;
+        match controls.iter().any(RawControl::is_list) {
+            true if count > 1 || !entries.is_empty() || header.flags.get() != 0 => return Err(unknown),
+            false if !tail.is_empty() => return Err(length),
+            _ => {}
+        }
+        let controls: Option<Vec<Control>> =
+            controls.iter().map(|raw| Control::from_raw(raw, tail)).collect();
         let mut stripes = Vec::with_capacity(entries.len());
         let mut above = None;
         for entry in entries {
@@ -158,6 +194,16 @@ impl Manifest {
     }
 }
 
+/// The version of the engine that a program needs for a log with these control events (V4).
+#[must_use]
+pub fn needed_by(controls: &[Control]) -> EngineVersion {
+    let needed = controls.iter().filter_map(|control| match control {
+        Control::SwitchLogic(to) => (to.domain == ENGINE).then_some(EngineVersion(to.version)),
+        Control::List(_) => Some(EngineVersion::V7),
+    });
+    needed.fold(EngineVersion::FIRST, EngineVersion::max)
+}
+
 /// A manifest in its place of the log: with the hash of its bytes, which the next one chains to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Ordered {
@@ -165,6 +211,52 @@ pub struct Ordered {
     pub manifest: Manifest,
     /// blake3 of its bytes.
     pub hash: Hash,
+}
+
+/// A slot that orders a list, and that is chosen. It proves nothing by itself: whoever has it from a peer trusts that
+/// peer as for any other chosen slot.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct ChosenList(Arc<Ordered>);
+
+impl ChosenList {
+    /// None if the slot orders no list.
+    #[must_use]
+    pub fn of(ordered: &Arc<Ordered>) -> Option<ChosenList> {
+        ordered.manifest.list().map(|_| ChosenList(Arc::clone(ordered)))
+    }
+
+    /// Reads the bytes of its manifest.
+    #[must_use]
+    pub fn parse(bytes: &[u8]) -> Option<ChosenList> {
+        ChosenList::of(&Arc::new(Ordered { manifest: Manifest::parse(bytes).ok()?, hash: Hash::of(bytes) }))
+    }
+
+    /// The bytes of its manifest in hexadecimal, as `/v1/members` gives them to a machine that joins.
+    #[must_use]
+    pub fn to_hex(&self) -> alloc::string::String {
+        self.0.manifest.encode().iter().map(|byte| alloc::format!("{byte:02x}")).collect()
+    }
+
+    /// Reads [`ChosenList::to_hex`].
+    #[must_use]
+    pub fn from_hex(text: &str) -> Option<ChosenList> {
+        let byte = |pair: &[u8]| u8::from_str_radix(core::str::from_utf8(pair).ok()?, 16).ok();
+        ChosenList::parse(&text.as_bytes().chunks(2).map(byte).collect::<Option<Vec<u8>>>()?)
+    }
+
+    /// Its slot.
+    #[must_use]
+    pub fn ordered(&self) -> &Arc<Ordered> {
+        &self.0
+    }
+}
+
+impl core::ops::Deref for ChosenList {
+    type Target = List;
+
+    fn deref(&self) -> &List {
+        self.0.manifest.list().expect("it was looked at when this was made")
+    }
 }
 
 /// What is wrong with a manifest's bytes.

@@ -17,11 +17,15 @@ pub struct EngineVersion(pub u16);
 impl EngineVersion {
     /// The first release. Its slots are in logs and checkpoints; no program that follows speaks it.
     pub const FIRST: EngineVersion = EngineVersion(5);
-    /// This release.
-    pub const THIS: EngineVersion = EngineVersion(6);
+    /// The second release.
+    pub const V6: EngineVersion = EngineVersion(6);
+    /// Lists of members.
+    pub const V7: EngineVersion = EngineVersion(7);
+    /// The newest one that this program has.
+    pub const NEWEST: EngineVersion = EngineVersion::V7;
     /// A version that only tests have, so that a way to the next one exists from the first day. It says, and digests,
-    /// more than this one.
-    pub const TRIAL: EngineVersion = EngineVersion(7);
+    /// more than the newest.
+    pub const TRIAL: EngineVersion = EngineVersion(EngineVersion::NEWEST.0 + 1);
 }
 
 impl fmt::Display for EngineVersion {
@@ -44,9 +48,11 @@ pub struct Speaks {
 
 impl Speaks {
     /// This program.
-    pub const THIS: Speaks = Speaks { lowest: EngineVersion::THIS, highest: EngineVersion::THIS };
+    pub const THIS: Speaks = Speaks { lowest: EngineVersion::V6, highest: EngineVersion::NEWEST };
+    /// The second release.
+    pub const V6: Speaks = Speaks { lowest: EngineVersion::V6, highest: EngineVersion::V6 };
     /// This program with the version that only tests have.
-    pub const TRIAL: Speaks = Speaks { lowest: EngineVersion::THIS, highest: EngineVersion::TRIAL };
+    pub const TRIAL: Speaks = Speaks { lowest: EngineVersion::V6, highest: EngineVersion::TRIAL };
 
     /// The version of a connection between two programs: the highest that both speak.
     #[must_use]

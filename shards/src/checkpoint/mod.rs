@@ -71,7 +71,7 @@ pub(crate) struct Taking {
     keys: KeyNumbers,
     /// What evaluates the slot after it.
     logic: LogicVersions,
-    /// The sources after its slot that are still to be written, and how many there are in all.
+    /// The engine's own entities after its slot that are still to be written, and how many there are in all.
     sources: (Vec<Vec<u8>>, u64),
     /// Room in the slots above and the number of entities, once the slot is finished.
     finished: Option<(u8, u64)>,
@@ -134,7 +134,7 @@ impl Shard {
         let pre_images = bytes / CHECKPOINT_STEP_PRE_IMAGE_BYTES as u64 + 1;
         let keys = self.warden.unwritten();
         let keys_together = CHECKPOINT_STEP_KEYS.min((bytes_max / SAVED_KEY_BYTES) as u64);
-        let sources = self.sources.len();
+        let sources = self.sources.len() + usize::from(self.listed_entity_capacity.is_some());
         let (bytes, walked) =
             (bytes + (sources * SOURCE_BYTES_MAX) as u64, walked + sources.div_ceil(SOURCES_TOGETHER) as u64);
         PartSize {
@@ -239,7 +239,7 @@ impl Shard {
             SavedEntity { domain, id, state }.encode(&mut encoded);
             add_entities(&mut digest, &encoded);
         }
-        add_entities(&mut digest, &self.sources.saved().concat());
+        add_entities(&mut digest, &self.engine_entities().concat());
         StateDigest {
             shard: self.rules.shard,
             slot: self.executed(),
@@ -286,11 +286,13 @@ impl Shard {
 
     fn begin_taking(&mut self, slot: Slot, keys: KeyNumbers) {
         assert!(self.taking.is_none(), "a checkpoint of slot {slot} within another one");
+        let of_engine = self.engine_entities();
+        let count = of_engine.len() as u64;
         self.taking = Some(Taking {
             slot,
             keys,
             logic: self.logic,
-            sources: (self.sources.saved(), self.sources.len() as u64),
+            sources: (of_engine, count),
             finished: None,
             records: 0,
             entities: 0,

@@ -12,7 +12,8 @@ use crate::limits::WINDOW_SLOTS_MAX;
 use crate::warden::KeysError;
 use crate::{PanicGuard, Shard, ShardConfig};
 
-/// A shard that is taking up a part: give it every record's payload, keys in order, then [`ShardRestore::finish`].
+/// A shard that is taking up a part: give it the records of entities, then those of keys in order, then
+/// [`ShardRestore::finish`]. The entities say how long keys live.
 pub struct ShardRestore {
     shard: Shard,
     head: PartHead,
@@ -54,7 +55,6 @@ impl ShardRestore {
     /// # Errors
     /// [`RestoreError`]
     pub fn entities(&mut self, payload: &[u8]) -> Result<(), RestoreError> {
-        let entities = &mut self.shard.entities;
         let mut rest = payload;
         while !rest.is_empty() {
             let (saved, own, after) = SavedEntity::parse(rest).map_err(RestoreError::Payload)?;
@@ -63,7 +63,7 @@ impl ShardRestore {
             self.entities += 1;
             let (domain, id) = (saved.domain, saved.id);
             if domain == assize_wire::version::ENGINE {
-                if !self.shard.sources.restore(id, saved.state) {
+                if !self.shard.restore_engine_entity(id, saved.state) {
                     return Err(RestoreError::EntityTwice { domain, entity: id });
                 }
                 continue;
@@ -71,6 +71,7 @@ impl ShardRestore {
             if saved.state.len() > self.shard.state_bytes_max {
                 return Err(RestoreError::StateTooLong { domain, entity: id, bytes: saved.state.len() });
             }
+            let entities = &mut self.shard.entities;
             let at = entities.find_or_add(&crate::Name::new(domain, id));
             if entities.store(at, crate::state::State::of(Some(saved.state))) != 1 {
                 return Err(RestoreError::EntityTwice { domain, entity: id });

@@ -1,4 +1,4 @@
-//! **Clerk**: releases a stripe's outcomes when `copies` replicas computed the same digest (C1).
+//! **Clerk**: releases a stripe's outcomes when `copies` voters computed the same digest (C1, M13).
 //!
 //! It never alters an outcome. What it sees is decided by a [`table`](decision::decide); it publishes in slot order
 //! (C3) and stops for good when this replica is outside an agreed group, or two groups agree. What then happens to
@@ -18,7 +18,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
 use assize_wire::canary::{self, Canary};
-use assize_wire::{Hash, ReplicaId, Slot};
+use assize_wire::{Hash, Members, ReplicaId, ReplicaSet, Slot};
 
 use crate::limits::{
     COPIES_AHEAD_MAX, OUTSIDE_SLOTS_MAX, PIECES_BYTES_MAX, SETTLED_DIGESTS, STRIPES_IN_PIECES_MAX,
@@ -43,7 +43,6 @@ pub struct Clerk {
     has_peers: bool,
     /// The digests that were published last, in slot order: late copies are compared with them (C4).
     settled: VecDeque<(Slot, Hash)>,
-    /// What replicas share with others when they fail: those in one domain count as one (C1).
     domains: Domains,
     /// Event by event what the last published stripes came to, for a peer that differs (C6).
     pieces: VecDeque<(Slot, Evaluated)>,
@@ -97,7 +96,12 @@ pub enum Finding {
     },
 }
 
-type Domains = BTreeMap<ReplicaId, u64>;
+/// Whose digests count.
+struct Domains {
+    voters: ReplicaSet,
+    /// What replicas share with others when they fail: those in one domain count as one (C1).
+    of: BTreeMap<ReplicaId, u64>,
+}
 
 #[derive(Default)]
 struct Held {
@@ -106,13 +110,12 @@ struct Held {
 }
 
 impl Clerk {
-    /// For a replica that publishes at `copies` equal digests, its own among them, and has published through a slot.
+    /// For a replica that has published through a slot.
     #[must_use]
-    pub fn new(replica: ReplicaId, replicas: u8, copies: u8, published: Slot) -> Clerk {
-        assert!(copies > 0 && copies <= replicas, "{copies} copies of {replicas} replicas");
-        Clerk {
+    pub fn new(replica: ReplicaId, members: Members, published: Slot) -> Clerk {
+        let mut clerk = Clerk {
             replica,
-            copies: copies.into(),
+            copies: 1,
             published,
             held: BTreeMap::new(),
             outside: BTreeMap::new(),
@@ -120,20 +123,42 @@ impl Clerk {
             findings: VecDeque::new(),
             stopped: false,
             copies_out: VecDeque::new(),
-            has_peers: replicas > 1,
+            has_peers: false,
             settled: VecDeque::new(),
-            domains: BTreeMap::new(),
+            domains: Domains { voters: members.voters, of: BTreeMap::new() },
             pieces: VecDeque::new(),
             pieces_bytes: 0,
             own_held: 0,
             copies_matched: 0,
+        };
+        clerk.handle_members(members);
+        clerk
+    }
+
+    /// From now on the digests of these voters count, also for slots that wait (M13).
+    pub fn handle_members(&mut self, members: Members) {
+        let (copies, voters) = (members.copies.into(), members.voters.count());
+        assert!((1..=voters).contains(&copies), "{copies} copies of {voters} voters");
+        (self.copies, self.has_peers) = (copies, !members.is_alone());
+        self.domains.voters =
+            if canary::armed(Canary::LearnerCounted) { members.all } else { members.voters };
+        // Those who have differed so far did so under another rule.
+        self.outside.clear();
+        if !self.has_peers {
+            self.held.retain(|_, held| held.own.is_some());
         }
+        self.settle();
+    }
+
+    /// Whether there are other members.
+    pub(crate) fn has_peers(&self) -> bool {
+        self.has_peers
     }
 
     /// What a replica, this one or another, shares with others when it fails: at most one copy counts of those in one
     /// domain (C1). Of whom nothing was said counts alone.
     pub fn handle_failure_domain(&mut self, replica: ReplicaId, domain: u64) {
-        self.domains.insert(replica, domain);
+        self.domains.of.insert(replica, domain);
     }
 
     /// This replica ran a stripe. In slot order.
@@ -147,7 +172,8 @@ impl Clerk {
             let stray = |at: &Slot, held: &Held| *at < slot && held.own.is_none();
             self.held.retain(|at, held| !stray(at, held));
         }
-        if self.copies == 1 && self.held.is_empty() && !self.stopped {
+        if self.copies == 1 && self.held.is_empty() && !self.stopped && self.domains.voters.has(self.replica)
+        {
             self.published = slot;
             self.settle_digest(slot, own.digest);
             self.keep_pieces(&mut own);
@@ -168,7 +194,8 @@ impl Clerk {
         if slot <= self.published {
             return CopyFate::Late;
         }
-        if slot.0 > self.published.0 + COPIES_AHEAD_MAX && !self.held.contains_key(&slot) {
+        if (slot.0 > self.published.0 + COPIES_AHEAD_MAX && !self.held.contains_key(&slot)) || !self.has_peers
+        {
             return CopyFate::Dropped;
         }
         self.held.entry(slot).or_default().digests.insert(from, digest);
@@ -349,7 +376,10 @@ impl Clerk {
     }
 
     fn settle_digest(&mut self, slot: Slot, digest: Hash) {
-        if self.has_peers {
+        // What is kept has no gaps: a slot that is missing in between had no stripe.
+        if !self.has_peers {
+            self.settled.clear();
+        } else {
             if self.settled.len() == SETTLED_DIGESTS {
                 self.settled.pop_front();
             }
@@ -386,8 +416,10 @@ impl Held {
 
     /// In how many failure domains a digest was computed.
     fn group(&self, digest: Hash, domains: &Domains) -> usize {
-        let of = |replica: &ReplicaId| domains.get(replica).ok_or(*replica);
-        let same = || self.digests.iter().filter(|(_, other)| **other == digest).map(|(replica, _)| replica);
+        let of = |replica: &ReplicaId| domains.of.get(replica).ok_or(*replica);
+        let counts =
+            |(replica, other): &(&ReplicaId, &Hash)| **other == digest && domains.voters.has(**replica);
+        let same = || self.digests.iter().filter(counts).map(|(replica, _)| replica);
         // Few replicas: each counts unless an earlier one is in its domain.
         same()
             .enumerate()

@@ -35,7 +35,7 @@ fn own(slot: u64, digest: u8) -> Published {
 
 /// Feeds own digest 1 and the others' in `copies`, in slot 1, and says what came of it.
 fn settle(needed: u8, own_at: usize, copies: &[u8]) -> (bool, Option<Finding>) {
-    let mut clerk = Clerk::new(ReplicaId(0), 5, needed, Slot::ZERO);
+    let mut clerk = Clerk::new(ReplicaId(0), Members::first(5, needed), Slot::ZERO);
     for at in 0..=copies.len() {
         if at == own_at {
             clerk.handle_own(own(1, 1));
@@ -76,7 +76,7 @@ fn the_odd_one_out_is_named_and_quarantines_itself() {
 // SecondTruthShowsLate, LateCopyHandedBack.
 #[test]
 fn c5_a_second_group_that_comes_after_publishing_is_split_brain() {
-    let mut clerk = Clerk::new(ReplicaId(0), 5, 2, Slot::ZERO);
+    let mut clerk = Clerk::new(ReplicaId(0), Members::first(5, 2), Slot::ZERO);
     clerk.handle_failure_domain(ReplicaId(3), 9);
     clerk.handle_failure_domain(ReplicaId(4), 9);
     clerk.handle_own(own(1, 1));
@@ -105,7 +105,7 @@ fn c5_a_second_group_that_comes_after_publishing_is_split_brain() {
 // PublishedInOrder.
 #[test]
 fn c3_a_later_slot_waits_for_an_earlier_one() {
-    let mut clerk = Clerk::new(ReplicaId(0), 3, 2, Slot::ZERO);
+    let mut clerk = Clerk::new(ReplicaId(0), Members::first(3, 2), Slot::ZERO);
     clerk.handle_own(own(1, 1));
     clerk.handle_own(own(3, 3));
     assert_eq!(clerk.handle_copy(ReplicaId(1), Slot(3), Hash([3; 32])), CopyFate::Held);
@@ -118,7 +118,7 @@ fn c3_a_later_slot_waits_for_an_earlier_one() {
 // LateCopyHandedBack.
 #[test]
 fn c4_a_late_copy_and_one_far_ahead_are_handed_back() {
-    let mut clerk = Clerk::new(ReplicaId(0), 1, 1, Slot::ZERO);
+    let mut clerk = Clerk::new(ReplicaId(0), Members::first(3, 1), Slot::ZERO);
     clerk.handle_own(own(1, 1));
     assert_eq!(clerk.handle_copy(ReplicaId(1), Slot(1), Hash([1; 32])), CopyFate::Late);
     let far = Slot(2 + COPIES_AHEAD_MAX);
@@ -128,7 +128,7 @@ fn c4_a_late_copy_and_one_far_ahead_are_handed_back() {
 // OutcomesPublished.
 #[test]
 fn c1_replicas_of_one_failure_domain_count_as_one() {
-    let mut clerk = Clerk::new(ReplicaId(0), 3, 2, Slot::ZERO);
+    let mut clerk = Clerk::new(ReplicaId(0), Members::first(3, 2), Slot::ZERO);
     for (replica, domain) in [(0, 7), (1, 7), (2, 8)] {
         clerk.handle_failure_domain(ReplicaId(replica), domain);
     }
@@ -138,7 +138,7 @@ fn c1_replicas_of_one_failure_domain_count_as_one() {
     assert_eq!(clerk.handle_copy(ReplicaId(2), Slot(1), Hash([1; 32])), CopyFate::Held);
     assert!(clerk.poll_published().is_some(), "two domains");
     // Two that fail together do not put the third one into quarantine.
-    let mut third = Clerk::new(ReplicaId(2), 3, 2, Slot::ZERO);
+    let mut third = Clerk::new(ReplicaId(2), Members::first(3, 2), Slot::ZERO);
     for (replica, domain) in [(0, 7), (1, 7), (2, 8)] {
         third.handle_failure_domain(ReplicaId(replica), domain);
     }

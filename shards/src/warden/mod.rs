@@ -1,6 +1,6 @@
 //! **Warden**: at most one evaluation of a key within the TTL of stream time (W1 to W3).
 //!
-//! A fixed table that never doubles, 64 bytes an entry all in: a ring of entries in arrival order and an index of ring
+//! A table of a fixed size, 64 bytes an entry all in: a ring of entries in arrival order and an index of ring
 //! positions. Arrival order is time order, so the expired entries are a prefix of the ring; which they are is found by
 //! a search for where the live ones begin, and decided by stream time alone. Removing them physically is another
 //! matter, done one entry an insert, when the ring is full; nothing that is answered depends on it.
@@ -11,13 +11,16 @@
 //! the event ended.
 //!
 //! Invariants:
-//! * `first <= live <= next`, and `next - first` is at most the ring's length;
-//! * entries' times do not fall from `first` to `next`; those at or above `live` are exactly those younger than
-//!   the TTL;
+//! * `first <= live <= next`, and `next - first` is at most the ring's length; after the capacity was raised, entries
+//!   below `first` may be live in an older table (`growth.rs`);
+//! * entries' times do not fall from `first` to `next`; those at or above `live` are younger than the TTL, and
+//!   the others have been older;
 //! * `next - live <= capacity`: a live entry is never evicted;
 //! * a key has at most one index slot, and it points to the key's newest entry.
 
 mod entry;
+mod growth;
+mod lifetime;
 mod saving;
 #[cfg(test)]
 mod tests;
@@ -32,6 +35,8 @@ use assize_wire::{EventKey, Slot, StreamTime};
 
 pub use entry::First;
 use entry::{ENTRY_WORDS, Entry, RESPONSE_WORD, TIME_WORD};
+use growth::Growth;
+pub use lifetime::KeyLifetime;
 pub(crate) use saving::KeyNumbers;
 pub use saving::{KeysError, SavedKeys};
 
@@ -46,7 +51,10 @@ pub struct Warden {
     ring: Vec<[u64; ENTRY_WORDS]>,
     index: Index,
     hasher: RandomState,
-    ttl_ns: u64,
+    growth: Growth,
+    lifetime: KeyLifetime,
+    /// Entries below this number had expired when the TTL last changed.
+    expired_before: u64,
     capacity: u64,
     slot: Slot,
     now: StreamTime,
@@ -120,7 +128,9 @@ impl Warden {
             ring: vec![[0; ENTRY_WORDS]; entries],
             index: Index::new(positions),
             hasher: RandomState::with_seeds(seed, !seed, seed.rotate_left(32), 0x57),
-            ttl_ns,
+            growth: Growth::default(),
+            lifetime: KeyLifetime::of(ttl_ns),
+            expired_before: 0,
             capacity: capacity.into(),
             slot: Slot::ZERO,
             now: StreamTime(0),
@@ -146,6 +156,21 @@ impl Warden {
         self.slot = slot;
         self.now = now;
         self.live = self.first_live(now);
+        self.step_growth();
+    }
+
+    /// A list of stream time `now` names this TTL. What has expired by then stays expired (V12).
+    pub fn change_ttl(&mut self, ttl_ns: u64, now: StreamTime) {
+        if !canary::armed(Canary::LongerTtlRevives) {
+            (self.live, self.now) = (self.first_live(now), now);
+        }
+        (self.lifetime, self.expired_before) = (self.lifetime.changed_to(ttl_ns, now), self.live);
+    }
+
+    /// How long keys live.
+    #[must_use]
+    pub fn lifetime(&self) -> KeyLifetime {
+        self.lifetime
     }
 
     /// The index's hash of a key, for [`Warden::look`] and [`Warden::admit`].
@@ -173,7 +198,7 @@ impl Warden {
     /// Announces [`Warden::decide`] for the entries that follow this one.
     #[inline]
     pub(crate) fn prefetch_behind(&self, seen: Seen) {
-        prefetch_stream(&self.ring, self.position(seen.0) as usize);
+        prefetch_stream(&self.ring, self.position(seen.0.max(self.first)) as usize);
     }
 
     /// What is known under `key`, with the hash of its body (W1, W2).
@@ -181,16 +206,18 @@ impl Warden {
     #[inline]
     pub fn look(&self, hash: u64, key: EventKey, body: u64) -> Look {
         let found = self.find(hash, key);
-        if let Some(position) = found {
-            let number = self.number(position);
-            if number >= self.live {
-                let any_body = canary::armed(Canary::ConflictAsDuplicate);
-                return if any_body || self.entry(number).body() == body {
-                    Look::Duplicate(Seen(number))
-                } else {
-                    Look::Conflict
-                };
-            }
+        let number = match found {
+            Some(position) => Some(self.number(position)),
+            None if self.growth.older.is_empty() => None,
+            None => self.growth.find(hash, key),
+        };
+        if let Some(number) = number.filter(|number| *number >= self.live) {
+            let any_body = canary::armed(Canary::ConflictAsDuplicate);
+            return if any_body || self.entry(number).body() == body {
+                Look::Duplicate(Seen(number))
+            } else {
+                Look::Conflict
+            };
         }
         Look::Absent(Vacancy(found))
     }
@@ -209,7 +236,7 @@ impl Warden {
         deadline: StreamTime,
         index: u32,
     ) -> Result<Seen, Refusal> {
-        let latest = self.now.0.saturating_add(self.ttl_ns);
+        let latest = self.now.0.saturating_add(self.lifetime.ttl_ns);
         let ignored = canary::armed(Canary::DeadlineIgnored);
         if !ignored && (deadline <= self.now || deadline.0 > latest) {
             return Err(Refusal::Expired);
@@ -245,9 +272,7 @@ impl Warden {
     /// When the status is not one that is recorded, or the entry is no longer there.
     #[inline(always)]
     pub fn decide(&mut self, seen: Seen, status: Status, reason: u16, response: &[u8], checked: bool) {
-        self.assert_held(seen);
-        let position = self.position(seen.0) as usize;
-        Entry::decide(&mut self.ring[position], status, reason, response, checked);
+        Entry::decide(self.words(seen.0), status, reason, response, checked);
     }
 
     /// One bit of the newest response that lies here turns over, if there is one: a rehearsed fault.
@@ -258,15 +283,13 @@ impl Warden {
                 && matches!(entry.first().response, crate::FirstResponse::Inline { length: 1.., .. })
         };
         let Some(number) = (self.live..self.next).rev().find(has_one) else { return false };
-        let position = self.position(number) as usize;
-        self.ring[position][RESPONSE_WORD] ^= 1;
+        self.words(number)[RESPONSE_WORD] ^= 1;
         true
     }
 
     /// A fault that only canary builds have: the key lives on from now.
     pub(crate) fn renew(&mut self, seen: Seen) {
-        let position = self.position(seen.0) as usize;
-        self.ring[position][TIME_WORD] = self.now.0;
+        self.words(seen.0)[TIME_WORD] = self.now.0;
     }
 
     /// How the first submission ended, and where.
@@ -275,7 +298,7 @@ impl Warden {
     /// When that is not decided yet, or the entry is no longer there.
     #[must_use]
     pub fn first(&self, seen: Seen) -> First {
-        self.assert_held(seen);
+        assert!(seen.0 < self.next, "entry {} is not below {}", seen.0, self.next);
         self.entry(seen.0).first()
     }
 
@@ -300,7 +323,8 @@ impl Warden {
     /// Panics when a promise at the head of this file is broken.
     pub fn check_invariants(&self) {
         let (first, live, next) = (self.first, self.live, self.next);
-        assert!(first <= live && live <= next, "{first} <= {live} <= {next}");
+        let is_held = first <= live || self.growth.entry(live).is_some();
+        assert!(is_held && live <= next, "{first} <= {live} <= {next}");
         assert!(next - first <= self.ring.len() as u64, "{} entries in the ring", next - first);
         assert!(next - live <= self.capacity, "{} live keys of {}", next - live, self.capacity);
         let mut before = StreamTime(0);
@@ -309,7 +333,8 @@ impl Warden {
             let entry = self.entry(number);
             assert!(entry.time() >= before, "entry {number} at {} after {before}", entry.time());
             before = entry.time();
-            let young = self.now.0 - entry.time().0 < self.ttl_ns;
+            let young =
+                self.now.0 - entry.time().0 < self.lifetime.at(self.now) && number >= self.expired_before;
             assert!(young == (number >= live), "entry {number} of {}, live from {live}", entry.time());
             match self.find(self.hash(entry.key()), entry.key()) {
                 Some(position) if self.number(position) == number => pointed += 1,
@@ -346,7 +371,7 @@ impl Warden {
     }
 
     fn is_expired(&self, number: u64, now: StreamTime) -> bool {
-        let ttl_ns = self.ttl_ns + u64::from(canary::armed(Canary::TtlOffByOne));
+        let ttl_ns = self.lifetime.at(now) + u64::from(canary::armed(Canary::TtlOffByOne));
         now.0 - self.entry(number).time().0 >= ttl_ns
     }
 
@@ -373,7 +398,20 @@ impl Warden {
     }
 
     fn entry(&self, number: u64) -> Entry {
-        Entry::from_words(self.ring[self.position(number) as usize])
+        match number >= self.first {
+            true => Entry::from_words(self.ring[self.position(number) as usize]),
+            false => self.growth.entry(number).unwrap_or_else(|| panic!("entry {number} is gone")),
+        }
+    }
+
+    #[inline(always)]
+    fn words(&mut self, number: u64) -> &mut [u64; ENTRY_WORDS] {
+        if (self.first..self.next).contains(&number) {
+            let position = self.position(number) as usize;
+            return &mut self.ring[position];
+        }
+        let (first, next) = (self.first, self.next);
+        self.growth.words(number).unwrap_or_else(|| panic!("entry {number} is not among {first} .. {next}"))
     }
 
     /// The ring position of an entry in the ring, without a division.
@@ -389,17 +427,6 @@ impl Warden {
     fn number(&self, position: u32) -> u64 {
         let number = self.lap + u64::from(position);
         if number < self.next { number } else { number - self.ring.len() as u64 }
-    }
-
-    #[inline]
-    fn assert_held(&self, seen: Seen) {
-        assert!(
-            (self.first..self.next).contains(&seen.0),
-            "entry {} is not among {} .. {}",
-            seen.0,
-            self.first,
-            self.next
-        );
     }
 }
 

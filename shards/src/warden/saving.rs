@@ -14,8 +14,8 @@ use core::fmt;
 use assize_wire::checkpoint::{ListDigest, SAVED_KEY_BYTES};
 use assize_wire::{Slot, StreamTime};
 
-use super::Warden;
 use super::entry::{ENTRY_WORDS, Entry};
+use super::{KeyLifetime, Warden};
 
 /// A checkpoint of a Warden that is being taken.
 ///
@@ -177,7 +177,9 @@ impl Warden {
     /// An entry that is in the ring, or kept for a checkpoint.
     fn wanted(&self, number: u64) -> Entry {
         match &self.saving {
-            Some(saving) if number < self.first => saving.kept[(number - saving.kept_from) as usize],
+            Some(saving) if number < self.first && self.growth.entry(number).is_none() => {
+                saving.kept[(number - saving.kept_from) as usize]
+            }
             _ => self.entry(number),
         }
     }
@@ -203,6 +205,11 @@ impl Warden {
         (self.saved, self.written, self.flagged) = (from, from, from);
     }
 
+    /// Before the keys: how long they live, where a list has changed that.
+    pub(crate) fn restore_lifetime(&mut self, lifetime: KeyLifetime) {
+        self.lifetime = lifetime;
+    }
+
     /// Takes up keys of a checkpoint, in order of arrival: those below `next` that are not here yet.
     ///
     /// # Errors
@@ -217,7 +224,7 @@ impl Warden {
             let entry = Entry::from_bytes(bytes.try_into().expect("the chunks have this size"));
             let sound = entry.is_decided() && entry.time() <= self.now && entry.is_in_order(self.slot);
             let in_order = self.next == self.first || entry.time() >= self.entry(self.next - 1).time();
-            if !sound || !in_order || self.now.0 - entry.time().0 >= self.ttl_ns {
+            if !sound || !in_order || self.now.0 - entry.time().0 >= self.lifetime.at(self.now) {
                 return Err(KeysError::Entry { number });
             }
             if self.live_keys() >= self.capacity {

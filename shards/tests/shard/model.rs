@@ -7,7 +7,7 @@ use assize_kit::drive::{Guard, LogSlot};
 use assize_shards::PanicGuard;
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::stripe::Stripe;
-use assize_wire::{Control, DomainId, EntityId, EventKey, Hash, ShardId, Slot, StreamTime};
+use assize_wire::{DomainId, EntityId, EventKey, Hash, ShardId, Slot, StreamTime};
 
 use super::bank::{BANK, Bank, STATE_BYTES_MAX, VERSION, cell};
 use super::log::Agreed;
@@ -85,7 +85,7 @@ impl Model {
                 model.run_stripe(slot, shard, bytes, stripe.home_mask, stripe.events);
                 model.snapshots.push((slot.ordered.manifest.slot, model.entities.clone()));
             }
-            for Control::SwitchLogic(to) in &slot.ordered.manifest.controls {
+            for to in slot.ordered.manifest.switches() {
                 model.logic = to.version;
             }
             let counts = (0..shards).map(|home| {

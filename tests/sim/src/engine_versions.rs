@@ -23,12 +23,17 @@ pub(crate) struct Orders {
 impl Replica {
     /// An operator wants the version that only tests have.
     pub fn order_trial(&mut self) {
+        self.order_version(EngineVersion::TRIAL);
+    }
+
+    /// An operator wants this version.
+    pub fn order_version(&mut self, to: EngineVersion) {
         let ask = self.orders.asked;
         self.orders.asked += 1;
         self.orders.open.insert(ask);
         let control = usize::from(self.shape.layout().control.0);
         let shell = self.cores.len();
-        let order = ToControl::Switch { ask, to: EngineVersion::TRIAL };
+        let order = ToControl::Switch { ask, to };
         self.channels[shell][control].push_back(CoreMessage::Control(order));
     }
 

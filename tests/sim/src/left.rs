@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use assize_node::boot::peers_of;
+use assize_node::boot::recover_by;
 use assize_wal::log::check_record;
 use assize_wal::memory::MemoryDevice;
 use assize_wal::recovery::{AcceptRead, Recovered, RecoveredSlot, RecoveryError, recover};
@@ -127,7 +127,7 @@ pub fn recover_logs(
     superblock: &Superblock,
     replicas: u8,
 ) -> Result<Recovered, RecoveryError> {
-    recover(reader, superblock, &mut AcceptRead::parse, peers_of(replicas.into()))
+    recover_by(replicas, superblock, |peers| recover(reader, superblock, &mut AcceptRead::parse, peers))
 }
 
 /// Reads a record that is whole.

@@ -7,11 +7,12 @@ use std::sync::Arc;
 
 use assize_domain::EngineReason;
 use assize_wire::event::Event;
+use assize_wire::members::Parameters;
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::stripe::Stripe;
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::version::ENGINE;
-use assize_wire::{Control, EngineVersion, EntityId, EventKey, Hash, Position, ShardId, Slot};
+use assize_wire::{Control, EngineVersion, EntityId, EventKey, Hash, List, Position, ShardId, Slot};
 
 use crate::bank::{BANK, INSUFFICIENT, NEXT_VERSION, NO_ACCOUNT, Op, UNREADABLE, VERSION};
 use crate::left::LoggedSlot;
@@ -80,9 +81,13 @@ pub struct Model {
     /// By account the stripes that changed it, ascending.
     changed: HashMap<u128, Vec<(Slot, ShardId)>>,
     balances: Arc<BTreeMap<u128, u64>>,
-    /// Accounts at each home now, and after each of the last slots, the oldest first (D5).
+    /// Accounts at each home now, and after each of the last slots with the capacity then, the oldest first (D5).
     at_home: Vec<usize>,
-    counts: VecDeque<Vec<usize>>,
+    counts: VecDeque<(Vec<usize>, u32)>,
+    /// A longer TTL that keys still have, and the time until which they do (V12).
+    longer_ttl: (u64, u64),
+    /// By slot: keys of this time or before have expired after it.
+    expired_through: BTreeMap<Slot, u64>,
 }
 
 /// The keys of one shard.
@@ -129,7 +134,9 @@ impl Model {
             changed: HashMap::new(),
             balances: Arc::default(),
             at_home: vec![0; shards],
-            counts: VecDeque::from([vec![0; shards]]),
+            counts: VecDeque::from([(vec![0; shards], agreed.entity_capacity)]),
+            longer_ttl: (0, 0),
+            expired_through: BTreeMap::new(),
         };
         model.snapshot(Slot::ZERO, ShardId(0));
         model
@@ -172,6 +179,7 @@ impl Model {
         assert_eq!(manifest.stripes.len(), slot.stripes.len());
         self.tip = (Hash::of(&manifest.encode()), manifest.time.0);
         assert_eq!(slot.ordered.hash, self.tip.0, "the hash of slot {} is another", manifest.slot);
+        self.expire(manifest.slot);
         for (named, (shard, bytes)) in manifest.stripes.iter().zip(&slot.stripes) {
             assert_eq!((named.id.shard, named.id.hash), (*shard, Hash::of(bytes)));
             self.run_stripe(manifest.slot, *shard, bytes);
@@ -180,7 +188,14 @@ impl Model {
         if slot.stripes.is_empty() {
             self.snapshot(manifest.slot, ShardId(0));
         }
-        for Control::SwitchLogic(to) in &manifest.controls {
+        for control in &manifest.controls {
+            let to = match control {
+                Control::SwitchLogic(to) => to,
+                Control::List(list) => {
+                    self.take_parameters(list);
+                    continue;
+                }
+            };
             let in_force = if to.domain == ENGINE { &mut self.engine } else { &mut self.logic };
             let known = matches!(to.domain, ENGINE | BANK);
             assert!(known && to.version > *in_force, "slot {} switches to {to}", manifest.slot);
@@ -190,7 +205,7 @@ impl Model {
             self.compared_from.get_or_insert(manifest.slot.next());
         }
         self.through = manifest.slot;
-        self.counts.push_back(self.at_home.clone());
+        self.counts.push_back((self.at_home.clone(), self.agreed.entity_capacity));
         if self.counts.len() > ROOM_LAG_SLOTS {
             self.counts.pop_front();
         }
@@ -202,18 +217,45 @@ impl Model {
         &self.balances
     }
 
-    fn run_stripe(&mut self, slot: Slot, shard: ShardId, bytes: &[u8]) {
-        let (hash, time) = self.tip;
-        let ttl = self.agreed.ttl_ns;
-        let warden = &mut self.warden[usize::from(shard.0)];
-        while let Some((recorded, key)) = warden.recorded.front().copied().filter(|(at, _)| time - at >= ttl)
-        {
-            warden.recorded.pop_front();
-            // A key that came again after its TTL was recorded again.
-            if warden.live.get(&key).is_some_and(|live| live.time == recorded) {
-                warden.live.remove(&key);
+    /// Keys of this time or before have expired after a slot.
+    #[must_use]
+    pub fn expired_through(&self, slot: Slot) -> u64 {
+        self.expired_through.get(&slot).copied().unwrap_or_default()
+    }
+
+    /// How long a key lives now.
+    fn lifetime(&self) -> u64 {
+        let (longer_ns, until) = self.longer_ttl;
+        if self.tip.1 < until { longer_ns } else { self.agreed.ttl_ns }
+    }
+
+    /// What has expired stays so, whatever the TTL becomes.
+    fn expire(&mut self, slot: Slot) {
+        let through = self.tip.1.saturating_sub(self.lifetime()).max(self.expired_through(self.through));
+        self.expired_through.insert(slot, through);
+        for warden in &mut self.warden {
+            while let Some((recorded, key)) = warden.recorded.pop_front_if(|(at, _)| *at <= through) {
+                // A key that came again after its TTL was recorded again.
+                if warden.live.get(&key).is_some_and(|live| live.time == recorded) {
+                    warden.live.remove(&key);
+                }
             }
         }
+    }
+
+    /// V10, V12: keys keep a longer TTL until the last deadline that it allowed has passed.
+    fn take_parameters(&mut self, list: &List) {
+        assert!(self.engine >= EngineVersion::V7.0, "[versions] a list under version {}", self.engine);
+        let Parameters { ttl_ns, warden_capacity, entity_capacity, .. } = list.parameters;
+        if ttl_ns != self.agreed.ttl_ns {
+            let until = self.longer_ttl.1.max(self.tip.1 + self.agreed.ttl_ns);
+            self.longer_ttl = if ttl_ns < self.lifetime() { (self.lifetime(), until) } else { (0, 0) };
+        }
+        self.agreed = Agreed { ttl_ns, warden_capacity, entity_capacity, ..self.agreed };
+    }
+
+    fn run_stripe(&mut self, slot: Slot, shard: ShardId, bytes: &[u8]) {
+        let (hash, time) = self.tip;
         let mut digested = hash.0.to_vec();
         digested.extend_from_slice(&shard.0.to_le_bytes());
         if self.engine >= EngineVersion::TRIAL.0 {
@@ -368,10 +410,10 @@ impl Model {
             response.push(0xee);
         }
         // D5: what counts is how many there were a window of slots ago.
-        let counts = &self.counts[0];
+        let (counts, capacity) = &self.counts[0];
         let no_room = changes.iter().any(|(account, state)| {
             let is_new = state.is_some() && !self.balances.contains_key(account);
-            is_new && counts[self.home(*account)] >= self.agreed.entity_capacity as usize
+            is_new && counts[self.home(*account)] >= *capacity as usize
         });
         if no_room {
             return rejected(EngineReason::NoRoom as u16, &[]);

@@ -1,8 +1,11 @@
 //! What an operator does to a replica that is down.
 
 use assize_node::RejoinNotice;
+use assize_node::agreed::raise_lock;
 use assize_wal::superblock::{FoundSuperblock, Superblock, SuperblockStore, find};
 use assize_wal::{Quarantine, SegmentReader};
+use assize_wire::EngineVersion;
+use assize_wire::manifest::ChosenList;
 use assize_wire::peer::{Generation, Generations};
 
 use crate::checkers::hold;
@@ -35,16 +38,20 @@ impl Replica {
     }
 
     /// Its disk is lost with all that was on it, and an operator gives it another one, formatted then, as
-    /// `assize format --rejoin` does.
+    /// `assizectl rejoin` does: with this list, if the others have told one.
     ///
     /// # Panics
     /// While it runs.
-    pub fn lose_disk(&mut self, formatted_ns: u64) {
+    pub fn lose_disk(&mut self, formatted_ns: u64, list: Option<ChosenList>) {
         assert!(self.cores.is_empty(), "it runs");
         trace!("replica {} has lost its disk", self.shape.replica);
         self.disk = Disk::new(self.random.next_u64(), self.disk.honesty(), self.disk.habits);
         self.set_segments_left(self.segments_left());
-        let first = first_superblock(&self.shape, Generation::rejoined(formatted_ns), true);
+        let mut first = first_superblock(&self.shape, Generation::rejoined(formatted_ns), true);
+        if let Some(list) = list {
+            raise_lock(&mut first.parameters, EngineVersion::V7);
+            first.adopt(list);
+        }
         let device = &mut self.disk.device;
         SuperblockStore::format(first).drive(|copy, blocks| device.write_superblock(copy, blocks)).unwrap();
         self.rejoins = true;
@@ -79,7 +86,11 @@ impl Replica {
 pub(crate) fn first_superblock(shape: &Shape, disk: Generation, rejoins: bool) -> Superblock {
     let mut generations = Generations::default();
     generations.learn(shape.replica, disk);
+    // Of the agreed parameters only the lock is read here.
+    let mut parameters = vec![0; 112];
+    raise_lock(&mut parameters, if rejoins { EngineVersion::V6 } else { shape.lock });
     Superblock {
+        parameters,
         generations,
         rejoins,
         ..Superblock::first(CLUSTER, shape.replica, shape.record_key(), shape.segment_bytes)

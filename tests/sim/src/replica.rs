@@ -8,7 +8,6 @@ mod told;
 use std::cell::OnceCell;
 use std::collections::VecDeque;
 
-use assize_consensus::limits::REPLICAS_MAX;
 use assize_consensus::{Alarm, Watermarks};
 use assize_node::{
     CheckpointEnd, CheckpointFailure, Core, CoreMessage, DivergenceReport, LogIds, Now, Output, PeerNotice,
@@ -24,6 +23,7 @@ use assize_wire::{Hash, Slot};
 
 use crate::boot::Boot;
 use crate::checkers::{Budget, hold};
+use crate::cluster::options::IDS_MAX;
 use crate::disk::{Disk, Down};
 use crate::engine_versions::Orders;
 use crate::hand_overs::HandOvers;
@@ -126,7 +126,7 @@ pub struct Expected {
     /// This replica is to find itself in doubt (C5).
     pub doubt: bool,
     /// By replica: this peer is to be found out by this replica.
-    pub diverges: [bool; REPLICAS_MAX],
+    pub diverges: [bool; IDS_MAX],
     /// Disks of peers are lost.
     pub lost_disks: bool,
     /// This replica runs on an older copy of its disk.
@@ -222,6 +222,10 @@ pub struct Replica {
     /// Operators that asked it to hand over and have not heard what became of it.
     pub(crate) hand_overs: HandOvers,
     pub(crate) orders: Orders,
+    /// It has said that its newest list has dropped it (M18).
+    pub removed: bool,
+    /// It is no member, and never starts again.
+    pub retired: bool,
 }
 
 impl Replica {
@@ -282,6 +286,8 @@ impl Replica {
             digests: Vec::new(),
             hand_overs: HandOvers::default(),
             orders: Orders::default(),
+            removed: false,
+            retired: false,
         }
     }
 
@@ -447,7 +453,7 @@ impl Replica {
                     assert_ne!(usize::from(to.0), core, "core {core} wakes itself");
                     match &message {
                         CoreMessage::Forward { indexes, .. } => self.seen.forwarded += indexes.len() as u64,
-                        CoreMessage::Chosen { ordered, .. } if self.shape.replicas > 1 => {
+                        CoreMessage::Chosen { ordered, .. } if !self.shape.is_alone() => {
                             self.for_peers.told.push((ordered.manifest.slot, ordered.hash));
                         }
                         _ => {}
@@ -483,6 +489,13 @@ impl Replica {
                 }
                 Output::Scanned(..) => panic!("nobody asked for a walk"),
                 Output::Switch { ask, end } => self.told_switch(ask, &end),
+                Output::List(list) => {
+                    trace!("replica {} adopts {:?}", self.shape.replica, list.summary());
+                    self.for_peers.told.push((list.ordered().manifest.slot, list.ordered().hash));
+                }
+                Output::ListOrdered { end, .. } => trace!("replica {}, order: {end}", self.shape.replica),
+                Output::ListWaits(waits) => trace!("replica {} waits: {waits:?}", self.shape.replica),
+                Output::Removed => self.removed = true,
                 Output::HandOver { ask, end } => self.told_hand_over(ask, end),
                 Output::StartAgain(why) => self.told_to_start_again(why),
                 Output::LogicMissing { slot, logic } => self.told_missing(slot, logic),

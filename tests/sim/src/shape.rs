@@ -18,7 +18,8 @@ use assize_wire::peer::{PeerIdentity, PeerPorts};
 use assize_wire::routing::Routing;
 use assize_wire::version::ENGINE;
 use assize_wire::{
-    ClusterId, CoreId, EngineVersion, Hash, LogId, LogicVersion, LogicVersions, ReplicaId, ShardId, Speaks,
+    ClusterId, CoreId, EngineVersion, Hash, LogId, LogicVersion, LogicVersions, Members, ReplicaId, ShardId,
+    Speaks,
 };
 
 use crate::bank::{BANK, Bank, NEXT_VERSION, VERSION};
@@ -39,7 +40,11 @@ pub const EPOCH_NS: u64 = 1_000_000_000_000;
 pub struct Shape {
     /// Which replica it is.
     pub replica: ReplicaId,
-    /// Replicas of its cluster.
+    /// Whether an operator changes the members of its cluster.
+    pub changes_members: bool,
+    /// The version of the engine that `format` locks its disk for.
+    pub lock: EngineVersion,
+    /// Replicas that its cluster begins with.
     pub replicas: u8,
     /// Equal digests that publishing needs.
     pub copies: u8,
@@ -120,6 +125,8 @@ impl Shape {
         let shards = 1 + random.below(8) as u16;
         Shape {
             replica: ReplicaId(0),
+            changes_members: false,
+            lock: EngineVersion::V6,
             replicas: 1,
             copies: 1,
             election: ElectionTimes::DEFAULT,
@@ -171,8 +178,18 @@ impl Shape {
     pub fn agreed(&self) -> Agreed {
         let Shape { ttl_ns, warden_capacity, entity_capacity, .. } = *self;
         // Its first slot is not one that switches to it. Clusters have that.
-        let engine = if self.replicas == 1 { EngineVersion::THIS } else { EngineVersion::FIRST };
+        let engine = if self.is_alone() { EngineVersion::V6 } else { EngineVersion::FIRST };
         Agreed { engine, routing: self.routing(), ttl_ns, warden_capacity, entity_capacity }
+    }
+
+    /// Whether it never has a peer.
+    pub fn is_alone(&self) -> bool {
+        self.replicas == 1 && !self.changes_members
+    }
+
+    /// Those of list 0.
+    pub fn first_members(&self) -> Members {
+        Members::first(self.replicas, self.copies)
     }
 
     /// Which shard owns what.
@@ -279,13 +296,12 @@ pub fn build_core(
         let config = ShardConfig {
             shard: *shard,
             replica: shape.replica,
-            replicas: shape.replicas,
+            members: shape.first_members(),
             routing: shape.routing(),
             body_seed: 11,
             ttl_ns: shape.ttl_ns,
             warden_capacity: shape.warden_capacity,
             entity_capacity: shape.entity_capacity,
-            copies: shape.copies,
             logic: first,
         };
         let (domains, guard) = (Arc::clone(&domains), Arc::new(Guard));
@@ -294,7 +310,7 @@ pub fn build_core(
     };
     let docket = DocketConfig {
         replica: shape.replica,
-        replicas: shape.replicas,
+        first: shape.first_members(),
         shards: shape.shards,
         window: shape.window as u32,
         lease_ns: shape.election.lease_ns(),
@@ -329,6 +345,7 @@ pub fn build_core(
             docket,
             start: docket_start(recovered, superblock).unwrap(),
             times: shape.election,
+            memory: 0,
             // Short, so that runs spend their steps on elections and not on waiting.
             peers_wait_ns: shape.election.timeout_ns / 2,
             seed: drawn(shape, superblock).next_u64(),
@@ -373,7 +390,7 @@ fn federation(
     superblock: &Superblock,
     logic: Vec<LogicVersion>,
 ) -> FederationConfig {
-    if shape.replicas == 1 {
+    if shape.is_alone() {
         return FederationConfig::alone(core, Arc::clone(layout), CLUSTER);
     }
     let identity = PeerIdentity {
@@ -384,7 +401,7 @@ fn federation(
         agreed: Hash::ZERO,
         generation: superblock.generation(),
         failure_domain: shape.failure_domain.unwrap_or(shape.replica.0.into()),
-        ports: PeerPorts::default(),
+        ports: PeerPorts { client: shape.changes_members.into(), http: 0 },
         domains: "bank".to_owned(),
         speaks: shape.speaks,
         later: Default::default(),
@@ -399,6 +416,7 @@ fn federation(
         identity,
         incarnation: superblock.incarnation,
         generations: superblock.generations,
+        list: superblock.list.clone(),
         secret: Secret([9; 32]),
         entropy,
     }

@@ -51,7 +51,7 @@ pub struct World {
 impl World {
     /// The replica with no clients yet.
     pub fn new(replica: Replica, seed: u64) -> World {
-        let checkers = Checkers::new(replica.shape.agreed(), 1);
+        let checkers = Checkers::new(&replica.shape);
         let mut world = World {
             replicas: vec![replica],
             checkers: vec![checkers],

@@ -17,13 +17,14 @@ use crate::error::{ClientError, SessionError};
 use crate::event::{AnswerOwned, Completion, EntityRead, NewEvent, Outcome, Ticket};
 use crate::finder::{FinderCounts, SiteId};
 use crate::options::Options;
+use crate::roster::Roster;
 use crate::shell::{Shell, Waker};
 use crate::sites::Sites;
 
 /// A client of one cluster. It reconnects by itself and submits what is unanswered again under the same keys.
 #[derive(Debug)]
 pub struct Client {
-    core: Core,
+    pub(super) core: Core,
     pub(crate) shell: Shell,
     pub(crate) options: Options,
     keys: Keys,
@@ -92,9 +93,9 @@ impl Client {
     }
 
     fn new(sites: Sites, options: Options) -> Result<Client, ClientError> {
-        let shell = Shell::new(sites)?;
+        let shell = Shell::new(sites.with_roster())?;
         Ok(Client {
-            core: Core::new(shell.sites(), options.clone()),
+            core: Core::new(shell.sites(), options.clone()).with_roster(),
             shell,
             options,
             keys: Keys::new(),
@@ -110,7 +111,26 @@ impl Client {
     /// # Panics
     /// When there is no such replica.
     pub fn set_address(&mut self, replica: usize, address: SocketAddr) {
-        self.shell.set_address(SiteId(replica), address);
+        self.shell.sites.set_address(SiteId(replica), Some(address));
+    }
+
+    /// A replica of [`Client::of_replicas`] is no member any more.
+    ///
+    /// # Panics
+    /// When there is no such replica.
+    pub fn forget_address(&mut self, replica: usize) {
+        self.shell.sites.set_address(SiteId(replica), None);
+    }
+
+    /// The members, as the replicas have told them. A client learns of changes only while one of its calls runs.
+    #[must_use]
+    pub fn roster(&self) -> &Roster {
+        self.core.roster()
+    }
+
+    /// Takes in the members that another client of the same cluster has learnt while this one was idle.
+    pub fn follow(&mut self, roster: &Roster) {
+        self.core.follow(roster, self.shell.now());
     }
 
     /// Whether some replica has welcomed it.

@@ -35,6 +35,7 @@ use crate::event::{Completion, EntityRead, NewEvent, Outcome, Ticket};
 use crate::finder::{Finder, FinderCounts, Found, SiteAction, SiteId};
 use crate::lane::{InFlight, Lane, Part};
 use crate::options::Options;
+use crate::roster::Roster;
 use crate::session::Session;
 use crate::unfinished::{FirstSent, Job, Pending, PendingEvent, PendingRead, Tickets, Turn};
 
@@ -105,6 +106,24 @@ impl Core {
             completions: VecDeque::new(),
             reads_done: VecDeque::new(),
         }
+    }
+
+    /// The same with a further site for each place of [`Core::roster`], so that it follows the members.
+    #[must_use]
+    pub fn with_roster(self) -> Core {
+        Core { finder: self.finder.with_roster(), ..self }
+    }
+
+    /// The members, as the replicas have told them.
+    #[must_use]
+    pub fn roster(&self) -> &Roster {
+        self.finder.roster()
+    }
+
+    /// Takes in the members that another client of the same cluster has learnt.
+    pub fn follow(&mut self, roster: &Roster, now: Tick) {
+        self.finder.handle_members(roster.as_told(), now);
+        self.follow_leader(now);
     }
 
     /// What the leader last said of itself, or another replica if none leads yet.

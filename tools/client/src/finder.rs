@@ -4,6 +4,9 @@
 //! A replica leads if its own welcome says so. What others say of it is never followed, so that redirects in a circle
 //! cost one question to each address and a pause, like anything else that does not lead to an answer.
 //!
+//! Once the members have changed, each scout also asks for them. A finder [`Finder::with_roster`] has a further site
+//! for each place of its [`Roster`]. A replica with an older list than another has shown does not lead.
+//!
 //! Call order, by whoever has the sockets: [`Finder::handle_timeout`]; for each site [`Finder::poll_site`] and do what
 //! it says (connect → [`Finder::handle_connected`] or [`Finder::handle_lost`]); send [`Finder::output`], receive into
 //! [`Finder::space`] and call [`Finder::handle_received`]. What the connections to the leader meet is told with
@@ -11,12 +14,13 @@
 
 use std::time::Duration;
 
-use assize_wire::message::{RefusedCode, Welcome};
+use assize_wire::message::{MemberAddresses, RefusedCode, Welcome};
 use assize_wire::{ClusterId, ReplicaId};
 
 use crate::clock::Tick;
 use crate::error::SessionError;
 use crate::options::Options;
+use crate::roster::Roster;
 use crate::session::{Session, SessionEvent};
 
 /// One of the addresses that a client was given, by its place in the list.
@@ -62,6 +66,9 @@ pub struct Finder {
     pause_min: Duration,
     pause_max: Duration,
     scouts: Vec<Scout>,
+    /// How many sites were given. The others are the places of the roster.
+    given: usize,
+    roster: Roster,
     leader: Option<Found>,
     /// Raised whenever `leader` becomes another or none: whoever sends compares it.
     term: u64,
@@ -99,6 +106,14 @@ impl Search {
 struct Scout {
     session: Option<Session>,
     at: At,
+    /// Who answered there the last time.
+    met: Option<ReplicaId>,
+}
+
+impl Scout {
+    fn at_home() -> Scout {
+        Scout { session: None, at: At::Home, met: None }
+    }
 }
 
 /// Where a scout is.
@@ -123,7 +138,9 @@ impl Finder {
             request_timeout: options.request_timeout,
             pause_min: options.backoff_min,
             pause_max: options.backoff_max,
-            scouts: (0..sites).map(|_| Scout { session: None, at: At::Home }).collect(),
+            scouts: (0..sites).map(|_| Scout::at_home()).collect(),
+            given: sites,
+            roster: Roster::default(),
             leader: None,
             term: 0,
             search: Some(Search::FOR_ANY),
@@ -132,6 +149,19 @@ impl Finder {
             last: None,
             counts: FinderCounts::default(),
         }
+    }
+
+    /// The same with a further site for each place of [`Finder::roster`]. See [`crate::Sites::with_roster`].
+    #[must_use]
+    pub fn with_roster(mut self) -> Finder {
+        self.scouts.resize_with(self.given + Roster::PLACES, Scout::at_home);
+        self
+    }
+
+    /// The members, as the replicas have told them.
+    #[must_use]
+    pub fn roster(&self) -> &Roster {
+        &self.roster
     }
 
     /// Addresses there are.
@@ -169,7 +199,7 @@ impl Finder {
         let timeout = self.request_timeout;
         for site in 0..self.scouts.len() {
             if matches!(self.scouts[site].at, At::Out(since) if since.after(timeout) <= now) {
-                self.scouts[site].at = At::Back;
+                (self.scouts[site].at, self.scouts[site].met) = (At::Back, None);
                 if self.leader.as_ref().is_some_and(|found| found.site == SiteId(site)) {
                     self.handle_stalled(now);
                 }
@@ -178,8 +208,10 @@ impl Finder {
         if self.round_at(now).is_some_and(|at| at <= now) {
             self.round_began = Some(now);
             self.unproven_since.get_or_insert(now);
-            for scout in self.scouts.iter_mut().filter(|scout| scout.at == At::Home) {
-                scout.at = At::Due;
+            for site in 0..self.scouts.len() {
+                if self.scouts[site].at == At::Home && self.is_worth_asking(site) {
+                    self.scouts[site].at = At::Due;
+                }
             }
         }
         self.check_invariants();
@@ -220,7 +252,7 @@ impl Finder {
         let scout = &mut self.scouts[site.0];
         scout.session = None;
         let unanswered = matches!(scout.at, At::Out(_));
-        scout.at = At::Home;
+        (scout.at, scout.met) = (At::Home, scout.met.filter(|_| !unanswered));
         // A leader whom nobody can reach leads nobody; its connections are about to break if they have not.
         if unanswered && self.leader.as_ref().is_some_and(|found| found.site == site) {
             self.lose_leader(now);
@@ -255,13 +287,21 @@ impl Finder {
         count: usize,
         now: Tick,
     ) -> Result<Option<Welcome>, SessionError> {
-        let Some(session) = &mut self.scouts[site.0].session else {
+        let Scout { session: Some(session), at, .. } = &mut self.scouts[site.0] else {
             return Ok(None);
         };
         session.handle_received(count);
+        let is_called_back: bool = *at == At::Back;
         let welcome = match session.poll_event() {
+            Ok(Some(SessionEvent::Welcome(_))) if is_called_back && site.0 >= self.given => return Ok(None),
             Ok(Some(SessionEvent::Welcome(welcome))) => welcome,
-            Ok(_) => return Ok(None),
+            Ok(_) => {
+                if let Some(members) = session.take_members() {
+                    self.scouts[site.0].at = At::Back;
+                    self.handle_members(members, now);
+                }
+                return Ok(None);
+            }
             Err(error) => {
                 // Who says that it has too many clients is there; those that it has may stay.
                 let too_many = |code| code == RefusedCode::TooManyConnections;
@@ -275,8 +315,13 @@ impl Finder {
             return Err(SessionError::OtherCluster);
         }
         self.cluster = welcome.cluster;
-        self.scouts[site.0].at = At::Back;
-        self.judge(site, &welcome, now);
+        let (list, asks) = (session.list(), session.ask_members());
+        self.scouts[site.0].met = Some(welcome.replica);
+        if !asks {
+            self.scouts[site.0].at = At::Back;
+        }
+        self.roster.handle_list(list);
+        self.judge(site, &welcome, list, now);
         self.check_invariants();
         Ok(Some(welcome))
     }
@@ -338,9 +383,37 @@ impl Finder {
         Some(self.round_began.map_or(now, |began| began.after(pause)))
     }
 
-    /// A site says who leads.
-    fn judge(&mut self, site: SiteId, welcome: &Welcome, now: Tick) {
-        let leads = welcome.leader == Some(welcome.replica);
+    /// A place of the roster is asked if a member is there that no given site leads to.
+    fn is_worth_asking(&self, site: usize) -> bool {
+        let Some(place) = site.checked_sub(self.given) else { return true };
+        let is_met = |id: ReplicaId| self.scouts[..self.given].iter().any(|scout| scout.met == Some(id));
+        self.roster.at(place).is_some_and(|(id, _)| !is_met(*id))
+    }
+
+    pub(crate) fn handle_members(&mut self, members: MemberAddresses, now: Tick) {
+        let before: Roster = self.roster.clone();
+        self.roster.handle_members(members);
+        for site in self.given..self.scouts.len() {
+            if before.at(site - self.given) == self.roster.at(site - self.given) {
+                continue;
+            }
+            // What was heard there, or is about to be, came from another address.
+            let is_wanted: bool = self.is_searching() && self.is_worth_asking(site);
+            self.scouts[site].at = match self.scouts[site].at {
+                At::Home | At::Due if is_wanted => At::Due,
+                At::Home | At::Due => At::Home,
+                At::Out(_) | At::Back => At::Back,
+            };
+            self.scouts[site].met = None;
+            if self.leader.as_ref().is_some_and(|found| found.site == SiteId(site)) {
+                self.lose_leader(now);
+            }
+        }
+    }
+
+    /// A site says who leads, and has the list with this number.
+    fn judge(&mut self, site: SiteId, welcome: &Welcome, list: u32, now: Tick) {
+        let leads = welcome.leader == Some(welcome.replica) && list == self.roster.list();
         self.counts.redirects += u64::from(!leads && welcome.leader.is_some());
         let Some(found) = &mut self.leader else {
             if leads {

@@ -9,7 +9,8 @@ use std::collections::VecDeque;
 use assize_wire::frame::{Frame, FrameKind, FrameWriter};
 use assize_wire::limits::STRIPE_EVENTS_MAX;
 use assize_wire::message::{
-    Answers, Consistency, EntityRef, Hello, Read, Refused, RefusedCode, States, Submit, Welcome,
+    Answers, Consistency, EntityRef, Hello, MemberAddresses, Read, Refused, RefusedCode, States, Submit,
+    Welcome,
 };
 use assize_wire::{ClusterId, StreamTime};
 
@@ -29,6 +30,9 @@ pub struct Session {
     /// Events that the replica allows unanswered; `unanswered <= credit` at every submit.
     credit: u32,
     unanswered: u32,
+    /// The number of the replica's newest list.
+    list: u32,
+    members: Option<MemberAddresses>,
 }
 
 /// What a connection reported.
@@ -86,6 +90,8 @@ impl Session {
             first_request: 1,
             credit: 0,
             unanswered: 0,
+            list: 0,
+            members: None,
         };
         let writer = FrameWriter::begin(&mut session.output, FrameKind::Hello, 0);
         Hello { cluster }.encode(&mut session.output);
@@ -182,6 +188,25 @@ impl Session {
         FrameWriter::begin(&mut self.output, FrameKind::Ping, PING_REQUEST).finish(&mut self.output);
     }
 
+    /// The number of the list that the replica had at the handshake.
+    pub(crate) fn list(&self) -> u32 {
+        self.list
+    }
+
+    /// Asks for the members if they have ever changed, and says whether it did. Only then is the replica sure to know
+    /// the question. The answer counts as a [`SessionEvent::Pong`], and waits in [`Session::take_members`].
+    pub(crate) fn ask_members(&mut self) -> bool {
+        if self.list > 0 {
+            FrameWriter::begin(&mut self.output, FrameKind::MembersWanted, PING_REQUEST)
+                .finish(&mut self.output);
+        }
+        self.list > 0
+    }
+
+    pub(crate) fn take_members(&mut self) -> Option<MemberAddresses> {
+        self.members.take()
+    }
+
     /// The next thing that the received bytes say.
     ///
     /// # Errors
@@ -198,7 +223,7 @@ impl Session {
         let event = match frame.kind {
             FrameKind::Welcome if !self.welcomed => {
                 let welcome = Welcome::parse(frame.payload).map_err(SessionError::Message)?;
-                self.welcomed = true;
+                (self.welcomed, self.list) = (true, Welcome::list_in(frame.payload));
                 // A credit of nothing would be a connection on which nothing can ever be sent.
                 self.credit = welcome.credit_events.max(1);
                 SessionEvent::Welcome(welcome)
@@ -216,6 +241,10 @@ impl Session {
                 SessionEvent::States { tag, whole, states }
             }
             FrameKind::Pong => SessionEvent::Pong,
+            FrameKind::Members if self.list > 0 => {
+                self.members = Some(MemberAddresses::parse(frame.payload).map_err(SessionError::Message)?);
+                SessionEvent::Pong
+            }
             kind => return Err(SessionError::UnexpectedFrame { kind }),
         };
         Ok(Some(event))

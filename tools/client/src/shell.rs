@@ -1,7 +1,6 @@
 //! Sockets and a clock around [`Core`]: it connects, reads and writes where the core says so, and decides nothing.
 
 use std::io::{self, Read, Write};
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -65,14 +64,9 @@ impl Shell {
         Waker(Arc::clone(&self.waker))
     }
 
-    /// A replica is there from now on.
-    pub(super) fn set_address(&mut self, site: SiteId, address: SocketAddr) {
-        self.sites.set_address(site, address);
-    }
-
-    /// Addresses there are.
+    /// Addresses that were given.
     pub(super) fn sites(&self) -> usize {
-        self.sites.count()
+        self.sites.given()
     }
 
     /// Why no replica will ever serve us, if all have refused us for good. A dead address does not hold
@@ -81,16 +75,16 @@ impl Shell {
         let mut refusals = self.refused.iter().flatten();
         let has_refused = |site: usize| self.refused[site].is_some();
         let is_dead_twin = |site: usize| self.failed[site] && self.sites.twin(site).is_some_and(has_refused);
-        if (0..self.sites.count()).all(|site| has_refused(site) || is_dead_twin(site)) {
+        if (0..self.sites()).all(|site| has_refused(site) || is_dead_twin(site)) {
             return refusals.next();
         }
         let is_about_us = |error: &&SessionError| matches!(error, SessionError::Refused(refused) if refused.code != OtherCluster);
-        refusals.find(is_about_us).filter(|_| self.failed.iter().all(|failed| *failed))
+        refusals.find(is_about_us).filter(|_| self.failed[..self.sites()].iter().all(|failed| *failed))
     }
 
     /// Sites that deny us. Once they are a majority, no election will help.
     fn denials(&self) -> usize {
-        self.refused.iter().flatten().filter(|error| error.is_denied()).count()
+        self.refused[..self.sites()].iter().flatten().filter(|error| error.is_denied()).count()
     }
 
     /// What went wrong last. A refusal says more than the lost connections after it.
@@ -106,6 +100,7 @@ impl Shell {
     pub(super) fn turn(&mut self, core: &mut Core, until: Tick) -> Result<(), ClientError> {
         let now = self.now();
         core.handle_timeout(now);
+        self.sites.follow(core.roster());
         self.streams.resize_with(core.lanes(), || None);
         for lane in (0..core.lanes()).map(LaneId) {
             match core.poll_lane(lane, now) {

@@ -8,12 +8,17 @@ use assize_tls::{Identity, Protocol, Stream};
 
 use crate::error::ClientError;
 use crate::finder::SiteId;
+use crate::roster::Roster;
 
 /// The addresses that a [`crate::Finder`] asks, for a program that connects to them with sockets of its own. Every
 /// address of every name is a site. The number of sites never changes, so a site keeps its id.
 #[derive(Clone, Debug)]
 pub struct Sites {
     sites: Vec<Site>,
+    /// The members at the last sites, which are the places of a roster.
+    members: Vec<Option<usize>>,
+    /// [`Roster::changes`] when it was last followed.
+    followed: u64,
     resolved: Instant,
     identity: Option<Identity>,
 }
@@ -53,7 +58,7 @@ impl Sites {
                 source: io::Error::new(io::ErrorKind::InvalidInput, "no address"),
             }));
         }
-        Ok(Sites { sites, resolved: Instant::now(), identity: None })
+        Ok(Sites { sites, ..Sites::told(&[]) })
     }
 
     /// The other site of the same name, where both are this machine: `localhost` means `::1` and `127.0.0.1`, and a
@@ -67,19 +72,58 @@ impl Sites {
                 .map(|(name, _)| name.as_str())
         };
         let name: &str = local_name(site)?;
-        (0..self.sites.len()).find(|other| *other != site && local_name(*other) == Some(name))
+        (0..self.given()).find(|other| *other != site && local_name(*other) == Some(name))
     }
 
     /// One for each address; those that are not known yet are told later.
     pub(crate) fn told(addresses: &[Option<SocketAddr>]) -> Sites {
         let sites = addresses.iter().map(|address| Site { name: None, address: *address }).collect();
-        Sites { sites, resolved: Instant::now(), identity: None }
+        Sites { sites, members: Vec::new(), followed: 0, resolved: Instant::now(), identity: None }
     }
 
     /// The same sites, reached over TLS as this identity, or without TLS.
     #[must_use]
     pub fn with_identity(self, identity: Option<Identity>) -> Sites {
         Sites { identity, ..self }
+    }
+
+    /// The same with a further site for each place of a [`Roster`], for a [`crate::Finder::with_roster`].
+    #[must_use]
+    pub fn with_roster(mut self) -> Sites {
+        self.sites.resize(self.given() + Roster::PLACES, Site { name: None, address: None });
+        self.members.resize(Roster::PLACES, None);
+        self
+    }
+
+    /// Takes the members' addresses from the roster. It resolves only those that are new.
+    pub fn follow(&mut self, roster: &Roster) {
+        if std::mem::replace(&mut self.followed, roster.changes()) == roster.changes() {
+            return;
+        }
+        let given: usize = self.given();
+        for (place, site) in self.sites[given..].iter_mut().enumerate() {
+            self.members[place] = roster.at(place).map(|(id, _)| id.0.into());
+            let name: Option<String> = roster.at(place).map(|(_, address)| address.to_string());
+            if name.as_ref() != site.name.as_ref().map(|(name, _)| name) {
+                let found = name.iter().flat_map(|name| name.to_socket_addrs().unwrap_or_default());
+                // `localhost` means `::1` first, and a replica listens on `127.0.0.1` as a rule.
+                let found = found.enumerate().min_by_key(|(_, address)| address.is_ipv6());
+                site.address = found.map(|(_, address)| address);
+                site.name = name.map(|name| (name, found.map_or(0, |(nth, _)| nth)));
+            }
+        }
+    }
+
+    /// How many sites are no place of a roster.
+    pub(crate) fn given(&self) -> usize {
+        self.sites.len() - self.members.len()
+    }
+
+    /// The next site after this one that is given or has a member.
+    pub(crate) fn after(&self, site: usize) -> usize {
+        (site + 1..self.count())
+            .find(|next| *next < self.given() || self.sites[*next].name.is_some())
+            .unwrap_or(0)
     }
 
     /// What to read and write on a socket to a site. With TLS the replica must prove the host as it was given.
@@ -89,7 +133,13 @@ impl Sites {
     pub fn stream<S: io::Read + io::Write>(&self, site: SiteId, socket: S) -> io::Result<Stream<S>> {
         let Some(identity) = &self.identity else { return Ok(Stream::plain(socket)) };
         let name = self.name(site);
-        Stream::tls(socket, identity, (site.0, name.rsplit_once(':').unwrap_or_default().0), Protocol::Client)
+        let member = site.0.checked_sub(self.given()).and_then(|place| self.members[place]);
+        Stream::tls(
+            socket,
+            identity,
+            (member.unwrap_or(site.0), name.rsplit_once(':').unwrap_or_default().0),
+            Protocol::Client,
+        )
     }
 
     /// A site's `host:port`, as it was given.
@@ -102,8 +152,9 @@ impl Sites {
     }
 
     /// A site is there from now on.
-    pub(crate) fn set_address(&mut self, site: SiteId, address: SocketAddr) {
-        self.sites[site.0].address = Some(address);
+    pub(crate) fn set_address(&mut self, site: SiteId, address: Option<SocketAddr>) {
+        let given: usize = self.given();
+        self.sites[..given][site.0].address = address;
     }
 
     /// How many there are.
@@ -183,7 +234,7 @@ mod tests {
     fn a_site_without_a_name_is_where_it_is_told_to_be() {
         let mut sites = Sites::told(&[None, Some("127.0.0.1:7400".parse().unwrap())]);
         assert!(sites.address(SiteId(0), None).unwrap_err().to_string().contains("replica 0"));
-        sites.set_address(SiteId(0), "127.0.0.1:7500".parse().unwrap());
+        sites.set_address(SiteId(0), "127.0.0.1:7500".parse().ok());
         sites.handle_unreachable();
         assert_eq!(sites.address(SiteId(0), None).unwrap().port(), 7500);
         assert_eq!(sites.address(SiteId(1), Some(7)).unwrap().port(), 7);

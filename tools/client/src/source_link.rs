@@ -10,7 +10,8 @@ use assize_wire::routing::Routing;
 
 use crate::sender::{Sender, SourceError};
 use crate::{
-    AnswerOwned, Client, ClientError, Options, Session, SessionError, SessionEvent, SiteId, Sites, Stream,
+    AnswerOwned, Client, ClientError, Options, Roster, Session, SessionError, SessionEvent, SiteId, Sites,
+    Stream,
 };
 
 /// The events of all senders share its requests. A source that is refused holds up no other.
@@ -18,6 +19,7 @@ use crate::{
 pub struct SourceLink {
     routing: Routing,
     sites: Sites,
+    roster: Roster,
     options: Options,
     /// The site that is tried as the leader.
     site: usize,
@@ -55,6 +57,7 @@ impl Client {
         SourceLink {
             routing: Routing { seed: welcome.routing_seed, shards: welcome.ports.len() as u16 },
             sites: self.shell.sites.clone(),
+            roster: self.core.roster().clone(),
             options: Options { cluster: welcome.cluster, ..self.options.clone() },
             site: 0,
             connection: None,
@@ -99,7 +102,8 @@ impl SourceLink {
                     if let Some(denied) = error.downcast().ok().filter(SessionError::is_denied) {
                         return Err(ClientError::Refused(denied));
                     }
-                    self.site = (self.site + 1) % self.sites.count();
+                    self.sites.follow(&self.roster);
+                    self.site = self.sites.after(self.site);
                     self.sites.handle_unreachable();
                 }
             }
@@ -148,7 +152,16 @@ impl SourceLink {
                             return Ok(all.into_iter().map(|(_, answer)| answer).collect());
                         }
                     }
-                    _ => {}
+                    SessionEvent::Welcome(_) => {
+                        if session.list() < self.roster.list() {
+                            return Err(io::Error::other("the replica does not know the present members"));
+                        }
+                        session.ask_members();
+                    }
+                    _ => session
+                        .take_members()
+                        .into_iter()
+                        .for_each(|members| self.roster.handle_members(members)),
                 }
             }
         }

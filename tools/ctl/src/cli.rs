@@ -8,6 +8,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 use crate::exit;
+pub use crate::remote::members::MembersCommand;
 
 /// Queries and operates a running cluster, and inspects a stopped replica.
 #[derive(Clone, Debug, Parser)]
@@ -39,6 +40,11 @@ pub enum Command {
     TransferLeadership(TransferLeadershipCommand),
     /// Switch to a newer engine version, once every replica's program has it
     Upgrade(UpgradeCommand),
+    /// Show or change the members and the parameters of a running cluster
+    Members(MembersCommand),
+    /// Format the disk of a new member, on its machine
+    #[command(mut_arg("http", |http| http.required(true)))]
+    Join(RejoinCommand),
     /// Show the leader's latencies for each stage
     Latency(LatencyCommand),
     /// List or verify the logs of a stopped replica
@@ -69,15 +75,21 @@ pub enum Command {
 #[derive(Clone, Debug, Args)]
 pub struct Where {
     /// HTTP addresses of one or more replicas; it uses the first that answers
-    #[arg(long, value_name = "HOST:PORT,...", default_value = "localhost:7600", value_delimiter = ',')]
+    #[arg(
+        long,
+        global = true,
+        value_name = "HOST:PORT,...",
+        default_value = "localhost:7600",
+        value_delimiter = ','
+    )]
     pub http: Vec<String>,
 
     /// How long to wait for a replica before trying the next
-    #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = seconds)]
+    #[arg(long, global = true, value_name = "SECONDS", default_value = "5", value_parser = seconds)]
     pub timeout: Duration,
 
     /// Speak TLS with this key, certificate and authority [default: $ASSIZE_IDENTITY]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, global = true, value_name = "FILE")]
     pub identity: Option<String>,
 }
 
@@ -345,12 +357,11 @@ pub struct AgreedCommand {
     pub data: PathBuf,
 }
 
-/// `assizectl rejoin`.
+/// `assizectl rejoin` and `assizectl join`.
 #[derive(Clone, Debug, Args)]
 #[command(group = clap::ArgGroup::new("source").required(true).args(["from", "agreed"]))]
 pub struct RejoinCommand {
-    /// The configuration of the replica that comes back, with the number that it had; its data directory holds no
-    /// replica, or is not there
+    /// The replica's configuration, with its id; its data directory holds no replica, or is not there
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
 
@@ -362,7 +373,7 @@ pub struct RejoinCommand {
     #[arg(long, value_name = "FILE")]
     pub agreed: Option<PathBuf>,
 
-    /// Where the other replicas are asked by HTTP first: of which cluster they are, and whether the replica is gone
+    /// Where the other replicas are asked by HTTP first: for their members, and whether the replica is gone
     #[arg(long, value_name = "HOST:PORT,...", value_delimiter = ',')]
     pub http: Vec<String>,
 
@@ -449,6 +460,9 @@ pub struct RestoreCommand {
     #[arg(long, value_name = "N")]
     pub replica: u8,
 
+    /// How many replicas the new cluster has [default: as many as voted in the old one]
+    #[arg(long, value_name = "1|3|5", value_parser = voters)]
+    pub replicas: Option<u8>,
     /// The new cluster's id, as restoring its first replica told it, 32 hexadecimal digits [default: drawn at random]
     #[arg(long, value_name = "HEX", value_parser = cluster_id)]
     pub cluster: Option<u128>,
@@ -478,8 +492,12 @@ fn cluster_id(text: &str) -> Result<u128, String> {
     id.ok_or_else(|| "expected 32 hexadecimal digits".to_owned())
 }
 
-fn replica(text: &str) -> Result<u8, String> {
+pub(crate) fn replica(text: &str) -> Result<u8, String> {
     text.parse().map_err(|_| "expected a replica's number, such as 2".to_owned())
+}
+
+fn voters(text: &str) -> Result<u8, String> {
+    text.parse().ok().filter(|count| [1, 3, 5].contains(count)).ok_or_else(|| "expected 1, 3 or 5".to_owned())
 }
 
 fn slot(text: &str) -> Result<u64, String> {

@@ -9,7 +9,7 @@
 //! | `ids` | entities by their ids |
 //! | `agreed` | what a cluster agreed on, from any replica's directory |
 //! | `print` | the same answer for people and for programs |
-//! | `rejoin` | an empty disk for a replica whose disk was lost |
+//! | `rejoin` | an empty disk for a new member, or for a replica whose disk was lost |
 //! | `remote` | commands that ask a running cluster, by HTTP |
 //! | `backup` | copies of a replica's directory, and the cluster that one of them becomes |
 //! | `superblock` | what a directory's superblock says while a replica may be writing it |
@@ -109,6 +109,8 @@ fn carry_out(
         Command::Tail(command) => remote::tail(&command, &domains, printer),
         Command::TransferLeadership(command) => remote::transfer_leadership(&command, printer),
         Command::Upgrade(command) => remote::upgrade(&command, printer),
+        Command::Members(command) => remote::members::members(&command, printer),
+        Command::Join(command) => rejoin::join(&command, &domains, printer),
         Command::Latency(command) => remote::latency(&command, printer),
         Command::Wal(command) => stopped::wal(&command, printer),
         Command::Checkpoint(command) => stopped::checkpoint(&command, domains, printer),

@@ -31,7 +31,7 @@ pub fn run(plan: &LoadPlan, progress: &mut dyn Progress) -> Result<LoadReport, L
         Source::Drawn(Generator::new(plan, drawer, told, routing, mix(seed, thread)))
     });
     let total = plan.warmup + plan.duration;
-    let mut ran = drive(plan, &client, &welcome, sources.collect(), Some(total), progress)?;
+    let mut ran = drive(plan, &mut client, &welcome, sources.collect(), Some(total), progress)?;
 
     let mut told = begun;
     ran.sources.iter().filter_map(Source::told).for_each(|more| told.add(more));

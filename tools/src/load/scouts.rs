@@ -28,6 +28,7 @@ impl Scouts {
 
     /// Connects and closes what the finder wants.
     pub(super) fn attend(&mut self, registry: &Registry, finder: &mut Finder, now: Tick) {
+        self.sites.follow(finder.roster());
         for site in (0..self.streams.len()).map(SiteId) {
             match finder.poll_site(site, now) {
                 SiteAction::None => {}
@@ -83,7 +84,8 @@ impl Scouts {
                 Ok(count) => {
                     let welcome = finder.handle_received(site, count, now);
                     if let Some(welcome) = welcome.map_err(|error| error.to_string())? {
-                        return Ok(Some(welcome));
+                        // The finder may have a further question, and the socket has been writable all along.
+                        return self.exchange(finder, site, now).map(|_| Some(welcome));
                     }
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}

@@ -183,7 +183,7 @@ impl Ran {
 /// load lasts, if that is known.
 pub(super) fn drive(
     plan: &LoadPlan,
-    client: &Client,
+    client: &mut Client,
     welcome: &Welcome,
     sources: Vec<Source>,
     total: Option<Duration>,
@@ -205,7 +205,7 @@ pub(super) fn drive(
             plan,
             shared: &shared,
             depth: plan.depth(),
-            finder: Finder::new(sites.count(), &options),
+            finder: Finder::new(sites.count(), &options).with_roster(),
             source,
             clock,
             ttl_ns: welcome.warden_ttl_ns,
@@ -218,7 +218,7 @@ pub(super) fn drive(
             measure_to: 0,
         };
         let connections = connections_of(plan, welcome, thread);
-        let scouts = Scouts::new(sites.clone().with_identity(plan.identity.clone()));
+        let scouts = Scouts::new(sites.clone().with_roster().with_identity(plan.identity.clone()));
         let worker = Worker::new(context, connections, scouts, thread, sender.clone())
             .map_err(io_error("setting up epoll and a timer"))?;
         workers.push(worker);
@@ -241,8 +241,11 @@ pub(super) fn drive(
         shared.barrier.wait();
         ran.measured.intervals = follow((plan, total), &shared, &receiver, progress);
         for thread in threads {
-            let report = thread.join().map_err(|_| LoadError::Panicked)?;
-            ran.add(report.map_err(io_error("waiting for sockets"))?);
+            let report =
+                thread.join().map_err(|_| LoadError::Panicked)?.map_err(io_error("waiting for sockets"))?;
+            // It was idle meanwhile, and every member that it knew may be gone.
+            client.follow(&report.roster);
+            ran.add(report);
         }
         Ok(())
     });

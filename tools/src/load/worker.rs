@@ -21,7 +21,7 @@ use super::scouts::Scouts;
 use super::source::Source;
 use super::stats::{Interval, Stats};
 use super::timer::Timer;
-use assize_client::{AnswerOwned, Finder, FinderCounts, StreamClock, Tick};
+use assize_client::{AnswerOwned, Finder, FinderCounts, Roster, StreamClock, Tick};
 
 /// What the threads of a run share.
 pub(super) struct Shared {
@@ -221,6 +221,7 @@ pub(super) struct WorkerReport {
     pub never_welcomed: usize,
     pub last: String,
     pub finder: FinderCounts,
+    pub roster: Roster,
     /// When it stopped sending, in nanoseconds after the begin.
     pub sent_for_ns: u64,
 }
@@ -308,6 +309,7 @@ impl<'a> Worker<'a> {
             never_welcomed: self.connections.iter().filter(|connection| !connection.welcomed_once).count(),
             last: lost.last().map_or(self.scouts.last, |connection| connection.last.clone()),
             finder: self.context.finder.counts(),
+            roster: self.context.finder.roster().clone(),
             sent_for_ns: stopped - begin,
             stats: self.context.stats,
             source: self.context.source,

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use assize_consensus::{DocketStart, LogTip, Proposal};
-use assize_wire::manifest::Ordered;
+use assize_wire::manifest::{ChosenList, Ordered};
 use assize_wire::peer::Generations;
-use assize_wire::{Ballot, Hash, Slot, StripeId};
+use assize_wire::{Ballot, EngineVersion, Hash, Slot, StripeId};
 
 /// A record of the Docket's log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -51,6 +51,8 @@ pub(crate) struct Disk {
     pub generations: Generations,
     /// It is in place of a lost one, and its replica has no vote yet (R3).
     pub rejoins: bool,
+    /// The superblock's newest list.
+    pub list: Option<ChosenList>,
     /// Garbled records that a start has found: the superblock remembers what may have been accepted there.
     doubted: BTreeSet<usize>,
 }
@@ -90,6 +92,7 @@ impl Disk {
             incarnation: 0,
             generations: Generations::default(),
             rejoins: false,
+            list: None,
             doubted: BTreeSet::new(),
         }
     }
@@ -191,6 +194,8 @@ impl Disk {
             stored: Vec::new(),
             generations: self.generations,
             rejoins: self.rejoins,
+            list: self.list.clone(),
+            lock: EngineVersion::V7,
         };
         start.accepted.extend(everything.accepted.into_iter().map(|(ordered, ballot, _)| (ordered, ballot)));
         if !start.damaged.is_empty() && !torn.is_empty() {

@@ -285,6 +285,9 @@ impl Replica {
             Effect::Release { below } => self.release(below, docket, truth),
             Effect::ReadChosen { to, from } => self.read_chosen(to, from, docket),
             Effect::WantCheckpoint { from, .. } => self.outgoing.push(Outgoing::WantCheckpoint(from)),
+            Effect::SendList { .. } | Effect::Adopt(_) | Effect::WriteLock(_) => {
+                panic!("no list is formed here")
+            }
             Effect::Alarm(alarm) => panic!("replica {} alarms: {alarm}", self.id()),
         }
     }

@@ -60,7 +60,7 @@ impl World {
     pub(crate) fn new(seed: u64, replicas: u8, window: u32) -> World {
         let config = |replica| DocketConfig {
             replica: ReplicaId(replica),
-            replicas,
+            first: assize_wire::Members::first(replicas, 1),
             shards: SHARDS,
             window,
             lease_ns: 0,

@@ -1,4 +1,4 @@
-//! Three Dockets and all that may happen to them within bounds.
+//! Three or four Dockets and all that may happen to them within bounds.
 
 use std::hash::{Hash, Hasher};
 
@@ -6,7 +6,8 @@ use assize_wire::peer::DocketMessage;
 use assize_wire::{Ballot, ReplicaId, Slot};
 use stateright::{Model, Property};
 
-use crate::replica::{REPLICAS, Replica, Sent, Shared, Vote, digest};
+use crate::change::Change;
+use crate::replica::{Message, Replica, Sent, Shared, Vote, digest};
 use crate::steps::{Next, Step, Steps};
 
 /// How much may happen.
@@ -28,6 +29,8 @@ pub(crate) struct Bounds {
     pub heartbeats: bool,
     /// Whether heartbeats are answered with leases (P11).
     pub leases: bool,
+    /// What a leader may do to the voters.
+    pub change: Change,
 }
 
 /// The model: what may happen, and what is known of it already.
@@ -52,8 +55,8 @@ impl Cluster {
             }
             Step::Complete => replica.complete(&mut sent),
             Step::Elect => replica.elect(&mut sent),
-            Step::Form if !replica.form(&mut sent) => return None,
-            Step::Form => {}
+            Step::Form { list } if !replica.form(list, &mut sent) => return None,
+            Step::Form { .. } => {}
             Step::GiveUp => replica.give_up(&mut sent),
             Step::EndLeases => replica.end_leases(&mut sent),
             Step::Restart { kept, damaged } => replica.restart(kept, damaged),
@@ -69,7 +72,9 @@ impl Cluster {
             replica.complete(&mut sent);
         }
         if !self.bounds.heartbeats {
-            sent.retain(|(_, _, message)| !matches!(message, DocketMessage::Heartbeat { .. }));
+            sent.retain(|(_, _, message)| {
+                !matches!(message, Message::Docket(DocketMessage::Heartbeat { .. }))
+            });
         }
         let sent = sent.into_iter().map(|sent| (digest(&sent), &*Box::leak(Box::new(sent))));
         let sent = Vec::leak(sent.collect());
@@ -79,7 +84,9 @@ impl Cluster {
 
 #[derive(Clone, Debug)]
 pub(crate) struct State {
-    pub replicas: [&'static Shared; REPLICAS as usize],
+    change: Change,
+    /// In the order of their ids. Three replicas leave the last place unused.
+    places: [&'static Shared; 4],
     /// Every message that was ever sent and can still do something, by digest. Each may arrive at any time, in any
     /// order, more than once, or never: that is loss, delay and disorder.
     pub sent: Vec<(u64, &'static Sent)>,
@@ -91,7 +98,7 @@ pub(crate) struct State {
 
 impl Hash for State {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        for replica in &self.replicas {
+        for replica in self.replicas() {
             state.write_u64(replica.digest);
         }
         for (digest, _) in &self.sent {
@@ -119,6 +126,7 @@ pub(crate) enum Action {
     Elect(u8),
     Form {
         at: u8,
+        list: bool,
         stops: bool,
     },
     GiveUp(u8),
@@ -135,9 +143,12 @@ impl Model for Cluster {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        let start = |at| Shared::new(Replica::new(ReplicaId(at as u8), self.bounds.leases));
-        let replicas = std::array::from_fn(start);
-        vec![State { replicas, sent: Vec::new(), ballots: 0, crashes: 0, damages: 0, abdications: 0 }]
+        let Bounds { leases, change, .. } = self.bounds;
+        let start = |at: usize| {
+            Shared::new(Replica::new(ReplicaId(change.ids()[at % change.ids().len()]), leases, change))
+        };
+        let places = std::array::from_fn(start);
+        vec![State { change, places, sent: Vec::new(), ballots: 0, crashes: 0, damages: 0, abdications: 0 }]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
@@ -146,13 +157,13 @@ impl Model for Cluster {
         let stops = if may_stop { [false, true].as_slice() } else { [false].as_slice() };
         for (message, (_, sent)) in state.sent.iter().enumerate() {
             actions.extend(stops.iter().map(|stops| Action::Deliver {
-                at: sent.1.0,
+                at: state.place_of(sent.1) as u8,
                 message,
                 stops: *stops,
             }));
         }
-        for at in 0..REPLICAS {
-            let replica = &state.replicas[usize::from(at)].replica;
+        for at in 0..state.replicas().len() as u8 {
+            let replica = &state.places[usize::from(at)].replica;
             if replica.is_writing() {
                 actions.push(Action::Complete(at));
             }
@@ -160,14 +171,18 @@ impl Model for Cluster {
                 actions.push(Action::EndLeases(at));
             }
             if replica.leads() {
-                if replica.tip() < Slot(bounds.slots) {
-                    actions.extend(stops.iter().map(|stops| Action::Form { at, stops: *stops }));
+                if replica.tip() < Slot(bounds.change.base() + bounds.slots) {
+                    let may_change = replica.ballot().is_some_and(|ballot| ballot.list() == 1);
+                    for list in [false].into_iter().chain(may_change.then_some(true)) {
+                        actions.extend(stops.iter().map(|stops| Action::Form { at, list, stops: *stops }));
+                    }
                 }
                 if state.abdications < bounds.abdications {
                     actions.push(Action::GiveUp(at));
                 }
-            } else if state.ballots < bounds.ballots && (at == 0 || state.ballots > 0) {
-                // Who is first does not matter: it is called 0.
+            } else if state.ballots < bounds.ballots
+                && (bounds.change.may_be_first(replica.id.0) || state.ballots > 0)
+            {
                 actions.push(Action::Elect(at));
             }
             if state.crashes < bounds.crashes {
@@ -186,7 +201,7 @@ impl Model for Cluster {
         let mut state = last.clone();
         let (at, step, stops) = match action {
             Action::Deliver { at, message, stops } => (at, Step::Hear(last.sent[message].0), stops),
-            Action::Form { at, stops } => (at, Step::Form, stops),
+            Action::Form { at, list, stops } => (at, Step::Form { list }, stops),
             Action::Complete(at) => (at, Step::Complete, false),
             Action::Elect(at) => (at, Step::Elect, false),
             Action::GiveUp(at) => (at, Step::GiveUp, false),
@@ -207,18 +222,18 @@ impl Model for Cluster {
             Action::Deliver { message, .. } => Some(last.sent[message].1),
             _ => None,
         };
-        let key = (last.replicas[at].digest, step, stops);
+        let key = (last.places[at].digest, step, stops);
         let Next { replica, sent } =
-            self.steps.get(key, || self.take(last.replicas[at], step, heard, stops))?;
-        let mut changed = replica.digest != last.replicas[at].digest;
-        state.replicas[at] = replica;
-        let State { replicas, sent: under_way, .. } = &mut state;
+            self.steps.get(key, || self.take(last.places[at], step, heard, stops))?;
+        let mut changed = replica.digest != last.places[at].digest;
+        state.places[at] = replica;
+        let State { places, sent: under_way, .. } = &mut state;
         let is_open = |(_, sent): &(u64, &Sent)| {
             let (_, to, message) = sent;
-            !replicas[usize::from(to.0)].replica.is_done_with(message)
+            !places[last.place_of(*to)].replica.is_done_with(message)
         };
         // What the others are done with is gone already.
-        under_way.retain(|sent| usize::from(sent.1.1.0) != at || is_open(sent));
+        under_way.retain(|sent| sent.1.1 != replica.replica.id || is_open(sent));
         for sent in sent.iter().filter(|sent| is_open(sent)) {
             if let Err(place) = under_way.binary_search_by_key(&sent.0, |(digest, _)| *digest) {
                 under_way.insert(place, *sent);
@@ -233,8 +248,8 @@ impl Model for Cluster {
             // ChosenOnce: a slot is chosen once, and nobody takes another value for chosen, nor one that is not.
             Property::always("agreement", |_, state: &State| {
                 let Some(chosen) = state.chosen() else { return false };
-                state.replicas.iter().all(|shared| {
-                    let told = shared.replica.told().iter().zip(1..);
+                state.replicas().iter().all(|shared| {
+                    let told = shared.replica.told().iter().zip(state.change.base() + 1..);
                     told.into_iter().all(|(hash, slot)| {
                         chosen.iter().any(|choice| (choice.slot, choice.hash) == (Slot(slot), *hash))
                     })
@@ -249,6 +264,14 @@ impl Model for Cluster {
                     choice.is_none_or(|first| vote.ballot < first.ballot || vote.hash == first.hash)
                 })
             }),
+            // M3, M6: the old voters decide the slots through the list's, and the new ones all above it.
+            Property::always("one list decides each slot", |_, state: &State| {
+                let chosen = state.chosen().unwrap_or_default();
+                chosen.iter().all(|choice| {
+                    let below = chosen.iter().filter(|list| list.list && list.slot < choice.slot).count();
+                    u64::from(choice.ballot.list()) == state.change.base() + below as u64
+                })
+            }),
             // LeaseKept: while a majority's leases last, nobody else is elected.
             Property::always("no leader beside a lease", |_, state: &State| {
                 state.leased().all(|leased| state.ballots_led().all(|led| led <= leased))
@@ -257,48 +280,63 @@ impl Model for Cluster {
                 !model.bounds.leases || state.leased().next().is_some()
             }),
             Property::always("no alarm", |_, state: &State| {
-                state.replicas.iter().all(|shared| !shared.replica.has_alarmed())
+                state.replicas().iter().all(|shared| !shared.replica.has_alarmed())
             }),
             Property::sometimes(
                 "everything is chosen under the last ballot",
                 |Cluster { bounds, .. }: &Cluster, state: &State| {
                     let last = |ballot: Ballot| ballot.round() >= u64::from(bounds.ballots);
                     let chosen = state.chosen().unwrap_or_default();
+                    if bounds.change != Change::None {
+                        return chosen.iter().any(|choice| choice.ballot.list() == 2);
+                    }
                     chosen.len() as u64 == bounds.slots && chosen.iter().all(|choice| last(choice.ballot))
                 },
             ),
             Property::sometimes("everybody executes everything", |model: &Cluster, state: &State| {
                 let everything = |shared: &&Shared| shared.replica.told().len() as u64 == model.bounds.slots;
                 // Without heartbeats nobody need hear that the last slot is chosen.
-                !model.bounds.heartbeats || state.replicas.iter().all(everything)
+                !model.bounds.heartbeats || state.replicas().iter().all(everything)
             }),
             Property::sometimes("a damaged log is repaired", |model: &Cluster, state: &State| {
-                let whole = state.replicas.iter().all(|shared| !shared.replica.is_damaged());
+                let whole = state.replicas().iter().all(|shared| !shared.replica.is_damaged());
                 state.damages == model.bounds.damages
                     && whole
-                    && state.replicas.iter().any(|shared| shared.replica.leads())
+                    && state.replicas().iter().any(|shared| shared.replica.leads())
             }),
         ]
     }
 }
 
 impl State {
+    fn replicas(&self) -> &[&'static Shared] {
+        &self.places[..self.change.ids().len()]
+    }
+
+    fn place_of(&self, id: ReplicaId) -> usize {
+        self.change.ids().iter().position(|of| *of == id.0).expect("messages go to members")
+    }
+
+    fn majority(&self, ballot: Ballot) -> usize {
+        self.change.voters(ballot.list()).len() / 2 + 1
+    }
+
     /// The ballots that are led under.
     fn ballots_led(&self) -> impl Iterator<Item = Ballot> {
-        self.replicas.iter().filter_map(|shared| shared.replica.ballot())
+        self.replicas().iter().filter_map(|shared| shared.replica.ballot())
     }
 
     /// Those of them whose leaders hold a lease of a majority, themselves included.
     fn leased(&self) -> impl Iterator<Item = Ballot> {
         self.ballots_led().filter(|ballot| {
-            let gave = self.replicas.iter().filter(|shared| shared.replica.gave(*ballot));
-            1 + gave.count() >= MAJORITY
+            let gave = self.replicas().iter().filter(|shared| shared.replica.gave(*ballot));
+            1 + gave.count() >= self.majority(*ballot)
         })
     }
 
     /// Every durable accept, and by whom.
     fn votes(&self) -> impl Iterator<Item = (usize, &Vote)> {
-        self.replicas
+        self.replicas()
             .iter()
             .enumerate()
             .flat_map(|(at, shared)| shared.votes.iter().map(move |vote| (at, vote)))
@@ -310,10 +348,10 @@ impl State {
         let mut chosen: Vec<Vote> = Vec::new();
         for (at, vote) in self.votes() {
             let has = |shared: &Shared| shared.votes.contains(vote);
-            let before = self.replicas[..at].iter().filter(|shared| has(shared)).count();
-            let after = self.replicas[at + 1..].iter().filter(|shared| has(shared)).count();
+            let before = self.replicas()[..at].iter().filter(|shared| has(shared)).count();
+            let after = self.replicas()[at + 1..].iter().filter(|shared| has(shared)).count();
             // Each once, at the first who has it.
-            if before > 0 || 1 + after < MAJORITY {
+            if before > 0 || 1 + after < self.majority(vote.ballot) {
                 continue;
             }
             match chosen.iter_mut().find(|choice| choice.slot == vote.slot) {
@@ -325,5 +363,3 @@ impl State {
         Some(chosen)
     }
 }
-
-const MAJORITY: usize = REPLICAS as usize / 2 + 1;

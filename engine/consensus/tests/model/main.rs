@@ -1,12 +1,13 @@
 //! The Docket itself, not a rewrite of it, in every order of events within bounds: three replicas, messages that
 //! arrive at any time, often or never, a crash with a restart from what is durable, a damaged record, and a leader
-//! that gives up and leads again. Agreement and no lost choice in every state.
+//! that gives up and leads again. Agreement and no lost choice in every state, also while the voters change.
 //!
 //! The test runs small bounds; `ASSIZE_DOCKET_MODEL=full` the ones of `.ci/run model` (minutes: 116 million states with
 //! two slots, three ballots, a crash, a damaged record and an abdication at once), and
-//! `ASSIZE_DOCKET_MODEL=slots,ballots,crashes,damages,abdications,slow,heartbeats,leases` any others, for as long as
-//! they take.
+//! `ASSIZE_DOCKET_MODEL=slots,ballots,crashes,damages,abdications,slow,heartbeats,leases,change` any others, for as long
+//! as they take.
 
+mod change;
 mod cluster;
 #[path = "../cluster/disk.rs"]
 #[expect(dead_code, reason = "what the other tests use of it")]
@@ -16,14 +17,24 @@ mod steps;
 
 use std::time::Instant;
 
+use change::Change;
 use cluster::{Bounds, Cluster};
 use stateright::{Checker, Model};
 
 /// Slots, ballots, crashes, damaged records, abdications; whether writes take time; whether there are heartbeats, and
-/// leases.
-const SMALL: [&str; 5] =
-    ["2,2,1,1,1,0,0,0", "1,2,0,0,1,0,1,0", "2,3,0,0,0,0,0,0", "1,2,0,0,0,1,0,0", "1,2,0,0,0,0,1,1"];
-const FULL: [&str; 2] = ["2,3,1,1,1,0,0,0", "1,2,1,0,0,0,1,1"];
+/// leases; the change of the voters, by its place in [`Change::ALL`].
+const SMALL: [&str; 8] = [
+    "2,2,1,1,1,0,0,0,0",
+    "1,2,0,0,1,0,1,0,0",
+    "2,3,0,0,0,0,0,0,0",
+    "1,2,0,0,0,1,0,0,0",
+    "1,2,0,0,0,0,1,1,0",
+    "2,1,0,0,0,0,0,0,1",
+    "2,2,0,0,0,0,0,0,2",
+    "2,2,0,0,0,0,0,0,3",
+];
+const FULL: [&str; 5] =
+    ["2,3,1,1,1,0,0,0,0", "1,2,1,0,0,0,1,1,0", "2,2,0,0,0,0,0,0,1", "2,2,1,0,0,0,0,0,2", "2,2,1,0,0,0,0,0,3"];
 
 #[test]
 fn no_order_of_events_breaks_agreement_or_loses_a_choice() {
@@ -49,8 +60,9 @@ fn check(bounds: Bounds) {
 
 fn parse(text: &str) -> Bounds {
     let numbers: Vec<u8> = text.split(',').map(|part| part.trim().parse().expect("a number")).collect();
-    let [slots, ballots, crashes, damages, abdications, slow, heartbeats, leases] = numbers[..] else {
-        panic!("ASSIZE_DOCKET_MODEL={text}: eight numbers are accepted, or full");
+    let [slots, ballots, crashes, damages, abdications, slow, heartbeats, leases, change] = numbers[..]
+    else {
+        panic!("ASSIZE_DOCKET_MODEL={text}: nine numbers are accepted, or full");
     };
     Bounds {
         slots: u64::from(slots),
@@ -61,5 +73,6 @@ fn parse(text: &str) -> Bounds {
         slow_writes: slow != 0,
         heartbeats: heartbeats != 0,
         leases: leases != 0,
+        change: Change::ALL[usize::from(change)],
     }
 }

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::hash::Hash;
 
-use assize_consensus::{CheckpointAfter, Docket, DocketConfig, Effect, LeaseOver, Proposal, Role};
+use assize_consensus::{CheckpointAfter, Docket, DocketConfig, Effect, LeaseOver, LogTip, Proposal, Role};
+use assize_wire::manifest::ChosenList;
 use assize_wire::peer::{Chosen, DocketMessage, Generation};
-use assize_wire::{Ballot, Hash as Blake3, ReplicaId, Slot, StreamTime};
+use assize_wire::{Ballot, Hash as Blake3, Members, ReplicaId, Slot, StreamTime};
 
+use crate::change::Change;
 use crate::disk::{Block, Disk, Record};
 
-pub(crate) const REPLICAS: u8 = 3;
 const ANY_TIME: StreamTime = StreamTime(u64::MAX);
 
 /// A write that is not durable yet.
@@ -17,17 +18,19 @@ const ANY_TIME: StreamTime = StreamTime(u64::MAX);
 enum Write {
     Promise(Ballot),
     Accept(Proposal),
+    List(ChosenList),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Replica {
-    id: ReplicaId,
+    pub id: ReplicaId,
+    change: Change,
     leases: bool,
     docket: Docket,
     disk: Disk,
     /// In the order in which they complete.
     writes: Vec<Write>,
-    /// The values of the slots that it was told to execute since its start, from slot 1.
+    /// The values of the slots that it was told to execute since its start, from the first above the base.
     told: Vec<Blake3>,
     /// Whether an operator was told of what no working cluster does.
     alarmed: bool,
@@ -38,16 +41,28 @@ pub(crate) struct Replica {
 }
 
 /// A message, from and to whom.
-pub(crate) type Sent = (ReplicaId, ReplicaId, DocketMessage);
+pub(crate) type Sent = (ReplicaId, ReplicaId, Message);
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Message {
+    Docket(DocketMessage),
+    List(ChosenList),
+}
 
 impl Replica {
     /// It was started long ago.
-    pub(crate) fn new(id: ReplicaId, leases: bool) -> Replica {
-        let disk = Disk::new();
-        let docket = start(id, leases, &disk);
+    pub(crate) fn new(id: ReplicaId, leases: bool, change: Change) -> Replica {
+        let mut disk = Disk::new();
+        if let Some(list) = change.first_list() {
+            let (manifest, hash) = (&list.ordered().manifest, list.ordered().hash);
+            disk.checkpoint = LogTip { slot: manifest.slot, hash, time: manifest.time };
+            (disk.promised, disk.list) = (Ballot::opening(list.number), Some(list));
+        }
+        let docket = start(id, leases, change, &disk);
         let (given, fresh) = (BTreeSet::new(), leases);
         let mut replica = Replica {
             id,
+            change,
             leases,
             docket,
             disk,
@@ -122,7 +137,11 @@ impl Replica {
 
     /// Whether this message has done what it can here, or never can any more: then it is forgotten, as if it were lost.
     /// What is durable decides: a start does not forget it.
-    pub(crate) fn is_done_with(&self, message: &DocketMessage) -> bool {
+    pub(crate) fn is_done_with(&self, message: &Message) -> bool {
+        let message = match message {
+            Message::Docket(message) => message,
+            Message::List(list) => return self.disk.promised().list() >= list.number,
+        };
         let (promised, role) = (self.disk.promised(), self.docket.role());
         let knows = |slot| self.docket.watermarks().chosen >= slot;
         match message {
@@ -141,13 +160,17 @@ impl Replica {
                 *ballot != self.docket.promised() || role != Role::Candidate
             }
             DocketMessage::Accepted { ballot, slot } => *ballot != self.docket.ballot() || knows(*slot),
+            DocketMessage::Handover { ballot } => *ballot < promised,
             DocketMessage::Fetched { chosen, .. } => knows(chosen.slot),
             _ => false,
         }
     }
 
-    pub(crate) fn hear(&mut self, from: ReplicaId, message: &DocketMessage, sent: &mut Vec<Sent>) {
-        self.docket.handle_message(from, message.clone(), ANY_TIME);
+    pub(crate) fn hear(&mut self, from: ReplicaId, message: &Message, sent: &mut Vec<Sent>) {
+        match message {
+            Message::Docket(message) => self.docket.handle_message(from, message.clone(), ANY_TIME),
+            Message::List(list) => self.docket.handle_list(from, list),
+        }
         self.settle(sent);
     }
 
@@ -158,6 +181,7 @@ impl Replica {
             self.make_durable(&write);
             match write {
                 Write::Promise(ballot) => self.docket.handle_promise_durable(ballot),
+                Write::List(list) => self.docket.handle_promise_durable(Ballot::opening(list.number)),
                 Write::Accept(proposal) => self.docket.handle_accept_durable(proposal.slot, proposal.ballot),
             }
             self.settle(sent);
@@ -167,13 +191,7 @@ impl Replica {
     /// Begins an election. Others say that it could win: they promise nothing by that, so they may always say so.
     pub(crate) fn elect(&mut self, sent: &mut Vec<Sent>) {
         self.docket.handle_election_timeout();
-        let mut asked = Vec::new();
-        while let Some(effect) = self.docket.poll_effect() {
-            if let Effect::Send { to, message: DocketMessage::PreVote { ballot, .. } } = effect {
-                asked.push((to, ballot));
-            }
-        }
-        for (peer, ballot) in asked {
+        for (peer, ballot) in self.settle(sent) {
             let chosen = Chosen { slot: Slot::ZERO, hash: Blake3::ZERO };
             let yes = DocketMessage::PreVoteAnswer { ballot, granted: true, promised: Ballot::NONE, chosen };
             self.docket.handle_message(peer, yes, ANY_TIME);
@@ -182,9 +200,12 @@ impl Replica {
     }
 
     /// A leader forms a slot; its ballot is the time, so that no two leaders form the same value.
-    pub(crate) fn form(&mut self, sent: &mut Vec<Sent>) -> bool {
+    pub(crate) fn form(&mut self, list: bool, sent: &mut Vec<Sent>) -> bool {
         let time = StreamTime(self.docket.ballot().to_raw());
-        let formed = self.docket.form(time, CheckpointAfter::NextSlot, &[]);
+        let formed = match list {
+            true => self.docket.form(time, CheckpointAfter::NoSlot, &[self.change.list(2)]),
+            false => self.docket.form(time, CheckpointAfter::NextSlot, &[]),
+        };
         self.settle(sent);
         formed
     }
@@ -209,7 +230,7 @@ impl Replica {
             *block = Block::Unreadable;
         }
         self.disk.begin();
-        self.docket = start(self.id, self.leases, &self.disk);
+        self.docket = start(self.id, self.leases, self.change, &self.disk);
         self.fresh = self.leases;
         self.told.clear();
     }
@@ -217,6 +238,10 @@ impl Replica {
     fn make_durable(&mut self, write: &Write) {
         match write {
             Write::Promise(ballot) => self.disk.promised = self.disk.promised.max(*ballot),
+            Write::List(list) => {
+                self.disk.promised = self.disk.promised.max(Ballot::opening(list.number));
+                self.disk.list = Some(list.clone());
+            }
             Write::Accept(proposal) => {
                 let record = self.disk.accept(proposal.clone());
                 self.disk.append(record);
@@ -225,8 +250,9 @@ impl Replica {
     }
 
     /// Takes what the Docket wants. Left out is what only time or comfort needs: pre-votes, refusals and answers to
-    /// heartbeats; and heartbeats lose their number.
-    fn settle(&mut self, sent: &mut Vec<Sent>) {
+    /// heartbeats; and heartbeats lose their number. It returns whom it would have asked for a pre-vote.
+    fn settle(&mut self, sent: &mut Vec<Sent>) -> Vec<(ReplicaId, Ballot)> {
+        let mut asked = Vec::new();
         while let Some(effect) = self.docket.poll_effect() {
             match effect {
                 Effect::Send { to, message } => {
@@ -235,8 +261,11 @@ impl Replica {
                             self.given.insert(ballot);
                             continue;
                         }
-                        DocketMessage::PreVote { .. }
-                        | DocketMessage::PreVoteAnswer { .. }
+                        DocketMessage::PreVote { ballot, .. } => {
+                            asked.push((to, ballot));
+                            continue;
+                        }
+                        DocketMessage::PreVoteAnswer { .. }
                         | DocketMessage::Refused { .. }
                         | DocketMessage::HeartbeatAnswer { .. } => continue,
                         DocketMessage::Heartbeat { chosen, .. }
@@ -249,8 +278,10 @@ impl Replica {
                         }
                         other => other,
                     };
-                    sent.push((self.id, to, message));
+                    sent.push((self.id, to, Message::Docket(message)));
                 }
+                Effect::SendList { to, list } => sent.push((self.id, to, Message::List(list))),
+                Effect::Adopt(list) => self.writes.push(Write::List(list)),
                 Effect::WritePromise(ballot) => self.writes.push(Write::Promise(ballot)),
                 Effect::WriteAccept(proposal) => self.writes.push(Write::Accept(proposal)),
                 Effect::Alarm(_) => self.alarmed = true,
@@ -264,6 +295,7 @@ impl Replica {
         let _counts = self.docket.poll_lease_given();
         // Whom it hears matters to pre-votes only.
         self.docket.handle_silence();
+        asked
     }
 
     /// Its contribution to a state's identity.
@@ -272,11 +304,16 @@ impl Replica {
     }
 }
 
-fn start(id: ReplicaId, leases: bool, disk: &Disk) -> Docket {
-    let config =
-        DocketConfig { replica: id, replicas: REPLICAS, shards: 1, window: 8, lease_ns: leases.into() };
+fn start(id: ReplicaId, leases: bool, change: Change, disk: &Disk) -> Docket {
+    let config = DocketConfig {
+        replica: id,
+        first: Members::first(3, 1),
+        shards: 1,
+        window: 8,
+        lease_ns: leases.into(),
+    };
     let mut docket = Docket::new(config, disk.recover());
-    for peer in (0..REPLICAS).map(ReplicaId).filter(|peer| *peer != id) {
+    for peer in change.ids().iter().copied().map(ReplicaId).filter(|peer| *peer != id) {
         docket.handle_connected(peer, Generation::NONE);
     }
     docket
@@ -293,6 +330,8 @@ pub(crate) struct Vote {
     pub slot: Slot,
     pub ballot: Ballot,
     pub hash: Blake3,
+    /// Whether it is of a list.
+    pub list: bool,
 }
 
 /// A replica with what is asked of it in every state. States share it; it stays for as long as the test runs.
@@ -300,7 +339,7 @@ pub(crate) struct Vote {
 pub(crate) struct Shared {
     pub replica: Replica,
     pub digest: u64,
-    /// What was fetched is no vote.
+    /// What was fetched is no vote, and neither is what a learner has accepted.
     pub votes: Vec<Vote>,
 }
 
@@ -308,7 +347,11 @@ impl Shared {
     pub(crate) fn new(replica: Replica) -> &'static Shared {
         let mut votes: Vec<Vote> = Vec::new();
         for accept in replica.accepts().filter(|accept| accept.chosen < accept.slot) {
-            let vote = Vote { slot: accept.slot, ballot: accept.ballot, hash: accept.ordered.hash };
+            if !replica.change.voters(accept.ballot.list()).contains(&replica.id.0) {
+                continue;
+            }
+            let list = accept.ordered.manifest.list().is_some();
+            let vote = Vote { slot: accept.slot, ballot: accept.ballot, hash: accept.ordered.hash, list };
             if !votes.contains(&vote) {
                 votes.push(vote);
             }

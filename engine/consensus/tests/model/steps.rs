@@ -13,7 +13,9 @@ pub(crate) enum Step {
     Hear(u64),
     Complete,
     Elect,
-    Form,
+    Form {
+        list: bool,
+    },
     GiveUp,
     EndLeases,
     Restart {

@@ -29,6 +29,8 @@ pub(crate) fn start() -> DocketStart {
         stored: Vec::new(),
         generations: Generations::default(),
         rejoins: false,
+        list: None,
+        lock: assize_wire::EngineVersion::V6,
     }
 }
 
@@ -84,15 +86,26 @@ pub(crate) struct Bench {
 
 impl Bench {
     pub(crate) fn new(replica: u8, replicas: u8, window: u32, start: DocketStart) -> Bench {
-        let config =
-            DocketConfig { replica: ReplicaId(replica), replicas, shards: SHARDS, window, lease_ns: 0 };
+        let config = DocketConfig {
+            replica: ReplicaId(replica),
+            first: assize_wire::Members::first(replicas, 1),
+            shards: SHARDS,
+            window,
+            lease_ns: 0,
+        };
         Bench::of(config, start)
     }
 
     /// Replica 0 of three, which gives leases; connected to nobody.
     pub(crate) fn with_leases(lease_ns: u64, start: DocketStart) -> Bench {
         Bench::of(
-            DocketConfig { replica: ReplicaId(0), replicas: 3, shards: SHARDS, window: 8, lease_ns },
+            DocketConfig {
+                replica: ReplicaId(0),
+                first: assize_wire::Members::first(3, 1),
+                shards: SHARDS,
+                window: 8,
+                lease_ns,
+            },
             start,
         )
     }

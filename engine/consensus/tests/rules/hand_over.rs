@@ -141,7 +141,8 @@ fn who_could_not_take_over_is_refused() {
     assert_eq!(hand_over(&mut bench, TO), Err(Refused::NotLeading { leader: Some(ReplicaId(1)) }));
 
     let (to, mut bench) = (ReplicaId(2), Bench::leading(3));
-    let there_is_no = Refused::NoSuchReplica { to: ReplicaId(3), replicas: 3 };
+    let there_is_no =
+        Refused::NoSuchReplica { to: ReplicaId(3), replicas: assize_wire::ReplicaSet::first(3) };
     assert_eq!(hand_over(&mut bench, Heir::This(ReplicaId(3))), Err(there_is_no));
     assert_eq!(hand_over(&mut bench, Heir::This(ReplicaId(0))), Err(Refused::LeadsAlready));
     assert_eq!(hand_over(&mut bench, TO), Err(Refused::Silent { to }));

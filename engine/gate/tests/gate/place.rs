@@ -60,8 +60,12 @@ impl Place {
             "replica = {replica}\ntls.identity = '{at}/replica-{replica}.pem'\ntls.access = '{at}/access.toml'\n\
              federation.secret_file = '{at}/assize-secret'\nlogging.audit = '{at}/audit'\n"
         );
-        Gate::open(&ConfigFile::parse(&change(text), "replica.toml").unwrap(), 3, Arc::default())
-            .map_err(|error| error.to_string())
+        Gate::open(
+            &ConfigFile::parse(&change(text), "replica.toml").unwrap(),
+            assize_wire::Members::first(3, 2),
+            Arc::default(),
+        )
+        .map_err(|error| error.to_string())
     }
 }
 

@@ -53,7 +53,7 @@ fn the_layout_is_pinned() {
 /// V4: what is locked is the same agreement, to programs that may open it.
 #[test]
 fn v4_a_directory_is_locked_to_programs_below_a_version() {
-    let (agreed, [this, trial]) = (agreed(), [EngineVersion::THIS, EngineVersion::TRIAL]);
+    let (agreed, [this, trial]) = (agreed(), [EngineVersion::V6, EngineVersion::TRIAL]);
     let bytes = agreed.locked(this);
     assert_eq!(bytes[4..6], [2, 0], "the first release refuses this layout");
     let read = Agreed::decode(&bytes).unwrap();

@@ -20,9 +20,9 @@ use assize_wal::recovery::Peers;
 use assize_wal::{LogIdentity, Mark, OutcomeIndex, RecordLocation, Recovered, Superblock};
 use assize_wire::accept::Accept;
 use assize_wire::manifest::Ordered;
-use assize_wire::version::ENGINE;
-use assize_wire::{Control, CoreId, EngineVersion, LogId, LogicVersions, ShardId, Slot};
+use assize_wire::{CoreId, EngineVersion, LogId, LogicVersions, ShardId, Slot};
 
+use crate::agreed::lock_of;
 use crate::checkpoint::CheckpointsStart;
 use crate::layout::Layout;
 use crate::storage::{CoreLogs, LogIds, Retention, Stripes};
@@ -114,6 +114,8 @@ pub fn docket_start(recovered: &Recovered, superblock: &Superblock) -> Result<Do
         stored: Vec::new(),
         generations: superblock.generations,
         rejoins: superblock.rejoins,
+        list: superblock.list.clone(),
+        lock: lock_of(&superblock.parameters),
     })
 }
 
@@ -122,18 +124,34 @@ pub fn docket_start(recovered: &Recovered, superblock: &Superblock) -> Result<Do
 #[must_use]
 pub fn newest_engine(recovered: &Recovered, at_tip: LogicVersions) -> EngineVersion {
     let accepted = recovered.accepted.iter().filter_map(|slot| Accept::parse(&slot.payload).ok());
-    let controls = accepted.flat_map(|accept| accept.manifest.controls);
-    let switches = controls.map(|Control::SwitchLogic(to)| to).filter(|to| to.domain == ENGINE);
-    switches.map(|to| EngineVersion(to.version)).fold(at_tip.engine(), EngineVersion::max)
+    accepted.map(|accept| accept.manifest.needs()).fold(at_tip.engine(), EngineVersion::max)
 }
 
-/// Whether a replica of a cluster of this size has peers to repair its logs from.
+/// Whether a replica has, or has had, peers to repair its logs from. `replicas` are those of list 0.
 #[must_use]
-pub fn peers_of(replicas: usize) -> Peers {
-    match replicas {
-        0 | 1 => Peers::None,
-        _ => Peers::Some { repairable: LogIds::are_stripes },
+pub fn peers_of(replicas: u8, superblock: &Superblock) -> Peers {
+    match replicas > 1 || superblock.list.is_some() {
+        true => Peers::Some { repairable: LogIds::are_stripes },
+        false => Peers::None,
     }
+}
+
+/// Recovers by `recover`. The log of a replica that has had peers may have gaps that they repaired. If it is alone by
+/// now and slots are still damaged, it is refused as any single replica's log is (M14).
+///
+/// # Errors
+/// Those of `recover`.
+pub fn recover_by<E>(
+    replicas: u8,
+    superblock: &Superblock,
+    mut recover: impl FnMut(Peers) -> Result<Recovered, E>,
+) -> Result<Recovered, E> {
+    let recovered = recover(peers_of(replicas, superblock))?;
+    let is_alone = superblock
+        .list
+        .as_ref()
+        .is_some_and(|list| list.summary().is_alone() && list.member(superblock.replica).is_some());
+    if is_alone && !recovered.damaged.is_empty() { recover(Peers::None) } else { Ok(recovered) }
 }
 
 /// Where the log stands before anything is replayed: at the checkpoint, or at the beginning.

@@ -336,7 +336,7 @@ impl Checkpoints {
         let finished = published >= taking.slot;
         if finished && !taking.outcomes_asked {
             taking.outcomes_asked = true;
-            let oldest = oldest(taking.time, at.greeting.warden_ttl_ns);
+            let oldest = oldest(taking.time, at.lifetimes.at(taking.time));
             storage.outcomes.forget_elsewhere(taking.slot, oldest);
             storage.outcomes.close_all();
         }
@@ -392,7 +392,7 @@ impl Checkpoints {
         live.retain(|(shard, _)| heads.iter().all(|head| head.shard != *shard));
         live.extend(heads.iter().map(|head| (head.shard, head.keys_from)));
         let unnamed = storage.stripes.unnamed(stripes.identity().log);
-        let oldest = oldest(taking.time, at.greeting.warden_ttl_ns);
+        let oldest = oldest(taking.time, at.lifetimes.at(taking.time));
         let cut = |log: &Log, wanted| {
             let durable = log.durable_segment();
             let sent = sending.first_of(log.identity().log).unwrap_or(durable);

@@ -22,7 +22,7 @@ use crate::limits::SENDING_IDLE_NS;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Offered {
     slot: Slot,
-    time: StreamTime,
+    pub(super) time: StreamTime,
     parts: Vec<OfferedPart>,
 }
 

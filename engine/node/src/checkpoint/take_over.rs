@@ -50,8 +50,8 @@ impl Checkpoints {
             // What lies here is worth nothing to anybody (C5).
             self.offered = Offered::default();
         }
-        let (now, ttl_ns) = (at.now.monotonic_ns, at.greeting.warden_ttl_ns);
-        self.sending.handle_wanted(asked, &self.offered, ttl_ns, parts, now);
+        let ttl_ns = at.lifetimes.at(self.offered.time);
+        self.sending.handle_wanted(asked, &self.offered, ttl_ns, parts, at.now.monotonic_ns);
     }
 
     /// The next record that was read for a peer. What does not go out is asked for again.

@@ -190,6 +190,17 @@ impl Connections {
         }
     }
 
+    /// Closes all of them once they were sent what is written. Their clients ask again who leads.
+    pub(crate) fn close_all(&mut self) {
+        for index in 0..self.places.len() {
+            let id = ConnectionId { index: index as u32, generation: self.places[index].generation };
+            if self.get(id).is_some_and(|connection| connection.greeted) {
+                self.begin_closing(id);
+                self.list(id);
+            }
+        }
+    }
+
     /// Closes all of them without another word.
     pub(crate) fn drop_all(&mut self) {
         for index in 0..self.places.len() {

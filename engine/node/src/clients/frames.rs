@@ -102,7 +102,13 @@ impl Clients {
             FrameKind::Ping => self.connections.write(id, |out| {
                 FrameWriter::begin(out, FrameKind::Pong, frame.request).finish(out);
             }),
+            FrameKind::MembersWanted => self.connections.write(id, |out| {
+                let writer = FrameWriter::begin(out, FrameKind::Members, frame.request);
+                at.member_addresses().encode(out);
+                writer.finish(out);
+            }),
             kind @ (FrameKind::Welcome
+            | FrameKind::Members
             | FrameKind::Answers
             | FrameKind::States
             | FrameKind::Refused
@@ -250,20 +256,13 @@ impl Clients {
             self.refuse_and_close(id, frame.request, RefusedCode::OtherCluster, text, out);
             return;
         }
-        let leader = at.is_admitting().then_some(at.greeting.replica).or(at.leader);
-        let welcome = at.greeting.welcome(
-            leader,
-            at.routing.seed,
-            self.credit_events,
-            at.time_to_come(),
-            at.chosen.next(),
-        );
+        let welcome = at.welcome(self.credit_events);
         if let Some(connection) = self.connections.get(id) {
             connection.greeted = true;
         }
         self.connections.write(id, |out| {
             let writer = FrameWriter::begin(out, FrameKind::Welcome, frame.request);
-            welcome.encode(out);
+            welcome.encode_with_list(at.members.number, out);
             writer.finish(out);
         });
     }

@@ -88,6 +88,11 @@ impl Clients {
         self.connections.close(id);
     }
 
+    /// Closes all connections once they were sent what is written.
+    pub(crate) fn close_all(&mut self) {
+        self.connections.close_all();
+    }
+
     /// Closes all connections without another word.
     pub(crate) fn drop_all(&mut self) {
         self.connections.drop_all();

@@ -1,11 +1,10 @@
 //! What this replica knows of the others' wall clocks (P13): stream time follows the clocks of a majority, never one
 //! alone.
 
-use alloc::vec;
 use alloc::vec::Vec;
 
 use crate::notices::ClockAhead;
-use assize_wire::{ReplicaId, StreamTime};
+use assize_wire::{ByReplica, ReplicaId, ReplicaSet, StreamTime};
 
 use crate::limits::CLOCK_PERIOD_NS;
 
@@ -14,8 +13,9 @@ use crate::limits::CLOCK_PERIOD_NS;
 pub(crate) struct Clocks {
     own: ReplicaId,
     skew_ns: u64,
-    /// By replica.
-    offsets: Vec<Option<Offset>>,
+    /// Only their clocks count.
+    pub(super) voters: ReplicaSet,
+    offsets: ByReplica<Option<Offset>>,
 }
 
 /// A replica's wall clock minus this one's monotonic clock, as it was told. Both run on at nearly the same rate, so the
@@ -53,9 +53,9 @@ pub(crate) enum Agreement {
 }
 
 impl Clocks {
-    /// Of `replicas` replicas whose clocks may differ by `skew_ns`.
-    pub(crate) fn new(own: ReplicaId, replicas: u8, skew_ns: u64) -> Clocks {
-        Clocks { own, skew_ns, offsets: vec![None; replicas.into()] }
+    /// Of these voters, whose clocks may differ by `skew_ns`.
+    pub(crate) fn new(own: ReplicaId, voters: ReplicaSet, skew_ns: u64) -> Clocks {
+        Clocks { own, skew_ns, voters, offsets: ByReplica::default() }
     }
 
     /// A replica told its wall clock.
@@ -63,7 +63,7 @@ impl Clocks {
         let offset = i128::from(clock_ns) - i128::from(monotonic_ns);
         let offset = i64::try_from(offset).unwrap_or(i64::MAX);
         let first = Offset { current: offset, since_ns: monotonic_ns, previous: None };
-        let known = self.offsets[usize::from(from.0)].get_or_insert(first);
+        let known = self.offsets[from].get_or_insert(first);
         if monotonic_ns - known.since_ns >= CLOCK_PERIOD_NS {
             *known = Offset { previous: Some(known.current), ..first };
         }
@@ -72,18 +72,22 @@ impl Clocks {
 
     /// It is not reached any more: what it told last says less and less.
     pub(crate) fn forget(&mut self, peer: ReplicaId) {
-        self.offsets[usize::from(peer.0)] = None;
+        self.offsets[peer] = None;
+    }
+
+    /// Whether a peer's clock is known, and within the bound of this replica's.
+    pub(crate) fn agrees_with(&self, peer: ReplicaId, wall_ns: u64, monotonic_ns: u64) -> bool {
+        let own = i128::from(wall_ns) - i128::from(monotonic_ns);
+        self.offsets[peer]
+            .is_some_and(|it| (i128::from(it.nearest()) - own).unsigned_abs() <= self.skew_ns.into())
     }
 
     /// Whether this replica may form slots with its own clock.
     pub(crate) fn agreement(&self, wall_ns: u64, monotonic_ns: u64) -> Agreement {
-        let own = i128::from(wall_ns) - i128::from(monotonic_ns);
-        let majority = self.offsets.len() / 2 + 1;
-        let within = |offset: &i64| (i128::from(*offset) - own).unsigned_abs() <= u128::from(self.skew_ns);
-        let others = self.offsets.iter().enumerate().filter(|(at, _)| *at != usize::from(self.own.0));
-        let known: Vec<i64> = others.filter_map(|(_, offset)| Some(offset.as_ref()?.nearest())).collect();
-        let agree = 1 + known.iter().filter(|offset| within(offset)).count();
-        let unknown = self.offsets.len() - 1 - known.len();
+        let (majority, others) = (self.voters.count() / 2 + 1, self.voters.without(self.own).iter());
+        let agreeing = others.clone().filter(|peer| self.agrees_with(*peer, wall_ns, monotonic_ns));
+        let agree = usize::from(self.voters.has(self.own)) + agreeing.count();
+        let unknown = others.filter(|peer| self.offsets[*peer].is_none()).count();
         if agree >= majority {
             Agreement::Agreed
         } else if agree + unknown >= majority {
@@ -97,22 +101,21 @@ impl Clocks {
     /// how far it is ahead of this one's. Then no replica can form a slot, whoever leads.
     pub(crate) fn apart(&self, wall_ns: u64, monotonic_ns: u64) -> Option<Vec<ClockAhead>> {
         let own = i128::from(wall_ns) - i128::from(monotonic_ns);
-        let clocks = self.offsets.iter().enumerate().filter_map(|(at, offset)| {
-            let replica = ReplicaId(at as u8);
+        let clocks = self.voters.iter().filter_map(|replica| {
             let ahead = match replica == self.own {
                 true => 0,
-                false => i128::from(offset.as_ref()?.nearest()) - own,
+                false => i128::from(self.offsets[replica]?.nearest()) - own,
             };
             Some(ClockAhead { replica, ahead_ns: narrow(ahead) })
         });
-        let majority = self.offsets.len() / 2 + 1;
+        let majority = self.voters.count() / 2 + 1;
         let agree = |one: ClockAhead| {
             let near = |other: &ClockAhead| one.ahead_ns.abs_diff(other.ahead_ns) <= self.skew_ns;
             clocks.clone().filter(near).count() >= majority
         };
         // Followers hear each other only in elections. What one said then may have been set right long ago.
         let is_fresh = |offset: &&Offset| monotonic_ns - offset.since_ns < FRESH_PERIODS * CLOCK_PERIOD_NS;
-        let fresh = 1 + self.offsets.iter().flatten().filter(is_fresh).count();
+        let fresh = usize::from(self.voters.has(self.own)) + self.of_voters().filter(is_fresh).count();
         (fresh >= majority && !clocks.clone().any(agree)).then(|| clocks.clone().collect())
     }
 
@@ -131,14 +134,18 @@ impl Clocks {
                 i64::MIN
             })
         };
-        let of_leader = leader.and_then(|leader| self.offsets[usize::from(leader.0)].as_ref());
+        let of_leader = leader.and_then(|leader| self.offsets[leader].as_ref());
         if let Some(offset) = of_leader {
             return ahead(offset);
         }
-        let mut known: Vec<i64> = self.offsets.iter().flatten().map(ahead).collect();
+        let mut known: Vec<i64> = self.of_voters().map(ahead).collect();
         known.push(0);
         known.sort_unstable();
         known[(known.len() - 1) / 2]
+    }
+
+    fn of_voters(&self) -> impl Iterator<Item = &Offset> {
+        self.voters.iter().filter_map(|voter| self.offsets[voter].as_ref())
     }
 
     /// By how much clocks may differ that agree.
@@ -166,7 +173,8 @@ mod tests {
 
     #[test]
     fn n27_what_followers_said_long_ago_does_not_put_clocks_apart() {
-        let (mut clocks, later) = (Clocks::new(ReplicaId(0), 5, 100), FRESH_PERIODS * CLOCK_PERIOD_NS);
+        let (mut clocks, later) =
+            (Clocks::new(ReplicaId(0), ReplicaSet::first(5), 100), FRESH_PERIODS * CLOCK_PERIOD_NS);
         for (from, clock_ns) in [(1, 0), (2, 1_000), (3, 2_000)] {
             clocks.handle_clock(ReplicaId(from), clock_ns, 0);
         }
@@ -177,7 +185,7 @@ mod tests {
 
     #[test]
     fn p13_a_late_message_does_not_make_a_clock_wrong() {
-        let mut clocks = Clocks::new(ReplicaId(1), 3, 100);
+        let mut clocks = Clocks::new(ReplicaId(1), ReplicaSet::first(3), 100);
         clocks.handle_clock(ReplicaId(0), 1_000, 10);
         clocks.handle_clock(ReplicaId(2), 1_000, 10);
         // Both were sent at 1,500 and waited.
@@ -197,7 +205,7 @@ mod tests {
     #[test]
     fn p13_two_clocks_that_differ_are_named_when_the_third_is_gone() {
         const MS: u64 = 1_000_000;
-        let mut clocks = Clocks::new(ReplicaId(0), 3, 500 * MS);
+        let mut clocks = Clocks::new(ReplicaId(0), ReplicaSet::first(3), 500 * MS);
         let wall = 90_000 * MS;
         assert_eq!(clocks.apart(wall, 1), None, "it knows none but its own");
         clocks.handle_clock(ReplicaId(1), wall + 2_000 * MS, 1);
@@ -213,7 +221,7 @@ mod tests {
     #[test]
     fn clients_are_told_the_leaders_time_or_else_that_of_most() {
         const DAY: u64 = 86_400_000_000_000;
-        let mut clocks = Clocks::new(ReplicaId(2), 3, 100);
+        let mut clocks = Clocks::new(ReplicaId(2), ReplicaSet::first(3), 100);
         let (wall, now) = (9 * DAY, 5);
         assert_eq!(clocks.ahead_ns(None, wall, now), 0, "it knows no other clock");
         clocks.handle_clock(ReplicaId(0), 8 * DAY, now);
@@ -229,7 +237,7 @@ mod tests {
 
     #[test]
     fn p13_a_leader_needs_a_majority_of_clocks_near_its_own() {
-        let mut clocks = Clocks::new(ReplicaId(1), 3, 100);
+        let mut clocks = Clocks::new(ReplicaId(1), ReplicaSet::first(3), 100);
         assert_eq!(clocks.agreement(1_100, 0), Agreement::Unknown);
         clocks.handle_clock(ReplicaId(0), 1_000, 10);
         assert_eq!(clocks.agreement(1_100, 10), Agreement::Agreed);
@@ -245,6 +253,6 @@ mod tests {
             "this clock was set since the other was told"
         );
         assert_eq!(clocks.time_max(5), StreamTime(105));
-        assert_eq!(Clocks::new(ReplicaId(0), 1, 0).agreement(7, 9), Agreement::Agreed);
+        assert_eq!(Clocks::new(ReplicaId(0), ReplicaSet::first(1), 0).agreement(7, 9), Agreement::Agreed);
     }
 }

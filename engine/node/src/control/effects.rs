@@ -44,6 +44,9 @@ impl Control {
                 }
                 self.say(to, message, at, out);
             }
+            Effect::SendList { to, list } => out.say_control(To::One(to), ControlMessage::List(list)),
+            Effect::Adopt(list) => self.adopt(list, at, out),
+            Effect::WriteLock(version) => self.superblock.write(Change::Lock(version)),
             Effect::WritePromise(ballot) => self.superblock.write(Change::Promise(ballot)),
             Effect::WriteGenerations(known) => {
                 self.superblock.write(Change::Generations(known));

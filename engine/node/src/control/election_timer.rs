@@ -124,7 +124,9 @@ impl Election {
     ///    stand first: the only one on which all could rely would never lead.
     pub(crate) fn handle_ballot(&mut self, ballot: Ballot, now: u64) {
         if ballot != self.ballot.0 {
-            let slow = u32::from(!core::mem::take(&mut self.leader_gone));
+            // A list ends a ballot on purpose, and the next one follows its opening at once.
+            let is_planned = ballot.list() > 0 && (ballot.round() == 0 || self.ballot.0.round() == 0);
+            let slow = u32::from(!core::mem::take(&mut self.leader_gone) && !is_planned);
             self.quick = if self.is_calm(now) { 0 } else { (self.quick + slow).min(QUICK_MAX) };
             self.ballot = (ballot, now);
         }
@@ -152,6 +154,16 @@ impl Election {
 
     fn is_calm(&self, now: u64) -> bool {
         now >= self.ballot.1 + CALM_TIMEOUTS * self.timeout_ns()
+    }
+
+    /// The replica goes by a newer list, of which it is the only voter or not.
+    pub(crate) fn handle_list(&mut self, alone: bool) {
+        self.alone = alone;
+    }
+
+    /// The time between two heartbeats.
+    pub(crate) fn heartbeat_ns(&self) -> u64 {
+        self.times.heartbeat_ns
     }
 
     /// For how long nothing may be heard of a leader.

@@ -108,7 +108,7 @@ impl Control {
         if self.drained_cores.len() < at.layout.cores().count() {
             return HandingToStop::Waiting;
         }
-        let (now, alone) = (at.now.monotonic_ns, at.greeting.replicas == 1);
+        let (now, alone) = (at.now.monotonic_ns, at.is_sole_voter());
         if !alone
             && self.docket.role() == Role::Leader
             && now < *self.hand_over_until.get_or_insert(now + HAND_OVER_NS)

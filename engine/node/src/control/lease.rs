@@ -6,12 +6,10 @@
 //! between looking at its clock and what it does next.
 
 use alloc::collections::VecDeque;
-use alloc::vec;
-use alloc::vec::Vec;
 
 use assize_consensus::LeaseOver;
 use assize_wire::canary::{self, Canary};
-use assize_wire::{Ballot, ReplicaId};
+use assize_wire::{Ballot, ByReplica, Members, ReplicaId};
 
 /// What a replica makes of leases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,8 +39,10 @@ pub(crate) struct Lease {
     ballot: Ballot,
     /// Number and time of the heartbeats under it that may still give a lease.
     sent: VecDeque<(u64, u64)>,
-    /// By replica, its own unused: until then it promises nobody else a ballot.
-    until: Vec<u64>,
+    /// Until then a voter promises nobody else a ballot. A learner gives no lease.
+    until: ByReplica<u64>,
+    /// Of the voters of the newest list.
+    pub(super) majority: usize,
 }
 
 /// A time in which nothing is promised.
@@ -56,18 +56,19 @@ enum Hold {
 
 impl Lease {
     /// Of a start.
-    pub(crate) fn new(leases: LeaseUse, length_ns: u64, replicas: u8) -> Lease {
+    pub(crate) fn new(leases: LeaseUse, length_ns: u64, members: &Members) -> Lease {
         Lease {
             used: leases.reads,
             length_ns,
             hold_ns: stretched(length_ns, leases.clock_rate_error_ppm),
             now: 0,
             looks: 0,
-            of_before: if length_ns > 0 && replicas > 1 { Hold::Begins } else { Hold::No },
+            of_before: if length_ns > 0 && !members.is_alone() { Hold::Begins } else { Hold::No },
             given: Hold::No,
             ballot: Ballot::NONE,
             sent: VecDeque::new(),
-            until: vec![0; replicas.into()],
+            until: ByReplica::default(),
+            majority: members.majority(),
         }
     }
 
@@ -120,7 +121,7 @@ impl Lease {
         if ballot != self.ballot {
             self.ballot = ballot;
             self.sent.clear();
-            self.until.fill(0);
+            self.until = ByReplica::default();
         }
         let (now, length_ns) = (self.now, self.length_ns);
         while self.sent.front().is_some_and(|(_, at)| at + length_ns <= now) {
@@ -141,16 +142,15 @@ impl Lease {
         let sent = place.ok().map(|place| self.sent[place].1);
         let sent = if canary::armed(Canary::LeaseFromArrival) { Some(self.now) } else { sent };
         let Some(sent) = sent else { return };
-        let until = &mut self.until[usize::from(from.0)];
+        let until = &mut self.until[from];
         *until = (*until).max(sent.saturating_add(lease_ns));
     }
 
     /// Whether this replica, if it leads under this ballot, may answer reads by itself, as of the last look at the
     /// clock.
     pub(crate) fn is_held(&self, ballot: Ballot) -> bool {
-        let majority = self.until.len() / 2 + 1;
-        let given = self.until.iter().filter(|until| self.now < **until).count();
-        self.used && ballot == self.ballot && ballot != Ballot::NONE && 1 + given >= majority
+        let given = self.until.iter().filter(|(_, until)| self.now < **until).count();
+        self.used && ballot == self.ballot && ballot != Ballot::NONE && 1 + given >= self.majority
     }
 }
 
@@ -174,7 +174,7 @@ mod tests {
     }
 
     fn lease(replicas: u8) -> Lease {
-        Lease::new(LeaseUse { reads: true, clock_rate_error_ppm: 1000 }, LENGTH, replicas)
+        Lease::new(LeaseUse { reads: true, clock_rate_error_ppm: 1000 }, LENGTH, &Members::first(replicas, 1))
     }
 
     /// LeaseCounted, LeaseOver: from sending, on a majority of clocks, whenever the answers come.
@@ -246,7 +246,8 @@ mod tests {
     /// A replica that does not use leases gives them all the same.
     #[test]
     fn p11_leases_that_are_off_answer_nothing() {
-        let mut lease = Lease::new(LeaseUse { reads: false, clock_rate_error_ppm: 1000 }, LENGTH, 3);
+        let mut lease =
+            Lease::new(LeaseUse { reads: false, clock_rate_error_ppm: 1000 }, LENGTH, &Members::first(3, 2));
         lease.handle_now(10);
         lease.handle_sent(ballot(2), 1);
         lease.handle_answered(ReplicaId(1), ballot(2), 1, LENGTH);

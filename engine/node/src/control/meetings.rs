@@ -5,20 +5,22 @@
 //! * N8: The pair raises it by two when they connect, and every [`RAISE_NS`] after that.
 //! * N9: Their Dockets talk only while the numbers fit. A replica that is told two more than it has was set back. Only
 //!   that replica draws the conclusion: to the other one, a message that was held up for long would look the same.
-//! * N10: After a start a replica talks to no Docket until it has compared numbers with every peer, or has waited for
+//! * N10: After a start a replica talks to no Docket until it has compared numbers with every voter, or has waited for
 //!   them. Otherwise it could vote with a peer that knows nothing, a moment before it meets one that does.
 
 use alloc::vec::Vec;
 
 use assize_wal::Superblock;
-use assize_wire::ReplicaId;
 use assize_wire::peer::{Generation, Meeting};
+use assize_wire::{Members, ReplicaId, ReplicaSet};
 
 /// The numbers of this replica with each peer.
 #[derive(Debug)]
 pub(crate) struct Meetings {
     own: ReplicaId,
+    /// With every other member (M16).
     pairs: Vec<Pair>,
+    voters: ReplicaSet,
     wait: Wait,
     raise_at: u64,
     /// An update of the superblock is under way: one at a time, so that a promise waits behind no more than that.
@@ -52,6 +54,8 @@ struct Link {
     said: Option<Meeting>,
     told: Option<Meeting>,
     open: bool,
+    /// The number that the pair is to reach because it connected (N8).
+    goal: u32,
 }
 
 /// The number with one disk of a peer. It begins at 0 with each new disk.
@@ -74,21 +78,19 @@ pub(super) enum Step {
 
 impl Meetings {
     /// As a start finds them. It waits for its peers for `wait_ns`.
-    pub(crate) fn new(superblock: &Superblock, replicas: u8, wait_ns: u64) -> Meetings {
-        let pair = |peer: ReplicaId| {
-            let (disk, number) = (superblock.generations.of(peer), superblock.meetings[usize::from(peer.0)]);
-            Pair {
-                durable: PairNumber { peer, disk, number },
-                wanted: number,
-                compared: false,
-                knows: false,
-                link: None,
-            }
+    pub(crate) fn new(superblock: &Superblock, members: &Members, wait_ns: u64) -> Meetings {
+        let pair = |peer| {
+            Pair::new(PairNumber {
+                peer,
+                disk: superblock.generations.of(peer),
+                number: superblock.meetings[peer],
+            })
         };
         let (own, kind) = (superblock.replica, superblock.quarantine.map(|quarantine| quarantine.kind));
         Meetings {
             own,
-            pairs: (0..replicas).map(ReplicaId).filter(|peer| *peer != own).map(pair).collect(),
+            pairs: members.all.without(own).iter().map(pair).collect(),
+            voters: members.voters,
             wait: Wait::For(wait_ns),
             raise_at: 0,
             writing: false,
@@ -97,23 +99,48 @@ impl Meetings {
         }
     }
 
+    /// The replica goes by a newer list. Returns the peers that are gone.
+    pub(super) fn handle_members(&mut self, members: &Members) -> ReplicaSet {
+        let before: ReplicaSet = self.pairs.iter().map(|pair| pair.durable.peer).collect();
+        self.pairs.retain(|pair| members.all.has(pair.durable.peer));
+        let new = members.all.without(self.own).iter().filter(|peer| !before.has(*peer));
+        self.pairs.extend(new.map(|peer| Pair::new(PairNumber { peer, disk: Generation::NONE, number: 0 })));
+        self.voters = members.voters;
+        before.iter().filter(|peer| !members.all.has(*peer)).collect()
+    }
+
+    /// The peers with which the number has risen since they connected: an older copy of either disk would show (N8).
+    pub(super) fn raised(&self) -> ReplicaSet {
+        let is_raised = |pair: &&Pair| {
+            let told = pair.fitting().map_or(0, |told| told.number);
+            pair.link.as_ref().is_some_and(|link| link.open && pair.durable.number.min(told) >= link.goal)
+        };
+        self.pairs.iter().filter(is_raised).map(|pair| pair.durable.peer).collect()
+    }
+
+    /// Whether a peer is connected and says that it takes no part (N11, N12), or not yet (N10).
+    pub(super) fn has_withdrawn(&self, peer: ReplicaId) -> bool {
+        let pair = self.pairs.iter().find(|pair| pair.durable.peer == peer);
+        pair.and_then(|pair| pair.link.as_ref()?.told).is_some_and(|told| !told.ready)
+    }
+
     pub(super) fn handle_connected(&mut self, peer: ReplicaId, disk: Generation) {
-        let pair = self.pair(peer);
+        let Some(pair) = self.pair(peer) else { return };
         if pair.durable.disk != disk {
             pair.durable = PairNumber { peer, disk, number: 0 };
         }
         pair.wanted = pair.durable.number.saturating_add(2);
-        pair.link = Some(Link::default());
+        pair.link = Some(Link { goal: pair.wanted, ..Link::default() });
     }
 
     /// Says whether the Dockets talked.
     pub(super) fn handle_disconnected(&mut self, peer: ReplicaId) -> bool {
-        self.pair(peer).link.take().is_some_and(|link| link.open)
+        self.pair(peer).and_then(|pair| pair.link.take()).is_some_and(|link| link.open)
     }
 
     /// Says whether it shows that this replica's disk was set back.
     pub(super) fn handle_told(&mut self, peer: ReplicaId, told: Meeting) -> bool {
-        let pair = self.pair(peer);
+        let Some(pair) = self.pair(peer) else { return false };
         let Some(link) = &mut pair.link else { return false };
         link.told = Some(told);
         pair.wanted = pair.wanted.max(told.wanted);
@@ -131,12 +158,14 @@ impl Meetings {
     }
 
     pub(super) fn is_open(&mut self, peer: ReplicaId) -> bool {
-        !self.withdrawn && self.pair(peer).link.as_ref().is_some_and(|link| link.open)
+        !self.withdrawn && self.pair(peer).and_then(|pair| pair.link.as_ref()).is_some_and(|link| link.open)
     }
 
     pub(super) fn poll(&mut self, now: u64) -> Option<Step> {
         self.wait = match self.wait {
-            _ if self.pairs.iter().all(|pair| pair.compared) => Wait::Over,
+            _ if self.pairs.iter().all(|pair| pair.compared || !self.voters.has(pair.durable.peer)) => {
+                Wait::Over
+            }
             Wait::For(wait_ns) => Wait::Until(now + wait_ns),
             Wait::Until(end) if now >= end => Wait::Over,
             wait => wait,
@@ -165,8 +194,7 @@ impl Meetings {
     pub(super) fn handle_durable(&mut self, numbers: &[PairNumber]) {
         self.writing = false;
         for number in numbers {
-            let pair = self.pair(number.peer);
-            if pair.durable.disk == number.disk {
+            if let Some(pair) = self.pair(number.peer).filter(|pair| pair.durable.disk == number.disk) {
                 pair.durable = *number;
             }
         }
@@ -180,12 +208,17 @@ impl Meetings {
         }
     }
 
-    fn pair(&mut self, peer: ReplicaId) -> &mut Pair {
-        self.pairs.iter_mut().find(|pair| pair.durable.peer == peer).expect("it is a peer")
+    /// None of a replica that is no member: what it said may still be on its way when a list drops it.
+    fn pair(&mut self, peer: ReplicaId) -> Option<&mut Pair> {
+        self.pairs.iter_mut().find(|pair| pair.durable.peer == peer)
     }
 }
 
 impl Pair {
+    fn new(durable: PairNumber) -> Pair {
+        Pair { durable, wanted: durable.number, compared: false, knows: false, link: None }
+    }
+
     /// What the peer told last, if its number fits the one here.
     fn fitting(&self) -> Option<Meeting> {
         self.link.as_ref()?.told.filter(|told| told.number.abs_diff(self.durable.number) <= 1)
@@ -227,8 +260,8 @@ mod tests {
     fn connected(numbers: [u32; 2]) -> [Meetings; 2] {
         [0, 1].map(|own: u8| {
             let mut superblock = Superblock::first(ClusterId(1), ReplicaId(own), 0, 0);
-            superblock.meetings[usize::from(1 - own)] = numbers[usize::from(own)];
-            let mut meetings = Meetings::new(&superblock, 3, WAIT_NS);
+            superblock.meetings[ReplicaId(1 - own)] = numbers[usize::from(own)];
+            let mut meetings = Meetings::new(&superblock, &Members::first(3, 2), WAIT_NS);
             meetings.handle_connected(ReplicaId(1 - own), Generation::NONE);
             meetings
         })

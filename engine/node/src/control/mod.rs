@@ -18,6 +18,7 @@
 //! | `meetings.rs` | how a disk is noticed that was set back to an older copy |
 //! | `set_back.rs` | what follows from that |
 //! | `rejoin.rs` | what operators read of a replica whose disk was lost |
+//! | `list/` | the members and the parameters change |
 //! | `switch.rs` | an operator orders another version of the engine |
 //! | `clock_alarms.rs` | when an operator hears of wrong clocks |
 //! | `superblock.rs` | the one writer of the superblock: promises, disks, quarantine, the active checkpoint |
@@ -30,6 +31,7 @@ mod effects;
 mod election_timer;
 mod hand_over;
 mod lease;
+mod list;
 mod meetings;
 mod read_permits;
 mod readiness;
@@ -50,7 +52,7 @@ use assize_shards::Finding;
 use assize_wal::{Mark, Quarantine, QuarantineKind};
 use assize_wire::canary::{self, Canary};
 use assize_wire::peer::{Chosen, ControlMessage, DocketMessage, Generation, Generations};
-use assize_wire::{Ballot, CoreId, EngineVersion, ReplicaId, Slot, StreamTime};
+use assize_wire::{Ballot, CoreId, EngineVersion, Members, ReplicaId, Slot, StreamTime};
 
 use checkpoints::Activated;
 pub(crate) use checkpoints::Coordinator;
@@ -66,6 +68,8 @@ use hand_over::Handing;
 pub(crate) use hand_over::HandingToStop;
 pub(crate) use lease::Lease;
 pub use lease::LeaseUse;
+use list::Changes;
+pub use list::{ListChange, ListOrder, ParameterChange, survives};
 pub(crate) use meetings::Meetings;
 use read_permits::Watcher;
 use readiness::Readiness;
@@ -90,8 +94,8 @@ pub(crate) struct Control {
     pub(crate) docket: Docket,
     pub(crate) coordinator: Coordinator,
     pub(crate) superblock: SuperblockWriter,
-    /// Which replica this is, and of how many.
-    place: (ReplicaId, u8),
+    own: ReplicaId,
+    changes: Changes,
     election: Election,
     lease: Lease,
     clocks: Clocks,
@@ -144,7 +148,8 @@ pub(crate) struct ControlParts {
     pub(crate) mark: Mark,
     /// What this replica shares with others when it fails.
     pub(crate) failure_domain: (ReplicaId, u64),
-    pub(crate) replicas: u8,
+    /// Of this host, in bytes; 0 if that is not known.
+    pub(crate) memory: u64,
     /// It is quarantined since before this start.
     pub(crate) quarantined: bool,
 }
@@ -171,10 +176,11 @@ impl Control {
             docket.quarantine();
         }
         Control {
+            changes: Changes::new(docket.list(), start.memory),
             docket,
             coordinator,
             superblock: start.superblock,
-            place: (failure_domain.0, start.replicas),
+            own: failure_domain.0,
             election,
             lease,
             clocks,
@@ -224,7 +230,7 @@ impl Control {
             ToControl::ShortOfRoom { disk_full } => self.take_short_of_room(disk_full, at, out),
             ToControl::Doubt(quarantine) => self.take_doubt(quarantine, at, out),
             ToControl::WatchRead { slot, core, watch, ballot } => {
-                self.watch_read(slot, core, watch, ballot, at.greeting.replicas == 1);
+                self.watch_read(slot, core, watch, ballot, self.docket.members().is_alone());
             }
             ToControl::Replay(slot) => {
                 // Nothing is executed any more (C5).
@@ -234,6 +240,8 @@ impl Control {
             }
             ToControl::HandOver { ask, to } => self.take_hand_over(ask, to, at, out),
             ToControl::Switch { ask, to } => self.take_switch(ask, to, out),
+            ToControl::Order { ask, order } => self.take_order(ask, order, at, out),
+            ToControl::Lanes { core, reached } => drop(self.changes.survey.lanes.insert(core, reached)),
             ToControl::Health { core, ailment } => self.readiness.handle_core(core, ailment),
             ToControl::BadCertificate(is_bad) => self.readiness.bad_certificate = is_bad,
             ToControl::Drained(core) => self.drained_cores.push(core),
@@ -250,11 +258,20 @@ impl Control {
     ) {
         match message {
             ControlMessage::Meeting(meeting) => self.take_meeting(from, meeting, at, out),
+            // That a list is chosen is true whoever says it, and whatever became of this replica's disk.
+            ControlMessage::List(list) => self.docket.handle_list(from, &list),
             _ if !self.meetings.is_open(from) => {}
+            ControlMessage::FitnessWanted => {
+                out.say_control(To::One(from), ControlMessage::Fitness(self.fitness(at)))
+            }
+            ControlMessage::Fitness(told) => self.changes.survey.handle_told(from, told, at.now.monotonic_ns),
             ControlMessage::Docket { clock_ns, generations, message } => {
                 self.docket.handle_generations(&generations);
                 self.take_docket_message(from, clock_ns, message, at);
             }
+            // M5: a checkpoint may lie above a list that this replica does not know yet.
+            ControlMessage::Checkpoint(told)
+                if told.active.is_some_and(|offer| offer.ballot.list() > self.docket.members().number) => {}
             ControlMessage::Checkpoint(told) => {
                 self.coordinator.handle_told(from, told);
                 self.write_checkpoint();
@@ -294,13 +311,18 @@ impl Control {
         at: &Standing,
         out: &mut Outbox,
     ) {
+        if !self.docket.members().all.has(peer) {
+            return;
+        }
+        // What a peer sends that speaks no older version may be of the newer one (V4).
+        self.docket.is_locked_for(has.speaks.lowest);
         let mut met = Generations::default();
         met.learn(peer, generation);
         self.docket.handle_generations(&met);
         self.meetings.handle_connected(peer, generation);
         self.step_meetings(at, out);
         self.logic.handle_connected(peer, has);
-        self.take_failure_domain(peer, failure_domain, at, out);
+        self.take_failure_domain(peer, failure_domain, out);
     }
 
     /// It cannot any more.
@@ -314,9 +336,12 @@ impl Control {
     /// The Dockets talk no more.
     fn part_from(&mut self, peer: ReplicaId) {
         if self.docket.leader() == Some(peer) {
-            let (own, replicas) = self.place;
-            self.election.handle_leader_gone((own.0 + replicas - peer.0 - 1) % replicas);
+            let behind = |id: ReplicaId| id.0.wrapping_sub(peer.0);
+            let before =
+                self.docket.members().voters.without(peer).iter().filter(|id| behind(*id) < behind(self.own));
+            self.election.handle_leader_gone(before.count() as u8);
         }
+        self.changes.survey.forget(peer);
         self.docket.handle_disconnected(peer);
         self.clocks.forget(peer);
         self.coordinator.handle_disconnected(peer);
@@ -324,19 +349,20 @@ impl Control {
 
     /// A peer says what it shares with others when it fails. Once every peer has, the operator is told if too few
     /// domains are left to compare outcomes between (C1).
-    fn take_failure_domain(&mut self, peer: ReplicaId, domain: u64, at: &Standing, out: &mut Outbox) {
-        let (replicas, copies) = (at.greeting.replicas, at.greeting.copies);
+    fn take_failure_domain(&mut self, peer: ReplicaId, domain: u64, out: &mut Outbox) {
+        let Members { voters, copies, .. } = *self.docket.members();
         self.coordinator.handle_failure_domain(peer, domain);
         let before = self.failure_domains.insert(peer, domain);
-        let domains = &self.failure_domains;
-        if before == Some(domain) || domains.len() < usize::from(replicas) {
+        let mut domains = self.failure_domains.clone();
+        domains.retain(|replica, _| voters.has(*replica));
+        if before == Some(domain) || domains.len() < voters.count() || !voters.has(peer) {
             return;
         }
         let shared = |replica, domain| domains.iter().any(|(other, of)| *other != replica && *of == domain);
         let sharing = domains.iter().filter(|(replica, domain)| shared(**replica, **domain));
         let sharing: Vec<ReplicaId> = sharing.map(|(replica, _)| *replica).collect();
         let distinct = domains.values().collect::<BTreeSet<_>>().len() as u8;
-        if distinct <= copies {
+        if distinct <= copies && voters.count() > 1 {
             out.notify(Notice::FailureDomains { distinct, copies, sharing });
         }
     }
@@ -363,7 +389,8 @@ impl Control {
         any |= self.step_meetings(at, out);
         any |= self.step_election(log, at, out);
         any |= self.watch_readiness(at, out);
-        any | self.form_slot(log.takes_flag, at)
+        any |= self.step_list(at, out);
+        any | self.form_slot(log.takes_flag, at, out)
     }
 
     /// At once after the coordinator has heard a report: a quarantine that comes later must be written later.
@@ -380,6 +407,13 @@ impl Control {
             match change {
                 Change::Promise(ballot) => self.docket.handle_promise_durable(ballot),
                 Change::Generations(known) => self.docket.handle_generations_durable(known),
+                Change::Lock(version) => self.docket.handle_lock_durable(version),
+                Change::List(list) => {
+                    self.docket.handle_promise_durable(Ballot::opening(list.number));
+                    if list.member(self.own).is_none() {
+                        out.tell(Output::Removed);
+                    }
+                }
                 Change::Rejoined => self.docket.handle_rejoin_ended(),
                 Change::Meetings(numbers) => self.meetings.handle_durable(&numbers),
                 Change::Quarantine(_) if self.coordinator.starts_over() => {
@@ -437,7 +471,7 @@ impl Control {
     }
 
     /// As leader: forms the next slot, if it is time.
-    fn form_slot(&mut self, takes_flag: bool, at: &Standing) -> bool {
+    fn form_slot(&mut self, takes_flag: bool, at: &Standing, out: &mut Outbox) -> bool {
         let Now { wall_ns, monotonic_ns } = at.now;
         let agreement = self.clocks.agreement(wall_ns, monotonic_ns);
         let agreed = agreement == Agreement::Agreed || canary::armed(Canary::OwnClock);
@@ -455,11 +489,12 @@ impl Control {
             (false, false) => CheckpointAfter::NoSlot,
         };
         let (clock, tip, skew_ns) = (StreamTime(wall_ns), self.docket.tip_time(), self.clocks.skew_ns());
-        let time = match self.logic.engine() >= EngineVersion::THIS {
+        let time = match self.logic.engine() >= EngineVersion::V6 {
             true => self.run_on.next(tip, clock, monotonic_ns, skew_ns),
             false => clock,
         };
-        let formed = self.docket.form(time, flag, &controls);
+        let of_list = self.form_list(time.max(tip), takes_flag, at, out);
+        let formed = of_list.unwrap_or_else(|| self.docket.form(time, flag, &controls));
         if formed {
             self.run_on.handle_formed(time.max(tip), monotonic_ns);
         }
@@ -469,7 +504,7 @@ impl Control {
     /// When there is something to do even if nothing arrives. `has_unwritten` as in [`LogState`].
     pub(crate) fn next_due(&self, has_unwritten: bool, at: &Standing) -> Option<u64> {
         let role = self.docket.role();
-        if at.greeting.replicas == 1 && role == Role::Leader {
+        if at.members.is_alone() && role == Role::Leader && !self.changes.is_busy() {
             return None;
         }
         let election = self.election.next_due(role, self.docket.is_outstanding() || has_unwritten);
@@ -492,7 +527,7 @@ impl Control {
         if self.coordinator.has_space() {
             self.ask_for_checkpoint(at, out);
         }
-        if disk_full && at.greeting.replicas > 1 {
+        if disk_full && !at.is_sole_voter() {
             // One that does not lead has nothing to hand over, and one that is refused is told of its full disk again.
             let _ = self.begin_hand_over(assize_consensus::Heir::Anybody, None, at);
         }

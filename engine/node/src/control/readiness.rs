@@ -85,8 +85,10 @@ impl Control {
 
     /// A leader that is idle has nothing that could stand still (P9), so it would go on leading for ever.
     fn give_way(&mut self, at: &Standing) -> bool {
-        let (now, patience, replicas) = (at.watch.watched_ns, at.watch.patience_ns, at.greeting.replicas);
-        if self.docket.role() != Role::Leader || self.docket.connected().count() >= usize::from(replicas / 2)
+        let (now, patience, voters) =
+            (at.watch.watched_ns, at.watch.patience_ns, self.docket.members().voters);
+        if self.docket.role() != Role::Leader
+            || (self.docket.connected() & voters).count() >= voters.count() / 2
         {
             self.readiness.connected_at = now;
         } else if now >= self.readiness.connected_at + patience / 3 {
@@ -94,7 +96,7 @@ impl Control {
             return true;
         }
         let due = self.readiness.is_unfit() && now >= self.readiness.handed_at + patience / 8;
-        if due && replicas > 1 && self.docket.role() == Role::Leader {
+        if due && voters.count() > 1 && self.docket.role() == Role::Leader {
             self.readiness.handed_at = now;
             return self.begin_hand_over(Heir::Anybody, None, at).is_ok();
         }
@@ -106,8 +108,10 @@ impl Control {
         let (watch, now, marks) = (&at.watch, at.watch.watched_ns, docket.watermarks());
         if docket.role() == Role::Leader {
             it.goal = marks.formed;
-            let lately = it.answered.values().filter(|answered| now < **answered + watch.patience_ns / 8);
-            if lately.count() >= usize::from(at.greeting.replicas / 2) {
+            let voters = docket.members().voters;
+            let lately =
+                it.answered.iter().filter(|(id, at)| voters.has(**id) && now < **at + watch.patience_ns / 8);
+            if lately.count() >= voters.count() / 2 {
                 it.led_at = now;
             }
         } else if docket.leader().is_some() {

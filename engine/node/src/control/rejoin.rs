@@ -15,7 +15,10 @@ impl Control {
             return false;
         }
         self.told.rejoin.clone_from(&status);
-        out.notify(Notice::Rejoin(status.map_or(RejoinNotice::Ended, RejoinNotice::Waits)));
+        // One that has lost its vote meanwhile waits for nothing, and has gained nothing.
+        if status.is_some() || self.docket.members().voters.has(self.own) {
+            out.notify(Notice::Rejoin(status.map_or(RejoinNotice::Ended, RejoinNotice::Waits)));
+        }
         true
     }
 }

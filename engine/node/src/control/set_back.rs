@@ -31,7 +31,7 @@ impl Control {
         if self.meetings.handle_told(from, meeting) {
             self.withdraw(QuarantineKind::SetBack, at, out);
         }
-        if meeting.set_back {
+        if meeting.set_back && self.docket.members().all.has(from) {
             self.take_peer_set_back(from, meeting.may_have_voted, at, out);
         }
         // The peer's Docket may speak next.
@@ -54,6 +54,13 @@ impl Control {
         }
     }
 
+    /// The disk of this peer that was set back, if one was, is gone for good.
+    pub(super) fn forget_set_back(&mut self, peer: ReplicaId, out: &mut Outbox) {
+        if self.peers_set_back.remove(&peer).is_some() {
+            out.notify(Notice::PeerReplaced(peer));
+        }
+    }
+
     /// A peer's checkpoint takes the place of guarded slots only if it comes of the log that is here.
     pub(super) fn guard_against_take_over(&mut self, at: &Standing, out: &mut Outbox) {
         if let Some(offer) = self.coordinator.taking_over()
@@ -72,9 +79,7 @@ impl Control {
             match step {
                 Step::Say(peer, meeting) => out.say_control(To::One(peer), ControlMessage::Meeting(meeting)),
                 Step::Open(peer, disk) => {
-                    if self.peers_set_back.remove(&peer).is_some() {
-                        out.notify(Notice::PeerReplaced(peer));
-                    }
+                    self.forget_set_back(peer, out);
                     self.docket.handle_connected(peer, disk);
                     self.coordinator.handle_connected(peer);
                 }

@@ -7,15 +7,21 @@ use alloc::vec::Vec;
 
 use assize_wal::superblock::{CheckpointRef, FoundSuperblock};
 use assize_wal::{Completion, DeviceError, LogCut, Operation, Quarantine, Superblock, SuperblockStore};
+use assize_wire::manifest::ChosenList;
 use assize_wire::peer::Generations;
-use assize_wire::{Ballot, ReplicaId};
+use assize_wire::{Ballot, EngineVersion};
 
 use super::meetings::PairNumber;
+use crate::agreed::raise_lock;
 
 /// What the superblock says from now on.
 pub(crate) enum Change {
     /// This ballot is promised. It is durable before it is answered or used (P1, P3).
     Promise(Ballot),
+    /// This replica goes by that list, and promises its opening ballot (M4).
+    List(ChosenList),
+    /// No program without this version opens the data directory (V4).
+    Lock(EngineVersion),
     /// This is known of disks. It is durable before a replica that rejoins is told anything (R3).
     Generations(Generations),
     /// This replica has its vote again (R3).
@@ -30,6 +36,8 @@ pub(crate) enum Change {
     Checkpoint {
         at: CheckpointRef,
         cuts: Arc<Vec<LogCut>>,
+        /// The version of the engine that is in force there.
+        engine: EngineVersion,
         /// It came from a peer that had promised this ballot.
         taken_over: Option<Ballot>,
     },
@@ -38,24 +46,30 @@ pub(crate) enum Change {
 impl Change {
     fn apply(&self, superblock: &mut Superblock) {
         match self {
-            Change::Promise(ballot) => superblock.promised = *ballot,
+            // A list may have been written while this one waited.
+            Change::Promise(ballot) => superblock.promised = superblock.promised.max(*ballot),
+            Change::List(list) => {
+                raise_lock(&mut superblock.parameters, EngineVersion::V7);
+                superblock.adopt(list.clone());
+            }
+            Change::Lock(version) => raise_lock(&mut superblock.parameters, *version),
             Change::Generations(known) => {
-                for (peer, number) in (0..).map(ReplicaId).zip(&mut superblock.meetings) {
-                    if superblock.generations.of(peer) != known.of(peer) {
-                        *number = 0;
-                    }
+                for (peer, _) in superblock.generations.iter().filter(|(peer, disk)| known.of(*peer) != *disk)
+                {
+                    superblock.meetings[peer] = 0;
                 }
                 superblock.generations = *known;
             }
             Change::Rejoined => superblock.rejoins = false,
             Change::Meetings(numbers) => {
                 for pair in numbers.iter().filter(|pair| superblock.generations.of(pair.peer) == pair.disk) {
-                    superblock.meetings[usize::from(pair.peer.0)] = pair.number;
+                    superblock.meetings[pair.peer] = pair.number;
                 }
             }
             Change::Guards(guards) => superblock.guards = *guards,
             Change::Quarantine(quarantine) => superblock.quarantine = Some(*quarantine),
-            Change::Checkpoint { at, cuts, taken_over } => {
+            Change::Checkpoint { at, cuts, engine, taken_over } => {
+                raise_lock(&mut superblock.parameters, *engine);
                 let mut at: CheckpointRef = *at;
                 if let Some(ballot) = *taken_over {
                     superblock.promised = superblock.promised.max(ballot);
@@ -135,7 +149,7 @@ impl SuperblockWriter {
 #[cfg(test)]
 mod tests {
     use assize_wal::Done;
-    use assize_wire::ClusterId;
+    use assize_wire::{ClusterId, ReplicaId};
 
     use super::*;
 

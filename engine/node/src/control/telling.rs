@@ -111,6 +111,11 @@ impl Control {
                 let ordered = Arc::clone(&ordered);
                 out.send(core, CoreMessage::Chosen { ordered, stripes, digests, checkpoint, mark });
             }
+            if canary::armed(Canary::OlderListReplayed)
+                && ordered.manifest.list().is_some_and(|it| it.member(self.own).is_none())
+            {
+                out.tell(Output::Removed);
+            }
             if let Some(logic) = missing {
                 out.tell(Output::LogicMissing { slot: next, logic });
             }
@@ -145,6 +150,7 @@ impl Control {
     /// What comparing checkpoints wants said, and how they ended.
     fn step_checkpoints(&mut self, at: &Standing, out: &mut Outbox) -> bool {
         let mut any = false;
+        self.coordinator.handle_leader(self.docket.leader().filter(|_| !at.members.voters.has(self.own)));
         self.coordinator.handle_time(self.docket.watermarks().published, at.now.monotonic_ns);
         self.guard_against_take_over(at, out);
         if self.docket.leader().is_some() && self.coordinator.poll_need(at.now.monotonic_ns) {
@@ -190,7 +196,7 @@ impl Control {
         let mut any = false;
         if leader != self.told.leader {
             self.told.leader = leader;
-            if at.greeting.replicas > 1 {
+            if !at.members.is_alone() {
                 out.notify(Notice::LeaderChanged { leader, ballot: self.docket.promised() });
             }
             out.send_all(at, || CoreMessage::Leader(leader));

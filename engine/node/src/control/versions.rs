@@ -2,7 +2,8 @@
 //!
 //! The engine's (V1 to V8) moves one way only, and by an operator's order, when every voter is there and speaks the
 //! wanted one: until then any replica may go back to an older program. Where no program can go back, because the
-//! cluster is at a version that none of them speaks, the first leader orders the lowest one by itself.
+//! cluster is at a version that none of them speaks, the first leader orders the lowest one by itself; or, in a new
+//! cluster, the one for which `format` has locked its data directory.
 //!
 //! Every replica says in the handshake which versions its program has. A leader whose operator wants a higher one than
 //! is in force orders it once every voter that it is connected to has it. Who was away and lacks it stops when it comes
@@ -15,7 +16,7 @@ use assize_domain::DomainRegistry;
 use assize_wire::canary::{self, Canary};
 use assize_wire::manifest::Manifest;
 use assize_wire::version::ENGINE;
-use assize_wire::{Control, EngineVersion, LogicVersion, LogicVersions, ReplicaId, Slot, Speaks};
+use assize_wire::{Control, EngineVersion, LogicVersion, LogicVersions, ReplicaId, ReplicaSet, Slot, Speaks};
 
 use crate::notices::SwitchEnd;
 
@@ -59,8 +60,10 @@ pub(crate) struct Logic {
     program: Program,
     /// This replica.
     own: ReplicaId,
-    /// The other voters.
-    others: Vec<ReplicaId>,
+    /// The other members.
+    pub(super) others: ReplicaSet,
+    /// The version for which the data directory was locked at the start.
+    lock: EngineVersion,
     /// The version of the engine that an operator has ordered.
     ordered: Option<EngineVersion>,
     wanted: LogicVersions,
@@ -79,14 +82,15 @@ impl Logic {
     /// start found, of which none was told.
     pub(crate) fn new<'a>(
         start: LogicStart,
-        (own, replicas): (ReplicaId, u8),
+        (own, members, lock): (ReplicaId, ReplicaSet, EngineVersion),
         in_force: LogicVersions,
         accepted: impl Iterator<Item = &'a Manifest>,
     ) -> Logic {
         let LogicStart { program, wanted } = start;
         let (peers, ordered, formed, missing) = (BTreeMap::new(), None, None, None);
-        let others = (0..replicas).map(ReplicaId).filter(|replica| *replica != own).collect();
-        let mut logic = Logic { program, own, others, ordered, wanted, in_force, peers, formed, missing };
+        let others = members.without(own);
+        let mut logic =
+            Logic { program, own, others, lock, ordered, wanted, in_force, peers, formed, missing };
         accepted.for_each(|manifest| logic.handle_formed(manifest));
         logic
     }
@@ -131,14 +135,16 @@ impl Logic {
             return Vec::new();
         }
         let speaks = |peer: &ReplicaId| self.peers.get(peer).is_some_and(|has| has.has(of_engine(version)));
-        self.others.iter().filter(|peer| !speaks(peer)).copied().collect()
+        self.others.iter().filter(|peer| !speaks(peer)).collect()
     }
 
     /// The version of the engine that a leader orders now.
     fn engine_to_order(&self) -> Option<Control> {
         let (in_force, lowest) = (self.in_force.engine(), self.program.speaks.lowest);
         let ordered = self.ordered.filter(|ordered| *ordered > in_force && self.lacking(*ordered).is_empty());
-        let version = if in_force < lowest { Some(lowest) } else { ordered };
+        let is_known = self.peers.values().chain([&self.program]).all(|has| has.has(of_engine(self.lock)));
+        let first = if is_known { self.lock.max(lowest) } else { lowest };
+        let version = if in_force < lowest { Some(first) } else { ordered };
         version.map(|version| Control::SwitchLogic(of_engine(version)))
     }
 
@@ -159,6 +165,16 @@ impl Logic {
         self.wanted.iter().filter(higher).filter(everywhere).map(Control::SwitchLogic).collect()
     }
 
+    /// Whether a control event is open, or about to be ordered.
+    pub(super) fn is_switching(&self) -> bool {
+        self.formed.is_some() || !self.to_order().is_empty()
+    }
+
+    /// Whether a peer's program has all that is in force.
+    pub(super) fn is_in_force_at(&self, peer: ReplicaId) -> bool {
+        self.peers.get(&peer).is_some_and(|program| self.in_force.iter().all(|version| program.has(version)))
+    }
+
     /// A slot is accepted here.
     pub(crate) fn handle_formed(&mut self, manifest: &Manifest) {
         if !manifest.controls.is_empty() {
@@ -170,10 +186,10 @@ impl Logic {
     /// is returned; the slots above it are not to be told.
     pub(crate) fn handle_chosen(&mut self, manifest: &Manifest) -> Option<LogicVersion> {
         self.formed = self.formed.filter(|formed| *formed > manifest.slot);
-        for Control::SwitchLogic(version) in &manifest.controls {
-            self.in_force.set(*version);
-            if !self.program.has(*version) {
-                self.missing = Some(*version);
+        for version in manifest.switches() {
+            self.in_force.set(version);
+            if !self.program.has(version) {
+                self.missing = Some(version);
             }
         }
         self.missing
@@ -213,10 +229,10 @@ mod tests {
     }
 
     fn logic(registered: Vec<LogicVersion>) -> Logic {
-        let [wanted, in_force] = [2, 1].map(|version| at(EngineVersion::THIS, version));
+        let [wanted, in_force] = [2, 1].map(|version| at(EngineVersion::V6, version));
         Logic::new(
             LogicStart { program: has(registered), wanted },
-            (ReplicaId(0), 3),
+            (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V6),
             in_force,
             core::iter::empty(),
         )
@@ -227,9 +243,14 @@ mod tests {
     fn r5_what_was_ordered_before_a_restart_is_not_ordered_again() {
         let order = vec![Control::SwitchLogic(of(2))];
         let found = [slot(1, Vec::new()), slot(2, order.clone()), slot(3, Vec::new())];
-        let [wanted, in_force] = [2, 1].map(|version| at(EngineVersion::THIS, version));
+        let [wanted, in_force] = [2, 1].map(|version| at(EngineVersion::V6, version));
         let start = LogicStart { program: has(vec![of(1), of(2)]), wanted };
-        let mut logic = Logic::new(start, (ReplicaId(0), 3), in_force, found.iter());
+        let mut logic = Logic::new(
+            start,
+            (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V6),
+            in_force,
+            found.iter(),
+        );
         assert_eq!(logic.to_order(), []);
         assert_eq!(logic.handle_chosen(&found[0]), None);
         assert_eq!(logic.to_order(), []);
@@ -266,8 +287,13 @@ mod tests {
     fn v6_the_engine_switches_by_order_once_every_voter_has_the_version() {
         let trial = || Program { speaks: Speaks::TRIAL, logic: vec![of(1)] };
         let start = LogicStart { program: trial(), wanted: LogicVersions::NONE };
-        let in_force = at(EngineVersion::THIS, 1);
-        let mut logic = Logic::new(start, (ReplicaId(0), 3), in_force, core::iter::empty());
+        let in_force = at(EngineVersion::V6, 1);
+        let mut logic = Logic::new(
+            start,
+            (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V6),
+            in_force,
+            core::iter::empty(),
+        );
         let to = EngineVersion::TRIAL;
         logic.handle_connected(ReplicaId(1), trial());
         assert_eq!(logic.order(to), Some(SwitchEnd::Lacking(vec![ReplicaId(2)])));
@@ -284,7 +310,7 @@ mod tests {
         logic.handle_formed(&slot(4, switch.clone()));
         assert_eq!(logic.handle_chosen(&slot(4, switch)), None);
         assert_eq!((logic.engine(), logic.to_order()), (to, Vec::new()));
-        assert_eq!(logic.order(EngineVersion::THIS), Some(SwitchEnd::InForce(to)), "never back");
+        assert_eq!(logic.order(EngineVersion::V6), Some(SwitchEnd::InForce(to)), "never back");
     }
 
     /// LowestOrdered (V4): a cluster whose data the first release wrote, and whose programs cannot go back to it.
@@ -292,11 +318,16 @@ mod tests {
     fn v4_the_first_leader_orders_the_lowest_version_that_its_program_speaks() {
         let start = LogicStart { program: has(vec![of(1)]), wanted: LogicVersions::NONE };
         let in_force = [of(1)].into_iter().collect();
-        let mut logic = Logic::new(start, (ReplicaId(0), 3), in_force, core::iter::empty());
-        let switch = vec![Control::SwitchLogic(of_engine(EngineVersion::THIS))];
+        let mut logic = Logic::new(
+            start,
+            (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V6),
+            in_force,
+            core::iter::empty(),
+        );
+        let switch = vec![Control::SwitchLogic(of_engine(EngineVersion::V6))];
         assert_eq!((logic.engine(), logic.to_order()), (EngineVersion::FIRST, switch.clone()));
         assert_eq!(logic.handle_chosen(&slot(9, switch)), None);
-        assert_eq!((logic.engine(), logic.to_order()), (EngineVersion::THIS, Vec::new()));
+        assert_eq!((logic.engine(), logic.to_order()), (EngineVersion::V6, Vec::new()));
     }
 
     /// LackingStops, and never back to a lower version.

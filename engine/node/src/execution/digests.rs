@@ -3,10 +3,9 @@
 
 use alloc::vec::Vec;
 
-use assize_consensus::limits::REPLICAS_MAX;
 use assize_shards::CopyFate;
 use assize_wire::peer::ShardMessage;
-use assize_wire::{Hash, ReplicaId, ShardId, Slot};
+use assize_wire::{ByReplica, Hash, ReplicaId, ShardId, Slot};
 
 use super::Execution;
 use super::old_digests::Question;
@@ -17,7 +16,7 @@ use crate::standing::Standing;
 use crate::storage::OutcomeStream;
 
 /// When a shard's oldest stripe that has run and is not published was last asked about.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct CopiesAsked {
     slot: Slot,
     /// Since when that slot waits, and when to ask.
@@ -26,12 +25,12 @@ pub(crate) struct CopiesAsked {
     alarmed: bool,
     gone_told: bool,
     /// By replica: it keeps no digests of slots below this one.
-    gone: [Slot; REPLICAS_MAX],
+    gone: ByReplica<Slot>,
     /// By replica: the last slot for which it was told, unasked, what was published, since it connected.
     ///
     /// 1. A replica that is far behind sends its digest of slot 5 and is told what was published. 2. When that comes
     ///    it is itself far beyond slot 5. Were it to tell in return what it published, neither would ever stop.
-    told: [Slot; REPLICAS_MAX],
+    told: ByReplica<Slot>,
 }
 
 impl Execution {
@@ -54,8 +53,8 @@ impl Execution {
         let seat = self.seat_of(shard);
         self.shards[seat].handle_failure_domain(peer, failure_domain);
         let asked = &mut self.copies_asked[seat];
-        asked.told[usize::from(peer.0)] = Slot::ZERO;
-        asked.gone[usize::from(peer.0)] = Slot::ZERO;
+        asked.told[peer] = Slot::ZERO;
+        asked.gone[peer] = Slot::ZERO;
     }
 
     /// Copies of a peer.
@@ -76,7 +75,7 @@ impl Execution {
             if self.shards[seat].handle_copy(from, *slot, *digest) == CopyFate::Late {
                 // Who is far behind is told at once; whoever is only a little late has it from its other peers.
                 let far = slot.0 + self.window <= self.shards[seat].clerk().published().0;
-                let told = &mut self.copies_asked[seat].told[usize::from(from.0)];
+                let told = &mut self.copies_asked[seat].told[from];
                 let tell = far && *slot > *told;
                 if tell {
                     *told = *slot;
@@ -131,19 +130,16 @@ impl Execution {
             return;
         }
         let seat = self.seat_of(shard);
-        let replicas = at.greeting.replicas;
         let clerk = self.shards[seat].clerk();
         let asked = &mut self.copies_asked[seat];
-        let gone = &mut asked.gone[usize::from(from.0)];
+        let gone = &mut asked.gone[from];
         *gone = below.max(*gone);
         let Some((slot, _)) = clerk.unpublished() else { return };
         let seen = clerk.seen(slot);
         // This replica's own copy is among those seen.
-        let has = |peer: u8| {
-            asked.gone[usize::from(peer)] <= slot || seen.iter().any(|(who, _)| *who == ReplicaId(peer))
-        };
-        let left = (0..replicas).filter(|replica| has(*replica)).count();
-        if left < usize::from(at.greeting.copies) && !core::mem::replace(&mut asked.gone_told, true) {
+        let has = |voter: &ReplicaId| asked.gone[*voter] <= slot || seen.iter().any(|(who, _)| who == voter);
+        let left = at.members.voters.iter().filter(has).count();
+        if left < usize::from(at.members.copies) && !core::mem::replace(&mut asked.gone_told, true) {
             out.notify(Notice::CopiesGone { slot, shard });
         }
     }
@@ -158,8 +154,8 @@ impl Execution {
             let Some((slot, last)) = self.shards[seat].clerk().unpublished() else { continue };
             let asked = &mut self.copies_asked[seat];
             if asked.slot != slot {
-                let due = now + COPIES_ASK_NS;
-                *asked = CopiesAsked { slot, since: now, due, alarmed: false, gone_told: false, ..*asked };
+                (asked.slot, asked.since, asked.due) = (slot, now, now + COPIES_ASK_NS);
+                (asked.alarmed, asked.gone_told) = (false, false);
             }
             if now < asked.due {
                 continue;
@@ -178,7 +174,7 @@ impl Execution {
 
     /// When [`Execution::ask_copies`] has something to do.
     pub(crate) fn copies_due(&self, at: &Standing) -> Option<u64> {
-        if at.greeting.replicas == 1 || at.quarantine.is_some() {
+        if at.members.is_alone() || at.quarantine.is_some() {
             return None;
         }
         let seats = self.shards.iter().zip(&self.copies_asked);

@@ -30,7 +30,7 @@ impl Execution {
         let is_full = |shard: &&Shard| shard.counters().live_keys >= shard.capacities().0;
         let Some(full) = self.shards.iter().find(is_full) else { return };
         self.keys_full.told = Some(now);
-        let (shard, capacity, ttl_ns) = (full.id(), full.capacities().0, at.greeting.warden_ttl_ns);
+        let (shard, capacity, ttl_ns) = (full.id(), full.capacities().0, at.ttl_ns());
         out.notify(Notice::KeysFull { shard, capacity, ttl_ns });
     }
 }

@@ -72,7 +72,9 @@ impl Reads {
             return;
         }
         let local = ballot.is_none();
-        let unasked = local || at.greeting.replicas == 1 || canary::armed(Canary::ReadUnconfirmed);
+        let alone =
+            at.members.is_alone() || (canary::armed(Canary::AloneForEver) && at.greeting.replicas == 1);
+        let unasked = local || alone || canary::armed(Canary::ReadUnconfirmed);
         let published = answer.slot <= self.published && unasked;
         if published || canary::armed(Canary::ReadBeforePublished) {
             tell(connection, request, &answer, out);

@@ -5,6 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
+use assize_wire::manifest::ChosenList;
 use assize_wire::peer::{Generation, Generations, PeerIdentity, PeerPorts};
 use assize_wire::{ClusterId, CoreId, Hash, Incarnation, ReplicaId, Speaks};
 
@@ -24,6 +25,8 @@ pub struct FederationConfig {
     pub incarnation: Incarnation,
     /// The disks of all replicas, as far as they were met (R3).
     pub generations: Generations,
+    /// The newest list, if the cluster has had a change.
+    pub list: Option<ChosenList>,
     /// What every replica of the cluster has and nobody else.
     pub secret: Secret,
     /// Random bytes, drawn for this start: nonces and the jitter of pauses come from them.
@@ -31,7 +34,7 @@ pub struct FederationConfig {
 }
 
 impl FederationConfig {
-    /// That of a cluster of one: it has no peers, so that nothing here is ever used.
+    /// That of a cluster of one that never gets peers, so that nothing here is ever used.
     #[must_use]
     pub fn alone(core: CoreId, layout: Arc<Layout>, cluster: ClusterId) -> FederationConfig {
         let identity = PeerIdentity {
@@ -50,7 +53,7 @@ impl FederationConfig {
         };
         let (secret, entropy) = (Secret([0; 32]), [0; 32]);
         let (incarnation, generations) = (Incarnation(0), Generations::default());
-        FederationConfig { core, layout, identity, incarnation, generations, secret, entropy }
+        FederationConfig { core, layout, identity, incarnation, generations, list: None, secret, entropy }
     }
 }
 

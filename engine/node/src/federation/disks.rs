@@ -14,15 +14,14 @@ use crate::notices::Loss;
 impl Federation {
     /// More is known of disks: connections to those that were replaced end.
     pub(crate) fn handle_generations(&mut self, known: &Generations, now_ns: u64) {
-        let (own, replicas) = (self.config.identity.replica, self.config.identity.replicas);
-        for peer in (0..replicas).map(ReplicaId).filter(|peer| *peer != own) {
+        for peer in self.members.all.without(self.config.identity.replica).iter() {
             self.learn_disk(peer, known.of(peer), now_ns);
         }
     }
 
     /// A peer has proved that it has this disk, or is said to.
     pub(super) fn learn_disk(&mut self, peer: ReplicaId, generation: Generation, now: u64) {
-        if !self.config.generations.learn(peer, generation) {
+        if !self.members.all.has(peer) || !self.config.generations.learn(peer, generation) {
             return;
         }
         let known = self.config.generations.of(peer);

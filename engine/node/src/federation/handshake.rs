@@ -8,11 +8,12 @@ use alloc::format;
 use alloc::string::String;
 use alloc::string::ToString;
 
+use assize_wire::canary::{self, Canary};
 use assize_wire::peer::{
     Lane, PeerFrame, PeerHello, PeerIdentity, PeerKind, PeerMessageError, PeerProof, PeerRedirect,
     PeerRefusal, PeerRefused, PeerWelcome,
 };
-use assize_wire::{CoreId, Incarnation, ReplicaId};
+use assize_wire::{CoreId, EngineVersion, Incarnation, ReplicaId};
 
 use super::link::{LinkId, Stage};
 use super::outputs::FederationEvent;
@@ -53,9 +54,6 @@ impl Federation {
             self.links.write(id, PeerKind::Redirect, |out| redirect.encode(out), now);
             return self.links.finish(id, now);
         }
-        let Some(place) = self.places.find(peer, lane) else {
-            panic!("core {} owns {lane} and has no place for replica {peer}", self.config.core)
-        };
         let mut welcome = PeerWelcome {
             identity: self.config.identity.clone(),
             incarnation: self.config.incarnation,
@@ -64,7 +62,7 @@ impl Federation {
         };
         welcome.proof = PeerProof::of_acceptor(&secrets[0].0, &hello, &welcome);
         self.links.write(id, PeerKind::Welcome, |out| welcome.encode(out), now);
-        self.set_stage(id, Stage::Welcomed { place, hello, welcome: Box::new(welcome) });
+        self.set_stage(id, Stage::Welcomed { hello, welcome: Box::new(welcome) });
     }
 
     /// The first frame that the dialer reads.
@@ -117,7 +115,6 @@ impl Federation {
         &mut self,
         id: LinkId,
         frame: &PeerFrame<'_>,
-        place: usize,
         (hello, welcome): (&PeerHello, &PeerWelcome),
         now: u64,
     ) {
@@ -130,7 +127,7 @@ impl Federation {
         let expected = |Secret(secret): &Secret| PeerProof::of_dialer(secret, hello, welcome);
         match proof {
             Ok(proof) if self.proofs(id).secrets.iter().any(|secret| proof.matches(&expected(secret))) => {
-                self.establish_newest(id, place, hello, now);
+                self.establish_newest(id, hello, now);
             }
             Ok(_) => {
                 let refused = wrong_secret(peer, self.config.identity.replica);
@@ -182,12 +179,16 @@ impl Federation {
     /// 3. What the old one still had in flight must not count any more; least of all may the old one come back.
     ///
     /// A disk that replaces another begins with its first incarnation: what was made from a later disk is later.
-    fn establish_newest(&mut self, id: LinkId, place: usize, hello: &PeerHello, now: u64) {
+    fn establish_newest(&mut self, id: LinkId, hello: &PeerHello, now: u64) {
         let (identity, incarnation) = (&hello.identity, hello.incarnation);
         if let Err(refused) = self.judge_disk(identity.replica, identity.generation) {
             // Another disk of it has proved itself since the hello came.
             return self.refuse(id, refused, Some(identity.replica), Some(hello.lane), now);
         }
+        self.places.make(identity.replica);
+        let Some(place) = self.places.find(identity.replica, hello.lane) else {
+            panic!("core {} has welcomed the {} lane, which it does not own", self.config.core, hello.lane)
+        };
         let order = self.links.get(id).map_or(0, |link| link.order);
         if let Some(other) = self.places.get(place).established {
             if other.generation == identity.generation && other.made > (incarnation, order) {
@@ -209,15 +210,27 @@ impl Federation {
         now: u64,
     ) {
         let PeerIdentity { replica, generation, failure_domain, ports, .. } = *identity;
-        self.learn_disk(replica, generation, now);
+        let (of_member, lane) = (self.members.all.has(replica), self.places.get(place).lane);
         let common = self.config.identity.speaks.common(identity.speaks);
-        let Some((link, version)) = self.links.get(id).zip(common) else { return };
+        let is_let_in = of_member || (lane == Lane::Control && !canary::armed(Canary::StrangerRefused));
+        let Some(version) = common.filter(|_| is_let_in) else {
+            // No refusal, for nothing is wrong as a rule: the peer's list is a moment newer, and it dials again soon.
+            self.detach(id, Loss::Closed, now);
+            return self.links.give_up(id);
+        };
+        self.learn_disk(replica, generation, now);
+        let Some(link) = self.links.get(id) else { return };
         link.version = version;
         link.stage = Stage::Established { place };
         let made = (incarnation, link.order);
-        let of = self.places.get(place);
-        of.connect(Established { link: id, generation, made });
-        let (peer, lane) = (of.peer, of.lane);
+        self.places.get(place).connect(Established { link: id, generation, made, of_member });
+        if lane == Lane::Control {
+            self.tell_list(id, now);
+        }
+        if !of_member {
+            return;
+        }
+        let peer = replica;
         self.told.forget(peer);
         let (logic, speaks) = (identity.logic.clone(), identity.speaks);
         let event =
@@ -311,7 +324,8 @@ impl Federation {
                 ),
             );
         }
-        if b.0 >= own.replicas || b == a {
+        let may_be_listed = own.speaks.highest.min(peer.speaks.highest) >= EngineVersion::V7 && b.0 < u8::MAX;
+        if (b.0 >= own.replicas && !may_be_listed) || b == a {
             let what = if a == b { "the same number, " } else { "no number of this cluster, " };
             return refuse(
                 PeerRefusal::BadReplica,

@@ -29,7 +29,7 @@ pub(super) enum Stage {
     /// Dialer: a `Welcome` is to come.
     Greeted { place: usize, hello: PeerHello },
     /// Acceptor: a `Proof` is to come.
-    Welcomed { place: usize, hello: PeerHello, welcome: Box<PeerWelcome> },
+    Welcomed { hello: PeerHello, welcome: Box<PeerWelcome> },
     /// Both have proved themselves.
     Established { place: usize },
     /// Nothing more is read; it is closed once what waits is sent.
@@ -124,7 +124,7 @@ impl Links {
         entry.link = Some(Link {
             stage,
             proofs: None,
-            version: EngineVersion::THIS,
+            version: EngineVersion::V6,
             order: self.opened,
             out: Vec::new(),
             given_up: false,

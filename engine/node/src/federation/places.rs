@@ -1,12 +1,12 @@
 //! The lanes of one core to every peer: which link serves each, and when the next is dialed.
 //!
-//! Invariant: only lanes to replicas with a lower number are dialed; there is at most one dial, or one dialed link, for
+//! Invariant: only lanes to members with a lower number are dialed; there is at most one dial, or one dialed link, for
 //! each at a time.
 
 use alloc::vec::Vec;
 
 use assize_wire::peer::{Generation, Lane};
-use assize_wire::{Incarnation, ReplicaId};
+use assize_wire::{ByReplica, Incarnation, ReplicaId, ReplicaSet};
 
 use super::link::LinkId;
 use crate::limits::{DIAL_PAUSE_NS_MAX, DIAL_PAUSE_NS_MIN, REDIRECTS_MAX};
@@ -34,6 +34,8 @@ pub(super) struct Established {
     pub(super) generation: Generation,
     /// Orders the connections that a dialer made: its start, then as they were made.
     pub(super) made: (Incarnation, u64),
+    /// Only then the rest of the core knows of it.
+    pub(super) of_member: bool,
 }
 
 /// One lane to one peer.
@@ -44,6 +46,8 @@ pub(super) struct Place {
     /// The link that serves it.
     pub(super) established: Option<Established>,
     pub(super) dialing: Dialing,
+    /// Whether the list wants this lane. A dial that is under way when that ends is the last.
+    pub(super) wanted: bool,
     /// The core of the peer to dial, as last told.
     pub(super) core_offset: u16,
     /// Redirects since the last dial that ended otherwise.
@@ -75,9 +79,7 @@ impl Place {
             return self.retry(now, jitter);
         }
         self.core_offset = core_offset;
-        if self.dialing != Dialing::Never {
-            self.dialing = Dialing::Now;
-        }
+        self.dial(Dialing::Now);
     }
 
     /// Nobody is where the peer's core was: its core map may be another now.
@@ -93,9 +95,11 @@ impl Place {
     }
 
     fn schedule(&mut self, at: u64) {
-        if self.dialing != Dialing::Never {
-            self.dialing = Dialing::At(at);
-        }
+        self.dial(Dialing::At(at));
+    }
+
+    fn dial(&mut self, when: Dialing) {
+        self.dialing = if self.dialing != Dialing::Never && self.wanted { when } else { Dialing::Never };
     }
 }
 
@@ -103,36 +107,57 @@ impl Place {
 #[derive(Debug)]
 pub(super) struct Places {
     entries: Vec<Place>,
+    /// Where the lanes to a peer begin. Links name places by their index, so none is ever taken out.
+    first: ByReplica<Option<usize>>,
     lanes: Vec<Lane>,
     own: ReplicaId,
 }
 
 impl Places {
-    /// Those of replica `own` of `replicas`, all to be dialed at once where this replica dials.
-    pub(super) fn new(own: ReplicaId, replicas: u8, lanes: Vec<Lane>) -> Places {
-        let peers = (0..replicas).map(ReplicaId).filter(|peer| *peer != own);
-        let place = |peer, lane| Place {
-            peer,
-            lane,
-            established: None,
-            dialing: if peer < own { Dialing::Now } else { Dialing::Never },
-            core_offset: 0,
-            redirects: 0,
-            failures: 0,
-        };
-        let entries = peers.flat_map(|peer| lanes.iter().map(move |lane| place(peer, *lane))).collect();
-        Places { entries, lanes, own }
+    /// Those of replica `own`, which has no peers yet.
+    pub(super) fn new(own: ReplicaId, lanes: Vec<Lane>) -> Places {
+        Places { entries: Vec::new(), first: ByReplica::default(), lanes, own }
+    }
+
+    /// These are wanted from now on, and dialed at once where this replica dials.
+    pub(super) fn handle_members(&mut self, members: ReplicaSet) {
+        members.without(self.own).iter().for_each(|peer| self.make(peer));
+        for place in &mut self.entries {
+            place.wanted = members.has(place.peer);
+            place.dialing = match place.dialing {
+                Dialing::Never if place.wanted && place.peer < self.own => Dialing::Now,
+                Dialing::At(_) | Dialing::Now if !place.wanted => Dialing::Never,
+                dialing => dialing,
+            };
+        }
+    }
+
+    /// Gives a peer its places, if it has none.
+    pub(super) fn make(&mut self, peer: ReplicaId) {
+        if self.first[peer].is_none() {
+            self.first[peer] = Some(self.entries.len());
+            self.entries.extend(self.lanes.iter().map(|lane| Place {
+                peer,
+                lane: *lane,
+                established: None,
+                dialing: Dialing::Never,
+                wanted: false,
+                core_offset: 0,
+                redirects: 0,
+                failures: 0,
+            }));
+        }
+    }
+
+    /// The rest of the core was told that this link is gone.
+    pub(super) fn retire(&mut self, link: LinkId) {
+        let established = self.entries.iter_mut().filter_map(|place| place.established.as_mut());
+        established.filter(|it| it.link == link).for_each(|it| it.of_member = false);
     }
 
     /// The index of a lane to a peer, if this core owns the lane and there is such a peer.
     pub(super) fn find(&self, peer: ReplicaId, lane: Lane) -> Option<usize> {
-        if peer == self.own {
-            return None;
-        }
-        let before = usize::from(peer.0) - usize::from(peer > self.own);
-        let lane = self.lanes.iter().position(|own| *own == lane)?;
-        let index = before * self.lanes.len() + lane;
-        (index < self.entries.len()).then_some(index)
+        Some(self.first[peer]? + self.lanes.iter().position(|own| *own == lane)?)
     }
 
     pub(super) fn get(&mut self, index: usize) -> &mut Place {

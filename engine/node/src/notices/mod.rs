@@ -7,6 +7,7 @@ mod ailment;
 mod checkpoint;
 mod codes;
 mod divergence;
+mod list;
 mod orders;
 mod peer;
 mod rejoin;
@@ -22,9 +23,9 @@ pub use ailment::Ailment;
 pub use checkpoint::{CheckpointEnd, CheckpointFailure};
 pub use codes::{Condition, Level, LogFields};
 pub use divergence::DivergenceReport;
+pub use list::{ListEnd, ListRefused, ListWaits};
 pub use orders::{HandOverEnd, SwitchEnd};
-pub(crate) use peer::Loss;
-pub use peer::{PeerNotice, RefusedPeer};
+pub use peer::{Loss, PeerNotice, RefusedPeer};
 pub use rejoin::RejoinNotice;
 
 /// Something that an operator reads.

@@ -64,6 +64,8 @@ pub enum Loss {
     Silent,
     /// The peer has made a newer connection.
     Replaced,
+    /// The list has dropped the peer.
+    Dropped,
     /// One side refused what the other sent.
     Refused,
 }

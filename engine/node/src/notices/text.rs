@@ -43,8 +43,8 @@ fn text_of(notice: &Notice) -> String {
         ),
         Notice::KeysFull { shard, capacity, ttl_ns } => format!(
             "shard {shard} refuses events with new keys as `full`: {capacity} keys are live, as many as it may hold, and \
-             each is for {} s after its event; until some run out let clients send less, or restore a backup with a larger \
-             `--warden-capacity`, which keeps the data",
+             each is for {} s after its event; until some run out let clients send less, or raise the capacity with \
+             `assizectl members set --warden-capacity`",
             ttl_ns / 1_000_000_000
         ),
         Notice::RecordDecayed { log, fault } => {
@@ -105,7 +105,7 @@ fn text_of(notice: &Notice) -> String {
         Notice::ReadyAgain => "this replica is ready again".into(),
         Notice::ClocksTogether => "a majority of clocks agrees again".into(),
         Notice::StreamTimeRight => "the clocks have caught up with stream time".into(),
-        Notice::PeerReplaced(peer) => format!("replica {peer} is back with another disk"),
+        Notice::PeerReplaced(peer) => format!("replica {peer} is back with another disk, or was removed"),
     }
 }
 

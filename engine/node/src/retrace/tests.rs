@@ -17,7 +17,7 @@ use assize_wire::manifest::{Manifest, StripeRef};
 use assize_wire::outcome::Status;
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::stripe::StripeHead;
-use assize_wire::{Ballot, EventKey, LogId, StreamTime, StripeId};
+use assize_wire::{Ballot, Control, EventKey, LogId, StreamTime, StripeId};
 
 use super::*;
 use crate::agreed::tests::agreed;
@@ -162,7 +162,8 @@ fn l6_w2_what_was_evaluated_is_founded_on_an_empty_device() {
 
     // Whatever was not durable is lost.
     device.crash(2);
-    let recovered = recover(&mut device, &superblock, &mut |_| None, peers_of(3)).expect("nothing is lost");
+    let recovered =
+        recover(&mut device, &superblock, &mut |_| None, peers_of(3, &superblock)).expect("nothing is lost");
     assert_eq!((recovered.chosen, recovered.mark), (Slot(2), Mark { ballot, slot: Slot(2) }));
     let stored = outcomes.iter().filter(|found| recovered.outcomes.locate(found.shard, found.slot).is_some());
     assert_eq!(stored.count(), outcomes.len());

@@ -10,7 +10,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use assize_wire::{ReplicaId, StripeId};
+use assize_wire::{ReplicaId, ReplicaSet, StripeId};
 
 use crate::limits::{STRIPE_ASK_AGAIN_NS, STRIPES_ASKED_BYTES_MAX, STRIPES_ASKED_MAX};
 
@@ -83,8 +83,11 @@ impl WantedStripes {
         }
     }
 
-    /// The next stripe that is to be asked for, and of whom: each peer in turn, this replica never.
-    pub(crate) fn poll(&mut self, own: ReplicaId, replicas: u8, now: u64) -> Option<(StripeId, ReplicaId)> {
+    /// The next stripe that is to be asked for, and of whom: each of `peers` in turn.
+    pub(crate) fn poll(&mut self, peers: ReplicaSet, now: u64) -> Option<(StripeId, ReplicaId)> {
+        if peers.is_empty() {
+            self.ask_later(now);
+        }
         if now < self.paused_until {
             return None;
         }
@@ -96,9 +99,9 @@ impl WantedStripes {
         if let Some(id) = late {
             let wanted = self.stripes.get_mut(&id).expect("it is asked for");
             let State::Asked { due, times } = &mut wanted.state else { unreachable!("it is asked for") };
-            if *times < 2 * (replicas - 1) || self.waiting.is_empty() {
+            if usize::from(*times) < 2 * peers.count() || self.waiting.is_empty() {
                 (*due, *times) = (now + STRIPE_ASK_AGAIN_NS, times.saturating_add(1));
-                return Some((id, wanted.take_turn(own, replicas)));
+                return Some((id, wanted.take_turn(peers)));
             }
             // Nobody has it, as it seems. Others are not to wait for that.
             let bytes = wanted.bytes;
@@ -112,7 +115,7 @@ impl WantedStripes {
             return None;
         }
         wanted.state = State::Asked { due: now + STRIPE_ASK_AGAIN_NS, times: 1 };
-        let from = wanted.take_turn(own, replicas);
+        let from = wanted.take_turn(peers);
         self.waiting.pop_first();
         self.asked.push(id);
         self.asked_bytes += u64::from(wanted.bytes);
@@ -176,12 +179,9 @@ impl Wanted {
     }
 
     /// Whom to ask now; the next one is next.
-    fn take_turn(&mut self, own: ReplicaId, replicas: u8) -> ReplicaId {
-        let after = |from: ReplicaId| {
-            let next = ReplicaId((from.0 + 1) % replicas);
-            if next == own { ReplicaId((next.0 + 1) % replicas) } else { next }
-        };
-        let from = if self.from == own { after(own) } else { self.from };
+    fn take_turn(&mut self, peers: ReplicaSet) -> ReplicaId {
+        let after = |from: ReplicaId| peers.after(from).unwrap_or(from);
+        let from = if peers.has(self.from) { self.from } else { after(self.from) };
         self.from = after(from);
         from
     }
@@ -206,7 +206,7 @@ mod tests {
     /// What is asked for now, of whom.
     fn ask(wanted: &mut WantedStripes, now: u64) -> Vec<(u8, u8)> {
         let asked = core::iter::from_fn(|| {
-            let next = wanted.poll(OWN, 3, now);
+            let next = wanted.poll(ReplicaSet::first(3).without(OWN), now);
             wanted.check_invariants();
             next
         });

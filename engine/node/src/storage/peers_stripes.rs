@@ -89,7 +89,7 @@ impl<T: Copy> Storage<T> {
 
     /// Asks peers for stripes that are due.
     pub(crate) fn ask_stripes(&mut self, at: &Standing, out: &mut Outbox) {
-        let (own, replicas, now) = (at.greeting.replica, at.greeting.replicas, at.now.monotonic_ns);
+        let now = at.now.monotonic_ns;
         let due = self.stripes.wanted.next_due().is_some_and(|due| due <= now);
         if due && !self.room.takes_stripe(&self.log) {
             // What cannot be kept would be read and sent for nothing, again and again, and keep a peer's disk from
@@ -98,7 +98,7 @@ impl<T: Copy> Storage<T> {
             self.stripes.wanted.ask_later(now);
             return;
         }
-        while let Some((id, from)) = self.stripes.wanted.poll(own, replicas, now) {
+        while due && let Some((id, from)) = self.stripes.wanted.poll(at.peers(), now) {
             out.say_shard(To::One(from), id.shard, ShardMessage::StripeWanted(id.hash));
         }
     }

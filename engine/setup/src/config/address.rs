@@ -1,5 +1,6 @@
 //! An address as configured: a host, by name or number, and a port. Resolving it is the caller's effect.
 
+use assize_wire::members;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::net::Ipv6Addr;
@@ -25,6 +26,18 @@ impl Address {
             base => u16::try_from(index).ok().and_then(|index| base.checked_add(index))?,
         };
         Some(Address { host: self.host.clone(), port })
+    }
+}
+
+impl From<members::Address> for Address {
+    fn from(members::Address { host, port }: members::Address) -> Address {
+        Address { host, port }
+    }
+}
+
+impl From<Address> for members::Address {
+    fn from(Address { host, port }: Address) -> members::Address {
+        members::Address { host, port }
     }
 }
 

@@ -1,5 +1,6 @@
 //! `[federation]`: where the replicas are, and the secret that they share.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -7,9 +8,10 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use assize_node::Secret;
+use assize_wire::{List, ReplicaId};
 use serde::{Deserialize, Serialize};
 
-use super::Address;
+use super::address::{Address, AddressError};
 use super::error::ConfigError;
 use super::{Config, ConfigFile};
 use assize_node::agreed::Agreed;
@@ -18,12 +20,78 @@ use assize_node::agreed::Agreed;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct FederationSection {
-    /// By replica, this one included: where its core 0 listens for peers.
-    pub replicas: Vec<Address>,
+    /// Where core 0 of each replica listens for peers, this one included.
+    pub replicas: Vec<Peer>,
     /// The file with the cluster's secret, as `assize secret` makes it.
     pub secret_file: PathBuf,
     /// Whether reads are answered by leases, without asking the other replicas (rule P11).
     pub leases: bool,
+}
+
+/// An entry of `federation.replicas`: `host:port` for the replica whose id is its place in the list, or `ID=host:port`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Peer {
+    /// None if its place says it.
+    pub id: Option<u8>,
+    /// Where it is.
+    pub address: Address,
+}
+
+impl From<Address> for Peer {
+    fn from(address: Address) -> Peer {
+        Peer { id: None, address }
+    }
+}
+
+impl TryFrom<String> for Peer {
+    type Error = AddressError;
+
+    fn try_from(text: String) -> Result<Peer, AddressError> {
+        let with_id = text.split_once('=').and_then(|(id, address)| Some((id.trim().parse().ok()?, address)));
+        match with_id {
+            Some((id, address)) => Ok(Peer { id: Some(id), address: address.trim().parse()? }),
+            None => text.parse::<Address>().map(Peer::from),
+        }
+    }
+}
+
+impl From<Peer> for String {
+    fn from(Peer { id, address }: Peer) -> String {
+        id.map_or(address.to_string(), |id| format!("{id}={address}"))
+    }
+}
+
+impl FederationSection {
+    /// The entries by id.
+    pub fn peers(&self) -> impl Iterator<Item = (ReplicaId, &Peer)> {
+        (0..=u8::MAX).zip(&self.replicas).map(|(place, peer)| (ReplicaId(peer.id.unwrap_or(place)), peer))
+    }
+
+    /// The addresses of each member, the likelier one first (M19). An entry with an id comes before the list, and the
+    /// list comes before an entry without one, which says where the cluster began.
+    #[must_use]
+    pub fn addresses(&self, list: Option<&List>) -> BTreeMap<ReplicaId, Vec<Address>> {
+        let mut all: BTreeMap<ReplicaId, Vec<Address>> = BTreeMap::new();
+        for member in list.iter().flat_map(|list| &list.members) {
+            all.insert(member.id, vec![member.address.clone().into()]);
+        }
+        for (id, peer) in self.peers().filter(|(id, _)| list.is_none_or(|list| list.member(*id).is_some())) {
+            let addresses: &mut Vec<Address> = all.entry(id).or_default();
+            if !addresses.contains(&peer.address) {
+                addresses.insert(if peer.id.is_some() { 0 } else { addresses.len() }, peer.address.clone());
+            }
+        }
+        all
+    }
+}
+
+impl Config {
+    /// Whether the replica has peers, by its newest list or else by this configuration.
+    #[must_use]
+    pub fn has_peers(&self, list: Option<&List>) -> bool {
+        list.map_or(self.federation.replicas.len(), |list| list.members.len()) > 1
+    }
 }
 
 impl Default for FederationSection {
@@ -33,39 +101,62 @@ impl Default for FederationSection {
 }
 
 impl ConfigFile {
-    /// The rules of `[federation]` and of the port for peers. Pure.
-    pub(super) fn check_federation(&self, agreed: Option<&Agreed>) -> Result<(), ConfigError> {
-        let Config { listen, federation, cores, .. } = &self.config;
+    /// The rules of `[federation]`. Once there is a list, it says who the members are. Pure.
+    pub(super) fn check_federation(
+        &self,
+        agreed: Option<&Agreed>,
+        list: Option<&List>,
+    ) -> Result<(), ConfigError> {
+        let federation = &self.config.federation;
         let given = federation.replicas.len();
         let wanted = agreed.map(|agreed| usize::from(agreed.replicas));
         let accepted = match wanted {
-            _ if given == 0 && wanted.is_none_or(|wanted| wanted == 1) => return Ok(()),
+            _ if list.is_some() => None,
+            _ if given == 0 && wanted.is_none_or(|wanted| wanted == 1) => None,
             Some(wanted) if wanted == given => None,
             Some(1) => Some("1 address or none, as the cluster was formatted for one replica".to_owned()),
             Some(wanted) => Some(format!(
                 "{wanted} addresses, by replica, this one included, as the cluster was formatted for {wanted} replicas"
             )),
-            None if matches!(given, 1 | 3 | 5) => None,
+            None if matches!(given, 1 | 3 | 5)
+                || federation.replicas.iter().any(|peer| peer.id.is_some()) =>
+            {
+                None
+            }
             None => Some("1, 3 or 5 addresses, by replica, this one included".to_owned()),
         };
         if let Some(accepted) = accepted {
             return Err(self.source.refuse("federation.replicas", format!("{given} addresses"), accepted));
         }
-        for (index, address) in federation.replicas.iter().enumerate() {
-            let key = format!("federation.replicas[{index}]");
+        for (index, (id, Peer { address, .. })) in federation.peers().enumerate() {
+            let refuse = |found: String, accepted: &str| {
+                Err(self.source.refuse(&format!("federation.replicas[{index}]"), found, accepted.to_owned()))
+            };
+            let before = || federation.peers().take(index);
             if address.port == 0 {
                 let accepted = "the port of the replica's listen.federation, not 0: its peers must know it";
-                return Err(self.source.refuse(&key, "port 0".to_owned(), accepted.to_owned()));
+                return refuse("port 0".to_owned(), accepted);
             }
-            if federation.replicas[..index].contains(address) {
-                let accepted = "an address of its own for each replica".to_owned();
-                return Err(self.source.refuse(&key, format!("{address} again"), accepted));
+            if before().any(|(_, other)| other.address == *address) {
+                return refuse(format!("{address} again"), "an address of its own for each replica");
+            }
+            if before().any(|(other, _)| other == id) {
+                return refuse(format!("replica {id} again"), "one address for each replica");
+            }
+            if list.is_none() && wanted.is_some_and(|wanted| usize::from(id.0) >= wanted) {
+                return refuse(
+                    format!("replica {id}"),
+                    "a member of the cluster: `assizectl members add` adds one",
+                );
             }
         }
+        Ok(())
+    }
+
+    /// The rules of the port for peers, for a replica that has some.
+    pub(super) fn check_peer_port(&self) -> Result<(), ConfigError> {
+        let Config { listen, cores, .. } = &self.config;
         let last = cores.assignments.len() - 1;
-        if given == 1 {
-            return Ok(());
-        }
         if listen.federation.port == 0 {
             let accepted = "a port, not 0: the other replicas must know it".to_owned();
             return Err(self.source.refuse("listen.federation", "port 0".to_owned(), accepted));

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use assize_node::agreed::Agreed;
+use assize_wire::ReplicaSet;
 use serde::{Deserialize, Serialize};
 
 use super::{Config, ConfigError, ConfigFile};
@@ -17,7 +17,7 @@ pub struct TlsSection {
     pub public: String,
     /// The access list.
     pub access: PathBuf,
-    /// By replica: the DNS name or URI in its certificate. Empty for `replica-N.CLUSTER.assize`.
+    /// By id, also for members to come: the DNS name or URI in its certificate. Empty for `replica-N.CLUSTER.assize`.
     pub names: Vec<String>,
 }
 
@@ -56,7 +56,7 @@ impl Config {
 }
 
 impl ConfigFile {
-    pub(super) fn check_tls(&self, agreed: Option<&Agreed>) -> Result<(), ConfigError> {
+    pub(super) fn check_tls(&self, members: Option<ReplicaSet>) -> Result<(), ConfigError> {
         let Config { tls, listen, limits, .. } = &self.config;
         let refuse =
             |key, found: String, accepted: &str| Err(self.source.refuse(key, found, accepted.to_owned()));
@@ -70,8 +70,8 @@ impl ConfigFile {
             return Ok(());
         }
         let names = tls.names.len();
-        if names > 0 && agreed.is_some_and(|agreed| usize::from(agreed.replicas) != names) {
-            return refuse("tls.names", format!("{names} names"), "one for each replica, or none");
+        if names > 0 && members.is_some_and(|members| members.iter().any(|id| usize::from(id.0) >= names)) {
+            return refuse("tls.names", format!("{names} names"), "one for each replica, by its id, or none");
         }
         if limits.stripe_bytes < 8 << 10 {
             let accepted =

@@ -4,8 +4,8 @@ use super::error::ConfigError;
 use super::units::show_bytes;
 use super::{Config, ConfigFile, Cores, Cpu, Log};
 use assize_node::agreed::Agreed;
-use assize_wire::ShardId;
 use assize_wire::limits::SHARDS_MAX;
+use assize_wire::{List, ShardId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The log is written in blocks of this size.
@@ -23,32 +23,52 @@ impl ConfigFile {
     /// # Errors
     /// The first value that does not hold, with its line.
     pub fn validate(&self, host: &BTreeSet<Cpu>, agreed: Option<&Agreed>) -> Result<(), ConfigError> {
-        self.check_identity(agreed)?;
+        self.validate_under(host, agreed, None)
+    }
+
+    /// The same for a replica whose newest list is this one.
+    ///
+    /// # Errors
+    /// As [`ConfigFile::validate`].
+    pub fn validate_under(
+        &self,
+        host: &BTreeSet<Cpu>,
+        agreed: Option<&Agreed>,
+        list: Option<&List>,
+    ) -> Result<(), ConfigError> {
+        self.check_identity(agreed, list)?;
         self.check_cpus(host)?;
         self.check_shards(agreed)?;
         self.check_listen()?;
-        self.check_federation(agreed)?;
-        self.check_ports_apart()?;
-        self.check_tls(agreed)?;
+        self.check_federation(agreed, list)?;
+        let has_peers = self.config.has_peers(list);
+        if has_peers {
+            self.check_peer_port()?;
+        }
+        self.check_ports_apart(has_peers)?;
+        self.check_tls(agreed.map(|agreed| agreed.members(list).all))?;
         self.check_http()?;
         self.check_kafka()?;
         self.check_limits(agreed)?;
-        self.check_log(agreed)
+        self.check_log(agreed.filter(|_| has_peers))
     }
 
-    fn check_identity(&self, agreed: Option<&Agreed>) -> Result<(), ConfigError> {
+    fn check_identity(&self, agreed: Option<&Agreed>, list: Option<&List>) -> Result<(), ConfigError> {
         let config = &self.config;
-        if let Some(agreed) = agreed
-            && config.replica >= agreed.replicas
-        {
-            let accepted = match agreed.replicas {
-                1 => "0, as the cluster was formatted for one replica".to_owned(),
-                n => format!("0 to {}, as the cluster was formatted for {n} replicas", n - 1),
-            };
-            return Err(self.source.refuse("replica", config.replica.to_string(), accepted));
-        }
-        if agreed.is_none() && config.replica > 4 {
-            let accepted = "0 to 4: a cluster has at most 5 replicas".to_owned();
+        let accepted = match (agreed.map(|agreed| agreed.replicas), list) {
+            (_, Some(list)) if list.member(config.replica_id()).is_none() => Some(format!(
+                "the id of a member: {}. `assizectl members add` gives a new machine its id",
+                list.summary().all
+            )),
+            (Some(1), None) if config.replica > 0 => {
+                Some("0, as the cluster was formatted for one replica".to_owned())
+            }
+            (Some(n), None) if config.replica >= n => {
+                Some(format!("0 to {}, as the cluster was formatted for {n} replicas", n - 1))
+            }
+            _ => (config.replica == u8::MAX).then(|| "0 to 254".to_owned()),
+        };
+        if let Some(accepted) = accepted {
             return Err(self.source.refuse("replica", config.replica.to_string(), accepted));
         }
         if config.data_directory.as_os_str().is_empty() {
@@ -159,11 +179,11 @@ impl ConfigFile {
     }
 
     /// No port is listened on twice: whoever comes second would fail with a word of neither.
-    fn check_ports_apart(&self) -> Result<(), ConfigError> {
-        let Config { listen, cores, federation, .. } = &self.config;
+    fn check_ports_apart(&self, has_peers: bool) -> Result<(), ConfigError> {
+        let Config { listen, cores, .. } = &self.config;
         let cores = cores.assignments.len() as u16 + u16::from(cores.control_core().is_none());
         let mut taken = vec![("listen.client", &listen.client, cores)];
-        if federation.replicas.len() > 1 {
+        if has_peers {
             taken.push(("listen.federation", &listen.federation, cores));
         }
         taken.extend(listen.http.iter().map(|http| ("listen.http", http, 1)));
@@ -201,7 +221,8 @@ impl ConfigFile {
         self.within("limits.credit_events", u64::from(limits.credit_events), 1, 1 << 24)
     }
 
-    fn check_log(&self, agreed: Option<&Agreed>) -> Result<(), ConfigError> {
+    /// `with_peers` is what it has agreed with them, if it has any.
+    fn check_log(&self, with_peers: Option<&Agreed>) -> Result<(), ConfigError> {
         let log = &self.config.log;
         let segment = log.segment_bytes;
         self.within("log.segment_bytes", segment, SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX)?;
@@ -211,7 +232,7 @@ impl ConfigFile {
         }
         // A record never crosses segments, and a flush may hold a stripe of each shard beside smaller records.
         // And of peers: their own limits may be as high as all have agreed.
-        let of_peers = agreed.filter(|agreed| agreed.replicas > 1).map(|agreed| agreed.stripe_bytes_max);
+        let of_peers = with_peers.map(|agreed| agreed.stripe_bytes_max);
         let stripe = of_peers.unwrap_or_default().max(self.config.limits.stripe_bytes);
         let stripes = stripe.saturating_mul(2);
         if segment < stripes {

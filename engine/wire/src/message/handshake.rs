@@ -76,13 +76,24 @@ struct WelcomeHeader {
     durable: u8,
     reserved_a: u8,
     shards: U16,
-    reserved_b: [u8; 4],
+    list: U32,
     next_slot: U64,
 }
 
 impl Welcome {
     /// Appends the payload.
     pub fn encode(&self, out: &mut Vec<u8>) {
+        self.encode_with_list(0, out);
+    }
+
+    /// The number of the newest list of members that the sender of this payload knew; 0 if there was no change.
+    #[must_use]
+    pub fn list_in(payload: &[u8]) -> u32 {
+        WelcomeHeader::ref_from_prefix(payload).map_or(0, |(header, _)| header.list.get())
+    }
+
+    /// Appends the payload, with the number of the sender's newest list.
+    pub fn encode_with_list(&self, list: u32, out: &mut Vec<u8>) {
         let header = WelcomeHeader {
             cluster: U128::new(self.cluster.0),
             routing_seed: U64::new(self.routing_seed),
@@ -96,7 +107,7 @@ impl Welcome {
             durable: self.durable.into(),
             reserved_a: 0,
             shards: U16::new(self.ports.len() as u16),
-            reserved_b: [0; 4],
+            list: U32::new(list),
             next_slot: U64::new(self.next_slot.0),
         };
         out.extend_from_slice(header.as_bytes());

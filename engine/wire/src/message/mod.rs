@@ -1,6 +1,7 @@
 //! What the client protocol's frames carry, one type a kind. All integers are little-endian.
 
 mod handshake;
+mod members;
 mod read;
 mod refused;
 mod submit;
@@ -10,6 +11,7 @@ use core::fmt;
 use crate::ReplicaId;
 
 pub use handshake::{Hello, Welcome};
+pub use members::MemberAddresses;
 pub use read::{Consistency, EntityRef, EntityState, Read, States};
 pub use refused::{Refused, RefusedCode};
 pub use submit::{Answer, Answers, SUBMIT_HEADER_BYTES, Submit};
@@ -24,7 +26,7 @@ fn count_header(payload: &[u8], max: usize) -> Result<(u32, &[u8]), MessageError
     Ok((count, rest))
 }
 
-/// Stands in a byte for "no leader is known". Replicas are numbered from 0 to 4.
+/// Stands in a byte for "no leader is known". Replicas are numbered from 0 to 254.
 const LEADER_UNKNOWN: u8 = 255;
 
 /// Who leads, as one byte has it.

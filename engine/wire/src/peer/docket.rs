@@ -162,7 +162,7 @@ pub enum DocketMessage {
     },
     /// The leader hands over: begin an election at once. Inert when it comes late (P12).
     Handover {
-        /// The leader's ballot.
+        /// The leader's ballot, or the opening of the list that has taken its vote (M7).
         ballot: Ballot,
     },
     /// The sender's disk was lost, and this is the next one: tell me what you have promised and accepted (R3).
@@ -187,4 +187,28 @@ pub enum DocketMessage {
         /// The ballot asked about.
         ballot: Ballot,
     },
+}
+
+impl DocketMessage {
+    /// The number of the sender's list when it sent this, if the message shows it (M5).
+    #[must_use]
+    pub fn list(&self) -> Option<u32> {
+        match self {
+            DocketMessage::PreVoteAnswer { promised: ballot, .. }
+            | DocketMessage::Refused { promised: ballot, .. }
+            | DocketMessage::Told { promised: ballot, .. }
+            | DocketMessage::PreVote { ballot, .. }
+            | DocketMessage::Prepare { ballot, .. }
+            | DocketMessage::Promise { ballot, .. }
+            | DocketMessage::Accept { ballot, .. }
+            | DocketMessage::Accepted { ballot, .. }
+            | DocketMessage::Heartbeat { ballot, .. }
+            | DocketMessage::HeartbeatAnswer { ballot, .. }
+            | DocketMessage::Fetched { ballot, .. }
+            | DocketMessage::Handover { ballot } => Some(ballot.list()),
+            DocketMessage::Fetch { .. } | DocketMessage::Rejoin { .. } | DocketMessage::Voteless { .. } => {
+                None
+            }
+        }
+    }
 }

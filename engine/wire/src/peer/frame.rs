@@ -40,6 +40,10 @@ pub enum PeerKind {
     ShortOfRoom = 19,
     /// Control lane: the number by which a disk shows that it was set back.
     Meeting = 20,
+    /// Control lane: the newest list of members.
+    List = 21,
+    /// Control lane: how a member stands, or the question for that.
+    Fitness = 22,
     /// Shard lane: a sealed stripe.
     Stripe = 32,
     /// Shard lane: send me this stripe.
@@ -64,7 +68,7 @@ pub enum PeerKind {
 
 impl PeerKind {
     /// All of them.
-    pub const ALL: [PeerKind; 21] = [
+    pub const ALL: [PeerKind; 23] = [
         PeerKind::Hello,
         PeerKind::Welcome,
         PeerKind::Proof,
@@ -76,6 +80,8 @@ impl PeerKind {
         PeerKind::CheckpointWanted,
         PeerKind::ShortOfRoom,
         PeerKind::Meeting,
+        PeerKind::List,
+        PeerKind::Fitness,
         PeerKind::Stripe,
         PeerKind::StripeWanted,
         PeerKind::StripeMissing,
@@ -107,6 +113,7 @@ impl PeerKind {
     pub fn payload_bytes_max(self) -> usize {
         match self {
             PeerKind::Docket
+            | PeerKind::List
             | PeerKind::Stripe
             | PeerKind::Copies
             | PeerKind::EventDigests

@@ -3,8 +3,8 @@
 
 use core::fmt;
 
-use crate::ReplicaId;
-use crate::limits::REPLICAS_MAX;
+use crate::limits::{MEMBERS_MAX, REPLICAS_MAX};
+use crate::{ReplicaId, ReplicaSet};
 
 /// One disk of a replica: when it was formatted, by the wall clock there, and whether that was said to be in place of
 /// another one.
@@ -79,56 +79,94 @@ impl fmt::Display for Generation {
     }
 }
 
-/// What is known of the disks of every replica, by number.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Generations([Generation; REPLICAS_MAX]);
+/// What is known of the disks of the members.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub struct Generations {
+    /// Ascending by id, then unused places, which are all zero.
+    ids: [ReplicaId; Generations::MAX],
+    disks: [Generation; Generations::MAX],
+}
 
 impl Generations {
-    /// Bytes of them.
+    /// Of so many replicas at most: the members, and one that was dropped and still knows its own disk.
+    pub const MAX: usize = MEMBERS_MAX + 1;
+
+    /// Bytes of those of the first five ids.
     pub const BYTES: usize = 8 * REPLICAS_MAX;
 
     /// What is known of one replica's disks.
     #[must_use]
     pub fn of(&self, replica: ReplicaId) -> Generation {
-        self.0.get(usize::from(replica.0)).copied().unwrap_or_default()
+        self.iter().find(|(id, _)| *id == replica).map_or(Generation::NONE, |(_, disk)| disk)
     }
 
-    /// A disk of a replica was met. Says whether that is new.
+    /// The replicas of which a disk is known, ascending.
+    pub fn iter(&self) -> impl Iterator<Item = (ReplicaId, Generation)> + use<> {
+        self.ids.into_iter().zip(self.disks).take_while(|(_, disk)| *disk != Generation::NONE)
+    }
+
+    /// A disk of a replica was met. Says whether that is new. Whoever learns of members only never runs out of room.
     pub fn learn(&mut self, replica: ReplicaId, generation: Generation) -> bool {
-        let Some(known) = self.0.get_mut(usize::from(replica.0)) else { return false };
-        let before = *known;
-        *known = before.with(generation);
-        *known != before
+        let (before, at) = (self.of(replica), self.iter().take_while(|(id, _)| *id < replica).count());
+        let known = before.with(generation);
+        if known == before || (before == Generation::NONE && self.iter().count() == Generations::MAX) {
+            return false;
+        }
+        if before == Generation::NONE {
+            self.ids[at..].rotate_right(1);
+            self.disks[at..].rotate_right(1);
+        }
+        (self.ids[at], self.disks[at]) = (replica, known);
+        true
     }
 
-    /// As they are told.
+    /// Forgets the disks of all others.
+    pub fn keep(&mut self, replicas: ReplicaSet) {
+        *self = self.iter().filter(|(id, _)| replicas.has(*id)).collect();
+    }
+
+    /// Those of the first five ids, as version 6 tells them.
     pub(super) fn to_raw(self) -> [u64; REPLICAS_MAX] {
-        self.0.map(|generation| generation.0)
+        core::array::from_fn(|id| self.of(ReplicaId(id as u8)).0)
     }
 
-    /// As they were told.
+    /// As version 6 told them.
     pub(super) fn from_raw(raw: [u64; REPLICAS_MAX]) -> Generations {
-        Generations(raw.map(Generation))
+        (0..).map(ReplicaId).zip(raw.map(Generation)).collect()
     }
 
-    /// As they are stored.
+    /// Those of the first five ids, as they are stored.
     #[must_use]
     pub fn to_bytes(&self) -> [u8; Generations::BYTES] {
-        let mut bytes = [0; Generations::BYTES];
-        for (generation, at) in self.0.iter().zip(bytes.chunks_exact_mut(8)) {
-            at.copy_from_slice(&generation.0.to_le_bytes());
-        }
-        bytes
+        self.to_raw().map(u64::to_le_bytes).as_flattened().try_into().expect("eight bytes each")
     }
 
     /// As they were stored.
     #[must_use]
     pub fn from_bytes(bytes: &[u8; Generations::BYTES]) -> Generations {
-        let mut generations = Generations::default();
-        for (generation, at) in generations.0.iter_mut().zip(bytes.as_chunks::<8>().0) {
-            *generation = Generation(u64::from_le_bytes(*at));
+        Generations::from_raw(core::array::from_fn(|id| u64::from_le_bytes(bytes.as_chunks().0[id])))
+    }
+}
+
+impl Extend<(ReplicaId, Generation)> for Generations {
+    fn extend<I: IntoIterator<Item = (ReplicaId, Generation)>>(&mut self, disks: I) {
+        for (replica, generation) in disks {
+            self.learn(replica, generation);
         }
-        generations
+    }
+}
+
+impl FromIterator<(ReplicaId, Generation)> for Generations {
+    fn from_iter<I: IntoIterator<Item = (ReplicaId, Generation)>>(disks: I) -> Generations {
+        let mut known = Generations::default();
+        known.extend(disks);
+        known
+    }
+}
+
+impl fmt::Debug for Generations {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.iter().map(|(id, disk)| (id.0, disk.0))).finish()
     }
 }
 

@@ -10,8 +10,11 @@ use rkyv::ser::allocator::SubAllocator;
 
 use super::checkpoint::{CheckpointRecord, CheckpointTold};
 use super::frame::{Said, write_message_frame};
-use super::{DocketMessage, Generations, Meeting, PeerFrame, PeerKind, PeerMessageError, trial, v6};
+use super::{
+    DocketMessage, Fitness, Generations, Meeting, PeerFrame, PeerKind, PeerMessageError, trial, v6, v7,
+};
 use crate::limits::{PEER_PART_BYTES_MAX, PEER_SLOTS_MAX, STRIPE_BYTES_MAX};
+use crate::manifest::ChosenList;
 use crate::{EngineVersion, Hash, Slot};
 
 /// One message between replicas. A stripe's bytes stay where they were received.
@@ -43,6 +46,12 @@ pub enum ControlMessage {
     ShortOfRoom,
     /// Our number, as my disk has it.
     Meeting(Meeting),
+    /// The newest list that I know (M5). From version 7 on, as are the following.
+    List(ChosenList),
+    /// I lead, and want to change the list: how do you stand?
+    FitnessWanted,
+    /// The answer.
+    Fitness(Fitness),
 }
 
 /// What the same shard of two replicas says. `B` holds the bytes of a stripe or a record: borrowed on the wire, and
@@ -110,6 +119,8 @@ impl ControlMessage {
             ControlMessage::CheckpointWanted(_) => PeerKind::CheckpointWanted,
             ControlMessage::ShortOfRoom => PeerKind::ShortOfRoom,
             ControlMessage::Meeting(_) => PeerKind::Meeting,
+            ControlMessage::List(_) => PeerKind::List,
+            ControlMessage::FitnessWanted | ControlMessage::Fitness(_) => PeerKind::Fitness,
         }
     }
 }
@@ -177,11 +188,11 @@ impl<'a> PeerMessage<'a> {
         let (kind, tail) = (self.kind(), self.tail());
         let most = tail_bytes_max(kind);
         assert!(tail.len() <= most, "{} bytes of a {kind:?}; it has {most} at most", tail.len());
-        let parts = v6::Parts::of(self);
-        let message = v6::Message::of(self, &parts);
-        write_message_frame(out, Said { version, kind, tail }, |out| match version < EngineVersion::TRIAL {
-            true => archive(&message, out),
-            false => archive(&trial::Message::of(message), out),
+        let parts = v7::Parts::of(self);
+        write_message_frame(out, Said { version, kind, tail }, |out| match version {
+            EngineVersion::V7 => archive(&v7::Message::of(self, &parts), out),
+            EngineVersion::TRIAL => archive(&trial::Message::of(v7::Message::of(self, &parts)), out),
+            _ => archive(&v6::Message::of(self, &parts.as_before), out),
         });
     }
 
@@ -195,11 +206,12 @@ impl<'a> PeerMessage<'a> {
             return Err(PeerMessageError::NotAMessage { kind });
         }
         let read = |archive: &[u8]| {
-            let message = match version < EngineVersion::TRIAL {
-                true => v6::access(archive),
-                false => trial::access(archive),
+            let message = match version {
+                EngineVersion::V7 => v7::access(archive).map(|message| message.read(tail)),
+                EngineVersion::TRIAL => trial::access(archive).map(|message| message.read(tail)),
+                _ => v6::access(archive).map(|message| message.read(tail)),
             };
-            message.ok_or(PeerMessageError::NotAnArchive { kind })?.read(tail)
+            message.ok_or(PeerMessageError::NotAnArchive { kind })?
         };
         // Receive buffers and frames begin at multiples of 16, as archives must. One that does not is moved there.
         let message = match payload.as_ptr().align_offset(ARCHIVE_ALIGN) {

@@ -6,6 +6,7 @@
 mod checkpoint;
 mod docket;
 mod error;
+mod fitness;
 mod frame;
 mod generation;
 mod hello;
@@ -14,10 +15,12 @@ mod message;
 mod refused;
 mod trial;
 mod v6;
+mod v7;
 
 pub use checkpoint::{CheckpointOffer, CheckpointRecord, CheckpointTold, PartItem};
 pub use docket::{Chosen, DocketMessage, Promised};
 pub use error::PeerMessageError;
+pub use fitness::{Fitness, Unfit};
 pub use frame::{
     PEER_FRAME_HEADER_BYTES, PeerFrame, PeerFrameError, PeerFrameHead, PeerKind, PeerParsed,
     write_first_refusal, write_peer_frame,

@@ -1,27 +1,27 @@
-//! What replicas say in the version that only tests have: what version 6 says, and one thing more. A program without it
-//! can read none of it.
+//! What replicas say in the version that only tests have: what the newest version says, and one thing more. A program
+//! without it can read none of it.
 
 use rkyv::rancor::Failure;
 use rkyv::{Archive, Serialize};
 
-use super::v6;
+use super::v7;
 
 /// One message.
 #[derive(Archive, Serialize)]
 pub(super) struct Message<'a> {
-    said: v6::Message<'a>,
+    said: v7::Message<'a>,
     /// [`MORE`].
     more: u64,
 }
 
 impl<'a> Message<'a> {
-    pub(super) fn of(said: v6::Message<'a>) -> Message<'a> {
+    pub(super) fn of(said: v7::Message<'a>) -> Message<'a> {
         Message { said, more: MORE }
     }
 }
 
-/// As [`v6::access`].
-pub(super) fn access(archive: &[u8]) -> Option<&v6::ArchivedMessage<'_>> {
+/// As [`v7::access`].
+pub(super) fn access(archive: &[u8]) -> Option<&v7::ArchivedMessage<'_>> {
     let message = rkyv::api::low::access::<ArchivedMessage<'_>, Failure>(archive).ok()?;
     (message.more.to_native() == MORE).then_some(&message.said)
 }

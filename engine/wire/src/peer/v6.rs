@@ -308,6 +308,9 @@ impl<'a> Message<'a> {
                 Message::CheckpointWanted { slot: slot.0 }
             }
             PeerMessage::Control(ControlMessage::ShortOfRoom) => Message::ShortOfRoom,
+            PeerMessage::Control(
+                ControlMessage::List(_) | ControlMessage::FitnessWanted | ControlMessage::Fitness(_),
+            ) => panic!("version 6 has no {:?} (V2)", message.kind()),
             &PeerMessage::Control(ControlMessage::Meeting(Meeting {
                 number,
                 wanted,

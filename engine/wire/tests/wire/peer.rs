@@ -20,7 +20,7 @@ use assize_wire::{
     Slot, Speaks, StreamTime, StripeId,
 };
 
-const THIS: EngineVersion = EngineVersion::THIS;
+const THIS: EngineVersion = EngineVersion::V6;
 
 fn parse(bytes: &[u8]) -> Result<PeerParsed<'_>, PeerFrameError> {
     PeerFrame::parse(bytes, PEER_PAYLOAD_BYTES_MAX, THIS)

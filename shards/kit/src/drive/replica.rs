@@ -109,9 +109,8 @@ impl Replica {
                 ttl_ns: agreed.ttl_ns,
                 warden_capacity: agreed.keys,
                 entity_capacity: agreed.entities,
-                replicas: if agreed.keeps_pieces { 3 } else { 1 },
                 // Nobody else is asked.
-                copies: 1,
+                members: assize_wire::Members::first(if agreed.keeps_pieces { 3 } else { 1 }, 1),
                 logic: agreed.logic,
             };
             shard(config, Arc::clone(domains), guard.clone())

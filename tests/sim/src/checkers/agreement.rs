@@ -6,14 +6,16 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use assize_consensus::Watermarks;
-use assize_wire::{Ballot, Hash, Slot};
+use assize_wire::{Ballot, Hash, Members, ReplicaId, Slot};
 
 use super::hold;
+use super::lists::Lists;
+use crate::cluster::options::IDS_MAX;
 use crate::left::LoggedSlot;
 use crate::recorder::AcceptDurable;
 
 pub(super) struct Agreement {
-    majority: u32,
+    pub(super) lists: Lists,
     /// Which replicas, as bits, hold which manifest of a slot under which ballot.
     accepted: HashMap<(Slot, Ballot, Hash), u32>,
     /// The same of disks that are lost, too, and the slots: where replicas lose disks a leader counts what one answered
@@ -39,15 +41,15 @@ pub(super) struct Agreement {
 }
 
 impl Agreement {
-    pub(super) fn new(replicas: u8) -> Agreement {
+    pub(super) fn new(first: Members) -> Agreement {
         Agreement {
-            majority: u32::from(replicas) / 2 + 1,
+            lists: Lists::new(first),
             accepted: HashMap::new(),
             ever: HashMap::new(),
             held: HashMap::new(),
             any_lost: false,
-            counts_from: vec![Some(Ballot::NONE); replicas.into()],
-            voteless: (0..replicas).map(|_| Vec::new()).collect(),
+            counts_from: vec![Some(Ballot::NONE); IDS_MAX],
+            voteless: (0..IDS_MAX).map(|_| Vec::new()).collect(),
             ahead: BTreeMap::new(),
             log: Vec::new(),
             given: 0,
@@ -80,6 +82,15 @@ impl Agreement {
             );
             return;
         }
+        let members = self.lists.of(*ballot);
+        hold!(
+            "members",
+            !members.has_dropped(ReplicaId(replica as u8)),
+            "M17: {replica} is given slot {slot}"
+        );
+        if !members.voters.has(ReplicaId(replica as u8)) {
+            return;
+        }
         *self.ever.entry((slot, *ballot, hash)).or_default() |= 1 << replica;
         self.held.entry((slot, hash)).or_insert_with(|| Arc::clone(logged));
         match self.counts_from[replica] {
@@ -94,9 +105,10 @@ impl Agreement {
         let (slot, hash) = (logged.ordered.manifest.slot, logged.ordered.hash);
         let holders = self.accepted.entry((slot, ballot, hash)).or_default();
         *holders |= 1 << replica;
-        if holders.count_ones() < self.majority {
+        if (holders.count_ones() as usize) < self.lists.of(ballot).majority() {
             return;
         }
+        self.lists.check_range(ballot, slot);
         match self.chosen(slot) {
             Some(chosen) => hold!(
                 "agreement",
@@ -104,13 +116,14 @@ impl Agreement {
                 "slot {slot} is chosen as {}, and as {hash} under ballot {ballot}",
                 chosen.ordered.hash
             ),
-            None => drop(self.ahead.insert(slot, Arc::clone(logged))),
+            None => self.choose(Arc::clone(logged)),
         }
-        self.append();
     }
 
-    /// What is chosen right above the log goes into it.
-    fn append(&mut self) {
+    /// It is chosen. What is chosen right above the log goes into it.
+    fn choose(&mut self, logged: Arc<LoggedSlot>) {
+        self.lists.note(&logged.ordered.manifest);
+        self.ahead.insert(logged.ordered.manifest.slot, logged);
         while let Some(next) = self.ahead.remove(&Slot(self.log.len() as u64 + 1)) {
             let previous = self.log.last().map_or(Hash::ZERO, |last| last.ordered.hash);
             let chained = next.ordered.manifest.previous == previous;
@@ -134,11 +147,11 @@ impl Agreement {
             return;
         }
         let mut of_slot = self.ever.iter().filter(|((of, _, value), _)| *of == slot && *value == hash);
-        if of_slot.any(|(_, holders)| holders.count_ones() >= self.majority)
-            && let Some(logged) = self.held.get(&(slot, hash))
+        if of_slot.any(|((_, ballot, _), holders)| {
+            holders.count_ones() as usize >= self.lists.of(*ballot).majority()
+        }) && let Some(logged) = self.held.get(&(slot, hash))
         {
-            self.ahead.insert(slot, Arc::clone(logged));
-            self.append();
+            self.choose(Arc::clone(logged));
         }
     }
 

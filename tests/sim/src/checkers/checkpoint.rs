@@ -7,8 +7,8 @@ use crate::model::Model;
 use crate::recorder::Recorder;
 
 /// What a start found, or would find.
-pub(super) fn left(left: &LeftCheckpoint, recorder: &Recorder, model: &Model, ttl_ns: u64) {
-    let LeftCheckpoint { slot, time, balances, outcomes } = left;
+pub(super) fn left(left: &LeftCheckpoint, recorder: &Recorder, model: &Model) {
+    let LeftCheckpoint { slot, balances, outcomes, .. } = left;
     let expected = model.balances_after(*slot);
     hold!(
         "checkpoint",
@@ -16,7 +16,8 @@ pub(super) fn left(left: &LeftCheckpoint, recorder: &Recorder, model: &Model, tt
         "after slot {slot} it has {balances:?}, and the log comes to {expected:?}"
     );
     let below = &recorder.slots()[..slot.0 as usize];
-    let live = below.iter().rev().take_while(|logged| time.0 - logged.ordered.manifest.time.0 < ttl_ns);
+    let live =
+        below.iter().rev().take_while(|logged| logged.ordered.manifest.time.0 > model.expired_through(*slot));
     for logged in live {
         let of = logged.ordered.manifest.slot;
         let missing = logged.stripes.iter().find(|(shard, _)| outcomes.locate(*shard, of).is_none());

@@ -6,16 +6,16 @@ use std::collections::BTreeMap;
 use assize_wire::{Hash, Slot};
 
 use super::hold;
+use super::lists::Lists;
 
 pub(super) struct Compared {
-    pub(super) needed: usize,
     /// By slot and replica; with whether it is made wrong on purpose.
     reported: BTreeMap<Slot, BTreeMap<usize, (Hash, bool)>>,
 }
 
 impl Compared {
     pub(super) fn new() -> Compared {
-        Compared { needed: 1, reported: BTreeMap::new() }
+        Compared { reported: BTreeMap::new() }
     }
 
     /// A replica's own checkpoint is whole, and it tells its peers the digest.
@@ -32,14 +32,13 @@ impl Compared {
     }
 
     /// A replica relies on the checkpoint after this slot from now on.
-    pub(super) fn active(&self, replica: usize, slot: Slot) {
-        let have = self.reported.get(&slot).map_or(0, BTreeMap::len);
-        let needed = self.needed;
+    pub(super) fn active(&self, replica: usize, slot: Slot, lists: &Lists) {
+        let reported = self.reported.get(&slot);
         hold!(
             "compared",
-            have >= needed,
-            "C7: replica {replica} relies on the checkpoint after slot {slot}, which {have} replicas have reported; \
-             {needed} must have"
+            lists.has_copies(slot, |voter| reported.is_some_and(|reported| reported.contains_key(&voter))),
+            "C7: replica {replica} relies on the checkpoint after slot {slot}, which too few voters have reported: \
+             {reported:?}"
         );
     }
 }

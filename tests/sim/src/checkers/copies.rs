@@ -4,29 +4,30 @@
 use assize_wire::Slot;
 
 use super::hold;
+use super::lists::Lists;
+use crate::cluster::options::IDS_MAX;
 
 pub(super) struct Copies {
-    pub(super) needed: usize,
     /// By replica the highest slot that it ever knew chosen.
     heard: Vec<Slot>,
 }
 
 impl Copies {
-    pub(super) fn new(replicas: u8) -> Copies {
-        Copies { needed: 1, heard: vec![Slot::ZERO; replicas.into()] }
+    pub(super) fn new() -> Copies {
+        Copies { heard: vec![Slot::ZERO; IDS_MAX] }
     }
 
     pub(super) fn step(&mut self, replica: usize, chosen: Slot) {
         self.heard[replica] = self.heard[replica].max(chosen);
     }
 
-    pub(super) fn published(&self, slot: Slot) {
-        let may = self.heard.iter().filter(|heard| **heard >= slot).count();
-        let needed = self.needed;
+    pub(super) fn published(&self, slot: Slot, lists: &Lists) {
+        let enough = lists.has_copies(slot, |replica| self.heard[replica] >= slot);
         hold!(
             "copies",
-            may >= needed,
-            "C1: slot {slot} is published; {may} replicas may have run it, {needed} must have"
+            enough,
+            "C1: slot {slot} is published, and too few voters may have run it: {:?}",
+            self.heard
         );
     }
 }

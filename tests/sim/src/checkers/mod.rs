@@ -11,6 +11,7 @@ mod copies;
 mod durability;
 mod exactly_once;
 mod linearizable;
+mod lists;
 mod liveness;
 mod outputs;
 pub(crate) mod owed;
@@ -21,16 +22,18 @@ use std::sync::Arc;
 
 use assize_consensus::Watermarks;
 use assize_wire::event::Event;
+use assize_wire::manifest::ChosenList;
 use assize_wire::submitters::Submitter;
 use assize_wire::{Ballot, Hash, Slot};
 
 pub use liveness::Budget;
 pub use reads::Asked;
 
+use crate::cluster::options::IDS_MAX;
 use crate::left::{LeftCheckpoint, LoggedSlot};
 use crate::model::{Ended, Model};
 use crate::recorder::Recorder;
-use crate::shape::Agreed;
+use crate::shape::Shape;
 use agreement::Agreement;
 use ballots::Ballots;
 use clock::Clock;
@@ -53,6 +56,8 @@ pub(crate) use hold;
 pub struct Checkers {
     /// What the log means.
     pub model: Model,
+    /// The last list of that log.
+    pub newest_list: Option<ChosenList>,
     agreement: Agreement,
     exactly_once: ExactlyOnce,
     linearizable: Linearizable,
@@ -66,35 +71,35 @@ pub struct Checkers {
     marks: Vec<Watermarks>,
     /// By replica: what it computes is made wrong on purpose, so only what leaves the cluster may not be.
     wrong: Vec<bool>,
-    ttl_ns: u64,
+    /// It never has a peer.
+    alone: bool,
 }
 
 impl Checkers {
-    /// For a log that begins at slot 1, of a cluster of this many replicas.
+    /// For a log that begins at slot 1, of a cluster whose first replica has this shape.
     #[must_use]
-    pub fn new(agreed: Agreed, replicas: u8) -> Checkers {
+    pub fn new(shape: &Shape) -> Checkers {
         Checkers {
-            ttl_ns: agreed.ttl_ns,
-            model: Model::new(agreed),
-            agreement: Agreement::new(replicas),
+            alone: shape.is_alone(),
+            model: Model::new(shape.agreed()),
+            newest_list: None,
+            agreement: Agreement::new(shape.first_members()),
             exactly_once: ExactlyOnce::default(),
             linearizable: Linearizable::default(),
             outputs: Outputs::default(),
             ballots: Ballots::default(),
             told: Told::default(),
             clock: Clock::default(),
-            copies: Copies::new(replicas),
+            copies: Copies::new(),
             compared: Compared::new(),
-            marks: vec![Watermarks::default(); replicas.into()],
-            wrong: vec![false; replicas.into()],
+            marks: vec![Watermarks::default(); IDS_MAX],
+            wrong: vec![false; IDS_MAX],
         }
     }
 
-    /// What publishing needs, and how far clocks may be apart.
+    /// How far clocks may be apart.
     #[must_use]
-    pub fn with(mut self, copies: u8, clock_skew_ns: u64) -> Checkers {
-        self.copies.needed = usize::from(copies);
-        self.compared.needed = usize::from(copies);
+    pub fn with_skew(mut self, clock_skew_ns: u64) -> Checkers {
         self.clock.skew_ns = Some(clock_skew_ns);
         self
     }
@@ -125,6 +130,9 @@ impl Checkers {
         self.agreement.claim_through(marks, recorder.slots());
         self.copies.step(replica, marks.chosen);
         while let Some(slot) = self.agreement.poll_chosen() {
+            if slot.ordered.manifest.list().is_some() {
+                self.newest_list = ChosenList::of(&Arc::new(slot.ordered.clone()));
+            }
             self.clock.chosen(&slot);
             self.model.push(&slot);
             self.exactly_once.slot(&slot, &self.model);
@@ -132,14 +140,13 @@ impl Checkers {
         }
         while let Some(stored) = recorder.poll_stored() {
             durability::published(stored.slot, &self.model);
-            self.copies.published(stored.slot);
+            self.copies.published(stored.slot, &self.agreement.lists);
             if !self.wrong[replica] {
                 self.outputs.stored(&stored, &self.model);
             }
             self.exactly_once.stored(&stored);
         }
-        let alone = self.marks.len() == 1;
-        watermarks::step(self.marks[replica], marks, recorder.accepted(), alone);
+        watermarks::step(self.marks[replica], marks, recorder.accepted(), self.alone);
         self.agreement.step(replica, marks, recorder.slots());
         self.marks[replica] = marks;
     }
@@ -153,7 +160,7 @@ impl Checkers {
     pub fn checkpoint(&mut self, replica: usize, slot: Slot, digest: Option<Hash>) {
         match digest {
             Some(digest) => self.compared.reported(replica, slot, digest, self.wrong[replica]),
-            None => self.compared.active(replica, slot),
+            None => self.compared.active(replica, slot, &self.agreement.lists),
         }
     }
 
@@ -192,7 +199,7 @@ impl Checkers {
 
     /// What a start found, or would find.
     pub fn left(&self, left: &LeftCheckpoint, recorder: &Recorder) {
-        checkpoint::left(left, recorder, &self.model, self.ttl_ns);
+        checkpoint::left(left, recorder, &self.model);
     }
 
     /// A client submits an event.
@@ -213,7 +220,7 @@ impl Checkers {
             return;
         }
         durability::published(found.position.slot, &self.model);
-        self.copies.published(found.position.slot);
+        self.copies.published(found.position.slot, &self.agreement.lists);
         self.outputs.answered(event.key().0, found, &self.model);
         self.exactly_once.answered(found);
         self.linearizable.answered(event, found);

@@ -43,7 +43,7 @@ pub(super) struct Clients {
     pub(super) redirected: u64,
     /// What the reads told that were sent last.
     pub(super) last_read: BTreeMap<u128, Option<u64>>,
-    ttl_ns: u64,
+    pub(super) ttl_ns: u64,
     identities: bool,
 }
 

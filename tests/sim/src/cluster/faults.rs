@@ -108,6 +108,10 @@ pub(super) struct Faults {
     pub(super) parted: bool,
     /// A clock was set wrong in this run, so stream time may be ahead or have stood still.
     pub(super) clocks_were_wrong: bool,
+    /// How far all clocks are ahead.
+    pub(super) all_ahead_ns: i64,
+    /// Nothing goes wrong any more.
+    pub(super) is_calm: bool,
     pub(super) deposing: Deposing,
     /// Which minority it is whose logs may be damaged: so far behind its first one are all of them.
     first_damaged: usize,
@@ -132,6 +136,8 @@ impl Faults {
             restarts,
             parted: false,
             clocks_were_wrong: false,
+            all_ahead_ns: 0,
+            is_calm: false,
             deposing: Deposing::No,
             first_damaged,
             keep_down: false,
@@ -152,6 +158,15 @@ impl Faults {
 
     pub(super) fn comes(&mut self, one_in: u64) -> bool {
         one_in > 0 && self.random.below(one_in) == 0
+    }
+}
+
+impl Replica {
+    /// Its clock and its disk are as they should be.
+    pub(super) fn calm(&mut self) {
+        self.wall_offset_ns = 0;
+        self.set_segments_left(None);
+        (self.faults.io_error_one_in, self.faults.in_recovery_percent) = (0, 0);
     }
 }
 
@@ -204,22 +219,20 @@ impl ClusterWorld {
         self.depose();
         self.perhaps_hand_over();
         self.perhaps_order();
+        self.perhaps_change_list();
     }
 
     /// Nothing goes wrong any more, and everything is as it should be.
     pub fn calm(&mut self) {
         self.faults.habits = FaultHabits { down_ns: 1, ..FaultHabits::NONE };
-        self.clients.mix.rude_percent = 0;
+        (self.clients.mix.rude_percent, self.faults.is_calm) = (0, true);
         self.depose_nobody();
         let now = self.cluster.now_ns;
         self.cluster.network.heal(now);
         for at in 0..self.cluster.replicas.len() {
             self.cluster.frozen_until[at] = 0;
             let replica = &mut self.cluster.replicas[at];
-            replica.wall_offset_ns = 0;
-            replica.set_segments_left(None);
-            replica.faults.io_error_one_in = 0;
-            replica.faults.in_recovery_percent = 0;
+            replica.calm();
             if replica.seen.io_errors > 0 && replica.is_up() {
                 self.down(at, Down::Power);
                 self.faults.restart_later(at, now);
@@ -231,6 +244,7 @@ impl ClusterWorld {
             // Who is about to stop by itself is down only then.
             self.step();
         }
+        self.fulfil_wishes();
     }
 
     /// In a calm cluster of three one replica is down, and the clocks of the others disagree: both must say so (N27).
@@ -259,6 +273,7 @@ impl ClusterWorld {
         let is_ahead = self.cluster.replicas.iter().any(|replica| replica.wall_offset_ns >= ahead);
         let ahead = if is_ahead { 0 } else { ahead };
         self.checkers.clocks_are_ahead(ahead as u64);
+        self.faults.all_ahead_ns = ahead;
         self.faults.clocks_were_wrong = true;
         self.cluster.replicas.iter_mut().for_each(|replica| replica.wall_offset_ns = ahead);
     }
@@ -270,7 +285,10 @@ impl ClusterWorld {
         let off = self.faults.random.below(2 * skew_ns) as i64 - skew_ns as i64;
         let others = self.cluster.replicas.iter().enumerate().filter(|(other, _)| *other != at);
         let wrong = others.filter(|(_, replica)| replica.wall_offset_ns.abs() > bound).count();
-        let may = wrong < (self.cluster.replicas.len() - 1) / 2;
+        let may = match self.operator {
+            Some(_) => self.is_of_the_minority(at),
+            None => wrong < (self.cluster.replicas.len() - 1) / 2,
+        };
         self.faults.clocks_were_wrong |= may;
         self.cluster.replicas[at].wall_offset_ns = if may { off } else { off % bound };
     }
@@ -279,7 +297,7 @@ impl ClusterWorld {
         let now = self.cluster.now_ns;
         while let Some(place) = self.faults.restarts.iter().position(|(due, _)| *due <= now) {
             let (_, at) = self.faults.restarts.swap_remove(place);
-            if !self.cluster.replicas[at].is_up() {
+            if !self.cluster.replicas[at].is_up() && !self.cluster.replicas[at].retired {
                 if !self.lose_disk(at) {
                     self.damage(at);
                 }
@@ -334,19 +352,21 @@ impl ClusterWorld {
         if percent == 0 || !self.is_of_the_minority(at) || self.cluster.replicas[at].starts == 0 {
             return false;
         }
-        let lost = self.faults.random.below(100) < percent;
+        let lost = self.faults.random.below(100) < percent && self.members().contains(&at);
         if lost {
             self.faults.lost_disks += 1;
-            self.cluster.replicas[at].lose_disk(EPOCH_NS + self.cluster.now_ns);
+            self.cluster.replicas[at]
+                .lose_disk(EPOCH_NS + self.cluster.now_ns, self.checkers.newest_list.clone());
             self.checkers.lost_disk(at);
         }
         lost
     }
 
     /// Whether what a replica's disk holds may be damaged or lost.
-    fn is_of_the_minority(&self, at: usize) -> bool {
-        let replicas = self.cluster.replicas.len();
-        (at + self.faults.first_damaged) % replicas < (replicas - 1) / 2
+    pub(super) fn is_of_the_minority(&self, at: usize) -> bool {
+        let founders = usize::from(self.cluster.replicas[0].shape.replicas);
+        let of_later = self.operator.as_ref().and_then(|operator| operator.is_fragile(at));
+        of_later.unwrap_or((at + self.faults.first_damaged) % founders < (founders - 1) / 2)
     }
 
     /// Parts the network in a way that is drawn, or mends it.
@@ -378,7 +398,7 @@ impl ClusterWorld {
     }
 }
 
-const DAY_NS: i64 = 86_400_000_000_000;
+pub(super) const DAY_NS: i64 = 86_400_000_000_000;
 
 /// Segments that a disk which is about to be full still has space for, and one more.
 const SEGMENTS_LEFT_MAX: u64 = 6;

@@ -37,6 +37,10 @@ impl Replica {
     pub fn is_ready(&self) -> bool {
         self.is_up() && self.cores.iter().all(|core| core.gauges().ready)
     }
+
+    fn is_as_well_as_can_be(&self) -> bool {
+        self.is_ready() || self.quarantined.is_some() || self.retired
+    }
 }
 
 impl ClusterWorld {
@@ -49,7 +53,7 @@ impl ClusterWorld {
         let (patience, now) =
             (self.cluster.replicas[victim].shape.election.patience_ns(), self.cluster.now_ns);
         let leader = self.cluster.leader();
-        let others: Vec<usize> = (0..self.cluster.replicas.len()).filter(|at| *at != victim).collect();
+        let others: Vec<usize> = self.members().into_iter().filter(|at| *at != victim).collect();
         let network = &mut self.cluster.network;
         match affliction {
             Affliction::Deaf => others.iter().for_each(|other| network.block(*other, victim, true)),
@@ -86,11 +90,12 @@ impl ClusterWorld {
             );
         }
         // Where every replica must compute an outcome, none can serve without the victim.
-        if usize::from(self.cluster.replicas[0].shape.copies) <= others.len()
+        let copies = self.list().map_or(self.cluster.replicas[0].shape.copies, |list| list.summary().copies);
+        if usize::from(copies) <= others.iter().filter(|at| self.votes(**at)).count()
             && affliction != Affliction::DeafToLeader
         {
             self.run_until("the others are ready (R6)", STEPS, |world| {
-                others.iter().all(|at| world.cluster.replicas[*at].is_ready())
+                others.iter().all(|at| world.cluster.replicas[*at].is_as_well_as_can_be())
             });
         }
         let (chosen, was_ready) =
@@ -111,7 +116,7 @@ impl ClusterWorld {
     /// Nothing is wrong, so each replica that is not quarantined must come to say that it is ready.
     pub(super) fn expect_all_ready(&mut self) {
         self.run_until("all that are well say that they are ready (R6)", STEPS, |world| {
-            world.cluster.replicas.iter().all(|replica| replica.is_ready() || replica.quarantined.is_some())
+            world.cluster.replicas.iter().all(Replica::is_as_well_as_can_be)
         });
     }
 

@@ -24,6 +24,8 @@ use crate::seeds::trace;
 /// The program, and its connections.
 pub(super) struct Library {
     core: Core,
+    /// How many addresses it was given.
+    given: usize,
     /// By lane: a replica and a socket there.
     sockets: Vec<Option<(usize, usize)>>,
     random: Random,
@@ -37,7 +39,7 @@ pub(super) struct Library {
 }
 
 impl Library {
-    pub(super) fn new(replicas: usize, seed: u64) -> Library {
+    pub(super) fn new(replicas: usize, follows_members: bool, seed: u64) -> Library {
         let mut random = Random(seed ^ 0x11b2_a27e);
         let mut domains = DomainRegistry::new();
         domains.register(Bank(VERSION)).expect("it is the only one");
@@ -51,7 +53,12 @@ impl Library {
         };
         Library {
             lifetime_ns: options.key_lifetime.as_nanos() as u64,
-            core: Core::new(replicas, options),
+            core: if follows_members {
+                Core::new(replicas, options).with_roster()
+            } else {
+                Core::new(replicas, options)
+            },
+            given: replicas,
             sockets: Vec::new(),
             decided_at: Tick(0),
             random,
@@ -146,7 +153,18 @@ impl Library {
         }
     }
 
-    fn connect(&mut self, lane: LaneId, at: usize, port: Option<u16>, cluster: &mut Cluster) {
+    /// The replica at a site. The name of one that is gone for good leads to another, as the manual asks.
+    fn replica_at(&self, site: usize, cluster: &Cluster) -> Option<usize> {
+        let Some(place) = site.checked_sub(self.given) else {
+            return (site..cluster.replicas.len()).chain(0..site).find(|at| !cluster.replicas[*at].retired);
+        };
+        self.core.roster().at(place).map(|(id, _)| id.0.into()).filter(|at| *at < cluster.replicas.len())
+    }
+
+    fn connect(&mut self, lane: LaneId, site: usize, port: Option<u16>, cluster: &mut Cluster) {
+        let Some(at) = self.replica_at(site, cluster) else {
+            return self.core.handle_lost(lane, tick(cluster));
+        };
         let (now, frozen) = (tick(cluster), cluster.is_frozen(at));
         let replica = &mut cluster.replicas[at];
         let core = port.map_or(0, |shard| replica.shape.layout().owner(ShardId(shard)).0.into());

@@ -11,6 +11,7 @@
 //! | `world.rs` | all of it with the checkers: [`ClusterWorld`] |
 //! | `faults.rs` | what goes wrong, and what must be survivable |
 //! | `hand_overs.rs` | leaders that an operator has hand over |
+//! | `members.rs` | an operator who changes the list, and the machines that come and go |
 //! | `health.rs` | a replica that runs and cannot serve, and whether it says so |
 //! | `set_back.rs` | a disk that is replaced by an older copy |
 //! | `depose.rs` | leaders that are deposed without knowing it |
@@ -24,6 +25,7 @@ mod faults;
 mod hand_overs;
 pub mod health;
 mod library;
+pub mod members;
 mod network;
 pub mod options;
 mod peers;
@@ -40,6 +42,7 @@ use crate::disk::Down;
 use crate::options::Options;
 use crate::replica::{Expected, Replica};
 use crate::seeds::trace;
+use crate::shape::Shape;
 use network::{Event, Network};
 use options::ClusterOptions;
 
@@ -82,43 +85,14 @@ impl Cluster {
     /// Formatted replicas, none of them started.
     #[must_use]
     pub fn format(options: &ClusterOptions, seed: u64) -> Cluster {
-        let mut random = Random(seed ^ 0xc105_7e20);
-        let replicas: Vec<Replica> = (0..options.shapes.len())
-            .filter(|at| *at < usize::from(options.replicas))
-            .map(|at| {
-                let of_one = Options {
-                    shape: options.shapes[at],
-                    schedule: options.schedules[at],
-                    disk: options.disks[at],
-                    clock: options.clock,
-                    mix: options.mix,
-                    faults: options.of_replica,
-                    invariants_every_steps: options.invariants_every_steps,
-                };
-                let mut replica = Replica::format(&of_one, seed ^ (at as u64 + 1).wrapping_mul(0x51ed_270b));
-                replica.driven = true;
-                let goes_wrong = |wrong: usize| wrong != at && options.shapes[wrong].rehearsal.is_some();
-                replica.expected = Expected {
-                    doubt: of_one.shape.rehearsal.is_some(),
-                    lost_disks: options.faults.lost_disk_percent > 0,
-                    diverges: std::array::from_fn(goes_wrong),
-                    spoiled: options.spoiler.is_some(),
-                    set_back: false,
-                };
-                replica.spoils_parts = options.spoiler == Some(at as u8);
-                replica
-            })
-            .collect();
-        let error_ppm = u64::from(options.shapes[0].leases.clock_rate_error_ppm);
-        let clocks = replicas.iter().map(|_| Clock {
-            begins_ns: 1 + random.below(1_000_000),
-            fast_ppm: random.below(2 * error_ppm + 1) as i64 - error_ppm as i64,
-            wall_fast_ppm: random.below(400) as i64 - 200,
-        });
-        let clocks: Vec<Clock> = clocks.collect();
-        let weights = replicas.iter().map(|_| [2, 4, 4, 8][random.below(4) as usize]).collect();
+        let (mut random, founders) = (Random(seed ^ 0xc105_7e20), usize::from(options.replicas));
+        let replicas: Vec<Replica> =
+            (0..founders).map(|at| machine(options, options.shapes[at], seed)).collect();
+        let clocks: Vec<Clock> =
+            replicas.iter().map(|replica| Clock::draw(&replica.shape, &mut random)).collect();
+        let weights = replicas.iter().map(|_| draw_weight(&mut random)).collect();
         Cluster {
-            network: Network::new(replicas.len(), options.network, seed),
+            network: Network::new(options::IDS_MAX, options.network, seed),
             frozen_until: vec![0; replicas.len()],
             clocks,
             weights,
@@ -128,6 +102,14 @@ impl Cluster {
             step_ns_max: options.step_ns_max,
             random,
         }
+    }
+
+    /// A further machine, for the next id. It is not started.
+    fn add_machine(&mut self, options: &ClusterOptions, shape: Shape) {
+        self.replicas.push(machine(options, shape, self.random.next_u64()));
+        self.clocks.push(Clock::draw(&shape, &mut self.random));
+        self.weights.push(draw_weight(&mut self.random));
+        self.frozen_until.push(0);
     }
 
     /// Time passes and one thing happens. Returns the replica it happened to.
@@ -242,7 +224,49 @@ impl Cluster {
     }
 }
 
+/// A formatted replica of this shape.
+fn machine(options: &ClusterOptions, shape: Shape, seed: u64) -> Replica {
+    let at = usize::from(shape.replica.0);
+    let of_one = Options {
+        shape,
+        schedule: options.schedules[at % options::REPLICAS_MAX],
+        disk: options.disks[at % options::REPLICAS_MAX],
+        clock: options.clock,
+        mix: options.mix,
+        faults: options.of_replica,
+        invariants_every_steps: options.invariants_every_steps,
+    };
+    let mut replica = Replica::format(&of_one, seed ^ (at as u64 + 1).wrapping_mul(0x51ed_270b));
+    replica.driven = true;
+    let goes_wrong = |wrong: usize| {
+        let is_wrong_founder = options.shapes.get(wrong).is_some_and(|shape| shape.rehearsal.is_some());
+        wrong != at && (is_wrong_founder || options.members.is_some_and(|habits| habits.is_wrong(wrong)))
+    };
+    replica.expected = Expected {
+        doubt: shape.rehearsal.is_some(),
+        lost_disks: options.faults.lost_disk_percent > 0,
+        diverges: std::array::from_fn(goes_wrong),
+        spoiled: options.spoiler.is_some(),
+        set_back: false,
+    };
+    replica.spoils_parts = options.spoiler == Some(at as u8);
+    replica
+}
+
+fn draw_weight(random: &mut Random) -> u64 {
+    [2, 4, 4, 8][random.below(4) as usize]
+}
+
 impl Clock {
+    fn draw(shape: &Shape, random: &mut Random) -> Clock {
+        let error_ppm = u64::from(shape.leases.clock_rate_error_ppm);
+        Clock {
+            begins_ns: 1 + random.below(1_000_000),
+            fast_ppm: random.below(2 * error_ppm + 1) as i64 - error_ppm as i64,
+            wall_fast_ppm: random.below(400) as i64 - 200,
+        }
+    }
+
     fn shows(self, true_ns: u64) -> u64 {
         self.at_rate(true_ns, self.fast_ppm)
     }

@@ -3,9 +3,10 @@
 use assize_node::{ElectionTimes, LeaseUse};
 use assize_shards::Rehearsal;
 use assize_wal::memory::Random;
-use assize_wire::{LogId, ReplicaId, Slot};
+use assize_wire::{EngineVersion, LogId, ReplicaId, Slot};
 
 use super::faults::FaultHabits;
+use super::members::MemberHabits;
 use super::network::NetworkHabits;
 use crate::disk::DiskHabits;
 use crate::options::{ClockHabits, Faults, Mix, Schedule};
@@ -32,6 +33,8 @@ pub struct ClusterOptions {
     pub of_replica: Faults,
     /// What goes wrong else.
     pub faults: FaultHabits,
+    /// How an operator changes the members, if anybody does.
+    pub members: Option<MemberHabits>,
     /// Which replica sends wrong bits of its checkpoints, if one does.
     pub spoiler: Option<u8>,
     /// Whether at the end two clocks of three disagree while the third replica is down.
@@ -78,6 +81,7 @@ impl ClusterOptions {
             },
             of_replica: Faults::NONE,
             faults: FaultHabits::NONE,
+            members: None,
             spoiler: None,
             clocks_apart: false,
             affliction: None,
@@ -134,6 +138,46 @@ impl ClusterOptions {
             self.faults.down_one_in = 1200;
         }
         self.at_least_three()
+    }
+
+    /// An operator changes the members and the parameters, whatever else goes wrong.
+    #[must_use]
+    pub fn with_changing_members(mut self, random: &mut Random) -> ClusterOptions {
+        if random.below(3) > 0 {
+            self = self.with_checkpoints(random);
+        }
+        if random.below(3) == 0 {
+            self.replicas = 1;
+        }
+        if self.faults.down_one_in > 0 {
+            self.faults.lost_disk_percent = [0, 0, 30, 60][random.below(4) as usize];
+        }
+        // A change takes some election timeouts, in which a leader must last: so time runs fast, and faults are rarer.
+        self.step_ns_max = [100_000, 200_000][random.below(2) as usize];
+        let (faults, rarer) = (&mut self.faults, [1, 2, 4][random.below(3) as usize]);
+        for one_in in [
+            &mut faults.down_one_in,
+            &mut faults.stop_one_in,
+            &mut faults.partition_one_in,
+            &mut faults.depose_one_in,
+        ] {
+            *one_in *= rarer;
+        }
+        (faults.down_ns, faults.freeze_ns) =
+            (faults.down_ns.min(300_000_000), faults.freeze_ns.min(300_000_000));
+        let election = ElectionTimes { timeout_ns: 40_000_000, heartbeat_ns: 7_000_000 };
+        (self.mix.act_one_in, self.network.slow_one_in) =
+            (self.mix.act_one_in * 3, self.network.slow_one_in * 5);
+        let lock = if random.below(4) == 0 { EngineVersion::V6 } else { EngineVersion::V7 };
+        let (keys, entities) = [(10_000, 1000), (10_000, 1000), (40, 3)][random.below(3) as usize];
+        for shape in &mut self.shapes {
+            (shape.changes_members, shape.lock, shape.replicas) = (true, lock, self.replicas);
+            shape.election = election;
+            (shape.copies, shape.warden_capacity, shape.entity_capacity) =
+                (shape.copies.min(self.replicas), keys, entities);
+        }
+        self.members = Some(MemberHabits::draw(random));
+        self
     }
 
     fn at_least_three(mut self) -> ClusterOptions {
@@ -267,6 +311,9 @@ fn random_copies(entropy: u64, replicas: u8) -> u8 {
 
 /// The most replicas that a cluster has.
 pub const REPLICAS_MAX: usize = 5;
+
+/// The most ids that a run gives out.
+pub const IDS_MAX: usize = 12;
 
 /// As far as a clock may be off.
 const YEAR_NS: u64 = 31_536_000_000_000_000;

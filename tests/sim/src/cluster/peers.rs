@@ -142,8 +142,10 @@ impl Cluster {
             self.network.dial_hangs(dialing, self.now_ns);
             return None;
         }
-        let there = &self.replicas[to];
-        let answers = there.is_up() && at < there.core_count() && !there.halted[at];
+        let answers = self
+            .replicas
+            .get(to)
+            .is_some_and(|there| there.is_up() && at < there.core_count() && !there.halted[at]);
         let closed = self.network.is_closed(replica, core) || self.network.is_closed(to, at);
         if !answers || closed || self.network.is_blocked(replica, to) {
             self.replicas[replica].peer_dial_failed(core, peer, lane);

@@ -26,11 +26,13 @@ pub enum Kind {
     Rejoin,
     /// The same with checkpoints.
     RejoinCheckpoints,
+    /// The swarm with an operator who changes the members and the parameters.
+    Members,
 }
 
 impl Kind {
     /// All of them.
-    pub const ALL: [Kind; 7] = [
+    pub const ALL: [Kind; 8] = [
         Kind::Swarm,
         Kind::Load,
         Kind::Checkpoints,
@@ -38,6 +40,7 @@ impl Kind {
         Kind::Spoiled,
         Kind::Rejoin,
         Kind::RejoinCheckpoints,
+        Kind::Members,
     ];
 
     /// As it is named on the command line.
@@ -51,6 +54,7 @@ impl Kind {
             Kind::Spoiled => "cluster-spoiled",
             Kind::Rejoin => "cluster-rejoin",
             Kind::RejoinCheckpoints => "cluster-rejoin-checkpoints",
+            Kind::Members => "cluster-members",
         }
     }
 
@@ -109,6 +113,10 @@ pub struct Summary {
     pub went_back: u64,
     /// Times that a leader gave that up and went on leading.
     pub kept_leading: u64,
+    /// Lists that were chosen.
+    pub lists: u64,
+    /// Of these, those with other voters than the one before.
+    pub other_voters: u64,
     /// Ballots under which anything was accepted.
     pub ballots: u64,
     /// Times that the network was parted.
@@ -167,6 +175,13 @@ impl Run {
 
 impl Summary {
     fn of(world: &ClusterWorld) -> Summary {
+        let lists = || {
+            world
+                .checkers
+                .log()
+                .iter()
+                .filter_map(|slot| Some(slot.ordered.manifest.list()?.summary().voters))
+        };
         Summary {
             steps: world.cluster.steps,
             slots: world.checkers.log().len() as u64,
@@ -185,6 +200,13 @@ impl Summary {
             went_back: world.cluster.replicas.iter().map(|replica| replica.seen.went_back).sum(),
             handed_over: world.cluster.replicas.iter().map(|replica| replica.seen.handed_over).sum(),
             kept_leading: world.cluster.replicas.iter().map(|replica| replica.seen.kept_leading).sum(),
+            lists: lists().count() as u64,
+            other_voters: [world.cluster.replicas[0].shape.first_members().voters]
+                .into_iter()
+                .chain(lists())
+                .zip(lists())
+                .filter(|(before, after)| before != after)
+                .count() as u64,
             ballots: world.checkers.ballots(),
             partitions: world.faults.partitions,
             resets: world.cluster.network.resets,
@@ -214,6 +236,8 @@ impl Summary {
             engine_switched: self.engine_switched + other.engine_switched,
             went_back: self.went_back + other.went_back,
             kept_leading: self.kept_leading + other.kept_leading,
+            lists: self.lists + other.lists,
+            other_voters: self.other_voters + other.other_voters,
             ballots: self.ballots + other.ballots,
             partitions: self.partitions + other.partitions,
             resets: self.resets + other.resets,

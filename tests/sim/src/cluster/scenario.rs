@@ -21,6 +21,7 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
         Kind::Checkpoints => options = options.with_checkpoints(&mut random),
         Kind::Wrong => options = options.with_a_wrong_replica(&mut random),
         Kind::Spoiled => options = options.with_checkpoints(&mut random).with_a_spoiler(&mut random),
+        Kind::Members => options = options.with_changing_members(&mut random),
         Kind::Rejoin => options = options.with_lost_disks(&mut random),
         Kind::RejoinCheckpoints => {
             options = options.with_checkpoints(&mut random).with_lost_disks(&mut random)
@@ -33,17 +34,17 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
         options = options.with_lost_disks(&mut apart);
     }
     let mut apart = Random(seed ^ 0xf011_d15c);
-    let full = everything || kind == Kind::Spoiled;
+    let full = everything || matches!(kind, Kind::Spoiled | Kind::Members);
     if full && options.faults.down_one_in > 0 && apart.below(4) == 0 {
         options.faults.full_disk_one_in = [300, 1000, 3000][apart.below(3) as usize];
     }
     // The number is one with which the seeds that failed before anybody handed over draw none.
     let mut apart = Random(seed ^ 0x4a4d_00d5);
-    if options.replicas > 1 && apart.below(2) == 0 {
+    if !options.shapes[0].is_alone() && apart.below(2) == 0 {
         options.faults.hand_over_one_in = [150, 500, 2000][apart.below(3) as usize];
     }
     let mut apart = Random(seed ^ 0x0e96_0007);
-    if kind != Kind::Spoiled && apart.below(3) == 0 {
+    if !matches!(kind, Kind::Spoiled | Kind::Members) && apart.below(3) == 0 {
         options.faults.trial_percent = [30, 70, 100][apart.below(3) as usize];
         options.faults.order_one_in = [300, 1500][apart.below(2) as usize];
     }
@@ -53,11 +54,12 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
         options.faults.skew_one_in = 0;
     }
     let mut apart = Random(seed ^ 0x5e7b_ac00);
-    if everything && options.replicas > 1 && apart.below(5) == 0 {
+    let at_the_end = everything || kind == Kind::Members;
+    if at_the_end && options.replicas > 1 && apart.below(5) == 0 {
         options.set_back = Some((apart.below(options.replicas.into()) as usize, apart.below(STEPS)));
     }
     options.clocks_apart = everything && options.replicas == 3 && apart.below(8) == 0;
-    if everything && options.replicas >= 3 && apart.below(8) == 0 {
+    if at_the_end && options.replicas >= 3 && apart.below(8) == 0 {
         let victim = apart.below(options.replicas.into()) as usize;
         options.affliction =
             Some((victim, Affliction::ALL[apart.below(Affliction::ALL.len() as u64) as usize]));
@@ -73,6 +75,8 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
 pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     let mut world = ClusterWorld::format(options, seed);
     let mut copy = None;
+    // A change of the members takes several lists, and a new machine its checkpoint.
+    let steps = if options.members.is_some() { 2 * steps } else { steps };
     while world.cluster.steps < steps {
         if let Some((at, _)) = options.set_back.filter(|(_, step)| *step == world.cluster.steps) {
             copy = Some((at, world.copy_disk(at)));
@@ -81,13 +85,16 @@ pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     }
     world.calm();
     world.finish();
-    if let Some((at, copy)) = copy {
+    // One voter of three or five may fail.
+    let voters = world.members().into_iter().filter(|at| world.votes(*at)).count();
+    let may_fail = |world: &ClusterWorld, at: usize| voters > 1 && world.votes(at);
+    if let Some((at, copy)) = copy.filter(|(at, _)| may_fail(&world, *at)) {
         world.set_back(at, copy);
     }
     if options.clocks_apart {
         world.part_clocks();
     }
-    if let Some((victim, affliction)) = options.affliction {
+    if let Some((victim, affliction)) = options.affliction.filter(|(at, _)| may_fail(&world, *at)) {
         world.afflict(victim, affliction, true);
         // As after clocks that were apart: the client may have been told a time that is long past.
         world.submit_and_wait();

@@ -1,6 +1,7 @@
 //! A disk is copied while its replica runs, and put back later (N7 to N11).
 
 use assize_wal::QuarantineKind;
+use assize_wire::ReplicaId;
 
 use super::world::ClusterWorld;
 use crate::checkers::hold;
@@ -18,13 +19,13 @@ impl ClusterWorld {
     /// N8: a new connection raises the numbers.
     fn raise_numbers(&mut self, at: usize, peers: &[usize]) {
         let numbers = |world: &mut ClusterWorld| -> Vec<u32> {
-            peers.iter().map(|peer| world.cluster.replicas[*peer].superblock().meetings[at]).collect()
+            peers.iter().map(|peer| world.cluster.replicas[*peer].superblock().meetings[id(at)]).collect()
         };
         let raised = self.cluster.replicas[at].superblock().meetings;
         self.down(at, Down::Process);
         self.start(at);
         let until = self.cluster.steps + STEPS;
-        while numbers(self).iter().zip(peers).any(|(number, peer)| *number < raised[*peer] + 2) {
+        while numbers(self).iter().zip(peers).any(|(number, peer)| *number < raised[id(*peer)] + 2) {
             hold!("set back", self.cluster.steps < until, "N8: replica {at} stays at {raised:?}");
             (0..50).for_each(|_| self.step());
         }
@@ -33,7 +34,7 @@ impl ClusterWorld {
     /// In a calm cluster a replica starts from the copy, once a peer could know. It must notice, the others must lose
     /// nothing, and it comes back with an empty disk.
     pub(super) fn set_back(&mut self, at: usize, copy: Disk) {
-        let peers: Vec<usize> = (0..self.cluster.replicas.len()).filter(|peer| *peer != at).collect();
+        let peers: Vec<usize> = self.members().into_iter().filter(|peer| *peer != at).collect();
         // Twice: a peer tells a number only once its write has completed, which may be long after the disk has it.
         (0..2).for_each(|_| self.raise_numbers(at, &peers));
         self.finish();
@@ -59,9 +60,8 @@ impl ClusterWorld {
             let after = self.cluster.replicas[at].superblock();
             // A number falls to 0 where the peer has another disk than the copy knows.
             let stayed = |peer: &usize| {
-                let id = assize_wire::ReplicaId(*peer as u8);
-                let same_disk = after.generations.of(id) == before.generations.of(id);
-                after.meetings[*peer] == if same_disk { before.meetings[*peer] } else { 0 }
+                let same_disk = after.generations.of(id(*peer)) == before.generations.of(id(*peer));
+                after.meetings[id(*peer)] == if same_disk { before.meetings[id(*peer)] } else { 0 }
             };
             hold!(
                 "set back",
@@ -71,10 +71,15 @@ impl ClusterWorld {
             );
         }
         self.cluster.replicas[at].expected.set_back = false;
-        self.cluster.replicas[at].lose_disk(EPOCH_NS + self.cluster.now_ns);
+        self.cluster.replicas[at]
+            .lose_disk(EPOCH_NS + self.cluster.now_ns, self.checkers.newest_list.clone());
         self.start(at);
         self.finish();
     }
+}
+
+fn id(at: usize) -> ReplicaId {
+    ReplicaId(at as u8)
 }
 
 /// In which each thing that is waited for must come.

@@ -30,7 +30,10 @@ pub(super) fn spoil_parts(bytes: &[u8], random: &mut Random) -> Vec<u8> {
 /// In whichever version the connection has.
 fn parse(bytes: &[u8]) -> PeerParsed<'_> {
     let of = |version| PeerFrame::parse(bytes, PEER_PAYLOAD_BYTES_MAX, version);
-    of(EngineVersion::THIS).or_else(|_| of(EngineVersion::TRIAL)).expect("a replica sends frames")
+    of(EngineVersion::V6)
+        .or_else(|_| of(EngineVersion::V7))
+        .or_else(|_| of(EngineVersion::TRIAL))
+        .expect("a replica sends frames")
 }
 
 /// Whether the digest of its checkpoint covers all of it.

@@ -9,7 +9,8 @@ use super::Cluster;
 use super::clients::Clients;
 use super::faults::Faults;
 use super::library::Library;
-use super::options::ClusterOptions;
+use super::members::Operator;
+use super::options::{ClusterOptions, IDS_MAX};
 use super::senders::Senders;
 use crate::checkers::{Budget, Checkers, hold, owed};
 use crate::disk::Down;
@@ -27,6 +28,7 @@ pub struct ClusterWorld {
     library: Library,
     senders: Option<Senders>,
     pub(super) faults: Faults,
+    pub(super) operator: Option<Box<Operator>>,
     marks: Vec<assize_consensus::Watermarks>,
 }
 
@@ -38,7 +40,7 @@ impl ClusterWorld {
         let ClusterOptions { clients, mix, patience_ns, replicas, .. } = *options;
         ClusterWorld {
             cluster: Cluster::format(options, seed),
-            checkers: Checkers::new(shape.agreed(), replicas).with(shape.copies, shape.clock_skew_ns),
+            checkers: Checkers::new(shape).with_skew(shape.clock_skew_ns),
             clients: Clients::new(
                 clients,
                 mix,
@@ -47,10 +49,11 @@ impl ClusterWorld {
                 options.identities && seed % 2 == 1,
                 seed,
             ),
-            library: Library::new(replicas.into(), seed),
+            library: Library::new(replicas.into(), shape.changes_members, seed),
             senders: options.senders.then(|| Senders::new(seed)),
             faults: Faults::new(options.faults, replicas, options.spoiler, seed),
-            marks: vec![assize_consensus::Watermarks::default(); replicas.into()],
+            operator: Operator::new(options),
+            marks: vec![assize_consensus::Watermarks::default(); IDS_MAX],
         }
     }
 
@@ -104,6 +107,7 @@ impl ClusterWorld {
         let touched = self.cluster.step();
         self.checkers.time(EPOCH_NS + self.cluster.now_ns);
         touched.into_iter().for_each(|at| self.observe(at));
+        self.follow_list();
         self.clients.take(&mut self.cluster, &mut self.checkers);
         self.library.step(&mut self.cluster, &mut self.checkers);
         for at in 0..self.cluster.replicas.len() {
@@ -168,6 +172,12 @@ impl ClusterWorld {
             owed::check(at, &replica.cores);
         }
         self.marks[at] = marks;
+        if replica.rejoins && replica.shape.changes_members {
+            // A list that names its disk gives it the vote without a word (M9).
+            let gauges = replica.cores.iter().find_map(assize_node::Core::control_gauges);
+            let has_vote = gauges.is_some_and(|gauges| gauges.votes && !gauges.rejoins);
+            replica.rejoins = !has_vote || replica.superblock().rejoins;
+        }
         if self.checkers.is_voteless(at) && !replica.rejoins {
             self.checkers.vote_regained(at, replica.superblock().promised);
         }
@@ -235,7 +245,9 @@ impl ClusterWorld {
             let chosen = self.checkers.log().len() as u64;
             let behind = self.cluster.replicas.iter().enumerate().any(|(at, replica)| {
                 let behind = replica.watermarks().published.0 < chosen;
-                (behind || replica.rejoins || replica.stopping) && out != Some(at)
+                (behind || replica.rejoins && self.votes(at) || replica.stopping)
+                    && out != Some(at)
+                    && !replica.retired
             });
             if !open && !behind {
                 return self.library.check(&self.checkers.model);
@@ -306,7 +318,7 @@ impl ClusterWorld {
         self.cluster.replicas.iter_mut().for_each(crate::replica::Replica::stop);
         let mut budget = Budget::new("all replicas halt", FINISH_STEPS);
         let mut digests = vec![Vec::new(); marks.len()];
-        let is_out = |replica: &crate::replica::Replica| replica.quarantined.is_some();
+        let is_out = |replica: &crate::replica::Replica| replica.quarantined.is_some() || replica.retired;
         let out: Vec<bool> = self.cluster.replicas.iter().map(is_out).collect();
         while digests.iter().zip(&out).any(|(digests, out)| digests.is_empty() && !out) {
             budget.spend(|| self.state());
@@ -359,7 +371,7 @@ impl ClusterWorld {
     }
 
     /// For whoever looks at what never came.
-    fn state(&self) -> String {
+    pub(super) fn state(&self) -> String {
         let replicas = self.cluster.replicas.iter().map(|replica| {
             let (up, leads, marks) = (replica.is_up(), replica.leads(), replica.watermarks());
             let rejoins = replica.rejoins;
@@ -373,8 +385,9 @@ impl ClusterWorld {
         let (chosen, now, statuses) =
             (self.checkers.log().len(), self.cluster.now_ns, &self.clients.statuses);
         format!(
-            "{under_way} events under way, {again} to be sent again, {chosen} slots chosen, {} ms, {statuses:?}\n{}",
+            "{under_way} events under way, {again} to be sent again, {chosen} slots chosen, {} ms, {statuses:?}\n{:?}\n{}",
             now / 1_000_000,
+            self.list(),
             replicas.join("\n")
         )
     }

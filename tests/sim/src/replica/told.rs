@@ -112,6 +112,9 @@ impl Replica {
             // What a replica had under way when its disk was lost comes late.
             PeerNotice::Refused(RefusedPeer { refused, .. })
                 if refused.code == PeerRefusal::OtherDisk && self.expected.lost_disks => {}
+            // One of the two has missed a list.
+            PeerNotice::Refused(RefusedPeer { refused, .. })
+                if refused.code == PeerRefusal::BadReplica && self.shape.changes_members => {}
             PeerNotice::Refused(refused) => panic!("a peer is refused: {refused:?}"),
             PeerNotice::BadEvent { peer, shard } => panic!("replica {peer} sent no event of shard {shard}"),
             PeerNotice::BadStripe { peer, shard } => panic!("replica {peer} sent no stripe of shard {shard}"),

@@ -174,7 +174,7 @@ fn who_is_down_is_not_handed_over_to() {
         let by_leader = [
             HandOverRefused::NotConnected { to: there_is },
             HandOverRefused::LeadsAlready,
-            HandOverRefused::NoSuchReplica { to: ReplicaId(7), replicas: 3 },
+            HandOverRefused::NoSuchReplica { to: ReplicaId(7), replicas: assize_wire::ReplicaSet::first(3) },
         ];
         assert_eq!(world.cluster.replicas[leader].hand_over_ends(), refused(&by_leader));
         let by_other = refused(&[HandOverRefused::NotLeading { leader: Some(leads) }]);

@@ -2,10 +2,10 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use assize_consensus::limits::REPLICAS_MAX;
 use assize_shards::Rehearsal;
 use assize_sim::cluster::ClusterWorld;
 use assize_sim::cluster::options::ClusterOptions;
+use assize_sim::cluster::options::IDS_MAX;
 use assize_sim::disk::Down;
 use assize_sim::replica::Expected;
 use assize_sim::seeds::{all_seeds, each_seed};
@@ -127,7 +127,7 @@ fn c5_two_groups_that_agree_stop_every_replica() {
         options.shapes[3..].iter_mut().for_each(|shape| shape.rehearsal = Some(fault));
         let mut world = ClusterWorld::format(&options, seed);
         world.keep_down();
-        let everyone = Expected { doubt: true, diverges: [true; REPLICAS_MAX], ..Expected::default() };
+        let everyone = Expected { doubt: true, diverges: [true; IDS_MAX], ..Expected::default() };
         world.cluster.replicas.iter_mut().for_each(|replica| replica.expected = everyone);
         (3..5).for_each(|at| world.checkers.expect_wrong(at));
         (0..3).for_each(|at| world.start(at));

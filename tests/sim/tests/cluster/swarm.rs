@@ -57,6 +57,13 @@ fn with_lost_disks_nothing_is_found_broken() {
     until_enough(0..90, both, |met, share| met.lost_disks * share > 50 && met.rejoined * share > 30);
 }
 
+/// M1 to M19, V10 to V12: the members and the parameters change, whatever else goes wrong. In the end every wish is
+/// fulfilled.
+#[test]
+fn with_changing_members_nothing_is_found_broken() {
+    run(Kind::Members, 0..50, |met, share| met.lists * share > 150 && met.other_voters * share > 30);
+}
+
 /// A seed is the whole story: whatever happened happens again, to the last byte.
 #[test]
 fn a_seed_does_the_same_again() {

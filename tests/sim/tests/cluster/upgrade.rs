@@ -62,7 +62,7 @@ fn v6_the_engine_goes_to_its_next_version_by_order() {
                 install(&mut world, at, speaks);
                 world.run(200);
             }
-            assert_eq!(world.checkers.model.engine, EngineVersion::THIS.0, "nobody has ordered it");
+            assert_eq!(world.checkers.model.engine, EngineVersion::V6.0, "nobody has ordered it");
         }
         order(&mut world);
         world.run_until_acting("it is switched", 20_000, |world| {
@@ -82,7 +82,7 @@ fn v6_nothing_is_switched_to_that_a_voter_lacks() {
         }
         order(&mut world);
         world.run(2000);
-        assert_eq!(world.checkers.model.engine, EngineVersion::THIS.0);
+        assert_eq!(world.checkers.model.engine, EngineVersion::V6.0);
         world.finish();
     });
 }

@@ -228,7 +228,7 @@ fn of_one_moment(
 
 fn scan(from: &mut ReadOnlyDirectory, superblock: &Superblock, log: LogId) -> Result<LogScan, Interrupted> {
     let agreed = Agreed::decode(&superblock.parameters).map_err(Ended::from)?;
-    Ok(scan_log(from, superblock, log, peers_of(agreed.replicas.into()))?)
+    Ok(scan_log(from, superblock, log, peers_of(agreed.replicas, superblock))?)
 }
 
 /// The logical offset up to which a log of these records, in their order, says nothing of what was accepted beyond a

@@ -33,8 +33,8 @@ pub(super) struct Identity<'a> {
     pub(super) goes_on_after: Slot,
 }
 
-/// Writes it into `into`, with everything through the slot `to`, and returns the states there. `progress` is told
-/// how far it is.
+/// Writes it into `into`, with everything through the slot `to`, and returns the digest of the states there,
+/// before any capacity was raised. `progress` is told how far it is.
 pub(super) fn write(
     backup: &Replica,
     recovered: &Recovered,
@@ -43,7 +43,7 @@ pub(super) fn write(
     who: Identity<'_>,
     into: &Path,
     progress: &mut dyn FnMut(Doing, u64, u64) -> Result<(), Ended>,
-) -> Result<(), Ended> {
+) -> Result<Hash, Ended> {
     let directory = DataDirectory::open(into, true)?;
     let ring = RingDevice::new(into, DurabilityMode::default());
     let mut device = ring.map_err(|error| Ended::Io("opening an io_uring".to_owned(), error))?;
@@ -67,7 +67,9 @@ pub(super) fn write(
         progress(Doing::Evaluated, published.slot.0 - first.0, to.0 - first.0)
     })?;
     chunks.values_mut().try_for_each(|chunk| chunk.write(&mut founding))?;
-    let ballot = ballot_of(recovered, to);
+    // The new cluster begins with list 0, and takes no ballot of another.
+    let ballot = Some(ballot_of(recovered, to)).filter(|ballot| ballot.list() == 0);
+    let ballot = ballot.unwrap_or(Ballot::new(1, ReplicaId(0)));
     states.skip_to(who.goes_on_after);
     let tip = states.tip();
     // Two stripes without events say where the skipped slots begin and end.
@@ -80,10 +82,14 @@ pub(super) fn write(
         chunk.write(&mut founding)?;
     }
     progress(Doing::StatesWritten, 0, states.counts().0)?;
-    states.shards_mut().iter_mut().for_each(|shard| shard.raise_entity_capacity(agreed.entity_capacity));
+    let (_, digest) = states.digest().unwrap_or_else(|| panic!("a replica without shards"));
+    for shard in states.shards_mut() {
+        shard.raise_capacities(agreed.warden_capacity as u32, agreed.entity_capacity as u32);
+    }
+    let lock = states.shards_mut()[0].logic().engine().max(EngineVersion::V6);
     let founded = founding.finish(states.shards_mut(), tip, ballot).map_err(BackupError::Founding)?;
     drop(device);
-    write_superblock(&directory, who, segment_bytes, founded)
+    write_superblock(&directory, who, segment_bytes, founded, lock).map(|()| digest)
 }
 
 /// Copies what the outcome stream has through `to`: for each shard the last slot of it.
@@ -153,7 +159,7 @@ impl Chunk {
 }
 
 /// Under which a slot was accepted where it was chosen.
-fn ballot_of(recovered: &Recovered, slot: Slot) -> Ballot {
+pub(super) fn ballot_of(recovered: &Recovered, slot: Slot) -> Ballot {
     let accepted = recovered.accepted.iter().find(|accepted| accepted.slot == slot);
     let checkpoint = recovered.checkpoint.as_ref().filter(|checkpoint| checkpoint.at.slot == slot);
     let ballot =
@@ -167,6 +173,7 @@ fn write_superblock(
     who: Identity<'_>,
     segment_bytes: u64,
     founded: Founded,
+    lock: EngineVersion,
 ) -> Result<(), Ended> {
     let Identity { agreed, replica, record_key, .. } = who;
     let cluster = agreed.cluster;
@@ -181,7 +188,7 @@ fn write_superblock(
         checkpoint: Some(checkpoint),
         cuts,
         generations,
-        parameters: agreed.locked(EngineVersion::THIS),
+        parameters: agreed.locked(lock),
         ..Superblock::first(cluster, replica, record_key, segment_bytes)
     };
     SuperblockStore::format(first).drive(|copy, blocks| directory.write_superblock(copy, blocks))?;

@@ -9,9 +9,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use assize_device::directory::BACKUP_FILE;
 use assize_device::owner::user_name;
 use assize_domain::DomainRegistry;
-use assize_node::agreed::Agreed;
+use assize_node::agreed::{Agreed, default_copies};
+use assize_node::retrace::Retrace;
 use assize_tools::aside;
 use assize_wal::recovery::Recovered;
+use assize_wire::accept::Accept;
 use assize_wire::{ClusterId, ReplicaId, Slot};
 use serde_json::json;
 
@@ -35,12 +37,14 @@ pub(crate) fn restore(
     let kept = choose(&command.backup, command.to)?;
     target::check(&command.data)?;
     let backup = Replica::open(&kept.path)?;
-    let (replicas, old) = (backup.agreed.replicas, backup.superblock.cluster);
+    let old = backup.superblock.cluster;
+    let (to, recovered) = (Slot(command.to.unwrap_or(kept.catalog.slot)), backup.recover()?);
+    let mut states = backup.restore(&recovered, Arc::clone(&domains))?;
+    let agreed = raised(in_force(&backup, &recovered, &mut states, to, command.replicas), command, &domains)?;
+    let replicas = agreed.replicas;
     if command.replica >= replicas {
         return Err(BackupError::NoSuchReplica { asked: command.replica, replicas }.into());
     }
-    let agreed = raised(backup.agreed.clone(), command, &domains)?;
-    let (to, recovered) = (Slot(command.to.unwrap_or(kept.catalog.slot)), backup.recover()?);
     let (cluster, goes_on_after) = found(command, &kept.catalog, old, &recovered, to)?;
     let agreed = Agreed { cluster, ..agreed };
     let who = Identity {
@@ -50,12 +54,12 @@ pub(crate) fn restore(
         goes_on_after,
     };
     let target = Target::begin(&command.data)?;
-    let mut states = backup.restore(&recovered, Arc::clone(&domains))?;
     let mut progress = Progress::default();
-    founded::write(&backup, &recovered, &mut states, to, who, &target.work, &mut |what, done, all| {
-        progress.tell(printer, what, done, all)
-    })?;
-    let (_, digest) = states.digest().unwrap_or_else(|| panic!("a replica without shards"));
+    let digest =
+        founded::write(&backup, &recovered, &mut states, to, who, &target.work, &mut |what, done, all| {
+            progress.tell(printer, what, done, all)
+        })?;
+    let written = states.digest().map(|(_, digest)| (goes_on_after, digest));
     let differs = |expected: String, found: String| BackupError::Differs { slot: to.0, expected, found };
     if to.0 == kept.catalog.slot && digest.to_string() != kept.catalog.digest {
         return Err(differs(kept.catalog.digest, digest.to_string()).into());
@@ -67,7 +71,7 @@ pub(crate) fn restore(
     progress.tell(printer, Doing::ReadBack, 0, entities)?;
     let restored = Replica::open(&target.work)?;
     let found = restored.restore(&restored.recover()?, domains)?.digest();
-    if found != Some((goes_on_after, digest)) {
+    if found != written {
         let found = found.map_or_else(String::new, |(_, digest)| digest.to_string());
         return Err(differs(digest.to_string(), found).into());
     }
@@ -91,7 +95,7 @@ pub(crate) fn restore(
             goes_on_after.next(),
         )];
         lines.extend(kept.catalog.undecided(to.0));
-        lines.extend(next_steps(command, &agreed, &owner, to));
+        lines.extend(next_steps(command, &agreed, &owner, to, backup.superblock.list.is_some()));
         lines.join("\n")
     })?;
     Ok(Exit::Success)
@@ -132,7 +136,13 @@ fn found(
 }
 
 /// What an operator has to do now, a line each.
-fn next_steps(command: &RestoreCommand, agreed: &Agreed, owner: &str, to: Slot) -> Vec<String> {
+fn next_steps(
+    command: &RestoreCommand,
+    agreed: &Agreed,
+    owner: &str,
+    to: Slot,
+    had_lists: bool,
+) -> Vec<String> {
     let Agreed { cluster, entity_capacity, warden_capacity, .. } = agreed;
     let data = command.data.display();
     let mut lines = vec![
@@ -146,12 +156,38 @@ fn next_steps(command: &RestoreCommand, agreed: &Agreed, owner: &str, to: Slot) 
         let mut line = format!(
             "restore each other replica from a backup of the same slot with --replica N --cluster {cluster} --to {to}"
         );
+        // Backups of several members may know different lists.
+        if had_lists || command.replicas.is_some() {
+            line += &format!(" --replicas {}", agreed.replicas);
+        }
         if command.entity_capacity.or(command.warden_capacity).is_some() {
             line += &format!(" --entity-capacity {entity_capacity} --warden-capacity {warden_capacity}");
         }
         lines.push(line);
     }
     lines
+}
+
+/// The parameters after slot `to`, for so many replicas or else for as many as vote by the newest list. `states` are
+/// those of the checkpoint.
+fn in_force(
+    backup: &Replica,
+    recovered: &Recovered,
+    states: &mut Retrace,
+    to: Slot,
+    replicas: Option<u8>,
+) -> Agreed {
+    let newest: Agreed = backup.agreed.under(backup.superblock.list.as_deref());
+    let shard = &states.shards_mut()[0];
+    let ((warden_capacity, entity_capacity), warden_ttl_ns) =
+        (shard.capacities(), shard.key_lifetime().ttl_ns);
+    let at_checkpoint = Agreed { warden_capacity, entity_capacity, warden_ttl_ns, ..newest.clone() };
+    let accepts = recovered.accepted.iter().filter(|accepted| accepted.slot <= to);
+    let last =
+        accepts.rev().find_map(|accepted| Accept::parse(&accepted.payload).ok()?.manifest.list().cloned());
+    let replicas: u8 = replicas.unwrap_or(newest.replicas);
+    let copies: u8 = if replicas == newest.replicas { newest.copies } else { default_copies(replicas) };
+    Agreed { replicas, copies, ..at_checkpoint.under(last.as_deref()) }
 }
 
 /// The parameters with the capacities that the command asks for.

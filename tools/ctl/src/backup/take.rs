@@ -80,8 +80,8 @@ fn take_held(
     let earlier: Vec<_> = earlier.map(|kept| kept.path.clone()).collect();
     let incomplete = backups.incomplete();
     make_folder(&incomplete)?;
-    if Agreed::decode(&source.parameters)?.replicas > 1 && ReadOnlyDirectory::stopped(&command.data).is_err()
-    {
+    let members = Agreed::decode(&source.parameters)?.members(source.list.as_deref());
+    if !members.is_alone() && ReadOnlyDirectory::stopped(&command.data).is_err() {
         std::thread::sleep(FOLLOWER_WRITES_WITHIN);
     }
     let mut progress = Progress::default();
@@ -106,7 +106,7 @@ fn take_held(
         version: Catalog::VERSION,
         cluster: source.cluster.to_string(),
         replica,
-        replicas: backup.agreed.replicas,
+        replicas: members.voters.count() as u8,
         first_slot,
         slot: slot.0,
         chosen_slot: Some(chosen),
@@ -118,6 +118,8 @@ fn take_held(
         bytes: copied.bytes,
         shared_bytes: copied.shared_bytes,
     };
+    // Of the survivors of a lost majority, the one with the highest ballot here has the most (P4).
+    let ballot = super::founded::ballot_of(&recovered, slot);
     drop(backup);
     let same = backups.kept.iter().rfind(|kept| kept.catalog.slot == slot.0);
     if let Some(same) = same
@@ -138,12 +140,14 @@ fn take_held(
         return Ok(Exit::Success);
     }
     let path = keep(&backups, &catalog)?;
-    let mut value = json!({"path": path, "new": true, "copied_bytes": copied.copied_bytes});
+    let mut value =
+        json!({"path": path, "new": true, "copied_bytes": copied.copied_bytes, "ballot": ballot.to_string()});
     let members = serde_json::to_value(&catalog).expect("a catalog is JSON");
     value.as_object_mut().expect("an object").extend(members.as_object().expect("an object").clone());
     printer.answer(&value, || {
         format!(
-            "{}: slots {} to {slot} of replica {replica}, {entities} entities, {live_keys} live keys\ndigest {digest}\n{} \
+            "{}: slots {} to {slot} of replica {replica}, {entities} entities, {live_keys} live keys\ndigest {digest}\nlast \
+             slot {slot}, accepted under ballot {ballot}\n{} \
              copied, {} shared with earlier backups{}",
             path.display(),
             first_slot.max(1),

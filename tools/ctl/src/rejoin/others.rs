@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use assize_node::agreed::Agreed;
 use assize_tools::aside;
+use assize_wire::manifest::ChosenList;
 use serde_json::{Value, json};
 
 use crate::cli::Where;
@@ -38,6 +39,14 @@ impl Others {
         };
         let each = http.iter().map(one).collect::<Result<_, Ended>>()?;
         Ok(Others { each, replica, cluster: agreed.cluster.to_string() })
+    }
+
+    /// The newest list of each that has one. A replica of an earlier release has none.
+    pub(super) fn lists(&self) -> impl Iterator<Item = ChosenList> {
+        self.each.iter().filter_map(|(_, other)| {
+            let told = other.document("/v1/members").ok().filter(|told| told["cluster"] == self.cluster)?;
+            ChosenList::from_hex(told["manifest"].as_str()?)
+        })
     }
 
     /// Waits for a while until the others have noticed that the replica was stopped.

@@ -105,7 +105,7 @@ fn ask(
 }
 
 /// Where the leader is asked, as the replica that answers sees it.
-fn address_of_leader(seen: &Value) -> Option<&str> {
+pub(super) fn address_of_leader(seen: &Value) -> Option<&str> {
     let replicas = seen["replicas"].as_array()?;
     let by = replicas.iter().find(|replica| replica["replica"] == seen["seen_by"])?;
     let leader = replicas.iter().find(|replica| replica["replica"] == by["status"]["leader"])?;

@@ -11,6 +11,7 @@
 //! | `leader.rs` | what only the leader does |
 //! | `leadership.rs` | `transfer-leadership` |
 //! | `upgrade.rs` | `upgrade` |
+//! | `members/` | `members` |
 //! | `latency.rs` | `latency` |
 //! | `divergence.rs` | `divergence show` |
 //! | `alarms.rs` | what an operator was told, on lines |
@@ -21,6 +22,7 @@ mod entity;
 mod latency;
 mod leader;
 mod leadership;
+pub(crate) mod members;
 mod outcomes;
 mod status;
 mod submit;

@@ -119,6 +119,7 @@ fn text(seen: &Value, rate: Option<f64>, at: &str) -> String {
             (true, true) => shown(&status["state"]),
             (true, false) => format!("{}, not ready", shown(&status["state"])),
         };
+        let state = if reached && status["role"] == "learner" { format!("learner, {state}") } else { state };
         let of = |name: &str| if reached { shown(&status["slots"][name]) } else { "-".to_owned() };
         let sum = |rows: &str, name: &str| match reached {
             true => {

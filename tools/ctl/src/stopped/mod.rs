@@ -70,7 +70,7 @@ impl Replica {
     /// All logs, read to their ends.
     fn scan(&self) -> Result<Vec<LogScan>, Ended> {
         let mut directory = self.directory.clone();
-        let peers = peers_of(self.agreed.replicas.into());
+        let peers = peers_of(self.agreed.replicas, &self.superblock);
         let logs = flush_logs(&mut directory, &self.superblock)?;
         let scans = logs.into_iter().map(|log| scan_log(&mut directory, &self.superblock, log, peers));
         Ok(scans.collect::<Result<_, _>>()?)
@@ -78,7 +78,7 @@ impl Replica {
 
     /// What a start would rely on.
     pub(crate) fn recover(&self) -> Result<Recovered, Ended> {
-        let peers = peers_of(self.agreed.replicas.into());
+        let peers = peers_of(self.agreed.replicas, &self.superblock);
         let recovered = judge(self.scan()?, &self.superblock, &mut AcceptRead::parse, peers);
         recovered.map_err(|error| match error {
             // What a replica is told to do about it does not mend a backup.

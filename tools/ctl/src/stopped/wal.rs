@@ -144,7 +144,7 @@ fn verify(replica: &Replica, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
         gaps.extend(scan.gaps.iter().map(|gap| GapIn(gap, identity).to_string()));
     }
     let damaged_copies: u64 = scans.iter().map(|scan| scan.twins_damaged).sum();
-    let peers = peers_of(replica.agreed.replicas.into());
+    let peers = peers_of(replica.agreed.replicas, &replica.superblock);
     let judged = judge(scans, &replica.superblock, &mut AcceptRead::parse, peers);
     let (losses, recovered) = match judged {
         Ok(recovered) => (Vec::new(), Some(recovered)),

@@ -30,6 +30,8 @@ struct Known {
     cluster: Option<String>,
     /// By replica: its addresses for HTTP and for clients.
     places: BTreeMap<u64, [Option<String>; 2]>,
+    /// The number of the list of members that `places` follows.
+    list: u64,
     seen: Option<Instant>,
 }
 
@@ -80,8 +82,8 @@ impl Replicas {
         let mut own: Address = config.listen.http.clone().ok_or("the replica has no `[listen] http`")?;
         if own.host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_unspecified()) {
             // A certificate need not name localhost.
-            let named = config.tls().and(config.federation.replicas.get(usize::from(config.replica)));
-            own.host = named.map_or("localhost".to_owned(), |address| address.host.clone());
+            let named = config.tls().and(config.federation.peers().find(|(id, _)| id.0 == config.replica));
+            own.host = named.map_or("localhost".to_owned(), |(_, peer)| peer.address.host.clone());
         }
         let web = Web::new(WITHIN, config.kafka.as_ref().and_then(|kafka| kafka.identity.as_deref()))?;
         let needs_none = matches!(config.listen.without_certificate, Some(Everybody | Loopback));
@@ -136,13 +138,19 @@ impl Replicas {
             return Err("it belongs to another cluster now: restart assize-kafka".into());
         }
         known.seen = Some(Instant::now());
-        for (number, replica) in (0..).zip(replicas) {
-            let [http, client] = ["http", "client"].map(|port| replica[port].as_str().map(str::to_owned));
-            // A replica may call itself by a loopback address, which is right only on its host.
-            if address == self.own && client.is_some() {
-                known
-                    .places
-                    .insert(number, [if Some(number) == by { Some(self.own.clone()) } else { http }, client]);
+        // A replica that was away may know fewer members than this program does.
+        let own = replicas.iter().find(|of| of["replica"].as_u64() == by);
+        let list: u64 = own.and_then(|own| own["status"]["list"].as_u64()).unwrap_or_default();
+        if list >= known.list {
+            known.list = list;
+            known.places.retain(|id, _| replicas.iter().any(|of| of["replica"] == *id));
+            for (id, replica) in replicas.iter().filter_map(|of| Some((of["replica"].as_u64()?, of))) {
+                let [http, client] = ["http", "client"].map(|port| replica[port].as_str().map(str::to_owned));
+                // A replica may call itself by a loopback address, which is right only on its host.
+                let is_itself: bool = Some(id) == by;
+                if client.is_some() && (address == self.own || !is_itself) {
+                    known.places.insert(id, [if is_itself { Some(self.own.clone()) } else { http }, client]);
+                }
             }
         }
         Ok(replicas.iter().filter_map(|of| of["status"]["slots"]["published"].as_u64()).max().unwrap_or(0))

@@ -124,7 +124,7 @@ pub fn replay(
 ) -> Result<ReplayReport, LoadError> {
     let (script, load_plan) = (Arc::new(script), plan.load_plan());
     load_plan.check()?;
-    let client = connect(&load_plan)?;
+    let mut client = connect(&load_plan)?;
     let welcome = client.welcome().clone();
     let routing = Routing { seed: welcome.routing_seed, shards: welcome.ports.len() as u16 };
     let player = Player::new(&script, plan.speed, plan.order, plan.again, routing);
@@ -132,7 +132,7 @@ pub fn replay(
         Speed::Max => None,
         speed => Some(Duration::from_nanos(speed.after(script.length_ns()))),
     };
-    let mut ran = drive(&load_plan, &client, &welcome, vec![Source::Recorded(player)], length, progress)?;
+    let mut ran = drive(&load_plan, &mut client, &welcome, vec![Source::Recorded(player)], length, progress)?;
     let tally = match ran.sources.pop() {
         Some(Source::Recorded(player)) => player.into_tally(),
         _ => unreachable!("it was the only source"),

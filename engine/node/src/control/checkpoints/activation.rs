@@ -6,7 +6,7 @@ use alloc::sync::Arc;
 use assize_wal::Quarantine;
 use assize_wal::superblock::CheckpointRef;
 use assize_wire::peer::CheckpointOffer;
-use assize_wire::{Ballot, Hash, ReplicaId, Slot};
+use assize_wire::{Ballot, EngineVersion, Hash, ReplicaId, Slot};
 
 use super::{Coordinator, Gathering, Stage};
 use crate::control::superblock::Change;
@@ -66,8 +66,9 @@ impl Coordinator {
     pub(super) fn activate(&mut self, gathering: Gathering, digest: Hash, taken_over: Option<Ballot>) {
         let Gathering { slot, time, ballot, manifest, heads, cuts, log_from, .. } = gathering;
         let at = CheckpointRef { slot, time, ballot, manifest, digest };
+        let engine = heads.first().map_or(EngineVersion::FIRST, |head| head.logic.engine());
         let active = ActiveCheckpoint { slot, heads: Arc::new(heads), cuts: Arc::new(cuts), log_from };
-        self.changes.push_back(Change::Checkpoint { at, cuts: Arc::clone(&active.cuts), taken_over });
+        self.changes.push_back(Change::Checkpoint { at, cuts: Arc::clone(&active.cuts), engine, taken_over });
         self.stage = Stage::Activating { at, active, taken_over: taken_over.is_some() };
     }
 

@@ -9,7 +9,7 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 
-use assize_wire::{ReplicaId, Slot};
+use assize_wire::{ReplicaId, ReplicaSet, Slot};
 
 use super::{Coordinator, Stage};
 use crate::limits::SHORT_OF_ROOM_NS;
@@ -75,6 +75,11 @@ impl SpaceForAll {
     /// It takes the checkpoints again that are taken here.
     pub(super) fn forget_away(&mut self, peer: ReplicaId) {
         self.away.remove(&peer);
+    }
+
+    /// Only these can come back.
+    pub(super) fn keep_away(&mut self, members: ReplicaSet) {
+        self.away.retain(|peer, _| members.has(*peer));
     }
 
     /// A checkpoint is active, and the log above this slot is kept.

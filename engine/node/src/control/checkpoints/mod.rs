@@ -27,7 +27,7 @@ use assize_shards::clerk::decision::Decision;
 use assize_wal::Superblock;
 use assize_wal::superblock::CheckpointRef;
 use assize_wire::peer::{CheckpointOffer, CheckpointTold};
-use assize_wire::{Ballot, Hash, ReplicaId, Slot, StreamTime};
+use assize_wire::{Ballot, Hash, Members, ReplicaId, Slot, StreamTime};
 
 pub(crate) use activation::Activated;
 pub(crate) use reports::Say;
@@ -37,7 +37,6 @@ use super::superblock::Change;
 use crate::limits::{CHECKPOINT_ASK_NS, FLAG_DOUBLED_MAX, FLAG_PUT_OFF};
 use crate::messages::{ActiveCheckpoint, CheckpointReport, PartFailure};
 use crate::notices::{CheckpointEnd, CheckpointFailure};
-use crate::standing::Greeting;
 use fit::SpaceForAll;
 use gathering::Gathering;
 use offers::Offers;
@@ -129,12 +128,12 @@ enum Stage {
 
 impl Coordinator {
     /// `domain` is the own failure domain.
-    pub(crate) fn new(start: &CoordinatorStart, greeting: &Greeting, domain: u64) -> Coordinator {
+    pub(crate) fn new(start: &CoordinatorStart, members: &Members, domain: u64) -> Coordinator {
         let CoordinatorStart { ref superblock, checkpoint_bytes, put_off_bytes_max, cores } = *start;
-        let Greeting { replica, copies, .. } = *greeting;
+        let replica = superblock.replica;
         let rebuilds = superblock.quarantine.is_some_and(|quarantine| quarantine.is_rebuild());
         let ended = superblock.quarantine.is_some();
-        let mut reports = Reports::new(replica, copies);
+        let mut reports = Reports::new(replica, members);
         reports.handle_failure_domain(replica, domain);
         let offers = Offers::new(superblock.incarnation);
         let active = superblock.checkpoint;
@@ -367,6 +366,21 @@ impl Coordinator {
     /// A replica, perhaps this one, says what it shares with others when it fails (C1).
     pub(crate) fn handle_failure_domain(&mut self, replica: ReplicaId, domain: u64) {
         self.reports.handle_failure_domain(replica, domain);
+    }
+
+    /// The replica goes by a newer list: its voters count, also for a checkpoint that waits (M13).
+    pub(crate) fn handle_members(&mut self, members: &Members) {
+        self.reports.handle_members(members);
+        self.space.keep_away(members.all);
+        self.offers.keep_left(members.all);
+        if !self.ended {
+            self.compare();
+        }
+    }
+
+    /// Who leads has enough to do: a checkpoint is taken over from another replica if one has it.
+    pub(crate) fn handle_leader(&mut self, leader: Option<ReplicaId>) {
+        self.offers.leader = leader;
     }
 
     /// A peer hears this replica from now on, perhaps after a restart.

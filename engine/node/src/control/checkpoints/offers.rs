@@ -9,7 +9,7 @@ use alloc::collections::BTreeMap;
 
 use assize_consensus::limits::REPLICAS_MAX;
 use assize_wire::peer::CheckpointOffer;
-use assize_wire::{Incarnation, ReplicaId, Slot};
+use assize_wire::{Incarnation, ReplicaId, ReplicaSet, Slot};
 
 use crate::limits::{CATCHING_UP_NS, STRANDED_NS, TAKE_OVER_AGAIN_NS, TAKE_OVER_DOUBLED_MAX};
 
@@ -29,6 +29,8 @@ pub(super) struct Offers {
     /// The slot of the last checkpoint that a peer took itself.
     taken: BTreeMap<ReplicaId, Slot>,
     now: u64,
+    /// It is asked last, by a learner.
+    pub(super) leader: Option<ReplicaId>,
 }
 
 impl Offers {
@@ -52,6 +54,11 @@ impl Offers {
         if self.offers.remove(&peer).flatten().is_some() {
             self.left.insert(peer, self.now + CATCHING_UP_NS);
         }
+    }
+
+    /// Only these can come back.
+    pub(super) fn keep_left(&mut self, members: ReplicaSet) {
+        self.left.retain(|peer, _| members.has(*peer));
     }
 
     /// A peer has taken a checkpoint of what it has executed itself.
@@ -90,7 +97,10 @@ impl Offers {
     pub(super) fn best(&self) -> Option<(ReplicaId, CheckpointOffer)> {
         let offers = self.offers.iter().filter_map(|(peer, offer)| Some((*peer, (*offer)?)));
         let turn = self.turn + u64::from(self.failed);
-        offers.max_by_key(|(peer, offer)| (offer.slot, (u64::from(peer.0) + turn) % REPLICAS_MAX as u64))
+        let is_spared = |peer: ReplicaId| self.leader == Some(peer) && self.failed == 0;
+        offers.max_by_key(|(peer, offer)| {
+            (offer.slot, !is_spared(*peer), (u64::from(peer.0) + turn) % REPLICAS_MAX as u64)
+        })
     }
 
     /// The newest one, if this replica has stood still below it for long.

@@ -7,13 +7,15 @@ use alloc::vec::Vec;
 use assize_shards::clerk::decision::{Decision, Others, Own, Seen, decide};
 use assize_wire::canary::{self, Canary};
 use assize_wire::peer::CheckpointTold;
-use assize_wire::{Hash, ReplicaId, Slot};
+use assize_wire::{Hash, Members, ReplicaId, ReplicaSet, Slot};
 
 /// Reports of this replica and of its peers.
 #[derive(Debug)]
 pub(super) struct Reports {
     replica: ReplicaId,
     copies: usize,
+    /// Only their reports count (M13).
+    voters: ReplicaSet,
     /// What replicas share with others when they fail: those in one domain count as one (C1).
     domains: BTreeMap<ReplicaId, u64>,
     /// By flagged slot and replica: the digest, or that it has none to report. At most [`REPORTS_MAX`] of each replica.
@@ -21,8 +23,17 @@ pub(super) struct Reports {
 }
 
 impl Reports {
-    pub(super) fn new(replica: ReplicaId, copies: u8) -> Reports {
-        Reports { replica, copies: copies.into(), domains: BTreeMap::new(), slots: BTreeMap::new() }
+    pub(super) fn new(replica: ReplicaId, members: &Members) -> Reports {
+        let (copies, voters) = (members.copies.into(), members.voters);
+        Reports { replica, copies, voters, domains: BTreeMap::new(), slots: BTreeMap::new() }
+    }
+
+    /// The replica goes by a newer list.
+    pub(super) fn handle_members(&mut self, members: &Members) {
+        (self.copies, self.voters) = (members.copies.into(), members.voters);
+        self.slots
+            .values_mut()
+            .for_each(|of_slot| of_slot.retain(|who, _| members.all.has(*who) || *who == self.replica));
     }
 
     /// A replica, perhaps this one, says what it shares with others when it fails. Of whom nothing was said counts
@@ -118,9 +129,10 @@ impl Reports {
         self.distinct(same(seen, digest))
     }
 
-    /// In how many failure domains these replicas are.
+    /// In how many failure domains the voters among these replicas are.
     fn distinct(&self, replicas: impl Iterator<Item = ReplicaId>) -> usize {
-        replicas.map(|who| self.domains.get(&who).ok_or(who)).collect::<BTreeSet<_>>().len()
+        let voters = replicas.filter(|who| self.voters.has(*who));
+        voters.map(|who| self.domains.get(&who).ok_or(who)).collect::<BTreeSet<_>>().len()
     }
 }
 
@@ -149,7 +161,7 @@ mod tests {
     const B: Hash = Hash([2; 32]);
 
     fn reports(copies: u8, of: &[(u8, Option<Hash>)]) -> Reports {
-        let mut reports = Reports::new(ReplicaId(0), copies);
+        let mut reports = Reports::new(ReplicaId(0), &Members::first(5, copies));
         of.iter().for_each(|(who, digest)| reports.note(ReplicaId(*who), Slot(7), *digest));
         reports
     }

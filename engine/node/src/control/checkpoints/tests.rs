@@ -1,7 +1,6 @@
 //! What the coordinator makes of what it is told, without any core.
 
 use crate::messages::{CheckpointReport, PartFailure};
-use crate::standing::Greeting;
 use alloc::borrow::ToOwned;
 use alloc::vec::Vec;
 
@@ -29,17 +28,8 @@ fn coordinator(copies: u8) -> Coordinator {
         checkpoint: Some(active),
         ..Superblock::first(ClusterId(42), ReplicaId(0), 7, 1 << 20)
     };
-    let greeting = Greeting {
-        cluster: ClusterId(42),
-        replica: ReplicaId(0),
-        warden_ttl_ns: 1,
-        replicas: 5,
-        copies,
-        durable: true,
-        ports: Vec::new(),
-    };
     let start = CoordinatorStart { superblock, checkpoint_bytes: 10, put_off_bytes_max: 100, cores: 1 };
-    Coordinator::new(&start, &greeting, 0)
+    Coordinator::new(&start, &Members::first(5, copies), 0)
 }
 
 fn told(digest: Hash) -> CheckpointTold {

@@ -96,7 +96,7 @@ fn v8_an_older_program_is_not_talked_to_after_the_switch() {
     net.settle();
     assert!(net.nodes[0].federation.is_connected(ONE, SHARD));
     let now = net.now;
-    net.federation(0).raise(EngineVersion::THIS, now);
+    net.federation(0).raise(EngineVersion::V6, now);
     assert!(net.nodes[0].federation.is_connected(ONE, SHARD));
     net.federation(0).raise(EngineVersion::TRIAL, now);
     net.settle();
@@ -120,7 +120,7 @@ fn wrong_secret_refused_whichever_side_has_it() {
 pub(super) fn frames(mut bytes: &[u8]) -> Vec<(PeerKind, Vec<u8>)> {
     let mut found = Vec::new();
     while let Ok(PeerParsed::Whole { frame, bytes: read }) =
-        PeerFrame::parse(bytes, 1 << 20, EngineVersion::THIS)
+        PeerFrame::parse(bytes, 1 << 20, EngineVersion::V6)
     {
         found.push((frame.kind, frame.payload.to_vec()));
         bytes = &bytes[read..];

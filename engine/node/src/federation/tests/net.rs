@@ -66,6 +66,7 @@ pub(super) fn config(replica: u8, replicas: u8, cores: &[Vec<ShardId>], core: u1
     let layout = Arc::new(Layout::new(cores, CoreId(0)));
     FederationConfig {
         core: CoreId(core),
+        list: None,
         identity: PeerIdentity {
             cluster: ClusterId(5),
             replica: ReplicaId(replica),

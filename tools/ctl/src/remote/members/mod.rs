@@ -1,0 +1,158 @@
+//! `assizectl members`: shows the list, has the leader record a wish, and watches until the cluster has fulfilled it.
+//!
+//! | file | is |
+//! |---|---|
+//! | `options.rs` | the command line |
+//! | `view.rs` | the list and its members, as the leader sees them |
+
+mod options;
+mod view;
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use options::Change;
+pub use options::MembersCommand;
+use view::{View, Viewer};
+
+use super::leader::have_leader_do;
+use super::shown;
+use crate::cli::Where;
+use crate::exit::{Ended, Exit};
+use crate::print::Printer;
+
+/// A change that is refused ends it with [`Exit::No`], and so does a removal that does not come about.
+pub(crate) fn members(command: &MembersCommand, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
+    let mut viewer = Viewer::at(&command.at)?;
+    let mut view: View = viewer.look()?;
+    if let Some(change) = &command.change {
+        view.list = order(&mut viewer, change, command.confirm, view.list)?;
+    }
+    let removes: bool = matches!(command.change, Some(Change::Remove { .. }));
+    if removes && !command.watch {
+        view = wait(&mut viewer, view, Some(REMOVED_WITHIN), View::is_fulfilled, &mut |_| Ok(()))?;
+    }
+    let steps: Vec<String> = command.change.iter().flat_map(|change| next_steps(change, &view)).collect();
+    printer
+        .answer(&view.list, || [view.text()].into_iter().chain(steps).collect::<Vec<String>>().join("\n"))?;
+    if command.watch && !view.is_fulfilled() {
+        let view: View = watch(&mut viewer, view, View::is_fulfilled, printer)?;
+        printer.answer(&view.list, || view.text())?;
+    } else if removes && !view.is_fulfilled() {
+        return Err(Ended::No(format!(
+            "the wish is recorded, and the cluster goes on working towards it: {}",
+            view.waits()
+        )));
+    }
+    Ok(Exit::Success)
+}
+
+/// Tells what a new member waits for, until it is ready and has the role that is wished for it.
+pub(crate) fn watch_member(at: &Where, member: u8, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
+    let mut viewer = Viewer::at(at)?;
+    let view: View = viewer.look()?;
+    let view: View = watch(&mut viewer, view, |view| view.has_settled(member), printer)?;
+    printer.answer(&view.list, || view.text())?;
+    Ok(Exit::Success)
+}
+
+/// Has the leader record it, and returns the list that has it. An order that a list has already changes nothing, so it
+/// is repeated whenever its end is not known.
+fn order(viewer: &mut Viewer, change: &Change, confirmed: bool, mut seen: Value) -> Result<Value, Ended> {
+    let (mut order, until): (Value, Instant) = (change.order(), Instant::now() + ORDERED_WITHIN);
+    order["confirmed"] = confirmed.into();
+    loop {
+        order["seen"] = seen["list"].clone();
+        let ended: Ended = match have_leader_do(viewer.cluster(), "/v1/members", &order, Err) {
+            Ok(list) => return Ok(list),
+            Err(ended) => ended,
+        };
+        let title: &str = match &ended {
+            Ended::Problem { document, .. } => document["title"].as_str().unwrap_or_default(),
+            Ended::Unanswered(_) | Ended::No(_) => "Not decided",
+            _ => return Err(ended),
+        };
+        match title {
+            "Not confirmed" => {
+                return Err(Ended::No(format!("{ended}. Add --confirm to go ahead all the same")));
+            }
+            "Change refused" => return Err(Ended::No(ended.to_string())),
+            "List changed" | "Not decided" if Instant::now() < until => {}
+            _ => return Err(ended),
+        }
+        // An election takes about as long.
+        thread::sleep(LOOKED_EVERY);
+        let Ok(View { list, .. }) = viewer.look() else { continue };
+        // The steps towards earlier wishes make new lists, too. Only another operator's wish is a reason to stop.
+        if view::wishes(&list) == view::wishes(&seen) {
+            seen = list;
+        } else if title == "List changed" {
+            return Err(Ended::No(ended.to_string()));
+        }
+    }
+}
+
+fn watch(
+    viewer: &mut Viewer,
+    view: View,
+    is_done: impl Fn(&View) -> bool,
+    printer: &mut Printer<'_>,
+) -> Result<View, Ended> {
+    let mut told = String::new();
+    wait(viewer, view, None, is_done, &mut |view| {
+        if std::mem::replace(&mut told, view.waits()) != told {
+            printer
+                .answer(&json!({"list": view.list["list"], "waits": told}), || format!("waiting: {told}"))?;
+        }
+        printer.finish()
+    })
+}
+
+/// The first view that is done, or the last one within the time.
+fn wait(
+    viewer: &mut Viewer,
+    mut view: View,
+    within: Option<Duration>,
+    is_done: impl Fn(&View) -> bool,
+    tell: &mut dyn FnMut(&View) -> Result<(), Ended>,
+) -> Result<View, Ended> {
+    let began: Instant = Instant::now();
+    while !is_done(&view) && within.is_none_or(|within| began.elapsed() < within && !view.is_even()) {
+        tell(&view)?;
+        // Nobody tells when the list changes: whoever waits asks.
+        thread::sleep(LOOKED_EVERY);
+        if let Some(newer) = viewer.look().ok().filter(|newer| newer.number() >= view.number()) {
+            view = newer;
+        }
+    }
+    Ok(view)
+}
+
+/// What the operator does on each machine that is not running yet.
+fn next_steps(change: &Change, view: &View) -> Vec<String> {
+    let is_new = |member: &&Value| {
+        let address: String = shown(&member["address"]);
+        change.newcomers().iter().any(|new| new.eq_ignore_ascii_case(&address))
+            && view.status_of(member).is_none()
+    };
+    let step = |member: &Value| {
+        let (id, address) = (&member["id"], shown(&member["address"]));
+        let host: &str = address.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']']);
+        format!(
+            "\nmember {id} needs `replica = {id}` and a listen.federation at {address} in its configuration, the \
+             cluster's secret, and\nagreed.json from `assizectl agreed --data DIR --json`. With TLS it needs \
+             `assize certificates --replicas {id}={host}`. Then run there:\n  \
+             assizectl join --config replica.toml --agreed agreed.json --http {}\n  \
+             assize serve --config replica.toml",
+            view.asked
+        )
+    };
+    view.members().filter(is_new).map(step).collect()
+}
+
+/// Each step waits for the members to say that they are fit, which takes a fraction of a second.
+const REMOVED_WITHIN: Duration = Duration::from_secs(15);
+const ORDERED_WITHIN: Duration = Duration::from_secs(20);
+const LOOKED_EVERY: Duration = Duration::from_millis(250);

@@ -1,0 +1,154 @@
+//! The list and its members, as the leader sees them. Only the leader knows why a wish waits.
+
+use assize_setup::config::show_duration_ns;
+use serde_json::{Value, json};
+
+use crate::cli::Where;
+use crate::exit::Ended;
+use crate::print::Table;
+use crate::remote::leader::address_of_leader;
+use crate::remote::{Cluster, shown};
+
+/// Asks a cluster, and keeps the address of every member that it hears of: those that it was given may all go.
+pub(super) struct Viewer(Cluster);
+
+/// One look.
+pub(super) struct View {
+    /// As `/v1/members` has it.
+    pub(super) list: Value,
+    /// As `/v1/cluster` has it.
+    seen: Value,
+    /// Where that was asked.
+    pub(super) asked: String,
+}
+
+impl Viewer {
+    pub(super) fn at(at: &Where) -> Result<Viewer, Ended> {
+        Cluster::at(at).map(Viewer)
+    }
+
+    pub(super) fn cluster(&self) -> &Cluster {
+        &self.0
+    }
+
+    pub(super) fn look(&mut self) -> Result<View, Ended> {
+        let seen: Value = self.0.ask(|address| {
+            self.0.check_that_it_answers(address)?;
+            self.0.document_of(address, "/v1/cluster", self.0.within)
+        })?;
+        let asked: String = self.0.answered().to_owned();
+        let others =
+            rows(&seen["replicas"]).filter(|of| of["replica"] != seen["seen_by"] && of["reached"] == true);
+        for address in others.filter_map(|of| of["http"].as_str()) {
+            if self.0.addresses.iter().all(|known| known != address) {
+                self.0.addresses.push(address.to_owned());
+            }
+        }
+        let leader =
+            address_of_leader(&seen).filter(|leader| self.0.addresses.iter().any(|known| known == leader));
+        let list: Value = match leader.map(|leader| self.0.document_of(leader, "/v1/members", self.0.within)) {
+            Some(Ok(list)) => list,
+            _ => self.0.document("/v1/members").map_err(|ended| match ended {
+                Ended::Problem { status: 404, .. } => Ended::No(format!(
+                    "the replica at {asked} runs a release that cannot change its members: run this release on all \
+                     replicas, then `assizectl upgrade`"
+                )),
+                ended => ended,
+            })?,
+        };
+        Ok(View { list, seen, asked })
+    }
+}
+
+impl View {
+    pub(super) fn number(&self) -> Option<u64> {
+        self.list["list"].as_u64()
+    }
+
+    pub(super) fn members(&self) -> impl Iterator<Item = &Value> {
+        rows(&self.list["members"])
+    }
+
+    /// None if it does not answer.
+    pub(super) fn status_of(&self, member: &Value) -> Option<&Value> {
+        let replica =
+            rows(&self.seen["replicas"]).find(|of| of["replica"] == member["id"] && of["reached"] == true);
+        replica.map(|replica| &replica["status"])
+    }
+
+    /// Whether every member has the role that is wished for it.
+    pub(super) fn is_fulfilled(&self) -> bool {
+        self.members().all(has_its_role)
+    }
+
+    /// Whether this member has its role, and is ready.
+    pub(super) fn has_settled(&self, id: u8) -> bool {
+        let is_ready = |member: &Value| self.status_of(member).is_some_and(|status| status["ready"] == true);
+        self.members().any(|member| member["id"] == id && has_its_role(member) && is_ready(member))
+    }
+
+    /// Whether the wishes cannot be fulfilled without a further order.
+    pub(super) fn is_even(&self) -> bool {
+        self.members().filter(|member| member["wish"] == "vote").count().is_multiple_of(2)
+            && self.members().all(|member| member["role"] == "voter" || member["wish"] != "go")
+    }
+
+    /// What the wishes wait for, in words.
+    pub(super) fn waits(&self) -> String {
+        match (self.list["waits"].as_str(), self.list["leader"].is_null()) {
+            (Some(why), _) => why.to_owned(),
+            (None, _) if self.is_even() => {
+                let voters: usize = self.members().filter(|member| member["wish"] == "vote").count();
+                assize_node::ListWaits::Even(voters).to_string()
+            }
+            (None, true) => "nobody leads just now".to_owned(),
+            (None, false) => "the members catch up".to_owned(),
+        }
+    }
+
+    pub(super) fn text(&self) -> String {
+        let list: &Value = &self.list;
+        let published = |member: &Value| self.status_of(member)?["slots"]["published"].as_u64();
+        let furthest: u64 = self.members().filter_map(published).max().unwrap_or_default();
+        let mut table = Table::new(&["id", "address", "role", "wish", "slots behind", "since"]);
+        for member in self.members() {
+            table.row(vec![
+                shown(&member["id"]),
+                shown(&member["address"]),
+                if member["id"] == list["leader"] { "leader".to_owned() } else { shown(&member["role"]) },
+                if has_its_role(member) { "-".to_owned() } else { shown(&member["wish"]) },
+                published(member).map_or("not reached".to_owned(), |own| (furthest - own).to_string()),
+                member["joined"].as_str().map_or("the beginning".to_owned(), |time| format!("{time:.19}Z")),
+            ]);
+        }
+        let ttl: String = show_duration_ns(list["keys_live_ms"].as_u64().unwrap_or_default() * 1_000_000);
+        let waits: String =
+            if self.is_fulfilled() { String::new() } else { format!("\nwaiting: {}", self.waits()) };
+        format!(
+            "list {}: copies {}, survives the loss of {} voter(s); a shard holds {} entities, and {} keys that live \
+             for {ttl}\n{}{waits}",
+            list["list"],
+            list["copies"],
+            list["survives"],
+            list["entity_capacity"],
+            list["warden_capacity"],
+            table.text()
+        )
+    }
+}
+
+/// What operators have asked of a list. The steps towards it leave this as it is.
+pub(super) fn wishes(list: &Value) -> Value {
+    let staying = rows(&list["members"]).filter(|member| member["wish"] != "go");
+    let staying: Vec<[&Value; 3]> = staying.map(|of| [&of["id"], &of["address"], &of["wish"]]).collect();
+    let copies: Option<&Value> = Some(&list["copies"]).filter(|_| list["copies_follow_voters"] == false);
+    json!([staying, copies, list["keys_live_ms"], list["warden_capacity"], list["entity_capacity"]])
+}
+
+fn has_its_role(member: &Value) -> bool {
+    member["wish"] == if member["role"] == "voter" { "vote" } else { "learn" }
+}
+
+fn rows(array: &Value) -> impl Iterator<Item = &Value> {
+    array.as_array().into_iter().flatten()
+}
