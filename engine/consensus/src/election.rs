@@ -74,9 +74,9 @@ impl Docket {
         );
         let ballot = self.next_ballot();
         let mut granted = ReplicaSet::default();
-        if !self.is_damaged() {
+        if !self.is_damaged() || self.members.is_sole_voter(self.config.replica) {
             // With damaged slots its own promise does not count, or only with all others', so it wins only with a
-            // majority of others.
+            // majority of others. The only voter is all of them (M14).
             granted.insert(self.config.replica);
         }
         self.state = State::PreVoting { ballot, granted };

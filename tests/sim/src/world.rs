@@ -430,7 +430,7 @@ impl World {
         let states = states.into_iter();
         let states = states.map(|(index, state)| (read.accounts[index as usize], state.map(balance)));
         let states: Vec<(u128, Option<u64>)> = states.collect();
-        self.checkers[0].read(0, &read.asked, slot, &states);
+        self.checkers[0].read(self.replicas[0].watermarks().published, &read.asked, slot, &states);
         read.left -= states.len();
         self.last_read.extend(states);
         self.history.reads += 1;

@@ -233,10 +233,10 @@ impl Checkers {
         self.told.asked(accounts)
     }
 
-    /// A client was told by a replica states of accounts as of a slot.
-    pub fn read(&mut self, replica: usize, asked: &Asked, slot: Slot, states: &[(u128, Option<u64>)]) {
+    /// A client was told states of accounts as of a slot, by a replica that has published so far by now.
+    pub fn read(&mut self, published: Slot, asked: &Asked, slot: Slot, states: &[(u128, Option<u64>)]) {
         durability::published(slot, &self.model);
-        self.told.read(asked, slot, states, self.marks[replica].published, &self.model);
+        self.told.read(asked, slot, states, published, &self.model);
         self.linearizable.read(slot);
     }
 

@@ -178,7 +178,7 @@ impl Clients {
             if !came.is_empty() {
                 self.clients[at].received.extend(came);
                 for said in parse_frames(&mut self.clients[at].received) {
-                    self.hear(at, replica, said, checkers);
+                    self.hear(at, (replica, cluster.replicas[replica].watermarks().published), said, checkers);
                 }
             }
             let late = self.is_late(at, cluster.now_ns);
@@ -286,7 +286,7 @@ impl Clients {
         cluster.replicas[replica].send(socket, &read(client.next_request, accounts));
     }
 
-    fn hear(&mut self, at: usize, replica: usize, said: Said, checkers: &mut Checkers) {
+    fn hear(&mut self, at: usize, (replica, published): (usize, Slot), said: Said, checkers: &mut Checkers) {
         match said {
             Said::Answers { request, answers } => {
                 for (index, ended) in answers {
@@ -294,7 +294,7 @@ impl Clients {
                 }
             }
             Said::States { request, slot, states } => {
-                self.note_states(at, replica, (request, slot), states, checkers);
+                self.note_states(at, published, (request, slot), states, checkers);
             }
             Said::Refused { request, code } => {
                 let client = &mut self.clients[at];
@@ -338,7 +338,7 @@ impl Clients {
     fn note_states(
         &mut self,
         at: usize,
-        replica: usize,
+        published: Slot,
         (request, slot): (u64, Slot),
         states: Vec<(u32, Option<Vec<u8>>)>,
         checkers: &mut Checkers,
@@ -353,7 +353,7 @@ impl Clients {
         let states = states.into_iter();
         let states = states.map(|(index, state)| (read.accounts[index as usize], state.map(balance)));
         let states: Vec<(u128, Option<u64>)> = states.collect();
-        checkers.read(replica, &read.asked, slot, &states);
+        checkers.read(published, &read.asked, slot, &states);
         read.left -= states.len();
         self.last_read.extend(states);
         self.history.reads += 1;

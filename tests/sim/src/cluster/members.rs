@@ -167,6 +167,14 @@ impl ClusterWorld {
         if !self.faults.comes(habits.order_one_in) {
             return;
         }
+        // Mostly the operator gives a change the time to come about.
+        let waits = |list: &List| {
+            let wishing: ReplicaSet = list.those(|member| member.wish == Wish::Vote);
+            wishing.count() % 2 == 1 && wishing != list.summary().voters
+        };
+        if self.list().is_some_and(waits) && self.faults.random.below(8) > 0 {
+            return;
+        }
         if self.checkers.model.engine < EngineVersion::V7.0 && self.faults.random.below(4) > 0 {
             let leader = self.cluster.leader();
             return leader

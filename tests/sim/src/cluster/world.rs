@@ -274,7 +274,9 @@ impl ClusterWorld {
         }
         let Some(ticket) = self.submit_and_wait() else { return };
         let status = self.library.status_of(ticket);
-        let served = matches!(status, Some(Status::Applied | Status::Full));
+        // A full table of entities has no room for the account.
+        let served = matches!(status, Some(Status::Applied | Status::Full))
+            || status == Some(Status::Rejected) && !self.checkers.model.balances().contains_key(&0);
         hold!("library", served, "N22: all is well, and a new event ends as {status:?}");
         self.finish();
     }
