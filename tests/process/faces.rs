@@ -179,6 +179,7 @@ fn a_request_for_another_host_is_refused() {
 fn an_event_source_that_comes_too_early_is_told_to_come_back() {
     let site = Site::formatted(Settings::small());
     let engine = site.start();
+    ask_until(&engine, "/readyz", |answer| answer.status == 200);
     let _places: Vec<TcpStream> = (0..64).map(|_| follower(&engine)).collect();
     let accept = "accept: text/event-stream\r\n";
     assert_eq!(ask_with(&engine, "GET", "/v1/outcomes", accept, "").status, 503);

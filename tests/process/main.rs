@@ -40,6 +40,7 @@ mod federation;
 mod http_limits;
 mod interrupted;
 mod load;
+mod machines;
 mod metrics;
 mod outcomes;
 mod quarantine;

@@ -1,6 +1,6 @@
 // What happened while the page looked, from the differences between one look and the next, and what replicas were alarmed by.
 
-import { isQuarantined, leaderOf, stateOf } from "./states.js";
+import { isQuarantined, leaderOf, roundOf, stateOf } from "./states.js";
 
 /** How many entries are kept. */
 const KEPT = 50;
@@ -12,7 +12,11 @@ export function changes(before, now, at_ms) {
   const [led, leads] = [leaderOf(before), leaderOf(now)];
   for (const replica of now.replicas) {
     const earlier = before.replicas.find((other) => other.replica === replica.replica);
-    if (!earlier) continue;
+    if (!earlier) {
+      say(replica.replica, "busy", "was added");
+      continue;
+    }
+    if (earlier.role !== replica.role) say(replica.replica, "good", replica.role === "learner" ? "has given up its vote" : "votes");
     const [had, has] = [stateOf(earlier), stateOf(replica)];
     if (isQuarantined(replica) && !isQuarantined(earlier)) say(replica.replica, "grave", "is quarantined");
     else if (has === "unreachable" && had !== has) say(replica.replica, "bad", `lost: ${replica.problem ?? "it is silent"}`);
@@ -22,10 +26,13 @@ export function changes(before, now, at_ms) {
     if (settled) say(replica.replica, "good", "is where the cluster is");
     if (replica.status?.checkpoints?.failed > earlier.status?.checkpoints?.failed) say(replica.replica, "bad", "a checkpoint failed");
   }
+  for (const { replica } of before.replicas) {
+    if (!now.replicas.some((other) => other.replica === replica)) say(replica, "good", "was removed");
+  }
   if (leads !== led) {
     if (leads === null) say(null, "bad", "Nobody leads");
     else {
-      const round = now.replicas.find((replica) => replica.replica === leads).status?.ballot_round;
+      const round = roundOf(now.replicas.find((replica) => replica.replica === leads).status);
       say(leads, "good", round === undefined ? "leads" : `leads, in round ${round}`);
     }
   }

@@ -131,9 +131,10 @@ function showChronicle() {
 }
 
 function showSource(cluster) {
+  if (!cluster.replicas.some(({ replica }) => replica === chosen)) chosen = null;
   const options = [[null, "the leader"], ...cluster.replicas.map(({ replica }) => [replica, String(replica)])];
   byId("source").hidden = cluster.replicas.length === 1;
-  render(byId("source"), `source ${cluster.replicas.length}`, () => [
+  render(byId("source"), `source ${cluster.replicas.map(({ replica }) => replica)}`, () => [
     make("legend", {}, "Numbers of"),
     ...options.map(([replica, name]) => {
       const input = make("input", { type: "radio", name: "source", "aria-label": replica === null ? name : `replica ${name}` });
@@ -156,7 +157,7 @@ function showIntegrity(cluster) {
   const wrong = divergences > 0 || cluster.replicas.some(isQuarantined);
   attribute(tile.closest(".tile"), "data-tone", wrong ? "grave" : null);
   const { replicas, copies } = statuses[0] ?? {};
-  const alone = replicas === 1;
+  const alone = replicas === 1 && cluster.replicas.length === 1;
   text(byId("note-copies"), alone ? "nothing to compare" : copies ? `${copies} of ${replicas} must agree` : NONE);
   const agree = copies ? `${copies} of ${replicas} must have computed the same before it is published` : "";
   text(byId("replicas-note"), alone ? "A cluster of one: when it is down, so is everything." : agree);

@@ -83,7 +83,7 @@ export class Model {
 
   /** Takes an answer of /v1/cluster. */
   take(cluster, at_ms) {
-    const steps = cluster.replicas.map((replica) => this.#step(replica, at_ms));
+    const steps = Object.fromEntries(cluster.replicas.map((replica) => [replica.replica, this.#step(replica, at_ms)]));
     const leads = leaderOf(cluster);
     // One that is not heard itself has no numbers to show.
     const leader = cluster.replicas.some(({ replica, status }) => replica === leads && status) ? leads : null;

@@ -1,7 +1,7 @@
 // What must not be overlooked, in words: what is wrong, and what to do. And one sentence on how it all is.
 
 import { clock, count, percent } from "./format.js";
-import { isQuarantined, leaderOf, majority, stateOf } from "./states.js";
+import { isQuarantined, leaderOf, majority, stateOf, voters } from "./states.js";
 
 /** From this share on a table that only time or a checkpoint empties is told of. */
 const FULL = 0.9;
@@ -109,13 +109,14 @@ function divergenceBanner({ replica, status }) {
 }
 
 function leaderBanner(cluster) {
-  const heard = cluster.replicas.filter((replica) => replica.reached).length;
-  const needed = majority(cluster.replicas.length);
-  const states = cluster.replicas.map(stateOf);
-  const starts = heard === cluster.replicas.length && states.some((state) => ["recovering", "rejoining"].includes(state));
-  const texts = [`${heard} of ${cluster.replicas.length} replicas ${heard === 1 ? "is" : "are"} heard, and ${needed} are
+  const replicas = voters(cluster);
+  const heard = replicas.filter((replica) => replica.reached).length;
+  const needed = majority(replicas.length);
+  const states = replicas.map(stateOf);
+  const starts = heard === replicas.length && states.some((state) => ["recovering", "rejoining"].includes(state));
+  const texts = [`${heard} of ${replicas.length} replicas ${heard === 1 ? "is" : "are"} heard, and ${needed} are
     needed to elect a leader.`];
-  if (cluster.replicas.length === 1) texts[0] = "It is a cluster of one, which leads once it has read its log.";
+  if (replicas.length === 1) texts[0] = "It is a cluster of one, which leads once it has read its log.";
   else if (heard < needed) texts.push("Start those that are down, or mend what cuts them off.");
   else texts.push("An election takes about a second. If it lasts, the replicas' logs say what they wait for.");
   return {
@@ -128,7 +129,8 @@ function leaderBanner(cluster) {
 }
 
 /** Whether as many are heard as it takes to elect a leader. */
-function canElect({ replicas }) {
+function canElect(cluster) {
+  const replicas = voters(cluster);
   return replicas.filter((replica) => replica.reached).length >= majority(replicas.length);
 }
 

@@ -62,6 +62,16 @@ export function withoutOwn(cluster, problem, silent_ms) {
   return { ...cluster, replicas: cluster.replicas.map((replica) => (own(replica) ? lost(replica) : replica)) };
 }
 
+/** The replicas that vote. One of an earlier release tells no role, and all of its cluster do. */
+export function voters(cluster) {
+  return cluster.replicas.filter((replica) => replica.role !== "learner");
+}
+
+/** The round of a replica's ballot. The number that it tells has its list's above that. */
+export function roundOf(status) {
+  return status?.ballot_round === undefined ? undefined : status.ballot_round % 2 ** 32;
+}
+
 /** How many must be heard for the cluster to go on. */
 export function majority(replicas) {
   return Math.floor(replicas / 2) + 1;

@@ -2,7 +2,7 @@
 
 import { attribute, Bar, glyph, make, setGlyph, text } from "./dom.js";
 import { bytes, count, duration, NONE, percent, rate } from "./format.js";
-import { chosenAnywhere, isQuarantined, STATES, stateOf } from "./states.js";
+import { chosenAnywhere, isQuarantined, roundOf, STATES, stateOf } from "./states.js";
 
 const SLOTS = ["checkpoint", "published", "chosen", "accepted", "formed"];
 
@@ -17,7 +17,9 @@ export class Replicas {
   }
 
   update(cluster, model) {
-    if (this.cards.length !== cluster.replicas.length) {
+    const members = String(cluster.replicas.map((replica) => replica.replica));
+    if (this.members !== members) {
+      this.members = members;
       this.cards = cluster.replicas.map((replica) => new Card(replica.replica));
       this.parent.replaceChildren(...this.cards.map((card) => card.element));
       attribute(this.parent, "data-count", this.cards.length);
@@ -60,7 +62,8 @@ class Card {
     attribute(this.element, "data-tone", tone);
     setGlyph(this.sign, state);
     text(this.word, word);
-    text(this.where, replica.replica === cluster.seen_by ? "serves this page" : "");
+    const notes = [replica.role === "learner" && "learner", replica.replica === cluster.seen_by && "serves this page"];
+    text(this.where, notes.filter(Boolean).join(" · "));
     text(this.line, lineOf(replica, state, status, chosen));
     for (const { name, value } of this.slots) text(value, count(status.slots?.[name]));
     const sum = (list, of) => (list?.length ? list.reduce((all, one) => all + (of(one) ?? NaN), 0) : undefined);
@@ -94,7 +97,7 @@ function lineOf(replica, state, status, chosen) {
   const parts = [at, `up ${duration(status.uptime_s)}`];
   const behind = chosen - status.slots?.published;
   if (["recovering", "rejoining", "quarantined", "stopping"].includes(state)) parts.push(STATES[state].means);
-  else if (state === "leading" && status.ballot_round !== undefined) parts.push(`round ${count(status.ballot_round)}`);
+  else if (state === "leading" && status.ballot_round !== undefined) parts.push(`round ${count(roundOf(status))}`);
   if (behind > BEHIND && state !== "quarantined") parts.push(`${count(behind)} slots behind`);
   return parts.join(" · ");
 }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use assize_gate::Gate;
 use assize_node::access::Caller;
+use assize_wire::ReplicaId;
 use axum::Json;
 use http_body_util::{BodyExt, Empty, Limited};
 use hyper::body::Bytes;
@@ -38,6 +39,8 @@ pub struct ClusterStatus {
 pub struct ReplicaSeen {
     /// Its number.
     replica: u8,
+    /// `voter` or `learner`, by the list of the replica that looks.
+    role: &'static str,
     /// Where it is asked by HTTP: `host:port`; none if it is not known, or not asked.
     http: Option<String>,
     /// Where its clients connect, if that is known.
@@ -72,18 +75,21 @@ struct LastSeen {
 }
 
 pub(crate) async fn cluster(Acting(faces, caller): Acting) -> Json<ClusterStatus> {
-    let own = faces.about.replica;
+    let (own, list) = (faces.about.replica, faces.bulletin.read().list);
     let mut seen = faces.neighbours.0.lock().await;
     let has_changed: bool = !seen.last.keys().eq(faces.bulletin.read().places.keys());
     if has_changed || seen.asked_at.is_none_or(|asked| asked.elapsed() >= ASKED_EVERY) {
         seen.ask(&faces).await;
     }
     let replicas = seen.last.iter().map(|(&replica, last)| {
+        let is_learner = list.as_ref().is_some_and(|list| !list.summary().voters.has(ReplicaId(replica)));
+        let role = if is_learner { "learner" } else { "voter" };
         if replica == own {
             let status = serde_json::to_value(Status::of(&faces).shown_to(&caller));
             let status = status.unwrap_or_else(|error| panic!("a status is no JSON: {error}"));
             return ReplicaSeen {
                 replica,
+                role,
                 http: last.http.clone(),
                 client: last.client.clone(),
                 reached: true,
@@ -94,6 +100,7 @@ pub(crate) async fn cluster(Acting(faces, caller): Acting) -> Json<ClusterStatus
         }
         ReplicaSeen {
             replica,
+            role,
             http: last.http.clone(),
             client: last.client.clone(),
             reached: last.problem.is_none(),

@@ -93,7 +93,7 @@ fn survive_full_disk(test: &str, of_leader: bool) {
             running.spawn(replica);
         }
         let report = load.finish();
-        check_results(&cluster, &report);
+        check_results(cluster.client(), &report);
         // Else it is stopped far behind, and all three must replay the whole load to come to one slot.
         running.wait_until_serving();
         let slot = |answer: &Answer, name: &str| answer.json()["slots"][name].as_u64();

@@ -56,4 +56,4 @@ mod upgrade;
 
 pub(crate) use devices::telemetry;
 pub(crate) use replicas::{Cluster, ClusterPlace, Running, make_secret};
-pub(crate) use steady::{Steady, check_all, events};
+pub(crate) use steady::{Steady, check_all, check_results, events};

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use assize_client::Identity;
+use assize_client::{Client, Identity};
 use assize_inventory::{INVENTORY, ItemState, item_id};
 use assize_test_support::wait::wait_until;
 use assize_tools::load::{LoadPlan, LoadReport, Mix, Phase, Progress, ProgressLine, Rate, run};
@@ -40,22 +40,27 @@ pub(crate) struct Steady {
 impl Steady {
     /// Sends `events` events, 64 in a request, at a rate; and more while something is done to the replicas.
     pub(crate) fn start(cluster: &Cluster, events: u64) -> Steady {
-        Steady::of(cluster, events, rate_for(events), 64, None, WAREHOUSE)
+        Steady::of(cluster.addresses(), events, rate_for(events), 64, None, WAREHOUSE)
     }
 
     /// The same over TLS, in another warehouse.
     pub(crate) fn start_as(cluster: &Cluster, events: u64, identity: Identity) -> Steady {
-        Steady::of(cluster, events, rate_for(events), 64, Some(identity), WAREHOUSE + 1)
+        Steady::of(cluster.addresses(), events, rate_for(events), 64, Some(identity), WAREHOUSE + 1)
+    }
+
+    /// The same of a cluster that is known by these addresses.
+    pub(crate) fn start_at(addresses: Vec<String>, events: u64, identity: Identity) -> Steady {
+        Steady::of(addresses, events, rate_for(events), 64, Some(identity), WAREHOUSE)
     }
 
     /// Each as soon as another one is answered, one in a request: all that the replicas can take, in many slots of few
     /// events.
     pub(crate) fn one_by_one(cluster: &Cluster, events: u64) -> Steady {
-        Steady::of(cluster, events, Rate::Max, 1, None, WAREHOUSE)
+        Steady::of(cluster.addresses(), events, Rate::Max, 1, None, WAREHOUSE)
     }
 
     fn of(
-        cluster: &Cluster,
+        addresses: Vec<String>,
         events: u64,
         rate: Rate,
         batch: usize,
@@ -80,7 +85,7 @@ impl Steady {
             journal: true,
             stop: Some(Arc::clone(&stop)),
             answered: Some(Arc::clone(&answered)),
-            ..LoadPlan::new(cluster.addresses())
+            ..LoadPlan::new(addresses)
         };
         let under_way = (plan.connections * plan.depth.unwrap() * batch) as u64;
         let thread = std::thread::spawn(move || {
@@ -140,16 +145,15 @@ impl Steady {
 /// What must hold of replicas that all run, and of which nobody is owed anything: the model's outcomes and items, the
 /// first answer for every key that is sent again, and one state on all of them.
 pub(crate) fn check_all(mut running: Running<'_>, report: &LoadReport) {
-    check_results(running.cluster, report);
+    check_results(running.cluster.client(), report);
     running.wait_until_serving();
     running.settle();
 }
 
 /// The same without the replicas' states.
-pub(crate) fn check_results(cluster: &Cluster, report: &LoadReport) {
+pub(crate) fn check_results(mut client: Client, report: &LoadReport) {
     let items = (0..ITEMS as u64).map(|item| (item_id(WAREHOUSE, item).0, STOCK)).collect();
     let model = Model::check(items, &report.journal);
-    let mut client = cluster.client();
     check_journal(&mut client, &report.journal);
     let ids: Vec<EntityId> = model.held.keys().map(|id| EntityId(*id)).collect();
     let states = client.read(INVENTORY, &ids).unwrap_or_else(|error| panic!("reading the items: {error}"));

@@ -6,6 +6,7 @@
 //! | `asking.rs` | whom it asks of a running cluster, and what it says of those who do not answer |
 //! | `agreed.rs` | what it tells of what a cluster agreed on |
 //! | `rejoin.rs` | how it brings a replica back whose disk was lost |
+//! | `members.rs` | parameters, learners, refused changes, and the way out of a lost majority |
 //! | `running.rs` | what it tells of a running cluster |
 //! | `backup.rs` | backups under load, and what they are restored to |
 //! | `restored.rs` | the last slots of a backup, volumes and owners, and readers of a restored cluster |
@@ -19,6 +20,7 @@ mod asking;
 mod backup;
 mod damaged;
 mod import;
+mod members;
 mod rejoin;
 mod restored;
 mod running;

@@ -6,10 +6,12 @@
 //! | `rotation.rs` | does a cluster under load survive that TLS is switched on, and that all its secrets are replaced |
 //! | `doors.rs` | do valid callers get in, many at once and late; does a leader that nobody accepts give way |
 //! | `failover.rs` | what does a new leader cost many clients |
+//! | `members.rs` | does a cluster under load grow, shrink and replace every machine, whenever its leader dies |
 //! | `strangers.rs` | what can somebody without a certificate do; where does a fresh configuration listen |
 
 mod doors;
 mod failover;
+mod members;
 mod rights;
 mod rotation;
 mod strangers;

@@ -19,12 +19,13 @@ use crate::site::{Settings, Site, assize_load, assizectl, text};
 const RIGHTS: [&str; 6] = ["submit inventory", "submit telemetry", "read", "follow", "watch", "operate"];
 
 /// Written down a second time, apart from `ROUTES`. "" is any identity, and none is anybody.
-fn right_of(path: &str) -> Option<&'static str> {
+fn right_of(method: &str, path: &str) -> Option<&'static str> {
     Some(match path {
         "/" | "/assets/{name}" | "/healthz" | "/readyz" | "/v1/openapi.json" => return None,
         "/v1/whoami" => "",
+        "/v1/members" if method == "GET" => "watch",
         "/metrics" | "/v1/status" | "/v1/cluster" | "/v1/sources" => "watch",
-        "/v1/leadership" | "/v1/engine" | "/v1/kafka" => "operate",
+        "/v1/leadership" | "/v1/engine" | "/v1/kafka" | "/v1/members" => "operate",
         "/v1/events" | "/v1/events/check" => "submit inventory",
         "/v1/entities/{domain}" | "/v1/entities/{domain}/{entity}" => "read",
         "/v1/outcomes" => "follow",
@@ -47,7 +48,7 @@ fn s4_s25_each_route_needs_its_right_and_no_secret_is_written_down() {
             .replace("{entity}", "item:1:1");
         let request = format!("{method} {}", path.replace("outcomes", "outcomes?follow=false"));
         let (needs, body) =
-            (right_of(route), if *method == "POST" { body.to_string() } else { String::new() });
+            (right_of(method, route), if *method == "POST" { body.to_string() } else { String::new() });
         for stranger in ["authority", "assize_guessed"] {
             let answer = authority.ask(&engine, stranger, &request, &body);
             assert_eq!(answer.status, if needs.is_some() { 401 } else { 200 }, "{request}");

@@ -264,7 +264,10 @@ impl Control {
             ControlMessage::FitnessWanted => {
                 out.say_control(To::One(from), ControlMessage::Fitness(self.fitness(at)))
             }
-            ControlMessage::Fitness(told) => self.changes.survey.handle_told(from, told, at.now.monotonic_ns),
+            ControlMessage::Fitness(told) => {
+                self.clocks.handle_clock(from, told.clock_ns, at.now.monotonic_ns);
+                self.changes.survey.handle_told(from, told, at.now.monotonic_ns);
+            }
             ControlMessage::Docket { clock_ns, generations, message } => {
                 self.docket.handle_generations(&generations);
                 self.take_docket_message(from, clock_ns, message, at);

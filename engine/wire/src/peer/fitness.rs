@@ -19,6 +19,8 @@ pub struct Fitness {
     pub published: Slot,
     /// The memory of its host in bytes, or 0 if it cannot tell.
     pub memory: u64,
+    /// Its wall clock. A learner of an idle cluster sends nothing else that has it.
+    pub clock_ns: u64,
 }
 
 /// Why a member would be of no use as a voter now.

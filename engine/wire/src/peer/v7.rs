@@ -32,6 +32,7 @@ pub(super) enum Message<'a> {
         guards: bool,
         reaches: [u64; 4],
         published: u64,
+        clock_ns: u64,
         memory: u64,
     },
 }
@@ -81,6 +82,7 @@ impl<'a> Message<'a> {
                 reaches: it.reaches.to_words(),
                 published: it.published.0,
                 memory: it.memory,
+                clock_ns: it.clock_ns,
             },
             _ => Message::AsBefore { said: v6::Message::of(message, &parts.as_before), disks: &parts.disks },
         }
@@ -109,7 +111,7 @@ impl ArchivedMessage<'_> {
                 ControlMessage::List(ChosenList::parse(manifest).ok_or(bad("list", manifest.len()))?)
             }
             ArchivedMessage::FitnessWanted => ControlMessage::FitnessWanted,
-            &ArchivedMessage::Fitness { list, unfit, guards, reaches, published, memory } => {
+            &ArchivedMessage::Fitness { list, unfit, guards, reaches, published, clock_ns, memory } => {
                 let known = Unfit::ALL.into_iter().find(|known| *known as u8 == unfit);
                 if unfit != 0 && known.is_none() {
                     return Err(bad("unfit", unfit.into()));
@@ -121,6 +123,7 @@ impl ArchivedMessage<'_> {
                     guards,
                     published: Slot(published.into()),
                     memory: memory.into(),
+                    clock_ns: clock_ns.into(),
                 })
             }
         }))

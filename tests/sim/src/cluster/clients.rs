@@ -178,7 +178,12 @@ impl Clients {
             if !came.is_empty() {
                 self.clients[at].received.extend(came);
                 for said in parse_frames(&mut self.clients[at].received) {
-                    self.hear(at, (replica, cluster.replicas[replica].watermarks().published), said, checkers);
+                    self.hear(
+                        at,
+                        (replica, cluster.replicas[replica].watermarks().published),
+                        said,
+                        checkers,
+                    );
                 }
             }
             let late = self.is_late(at, cluster.now_ns);

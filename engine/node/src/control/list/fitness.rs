@@ -51,6 +51,7 @@ impl Control {
             guards: self.docket.is_guarding(),
             published: self.told.published,
             memory: survey.memory,
+            clock_ns: at.now.wall_ns,
         }
     }
 
