@@ -1,6 +1,7 @@
 //! What a replica's own thread looks at once a second.
 
 use assize_http::{Bulletin, Passing};
+use assize_wire::EngineVersion;
 
 use crate::boot::Replica;
 use crate::config::Config;
@@ -49,6 +50,9 @@ impl Lookout {
             _ => {}
         }
         self.lanes.look(bulletin);
+        if readings.control.engine >= EngineVersion::V7.0.into() {
+            replica.gate.ask_for_proofs();
+        }
         self.gate.look(&replica.gate, bulletin);
         let is_bad = replica.gate.own_fault().is_some();
         if std::mem::replace(&mut self.bad_certificate, is_bad) != is_bad {

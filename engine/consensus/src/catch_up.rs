@@ -200,6 +200,16 @@ impl Docket {
         self.send(to, DocketMessage::Fetched { ballot, slots, chosen });
     }
 
+    /// A learner takes its checkpoint from a follower rather than from the leader, who has most to do. Every second
+    /// time it does not insist, for the follower may have none that helps.
+    fn follower_instead(&mut self, asked: ReplicaId, promised: Ballot) -> Option<ReplicaId> {
+        if self.is_voter() || promised.replica() != asked {
+            return None;
+        }
+        self.spares_leader = !self.spares_leader;
+        (self.connected & self.members.voters).without(asked).iter().next().filter(|_| self.spares_leader)
+    }
+
     pub(crate) fn take_fetched(
         &mut self,
         from: ReplicaId,
@@ -212,9 +222,10 @@ impl Docket {
         if slots.is_empty() {
             // Asking again at once would bring the same answer: heartbeats age the fetch.
             match asked {
-                Some(fetch) if chosen.slot >= fetch.from => {
-                    self.effects.push_back(Effect::WantCheckpoint { from, chosen: chosen.slot });
-                }
+                Some(fetch) if chosen.slot >= fetch.from => match self.follower_instead(from, ballot) {
+                    Some(follower) => self.fetch_from(follower, fetch.from),
+                    None => self.effects.push_back(Effect::WantCheckpoint { from, chosen: chosen.slot }),
+                },
                 // It does not know what this replica heard of: the next heartbeat says who does.
                 Some(_) => self.fetch = None,
                 None => {}

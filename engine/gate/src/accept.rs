@@ -17,6 +17,7 @@ use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Refused, RefusedCode};
 use assize_wire::peer::{PeerKind, PeerProof, PeerRefusal, PeerRefused, write_peer_frame};
 use assize_wire::submitters::{NAME_BYTES_MAX, Submitter};
+use rustls::ConnectionCommon;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Interest};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
@@ -94,9 +95,9 @@ impl Greeted {
         }
     }
 
-    fn is_gateway(&self) -> bool {
+    fn speaks(&self, protocol: Protocol) -> bool {
         let Greeted::Tls(stream, _) = self else { return false };
-        stream.get_ref().1.alpn_protocol() == Some(Protocol::Gateway.name())
+        stream.get_ref().1.alpn_protocol() == Some(protocol.name())
     }
 
     fn into_io(self) -> Box<dyn Io> {
@@ -129,7 +130,8 @@ impl Gate {
     ) -> Option<Admitted> {
         let greeted = self.contain(self.greet(port, Metered(socket, seat), from)).await?;
         let (trust, proof) = (self.trust(), greeted.proof());
-        let is_gateway = greeted.is_gateway();
+        let wants_answer = greeted.speaks(Protocol::MutualGateway);
+        let is_gateway = wants_answer || greeted.speaks(Protocol::Gateway);
         let caller = trust.identify(&proof, from).and_then(|caller| match caller.check(Right::Replicate) {
             // A replica that was dropped is told the list there, and nothing else (M17).
             Err(_) if port == Port::Federation && !is_gateway && trust.replica(&proof).is_some() => {
@@ -156,6 +158,16 @@ impl Gate {
             Greeted::Tls(mut stream, keys) => {
                 if is_gateway {
                     stream.read_exact(&mut introduction).await.ok()?;
+                }
+                if wants_answer {
+                    let side = stream.get_ref().1;
+                    let mut secrets = trust.secrets.iter().zip(trust.secrets_on_side(side));
+                    let proved = secrets.find(|(_, derived)| {
+                        introduced(&introduction, std::slice::from_ref(derived)).is_some()
+                    });
+                    let proof: Vec<u8> =
+                        proved.map(|(secret, _)| answer(secret, side).to_vec()).unwrap_or_default();
+                    stream.write_all(&proof).await.and(stream.flush().await).ok()?;
                 }
                 let (socket, connection) = stream.into_inner();
                 (socket, Some(Records::new(connection.into(), keys)))
@@ -225,7 +237,7 @@ impl Gate {
         socket.0.ready(Interest::READABLE).await.ok().filter(|ready| !ready.is_read_closed())?;
         socket.0.set_nodelay(true).ok()?;
         let protocols: &[Protocol] = match port {
-            Port::Client => &[Protocol::Client, Protocol::Gateway],
+            Port::Client => &[Protocol::Client, Protocol::Gateway, Protocol::MutualGateway],
             Port::Federation => &[Protocol::Peer],
             Port::Http => &[Protocol::Http],
         };
@@ -291,6 +303,12 @@ pub(crate) fn introduction(secret: &Secret, by: Submitter) -> Vec<u8> {
     let mut bytes = [&secret.0, by.name().unwrap_or_default().as_bytes()].concat();
     bytes.resize(INTRODUCTION_BYTES, 0);
     bytes
+}
+
+/// What the replica that is called says first. It does not follow from the introduction, which an impostor gets (S28).
+pub(crate) fn answer<Side>(secret: &Secret, connection: &ConnectionCommon<Side>) -> [u8; 32] {
+    let derived = connection.export_keying_material([0; 32], b"EXPORTER-assize-answer", Some(&secret.0));
+    derived.expect("the handshake is over")
 }
 
 fn introduced(introduction: &[u8], secrets: &[Secret]) -> Option<Submitter> {

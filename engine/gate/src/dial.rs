@@ -3,6 +3,7 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use assize_node::access::Right;
@@ -13,7 +14,7 @@ use rustls::{CommonState, Connection};
 use tokio::io::AsyncWriteExt;
 use tokio_rustls::TlsConnector;
 
-use crate::accept::{explained, introduction};
+use crate::accept::{answer, explained, introduction};
 use crate::list::ENGINE_NAME;
 use crate::trust::Own;
 use crate::{Admitted, Gate, Io, Port, Proof};
@@ -41,7 +42,8 @@ impl Credentials for AsReplica {
 
     fn callee(&self, site: usize, _host: &str, protocol: Protocol) -> (String, Protocol) {
         let name = self.own().replicas.of(self.only.map_or(site, usize::from));
-        (name, self.by.map_or(protocol, |_| Protocol::Gateway))
+        let gateway = if self.gate.wants_proof() { Protocol::MutualGateway } else { Protocol::Gateway };
+        (name, self.by.map_or(protocol, |_| gateway))
     }
 
     fn introduction(&self, connection: &Connection) -> Result<Vec<u8>, TlsError> {
@@ -51,9 +53,26 @@ impl Credentials for AsReplica {
             .map(|by| introduction(&self.gate.trust().secrets_on(connection)[0], by))
             .unwrap_or_default())
     }
+
+    fn expected(&self, connection: &Connection) -> Vec<u8> {
+        let (Connection::Client(side), Some(_), true) = (connection, self.by, self.gate.wants_proof()) else {
+            return Vec::new();
+        };
+        answer(&self.gate.trust().secrets[0], side).to_vec()
+    }
 }
 
 impl Gate {
+    /// Every replica has a program with version 7 of the engine, so each that this one forwards to must prove the
+    /// secret from now on (S28).
+    pub fn ask_for_proofs(&self) {
+        self.asks_for_proofs.store(true, Ordering::Relaxed);
+    }
+
+    fn wants_proof(&self) -> bool {
+        self.asks_for_proofs.load(Ordering::Relaxed)
+    }
+
     /// For a client of all replicas, by their numbers, that submits what an HTTP caller sent (S5).
     pub fn acting_for(self: &Arc<Gate>, by: Submitter) -> Option<Identity> {
         // While TLS is being switched on, the leader may have none yet (S21).

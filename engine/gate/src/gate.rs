@@ -1,6 +1,7 @@
 //! What all doors of a replica share.
 
 use std::net::IpAddr;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, Weak};
 
 use assize_domain::DomainRegistry;
@@ -40,6 +41,7 @@ pub struct Gate {
     pub(crate) seen: Mutex<Seen>,
     pub(crate) audit: Arc<Audit>,
     pub(crate) replica: u8,
+    pub(crate) asks_for_proofs: AtomicBool,
     cores: Cores,
     /// The crew waits for whoever holds the gate.
     _badge: Option<Badge>,
@@ -76,6 +78,7 @@ impl Gate {
             seen: Mutex::default(),
             audit,
             replica: config.replica,
+            asks_for_proofs: AtomicBool::new(false),
             cores: config.cores.clone(),
             _badge: Badge::of_this_thread(),
         }))

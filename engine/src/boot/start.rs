@@ -256,6 +256,9 @@ pub fn start_on(
     let wanted = logic::wanted(file, &domains)?;
     check_exposed(file, list)?;
     let gate = Gate::open(file, members, Arc::clone(&domains))?;
+    if lock_of(&found.superblock.parameters) >= EngineVersion::V7 {
+        gate.ask_for_proofs();
+    }
     give_up_pins(&directory);
 
     let read = |peers| recover(&directory, &found.superblock, peers);

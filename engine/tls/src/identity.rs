@@ -28,6 +28,11 @@ pub trait Credentials: fmt::Debug + Send + Sync {
     fn introduction(&self, _connection: &Connection) -> Result<Vec<u8>, TlsError> {
         Ok(Vec::new())
     }
+
+    /// What the other side must send first. Nothing that it sends counts without it.
+    fn expected(&self, _connection: &Connection) -> Vec<u8> {
+        Vec::new()
+    }
 }
 
 impl Identity {

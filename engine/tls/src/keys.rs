@@ -23,6 +23,8 @@ pub enum Protocol {
     Client,
     /// The client protocol, from a replica that acts for an identity (S5).
     Gateway,
+    /// The same, and the replica that is called proves the secret, too. It belongs to version 7 of the engine (S28).
+    MutualGateway,
     /// The protocol between replicas.
     Peer,
     /// HTTP.
@@ -36,6 +38,7 @@ impl Protocol {
         match self {
             Protocol::Client => b"assize",
             Protocol::Gateway => b"assize-gateway",
+            Protocol::MutualGateway => b"assize-gateway-2",
             Protocol::Peer => b"assize-peer",
             Protocol::Http => b"http/1.1",
         }

@@ -22,6 +22,9 @@ struct Tls {
     records: Records,
     /// Until the handshake is over.
     introducing: Option<Identity>,
+    /// What is still to come of the other side's proof, and the bits in which it has differed so far.
+    expected: Vec<u8>,
+    differs: u8,
     /// Sealed and not sent: `output[sent..]`.
     output: Vec<u8>,
     sent: usize,
@@ -58,6 +61,8 @@ impl<S: Read + Write> Stream<S> {
             tls: Some(Box::new(Tls {
                 records,
                 introducing,
+                expected: Vec::new(),
+                differs: 0,
                 output: Vec::new(),
                 sent: 0,
                 taken: 0,
@@ -96,6 +101,7 @@ impl Tls {
             if !self.records.connection().is_handshaking() {
                 let introduction = identity.0.introduction(self.records.connection())?;
                 self.records.seal(&introduction, &mut self.output);
+                self.expected = identity.0.expected(self.records.connection());
                 self.introducing = None;
                 break;
             }
@@ -133,6 +139,21 @@ impl Tls {
         // If a read ended the handshake, nothing would wake the write that waits for that.
         if self.introducing.is_some() {
             return Err(ErrorKind::WouldBlock.into());
+        }
+        while !self.expected.is_empty() {
+            let mut came: Vec<u8> = vec![0; self.expected.len()];
+            match self.records.open(&mut came)? {
+                0 => self.receive(socket)?,
+                // All of it is read before it is judged, so that nobody can guess it byte by byte.
+                bytes => {
+                    self.differs |= self.expected.drain(..bytes).zip(came).fold(0, |all, (a, b)| all | a ^ b)
+                }
+            }
+        }
+        if self.differs != 0 {
+            return Err(
+                crate::TlsError::Other("the replica does not prove the cluster's secret".into()).into()
+            );
         }
         loop {
             match self.records.open(plain)? {

@@ -25,13 +25,18 @@ enum Step {
     Stripe(u64),
     /// Key, body, deadline counted from now less one TTL.
     Submit(u128, u64, u64),
+    /// A list raises the capacity by this much (V11).
+    Raise(u32),
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
     let stripe = prop_oneof![0u64..4, Just(TTL - 1), Just(TTL), Just(TTL + 1)].prop_map(Step::Stripe);
     let submit = (0u128..12, 0u64..2, 0u64..=2 * TTL + 2);
     let submit = submit.prop_map(|(key, body, deadline)| Step::Submit(key, body, deadline));
-    proptest::collection::vec(prop_oneof![1 => stripe, 3 => submit], 0..300)
+    proptest::collection::vec(
+        prop_oneof![10 => stripe, 30 => submit, 1 => (0u32..3).prop_map(Step::Raise)],
+        0..300,
+    )
 }
 
 proptest! {
@@ -39,7 +44,7 @@ proptest! {
     // KeyExpires, DuplicateAnswered, ConflictReported, DeadlineRefused, FullRefused, KeyAdmitted, OneLiveRecordPerKey,
     // CapacityHolds.
     #[test]
-    fn w1_w2_w3_it_does_what_a_map_does(capacity in 1u32..9, reserve in 0usize..4, steps in steps()) {
+    fn w1_w2_w3_it_does_what_a_map_does(mut capacity in 1u32..9, reserve in 0usize..4, steps in steps()) {
         let mut warden = Warden::with_ring(capacity, capacity as usize + reserve, TTL, 5);
         let mut model = Model::default();
         let (mut slot, mut now, mut index) = (1, 100, 0);
@@ -52,6 +57,10 @@ proptest! {
                     index = 0;
                     warden.begin(Slot(slot), StreamTime(now));
                     model.keys.retain(|_, (time, ..)| now - *time < TTL);
+                }
+                Step::Raise(by) => {
+                    capacity += by;
+                    warden.raise_capacity(capacity);
                 }
                 Step::Submit(key, body, deadline) => {
                     let deadline = now - TTL + deadline;
@@ -119,7 +128,37 @@ fn submit(
 }
 
 #[test]
-fn an_entry_takes_at_most_64_bytes_all_in_and_the_table_never_grows() {
+fn v11_keys_stay_known_while_a_large_table_is_made_and_the_old_ones_go() {
+    let (mut warden, mut model) = (Warden::new(4, TTL, 5), Model::default());
+    let (mut capacity, mut tables) = (4, Vec::new());
+    for slot in 1..400 {
+        let now = 100 + slot / 8;
+        warden.begin(Slot(slot), StreamTime(now));
+        model.keys.retain(|_, (time, ..)| now - *time < TTL);
+        for (index, key) in (0..).zip([slot, slot / 2, slot.saturating_sub(40)]) {
+            submit(&mut warden, &mut model, capacity, (slot, now, index), (key.into(), 0, now + 1));
+        }
+        if slot == 10 {
+            capacity = 1 << 19;
+            warden.raise_capacity(capacity);
+        }
+        tables.push(warden.growth.older.len());
+    }
+    tables.dedup();
+    assert_eq!(tables, [0, 1, 2, 1, 0]);
+}
+
+#[test]
+fn v12_keys_keep_a_longer_ttl_until_its_last_deadline_has_passed() {
+    let shorter = KeyLifetime::of(100).changed_to(10, StreamTime(1_000));
+    assert_eq!((shorter.ttl_ns, [1_099, 1_100].map(|now| shorter.at(StreamTime(now)))), (10, [100, 10]));
+    let between = shorter.changed_to(50, StreamTime(1_095));
+    assert_eq!([1_104, 1_105].map(|now| between.at(StreamTime(now))), [100, 50]);
+    assert_eq!(shorter.changed_to(200, StreamTime(1_050)), KeyLifetime::of(200));
+}
+
+#[test]
+fn an_entry_takes_at_most_64_bytes_all_in_and_the_table_never_grows_by_itself() {
     let mut warden = Warden::new(1000, TTL, 1);
     let bytes = warden.table_bytes();
     assert!(bytes <= 64 * (1000 + warden_reserve(1000)), "{bytes} bytes");

@@ -85,6 +85,25 @@ const CAUGHT_IN_A_CLUSTER: &[(Canary, &[&str])] = &[
     (Canary::KeysByWallClock, &["copies", "outputs", "assertion", "liveness"]),
 ];
 
+/// The same while the members change. `engine/RULES.md` names each beside its rule.
+const CAUGHT_AMID_CHANGES: &[(Canary, &[&str])] = &[
+    (Canary::AdoptedWhenExecuted, &["members", "agreement", "liveness", "assertion", "copies", "reads"]),
+    (Canary::AdoptedUnchosen, &["members", "agreement"]),
+    (Canary::ListUntold, &["liveness"]),
+    (Canary::OlderListReplayed, &["members"]),
+    (Canary::StrangerRefused, &["liveness"]),
+    (Canary::VoterDroppedAtOnce, &["liveness"]),
+    (Canary::VoteByIdAlone, &["agreement"]),
+    (Canary::UnfitPromoted, &["clock"]),
+    (Canary::OldVotersCompare, &["liveness"]),
+    (Canary::LearnerCounted, &["outputs", "copies"]),
+    (Canary::AloneForEver, &["reads", "linearizable"]),
+    (Canary::FormedAboveList, &["members", "agreement", "assertion"]),
+    (Canary::StandsBelowList, &["members", "agreement", "assertion"]),
+    (Canary::LongerTtlRevives, &["outputs"]),
+    (Canary::ShorterTtlAtOnce, &["outputs"]),
+];
+
 /// Seeds in which each must be found out.
 const SEEDS: u64 = 1000;
 
@@ -122,12 +141,15 @@ fn each_canary_of_clusters_is_found_out() {
     let sound = sound.chain(sound_damaged).collect::<Vec<_>>();
     assert!(sound.is_empty(), "nothing is armed, and a run fails: {sound:?}");
     let mut wrong = Vec::new();
-    for (canary, checkers) in CAUGHT_IN_A_CLUSTER.iter().filter(|(canary, _)| is_wanted(*canary)) {
+    for (canary, checkers) in
+        CAUGHT_IN_A_CLUSTER.iter().chain(CAUGHT_AMID_CHANGES).filter(|(canary, _)| is_wanted(*canary))
+    {
         let kind = match canary {
             Canary::ActivateUncompared | Canary::LogicNotRestored | Canary::TakenNotRestored => {
                 cluster::Kind::Checkpoints
             }
             Canary::VoteAfterEmptyDisk => cluster::Kind::Rejoin,
+            _ if CAUGHT_AMID_CHANGES.iter().any(|(other, _)| other == canary) => cluster::Kind::Members,
             _ => cluster::Kind::Swarm,
         };
         arm(Some(*canary));
@@ -135,7 +157,14 @@ fn each_canary_of_clusters_is_found_out() {
         // Another checker may stumble over the fault in an earlier seed. That says nothing of these.
         let is_theirs = |by: &String| checkers.iter().any(|checker| by.starts_with(checker));
         let run = |seed| match canary {
-            Canary::LeaseBroken => depose_by_a_restart(seed).err().filter(is_theirs),
+            Canary::LeaseBroken => run_case(ClusterWorld::deposed_by_a_restart, seed).err().filter(is_theirs),
+            Canary::StandsBelowList => {
+                run_case(ClusterWorld::told_of_its_vote_alone, seed).err().filter(is_theirs)
+            }
+            Canary::AloneForEver => {
+                run_case(ClusterWorld::deposed_after_growing, seed).err().filter(is_theirs)
+            }
+            Canary::VoteByIdAlone => run_case(ClusterWorld::joined_twice, seed).err().filter(is_theirs),
             _ => run_cluster_with(kind, seed, provoked(seed)).err().filter(is_theirs),
         };
         let caught = first_caught(last_caught_by(*canary, "cluster"), CLUSTER_SEEDS, run);
@@ -206,6 +235,15 @@ fn provoke(canary: Canary, mut options: ClusterOptions) -> ClusterOptions {
         (options.mix.read_percent, options.mix.act_one_in) = (60, 4);
         options.shapes.iter_mut().for_each(|shape| shape.leases.reads = true);
     }
+    let Some(members) = &mut options.members else { return options };
+    match canary {
+        Canary::UnfitPromoted => (members.wrong_clock_percent, members.set_percent) = (100, 0),
+        Canary::LongerTtlRevives | Canary::ShorterTtlAtOnce => {
+            (members.set_percent, options.mix.duplicate_percent) = (100, 30);
+        }
+        Canary::LearnerCounted => members.wrong = Some(options.replicas.into()),
+        _ => {}
+    }
     options
 }
 
@@ -215,8 +253,8 @@ fn run_cluster_with(kind: cluster::Kind, seed: u64, options: ClusterOptions) -> 
     run.run_with(options).map(|_| ()).map_err(|failure| said(failure.caught_by(), &failure.said))
 }
 
-fn depose_by_a_restart(seed: u64) -> Result<(), String> {
-    caught(|| drop(ClusterWorld::deposed_by_a_restart(seed))).map_err(|text| said(caught_by(&text), &text))
+fn run_case(case: fn(u64) -> ClusterWorld, seed: u64) -> Result<(), String> {
+    caught(|| drop(case(seed))).map_err(|text| said(caught_by(&text), &text))
 }
 
 /// `Err` says who caught it.

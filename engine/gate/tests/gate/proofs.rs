@@ -1,5 +1,6 @@
 //! Who is let in as whom, and what the others are told.
 
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -10,7 +11,7 @@ use assize_tls::{Keys, Protocol, TlsError};
 use assize_wire::ReplicaId;
 use assize_wire::submitters::Submitter;
 
-use crate::place::{Place, as_client, call, meet, refused};
+use crate::place::{Place, as_client, call, connect, meet, refused};
 
 #[test]
 fn s1_each_mistake_with_a_certificate_is_told_in_words() {
@@ -114,8 +115,55 @@ fn s5_only_a_replica_with_the_secret_acts_for_others() {
 }
 
 #[test]
+fn s28_a_gateway_believes_no_replica_that_lacks_the_secret() {
+    let place = Place::new();
+    let forwarding = place.gate(1);
+    forwarding.ask_for_proofs();
+    let identity = forwarding.acting_for(Submitter::named("orders").unwrap()).unwrap();
+    let hear = |address| {
+        let (mut stream, mut said) = (connect(address, &identity, "localhost", Protocol::Client), [0; 7]);
+        stream.flush().and_then(|()| stream.read_exact(&mut said)).map(|()| said)
+    };
+    let say = |mut admitted: Admitted| {
+        let mut sealed = Vec::new();
+        admitted.records.as_mut().unwrap().seal(b"applied", &mut sealed);
+        (&admitted.pass.socket).write_all(&sealed).unwrap();
+    };
+    assert_eq!(&meet(&place.gate(0), Port::Client, hear, say).0.unwrap(), b"applied");
+
+    // A thief of the authority has a certificate, and sends back what it was told.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let keys = Keys::read(&place.path("replica-0.pem")).unwrap();
+    let config = keys.accepting(&[Protocol::MutualGateway], None).unwrap().config;
+    std::thread::scope(|scope| {
+        let heard = scope.spawn(|| hear(listener.local_addr().unwrap()));
+        let connection = rustls::ServerConnection::new(config).unwrap();
+        let (mut thief, mut proof) =
+            (rustls::StreamOwned::new(connection, listener.accept().unwrap().0), [0; 32]);
+        thief.read_exact(&mut proof).unwrap();
+        thief.write_all(&[&proof[..], b"applied"].concat()).unwrap();
+        refused(heard.join().unwrap(), "does not prove the cluster's secret");
+    });
+}
+
+#[test]
+fn m17_any_id_is_a_replica_until_the_list_has_dropped_it() {
+    let place = Place::new();
+    place.issue(Order { replicas: vec!["200=d".into()], ..Order::for_days(1) });
+    let (zero, late, orders) = (place.gate(0), place.gate(200), Submitter::named("orders").unwrap());
+    assert_eq!(link(&late, 0, &zero).1.unwrap().proofs.certified, Some(ReplicaId(200)));
+    assert_eq!(as_client(&zero, &late.acting_for(orders).unwrap()).unwrap(), "orders");
+    zero.handle_members(assize_wire::Members {
+        number: 9,
+        next_id: 201,
+        ..assize_wire::Members::first(3, 2)
+    });
+    refused(as_client(&zero, &late.acting_for(orders).unwrap()), "`replicate`");
+    assert!(link(&late, 0, &zero).1.unwrap().caller.may.is_empty(), "it may still be told the list");
+}
+
+#[test]
 fn s21_a_replica_falls_back_to_plain_on_a_trusted_network_only() {
-    use std::io::Write;
     let place = Place::new();
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let answered = std::cell::RefCell::new(Vec::new());

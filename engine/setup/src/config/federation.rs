@@ -300,4 +300,31 @@ mod tests {
             assert!(parse_secret(text).is_none(), "{text}");
         }
     }
+
+    #[test]
+    fn m19_an_entry_with_an_id_comes_before_the_list_and_one_without_after_it() {
+        use assize_wire::members::{Member, Parameters, Wish};
+        let text = "federation.replicas = ['a:1', 'b:1', 'c:1', '5 = e:2']";
+        let federation = ConfigFile::parse(text, "replica.toml").unwrap().config.federation;
+        let member = |(id, at): (u8, &str)| Member {
+            id: ReplicaId(id),
+            votes: true,
+            wish: Wish::Vote,
+            address: at.parse::<Address>().unwrap().into(),
+            joined: Default::default(),
+            disk: Default::default(),
+        };
+        let list = List {
+            number: 4,
+            next_id: 6,
+            parameters: Parameters { copies: None, ttl_ns: 1, warden_capacity: 1, entity_capacity: 1 },
+            keys_known_from: Default::default(),
+            members: [(0, "a:1"), (2, "d:1"), (5, "e:1")].map(member).into(),
+        };
+        let shown = |(id, at): (ReplicaId, Vec<Address>)| {
+            format!("{id} {}", at.into_iter().map(String::from).collect::<Vec<_>>().join(" "))
+        };
+        let found: Vec<String> = federation.addresses(Some(&list)).into_iter().map(shown).collect();
+        assert_eq!(found, ["0 a:1", "2 d:1 c:1", "5 e:2 e:1"]);
+    }
 }

@@ -2,5 +2,6 @@
 
 mod arbitrary;
 mod flips;
+mod members;
 mod peer;
 mod readme;

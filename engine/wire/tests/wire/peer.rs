@@ -9,11 +9,11 @@ use assize_wire::limits::{
 };
 use assize_wire::manifest::{Manifest, Ordered, StripeRef};
 use assize_wire::peer::{
-    CheckpointOffer, CheckpointRecord, CheckpointTold, Chosen, ControlMessage, DocketMessage, Generation,
-    Generations, Lane, Meeting, PEER_FRAME_HEADER_BYTES, PartItem, PeerFrame, PeerFrameError, PeerFrameHead,
-    PeerHello, PeerIdentity, PeerKind, PeerMessage, PeerMessageError, PeerParsed, PeerPorts, PeerProof,
-    PeerRedirect, PeerRefusal, PeerRefused, PeerWelcome, Promised, ShardMessage, write_first_refusal,
-    write_peer_frame,
+    CheckpointOffer, CheckpointRecord, CheckpointTold, Chosen, ControlMessage, DocketMessage, Fitness,
+    Generation, Generations, Lane, Meeting, PEER_FRAME_HEADER_BYTES, PartItem, PeerFrame, PeerFrameError,
+    PeerFrameHead, PeerHello, PeerIdentity, PeerKind, PeerMessage, PeerMessageError, PeerParsed, PeerPorts,
+    PeerProof, PeerRedirect, PeerRefusal, PeerRefused, PeerWelcome, Promised, ShardMessage, Unfit,
+    write_first_refusal, write_peer_frame,
 };
 use assize_wire::{
     Ballot, ClusterId, CoreId, DomainId, EngineVersion, Hash, Incarnation, LogicVersion, ReplicaId, ShardId,
@@ -323,13 +323,41 @@ fn v2_the_messages_of_version_6_are_frozen() {
     assert_eq!(Hash::of(&greeting).to_string(), "ecfe3704b34ab01c");
 }
 
+/// V2: a version that a release has is frozen from then on. Until then this notices a change that nobody meant.
+#[test]
+fn v2_version_7_says_all_that_version_6_does_and_the_list() {
+    let fitness = Fitness {
+        list: 3,
+        unfit: Some(Unfit::Clock),
+        reaches: [ReplicaId(3), ReplicaId(200)].into_iter().collect(),
+        guards: true,
+        published: Slot(9),
+        memory: 1 << 34,
+        clock_ns: 77,
+    };
+    let of_lists = [
+        ControlMessage::List(crate::members::chosen()),
+        ControlMessage::FitnessWanted,
+        ControlMessage::Fitness(fitness),
+    ];
+    let mut said = Vec::new();
+    for message in messages().into_iter().chain(of_lists.map(PeerMessage::Control)) {
+        let at = said.len();
+        message.encode(EngineVersion::V7, &mut said);
+        let read = PeerFrame::parse(&said[at..], PEER_PAYLOAD_BYTES_MAX, EngineVersion::V7);
+        let Ok(PeerParsed::Whole { frame, .. }) = read else { panic!("{read:?}") };
+        assert_eq!(PeerMessage::parse(&frame), Ok(message));
+    }
+    assert_eq!(Hash::of(&said).to_string(), "V7HASH");
+}
+
 /// V1, V2: each version reads its own messages alone.
 #[test]
 fn v2_a_connection_has_one_version() {
     for message in messages() {
         let mut bytes = Vec::new();
         message.encode(EngineVersion::TRIAL, &mut bytes);
-        assert_eq!(parse(&bytes), Err(PeerFrameError::BadVersion { found: 7 }));
+        assert_eq!(parse(&bytes), Err(PeerFrameError::BadVersion { found: 8 }));
         let read = PeerFrame::parse(&bytes, PEER_PAYLOAD_BYTES_MAX, EngineVersion::TRIAL);
         let Ok(PeerParsed::Whole { frame, .. }) = read else { panic!("{read:?}") };
         assert_eq!(PeerMessage::parse(&frame), Ok(message));

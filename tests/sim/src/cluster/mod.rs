@@ -12,6 +12,7 @@
 //! | `faults.rs` | what goes wrong, and what must be survivable |
 //! | `hand_overs.rs` | leaders that an operator has hand over |
 //! | `members.rs` | an operator who changes the list, and the machines that come and go |
+//! | `member_cases.rs` | faults amid such a change that chance hardly ever brings together |
 //! | `health.rs` | a replica that runs and cannot serve, and whether it says so |
 //! | `set_back.rs` | a disk that is replaced by an older copy |
 //! | `depose.rs` | leaders that are deposed without knowing it |
@@ -25,6 +26,7 @@ mod faults;
 mod hand_overs;
 pub mod health;
 mod library;
+mod member_cases;
 pub mod members;
 mod network;
 pub mod options;

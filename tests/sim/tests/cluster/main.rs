@@ -5,6 +5,7 @@ mod hand_over;
 mod health;
 mod leases;
 mod liveness;
+mod members;
 mod quarantine;
 mod skeleton;
 mod swarm;

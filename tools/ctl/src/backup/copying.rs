@@ -118,7 +118,9 @@ pub(super) fn copy(
         if let Some(quarantine) = before.quarantine.filter(|quarantine| !quarantine.keeps_disk()) {
             return Err(BackupError::Quarantined(quarantine).into());
         }
-        if before.rejoins {
+        // A learner never had a vote, and so has forgotten no promise.
+        let is_learner = before.list.as_ref().is_some_and(|list| !list.summary().voters.has(before.replica));
+        if before.rejoins && !is_learner {
             return Err(BackupError::Rejoining.into());
         }
         let bytes = match of_one_moment(from, &before, pins.as_mut(), &mut copier, signals, progress) {

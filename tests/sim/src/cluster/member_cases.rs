@@ -1,0 +1,115 @@
+//! Faults amid a change of the members that chance hardly ever brings together.
+
+use assize_node::ListChange;
+use assize_wire::manifest::ChosenList;
+use assize_wire::members::Address;
+use assize_wire::{EngineVersion, ReplicaId};
+
+use super::members::MemberHabits;
+use super::options::ClusterOptions;
+use super::world::ClusterWorld;
+use crate::disk::Down;
+use crate::shape::{EPOCH_NS, Shape};
+
+impl ClusterWorld {
+    /// A replica that began alone leads three and is cut off. Some clients go on reading from it, while the others
+    /// write to the new leader (M14).
+    ///
+    /// # Panics
+    /// When a checker finds a fault, or nobody else comes to lead.
+    #[must_use]
+    pub fn deposed_after_growing(seed: u64) -> ClusterWorld {
+        let (mut world, _) = ClusterWorld::grown(seed);
+        world.cut_off_and_read(0);
+        world.clients.quiet = false;
+        world.run_until_acting("another replica leads", STEPS, |world| world.cluster.leader() > Some(0));
+        world.run(3_000);
+        world.cluster.network.heal(world.cluster.now_ns);
+        world.depose_nobody();
+        world
+    }
+
+    /// Replicas 0 and 1 choose slots that 2 lacks. Then 1 loses its disk, a script formats another with the list under
+    /// which it joined, and 0 goes down. The empty disk must not make a majority with 2 (M9).
+    ///
+    /// # Panics
+    /// When a checker finds a fault.
+    #[must_use]
+    pub fn joined_twice(seed: u64) -> ClusterWorld {
+        let (mut world, joined_under) = ClusterWorld::grown(seed);
+        world.keep_down();
+        world.down(2, Down::Process);
+        world.run(1_000);
+        world.down(1, Down::Power);
+        world.down(0, Down::Power);
+        world.cluster.replicas.iter_mut().for_each(|replica| replica.expected.lost_disks = true);
+        world.cluster.replicas[1].lose_disk(EPOCH_NS + world.cluster.now_ns, Some(joined_under));
+        world.checkers.lost_disk(1);
+        [1, 2].into_iter().for_each(|at| world.start(at));
+        let until: u64 = world.cluster.now_ns + 3_000_000_000;
+        world.run_until_acting("time passes", STEPS, |world| world.cluster.now_ns >= until);
+        world.start(0);
+        world.restart_again();
+        world
+    }
+
+    /// Replicas 0 and 1 choose a list by which 2 alone votes. That one hears of it, and is cut off before it has the
+    /// list's slot. It must not lead (M6).
+    ///
+    /// # Panics
+    /// When a checker finds a fault.
+    #[must_use]
+    pub fn told_of_its_vote_alone(seed: u64) -> ClusterWorld {
+        let (mut world, _) = ClusterWorld::grown(seed);
+        let number = |world: &ClusterWorld| world.list().map_or(0, |list| list.number);
+        let (wished, slot): (u32, u64) = (number(&world) + 1, world.checkers.log().len() as u64 + 2);
+        world.keep_down();
+        world.order(ListChange::Remove(vec![ReplicaId(0), ReplicaId(1)]));
+        world.run_until("its slot is formed", STEPS, |world| {
+            world.cluster.replicas[0].watermarks().formed.0 >= slot
+        });
+        world.down(2, Down::Power);
+        world.run_until("it is chosen", STEPS, |world| number(world) > wished);
+        world.start(2);
+        world.run_until("it hears of it", STEPS, |world| {
+            let mut gauges =
+                world.cluster.replicas[2].cores.iter().filter_map(assize_node::Core::control_gauges);
+            gauges.any(|gauges| gauges.members.number > wished)
+        });
+        (0..2).for_each(|other| world.cluster.network.block(other, 2, true));
+        let until: u64 = world.cluster.now_ns + 1_000_000_000;
+        world.run_until_acting("time passes", STEPS, |world| world.cluster.now_ns >= until);
+        world.restart_again();
+        world.calm();
+        world
+    }
+
+    /// One replica has grown to three, leads them, and is idle. With it comes the list that added the two.
+    fn grown(seed: u64) -> (ClusterWorld, ChosenList) {
+        let shape = Shape { changes_members: true, lock: EngineVersion::V7, ..Shape::smallest() };
+        let members =
+            MemberHabits { order_one_in: 0, set_percent: 0, wrong_clock_percent: 0, fragile: 0, wrong: None };
+        let options = ClusterOptions {
+            clients: 4,
+            senders: false,
+            members: Some(members),
+            ..ClusterOptions::calm(1, shape)
+        };
+        let mut world = ClusterWorld::format(&options, seed);
+        world.run_until("it leads", STEPS, |world| world.cluster.leader().is_some());
+        world.run(300);
+        world.order(ListChange::Add {
+            addresses: [1, 2].map(|port| Address { host: "new".into(), port }).into(),
+            vote: true,
+        });
+        world.run_until("a list adds them", STEPS, |world| world.checkers.newest_list.is_some());
+        let added: ChosenList = world.checkers.newest_list.clone().expect("it was waited for");
+        world.fulfil_wishes();
+        world.run(500);
+        world.finish();
+        assert_eq!(world.cluster.leader(), Some(0), "M7: the leader that chose the list goes on");
+        (world, added)
+    }
+}
+
+const STEPS: u64 = 1_000_000;
