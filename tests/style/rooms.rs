@@ -8,7 +8,7 @@ use crate::{report, tree};
 const NODE: &str = "engine/node/src/";
 
 /// Files with methods of the whole core.
-const WHOLE_CORE: [&str; 4] = ["core.rs", "gauges.rs", "inputs.rs", "start.rs"];
+const WHOLE_CORE: [&str; 5] = ["core.rs", "core/roles.rs", "gauges.rs", "inputs.rs", "start.rs"];
 
 /// Which parts each part knows: whose types it takes, or whom it is lent. None knows the core.
 const KNOWS: [(&str, &[&str]); 7] = [

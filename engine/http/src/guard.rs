@@ -180,7 +180,10 @@ pub(crate) async fn audited(Acting(faces, caller): Acting, request: Request, nex
     let (head, body) = request.into_parts();
     let (path, order) = (head.uri.path().to_owned(), to_bytes(body, usize::MAX).await.unwrap_or_default());
     let what = match (serde_json::from_slice::<Value>(&order).unwrap_or_default(), path.as_str()) {
-        (order @ Value::Object(_), "/v1/members") => format!("POST {path} {:.400}", order.to_string()),
+        // What is no order may be somebody's event, which the log must not show (S25).
+        (order, "/v1/members") if crate::members::is_order(&order) => {
+            format!("POST {path} {:.400}", order.to_string())
+        }
         (order, _) => {
             format!("POST {path}{}", order["to"].as_u64().map(|to| format!(" to {to}")).unwrap_or_default())
         }

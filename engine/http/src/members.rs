@@ -100,6 +100,10 @@ struct Set {
     entity_capacity: Option<u32>,
 }
 
+pub(crate) fn is_order(body: &Value) -> bool {
+    body.is_object() && Order::deserialize(body).is_ok()
+}
+
 impl Named for Order {
     const NAME: &'static str = "an object, such as {\"add\": [\"d:7500\", \"e:7500\"]}";
 }

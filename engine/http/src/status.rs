@@ -365,7 +365,7 @@ mod tests {
         status["uptime_s"] = json!(12.5);
         let none = json!({ "bytes_written": 0, "writes": 0, "flushes": 0, "bytes_used": 0, "bytes_max": 0 });
         let stages = status["stages"].take();
-        let expected = json!({
+        let mut expected = json!({
             "engine": {"in_force": 0, "lowest": 6, "highest": 7},
             "cluster": "c1", "replica": 1, "replicas": 3, "copies": 2, "version": "0.1.0", "keys_live_ms": 60_000,
             "uptime_s": 12.5,
@@ -386,6 +386,8 @@ mod tests {
             "domains": [{ "id": 7, "name": "devices", "version": 2, "applied": 3, "rejected": 2 }],
             "stages": null,
         });
+        // The macro takes no more members.
+        (expected["list"], expected["role"]) = (json!(0), json!("voter"));
         assert_eq!(status, expected);
         let whole_way = json!({
             "stage": "accepted_to_published", "events": 2, "mean_us": 10.0, "p50_us": 10.0, "p99_us": 10.0,

@@ -82,7 +82,7 @@ impl Standing {
     /// What a client is told that connects now.
     pub(crate) fn welcome(&self, credit_events: u32) -> Welcome {
         let (greeting, stream_time) = (&self.greeting, self.time_to_come());
-        // A client proves from the TTL that an event never took effect, so it is told none that older keys lacked (V12).
+        // A client proves from the TTL that an event never took effect, so it hears none that older keys lacked (V12).
         let known_for =
             self.list.as_ref().map_or(u64::MAX, |list| stream_time.0.saturating_sub(list.keys_known_from.0));
         Welcome {

@@ -55,8 +55,8 @@ pub enum FormatError {
 }
 
 /// Writes the first superblock of the replica that `config` describes, on a host that has these CPUs. A format that was
-/// cut off before its first copy was whole is started over; nothing else that is there is touched. A disk that rejoins a
-/// cluster whose members have changed is given the newest list.
+/// cut off before its first copy was whole is started over; nothing else that is there is touched. A disk that rejoins
+/// a cluster whose members have changed is given the newest list.
 ///
 /// # Errors
 /// [`FormatError`]

@@ -278,7 +278,8 @@ mod tests {
             let divided = divide_files(&mut rings, std::iter::empty(), Some(limit));
             divided.ok().map(|()| rings.map(|ring| ring.files_of_clients))
         };
-        let own = 2 * (doctor::FILES_OWN + 1);
+        // Each has one core, and two lanes twice over to each of four peers.
+        let own = 2 * (doctor::FILES_OWN + 1 + 16);
         assert_eq!(
             [own - 1, own, own + 40, own + 999].map(divided),
             [None, Some([0, 0]), Some([10, 30]), Some([100, 300])]

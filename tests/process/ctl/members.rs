@@ -115,13 +115,14 @@ fn a_learner_serves_and_its_backup_is_a_way_out_of_a_lost_majority() {
     machines.engines.clear();
     let backups = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let backups = backups.path().to_str().unwrap();
+    let data = machines.sites[3].data();
     let taken =
-        ctl_document(&["backup", "take", backups, "--data", machines.sites[3].data().to_str().unwrap()], 0);
+        super::ctl_json(&["backup", "take", backups, "--data", data.to_str().unwrap()], 0).pop().unwrap();
     assert!(taken["slot"].as_u64() >= slot.as_u64() && taken["ballot"].is_string(), "{taken}");
     let heir = Site::new(Settings { cores: vec![vec![0, 1]], ..Settings::small() });
     let data = heir.data();
     let restore = ["restore", backups, "--data", data.to_str().unwrap(), "--replica", "0", "--replicas", "1"];
-    ctl_document(&[&restore[..], &["--warden-capacity", "4Ki"]].concat(), 0);
+    super::ctl_json(&[&restore[..], &["--warden-capacity", "4Ki"]].concat(), 0);
     let engine = heir.start();
     adjust(&engine.http(), 1, 0);
     assert_eq!(quantity(&engine.http(), 1, "linearizable"), 15);

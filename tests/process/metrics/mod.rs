@@ -17,6 +17,7 @@ use crate::cluster::{Cluster, telemetry};
 use crate::engine::{DEADLINE, Engine};
 use crate::faces::ask_until;
 use crate::load::{WAREHOUSE, adjust, inventory};
+use crate::machines::Machines;
 use crate::site::{Settings, Site};
 use seen::Seen;
 
@@ -32,7 +33,23 @@ fn every_metric_is_moved_by_something() {
     three_replicas_of_which_one_is_killed_one_is_wrong_and_one_loses_its_disk(&mut seen);
     three_replicas_that_all_must_agree(&mut seen);
     one_replica_that_is_full(&mut seen);
+    one_replica_that_gets_a_learner(&mut seen);
     assert_eq!(seen.unmoved(), NOT_MOVED, "never had two values");
+}
+
+fn one_replica_that_gets_a_learner(seen: &mut Seen) {
+    let mut machines =
+        Machines::found(&["--warden-capacity", "1Ki", "--entity-capacity", "1Ki"], &[], |_| {});
+    let address = machines.set_up();
+    machines.members(&["add", &address, "--learner"], 0);
+    machines.join(1);
+    machines.engines.get_mut(&1).expect("it runs").wait_until_serving();
+    for (id, is_learner) in [(0, 0.0), (1, 1.0)] {
+        let shown =
+            seen.until(&machines.engines[&id], "a learner", |it| it.sum("assize_learners", &[]) == 1.0);
+        assert_eq!(shown.sum("assize_is_learner", &[]), is_learner);
+        assert!(shown.sum("assize_list_number", &[]) > 0.0);
+    }
 }
 
 /// Duplicates, conflicts, rejections, expired ones, a full Warden, loans between shards of two cores, checkpoints.

@@ -51,9 +51,9 @@ fn a_start_refuses_what_rings_cannot_share_and_starts_none_of_them() {
 fn rings_divide_the_open_files() {
     let (first, second) = (single(), single());
     let (status, said) = Engine::spawn(with_files("400", &serve(&[&first, &second]))).wait();
-    assert!(status.code() == Some(3) && said.contains("need 516 open files together"), "{said}");
+    assert!(status.code() == Some(3) && said.contains("need 564 open files together"), "{said}");
     // Either ring alone would have all its 64 clients a core.
-    let mut engine = Engine::spawn(with_files("552", &serve(&[&first, &second])));
+    let mut engine = Engine::spawn(with_files("600", &serve(&[&first, &second])));
     engine.wait_until_said("wanted=64 allowed=10", 2);
     engine.stop();
 }

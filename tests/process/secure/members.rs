@@ -62,8 +62,10 @@ fn a_cluster_grows_shrinks_and_replaces_every_machine_under_load() {
 
     let address = format!("{LOOPBACK}:{}", free_ports(2));
     machines.interrupt(&["move", "5", &address], &mut rng);
+    // If it was the one killed, it now waits at an address that nobody dials.
+    let moved = machines.engines.remove(&5).unwrap();
     machines.wait_until_all_serve();
-    machines.engines.remove(&5).unwrap().stop();
+    moved.stop();
     machines.sites[5].settings.peers.as_mut().unwrap().listen = address;
     machines.start(5);
     machines.wait_until_all_serve();

@@ -4,8 +4,8 @@
 //!
 //! The test runs small bounds; `ASSIZE_DOCKET_MODEL=full` the ones of `.ci/run model` (minutes: 116 million states with
 //! two slots, three ballots, a crash, a damaged record and an abdication at once), and
-//! `ASSIZE_DOCKET_MODEL=slots,ballots,crashes,damages,abdications,slow,heartbeats,leases,change` any others, for as long
-//! as they take.
+//! `ASSIZE_DOCKET_MODEL=slots,ballots,crashes,damages,abdications,slow,heartbeats,leases,change` any others, for as
+//! long as they take.
 
 mod change;
 mod cluster;

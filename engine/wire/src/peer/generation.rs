@@ -211,8 +211,9 @@ mod tests {
         assert!(generations.learn(ReplicaId(4), Generation::rejoined(6)));
         assert!(generations.learn(ReplicaId(0), Generation::first(5)));
         assert!(!generations.learn(ReplicaId(0), Generation::first(5)));
-        assert!(!generations.learn(ReplicaId(9), Generation::first(5)), "no such replica");
         assert_eq!(Generations::from_bytes(&generations.to_bytes()), generations);
         assert_eq!(Generations::from_raw(generations.to_raw()), generations);
+        let learnt = (100..200).filter(|id| generations.learn(ReplicaId(*id), Generation::first(5))).count();
+        assert_eq!(learnt, Generations::MAX - 2, "no list has more members");
     }
 }

@@ -47,7 +47,7 @@ pub(crate) fn chosen() -> ChosenList {
 
 #[test]
 fn m1_a_list_reads_back_and_has_one_encoding() {
-    assert_eq!((&*chosen(), chosen().ordered().hash.to_string()), (&list(), "LISTHASH".to_owned()));
+    assert_eq!((&*chosen(), chosen().ordered().hash.to_string()), (&list(), "170e1f0dcfa0fd56".to_owned()));
     assert_eq!(ChosenList::from_hex(&chosen().to_hex()), Some(chosen()));
     let mut bytes = Vec::new();
     list().encode(&mut bytes);

@@ -348,7 +348,7 @@ fn v2_version_7_says_all_that_version_6_does_and_the_list() {
         let Ok(PeerParsed::Whole { frame, .. }) = read else { panic!("{read:?}") };
         assert_eq!(PeerMessage::parse(&frame), Ok(message));
     }
-    assert_eq!(Hash::of(&said).to_string(), "V7HASH");
+    assert_eq!(Hash::of(&said).to_string(), "7217d19135362be2");
 }
 
 /// V1, V2: each version reads its own messages alone.
@@ -361,7 +361,7 @@ fn v2_a_connection_has_one_version() {
         let read = PeerFrame::parse(&bytes, PEER_PAYLOAD_BYTES_MAX, EngineVersion::TRIAL);
         let Ok(PeerParsed::Whole { frame, .. }) = read else { panic!("{read:?}") };
         assert_eq!(PeerMessage::parse(&frame), Ok(message));
-        assert!(PeerMessage::parse(&PeerFrame { version: THIS, ..frame }).is_err());
+        assert!(PeerMessage::parse(&PeerFrame { version: EngineVersion::V7, ..frame }).is_err());
     }
 }
 

@@ -161,6 +161,9 @@ impl Faults {
     }
 }
 
+/// After so long two wall clocks may have drifted a few milliseconds apart.
+const DRIFT_MATTERS_NS: u64 = 10_000_000_000;
+
 impl Replica {
     /// Its clock and its disk are as they should be.
     pub(super) fn calm(&mut self) {
@@ -229,6 +232,9 @@ impl ClusterWorld {
         self.depose_nobody();
         let now = self.cluster.now_ns;
         self.cluster.network.heal(now);
+        // In a long run clocks drift further apart than the bound, and then the leader is right to promote nobody.
+        self.cluster.synchronised = self.operator.is_some() && now > DRIFT_MATTERS_NS;
+        self.faults.clocks_were_wrong |= self.cluster.synchronised;
         for at in 0..self.cluster.replicas.len() {
             self.cluster.frozen_until[at] = 0;
             let replica = &mut self.cluster.replicas[at];

@@ -61,6 +61,8 @@ pub struct Cluster {
     pub steps: u64,
     step_ns_max: u64,
     clocks: Vec<Clock>,
+    /// A time service keeps all wall clocks from drifting.
+    pub(crate) synchronised: bool,
     /// By replica: it does nothing until then, as a process that is stopped, or a core that is stuck.
     pub(crate) frozen_until: Vec<u64>,
     /// By replica: how fast it is, compared to others.
@@ -97,6 +99,7 @@ impl Cluster {
             network: Network::new(options::IDS_MAX, options.network, seed),
             frozen_until: vec![0; replicas.len()],
             clocks,
+            synchronised: false,
             weights,
             replicas,
             now_ns: 0,
@@ -192,7 +195,11 @@ impl Cluster {
 
     pub(crate) fn set_clock(&mut self, at: usize) {
         let shown = self.clocks[at].shows(self.now_ns);
-        self.replicas[at].wall_gain_ns = self.clocks[at].wall_shows(self.now_ns) as i64 - shown as i64;
+        let wall: u64 = match self.synchronised {
+            true => self.clocks[at].at_rate(self.now_ns, 0),
+            false => self.clocks[at].wall_shows(self.now_ns),
+        };
+        self.replicas[at].wall_gain_ns = wall as i64 - shown as i64;
         self.replicas[at].advance_to(shown);
     }
 

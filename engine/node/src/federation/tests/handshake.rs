@@ -66,7 +66,7 @@ fn v1_programs_without_a_version_in_common_refuse_each_other() {
         &told,
         1,
         PeerRefusal::OtherVersion,
-        "version 6 of the engine, replica 1 one that speaks versions 8 to 9",
+        "versions 6 to 7 of the engine, replica 1 one that speaks versions 8 to 9",
     );
 }
 
@@ -209,7 +209,14 @@ fn numbers_that_cannot_be_are_refused() {
     same.identity.replica = ZERO;
     let mut outside = simple(1, 3);
     outside.identity.replica = ReplicaId(3);
-    for (other, expected) in [(same, "the same number, 0"), (outside, "no number of this cluster, 3")] {
+    outside.identity.speaks = Speaks { lowest: EngineVersion::V6, highest: EngineVersion::V6 };
+    let mut unlisted = simple(1, 3);
+    unlisted.identity.replica = ReplicaId(u8::MAX);
+    for (other, expected) in [
+        (same, "the same number, 0"),
+        (outside, "no number of this cluster, 3"),
+        (unlisted, "no number of this cluster, 255"),
+    ] {
         let mut net = Net::new(vec![simple(0, 3)]);
         let (_, (kind, payload), close) = greet(&mut net, &hello_of(&other, SHARD));
         assert!(kind == PeerKind::Refused && close);
