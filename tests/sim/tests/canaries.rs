@@ -113,7 +113,7 @@ const CLUSTER_SEEDS: u64 = 1500;
 /// One test for all: a fault is armed for the whole process.
 #[test]
 fn each_canary_is_found_out_by_its_checker() {
-    let sound = (0..20).filter_map(|seed| run(Scenario::Crash, seed).err()).count();
+    let sound = (0..sound_seeds(20)).filter_map(|seed| run(Scenario::Crash, seed).err()).count();
     assert_eq!(sound, 0, "nothing is armed, and a run fails");
     let mut wrong = Vec::new();
     println!("{:<24}{:<10}{:<8}caught by", "canary", "scenario", "seed");
@@ -136,8 +136,10 @@ fn each_canary_is_found_out_by_its_checker() {
 fn each_canary_of_clusters_is_found_out() {
     let swarm = cluster::Kind::Swarm;
     let damaged = |seed| provoke(Canary::DamageHidden, swarm.options(seed));
-    let sound = (0..20).filter_map(|seed| run_cluster_with(swarm, seed, swarm.options(seed)).err());
-    let sound_damaged = (0..60).filter_map(|seed| run_cluster_with(swarm, seed, damaged(seed)).err());
+    let sound =
+        (0..sound_seeds(20)).filter_map(|seed| run_cluster_with(swarm, seed, swarm.options(seed)).err());
+    let sound_damaged =
+        (0..sound_seeds(60)).filter_map(|seed| run_cluster_with(swarm, seed, damaged(seed)).err());
     let sound = sound.chain(sound_damaged).collect::<Vec<_>>();
     assert!(sound.is_empty(), "nothing is armed, and a run fails: {sound:?}");
     let mut wrong = Vec::new();
@@ -158,6 +160,12 @@ fn each_canary_of_clusters_is_found_out() {
         let is_theirs = |by: &String| checkers.iter().any(|checker| by.starts_with(checker));
         let run = |seed| match canary {
             Canary::LeaseBroken => run_case(ClusterWorld::deposed_by_a_restart, seed).err().filter(is_theirs),
+            Canary::LeadsAfterHandover => {
+                run_case(ClusterWorld::deposed_by_itself, seed).err().filter(is_theirs)
+            }
+            Canary::LeaseFromArrival => {
+                run_case(ClusterWorld::deposed_before_its_answers, seed).err().filter(is_theirs)
+            }
             Canary::StandsBelowList => {
                 run_case(ClusterWorld::told_of_its_vote_alone, seed).err().filter(is_theirs)
             }
@@ -218,6 +226,11 @@ fn is_wanted(canary: Canary) -> bool {
     names.split(',').any(|name| name == format!("{canary:?}"))
 }
 
+/// Who asks for some canaries alone does not wait for the runs without any.
+fn sound_seeds(usually: u64) -> u64 {
+    if std::env::var_os("ASSIZE_CANARY").is_some() { 0 } else { usually }
+}
+
 /// What a fault needs to show is made likely.
 fn provoke(canary: Canary, mut options: ClusterOptions) -> ClusterOptions {
     options.identities = matches!(canary, Canary::NameNotHashed | Canary::SharedKeyMissed);
@@ -228,12 +241,6 @@ fn provoke(canary: Canary, mut options: ClusterOptions) -> ClusterOptions {
     }
     if canary == Canary::OwnClock {
         (options.faults.skew_one_in, options.faults.skew_ns) = (300, 5_000_000_000);
-    }
-    if canary == Canary::LeadsAfterHandover {
-        options.faults.hand_over_one_in = 150;
-        // Somebody reads just when the lead goes from one to the next.
-        (options.mix.read_percent, options.mix.act_one_in) = (60, 4);
-        options.shapes.iter_mut().for_each(|shape| shape.leases.reads = true);
     }
     let Some(members) = &mut options.members else { return options };
     match canary {

@@ -90,15 +90,7 @@ impl ClusterWorld {
     /// When a checker finds a fault, or nobody else comes to lead.
     #[must_use]
     pub fn deposed_by_a_restart(seed: u64) -> ClusterWorld {
-        let calm = ClusterOptions::calm(3, Shape::smallest());
-        let mut world = ClusterWorld::format(&ClusterOptions { clients: 4, senders: false, ..calm }, seed);
-        (0..3).for_each(|at| world.start(at));
-        world.keep_down();
-        world.run_until("somebody leads", 100_000, |world| world.cluster.leader().is_some());
-        world.run(500);
-        world.finish();
-
-        let old = world.cluster.leader().expect("it has answered everything");
+        let (mut world, old) = ClusterWorld::idle(seed);
         let (giver, asker) = ((old + 1) % 3, (old + 2) % 3);
         let timeout = world.cluster.replicas[old].shape.election.timeout_ns;
         world.cluster.network.block(old, asker, true);
@@ -117,6 +109,69 @@ impl ClusterWorld {
         world.cluster.network.heal(world.cluster.now_ns);
         world.depose_nobody();
         world
+    }
+
+    /// A leader that hears nobody hands over. Its followers take their leases back at once, and it is not told.
+    ///
+    /// # Panics
+    /// When a checker finds a fault, or nobody else comes to lead.
+    #[must_use]
+    pub fn deposed_by_itself(seed: u64) -> ClusterWorld {
+        let (mut world, old) = ClusterWorld::idle(seed);
+        world.block(old, false);
+        world.cluster.replicas[old].hand_over(None);
+        world.read_from_the_deposed(old);
+        world.heal_while_reading();
+        world
+    }
+
+    /// The answers to a leader's last heartbeats arrive when another one has long been leading.
+    ///
+    /// # Panics
+    /// When a checker finds a fault, or nobody else comes to lead.
+    #[must_use]
+    pub fn deposed_before_its_answers(seed: u64) -> ClusterWorld {
+        let (mut world, old) = ClusterWorld::idle(seed);
+        let heard_until: u64 =
+            world.cluster.now_ns + world.cluster.replicas[old].shape.election.timeout_ns / 2;
+        world.block(old, false);
+        world.run_until("time passes", 1_000_000, |world| world.cluster.now_ns >= heard_until);
+        world.block(old, true);
+        world.read_from_the_deposed(old);
+        world.heal_while_reading();
+        world
+    }
+
+    /// Three calm replicas that have answered everything, and their leader.
+    fn idle(seed: u64) -> (ClusterWorld, usize) {
+        let calm = ClusterOptions::calm(3, Shape::smallest());
+        let mut world = ClusterWorld::format(&ClusterOptions { clients: 4, senders: false, ..calm }, seed);
+        (0..3).for_each(|at| world.start(at));
+        world.keep_down();
+        world.run_until("somebody leads", 100_000, |world| world.cluster.leader().is_some());
+        world.run(500);
+        world.finish();
+        let leader: usize = world.cluster.leader().expect("it has answered everything");
+        (world, leader)
+    }
+
+    /// Some clients read from the old leader, until the others have written through a new one.
+    fn read_from_the_deposed(&mut self, old: usize) {
+        self.clients.stays = Some(old);
+        let written: usize = self.checkers.log().len() + 8;
+        self.run_until_acting("another leader takes events", 1_000_000, |world| {
+            world.checkers.log().len() >= written
+        });
+    }
+
+    fn heal_while_reading(&mut self) {
+        self.faults.parted = false;
+        self.cluster.network.heal(self.cluster.now_ns);
+        for _ in 0..200 {
+            self.act_at_once(2);
+            self.step();
+        }
+        self.depose_nobody();
     }
 
     /// Clients do as always.

@@ -73,6 +73,18 @@ fn p11_a_restart_does_not_end_a_lease() {
     });
 }
 
+#[test]
+fn p11_neither_a_handover_nor_a_late_answer_lets_a_deposed_leader_read() {
+    each_seed("p11_neither_a_handover_nor_a_late_answer_lets_a_deposed_leader_read", 0..8, |seed| {
+        for mut world in
+            [ClusterWorld::deposed_by_itself(seed), ClusterWorld::deposed_before_its_answers(seed)]
+        {
+            world.finish();
+            world.count();
+        }
+    });
+}
+
 fn lease_ns(world: &ClusterWorld) -> u64 {
     world.cluster.replicas[0].shape.election.lease_ns()
 }
