@@ -392,7 +392,11 @@ impl Checkpoints {
         live.retain(|(shard, _)| heads.iter().all(|head| head.shard != *shard));
         live.extend(heads.iter().map(|head| (head.shard, head.keys_from)));
         let unnamed = storage.stripes.unnamed(stripes.identity().log);
-        let oldest = oldest(taking.time, at.lifetimes.at(taking.time));
+        let oldest = match of_peer && at.list.is_some() {
+            // The TTL may have changed in slots that this replica never saw, and the peer sent only what is needed.
+            true => StreamTime(0),
+            false => oldest(taking.time, at.lifetimes.at(taking.time)),
+        };
         let cut = |log: &Log, wanted| {
             let durable = log.durable_segment();
             let sent = sending.first_of(log.identity().log).unwrap_or(durable);
