@@ -166,6 +166,7 @@ fn each_canary_of_clusters_is_found_out() {
             Canary::LeaseFromArrival => {
                 run_case(ClusterWorld::deposed_before_its_answers, seed).err().filter(is_theirs)
             }
+            Canary::ChainIgnored => run_case(ClusterWorld::deposed_twice, seed).err().filter(is_theirs),
             Canary::StandsBelowList => {
                 run_case(ClusterWorld::told_of_its_vote_alone, seed).err().filter(is_theirs)
             }

@@ -142,6 +142,40 @@ impl ClusterWorld {
         world
     }
 
+    /// Two leaders in turn accept slots that nobody else gets, the second one fewer. Then only these two are there: what
+    /// the first has above the second's slots does not chain, and must be dropped (P5).
+    ///
+    /// # Panics
+    /// When a checker finds a fault, or nobody comes to lead.
+    #[must_use]
+    pub fn deposed_twice(seed: u64) -> ClusterWorld {
+        let (mut world, first) = ClusterWorld::idle(seed);
+        world.accept_alone(first, 4);
+        world.run_until("another replica leads", 1_000_000, |world| world.cluster.leader().is_some());
+        let second: usize = world.cluster.leader().expect("it leads");
+        let third: usize = 3 - first - second;
+        world.down(third, Down::Process);
+        world.accept_alone(second, 1);
+        world.faults.parted = false;
+        world.cluster.network.heal(world.cluster.now_ns);
+        [first, second].into_iter().for_each(|at| world.start(at));
+        world.run_until("one of the two leads", 1_000_000, |world| world.cluster.leader().is_some());
+        world.run(500);
+        world.start(third);
+        world
+    }
+
+    /// The leader is cut off, and goes down when it has accepted so many further slots, or gives up.
+    fn accept_alone(&mut self, leader: usize, slots: u64) {
+        let goal: u64 = self.cluster.replicas[leader].watermarks().accepted.0 + slots;
+        self.block(leader, true);
+        self.run_until_acting("it accepts slots", 1_000_000, |world| {
+            let replica = &world.cluster.replicas[leader];
+            replica.watermarks().accepted.0 >= goal || replica.leads().is_none()
+        });
+        self.down(leader, Down::Process);
+    }
+
     /// Three calm replicas that have answered everything, and their leader.
     fn idle(seed: u64) -> (ClusterWorld, usize) {
         let calm = ClusterOptions::calm(3, Shape::smallest());

@@ -85,6 +85,15 @@ fn p11_neither_a_handover_nor_a_late_answer_lets_a_deposed_leader_read() {
     });
 }
 
+#[test]
+fn p5_slots_of_two_deposed_leaders_are_not_joined() {
+    each_seed("p5_slots_of_two_deposed_leaders_are_not_joined", 0..8, |seed| {
+        let mut world = ClusterWorld::deposed_twice(seed);
+        world.finish();
+        world.count();
+    });
+}
+
 fn lease_ns(world: &ClusterWorld) -> u64 {
     world.cluster.replicas[0].shape.election.lease_ns()
 }
