@@ -269,6 +269,9 @@ fn stages_table(path: &Path, replica: ReplicaId) -> Result<String, Ended> {
         serde_json::from_slice::<Vec<StageLine>>(&bytes).map_err(|error| error.to_string())
     });
     let lines = lines.map_err(|error| (format!("{}: {error}", path.display()), Exit::Internal))?;
+    if lines.iter().all(|line| line.max_us == 0.0) {
+        return Ok(format!("\nReplica {replica} led only after the load, so it has timed no event.\n\n"));
+    }
     let mut text = format!(
         "\nInside the engine, replica {replica}: time of an event from the stage before, in microseconds\n\n"
     );

@@ -142,7 +142,7 @@ impl ClusterWorld {
         world
     }
 
-    /// Two leaders in turn accept slots that nobody else gets, the second one fewer. Then only these two are there: what
+    /// Two leaders in turn accept slots that nobody else gets, the second fewer. Then only these two are there: what
     /// the first has above the second's slots does not chain, and must be dropped (P5).
     ///
     /// # Panics
