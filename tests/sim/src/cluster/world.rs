@@ -245,7 +245,9 @@ impl ClusterWorld {
             let chosen = self.checkers.log().len() as u64;
             let behind = self.cluster.replicas.iter().enumerate().any(|(at, replica)| {
                 let behind = replica.watermarks().published.0 < chosen;
-                (behind || replica.rejoins && self.votes(at) || replica.stopping)
+                // It waits for `assize rebuild`: it must not take a checkpoint over (C5), and may have withdrawn (N12).
+                let is_excused: bool = replica.quarantined.is_some() && !self.votes(at);
+                (behind && !is_excused || replica.rejoins && self.votes(at) || replica.stopping)
                     && out != Some(at)
                     && !replica.retired
             });
