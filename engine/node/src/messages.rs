@@ -36,6 +36,8 @@ pub enum CoreMessage {
         connection: ConnectionRef,
         /// The client's request.
         request: u64,
+        /// That request's number among those of the sender.
+        serial: u64,
         /// For each event its index in the request.
         indexes: Vec<u32>,
         /// The homes they touch.

@@ -430,7 +430,9 @@ impl Finder {
             // It started again, elsewhere.
             (true, true) => self.adopt(site, welcome, now),
             (true, false) => self.lose_leader(now),
-            (false, true) if stalled => self.adopt(site, welcome, now),
+            (false, true) if stalled || found.site == site => self.adopt(site, welcome, now),
+            // The leader's name leads to another replica now, so nobody would ever say there that it is gone.
+            (false, false) if found.site == site => self.lose_leader(now),
             // While the leader does its work nobody else's claim counts: it may be the leader of yesterday.
             (false, _) => {}
         }

@@ -3,6 +3,7 @@
 
 mod forwarded;
 mod held;
+mod in_order;
 mod open_stripe;
 mod queue;
 mod refused;
@@ -27,6 +28,8 @@ use crate::limits::UsherLimits;
 use crate::messages::CoreMessage;
 use crate::standing::Standing;
 use crate::storage::Promised;
+pub(crate) use in_order::Epoch;
+use in_order::Forwarders;
 use seat::{Sealed, Seat};
 
 /// The Usher of one core.
@@ -46,6 +49,9 @@ pub(crate) struct Usher {
     pub(crate) seats: Vec<Seat>,
     /// Events that were told busy since this start.
     pub(crate) told_busy: u64,
+    /// Requests of which this core has begun to take events.
+    requests: u64,
+    forwarders: Forwarders,
     pool: BufferPool,
     entities: Entities,
     /// Scratch of one request: its events by shard.
@@ -76,6 +82,8 @@ impl Usher {
             limits,
             ballot_max: Ballot::NONE,
             told_busy: 0,
+            requests: 0,
+            forwarders: Forwarders::default(),
             pool: BufferPool::new(seats.len() * (limits.window + 2)),
             seats,
             entities: Entities::new(),
@@ -90,6 +98,16 @@ impl Usher {
         assert!(ballot > self.ballot_max, "ballot {ballot} is not above {}", self.ballot_max);
         self.ballot_max = ballot;
         self.seats.iter_mut().for_each(Seat::restart_counter);
+    }
+
+    /// The number by which other cores know the next request.
+    pub(crate) fn next_serial(&mut self) -> u64 {
+        self.requests += 1;
+        self.requests
+    }
+
+    pub(crate) fn epoch(&self, at: &Standing) -> Epoch {
+        Epoch { told_busy: self.told_busy, ballot: at.ballot }
     }
 
     /// What was admitted here and is not published.

@@ -31,6 +31,8 @@ pub(crate) struct Turned {
 /// The next events of a request.
 pub(crate) struct Piece<'a> {
     pub(crate) request: u64,
+    /// The request's number among those of this core.
+    pub(crate) serial: u64,
     /// The first one's index in the request.
     pub(crate) first: u32,
     /// How many.
@@ -62,7 +64,12 @@ impl Usher {
             if !batch.indexes.is_empty() {
                 batch.by = piece.by;
                 let bytes = if one_shard { &piece.events[..length] } else { &batch.bytes };
-                self.place(ShardId(shard), origin, piece.request, &batch, bytes, room, at, &mut turned);
+                match self.seat_index(ShardId(shard)) {
+                    Some(seat) => {
+                        self.place(seat, origin, piece.request, &batch, bytes, room, at, &mut turned)
+                    }
+                    None => self.forward(ShardId(shard), origin, piece, &batch, bytes),
+                }
             }
             batch.clear();
             self.batches[usize::from(shard)] = batch;
@@ -76,13 +83,19 @@ impl Usher {
         &mut self,
         shard: ShardId,
         origin: ConnectionRef,
-        request: u64,
+        (request, serial): (u64, u64),
         batch: &super::Batch,
         room: &mut Room,
         at: &Standing,
     ) -> Option<(u32, Vec<u8>)> {
         let mut turned = Vec::new();
-        self.place(shard, origin, request, batch, &batch.bytes, room, at, &mut turned);
+        if self.forwarders.admits(origin.core, serial, self.epoch(at)) {
+            let seat: usize = self.seat_index(shard).expect("events are forwarded to their shard's owner");
+            self.place(seat, origin, request, batch, &batch.bytes, room, at, &mut turned);
+        } else {
+            self.tell_busy(&batch.indexes, &mut turned);
+            self.forwarders.note_turned(batch.indexes.len() as u64);
+        }
         if turned.is_empty() {
             return None;
         }
@@ -144,14 +157,41 @@ impl Usher {
         Ok((whole, piece.events.len() - rest.len()))
     }
 
-    /// Gives a shard's part of a request to its stripes, or to the core that owns it.
+    /// Gives a shard's part of a piece to the core that owns the shard.
+    fn forward(
+        &mut self,
+        shard: ShardId,
+        origin: ConnectionRef,
+        piece: &Piece<'_>,
+        batch: &super::Batch,
+        bytes: &[u8],
+    ) {
+        let message = CoreMessage::Forward {
+            shard,
+            connection: origin,
+            request: piece.request,
+            serial: piece.serial,
+            indexes: batch.indexes.clone(),
+            home_mask: batch.home_mask,
+            events: bytes.to_vec(),
+            by: batch.by,
+        };
+        self.outgoing.push_back((self.layout.owner(shard), message));
+    }
+
+    fn tell_busy(&mut self, indexes: &[u32], turned: &mut Vec<Turned>) {
+        self.told_busy += indexes.len() as u64;
+        turned.extend(indexes.iter().map(|index| Turned { index: *index, status: Status::Busy, reason: 0 }));
+    }
+
+    /// Gives a shard's part of a request to its stripes.
     #[allow(
         clippy::too_many_arguments,
         reason = "the part, who it is from, and where what finds no room goes"
     )]
     fn place(
         &mut self,
-        shard: ShardId,
+        seat: usize,
         origin: ConnectionRef,
         request: u64,
         batch: &super::Batch,
@@ -160,19 +200,6 @@ impl Usher {
         at: &Standing,
         turned: &mut Vec<Turned>,
     ) {
-        let Some(seat) = self.seat_index(shard) else {
-            let message = CoreMessage::Forward {
-                shard,
-                connection: origin,
-                request,
-                indexes: batch.indexes.clone(),
-                home_mask: batch.home_mask,
-                events: bytes.to_vec(),
-                by: batch.by,
-            };
-            self.outgoing.push_back((self.layout.owner(shard), message));
-            return;
-        };
         let (all, now) = (batch.indexes.len(), at.now.monotonic_ns);
         let placed = match at.is_admitting() && self.seats[seat].queue.is_empty() {
             true => self.fit(seat, origin, request, batch, 0, bytes, room, now),
@@ -182,10 +209,7 @@ impl Usher {
             return;
         }
         if !at.is_admitting() || self.seats[seat].queue.is_stuck() {
-            let left = batch.indexes[placed..].iter();
-            self.told_busy += left.len() as u64;
-            turned.extend(left.map(|index| Turned { index: *index, status: Status::Busy, reason: 0 }));
-            return;
+            return self.tell_busy(&batch.indexes[placed..], turned);
         }
         let batch = super::Batch {
             indexes: batch.indexes.clone(),

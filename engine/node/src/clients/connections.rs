@@ -22,8 +22,10 @@ pub(crate) struct HeldRequest {
     pub(crate) next: u32,
     /// Events of the request.
     pub(crate) events: u32,
-    /// How many events the core had told `busy` when it took the first of these.
-    pub(crate) told_busy: u64,
+    /// The core's when it took the first of these.
+    pub(crate) epoch: crate::admission::Epoch,
+    /// Its number among the requests of this core.
+    pub(crate) serial: u64,
 }
 
 /// One connection.

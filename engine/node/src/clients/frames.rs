@@ -13,7 +13,7 @@ use assize_wire::outcome::Status;
 use super::Clients;
 use super::connections::HeldRequest;
 use crate::access::{Caller, Denied, Right};
-use crate::admission::{Turned, check_form, write_turned};
+use crate::admission::{Epoch, Turned, check_form, write_turned};
 use crate::limits::RETRY_AFTER_US;
 use crate::messages::ConnectionId;
 use crate::outbox::Outbox;
@@ -163,7 +163,15 @@ impl Clients {
             return None;
         }
         let at = frame_bytes - submit.events.len();
-        Some(HeldRequest { request, frame_bytes, at, next: 0, events: submit.count, told_busy: 0 })
+        Some(HeldRequest {
+            request,
+            frame_bytes,
+            at,
+            next: 0,
+            events: submit.count,
+            epoch: Epoch::default(),
+            serial: 0,
+        })
     }
 
     /// Whether a request may come in at all, now or at its turn.

@@ -189,7 +189,7 @@ impl Execution {
         let slot = next.ordered.manifest.slot;
         // What was admitted before a restart was seen to then; what is stored already is not stored again.
         let stored = || next.stripes.iter().all(|stripe| outcomes.through(stripe.shard) >= slot);
-        if at.greeting.replicas == 1 || stored() {
+        if at.members.is_alone() || stored() {
             return true;
         }
         let running = self.running.iter().flatten().map(|stripe| (stripe.events, stripe.names_bytes));

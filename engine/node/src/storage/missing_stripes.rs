@@ -38,6 +38,8 @@ struct Wanted {
     bytes: u32,
     /// Whom to ask next.
     from: ReplicaId,
+    /// How often a peer said that it does not have it.
+    missed: u8,
     state: State,
 }
 
@@ -57,7 +59,7 @@ impl WantedStripes {
     pub(crate) fn want(&mut self, id: StripeId, bytes: u32, from: ReplicaId, due: u64) {
         if !self.stripes.contains_key(&id) {
             let state = State::Waiting(self.queue(id, due));
-            self.stripes.insert(id, Wanted { bytes, from, state });
+            self.stripes.insert(id, Wanted { bytes, from, missed: 0, state });
         }
     }
 
@@ -75,11 +77,15 @@ impl WantedStripes {
         }
     }
 
-    /// A peer does not have it: the next one is asked soon.
-    pub(crate) fn handle_missing(&mut self, id: StripeId, now: u64) {
-        if let Some(Wanted { state: State::Asked { due, .. }, .. }) = self.stripes.get_mut(&id) {
-            // Not in the same turn, so that peers that lack it are not asked in a circle without a pause.
-            *due = (*due).min(now + STRIPE_ASK_AGAIN_NS / 8);
+    /// A peer does not have it: the next one is asked soon, until each may have said so. Then it is gone as a rule, and
+    /// haste would only crowd the link on which a checkpoint must come.
+    pub(crate) fn handle_missing(&mut self, id: StripeId, peers: usize, now: u64) {
+        if let Some(Wanted { state: State::Asked { due, .. }, missed, .. }) = self.stripes.get_mut(&id) {
+            *missed = missed.saturating_add(1);
+            if usize::from(*missed) <= peers {
+                // Not in the same turn, so that peers that lack it are not asked in a circle without a pause.
+                *due = (*due).min(now + STRIPE_ASK_AGAIN_NS / 8);
+            }
         }
     }
 
@@ -224,7 +230,7 @@ mod tests {
             assert_eq!(ask(&mut wanted, now), [(9, peer)]);
             now = wanted.next_due().expect("it is asked for again");
         }
-        wanted.handle_missing(id(9), now - STRIPE_ASK_AGAIN_NS);
+        wanted.handle_missing(id(9), 2, now - STRIPE_ASK_AGAIN_NS);
         assert_eq!(wanted.next_due(), Some(now - STRIPE_ASK_AGAIN_NS + STRIPE_ASK_AGAIN_NS / 8));
         wanted.forget(id(9));
         wanted.check_invariants();
@@ -257,6 +263,20 @@ mod tests {
         wanted.want(id(1), u32::MAX, ReplicaId(0), 0);
         wanted.want(id(2), 1, ReplicaId(0), 0);
         assert_eq!(ask(&mut wanted, 0), [(1, 0)]);
+    }
+
+    #[test]
+    fn a_stripe_that_every_peer_lacks_is_asked_for_without_haste() {
+        let mut wanted = WantedStripes::default();
+        wanted.want(id(1), 1, ReplicaId(0), 0);
+        let (mut now, mut pauses) = (0, Vec::new());
+        for _ in 0..4 {
+            assert_eq!(ask(&mut wanted, now).len(), 1);
+            wanted.handle_missing(id(1), 2, now);
+            let before = core::mem::replace(&mut now, wanted.next_due().expect("it is wanted still"));
+            pauses.push(STRIPE_ASK_AGAIN_NS / (now - before));
+        }
+        assert_eq!(pauses, [8, 8, 1, 1]);
     }
 
     #[test]
