@@ -88,6 +88,21 @@ pub trait Domain: Send + Sync + 'static {
     fn sweep(&self) -> Option<&dyn Sweep> {
         None
     }
+
+    /// Which of its entities are due, and when. A domain without timers pays nothing for them.
+    fn timers(&self) -> Option<&dyn Timers> {
+        None
+    }
+}
+
+/// See [`Domain::timers`]. A timer is a function of a state: changing or removing the entity moves or cancels it.
+pub trait Timers {
+    /// When an entity in this state is due. The engine asks at each change of a state, so this should not allocate.
+    fn due(&self, entity: EntityId, state: &[u8]) -> Option<StreamTime>;
+
+    /// The event that the leader submits once the entity is due. It may run late, twice, or on a newer state. So it must
+    /// check again that the entity is due, and must leave it not due.
+    fn event(&self, entity: EntityId, state: &[u8]) -> Option<Payload>;
 }
 
 /// See [`Domain::sweep`].
