@@ -274,9 +274,12 @@ impl ClusterWorld {
     /// All is calm: every wish must come true. Then whoever is no member is switched off, whether it knows or not.
     pub(super) fn fulfil_wishes(&mut self) {
         let mut budget = Budget::new("every wish is fulfilled", FULFILLED_STEPS);
-        let mut number: u32 = 0;
+        let (mut number, mut published): (u32, u64) = (0, 0);
         while let Some(list) = self.list() {
-            if std::mem::replace(&mut number, list.number) != number {
+            // Learners that replay the log are at work, and that has an end.
+            let all: u64 = self.cluster.replicas.iter().map(|replica| replica.watermarks().published.0).sum();
+            if std::mem::replace(&mut number, list.number) != number || all > published {
+                published = published.max(all);
                 budget = Budget::new("every wish is fulfilled", FULFILLED_STEPS);
             }
             let wishing: ReplicaSet = list.those(|member| member.wish == Wish::Vote);
