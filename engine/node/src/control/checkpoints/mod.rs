@@ -413,7 +413,10 @@ impl Coordinator {
 
     /// This replica is quarantined: its checkpoints are worth nothing to anybody (C5).
     pub(crate) fn handle_quarantine(&mut self) {
-        self.ended = true;
+        if !core::mem::replace(&mut self.ended, true) {
+            // Or a peer would go on asking for the checkpoint that was offered.
+            self.tell(None, self.active_slot());
+        }
         self.stage = match core::mem::replace(&mut self.stage, Stage::None) {
             // The superblock is being written, and says so when it is.
             stage @ Stage::Activating { .. } => stage,

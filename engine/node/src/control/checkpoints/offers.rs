@@ -31,6 +31,8 @@ pub(super) struct Offers {
     now: u64,
     /// It is asked last, by a learner.
     pub(super) leader: Option<ReplicaId>,
+    /// The last peer that did not have what it had offered. Any other one with the same comes before it.
+    pub(super) refused: Option<ReplicaId>,
 }
 
 impl Offers {
@@ -99,7 +101,12 @@ impl Offers {
         let turn = self.turn + u64::from(self.failed);
         let is_spared = |peer: ReplicaId| self.leader == Some(peer) && self.failed == 0;
         offers.max_by_key(|(peer, offer)| {
-            (offer.slot, !is_spared(*peer), (u64::from(peer.0) + turn) % REPLICAS_MAX as u64)
+            (
+                offer.slot,
+                self.refused != Some(*peer),
+                !is_spared(*peer),
+                (u64::from(peer.0) + turn) % REPLICAS_MAX as u64,
+            )
         })
     }
 

@@ -36,6 +36,7 @@ impl Coordinator {
         if let Stage::Fetching { gathering, from, again_at, lost, .. } = &mut self.stage
             && (*from, gathering.slot) == (peer, slot)
         {
+            self.offers.refused = Some(peer);
             // It says what it has instead when that is active; not at once again and again.
             (*again_at, *lost) = ((*again_at).min(now_ns + FETCH_AGAIN_NS / 8), true);
         }
