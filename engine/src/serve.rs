@@ -372,7 +372,7 @@ fn log_missing(slot: Slot, logic: LogicVersion, agreed: &Agreed) {
     };
     tracing::error!(
         slot = slot.0,
-        domain = name.unwrap_or("?"),
+        domain = name.map_or_else(|| logic.domain.to_string(), str::to_owned),
         version = logic.version,
         "the cluster has switched to logic that this program does not have; the replica stops there. Start a program that \
          has it: it goes on from this slot"

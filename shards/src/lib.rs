@@ -36,6 +36,7 @@ mod shard;
 mod sources;
 mod state;
 mod stripe_bytes;
+mod timers;
 pub mod warden;
 
 pub use arbiter::PanicGuard;
@@ -54,4 +55,5 @@ pub use rehearsal::Rehearsal;
 pub use scan::Scanned;
 pub use shard::{Counters, Shard, ShardConfig, Work};
 pub use stripe_bytes::StripeBytes;
+pub use timers::{DueEvent, TimerTrouble};
 pub use warden::{KeyLifetime, SavedKeys};

@@ -52,6 +52,7 @@ use crate::limits::{STEP_EVENTS, WINDOW_SLOTS_MAX};
 use crate::registrar::{Entities, ReadAnswer, ReadRequest, Turns};
 use crate::rehearsal::Rehearsal;
 use crate::sources::Sources;
+use crate::timers::TimerIndex;
 use crate::warden::Warden;
 use crate::{Effort, OrderedSlot, Published, StripeBytes};
 
@@ -140,6 +141,7 @@ pub struct Shard {
     pub(crate) warden: Warden,
     pub(crate) sources: Sources,
     pub(crate) entities: Entities,
+    pub(crate) timers: TimerIndex,
     turns: Turns,
     arbiter: Arbiter,
     composer: Composer,
@@ -247,6 +249,7 @@ impl Shard {
             warden: Warden::new(config.warden_capacity, config.ttl_ns, config.body_seed),
             entities: Entities::new(config.entity_capacity, state_bytes_max, routing.seed),
             sources: Sources::default(),
+            timers: TimerIndex::default(),
             turns: Turns::default(),
             composer: Composer::default(),
             arbiter: Arbiter::new(),

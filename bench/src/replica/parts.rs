@@ -88,6 +88,8 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
             credit_events: 32_760,
             connections_max: 4,
             event_payload_bytes_max: 1024,
+            agreed_stripe_bytes: 2 << 20,
+            agreed_stripe_events: 8190,
             event_entities_max: 16,
             annex_bytes: 0,
         },

@@ -1,7 +1,7 @@
 //! `POST /v1/events/check`: says whether events could be submitted, and submits nothing.
 
 use assize_client::NewEvent;
-use assize_domain::{Domain, LogicVersion};
+use assize_domain::{Domain, DomainId, LogicVersion};
 use assize_metrics::Readings;
 use axum::Json;
 use axum::body::Bytes;
@@ -79,7 +79,10 @@ fn details(faces: &Faces, events: &[NewEvent]) -> Details {
         domain: event.domain.0,
         version: event.version,
         payload: base64(&event.payload),
-        needs_logic: needed(faces, &readings, event)
+        needs_logic: [(event.domain, event.version)]
+            .into_iter()
+            .chain(event.members().map(|member| (member.domain(), member.version())))
+            .find_map(|layout| needed(faces, &readings, layout))
             .map(|logic| format!("{} = {}", logic.name(), logic.version())),
     });
     Details {
@@ -92,13 +95,18 @@ fn details(faces: &Faces, events: &[NewEvent]) -> Details {
 }
 
 /// The first later logic that reads an event which the one in force does not.
-fn needed<'a>(faces: &'a Faces, readings: &Readings, event: &NewEvent) -> Option<&'a dyn Domain> {
-    let in_force = readings.domains.iter().find(|read| read.domain.id == event.domain.0)?.numbers.version;
-    let in_force =
-        faces.domains.get(LogicVersion { domain: event.domain, version: in_force.try_into().ok()? })?;
-    let mut later = faces
-        .domains
-        .iter()
-        .filter(|logic| logic.id() == event.domain && logic.version() > in_force.version());
-    later.find(|logic| logic.reads(event.version)).filter(|_| !in_force.reads(event.version))
+fn needed<'a>(
+    faces: &'a Faces,
+    readings: &Readings,
+    (domain, version): (DomainId, u16),
+) -> Option<&'a dyn Domain> {
+    let in_force = readings.domains.iter().find(|read| read.domain.id == domain.0)?.numbers.version;
+    if in_force == 0 && readings.domains.iter().any(|read| read.numbers.version > 0) {
+        // The domain has not joined the cluster.
+        return faces.domains.iter().find(|logic| logic.id() == domain && logic.reads(version));
+    }
+    let in_force = faces.domains.get(LogicVersion { domain, version: in_force.try_into().ok()? })?;
+    let mut later =
+        faces.domains.iter().filter(|logic| logic.id() == domain && logic.version() > in_force.version());
+    later.find(|logic| logic.reads(version)).filter(|_| !in_force.reads(version))
 }

@@ -9,12 +9,11 @@ use assize_domain::notation::moment;
 use assize_node::access::{Caller, Right, is_inspection};
 use std::fmt;
 
-use assize_client::NewEvent;
+use assize_client::{NewEvent, TransactionError};
 use assize_domain::notation::{DomainName, ExactJson};
 use assize_domain::{DomainRegistry, Payload};
 use assize_wire::event::EventError;
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
-use assize_wire::outcome::Status;
 use assize_wire::{EventKey, StreamTime};
 use axum::Json;
 use axum::body::Bytes;
@@ -27,16 +26,16 @@ use base64::engine::general_purpose::STANDARD;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::gateway::{Accepted, Order, Submitted};
+use crate::answer::EventAnswer;
+use crate::gateway::{Accepted, Order};
 use crate::guard::{Acting, require};
-use crate::notation::{base64, domain_of, event_of};
+use crate::notation::{domain_of, event_of};
 use crate::whole::{Named, Whole, perhaps_number};
 use crate::{Faces, Problem};
 
-/// An event as it comes: `event`, if its domain has a form in JSON, or `version` and `payload`.
+/// An event as it comes: `event`, if its domain has a form in JSON, or `version` and `payload`. A transaction has `all`.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EventBody {
@@ -49,7 +48,7 @@ pub struct EventBody {
     /// The same as a text (RFC 3339).
     deadline: Option<String>,
     /// The domain.
-    domain: DomainName,
+    domain: Option<DomainName>,
     /// The event, in its domain's own words.
     event: Option<ExactJson>,
     /// The version of the domain's layouts.
@@ -57,6 +56,8 @@ pub struct EventBody {
     version: Option<u16>,
     /// The domain's bytes, in base64.
     payload: Option<String>,
+    /// The events of a transaction.
+    all: Option<Vec<Whole<EventBody>>>,
 }
 
 impl Named for EventBody {
@@ -96,35 +97,6 @@ pub struct AcceptedAnswer {
     deadline: String,
 }
 
-/// What became of an event.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct EventAnswer {
-    /// The key as the engine has it, in hexadecimal: of a text, the first half of its blake3.
-    key: String,
-    /// The deadline that it went with.
-    deadline_ns: u64,
-    /// The same as a text, to the nanosecond.
-    deadline: String,
-    /// How it ended; `unknown` if its deadline passed without an answer: it may have taken effect, and it may
-    /// still.
-    status: String,
-    /// Whether it was there before: then all else is of the first submission.
-    duplicate: bool,
-    /// Why it was rejected, or is invalid: the domain's number for it, or the engine's.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason: Option<u16>,
-    /// The same in words.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason_text: Option<&'static str>,
-    /// Where the log has it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    slot: Option<u64>,
-    /// What the domain returned, in its own words; `null` if it returned nothing, or has no form in JSON.
-    response: Value,
-    /// The same in bytes, in base64.
-    response_bytes: String,
-}
-
 /// What a body holds, read to its end.
 #[derive(Debug, Default)]
 pub(crate) struct Taken {
@@ -141,12 +113,17 @@ pub(crate) fn allowed(
     body: &Bytes,
 ) -> Result<Taken, Problem> {
     let taken = taken(faces, headers, body)?;
-    for event in &taken.events {
-        let only_reads = || is_inspection(&faces.domains, event.domain, event.version, &event.payload);
-        if caller.check(Right::Submit(event.domain)).is_err()
+    let members = taken.events.iter().flat_map(NewEvent::members);
+    let members = members.map(|member| (member.domain(), member.version(), member.payload()));
+    let plain = taken.events.iter().filter(|event| !event.is_transaction());
+    for (domain, version, payload) in
+        plain.map(|event| (event.domain, event.version, &event.payload[..])).chain(members)
+    {
+        let only_reads = || is_inspection(&faces.domains, domain, version, payload);
+        if caller.check(Right::Submit(domain)).is_err()
             && !(caller.check(Right::Read).is_ok() && only_reads())
         {
-            require(&faces.gate, caller, Right::Submit(event.domain))?;
+            require(&faces.gate, caller, Right::Submit(domain))?;
         }
     }
     Ok(taken)
@@ -182,10 +159,12 @@ pub(crate) async fn submit(
         Err(_) => return Problem::undecided(within).with_cause(&faces).into_response(),
     };
     if let (true, [one], [event]) = (alone, &submitted[..], &events[..]) {
-        let reason = one.answer.as_ref().and_then(|answer| faces.domains.reason(event.domain, answer.reason));
-        return match Problem::of(one, reason) {
-            Some(problem) => problem.into_response(),
-            None => Json(answer(&faces.domains, event, one)).into_response(),
+        let telling = one.answer.as_ref().map(|answer| event.telling(answer));
+        let problem = Problem::of(one, telling.and_then(|telling| telling.reason_text(&faces.domains)));
+        return match (problem, telling.and_then(|telling| telling.failed)) {
+            (Some(problem), Some(failed)) => problem.within(&format!("all[{failed}]")).into_response(),
+            (Some(problem), None) => problem.into_response(),
+            (None, _) => Json(EventAnswer::of(&faces.domains, event, one)).into_response(),
         };
     }
     // One after the other: of many, the text is all that there is at once.
@@ -194,7 +173,7 @@ pub(crate) async fn submit(
         if text.len() > 1 {
             text.push(b',');
         }
-        let written = serde_json::to_writer(&mut text, &answer(&faces.domains, event, one));
+        let written = serde_json::to_writer(&mut text, &EventAnswer::of(&faces.domains, event, one));
         written.unwrap_or_else(|error| panic!("an answer cannot be written into memory: {error}"));
     }
     text.push(b']');
@@ -211,6 +190,7 @@ fn taken(faces: &Faces, headers: &HeaderMap, body: &[u8]) -> Result<Taken, Probl
         domains: &faces.domains,
         key: key_of(headers)?,
         most,
+        weight: 0,
         taken: Taken::default(),
         problem: None,
     };
@@ -224,6 +204,8 @@ struct Reader<'a> {
     key: Option<String>,
     /// Events of a list.
     most: usize,
+    /// Events so far, those of transactions included.
+    weight: usize,
     taken: Taken,
     /// What is wrong, where it is not the JSON.
     problem: Option<Problem>,
@@ -248,7 +230,10 @@ impl Reader<'_> {
     fn take<E: Error>(&mut self, body: &EventBody) -> Result<(), E> {
         let (at, taken) = (self.taken.events.len(), event(self.domains, body));
         match taken {
-            Ok(event) => self.taken.events.push(event),
+            Ok(event) => {
+                self.weight += event.weight();
+                self.taken.events.push(event);
+            }
             Err(problem) if self.taken.alone => self.problem = Some(problem),
             Err(problem) => self.problem = Some(problem.within(&format!("event {at}"))),
         }
@@ -277,11 +262,11 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
             return self.ended();
         }
         while let Some(Whole(body)) = list.next_element::<Whole<EventBody>>()? {
-            if self.taken.events.len() == self.most {
+            self.take(&body)?;
+            if self.weight > self.most && self.taken.events.len() > 1 {
                 self.problem = Some(Problem::too_many_events(self.most));
                 return self.ended();
             }
-            self.take(&body)?;
         }
         Ok(())
     }
@@ -328,7 +313,19 @@ fn event(domains: &DomainRegistry, body: &EventBody) -> Result<NewEvent, Problem
             "the idempotency key is empty: give one of its own to each event, or none to have it drawn";
         return Err(Problem::malformed(detail.to_owned()));
     }
-    let domain = domain_of(domains, &body.domain)?;
+    let key: Option<EventKey> = body.key.as_deref().map(EventKey::of_text);
+    let domain = match (&body.all, &body.domain) {
+        (Some(members), None) if (&body.event, body.version, &body.payload) == (&None, None, &None) => {
+            return Ok(NewEvent { key, deadline: deadline_of(body)?, ..transaction(domains, members)? });
+        }
+        (Some(_), _) => {
+            let detail =
+                "a transaction has `all`, a key and a deadline: each event in `all` has its own `domain`";
+            return Err(Problem::malformed(detail.to_owned()));
+        }
+        (None, Some(domain)) => domain_of(domains, domain)?,
+        (None, None) => return Err(Problem::malformed("missing field `domain`".to_owned())),
+    };
     let Payload { version, bytes } = match (&body.event, body.version, &body.payload) {
         (Some(ExactJson(event)), None, None) => event_of(domains, domain, event)?,
         (None, Some(version), Some(payload)) => match STANDARD.decode(payload) {
@@ -343,12 +340,19 @@ fn event(domains: &DomainRegistry, body: &EventBody) -> Result<NewEvent, Problem
     if bytes.len() > EVENT_PAYLOAD_BYTES_MAX {
         return Err(Problem::malformed(EventError::PayloadTooLong { bytes: bytes.len() }.to_string()));
     }
-    Ok(NewEvent {
-        key: body.key.as_deref().map(EventKey::of_text),
-        deadline: deadline_of(body)?,
-        domain,
-        version,
-        payload: bytes,
+    Ok(NewEvent { key, deadline: deadline_of(body)?, domain, version, payload: bytes })
+}
+
+fn transaction(domains: &DomainRegistry, members: &[Whole<EventBody>]) -> Result<NewEvent, Problem> {
+    let read = |(at, Whole(member)): (usize, &Whole<EventBody>)| {
+        event(domains, member).map_err(|problem| problem.within(&format!("all[{at}]")))
+    };
+    let members: Vec<NewEvent> = members.iter().enumerate().map(read).collect::<Result<_, _>>()?;
+    NewEvent::all(&members).map_err(|error| match error {
+        TransactionError::TooMany | TransactionError::TooLarge => {
+            Problem::transaction_too_large(&error.to_string())
+        }
+        _ => Problem::malformed(format!("all: {error}")),
     })
 }
 
@@ -396,40 +400,6 @@ fn unquoted(header: &str) -> String {
     key
 }
 
-fn answer(domains: &DomainRegistry, event: &NewEvent, submitted: &Submitted) -> EventAnswer {
-    let Submitted { accepted: Accepted { key, deadline }, answer } = submitted;
-    let (key, deadline_ns) = (format!("{:032x}", key.0), deadline.0);
-    let Some(answer) = answer else {
-        return EventAnswer {
-            key,
-            deadline_ns,
-            deadline: moment::to_text(deadline_ns),
-            status: "unknown".to_owned(),
-            duplicate: false,
-            reason: None,
-            reason_text: None,
-            slot: None,
-            response: Value::Null,
-            response_bytes: String::new(),
-        };
-    };
-    let of = Some((event.version, &event.payload[..]));
-    let verdict = (answer.first_status, answer.reason);
-    let response = domains.response_to_json(event.domain, verdict, of, &answer.response);
-    EventAnswer {
-        key,
-        deadline_ns,
-        deadline: moment::to_text(deadline_ns),
-        status: answer.first_status.to_string(),
-        duplicate: answer.status == Status::Duplicate,
-        reason: (answer.reason > 0).then_some(answer.reason),
-        reason_text: domains.reason(event.domain, answer.reason),
-        slot: (answer.position.slot.0 > 0).then_some(answer.position.slot.0),
-        response: response.unwrap_or_default(),
-        response_bytes: base64(&answer.response),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use axum::http::HeaderValue;
@@ -471,7 +441,8 @@ mod tests {
         let mut domains = DomainRegistry::new();
         domains.register(assize_inventory::InventoryDomain).expect("the first of its name");
         let key = key.map(str::to_owned);
-        let reader = Reader { domains: &domains, key, most: 2, taken: Taken::default(), problem: None };
+        let reader =
+            Reader { weight: 0, domains: &domains, key, most: 2, taken: Taken::default(), problem: None };
         reader.read(body.as_bytes()).map_err(|problem| problem.detail)
     }
 

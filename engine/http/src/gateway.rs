@@ -12,7 +12,6 @@ use assize_client::{
 use assize_domain::DomainRegistry;
 use assize_gate::{Gate, crew};
 use assize_wire::event::EventError;
-use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 use assize_wire::submitters::Submitter;
 use assize_wire::{ClusterId, DomainId, EntityId, EventKey, StreamTime};
 use serde::Deserialize;
@@ -205,10 +204,10 @@ impl Gateway {
         order: Order,
         decided: Option<oneshot::Sender<Vec<Submitted>>>,
     ) -> Result<oneshot::Receiver<Vec<Accepted>>, GatewayError> {
-        if let Some(event) = events.iter().find(|event| event.payload.len() > EVENT_PAYLOAD_BYTES_MAX) {
-            return Err(GatewayError::Event(EventError::PayloadTooLong { bytes: event.payload.len() }));
-        }
-        let room = self.room_for(events.len())?;
+        events.iter().try_for_each(NewEvent::check).map_err(GatewayError::Event)?;
+        let weight: usize = events.iter().map(NewEvent::weight).sum();
+        // One transaction cannot come in parts.
+        let room = self.room_for(if events.len() == 1 { weight.min(self.waiting_max) } else { weight })?;
         let (accepted, told) = oneshot::channel();
         self.send(Request::Submit(Submission { events, order, accepted, decided, room }))?;
         Ok(told)

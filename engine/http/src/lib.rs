@@ -35,6 +35,7 @@
 //!
 //! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
 
+mod answer;
 mod asking;
 mod bounded;
 mod bulletin;
@@ -73,12 +74,13 @@ use assize_domain::DomainRegistry;
 use assize_metrics::Board;
 use assize_wire::manifest::ChosenList;
 
+pub use answer::EventAnswer;
 pub use assize_domain::notation::DomainName;
 pub use bulletin::{ALARMS_MAX, Alarm, Bulletin, News, Passing, Place};
 pub use check::CheckAnswer;
 pub use cluster::{ClusterStatus, Neighbours, ReplicaSeen};
 pub use entities::{EntityAnswer, ReadConsistency, ReadQuery};
-pub use events::{AcceptedAnswer, EventAnswer, EventBody, SubmitQuery, Wait};
+pub use events::{AcceptedAnswer, EventBody, SubmitQuery, Wait};
 pub use gateway::{Accepted, Gateway, GatewayError, Submitted};
 pub use guard::Needs;
 pub use hosts::Hosts;

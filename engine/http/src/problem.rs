@@ -264,6 +264,10 @@ impl Problem {
         self
     }
 
+    pub(crate) fn transaction_too_large(limit: &str) -> Problem {
+        Problem::new(413, "Transaction too large", format!("{limit}, and is never split. Nothing was sent"))
+    }
+
     /// Of an event that was not evaluated, with its reason in words; none of one that was.
     #[must_use]
     pub fn of(submitted: &Submitted, reason: Option<&str>) -> Option<Problem> {

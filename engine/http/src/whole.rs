@@ -15,6 +15,7 @@ use serde_json::{Number, Value};
 use crate::Problem;
 
 /// What is read from an object and nothing else.
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Whole<T>(pub(crate) T);
 
 /// What a body holds, or what the caller is told of it.

@@ -124,6 +124,12 @@ impl Board {
         self.shards[shard].store(numbers);
     }
 
+    /// The place of the domain with this number.
+    #[must_use]
+    pub fn place_of(&self, domain: u16) -> Option<usize> {
+        self.names.iter().position(|name| name.id == domain)
+    }
+
     /// What the domain at this place is at in a shard. One that the board was not made for is left out.
     ///
     /// # Panics

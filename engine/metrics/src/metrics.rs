@@ -324,6 +324,18 @@ pub const METRICS: &[Metric] = &[
         "Live keys that a shard's Warden takes; beyond them events are answered as full",
     ),
     gauge(
+        "assize_shard_timers",
+        BY_SHARD,
+        Value::Shard(|shard| shard.timers),
+        "Entities of a shard that have a timer",
+    ),
+    gauge(
+        "assize_shard_timers_overdue_seconds",
+        BY_SHARD,
+        Value::Shard(|shard| shard.timers_overdue_s),
+        "For how long the first timer of a shard has been due",
+    ),
+    gauge(
         "assize_shard_entities",
         BY_SHARD,
         Value::Shard(|shard| shard.entities),

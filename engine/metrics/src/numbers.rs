@@ -140,6 +140,10 @@ numbers! {
         live_keys,
         /// As many as may be.
         keys_capacity,
+        /// Entities that have a timer.
+        timers,
+        /// For how many whole seconds the first of them has been due.
+        timers_overdue_s,
         /// Entities that exist.
         entities,
         /// At so many it takes no new ones (D5).

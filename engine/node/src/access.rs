@@ -115,6 +115,8 @@ impl Caller {
                     submits?;
                 }
             } else if submits.is_err()
+                // Each of its members is looked at by itself.
+                && !event.is_head()
                 && !(self.check(Right::Read).is_ok()
                     && is_inspection(domains, event.domain(), event.version(), event.payload()))
             {

@@ -107,6 +107,10 @@ pub struct ShardGauges<'a> {
     pub copies_matched: u64,
     /// Stripes that have run and wait for equal copies.
     pub outcomes_held: u64,
+    /// Entities that have a timer.
+    pub timers: u64,
+    /// For how long the first of them has been due.
+    pub timers_overdue_ns: u64,
 }
 
 impl Core {
@@ -187,7 +191,11 @@ impl Core {
             let (keys_capacity, entities_capacity) = shard.capacities();
             let (id, executed) = (shard.id(), shard.executed());
             let published = self.execution.published_through(seat);
+            let (timers, first_due) = shard.timers();
             ShardGauges {
+                timers,
+                timers_overdue_ns: first_due
+                    .map_or(0, |due| self.standing.time_to_come().0.saturating_sub(due.0)),
                 shard: id,
                 executed,
                 outcomes_written: self.storage.outcomes.written(id, published),
@@ -244,7 +252,11 @@ impl Core {
     pub fn owed(&self) -> Option<Vec<(ConnectionRef, u32)>> {
         let says = !self.out.is_empty() || self.admission.has_messages();
         let runs = self.admission.seats.iter().flat_map(|seat| seat.owed());
-        let unfilled = self.storage.outcomes.sought().map(|wanted| (wanted.then.connection(), 1));
+        let unfilled = self
+            .storage
+            .outcomes
+            .sought()
+            .map(|wanted| (wanted.then.connection(), 1 + u32::from(wanted.members)));
         (!says).then(|| runs.chain(unfilled).collect())
     }
 }

@@ -170,7 +170,8 @@ impl Core {
         let of_peers = [stop, self.federation.next_deadline(), storage.stripes.wanted.next_due()];
         let work = execution.due(at).map(|_| at.now.monotonic_ns);
         let others = [work, execution.copies_due(at), control, gathered, self.health.next_due(at)];
-        own.into_iter().chain(of_peers).chain(others).flatten().min()
+        let timers: Option<u64> = crate::timers::Firing::next_due(&execution.shards, admission, at);
+        own.into_iter().chain(of_peers).chain(others).chain([timers]).flatten().min()
     }
 
     /// Panics when a promise of a part of this core is broken.

@@ -54,6 +54,7 @@ mod stages;
 mod standing;
 mod start;
 mod storage;
+mod timers;
 
 pub use boot::CoreStart;
 pub use checkpoint::{Founded, Founding, FoundingError};

@@ -32,6 +32,10 @@ pub struct UsherLimits {
     pub event_payload_bytes_max: usize,
     /// Entities of one event.
     pub event_entities_max: usize,
+    /// The agreed bytes and events of a stripe, which alone bound a transaction.
+    pub agreed_stripe_bytes: u64,
+    /// See there.
+    pub agreed_stripe_events: u32,
     /// What each event may take in the outcome stream beside its outcome.
     pub annex_bytes: u64,
 }
@@ -46,6 +50,9 @@ pub(crate) const OUTCOMES_BACKLOG_BYTES: u64 = 64 << 20;
 
 /// The most bytes that the outcome of one event takes.
 pub(crate) const OUTCOME_BYTES_MAX: u64 = (OUTCOME_HEADER_BYTES + padded(RESPONSE_BYTES_MAX)) as u64;
+
+/// The most that the outcomes of a transaction take with all their states: 2,049 outcomes and 8,192 changes.
+pub(crate) const TRANSACTION_OUTCOME_BYTES_MAX: u64 = 2 << 20;
 
 /// The most that a record of a stripe, or of its outcomes, takes beside the events or outcomes: headers and padding.
 pub(crate) const RECORD_OVERHEAD_BYTES: u64 =

@@ -117,7 +117,9 @@ impl Core {
         let segment_bytes = logs.outcomes.identity().segment_bytes;
         // A stripe of many small events must not have more outcomes than a record of the outcome stream holds.
         let stripe_events = limits.stripe_events.min(stripe_events_max(segment_bytes, limits.annex_bytes));
-        let limits = UsherLimits { stripe_events, ..limits };
+        // Only a replica that is alone may have smaller segments than the agreed stripe needs.
+        let agreed_stripe_bytes: u64 = limits.agreed_stripe_bytes.min(segment_bytes / 2);
+        let limits = UsherLimits { stripe_events, agreed_stripe_bytes, ..limits };
         let room = Room::new(&limits, shards.len(), layout.shards(), control.is_some(), segment_bytes);
         let limits = UsherLimits { stripe_events: stripe_events.min(layout.stripe_events()), ..limits };
         let step_events = layout.step_events(config.step_events);
@@ -176,6 +178,7 @@ impl Core {
             admission: Usher::new(id, layout, routing, domains, guard, logic, limits),
             checkpoints: Checkpoints::new(checkpoints, shards.len(), config.keys_together, &storage.keys),
             execution: Execution::new(shards, tip.slot, rehearsal, &limits, step_events),
+            firing: crate::timers::Firing::default(),
             storage,
             federation: Federation::new(federation),
             control,

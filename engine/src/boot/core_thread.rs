@@ -182,6 +182,8 @@ impl CorePlan {
         let limits = UsherLimits {
             inside_events_min: assize_node::INSIDE_EVENTS_MIN,
             event_payload_bytes_max: agreed.event_payload_bytes_max as usize,
+            agreed_stripe_bytes: agreed.stripe_bytes_max,
+            agreed_stripe_events: agreed.stripe_events_max,
             event_entities_max: agreed.event_entities_max as usize,
             ..config.usher_limits()
         };

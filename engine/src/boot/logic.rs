@@ -3,6 +3,9 @@
 
 use assize_domain::{DomainRegistry, LogicVersion, LogicVersions};
 use assize_wal::recovery::Recovered;
+use assize_wire::EngineVersion;
+use assize_wire::accept::Accept;
+use assize_wire::version::ENGINE;
 
 use super::BootError;
 use crate::config::{Agreed, ConfigFile};
@@ -24,19 +27,23 @@ pub(super) fn in_force(agreed: &Agreed, recovered: &Recovered) -> LogicVersions 
     part.map_or_else(|| agreed.logic(), |part| part.head.logic)
 }
 
-/// Whether this program has the cluster's domains, those versions of them, and no others.
+/// Whether this program has the cluster's domains, and those versions of them. It may have more.
 pub(super) fn check(
     agreed: &Agreed,
     in_force: LogicVersions,
     domains: &DomainRegistry,
 ) -> Result<(), BootError> {
-    let name_of = |logic: LogicVersion| {
-        let of = agreed.domains.iter().find(|domain| domain.id == logic.domain);
-        of.map_or("?", |domain| &domain.name)
+    // Of a domain that joined after `format` the cluster knows only the number.
+    let agreed_name = |logic: LogicVersion| {
+        agreed.domains.iter().find(|domain| domain.id == logic.domain).map(|domain| domain.name.as_str())
     };
-    let has = |logic: LogicVersion| domains.get(logic).is_some_and(|domain| domain.name() == name_of(logic));
-    let known = domains.versions().all(|logic| in_force.get(logic.domain).is_some());
-    if known && in_force.iter().all(has) {
+    let name_of = |logic: LogicVersion| {
+        agreed_name(logic).map_or_else(|| format!("domain {}", logic.domain), str::to_owned)
+    };
+    let has = |logic: LogicVersion| {
+        domains.get(logic).is_some_and(|domain| agreed_name(logic).is_none_or(|name| name == domain.name()))
+    };
+    if in_force.iter().all(has) {
         return Ok(());
     }
     let needed: Vec<String> =
@@ -44,6 +51,33 @@ pub(super) fn check(
     let registered: Vec<String> =
         domains.iter().map(|domain| format!("{} v{}", domain.name(), domain.version())).collect();
     Err(BootError::Domains { needed: needed.join(", "), registered: registered.join(", ") })
+}
+
+/// Says which domains of this program the cluster lacks, as far as this disk knows, and how each joins it.
+pub(super) fn tell_of_others(logic: &Logic, recovered: &Recovered, domains: &DomainRegistry) {
+    let (mut known, newest): (LogicVersions, LogicVersions) = (logic.in_force, domains.newest());
+    if newest.iter().all(|of_program| known.get(of_program.domain).is_some()) {
+        return;
+    }
+    for accept in recovered.accepted.iter().filter_map(|slot| Accept::parse(&slot.payload).ok()) {
+        let switches = accept.manifest.switches();
+        switches
+            .filter(|version| version.domain == ENGINE || domains.get(*version).is_some())
+            .for_each(|version| known.set(version));
+    }
+    for domain in
+        newest.iter().filter(|other| known.get(other.domain).is_none()).filter_map(|other| domains.get(other))
+    {
+        let (name, version) = (domain.name(), domain.version());
+        let step: String = match (logic.wanted.get(domain.id()), known.engine() >= EngineVersion::V7) {
+            (None, _) => format!("set `[logic] {name} = {version}` on each replica to add it"),
+            (Some(_), true) => "it joins once every replica has it".to_owned(),
+            (Some(_), false) => {
+                "it joins once every replica has it, under engine version 7 (`assizectl upgrade`)".to_owned()
+            }
+        };
+        tracing::info!("the cluster has no domain {name} yet, so its events are invalid: {step}");
+    }
 }
 
 /// What `[logic]` asks for.

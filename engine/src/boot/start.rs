@@ -270,6 +270,7 @@ pub fn start_on(
     }
     logic::check(&agreed, in_force, &domains)?;
     let logic = Logic { in_force, wanted };
+    logic::tell_of_others(&logic, &recovered, &domains);
     for log in recovered.logs.iter().filter(|log| log.records > 0) {
         tracing::info!(log = log.log.0, records = log.records, end = log.end.offset, decision = ?log.decision, "log read");
     }
@@ -434,7 +435,7 @@ fn run(
     let mut outcomes = stored_outcomes(config, &directory, &superblock, &recovered, (&agreed, &domains));
     let hold = hold(config, &mut outcomes)?;
     let recovered = Arc::new(recovered);
-    let (board, tap, mut threads) = (board(&agreed, cores.len()), Tap::default(), Vec::new());
+    let (board, tap, mut threads) = (board(&agreed, &domains, cores.len()), Tap::default(), Vec::new());
     for (index, ((receiver, parker), network)) in ends.into_iter().zip(networks).enumerate() {
         let id = CoreId(index as u16);
         let plan = CorePlan {
@@ -506,8 +507,11 @@ fn failed(doing: &'static str) -> impl Fn(std::io::Error) -> BootError {
     move |error| BootError::Io(doing, error)
 }
 
-fn board(agreed: &Agreed, cores: usize) -> Arc<Board> {
-    let names = agreed.domains.iter().map(|domain| DomainName { id: domain.id.0, name: domain.name.clone() });
+/// It has every domain of the program, for any of them may join the cluster.
+fn board(agreed: &Agreed, domains: &DomainRegistry, cores: usize) -> Arc<Board> {
+    let newest = domains.newest();
+    let names = newest.iter().filter_map(|logic| domains.get(logic));
+    let names = names.map(|domain| DomainName { id: domain.id().0, name: domain.name().to_owned() });
     Arc::new(Board::new(cores, agreed.shard_count.into()).with_domains(names.collect()))
 }
 
@@ -516,7 +520,11 @@ fn hold(config: &Config, stored: &mut Option<OutcomesStart>) -> Result<Arc<Hold>
     let mut nothing = StreamTime(0);
     let old =
         stored.as_mut().and_then(|stored| stored.checkpoint.as_mut()).map_or(&mut nothing, |(_, old)| old);
-    let hold = Hold::open(&config.data_directory, config.detail() != assize_wire::annex::Detail::None, *old);
+    let hold = Hold::open(
+        &config.data_directory,
+        config.kafka.as_ref().is_some_and(|kafka| kafka.out.is_some()),
+        *old,
+    );
     let hold = hold.map_err(|error| BootError::Io("noting which outcomes are kept", error))?;
     *old = hold.after().min(*old);
     Ok(Arc::new(hold))

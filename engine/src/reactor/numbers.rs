@@ -62,7 +62,9 @@ impl Numbers {
         for shard in core.shard_gauges() {
             let at = shard.shard.0.into();
             self.board.write_shard(at, &of_shard(&shard));
-            for (place, logic) in shard.logic.iter().enumerate() {
+            for (place, logic) in
+                shard.logic.iter().filter_map(|logic| Some((self.board.place_of(logic.domain.0)?, logic)))
+            {
                 let (applied, rejected) = shard.counters.domains.of(logic.domain);
                 let version = logic.version.into();
                 self.board.write_domain(at, place, &DomainNumbers { version, applied, rejected });
@@ -122,6 +124,8 @@ fn of_shard(shard: &ShardGauges<'_>) -> ShardNumbers {
         executed: shard.executed.0,
         outcomes_written: shard.outcomes_written.0,
         live_keys: counters.live_keys,
+        timers: shard.timers,
+        timers_overdue_s: shard.timers_overdue_ns / 1_000_000_000,
         keys_capacity: shard.keys_capacity,
         entities: counters.entities,
         entities_capacity: shard.entities_capacity,

@@ -24,6 +24,12 @@ pub enum Canary {
     RoomFromNow = 7,
     /// X6: an event may reach outside of its stripe's mask.
     MaskIgnored = 8,
+    /// O11: what a transaction changed before a member failed is kept.
+    HalfTransactionKept = 9,
+    /// O11: a member does not see what its predecessors changed.
+    MemberSeesNoChange = 10,
+    /// O10: a transaction's key is recorded with the body of its head alone.
+    OnlyHeadHashed = 11,
     /// L3: a record is durable when its write completes, flush or not.
     AnswerBeforeFlush = 32,
     /// L5: records of earlier incarnations beyond the cut are taken.
@@ -181,6 +187,9 @@ impl Canary {
         Canary::PanicKeepsChanges,
         Canary::RoomFromNow,
         Canary::MaskIgnored,
+        Canary::HalfTransactionKept,
+        Canary::MemberSeesNoChange,
+        Canary::OnlyHeadHashed,
         Canary::AnswerBeforeFlush,
         Canary::IgnoreCut,
         Canary::SkipRecoveryFlush,

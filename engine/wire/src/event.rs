@@ -24,7 +24,7 @@ pub struct EventHeader {
 
 impl EventHeader {
     fn payload_len(&self) -> usize {
-        (self.payload_bytes.get() & !NUMBERED) as usize
+        (self.payload_bytes.get() & !(NUMBERED | HEAD)) as usize
     }
 }
 
@@ -75,6 +75,20 @@ impl<'a> Event<'a> {
     #[must_use]
     pub fn number(&self) -> Option<u64> {
         (self.header.payload_bytes.get() & NUMBERED != 0).then(|| self.header.deadline.get())
+    }
+
+    /// Whether it begins a transaction: see [`crate::transaction`].
+    #[must_use]
+    #[inline]
+    pub fn is_head(&self) -> bool {
+        self.header.payload_bytes.get() & HEAD != 0
+    }
+
+    /// Whether it stands alone under its key: it is neither numbered nor a head.
+    #[must_use]
+    #[inline]
+    pub fn is_plain(&self) -> bool {
+        self.header.payload_bytes.get() & (NUMBERED | HEAD) == 0
     }
 
     /// A key that tells it from the other events of its sender, too.
@@ -216,8 +230,11 @@ pub const EVENT_HEADER_BYTES: usize = size_of::<EventHeader>();
 /// This bit of the payload's length marks an event of a source. The first release refuses such a length.
 const NUMBERED: u32 = 1 << 31;
 
+/// This one marks the head of a transaction. Both releases before version 7 of the engine refuse such a length.
+pub(crate) const HEAD: u32 = 1 << 30;
+
 /// Where domain, version and payload begin.
-const BODY_OFFSET: usize = 24;
+pub(crate) const BODY_OFFSET: usize = 24;
 
 const _: () = assert!(EVENT_HEADER_BYTES == 32);
 

@@ -30,6 +30,15 @@ pub const EVENT_PAYLOAD_BYTES_MAX: usize = 4096;
 /// Events in one stripe, and in one request.
 pub const STRIPE_EVENTS_MAX: usize = 8190;
 
+/// Events of one transaction, beside its head (O9).
+pub const TRANSACTION_EVENTS_MAX: usize = 2048;
+
+/// Uses of entities by one transaction: an entity counts once for each event that names it.
+pub const TRANSACTION_USES_MAX: usize = 8192;
+
+/// Bytes of one transaction, headers and padding included.
+pub const TRANSACTION_BYTES_MAX: usize = 1 << 20;
+
 /// Bytes of one stripe, header included.
 pub const STRIPE_BYTES_MAX: usize = 4 << 20;
 

@@ -61,7 +61,14 @@ fn hash_of_name(domain: DomainId, entity: EntityId, seed: u64) -> u64 {
 #[must_use]
 #[inline]
 pub fn body_hash(event: &Event<'_>, seed: u64) -> u64 {
-    xxh3_64_with_seed(event.body(), seed)
+    hash_of_body(event.body(), seed)
+}
+
+/// The same of the body of an event or of a transaction.
+#[must_use]
+#[inline]
+pub fn hash_of_body(body: &[u8], seed: u64) -> u64 {
+    xxh3_64_with_seed(body, seed)
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ pub use assize_wire::event::Event;
 pub use assize_wire::limits::{ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, RESPONSE_BYTES_MAX};
 pub use assize_wire::{DomainId, EntityId, LogicVersion, LogicVersions, StreamTime};
 pub use notation::{Mention, Notation, NotationError, Payload};
-pub use reasons::{ENGINE_REASONS, EngineReason, SourceReason};
+pub use reasons::{ENGINE_REASONS, EngineReason, SourceReason, TransactionReason};
 pub use registry::{DomainRegistry, RegistryError};
 pub use states::{CALLS_MAX, Cell, Entities, Response, States};
 
@@ -99,6 +99,11 @@ pub trait Domain: Send + Sync + 'static {
 pub trait Timers {
     /// When an entity in this state is due. The engine asks at each change of a state, so this should not allocate.
     fn due(&self, entity: EntityId, state: &[u8]) -> Option<StreamTime>;
+
+    /// Whether entities whose ids have this top byte can be due at all. The engine never asks about the others.
+    fn watches(&self, _tag: u8) -> bool {
+        true
+    }
 
     /// The event that the leader submits once the entity is due. It may run late, twice, or on a newer state. So it must
     /// check again that the entity is due, and must leave it not due.

@@ -121,3 +121,15 @@ crate::reasons! {
         Bad = 0xff15, "its sender found that the input is no event";
     }
 }
+
+crate::reasons! {
+    /// The engine's reasons for transactions.
+    TransactionReason {
+        /// O12.
+        AnotherFailed = 0xff20, "another event of its transaction failed";
+        /// O9.
+        TooLarge = 0xff21, "a transaction has at most 2,048 events, 8,192 uses of entities, 1 MiB and half of the agreed stripe";
+        /// The cluster is not upgraded.
+        NotYet = 0xff22, "transactions need engine version 7: finish the cluster's upgrade with `assizectl upgrade`";
+    }
+}

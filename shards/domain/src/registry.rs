@@ -182,7 +182,12 @@ impl DomainRegistry {
     pub fn reason(&self, domain: DomainId, reason: u16) -> Option<&'static str> {
         if reason >= ENGINE_REASONS {
             let of_source = SourceReason::from_number(reason).map(SourceReason::words);
-            return EngineReason::from_number(reason).map(EngineReason::words).or(of_source);
+            let of_transaction =
+                crate::TransactionReason::from_number(reason).map(crate::TransactionReason::words);
+            return EngineReason::from_number(reason)
+                .map(EngineReason::words)
+                .or(of_source)
+                .or(of_transaction);
         }
         self.iter().filter(|known| known.id() == domain).filter_map(|known| known.reason(reason)).last()
     }

@@ -8,6 +8,7 @@
 
 use alloc::vec::Vec;
 
+use assize_domain::Event;
 use assize_wire::annex::{Change, Detail, Touched};
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::ListDigest;
@@ -15,9 +16,10 @@ use assize_wire::limits::padded;
 use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Outcome};
 use assize_wire::{EngineVersion, EntityId, Hash, Speaks};
 
-use super::duplicate::settle;
+use super::duplicate::{settle, settle_transaction};
 use super::evaluate::{CHANGE_HEAD_BYTES, Piece};
 use super::plan::Step;
+use super::transaction::{Ending, append};
 use super::{Arbiter, Decision, Plan, Records, Rules, Sheet};
 use crate::prefetch::{AHEAD, prefetch, prefetch_stream};
 use crate::shard::Counters;
@@ -40,6 +42,10 @@ pub(crate) struct Composer {
     checked: bool,
     /// Bytes that an event took in the last stripe: in the outcomes, and in what is digested.
     event_bytes: [usize; 2],
+    /// The last transaction that was not evaluated.
+    unrun: Option<Ending>,
+    /// Where the pieces of a transaction lie that has just run.
+    pieces: Vec<Piece>,
     /// The next event that is evaluated gets a wrong outcome: a rehearsed fault.
     pub(crate) wrong_outcome: bool,
 }
@@ -92,7 +98,7 @@ impl Composer {
         let in_order = sheet.has_run() == Some(true);
         for index in from..plan.events.min(from.saturating_add(events)) {
             let (step, mut piece) = (&sheet.steps[index as usize], sheet.pieces[index as usize]);
-            if step.entities == 0 {
+            if !step.runs() {
                 self.settle(plan, step, index, books);
                 continue;
             }
@@ -129,14 +135,29 @@ impl Composer {
         let stripe = (&**ordered, (**bytes).as_ref(), logic);
         let mut bench = arbiter.bench(books.rules, stripe, (&sheet.names, &sheet.places));
         for (index, step) in (sheet.first..).zip(&sheet.steps) {
-            if step.entities == 0 {
-                self.settle(plan, step, index, books);
-            } else {
-                let piece = bench.run(step, index, &mut records, &mut self.digested);
-                self.take(sheet, step, piece, books);
+            match step.decision {
+                Decision::Evaluate(_) | Decision::Next => {
+                    let piece = bench.run(step, index, &mut records, &mut self.digested);
+                    self.take(sheet, step, piece, books);
+                }
+                Decision::Begin { count, .. } => {
+                    let steps: &[Step] = &sheet.steps[(index - sheet.first) as usize..][..=count.into()];
+                    let mut pieces: Vec<Piece> = core::mem::take(&mut self.pieces);
+                    pieces.resize(steps.len(), Piece::NONE);
+                    bench.run_transaction((steps, index), &mut records, &mut self.digested, &mut pieces);
+                    self.take_all(sheet, steps, &pieces, books);
+                    self.pieces = pieces;
+                }
+                Decision::Member { .. } => {}
+                _ => self.settle(plan, step, index, books),
             }
         }
         self.hash_some(books.rules.keeps_pieces);
+    }
+
+    #[inline(never)]
+    fn take_all(&mut self, sheet: &Sheet, steps: &[Step], pieces: &[Piece], books: &mut Books<'_>) {
+        steps.iter().zip(pieces).for_each(|(step, piece)| self.take(sheet, step, *piece, books));
     }
 
     /// The next event was evaluated, and its piece lies in `digested`.
@@ -149,22 +170,51 @@ impl Composer {
             change_outcome(bytes);
         }
         let (outcome, changes) = bytes.split_at(OUTCOME_HEADER_BYTES + padded(piece.response_bytes.into()));
-        if let Decision::Evaluate(seen) = step.decision {
+        if let Decision::Evaluate(seen) | Decision::Begin { seen, .. } = step.decision {
             let response = &outcome[OUTCOME_HEADER_BYTES..][..piece.response_bytes.into()];
             books.warden.decide(seen, piece.status, piece.reason, response, self.checked);
         }
         books.counters.endings.note(piece.status);
-        books.counters.domains.note(step.domain, piece.status);
+        let is_head: bool = matches!(step.decision, Decision::Begin { .. });
+        if !is_head {
+            books.counters.domains.note(step.domain, piece.status);
+        }
         self.outcomes.push_encoded(outcome);
         if books.rules.detail != Detail::None {
-            let first = sheet.names[step.entities_from as usize].id();
-            write_touched(books.rules.detail, Some(first), changes, &mut self.touched);
+            let first = (!is_head).then(|| sheet.names[step.entities_from as usize].id());
+            write_touched(books.rules.detail, first, changes, &mut self.touched);
         }
+    }
+
+    /// The next event is the head or a member of a transaction that is not evaluated.
+    fn settle_part(&mut self, plan: &Plan, step: &Step, index: u32, books: &mut Books<'_>) {
+        let piece: Piece = if let Decision::Unrun(at) = step.decision {
+            let (head, _) =
+                Event::parse(&(*plan.bytes).as_ref()[step.offset as usize..]).expect("it was read before");
+            let members: &[Step] = &plan.sheet.steps[(index - plan.sheet.first) as usize + 1..];
+            let unrun = plan.sheet.unrun[usize::from(at)];
+            let ending: Ending =
+                settle_transaction((plan.slot(), index, head.key()), unrun, members, books.warden);
+            append(&self.unrun.insert(ending).of_head(&ending.summary.encode()), &mut self.digested)
+        } else {
+            let ending: Ending = self.unrun.expect("its head came before it");
+            append(&ending.of_member((index - ending.index - 1) as u16, step.domain), &mut self.digested)
+        };
+        books.counters.endings.note(piece.status);
+        let (_, outcome) = self.digested[self.end..].split_last().expect("a piece ends with its changes");
+        self.outcomes.push_encoded(outcome);
+        if books.rules.detail != Detail::None {
+            write_touched(books.rules.detail, None, &[0], &mut self.touched);
+        }
+        self.end = self.digested.len();
     }
 
     /// The next event is not evaluated.
     #[inline(never)]
     fn settle(&mut self, plan: &Plan, step: &Step, index: u32, books: &mut Books<'_>) {
+        if matches!(step.decision, Decision::Unrun(_) | Decision::Follows) {
+            return self.settle_part(plan, step, index, books);
+        }
         let (event, replies) = (((*plan.bytes).as_ref(), step, index), &plan.sheet.replies);
         let (status, response) =
             settle(&plan.ordered, event, replies, books.warden, self.checked, &mut self.digested);

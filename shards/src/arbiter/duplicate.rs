@@ -5,10 +5,12 @@ use alloc::vec::Vec;
 
 use assize_domain::{EngineReason, Event};
 use assize_wire::outcome::{Outcome, Status};
+use assize_wire::transaction::Summary;
 use assize_wire::version::ENGINE;
-use assize_wire::{DomainId, EventKey};
+use assize_wire::{DomainId, EventKey, Slot};
 
-use super::plan::{Decision, Step};
+use super::plan::{Decision, Step, Unrun};
+use super::transaction::Ending;
 use crate::warden::Warden;
 use crate::{DuplicateResponse, FirstResponse, OrderedSlot};
 
@@ -45,6 +47,9 @@ pub(super) fn settle(
     };
     match step.decision {
         Decision::Evaluate(_) | Decision::Next => panic!("event {index} of slot {slot} is to be evaluated"),
+        Decision::Begin { .. } | Decision::Member { .. } | Decision::Unrun(_) | Decision::Follows => {
+            panic!("event {index} of slot {slot} belongs to a transaction")
+        }
         Decision::Fault(seen) => {
             outcome.status = Status::Fault;
             warden.decide(seen, Status::Fault, 0, &[], checked);
@@ -82,6 +87,51 @@ pub(super) fn settle(
         }
     }
     (outcome.status, response)
+}
+
+/// How a transaction ends that is not evaluated. The outcome of a duplicate's head has the first summary itself, so the
+/// digest covers it.
+pub(super) fn settle_transaction(
+    (slot, index, key): (Slot, u32, EventKey),
+    (why, count, failed): (Unrun, u16, Option<u16>),
+    members: &[Step],
+    warden: &mut Warden,
+) -> Ending {
+    let (status, reason) = match why {
+        Unrun::Fault(_) => (Status::Fault, 0),
+        Unrun::Duplicate(_) => (Status::Duplicate, 0),
+        Unrun::Conflict => (Status::Conflict, 0),
+        Unrun::Full => (Status::Full, 0),
+        Unrun::Expired => (Status::Expired, 0),
+        Unrun::Invalid(reason) => (Status::Invalid, reason),
+    };
+    let summary = Summary { count, failed, check: 0 };
+    let mut ending =
+        Ending { key, status, first_status: status, reason, summary, index, original: (slot, index) };
+    match why {
+        Unrun::Fault(seen) => {
+            let mut outcomes: Vec<u8> = Vec::new();
+            (0..count)
+                .zip(members)
+                .for_each(|(member, step)| ending.of_member(member, step.domain).encode(&mut outcomes));
+            ending.summary.check = FirstResponse::check_of(&outcomes);
+            warden.decide(seen, Status::Fault, 0, &ending.summary.encode(), true);
+        }
+        Unrun::Duplicate(seen) => {
+            let first = warden.first(seen);
+            (ending.first_status, ending.reason, ending.original) =
+                (first.status, first.reason, (first.slot, first.index));
+            if let FirstResponse::Inline { bytes, length } = first.response
+                && let Some(kept) = Summary::parse(&bytes[..length.into()])
+            {
+                // Readers find the members by the count, whatever has become of the entry.
+                ending.summary = Summary { count, ..kept };
+                ending.summary.check ^= u64::from(kept.count ^ count);
+            }
+        }
+        _ => {}
+    }
+    ending
 }
 
 /// Appends what a key remembers, in the form of one changed entity.

@@ -11,10 +11,11 @@ use assize_domain::{Cell, ENGINE_REASONS, EngineReason, Event, Response, States,
 use assize_wire::canary::{self, Canary};
 use assize_wire::limits::EVENT_ENTITIES_MAX;
 use assize_wire::outcome::{Outcome, Status};
-use assize_wire::{LogicVersions, Slot, StreamTime};
+use assize_wire::{EventKey, LogicVersions, Slot, StreamTime};
 
 use super::loans::Loans;
 use super::plan::Step;
+use super::transaction::Copies;
 use super::{Logic, Rules};
 use crate::prefetch::prefetch;
 use crate::registrar::Entities;
@@ -25,6 +26,7 @@ use crate::{Name, OrderedSlot};
 pub(crate) struct Arbiter {
     cells: Vec<Cell>,
     response: Response,
+    copies: Copies,
 }
 
 /// Where the entities of a stripe are.
@@ -78,18 +80,23 @@ impl Piece {
 pub(super) struct Bench<'a> {
     rules: &'a Rules,
     logic: Logic<'a>,
-    slot: Slot,
+    pub(super) slot: Slot,
     now: StreamTime,
-    bytes: &'a [u8],
+    pub(super) bytes: &'a [u8],
     names: &'a [Name],
     places: &'a [u32],
     cells: &'a mut [Cell],
     response: &'a mut Response,
+    pub(super) copies: &'a mut Copies,
 }
 
 impl Arbiter {
     pub(crate) fn new() -> Arbiter {
-        Arbiter { cells: vec![Cell::absent(); EVENT_ENTITIES_MAX], response: Response::new() }
+        Arbiter {
+            cells: vec![Cell::absent(); EVENT_ENTITIES_MAX],
+            response: Response::new(),
+            copies: Copies::default(),
+        }
     }
 
     pub(super) fn bench<'a>(
@@ -109,6 +116,7 @@ impl Arbiter {
             places,
             cells: &mut self.cells,
             response: &mut self.response,
+            copies: &mut self.copies,
         }
     }
 }
@@ -119,7 +127,7 @@ impl Bench<'_> {
     pub(super) fn prefetch(&self, step: &Step, loans: &Loans) {
         let bytes = [0, 64].into_iter().filter_map(|line| self.bytes.get(step.offset as usize + line));
         bytes.for_each(prefetch);
-        self.places[step.uses()].iter().for_each(|at| loans.prefetch(*at));
+        self.places[step.uses()].iter().take(EVENT_ENTITIES_MAX).for_each(|at| loans.prefetch(*at));
     }
 
     /// Runs one event: stores what it changed, and appends its piece to `out`.
@@ -132,12 +140,25 @@ impl Bench<'_> {
         out: &mut Vec<u8>,
     ) -> Piece {
         let (event, _) = Event::parse(&self.bytes[step.offset as usize..]).expect("it was read before");
-        let (places, from) = (&self.places[step.uses()], out.len());
-        let (status, reason) = self.evaluate(&event, places, stock);
+        self.run_event((&event, event.key()), step.uses(), index, stock, out)
+    }
+
+    /// The same for an event under this key, which is its head's if it has one.
+    #[inline(always)]
+    pub(super) fn run_event(
+        &mut self,
+        (event, key): (&Event<'_>, EventKey),
+        uses: core::ops::Range<usize>,
+        index: u32,
+        stock: &mut impl Stock,
+        out: &mut Vec<u8>,
+    ) -> Piece {
+        let (places, from) = (&self.places[uses.clone()], out.len());
+        let (status, reason) = self.evaluate((event, key), places, stock);
         let has_response = status != Status::Fault && reason != EngineReason::NoRoom as u16;
         let response = if has_response { self.response.as_slice() } else { &[] };
         Outcome {
-            key: event.key(),
+            key,
             domain: event.domain(),
             status,
             first_status: status,
@@ -153,7 +174,7 @@ impl Bench<'_> {
         out.push(0);
         if status == Status::Applied || status == Status::Fault && canary::armed(Canary::PanicKeepsChanges) {
             let mut count = 0;
-            for ((cell, at), name) in self.cells.iter().zip(places).zip(&self.names[step.uses()]) {
+            for ((cell, at), name) in self.cells.iter().zip(places).zip(&self.names[uses]) {
                 if cell.is_changed() {
                     count += 1;
                     let state = state_in(cell);
@@ -174,7 +195,12 @@ impl Bench<'_> {
 
     /// Calls the domain. What it changed is in `cells`.
     #[inline]
-    fn evaluate(&mut self, event: &Event<'_>, places: &[u32], stock: &impl Stock) -> (Status, u16) {
+    fn evaluate(
+        &mut self,
+        (event, key): (&Event<'_>, EventKey),
+        places: &[u32],
+        stock: &impl Stock,
+    ) -> (Status, u16) {
         let (domain, state_bytes_max) = self.logic.of(event.domain()).expect("it was found before");
         let (cells, response, now) = (&mut self.cells[..places.len()], &mut *self.response, self.now);
         // A bit for each entity that does not exist, and for which there is no room (D5).
@@ -190,9 +216,13 @@ impl Bench<'_> {
         }
         response.clear();
         let mut verdict = Verdict::Rejected(0);
-        let completed = self.rules.guard.evaluate(self.slot, event.unique_key(), &mut || {
-            verdict = domain.evaluate(event, now, &mut States::new(cells), response);
-        });
+        let completed = self.rules.guard.evaluate(
+            self.slot,
+            EventKey(key.0 ^ u128::from(event.number().unwrap_or(0))),
+            &mut || {
+                verdict = domain.evaluate(event, now, &mut States::new(cells), response);
+            },
+        );
         match verdict {
             Verdict::Applied if completed => {
                 let is_new =

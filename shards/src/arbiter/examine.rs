@@ -14,6 +14,7 @@ use assize_wire::routing::body_hash;
 use assize_wire::source::{COMMAND_VERSION, Command, SourceId};
 use assize_wire::stripe::{STRIPE_HEADER_BYTES, Stripe};
 use assize_wire::submitters::{self, Submitter};
+use assize_wire::transaction::Transaction;
 use assize_wire::version::ENGINE;
 use assize_wire::{DomainId, LogicVersions, Slot};
 
@@ -86,20 +87,20 @@ pub(crate) struct Examiner<'a> {
 }
 
 /// The stripe that is examined.
-struct Examined<'a> {
-    sheet: &'a mut Sheet,
+pub(super) struct Examined<'a> {
+    pub(super) sheet: &'a mut Sheet,
     logic: Logic<'a>,
-    slot: Slot,
+    pub(super) slot: Slot,
     mask: u64,
     /// The homes of the entities that were named last.
     homes: [u8; EVENT_ENTITIES_MAX],
 }
 
 impl Examiner<'_> {
-    /// Examines so many more events of a plan, or all that are left.
+    /// Examines so many more events of a plan, or all that are left. A transaction is examined to its end.
     pub(crate) fn examine(&mut self, plan: &mut Plan, events: u32) {
         let (slot, through) = (plan.slot(), plan.events.min(plan.examined.saturating_add(events)));
-        let Plan { bytes, logic, examined, mask, unread, ahead, sheet, .. } = plan;
+        let Plan { bytes, logic, events: all, examined, mask, unread, ahead, sheet, .. } = plan;
         let mut rest = (**bytes).as_ref().get(unread.clone()).unwrap_or_default();
         let logic = Logic::new(self.rules, logic);
         let mut stripe = Examined { sheet, logic, slot, mask: *mask, homes: [0; EVENT_ENTITIES_MAX] };
@@ -118,20 +119,30 @@ impl Examiner<'_> {
                     stripe.sheet.steps.push(Step::UNREADABLE);
                     continue;
                 };
-                rest = after;
+                let from_head: &[u8] = core::mem::replace(&mut rest, after);
                 let hash = stripe.sheet.hashes[index as usize % AHEAD];
                 self.announce(index, &mut announced, stripe.sheet);
                 let entities_from = stripe.sheet.names.len() as u32;
-                let decided = match event.number() {
-                    // A source belongs to whoever opened it last, and its duplicates have no response.
-                    Some(number) => Err(self.decide_numbered(event, number, &mut stripe)),
-                    None => self.decide(
+                let decided = if event.is_plain() {
+                    self.decide(
                         &Read { event, hash, body: body_hash(&event, seeds.own) },
                         seeds.other,
                         &mut stripe,
-                    ),
+                    )
+                } else if let Some(number) = event.number() {
+                    // A source belongs to whoever opened it last, and its duplicates have no response.
+                    Err(self.decide_numbered(event, number, &mut stripe))
+                } else if let Ok((transaction, after)) = Transaction::parse(from_head, *all - index - 1) {
+                    self.examine_transaction(&transaction, (offset, hash, seeds), &mut stripe);
+                    (rest, *examined) = (after, index + 1 + u32::from(transaction.count()));
+                    (index + 1..*examined)
+                        .for_each(|member| self.announce(member, &mut announced, stripe.sheet));
+                    break;
+                } else {
+                    // What follows has deadline 0, or is no member. So no part of it runs.
+                    Err(Decision::Invalid(EngineReason::Unreadable as u16))
                 };
-                let entities = (stripe.sheet.names.len() as u32 - entities_from) as u8;
+                let entities = (stripe.sheet.names.len() as u32 - entities_from) as u16;
                 let step =
                     Step { offset, entities_from, entities, domain: event.domain(), ..Step::UNREADABLE };
                 // The usual step has a line of its own, so that it is built in registers.
@@ -267,7 +278,7 @@ impl Examiner<'_> {
 impl Examined<'_> {
     /// Lists the entities of an event and their homes, all within the mask (X6).
     #[inline(always)]
-    fn name_entities(
+    pub(super) fn name_entities(
         &mut self,
         rules: &Rules,
         event: &Event<'_>,
@@ -306,13 +317,13 @@ fn push_unusual(steps: &mut Vec<Step>, step: Step, decision: Decision) {
 
 /// Why an event's entities are not known.
 #[derive(Clone, Copy, Debug)]
-enum Unnamed {
+pub(super) enum Unnamed {
     Invalid(u16),
     Panicked,
 }
 
 impl Step {
-    const UNREADABLE: Step = Step {
+    pub(super) const UNREADABLE: Step = Step {
         offset: 0,
         entities_from: 0,
         entities: 0,

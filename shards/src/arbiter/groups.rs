@@ -10,7 +10,9 @@ use alloc::vec::Vec;
 use assize_wire::ShardId;
 use assize_wire::canary::{self, Canary};
 
-use super::evaluate::Piece;
+use super::evaluate::{Bench, Piece};
+use super::loans::Loans;
+use super::plan::{Decision, Step};
 use super::{Arbiter, Composer, Plan, Rules, Sheet};
 use crate::exchange::Columns;
 use crate::partitioner::Partitioner;
@@ -204,12 +206,12 @@ impl Plan {
                 prefetch_stream(steps, event);
                 prefetch_stream(names, step.entities_from as usize);
                 steps.get(event + EVENTS_AHEAD).into_iter().for_each(|later| bench.prefetch(later, loans));
-                pieces[event] = bench.run(step, event as u32, loans, ran);
+                run_step(&mut bench, (steps, event), loans, ran, pieces);
             }
             groups.stage = Stage::Whole(through);
             if through == steps.len() {
                 loans.give_all_back();
-                groups.stage = Stage::Run { in_order: steps.iter().all(|step| step.entities > 0) };
+                groups.stage = Stage::Run { in_order: steps.iter().all(Step::runs) };
             }
             return through - from;
         }
@@ -224,7 +226,7 @@ impl Plan {
             ahead(EVENTS_AHEAD).into_iter().for_each(|later| bench.prefetch(later, loans));
             let event = list.pop().expect("there are so many");
             let step = &steps[event as usize];
-            pieces[event as usize] = bench.run(step, event, loans, ran);
+            run_step(&mut bench, (steps, event as usize), loans, ran, pieces);
             step.uses()
                 .filter(|at| !is_rest && groups.is_last[*at])
                 .for_each(|at| loans.give_back(places[at]));
@@ -238,6 +240,23 @@ impl Plan {
             groups.stage = Stage::Run { in_order: false };
         }
         count
+    }
+}
+
+/// Runs an event, or a head with its members: for groups they are one event with the entities of all (O14).
+#[inline(always)]
+fn run_step(
+    bench: &mut Bench<'_>,
+    (steps, event): (&[Step], usize),
+    loans: &mut Loans,
+    ran: &mut Vec<u8>,
+    pieces: &mut [Piece],
+) {
+    match steps[event].decision {
+        Decision::Begin { .. } => {
+            bench.run_transaction((&steps[event..], event as u32), loans, ran, &mut pieces[event..])
+        }
+        _ => pieces[event] = bench.run(&steps[event], event as u32, loans, ran),
     }
 }
 

@@ -3,10 +3,12 @@
 //! | file | is |
 //! |---|---|
 //! | `examine.rs` | asks the Warden and the domains what happens to each event, and which entities it needs |
+//! | `examine_transaction.rs` | the same for a head and its members |
 //! | `plan.rs` | what comes of that. It depends on the log alone |
 //! | `loans.rs` | the entities of a stripe while it has them |
 //! | `groups.rs` | which events may run while some entities are late |
 //! | `evaluate.rs` | runs events |
+//! | `transaction.rs` | runs the members of a transaction, all or none |
 //! | `duplicate.rs` | answers what is not evaluated |
 //! | `compose.rs` | puts outcomes and digest together, by index |
 //!
@@ -17,9 +19,11 @@ mod compose;
 mod duplicate;
 mod evaluate;
 mod examine;
+mod examine_transaction;
 mod groups;
 mod loans;
 mod plan;
+mod transaction;
 
 pub(crate) use compose::{Books, Composer};
 pub(crate) use evaluate::{Arbiter, Records};

@@ -42,6 +42,8 @@ pub(crate) struct Sheet {
     pub(super) seeds: Vec<Seeds>,
     /// Responses to those who open sources.
     pub(super) replies: Vec<[u8; 24]>,
+    /// Of each transaction that is not evaluated: why, its count, and the member that is to blame.
+    pub(super) unrun: Vec<(Unrun, u16, Option<u16>)>,
     /// The *uses*: the entities of the events to be evaluated, one after the other.
     pub(crate) names: Vec<Name>,
     /// Where each of `names` is: a row of `loans`, or a record where there is one shard.
@@ -71,7 +73,8 @@ pub(crate) struct Step {
     pub(crate) offset: u32,
     /// Its first entity in `names`.
     pub(crate) entities_from: u32,
-    pub(crate) entities: u8,
+    /// How many it has. A head that is to be evaluated has those of all its members, and they have none.
+    pub(crate) entities: u16,
     pub(crate) domain: DomainId,
     pub(crate) decision: Decision,
 }
@@ -96,9 +99,39 @@ pub(crate) enum Decision {
     Invalid(u16),
     /// Its bytes are not an event's, so not even its key is known.
     Unreadable,
+    /// The head of so many members, to be evaluated once; seen under this entry.
+    Begin {
+        seen: Seen,
+        count: u16,
+    },
+    /// One of those members, with so many entities from its first.
+    Member {
+        uses: u8,
+    },
+    /// The head of a transaction that is not evaluated; its place in `unrun`.
+    Unrun(u16),
+    /// A member of that one.
+    Follows,
+}
+
+/// Why a transaction is not evaluated: as the [`Decision`] of the same name.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Unrun {
+    Fault(Seen),
+    Duplicate(Seen),
+    Conflict,
+    Full,
+    Expired,
+    Invalid(u16),
 }
 
 impl Step {
+    /// Whether running leaves a piece for it.
+    #[inline]
+    pub(super) fn runs(&self) -> bool {
+        self.entities > 0 || matches!(self.decision, Decision::Member { .. })
+    }
+
     /// Its places among the stripe's uses. None unless it is to be evaluated.
     #[inline]
     pub(super) fn uses(&self) -> core::ops::Range<usize> {
@@ -136,6 +169,7 @@ impl Sheet {
     pub(crate) fn forget_steps(&mut self) {
         self.first += self.steps.len() as u32;
         self.steps.clear();
+        self.unrun.clear();
         self.names.clear();
         self.places.clear();
     }

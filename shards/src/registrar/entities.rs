@@ -41,6 +41,10 @@ pub(crate) struct Entities {
     pub(super) saved_flag: u8,
     /// The checkpoint that is being taken.
     pub(super) saving: Option<Saving>,
+    /// By the top byte of an id: whether its entity may have a timer.
+    watched: [bool; 256],
+    /// Records of such entities that have changed. One that has the flag [`CHANGED`] is among them.
+    changed: Vec<u32>,
 }
 
 impl Entities {
@@ -58,6 +62,8 @@ impl Entities {
             state_bytes: 0,
             saved_flag: 0,
             saving: None,
+            watched: [false; 256],
+            changed: Vec::new(),
         }
     }
 
@@ -168,6 +174,10 @@ impl Entities {
         assert!(head[FLAGS] & IN_USE != 0, "record {at} is not in use");
         state.copy_to(bytes);
         let before = State { mark: core::mem::replace(&mut head[MARK], state.mark), bytes: &[] };
+        let tag: u8 = head[TAG];
+        if self.watched[usize::from(tag)] {
+            self.note_changed(at);
+        }
         if before.mark == state.mark {
             return 0;
         }
@@ -175,6 +185,33 @@ impl Entities {
         self.present = self.present.checked_add_signed(change).expect("entities are counted");
         self.state_bytes = self.state_bytes + state.len() as u64 - before.len() as u64;
         change
+    }
+
+    #[inline(never)]
+    fn note_changed(&mut self, at: u32) {
+        let flags: &mut u8 = &mut self.record_mut(at)[FLAGS];
+        if core::mem::replace(flags, *flags | CHANGED) & CHANGED == 0 {
+            self.changed.push(at);
+        }
+    }
+
+    /// From now on it notes changes of entities whose ids have these top bytes.
+    pub(crate) fn watch(&mut self, tags: [bool; 256]) {
+        self.watched = tags;
+    }
+
+    /// The next record that has changed. It may be free by now, or another entity's.
+    pub(crate) fn take_changed(&mut self) -> Option<u32> {
+        let at: u32 = self.changed.pop()?;
+        self.record_mut(at)[FLAGS] &= !CHANGED;
+        Some(at)
+    }
+
+    /// The entity of a record, if it is present and watched.
+    pub(crate) fn watched(&self, at: u32) -> Option<(Name, &[u8])> {
+        let record: &[u8] = self.record(at);
+        let is_watched: bool = record[FLAGS] & IN_USE != 0 && self.watched[usize::from(record[TAG])];
+        Some((*name_in(record), is_watched.then(|| self.state(at))??))
     }
 
     /// A bit turns over in the state of an entity that is here and that nobody uses, if there is one: a rehearsed
@@ -308,6 +345,7 @@ pub(crate) const NOBODY: u32 = u32::MAX;
 const CHUNK_RECORDS: usize = 1024;
 
 /// Where the fields of a record begin.
+const TAG: usize = 15;
 const MARK: usize = size_of::<Name>();
 pub(super) const FLAGS: usize = 19;
 const QUEUE: usize = 20;
@@ -315,3 +353,4 @@ const STATE: usize = 24;
 
 pub(super) const IN_USE: u8 = 1;
 pub(super) const SAVED: u8 = 4;
+const CHANGED: u8 = 8;

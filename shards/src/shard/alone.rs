@@ -18,13 +18,14 @@ impl Shard {
             self.run_examined(&mut plan);
         }
         self.work_of(slot).entities_change += self.entities.present() as i64 - entities_before as i64;
-        if through < plan.events {
+        let done: u32 = plan.examined - before;
+        if plan.examined < plan.events {
             self.examining = Some(plan);
         } else {
             self.hand_over(plan);
             self.end_examining();
         }
-        through - before
+        done
     }
 
     fn run_examined(&mut self, plan: &mut Plan) {

@@ -18,6 +18,8 @@ pub const NEXT_VERSION: u16 = 2;
 pub const INSUFFICIENT: u16 = 9;
 /// Why a closing is rejected: there is no such account.
 pub const NO_ACCOUNT: u16 = 10;
+/// Why [`Op::Mature`] is rejected.
+pub const NOT_DUE: u16 = 11;
 /// Why an event is invalid: it is none of the bank's.
 pub const UNREADABLE: u16 = 4;
 
@@ -49,6 +51,11 @@ pub enum Op {
         /// Which.
         account: u128,
     },
+    /// Adds 1 if the account is due, or is rejected. Only the leader submits it.
+    Mature {
+        /// Which.
+        account: u128,
+    },
     /// Panics when it is evaluated.
     PanicLate {
         /// What it touches.
@@ -69,6 +76,7 @@ impl Op {
             Op::Transfer { from, to, amount, extra } => (1, from, to, amount, extra),
             Op::PanicLate { account } => (2, account, 0, 0, 0),
             Op::PanicEarly { account } => (3, account, 0, 0, 0),
+            Op::Mature { account } => (5, account, 0, 0, 0),
             Op::Close { account } => (4, account, 0, 0, 0),
         };
         let mut bytes = vec![kind, extra];
@@ -90,6 +98,7 @@ impl Op {
             1 => Some(Op::Transfer { from, to, amount, extra }),
             2 => Some(Op::PanicLate { account: from }),
             3 => Some(Op::PanicEarly { account: from }),
+            5 => Some(Op::Mature { account: from }),
             4 => Some(Op::Close { account: from }),
             _ => None,
         }
@@ -101,10 +110,16 @@ impl Op {
             Op::Transfer { from, to, .. } => vec![from, to],
             Op::Deposit { account, .. }
             | Op::Close { account }
+            | Op::Mature { account }
             | Op::PanicLate { account }
             | Op::PanicEarly { account } => vec![account],
         }
     }
+}
+
+/// When an account with this balance is due: within the first two seconds of a run.
+pub(crate) fn due_at(balance: u64) -> Option<u64> {
+    (balance % 7 == 3).then(|| crate::shape::EPOCH_NS + balance % 200 * 10_000_000)
 }
 
 impl Domain for Bank {
@@ -138,7 +153,7 @@ impl Domain for Bank {
     fn evaluate(
         &self,
         event: &Event<'_>,
-        _: StreamTime,
+        now: StreamTime,
         states: &mut States<'_>,
         response: &mut Response,
     ) -> Verdict {
@@ -163,6 +178,14 @@ impl Domain for Bank {
                 response.extend_from_slice(&(from - amount).to_le_bytes());
                 response.extend_from_slice(&(to + amount).to_le_bytes());
                 extra
+            }
+            Op::Mature { .. } if due_at(balance(states, 0)).is_none_or(|due| now.0 < due) => {
+                return Verdict::Rejected(NOT_DUE);
+            }
+            Op::Mature { .. } => {
+                let after: u64 = balance(states, 0) + 1;
+                states.set(0, &after.to_le_bytes());
+                0
             }
             Op::Close { .. } => {
                 if states.get(0).is_none() {

@@ -14,7 +14,7 @@ use assize_wire::submitters::{self, Submitter};
 use assize_wire::version::ENGINE;
 use assize_wire::{Control, EngineVersion, EntityId, EventKey, Hash, List, Position, ShardId, Slot};
 
-use crate::bank::{BANK, INSUFFICIENT, NEXT_VERSION, NO_ACCOUNT, Op, UNREADABLE, VERSION};
+use crate::bank::{BANK, INSUFFICIENT, NEXT_VERSION, NO_ACCOUNT, NOT_DUE, Op, UNREADABLE, VERSION, due_at};
 use crate::left::LoggedSlot;
 use crate::model_sources::ModelSources;
 use crate::shape::Agreed;
@@ -57,7 +57,7 @@ pub struct Snapshot {
 
 /// The model and what it found.
 pub struct Model {
-    agreed: Agreed,
+    pub(crate) agreed: Agreed,
     /// Every event of the log, by where it stands.
     pub ended: BTreeMap<Position, Ended>,
     /// What each stripe came to.
@@ -76,13 +76,13 @@ pub struct Model {
     pub deposited: i128,
     /// The hash and the stream time of the last slot.
     tip: (Hash, u64),
-    warden: Vec<Warden>,
+    pub(crate) warden: Vec<Warden>,
     sources: ModelSources,
     /// By account the stripes that changed it, ascending.
-    changed: HashMap<u128, Vec<(Slot, ShardId)>>,
-    balances: Arc<BTreeMap<u128, u64>>,
+    pub(crate) changed: HashMap<u128, Vec<(Slot, ShardId)>>,
+    pub(crate) balances: Arc<BTreeMap<u128, u64>>,
     /// Accounts at each home now, and after each of the last slots with the capacity then, the oldest first (D5).
-    at_home: Vec<usize>,
+    pub(crate) at_home: Vec<usize>,
     counts: VecDeque<(Vec<usize>, u32)>,
     /// A longer TTL that keys still have, and the time until which they do (V12).
     longer_ttl: (u64, u64),
@@ -92,18 +92,21 @@ pub struct Model {
 
 /// The keys of one shard.
 #[derive(Default)]
-struct Warden {
-    live: HashMap<u128, Recorded>,
+pub(crate) struct Warden {
+    pub(crate) live: HashMap<u128, Recorded>,
     /// In the order of their recording, which is that of time.
-    recorded: VecDeque<(u64, u128)>,
+    pub(crate) recorded: VecDeque<(u64, u128)>,
 }
 
-struct Recorded {
-    body: Vec<u8>,
-    by: Submitter,
-    time: u64,
-    ended: Ended,
+pub(crate) struct Recorded {
+    pub(crate) body: Vec<u8>,
+    pub(crate) by: Submitter,
+    pub(crate) time: u64,
+    pub(crate) ended: Ended,
 }
+
+/// Accounts with their new balances.
+pub(crate) type Changes = Vec<(u128, Option<u64>)>;
 
 /// An event that was applied or not, and what it changed, in the order in which it names its accounts.
 struct Evaluated {
@@ -263,14 +266,36 @@ impl Model {
         }
         let mut outcomes = Vec::new();
         let stripe = Stripe::parse(bytes).unwrap();
-        for (index, (event, by)) in stripe.events().zip(submitters::each(stripe.submitters)).enumerate() {
-            let event = event.unwrap();
+        let events: Vec<Event<'_>> = stripe.events().map(Result::unwrap).collect();
+        for (index, (&event, by)) in events.iter().zip(submitters::each(stripe.submitters)).enumerate() {
             let position = Position { slot, shard, index: index as u32 };
+            if self.ended.contains_key(&position) {
+                continue;
+            }
             assert_eq!(
                 self.agreed.routing.shard_of_key(event.key()),
                 shard,
                 "an event in another shard's stripe"
             );
+            if event.is_head() {
+                assert!(
+                    self.engine >= EngineVersion::V7.0,
+                    "[versions] a head under version {}",
+                    self.engine
+                );
+                let count = u32::from_le_bytes(event.payload().try_into().unwrap()) as usize;
+                let lines = self.transact(&events[index..=index + count], by, time, position);
+                for (index, (ended, domain, changes)) in (position.index..).zip(lines) {
+                    let from: usize = outcomes.len();
+                    crate::model_transactions::encode(&ended, domain, index, &mut outcomes);
+                    digested.extend_from_slice(&outcomes[from..]);
+                    digest_changes(&mut digested, &changes);
+                    // The key is the head's alone.
+                    let key: u128 = if index == position.index { ended.key } else { 0 };
+                    self.ended.insert(Position { index, ..position }, Ended { key, ..ended });
+                }
+                continue;
+            }
             let (ended, changes) = self.submit(&event, by, time, position);
             let duplicate = ended.status == Status::Duplicate && event.number().is_none();
             let mut encoded = Vec::new();
@@ -357,7 +382,12 @@ impl Model {
         (ended, changes)
     }
 
-    fn apply(&mut self, key: u128, op: &Op, position: Position) -> (Ended, Vec<(u128, Option<u64>)>) {
+    pub(crate) fn apply(
+        &mut self,
+        key: u128,
+        op: &Op,
+        position: Position,
+    ) -> (Ended, Vec<(u128, Option<u64>)>) {
         let Evaluated { status, reason, response, changes } = self.evaluate(op);
         self.store(op, &changes);
         for (account, _) in &changes {
@@ -389,6 +419,10 @@ impl Model {
                     response.extend(balance.to_le_bytes());
                     (vec![(*account, None)], 0)
                 }
+            },
+            Op::Mature { account } => match due_at(balance(account)) {
+                Some(due) if due <= self.tip.1 => (vec![(*account, Some(balance(account) + 1))], 0),
+                _ => return rejected(NOT_DUE, &[]),
             },
             Op::Deposit { account, amount, extra } => {
                 let after = balance(account) + amount;
@@ -436,6 +470,7 @@ impl Model {
             self.at_home[home] -= usize::from(before.is_some());
             match op {
                 Op::Deposit { amount, .. } => self.deposited += i128::from(*amount),
+                Op::Mature { .. } => self.deposited += 1,
                 Op::Close { .. } => self.deposited -= i128::from(before.unwrap_or(0)),
                 _ => {}
             }
@@ -447,7 +482,7 @@ impl Model {
     }
 }
 
-fn ended(key: u128, status: Status, reason: u16, position: Position, response: &[u8]) -> Ended {
+pub(crate) fn ended(key: u128, status: Status, reason: u16, position: Position, response: &[u8]) -> Ended {
     Ended { key, status, first_status: status, reason, position, response: response.to_vec() }
 }
 

@@ -100,6 +100,8 @@ pub struct Shape {
     pub rehearsal: Option<Rehearsal>,
     /// Its program has the next version of the bank's logic, too, and its operator wants it (R5).
     pub has_next_logic: bool,
+    /// Whether its bank has timers.
+    pub has_timers: bool,
     /// The versions of the engine that its program has (V1).
     pub speaks: Speaks,
 }
@@ -155,6 +157,7 @@ impl Shape {
             failure_domain: None,
             rehearsal: None,
             has_next_logic: false,
+            has_timers: false,
             speaks: Speaks::THIS,
         }
     }
@@ -268,10 +271,14 @@ fn program_of(shape: &Shape, recovered: &Recovered) -> (Arc<DomainRegistry>, Log
     let part = recovered.checkpoint.as_ref().and_then(|checkpoint| checkpoint.parts.first());
     let logic = part.map_or(first, |part| part.head.logic);
     let mut domains = DomainRegistry::new();
-    domains.register(Bank(VERSION)).unwrap();
+    let mut register = |bank: Bank| match shape.has_timers {
+        true => domains.register(crate::timed_bank::TimedBank(bank)).unwrap(),
+        false => domains.register(bank).unwrap(),
+    };
+    register(Bank(VERSION));
     // An operator whose program a checkpoint does not suit is told so, and starts another one.
     if shape.has_next_logic || logic.get(BANK) != first.get(BANK) {
-        domains.register(Bank(NEXT_VERSION)).unwrap();
+        register(Bank(NEXT_VERSION));
     }
     if shape.speaks == Speaks::TRIAL {
         domains.speak_trial_version();
@@ -327,6 +334,8 @@ pub fn build_core(
             credit_events: shape.credit_events,
             connections_max: shape.connections_max,
             event_payload_bytes_max: 4096,
+            agreed_stripe_bytes: AGREED_STRIPE_BYTES,
+            agreed_stripe_events: 8190,
             event_entities_max: 16,
             annex_bytes: 0,
         },
@@ -421,3 +430,6 @@ fn federation(
         entropy,
     }
 }
+
+/// The smallest segments of a run hold two of them. Transactions of up to 52 events fit.
+pub(crate) const AGREED_STRIPE_BYTES: u64 = 32 << 10;

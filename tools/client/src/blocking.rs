@@ -177,7 +177,15 @@ impl Client {
         self.await_answers(&tickets)
     }
 
-    /// The same for events that may take effect in any order, also where they share something.
+    /// Submits one transaction of [`NewEvent::all`], or one event, and waits for its answer.
+    ///
+    /// # Errors
+    /// As [`Client::submit`].
+    pub fn transact(&mut self, transaction: &NewEvent) -> Result<AnswerOwned, ClientError> {
+        Ok(self.submit_in_any_order(std::slice::from_ref(transaction))?.remove(0))
+    }
+
+    /// As [`Client::submit`], for events that may take effect in any order, also where they share something.
     ///
     /// # Errors
     /// As [`Client::submit`].

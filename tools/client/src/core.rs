@@ -21,7 +21,7 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use assize_wire::event::{EVENT_HEADER_BYTES, Event, EventError, encode_event};
+use assize_wire::event::{EVENT_HEADER_BYTES, EventError};
 use assize_wire::limits::{STRIPE_EVENTS_MAX, padded};
 use assize_wire::message::{Consistency, EntityRef, Welcome};
 use assize_wire::outcome::Status;
@@ -33,7 +33,7 @@ use crate::clock::{StreamClock, Tick};
 use crate::error::SessionError;
 use crate::event::{Completion, EntityRead, NewEvent, Outcome, Ticket};
 use crate::finder::{Finder, FinderCounts, Found, SiteAction, SiteId};
-use crate::lane::{InFlight, Lane, Part};
+use crate::lane::{InFlight, Lane, MEMBER, Part};
 use crate::options::Options;
 use crate::roster::Roster;
 use crate::session::Session;
@@ -203,7 +203,7 @@ impl Core {
         // knows.
         let lives_until = self.clock.tick_of(if deadline > self.clock.now(now) { deadline } else { fresh });
         let mut bytes = Vec::with_capacity(EVENT_HEADER_BYTES + padded(event.payload.len()));
-        encode_event(&mut bytes, key, deadline, event.domain, event.version, &event.payload)?;
+        let members: u32 = event.encode(key, deadline, &mut bytes)?;
         let shard = routing.shard_of_key(key);
         Ok(PendingEvent {
             key,
@@ -216,6 +216,7 @@ impl Core {
             give_up_at: lives_until.after(self.options.answer_timeout.min(ttl / ASKED_PART)),
             shard,
             bytes,
+            members,
             attempts: 0,
             copies: 0,
             renewed: false,
@@ -548,20 +549,21 @@ impl Core {
                 return;
             };
             let room = (credit as usize).min(STRIPE_EVENTS_MAX);
-            let tickets = self.fill_request(at, room, now);
+            let (tickets, is_full) = self.fill_request(at, room, now);
             if tickets.is_empty() {
                 // There is no room, or all that waited has gone elsewhere.
-                if room == 0 {
+                if is_full {
                     return;
                 }
                 continue;
             }
             let events: Vec<&[u8]> = tickets
                 .iter()
+                .filter(|ticket| **ticket != MEMBER)
                 .map(|ticket| self.pending.events.get(*ticket).expect("it was just taken").bytes.as_slice())
                 .collect();
             let lane = &mut self.lanes[at];
-            let count = events.len() as u32;
+            let count = tickets.len() as u32;
             let tag = lane.track(InFlight::Events(tickets), now);
             lane.note_request(tag, self.requests);
             let session = lane.session.as_mut().expect("the lane is ready");
@@ -570,8 +572,11 @@ impl Core {
     }
 
     /// Takes events off a lane's queue for the next request. One that must wait for another is taken off, too, and
-    /// comes back when that one is sent to the same shard, or decided.
-    fn fill_request(&mut self, at: usize, room: usize, now: Tick) -> Vec<u64> {
+    /// comes back when that one is sent to the same shard, or decided. Also says whether the credit is used up.
+    fn fill_request(&mut self, at: usize, room: usize, now: Tick) -> (Vec<u64>, bool) {
+        let (is_idle, reads_heads) = self.lanes[at].ready().map_or((false, false), |session| {
+            (session.credit_left() == session.credit(), session.reads_heads())
+        });
         self.requests += 1;
         let first_sent = FirstSent { at: now, time: self.clock.now(now), decided: self.decided };
         let (mut tickets, mut bytes) = (Vec::new(), 0);
@@ -588,6 +593,17 @@ impl Core {
                 event.parked = true;
                 continue;
             }
+            let members: u32 = event.members;
+            if members > 0 && !reads_heads {
+                // Such a program leads only under an engine without transactions, so no copy has taken effect.
+                self.complete(ticket, Outcome::Answered(crate::transaction::not_yet(members)));
+                continue;
+            }
+            // A transaction above the credit goes by itself, once nothing is unanswered.
+            if tickets.len() + members as usize >= room && !(is_idle && tickets.is_empty()) {
+                self.lanes[at].queue.push_front(ticket);
+                return (tickets, true);
+            }
             if event.copies == 0 {
                 event.first_sent = first_sent;
             }
@@ -595,9 +611,10 @@ impl Core {
             event.request = self.requests;
             bytes += event.bytes.len();
             tickets.push(ticket);
+            tickets.resize(tickets.len() + members as usize, MEMBER);
             self.pending.unpark_followers(ticket, &mut self.lanes[at].queue);
         }
-        tickets
+        (tickets, room == 0)
     }
 
     /// Sends reads on the leader's first lane that is up: any port reads every shard.
@@ -661,11 +678,8 @@ impl Core {
         };
         let rest = event.lives_until.since(now);
         event.deadline = self.clock.deadline(now, rest, welcome.warden_ttl_ns);
-        let old = std::mem::take(&mut event.bytes);
-        let (parsed, _) = Event::parse(&old).expect("the event was encoded here");
-        let (domain, version, payload) = (parsed.domain(), parsed.version(), parsed.payload());
-        encode_event(&mut event.bytes, event.key, event.deadline, domain, version, payload)
-            .expect("the payload fitted before");
+        event.bytes[size_of::<EventKey>()..][..size_of::<StreamTime>()]
+            .copy_from_slice(&event.deadline.0.to_le_bytes());
         (event.copies, event.renewed) = (0, true);
     }
 

@@ -46,7 +46,7 @@ pub struct Sequence {
     pub(super) number: Option<NonZeroU64>,
     is_total: bool,
     /// Scratch of one event.
-    touched: Vec<EntityId>,
+    touched: Vec<(DomainId, EntityId)>,
     entities: Entities,
 }
 
@@ -59,19 +59,21 @@ impl Sequence {
     }
 
     /// Adds the next event, with its key if the caller chose that. Returns the events after which it must come, the
-    /// nearest first. Each of them comes after the earlier ones that it shares something with.
-    pub(super) fn push(
+    /// nearest first. Each of them comes after the earlier ones that it shares something with. Several `events` are one
+    /// transaction, which touches all that they do.
+    pub(super) fn push<'e>(
         &mut self,
         ticket: Ticket,
-        event: &Event<'_>,
+        mut events: impl Iterator<Item = Event<'e>>,
         key: Option<EventKey>,
         domains: &DomainRegistry,
     ) -> SmallVec<[Ticket; 2]> {
         let (mut before, wall) = (SmallVec::<[Ticket; 2]>::new(), self.wall);
-        if !self.is_total && self.find_entities(event, domains) {
+        self.touched.clear();
+        if !self.is_total && events.all(|event| self.find_entities(&event, domains)) {
             before.extend(key.and_then(|key| self.last_of_key.insert(key, ticket)));
             for entity in &self.touched {
-                before.extend(self.last_of_entity.insert((event.domain(), *entity), ticket));
+                before.extend(self.last_of_entity.insert(*entity, ticket).filter(|last| *last != ticket));
             }
             self.since_wall.push(ticket);
         } else {
@@ -100,16 +102,17 @@ impl Sequence {
     /// Lists what an event touches, by every version of its domain's logic that reads it, since any may be in force.
     /// False if nobody here knows.
     fn find_entities(&mut self, event: &Event<'_>, domains: &DomainRegistry) -> bool {
-        self.touched.clear();
         let mut known = false;
         for domain in
             domains.iter().filter(|known| known.id() == event.domain() && known.reads(event.version()))
         {
             known = true;
             let Some(entities) = entities_of(domain, event, &mut self.entities) else { return false };
-            for entity in entities {
-                if !self.touched.contains(entity) {
-                    self.touched.push(*entity);
+            let before: usize = self.touched.len();
+            for name in entities.iter().map(|entity| (event.domain(), *entity)) {
+                // Versions mostly name the same. Any other repetition only costs a look-up.
+                if !self.touched[before.saturating_sub(entities.len())..before].contains(&name) {
+                    self.touched.push(name);
                 }
             }
         }
@@ -151,8 +154,12 @@ mod tests {
             let mut bytes = Vec::new();
             encode_event(&mut bytes, EventKey(0), StreamTime(0), event.domain, event.version, &event.payload)
                 .unwrap();
-            let before =
-                sequence.push(Ticket(at as u64), &Event::parse(&bytes).unwrap().0, event.key, &domains);
+            let before = sequence.push(
+                Ticket(at as u64),
+                assize_wire::transaction::events_in(&bytes),
+                event.key,
+                &domains,
+            );
             before.into_iter().map(|ticket| ticket.0).collect()
         };
         events.iter().enumerate().map(next).collect()

@@ -56,7 +56,8 @@ pub struct AnswerOwned {
     pub reason: u16,
     /// Where the log has it; for a duplicate where it has the first submission.
     pub position: Position,
-    /// What the domain returned; for a duplicate what it returned to the first.
+    /// What the domain returned; for a duplicate what it returned to the first. That of a transaction holds
+    /// [`AnswerOwned::members`].
     pub response: Vec<u8>,
 }
 

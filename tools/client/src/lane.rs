@@ -71,6 +71,9 @@ const QUIET_AFTER: Duration = Duration::from_millis(100);
 /// Stands for the ticket of an event that was answered.
 pub(super) const ANSWERED: u64 = u64::MAX;
 
+/// Stands in the place of each member of a transaction, whose ticket comes before them.
+pub(super) const MEMBER: u64 = ANSWERED - 1;
+
 impl Lane {
     pub(super) fn new(site: SiteId, port: u16, now: Tick) -> Lane {
         Lane {
@@ -163,7 +166,7 @@ impl Lane {
             for request in self.in_flight.iter().flatten() {
                 match request {
                     InFlight::Events(tickets) => {
-                        let open = tickets.iter().filter(|ticket| **ticket != ANSWERED);
+                        let open = tickets.iter().filter(|ticket| **ticket < MEMBER);
                         jobs.extend(open.map(|ticket| Job::Event(*ticket)));
                     }
                     InFlight::Read(number) => jobs.push(Job::Read(*number)),

@@ -26,6 +26,8 @@ mod shell;
 mod sites;
 mod source;
 mod source_link;
+mod telling;
+mod transaction;
 mod unfinished;
 
 pub use assize_tls::{Identity, Stream, TlsError};
@@ -46,6 +48,8 @@ pub use shell::Waker;
 pub use sites::Sites;
 pub use source::Source;
 pub use source_link::{SenderTurn, SourceLink};
+pub use telling::Telling;
+pub use transaction::TransactionError;
 
 /// Compiles the example of the page.
 #[cfg(doctest)]

@@ -32,6 +32,7 @@ pub struct Session {
     unanswered: u32,
     /// The number of the replica's newest list.
     list: u32,
+    reads_heads: bool,
     members: Option<MemberAddresses>,
 }
 
@@ -91,6 +92,7 @@ impl Session {
             credit: 0,
             unanswered: 0,
             list: 0,
+            reads_heads: false,
             members: None,
         };
         let writer = FrameWriter::begin(&mut session.output, FrameKind::Hello, 0);
@@ -153,9 +155,12 @@ impl Session {
     ///
     /// # Panics
     /// Before the handshake, without credit for all of them, or with a count that no request may have: the caller
-    /// asks [`Session::credit_left`] first.
+    /// asks [`Session::credit_left`] first. One transaction may exceed the credit while nothing is unanswered.
     pub fn submit<'e>(&mut self, tag: u64, count: u32, events: impl Iterator<Item = &'e [u8]>) {
-        assert!(self.welcomed && count <= self.credit_left(), "{count} events over the credit");
+        assert!(
+            self.welcomed && (count <= self.credit_left() || self.unanswered == 0),
+            "{count} events over the credit"
+        );
         assert!(count > 0 && count as usize <= STRIPE_EVENTS_MAX);
         let number = self.open_request(tag, FrameKind::Submit, count);
         self.unanswered += count;
@@ -186,6 +191,12 @@ impl Session {
     pub fn ping(&mut self) {
         assert!(self.welcomed, "a ping before the handshake");
         FrameWriter::begin(&mut self.output, FrameKind::Ping, PING_REQUEST).finish(&mut self.output);
+    }
+
+    /// Whether the replica's program reads transactions. An older one closes the connection.
+    #[must_use]
+    pub fn reads_heads(&self) -> bool {
+        self.reads_heads
     }
 
     /// The number of the list that the replica had at the handshake.
@@ -224,6 +235,7 @@ impl Session {
             FrameKind::Welcome if !self.welcomed => {
                 let welcome = Welcome::parse(frame.payload).map_err(SessionError::Message)?;
                 (self.welcomed, self.list) = (true, Welcome::list_in(frame.payload));
+                self.reads_heads = Welcome::reads_heads_in(frame.payload);
                 // A credit of nothing would be a connection on which nothing can ever be sent.
                 self.credit = welcome.credit_events.max(1);
                 SessionEvent::Welcome(welcome)

@@ -39,6 +39,8 @@ pub(super) struct PendingEvent {
     pub give_up_at: Tick,
     pub shard: ShardId,
     pub bytes: Vec<u8>,
+    /// Above 0 it is a transaction of so many events, which follow its head in `bytes`.
+    pub members: u32,
     /// How often it was told to come back; sets the wait.
     pub attempts: u32,
     /// How often it was sent with these bytes, and may have been admitted.

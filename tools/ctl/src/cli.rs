@@ -121,6 +121,11 @@ pub struct SubmitCommand {
     #[command(flatten)]
     pub table: TableFlags,
 
+    /// Rows with equal cells in this column are one transaction: all take effect, or none. In --set, {#} is a row's
+    /// number within it
+    #[arg(long, value_name = "COLUMN", requires = "each_row")]
+    pub all_by: Option<String>,
+
     /// Reuse the keys of that run for events without a key [default: the run that this command left unfinished, or
     /// else a new one]
     #[arg(long, value_name = "NAME", value_parser = Run::named)]

@@ -4,7 +4,6 @@
 use std::collections::HashMap;
 
 use assize_domain::{DomainId, DomainRegistry};
-use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 
 use super::given::GivenEvent;
 use super::run_keys::Place;
@@ -23,6 +22,8 @@ pub struct EncodedEvent<'a> {
     pub payload: Option<(DomainId, u16, &'a [u8])>,
     /// What it names, as [`Mentions::joined`] writes it.
     pub entities: &'a str,
+    /// The lines of the rows that it was gathered from.
+    pub lines: &'a [u64],
     /// The event itself, unless an equal one has come up lately.
     pub unseen: Option<&'a GivenEvent>,
 }
@@ -68,6 +69,7 @@ impl<'a> Encoder<'a> {
             expect: (event.expect.as_deref(), event.reason),
             payload: entry.layout.map(|(domain, version)| (domain, version, self.part(&entry, 1))),
             entities: str::from_utf8(self.part(&entry, 2)).expect("a text was put there"),
+            lines: &[],
             unseen: None,
         }
     }
@@ -78,10 +80,7 @@ impl<'a> Encoder<'a> {
             self.known.clear();
             self.bytes.clear();
         }
-        let encoded = event
-            .encode(self.domains)
-            .ok()
-            .filter(|(_, payload)| payload.bytes.len() <= EVENT_PAYLOAD_BYTES_MAX);
+        let encoded = event.encode_any(self.domains);
         let (payload, entities) =
             (encoded.as_ref().map_or(&[][..], |(_, payload)| &payload.bytes), self.mentions.joined(event));
         let bounds = [&[], cells.unwrap_or_default(), payload, entities.as_bytes()].map(|part| {

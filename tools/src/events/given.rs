@@ -1,11 +1,14 @@
 //! One event of a file, with what its file says of it.
 
+use assize_client::NewEvent;
 use assize_domain::notation::{DomainName, WholeNumber, number_from_json};
 use assize_domain::{DomainId, DomainRegistry, Payload};
+use assize_wire::limits::{EVENT_PAYLOAD_BYTES_MAX, TRANSACTION_EVENTS_MAX};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 
+use super::gather::Group;
 use crate::shown::shown;
 
 /// An event as a file has it.
@@ -29,6 +32,8 @@ pub struct GivenEvent {
     pub expect: Option<String>,
     /// For which reason.
     pub reason: Option<u16>,
+    /// Of a row that is gathered with others, and of what they come to.
+    pub group: Option<Group>,
 }
 
 /// An event in its domain's words, or in its bytes.
@@ -38,6 +43,8 @@ pub enum What {
     Event(Value),
     /// In base64, and the version of the layout.
     Payload(u16, String),
+    /// A transaction of these, whose own domain says nothing.
+    All(Vec<GivenEvent>),
 }
 
 /// What the members of an event are called.
@@ -47,13 +54,18 @@ pub const EVENT_MEMBERS: [&str; 9] =
 impl GivenEvent {
     /// From the members of an object; the error says what is wrong, and what is accepted.
     pub(super) fn of(line: u64, mut members: Map<String, Value>) -> Result<GivenEvent, String> {
+        let all: Option<Value> = members.remove(ALL).filter(|all| !all.is_null());
         if let Some(unknown) = members.keys().find(|name| !EVENT_MEMBERS.contains(&name.as_str())) {
-            let accepted = EVENT_MEMBERS.join(", ");
+            let accepted = format!("{}, {ALL}", EVENT_MEMBERS.join(", "));
             return Err(format!("the member {} is not known here; expected {accepted}", shown(unknown)));
         }
         // `null` says nothing, as in what is sent by HTTP.
         let mut take = |name: &str| members.remove(name).filter(|value| !value.is_null());
         let domain = match take("domain") {
+            None if all.is_some() => DomainName::Number(0),
+            Some(_) if all.is_some() => {
+                return Err("beside \"all\" there is no \"domain\": each of its events has one".to_owned());
+            }
             None => return Err(format!("\"domain\" is missing; an event looks like {EXAMPLE}")),
             Some(Value::String(name)) => DomainName::Name(name),
             Some(other) => DomainName::Number(whole("domain", &other)?),
@@ -61,6 +73,8 @@ impl GivenEvent {
         let version = take("version").map(|value| whole("version", &value)).transpose()?;
         let payload = text("payload", take("payload"))?;
         let what = match (take("event"), version, payload) {
+            (None, None, None) if all.is_some() => What::All(members_of(line, all.unwrap_or_default())?),
+            _ if all.is_some() => return Err("it has either \"all\" or one event".to_owned()),
             (Some(event), None, None) => What::Event(event),
             (None, Some(version), Some(payload)) => What::Payload(version, payload),
             (None, None, None) => return Err(format!("\"event\" is missing; an event looks like {EXAMPLE}")),
@@ -80,7 +94,33 @@ impl GivenEvent {
             what,
             expect: text("expect", take("expect"))?,
             reason: take("reason").map(|value| whole("reason", &value)).transpose()?,
+            group: None,
         })
+    }
+
+    /// The events of a transaction; none of any other.
+    #[must_use]
+    pub fn members(&self) -> &[GivenEvent] {
+        if let What::All(members) = &self.what { members } else { &[] }
+    }
+
+    /// As [`GivenEvent::encode`], and a transaction as the client library takes it.
+    pub(super) fn encode_any(&self, domains: &DomainRegistry) -> Option<(DomainId, Payload)> {
+        let What::All(members) = &self.what else {
+            return self
+                .encode(domains)
+                .ok()
+                .filter(|(_, payload)| payload.bytes.len() <= EVENT_PAYLOAD_BYTES_MAX);
+        };
+        let encode = |member: &GivenEvent| {
+            member
+                .encode(domains)
+                .ok()
+                .map(|(domain, payload)| NewEvent::new(domain, payload.version, payload.bytes))
+        };
+        let whole: NewEvent =
+            NewEvent::all(&members.iter().map(encode).collect::<Option<Vec<NewEvent>>>()?).ok()?;
+        Some((whole.domain, Payload { version: whole.version, bytes: whole.payload }))
     }
 
     /// Its domain and its bytes, as a replica with these domains writes them.
@@ -88,12 +128,14 @@ impl GivenEvent {
     /// # Errors
     /// What is wrong with it, and what is accepted.
     pub fn encode(&self, domains: &DomainRegistry) -> Result<(DomainId, Payload), String> {
-        let domain = self.domain.find(domains).map_err(|error| format!("\"domain\": {error}"))?;
+        let domain = self.domain.find(domains).map_err(|error| format!("\"domain\": {error}"));
         let payload = match &self.what {
-            What::Event(event) => match domains.event_from_json(domain, event) {
+            What::All(_) => return Err("this is a transaction, which `assizectl submit` sends".to_owned()),
+            What::Event(event) => match domains.event_from_json(domain.clone()?, event) {
                 Some(read) => read.map_err(|error| format!("event: {error}")),
                 None => Err(format!(
-                    "\"domain\": events of {domain} have no form in JSON: give \"version\" and \"payload\", in base64"
+                    "\"domain\": events of {} have no form in JSON: give \"version\" and \"payload\", in base64",
+                    domain.clone()?
                 )),
             },
             What::Payload(version, payload) => match STANDARD.decode(payload) {
@@ -101,7 +143,7 @@ impl GivenEvent {
                 Err(error) => Err(format!("\"payload\" is not base64: {error}")),
             },
         };
-        Ok((domain, payload?))
+        Ok((domain?, payload?))
     }
 
     /// As `POST /v1/events` takes it, with this key if it has none.
@@ -116,11 +158,13 @@ impl GivenEvent {
             member("deadline_ns", deadline_ns.into());
         }
         match &self.domain {
+            _ if matches!(self.what, What::All(_)) => {}
             DomainName::Name(name) => member("domain", name.as_str().into()),
             DomainName::Number(number) => member("domain", (*number).into()),
         }
         match &self.what {
             What::Event(event) => member("event", event.clone()),
+            What::All(members) => member(ALL, members.iter().map(|each| each.body(None)).collect()),
             What::Payload(version, payload) => {
                 member("version", (*version).into());
                 member("payload", payload.as_str().into());
@@ -129,6 +173,30 @@ impl GivenEvent {
         Value::Object(body)
     }
 }
+
+/// The events in the `all` of a transaction that begins on this line.
+fn members_of(line: u64, all: Value) -> Result<Vec<GivenEvent>, String> {
+    let members: Vec<Value> = match all {
+        Value::Array(members) if (1..=TRANSACTION_EVENTS_MAX).contains(&members.len()) => members,
+        _ => return Err(format!("\"all\" must be a list of 1 to {TRANSACTION_EVENTS_MAX} events")),
+    };
+    let read = |member: Value| {
+        let Value::Object(member) = member else { return Err(format!("an event looks like {EXAMPLE}")) };
+        let is_own = |name: &&String| !["domain", "event", "version", "payload"].contains(&name.as_str());
+        match member.keys().filter(is_own).find(|name| !member[*name].is_null()) {
+            Some(name) => Err(format!("an event of a transaction has no {}", shown(name))),
+            None => GivenEvent::of(line, member),
+        }
+    };
+    members
+        .into_iter()
+        .enumerate()
+        .map(|(at, member)| read(member).map_err(|why| format!("all[{at}]: {why}")))
+        .collect()
+}
+
+/// The member that makes an event a transaction.
+const ALL: &str = "all";
 
 fn whole<T: WholeNumber>(name: &str, value: &Value) -> Result<T, String> {
     number_from_json(value).map_err(|error| format!("\"{name}\": {error}"))

@@ -6,7 +6,7 @@ use super::CODE_PAGE_ADVICE;
 use super::cells::{Decimal, has_exponent, is_grouped, lost_digits, value};
 use super::header::Header;
 use super::rows::Row;
-use super::table_flags::{Part, Setting, TableFlags};
+use super::table_flags::{Part, ROW_NUMBER, Setting, TableFlags};
 use crate::shown::shown;
 
 /// A setting whose columns were found.
@@ -41,7 +41,11 @@ impl Member {
         is_ascii_only: bool,
     ) -> Result<Member, String> {
         let column = |name: &String| -> Result<Column, String> {
-            let place = header.place(name)?;
+            let place = if flags.all_by.is_some() && name == ROW_NUMBER {
+                Row::NUMBER
+            } else {
+                header.place(name)?
+            };
             let is_it = |other: &str| header.place(other) == Ok(place);
             let scale = flags.scale.iter().find(|(other, _)| is_it(other)).map(|(_, factor)| *factor);
             Ok(Column {

@@ -8,6 +8,7 @@
 //! | `encoder.rs` | its bytes |
 //! | `table_flags.rs` | how a table is to be read |
 //! | `table.rs`, `header.rs`, `rows.rs` | events of a table, its columns, and its rows |
+//! | `gather.rs` | transactions of a table |
 //! | `shape.rs` | rows whose cells have slipped |
 //! | `member.rs`, `cells.rs` | members from cells, and numbers as spreadsheets write them |
 //! | `spellings.rs` | which entities events name, and two names for one |
@@ -16,6 +17,7 @@
 mod cells;
 mod documents;
 mod encoder;
+mod gather;
 mod given;
 mod header;
 mod member;
@@ -31,6 +33,7 @@ mod text;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
+use std::sync::OnceLock;
 
 use assize_wire::Hash;
 use serde_json::Value;
@@ -38,6 +41,8 @@ use serde_json::Value;
 pub use self::cells::Decimal;
 use self::documents::Documents;
 pub use self::encoder::{EncodedEvent, Encoder};
+use self::gather::Gatherer;
+pub use self::gather::{Group, too_large};
 pub use self::given::{EVENT_MEMBERS, GivenEvent, What};
 pub use self::run_keys::{BLOCK_EVENTS, Keys, Place, Run};
 pub use self::spellings::{Mentions, Spellings};
@@ -58,6 +63,8 @@ pub struct EventFile {
     pub hash: Hash,
     text: Text,
     table: TableFlags,
+    /// How many rows each transaction has, once a pass has come to the end.
+    sizes: OnceLock<Vec<u32>>,
 }
 
 impl EventFile {
@@ -85,7 +92,13 @@ impl EventFile {
     fn from(name: &str, input: impl Read, table: &TableFlags) -> Result<EventFile, FileError> {
         let text =
             Text::read(input, table.encoding).map_err(|(line, why)| FileError::new(name, line, why))?;
-        Ok(EventFile { name: name.to_owned(), hash: text.hash, text, table: table.clone() })
+        Ok(EventFile {
+            name: name.to_owned(),
+            hash: text.hash,
+            text,
+            table: table.clone(),
+            sizes: OnceLock::new(),
+        })
     }
 
     /// Reads its events in their order, and lends each: a row of a table allocates nothing.
@@ -93,9 +106,27 @@ impl EventFile {
     /// # Errors
     /// [`FileError`] when it is no file of events at all.
     pub fn reader(&self) -> Result<Reader<'_>, FileError> {
+        if self.table.all_by.is_some() && self.sizes.get().is_none() {
+            let mut rows: Reader<'_> = self.rows()?;
+            while rows.read()?.is_some() {}
+        }
+        let Reader { name, format } = self.rows()?;
+        Ok(match (format, self.sizes.get()) {
+            (Format::Table(table), Some(sizes)) => {
+                Reader { name, format: Format::Gathered(Box::new(Gatherer::new(*table, sizes))) }
+            }
+            (format, _) => Reader { name, format },
+        })
+    }
+
+    /// The same, but rows are not gathered into transactions.
+    ///
+    /// # Errors
+    /// As [`EventFile::reader`].
+    pub fn rows(&self) -> Result<Reader<'_>, FileError> {
         let format = match (&self.table.each_row, self.text.guessed_from) {
             (Some(row_event), _) => {
-                Table::new(&self.text, row_event, &self.table).map(Box::new).map(Format::Table)
+                Table::new(&self.text, row_event, &self.table, &self.sizes).map(Box::new).map(Format::Table)
             }
             (None, _) if self.looks_like_a_table() => Err((0, A_TABLE.to_owned())),
             (None, Some(line)) => {
@@ -109,15 +140,13 @@ impl EventFile {
 
     /// Its events, in its order. What is wrong with one ends them.
     pub fn events(&self) -> impl Iterator<Item = Result<GivenEvent, FileError>> + '_ {
-        let mut reader = Some(self.reader());
-        std::iter::from_fn(move || {
-            let event = match reader.as_mut()? {
-                Ok(reader) => reader.read().map(Option::<&GivenEvent>::cloned).transpose(),
-                Err(error) => Some(Err(error.clone())),
-            };
-            reader.take_if(|_| !matches!(event, Some(Ok(_))));
-            event
-        })
+        events_of(self.reader())
+    }
+
+    /// The event that begins on a line, or the row there.
+    #[must_use]
+    pub fn event_at(&self, line: u64) -> Option<GivenEvent> {
+        events_of(self.rows()).map_while(Result::ok).find(|event| event.line == line)
     }
 
     /// Tells apart what differs in its bytes, or in how it is read.
@@ -146,6 +175,18 @@ impl EventFile {
     }
 }
 
+fn events_of(reader: Result<Reader<'_>, FileError>) -> impl Iterator<Item = Result<GivenEvent, FileError>> {
+    let mut reader = Some(reader);
+    std::iter::from_fn(move || {
+        let event = match reader.as_mut()? {
+            Ok(reader) => reader.read().map(Option::<&GivenEvent>::cloned).transpose(),
+            Err(error) => Some(Err(error.clone())),
+        };
+        reader.take_if(|_| !matches!(event, Some(Ok(_))));
+        event
+    })
+}
+
 /// One pass over the events of a file.
 pub struct Reader<'a> {
     name: &'a str,
@@ -154,6 +195,7 @@ pub struct Reader<'a> {
 
 enum Format<'a> {
     Table(Box<Table<'a>>),
+    Gathered(Box<Gatherer<'a>>),
     /// With the last event.
     Json(Documents<'a>, Box<Option<GivenEvent>>),
 }
@@ -166,6 +208,7 @@ impl Reader<'_> {
     pub fn read(&mut self) -> Result<Option<&GivenEvent>, FileError> {
         let event = match &mut self.format {
             Format::Table(table) => table.read(),
+            Format::Gathered(gatherer) => gatherer.read(),
             Format::Json(documents, last) => read_json(documents, last),
         };
         event.map_err(|(line, why)| FileError::new(self.name, line, why))
@@ -181,6 +224,7 @@ impl Reader<'_> {
     ) -> Result<Option<EncodedEvent<'e>>, FileError> {
         let event = match &mut self.format {
             Format::Table(table) => table.read_encoded(encoder),
+            Format::Gathered(gatherer) => gatherer.read_encoded(encoder),
             Format::Json(documents, last) => {
                 read_json(documents, last).map(|event| event.map(|event| encoder.encode(event, None)))
             }

@@ -12,19 +12,23 @@ pub(super) struct Row {
     pub(super) inner_lines: u64,
     /// Whether a line end follows it. Only the last row may lack one.
     pub(super) is_ended: bool,
+    /// Its number within its transaction: the cell at [`Row::NUMBER`].
+    pub(super) number: String,
     /// Its cells, with one byte between two, and where each ends.
     text: String,
     ends: Vec<usize>,
 }
 
 impl Row {
+    pub(super) const NUMBER: usize = usize::MAX;
+
     pub(super) fn len(&self) -> usize {
         self.ends.len()
     }
 
     /// A cell without the space around it; empty if the row is shorter.
     pub(super) fn cell(&self, at: usize) -> &str {
-        let Some(end) = self.ends.get(at) else { return "" };
+        let Some(end) = self.ends.get(at) else { return if at == Row::NUMBER { &self.number } else { "" } };
         let cell = &self.text[at.checked_sub(1).map_or(0, |before| self.ends[before] + 1)..*end];
         match cell.as_bytes() {
             [b'!'..=b'~'] | [b'!'..=b'~', .., b'!'..=b'~'] => cell,

@@ -13,6 +13,7 @@ use assize_wire::EventKey;
 use assize_wire::limits::SHARDS_MAX;
 use assize_wire::routing::Routing;
 
+use super::gather::Group;
 use super::given::GivenEvent;
 
 /// A run: once through a file, however often that takes.
@@ -87,6 +88,19 @@ impl Run {
         self.routed.is_some()
     }
 
+    /// The key whose text `out` has from `begin`. A routed run appends the first number that brings it to the shard of
+    /// the block.
+    fn key_in_block(&self, block: u64, begin: usize, out: &mut String) -> EventKey {
+        let Some((routing, first)) = self.routed else { return EventKey::of_text(&out[begin..]) };
+        let (stem, shard) = (out.len(), (first + block) % u64::from(routing.shards));
+        let mut keys = (1..).map(|number: u64| {
+            out.truncate(stem);
+            push_number(out, "#", number);
+            EventKey::of_text(&out[begin..])
+        });
+        keys.find(|key| u64::from(routing.shard_of_key(*key).0) == shard).expect("every shard owns keys")
+    }
+
     /// The keys for one pass over a file.
     #[must_use]
     pub fn keys(&self) -> Keys<'_> {
@@ -104,11 +118,18 @@ pub struct Place<'a> {
     pub before_on_line: u64,
     /// Its own key.
     pub key: Option<&'a str>,
+    /// What it is gathered by.
+    pub group: Option<&'a Group>,
 }
 
 impl<'a> From<&'a GivenEvent> for Place<'a> {
     fn from(event: &'a GivenEvent) -> Place<'a> {
-        Place { line: event.line, before_on_line: event.before_on_line, key: event.key.as_deref() }
+        Place {
+            line: event.line,
+            before_on_line: event.before_on_line,
+            key: event.key.as_deref(),
+            group: event.group.as_ref(),
+        }
     }
 }
 
@@ -139,6 +160,10 @@ impl Keys<'_> {
             return EventKey::of_text(key);
         }
         out.push_str(&self.run.name);
+        if let Some(group) = event.group {
+            out.extend(["/", &group.name]);
+            return self.run.key_in_block(block, begin, out);
+        }
         let Some((routing, first)) = self.run.routed else {
             push_number(out, "/", event.line);
             if event.before_on_line > 0 {

@@ -110,7 +110,7 @@ impl<'a> Spellings<'a> {
         if self.unusual.is_empty() {
             return Ok(());
         }
-        let mut reader = self.file.reader()?;
+        let mut reader = self.file.rows()?;
         while let Some(event) = reader.read()? {
             let mut twins = None;
             self.mentions.each(event, |text, entity, _| {

@@ -1,9 +1,12 @@
 //! Each row of a table as an event.
 
+use std::sync::OnceLock;
+
 use serde_json::{Map, Value, json};
 
 use super::Mistake;
 use super::encoder::{EncodedEvent, Encoder};
+use super::gather::Groups;
 use super::given::{self, GivenEvent, What};
 use super::header::Header;
 use super::member::{KEY, Member};
@@ -27,6 +30,10 @@ pub(super) struct Table<'a> {
     /// The columns of `of_event`, and scratch for their cells.
     places: Vec<usize>,
     cells: Vec<u8>,
+    /// With `--all-by`. At the end it leaves the sizes of the transactions for later passes.
+    groups: Option<(Groups, &'a OnceLock<Vec<u32>>)>,
+    /// The key and the expectation of each transaction, where its rows give them.
+    said: Vec<[Option<String>; 2]>,
 }
 
 impl<'a> Table<'a> {
@@ -34,11 +41,25 @@ impl<'a> Table<'a> {
         text: &'a Text,
         row_event: &RowEvent,
         flags: &TableFlags,
+        sizes: &'a OnceLock<Vec<u32>>,
     ) -> Result<Table<'a>, Mistake> {
-        let header = Header::find(text, &flags.set)?;
+        let wanted: Vec<Setting> = match &flags.all_by {
+            Some(column) => {
+                flags.set.iter().map(Setting::of_header).chain([Setting::gathering(column)]).collect()
+            }
+            None => flags.set.clone(),
+        };
+        let header = Header::find(text, &wanted)?;
+        let groups =
+            flags.all_by.as_ref().map(|column| header.place(column).map(|place| Groups::new(column, place)));
+        let groups: Option<Groups> = groups.transpose().map_err(|why| (header.row().line, why))?;
         let members =
             members(&header, flags, text.guessed_from.is_some()).map_err(|why| (header.row().line, why))?;
-        let shape = Shape::of(&header, members.iter().flat_map(Member::places).collect())?;
+        let shape = {
+            let used =
+                members.iter().flat_map(Member::places).chain(groups.as_ref().map(|groups| groups.place));
+            Shape::of(&header, used.filter(|place| *place != Row::NUMBER).collect())?
+        };
         let (of_row, of_event): (Vec<Member>, Vec<Member>) =
             members.into_iter().partition(|member| OF_THE_ROW.contains(&member.name.as_str()));
         let empty: Map<String, Value> =
@@ -49,7 +70,23 @@ impl<'a> Table<'a> {
         let (mut rows, mut row) = (Rows::new(text, header.separator)?, Row::default());
         while row.line < header.row().line && rows.read(&mut row)? {}
         let places = of_event.iter().flat_map(Member::places).collect();
-        Ok(Table { rows, shape, row, of_event, of_row, event, places, cells: Vec::new() })
+        Ok(Table {
+            rows,
+            shape,
+            row,
+            of_event,
+            of_row,
+            event,
+            places,
+            cells: Vec::new(),
+            groups: groups.map(|groups| (groups, sizes)),
+            said: Vec::new(),
+        })
+    }
+
+    /// What the last row says about its event. The event itself may be that of an earlier row.
+    pub(super) fn event(&self) -> &GivenEvent {
+        &self.event
     }
 
     /// The event of the next row; `None` at the end.
@@ -87,6 +124,9 @@ impl<'a> Table<'a> {
                 return self.fill_rest().map(|()| true).map_err(|why| (self.row.line, why));
             }
         }
+        if let Some((groups, sizes)) = &self.groups {
+            sizes.get_or_init(|| groups.rows.clone());
+        }
         Ok(false)
     }
 
@@ -104,6 +144,11 @@ impl<'a> Table<'a> {
         let Table { shape, row, event, .. } = self;
         shape.check(row)?;
         event.line = row.line;
+        if let Some((groups, _)) = &mut self.groups {
+            let number: u32 = groups.note(row.cell(groups.place), event.group.get_or_insert_default())?;
+            row.number.clear();
+            row.number.push_str(itoa::Buffer::new().format(number));
+        }
         for member in &self.of_row {
             let used = if member.name == KEY { event.key.take() } else { None };
             let mut value = used.map_or(Value::Null, Value::String);
@@ -115,15 +160,33 @@ impl<'a> Table<'a> {
                 _ => event.at_ms = value.map(given::at_ms).transpose()?,
             }
         }
+        let Some(group) = event.group.as_ref().filter(|_| !self.of_row.is_empty()) else { return Ok(()) };
+        match self.said.get(group.number as usize) {
+            None => self.said.push([event.key.clone(), event.expect.clone()]),
+            Some([key, expect]) if (key, expect) == (&event.key, &event.expect) => {}
+            Some(_) => {
+                let name: String = shown(&group.name);
+                return Err(format!(
+                    "an earlier row of {name} has another key or expectation: a transaction has one"
+                ));
+            }
+        }
         Ok(())
     }
 }
 
 /// All members, by name. An option that would have no effect is refused.
 fn members(header: &Header, flags: &TableFlags, is_ascii_only: bool) -> Result<Vec<Member>, String> {
+    let is_gathering =
+        |column: &str| flags.all_by.as_ref().is_some_and(|by| header.place(by) == header.place(column));
     let settings = match flags.set.is_empty() {
         false => flags.set.clone(),
-        true => header.row().cells().filter(|column| !column.is_empty()).map(Setting::of).collect(),
+        true => header
+            .row()
+            .cells()
+            .filter(|column| !column.is_empty() && !is_gathering(column))
+            .map(Setting::of)
+            .collect(),
     };
     let members = settings.iter().map(|setting| Member::of(setting, header, flags, is_ascii_only));
     let mut members = members.collect::<Result<Vec<Member>, String>>()?;

@@ -32,6 +32,10 @@ pub struct TableFlags {
     /// The code page of a file that is neither UTF-8 nor UTF-16, such as windows-1252
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     pub encoding: Option<&'static Encoding>,
+
+    /// The column whose equal cells make rows one transaction. Only a command that sends transactions sets it.
+    #[arg(skip)]
+    pub all_by: Option<String>,
 }
 
 impl TableFlags {
@@ -43,6 +47,7 @@ impl TableFlags {
         let scales = self.scale.iter().map(|(column, factor)| format!("scale {column}={factor}"));
         let mut all: Vec<String> = event.chain(settings).chain(scales).collect();
         all.extend(self.decimal.map(|decimal| format!("decimal {}", decimal.mark())));
+        all.extend(self.all_by.iter().map(|column| format!("all-by {column}")));
         all.sort_unstable();
         all.join("\n")
     }
@@ -76,6 +81,18 @@ impl Setting {
     pub(super) fn of(column: &str) -> Setting {
         let member = column.to_lowercase().replace([' ', '-'], "_");
         Setting { given: String::new(), member, parts: vec![Part::Column(column.to_owned())] }
+    }
+
+    /// The column that `--all-by` names, so that the header is looked for with it.
+    pub(super) fn gathering(column: &str) -> Setting {
+        Setting { given: String::new(), member: String::new(), parts: vec![Part::Column(column.to_owned())] }
+    }
+
+    /// The same without [`ROW_NUMBER`], which no header has.
+    pub(super) fn of_header(&self) -> Setting {
+        let parts =
+            self.parts.iter().filter(|part| !matches!(part, Part::Column(column) if column == ROW_NUMBER));
+        Setting { parts: parts.cloned().collect(), ..self.clone() }
     }
 
     pub(super) fn columns(&self) -> impl Iterator<Item = &str> {
@@ -120,3 +137,6 @@ fn encoding(label: &str) -> Result<&'static Encoding, String> {
         "must be a code page such as windows-1252, iso-8859-2, macintosh or shift_jis".to_owned()
     })
 }
+
+/// With `--all-by`, this column is a row's number within its transaction.
+pub(super) const ROW_NUMBER: &str = "#";

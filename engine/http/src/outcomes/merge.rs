@@ -11,6 +11,7 @@ use assize_wire::annex::Touched;
 use assize_wire::outcome::Outcome;
 use assize_wire::published_stripe::{PUBLISHED_HEADER_BYTES, PublishedError, PublishedStripe};
 use assize_wire::submitters::{self, Submitter};
+use assize_wire::transaction::{Part, Parts};
 use assize_wire::{Position, ShardId, Slot};
 
 use super::After;
@@ -147,20 +148,27 @@ impl Found {
     pub(super) fn outcomes(
         &self,
         after: After,
-        mut give: impl FnMut(&PublishedStripe<'_>, Position, &Outcome<'_>, Touched<'_>, Submitter) -> bool,
+        mut give: impl FnMut(
+            &PublishedStripe<'_>,
+            Position,
+            (&Outcome<'_>, Option<Part>),
+            Touched<'_>,
+            Submitter,
+        ) -> bool,
     ) -> Result<(), ChunkError> {
         let (shard, slot) = (self.shard, self.slot);
         let malformed = |error| ChunkError::Malformed { shard, error };
         let (stripe, _) = PublishedStripe::parse(&self.chunk[self.at..]).map_err(malformed)?;
         let (mut rest, mut annex) = (stripe.outcomes, stripe.annex);
-        let mut submitters = submitters::each(annex.submitters);
+        let (mut submitters, mut parts) = (submitters::each(annex.submitters), Parts::default());
         while !rest.is_empty() {
             let (outcome, behind) =
                 Outcome::parse(rest).map_err(|error| malformed(PublishedError::Outcome(error)))?;
             let position = Position { slot, shard, index: outcome.index };
             let touched = Touched::take(&mut annex.touched).unwrap_or_default();
             let by = submitters.next().unwrap_or_default();
-            if after.is_before(position) && !give(&stripe, position, &outcome, touched, by) {
+            let part: Option<Part> = parts.of_next(&outcome);
+            if after.is_before(position) && !give(&stripe, position, (&outcome, part), touched, by) {
                 break;
             }
             rest = behind;

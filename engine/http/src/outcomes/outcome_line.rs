@@ -7,6 +7,7 @@ use assize_domain::{DomainRegistry, Mention};
 use assize_wire::annex::{Change, Touched};
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::submitters::Submitter;
+use assize_wire::transaction::Part;
 use assize_wire::{EventKey, Position, StreamTime};
 use serde::{Serialize, Serializer};
 use serde_json::Value;
@@ -57,11 +58,24 @@ pub struct OutcomeLine<'a> {
     /// Its number in its ordered source.
     #[serde(skip_serializing_if = "Option::is_none")]
     number: Option<u64>,
+    /// Its place in its transaction.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    transaction: Option<PartLine>,
     /// The first entity that it names, and what it changed, where the replica keeps that.
     #[serde(skip_serializing_if = "Option::is_none")]
     entity: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     changes: Option<Vec<ChangeLine>>,
+}
+
+/// A head has no `event`, and only a head has `failed`. Both count from 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+struct PartLine {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    event: Option<u16>,
+    of: u16,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failed: Option<u16>,
 }
 
 /// An entity's new state; both forms are `null` if it is gone.
@@ -78,7 +92,7 @@ impl<'a> OutcomeLine<'a> {
         domains: &DomainRegistry,
         (time_ns, time): (StreamTime, &'a str),
         at: Position,
-        outcome: &Outcome<'_>,
+        (outcome, part): (&Outcome<'_>, Option<Part>),
         touched: Touched<'_>,
         by: &'a Submitter,
     ) -> OutcomeLine<'a> {
@@ -121,6 +135,11 @@ impl<'a> OutcomeLine<'a> {
                 .unwrap_or_default(),
             response_bytes: base64(response),
             number: Some(outcome.number).filter(|number| *number > 0),
+            transaction: part.map(|Part { member, summary }| PartLine {
+                event: member,
+                of: summary.count,
+                failed: summary.failed.filter(|_| member.is_none()),
+            }),
             entity: touched.first.map(|id| name(id, None)),
             changes: touched.changes.map(|changes| changes.into_iter().map(change).collect()),
         }
@@ -263,8 +282,14 @@ mod tests {
             response: response.as_slice(),
         };
         let (domains, by) = (assize_client::bundled_domains(), Submitter::default());
-        let line =
-            OutcomeLine::new(&domains, (StreamTime(0), ""), Position::default(), &outcome, touched, &by);
+        let line = OutcomeLine::new(
+            &domains,
+            (StreamTime(0), ""),
+            Position::default(),
+            (&outcome, None),
+            touched,
+            &by,
+        );
         let changed: Vec<&str> = line.changes.iter().flatten().map(|change| &change.entity[..]).collect();
         assert_eq!((line.entity.as_deref(), changed), (Some("sku:1:a"), vec!["sku:1:a", "hold:h"]));
     }

@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 
 use assize_wire::event::Event;
 use assize_wire::submitters::Submitter;
+use assize_wire::transaction::Transaction;
 
 use super::open_stripe::Batch;
 
@@ -11,15 +12,20 @@ impl Batch {
     /// From the bytes of events that were validated where they came in, back to back.
     pub(crate) fn forwarded(indexes: Vec<u32>, home_mask: u64, events: Vec<u8>, by: Submitter) -> Batch {
         let mut ends = Vec::with_capacity(indexes.len());
-        let mut rest = &events[..];
+        let (mut rest, mut transactions) = (&events[..], Vec::new());
         while !rest.is_empty() {
-            match Event::parse(rest) {
-                Ok((_, after)) => rest = after,
+            let (event, after) = match Event::parse(rest) {
+                Ok(read) => read,
                 Err(error) => panic!("an event was forwarded that was not validated: {error}"),
+            };
+            if event.is_head() {
+                let (transaction, _) = Transaction::parse(rest, u32::MAX).expect("it was validated");
+                transactions.push(ends.len()..ends.len() + 1 + usize::from(transaction.count()));
             }
+            rest = after;
             ends.push((events.len() - rest.len()) as u32);
         }
         assert_eq!(ends.len(), indexes.len(), "events forwarded and their indexes");
-        Batch { indexes, ends, bytes: events, home_mask, by }
+        Batch { indexes, ends, bytes: events, transactions, home_mask, by }
     }
 }

@@ -9,6 +9,7 @@ mod queue;
 mod refused;
 mod seat;
 mod submit;
+mod validation;
 
 pub(crate) use open_stripe::{Batch, Run};
 pub(crate) use submit::{Piece, Turned, check_form, write_turned};

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use assize_wal::BlockBuffer;
 use assize_wire::stripe::STRIPE_HEADER_BYTES;
 use assize_wire::submitters::{Submitter, SubmitterList};
+use assize_wire::transaction::Transaction;
 
 use crate::messages::ConnectionRef;
 
@@ -30,6 +31,8 @@ pub(crate) struct Batch {
     pub(crate) ends: Vec<u32>,
     /// Their bytes. Empty while the whole request goes to this shard: then the frame's own bytes are taken.
     pub(crate) bytes: Vec<u8>,
+    /// Where each transaction lies among them, from its head to its last member. None is ever cut (O9).
+    pub(crate) transactions: Vec<core::ops::Range<usize>>,
     /// The homes they touch.
     pub(crate) home_mask: u64,
     /// Who submitted them.
@@ -37,10 +40,40 @@ pub(crate) struct Batch {
 }
 
 impl Batch {
+    /// Adds an event, and its bytes if it `copies`.
+    #[inline(always)]
+    pub(super) fn push(&mut self, index: u32, event: &[u8], copies: bool) {
+        self.indexes.push(index);
+        self.ends.push(self.ends.last().copied().unwrap_or(0) + event.len() as u32);
+        if copies {
+            self.bytes.extend_from_slice(event);
+        }
+    }
+
+    /// Adds the members of the head that was added last, which has this index.
+    pub(super) fn push_members(&mut self, head: u32, transaction: &Transaction<'_>, copies: bool) {
+        let from: usize = self.indexes.len() - 1;
+        (head + 1..)
+            .zip(transaction.members())
+            .for_each(|(index, member)| self.push(index, member.bytes(), copies));
+        self.transactions.push(from..self.indexes.len());
+    }
+
+    /// Where the events end that follow each other from `from` and are alike, and whether they are a transaction.
+    pub(super) fn stretch(&self, from: usize) -> (usize, bool) {
+        let next: usize = self.transactions.partition_point(|transaction| transaction.start < from);
+        match self.transactions.get(next) {
+            Some(transaction) if transaction.start == from => (transaction.end, true),
+            Some(transaction) => (transaction.start, false),
+            None => (self.indexes.len(), false),
+        }
+    }
+
     pub(crate) fn clear(&mut self) {
         self.indexes.clear();
         self.ends.clear();
         self.bytes.clear();
+        self.transactions.clear();
         self.home_mask = 0;
     }
 }
@@ -74,7 +107,7 @@ impl OpenStripe {
     /// How many of the events that end at `ends` (from `start` in their bytes) still fit.
     pub(crate) fn fitting(&self, ends: &[u32], start: u32, bytes_max: usize, events_max: u32) -> usize {
         let room_bytes = bytes_max.saturating_sub(self.buffer.payload_len());
-        let room_events = (events_max - self.events) as usize;
+        let room_events = events_max.saturating_sub(self.events) as usize;
         let by_bytes = ends.partition_point(|end| (end - start) as usize <= room_bytes);
         by_bytes.min(room_events)
     }

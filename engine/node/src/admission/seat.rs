@@ -7,7 +7,7 @@ use assize_consensus::Offer;
 use assize_wal::{BlockBuffer, BufferPool};
 use assize_wire::manifest::StripeRef;
 use assize_wire::stripe::{STRIPE_HEADER_BYTES, StripeHead};
-use assize_wire::submitters::Submitter;
+use assize_wire::submitters::{RUN_BYTES_MAX, Submitter};
 use assize_wire::{Ballot, Hash, ShardId, StripeId};
 
 use super::held::{HeldStripe, HeldStripes};
@@ -94,7 +94,7 @@ impl Seat {
     }
 
     /// Takes as many of the events as there is room for, in order, and says how many. `ends` are the events' ends
-    /// in `bytes`, in which the first one begins at `start`.
+    /// in `bytes`, in which the first one begins at `start`. If they are `one` transaction, it takes all or none.
     #[allow(
         clippy::too_many_arguments,
         reason = "one call site a path; a struct would only rename the fields"
@@ -105,7 +105,7 @@ impl Seat {
         limits: &UsherLimits,
         connection: ConnectionRef,
         request: u64,
-        indexes: &[u32],
+        (indexes, one): (&[u32], bool),
         ends: &[u32],
         mut start: u32,
         bytes: &[u8],
@@ -117,13 +117,21 @@ impl Seat {
         while taken < indexes.len() {
             let fits = self.waiting.back().map_or(0, |open| {
                 let bytes_max = limits.stripe_bytes.saturating_sub(open.submitters.bytes_with(by));
-                open.fitting(&ends[taken..], start, bytes_max, limits.stripe_events)
+                match open.fitting(&ends[taken..], start, bytes_max, limits.stripe_events) {
+                    // One above this core's limits gets a stripe of its own.
+                    _ if one && open.events == 0 => indexes.len(),
+                    fits if one && fits < indexes.len() => 0,
+                    fits => fits,
+                }
             });
             if fits == 0 {
                 if self.waiting.len() == limits.window {
                     break;
                 }
-                self.waiting.push_back(OpenStripe::new(pool.take(limits.stripe_bytes), now));
+                let needed: usize =
+                    STRIPE_HEADER_BYTES + (ends[indexes.len() - 1] - start) as usize + 2 * RUN_BYTES_MAX;
+                let capacity: usize = if one { needed.max(limits.stripe_bytes) } else { limits.stripe_bytes };
+                self.waiting.push_back(OpenStripe::new(pool.take(capacity), now));
                 continue;
             }
             let end = ends[taken + fits - 1];

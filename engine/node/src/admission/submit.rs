@@ -3,20 +3,18 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use assize_domain::{Domain, DomainId, EngineReason};
 use assize_wire::event::Event;
 use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Answer, Answers, Submit};
 use assize_wire::outcome::Status;
-use assize_wire::source::Command;
-use assize_wire::stripe::STRIPE_HEADER_BYTES;
 use assize_wire::submitters::{RUN_BYTES_MAX, Submitter};
-use assize_wire::version::ENGINE;
-use assize_wire::{LogicVersion, LogicVersions, Position, ShardId, StreamTime};
+use assize_wire::transaction::Transaction;
+use assize_wire::{Position, ShardId, StreamTime};
 
 use super::Usher;
 use super::queue::Queued;
-use crate::limits::{BUSY_RETRY_AFTER_US, UsherLimits};
+use super::validation::Validator;
+use crate::limits::BUSY_RETRY_AFTER_US;
 use crate::messages::{ConnectionId, ConnectionRef, CoreMessage};
 use crate::standing::Standing;
 use crate::storage::Room;
@@ -35,29 +33,29 @@ pub(crate) struct Piece<'a> {
     pub(crate) serial: u64,
     /// The first one's index in the request.
     pub(crate) first: u32,
-    /// How many.
+    /// How many. A transaction that begins among them is taken to its end.
     pub(crate) count: u32,
     /// Their bytes, and those of all that follow them.
     pub(crate) events: &'a [u8],
-    /// Whether they are all of the request.
-    pub(crate) whole: bool,
+    /// Events of the whole request.
+    pub(crate) of: u32,
     pub(crate) by: Submitter,
 }
 
 impl Usher {
     /// Takes the next events of a request. Each of them gets a place at its shard, waits there for one, is forwarded to
-    /// its owner, or is turned away. Returns their length and those turned away, or what is wrong with them: then none
-    /// was taken.
+    /// its owner, or is turned away. Returns how many they were, their length and those turned away, or what is wrong
+    /// with them: then none was taken.
     pub(crate) fn submit(
         &mut self,
         id: ConnectionId,
         piece: &Piece<'_>,
         room: &mut Room,
         at: &Standing,
-    ) -> Result<(usize, Vec<Turned>), String> {
+    ) -> Result<(u32, usize, Vec<Turned>), String> {
         self.batches.iter_mut().for_each(super::Batch::clear);
         let mut turned = Vec::new();
-        let (one_shard, length) = self.sort(piece, &mut turned)?;
+        let (one_shard, count, length) = self.sort(piece, &mut turned)?;
         let origin = ConnectionRef { core: self.core, connection: id };
         for shard in 0..self.layout.shards() {
             let mut batch = core::mem::take(&mut self.batches[usize::from(shard)]);
@@ -74,7 +72,7 @@ impl Usher {
             batch.clear();
             self.batches[usize::from(shard)] = batch;
         }
-        Ok((length, turned))
+        Ok((count, length, turned))
     }
 
     /// Events that another core forwarded: they were validated there. Returns a frame for those that found no room.
@@ -105,56 +103,50 @@ impl Usher {
     }
 
     /// Validates every event and sorts them by shard. Returns whether all go to one shard, in which case the
-    /// request's own bytes are the batch's, and their length.
-    fn sort(&mut self, piece: &Piece<'_>, turned: &mut Vec<Turned>) -> Result<(bool, usize), String> {
-        let full_mask = u64::MAX >> (64 - u32::from(self.layout.shards()));
-        let mut rest = piece.events;
+    /// request's own bytes are the batch's, their number and their length.
+    fn sort(&mut self, piece: &Piece<'_>, turned: &mut Vec<Turned>) -> Result<(bool, u32, usize), String> {
+        let (mut rest, mut index): (&[u8], u32) = (piece.events, piece.first);
         let mut only: Option<ShardId> = None;
-        let (mut whole, mut last_domain) = (true, None);
-        for index in piece.first..piece.first + piece.count {
-            let (event, after) = parse(rest, index)?;
+        let mut whole = true;
+        let Usher { domains, logic, guard, limits, routing, entities, batches, .. } = self;
+        let mut validator =
+            Validator { domains, logic, guard: &**guard, limits, routing: *routing, entities, last: None };
+        while index < piece.first + piece.count {
+            let (event, mut after) = parse(rest, index)?;
             let consumed = piece.events.len() - rest.len();
+            let shard = routing.shard_of_key(event.key());
+            let mask: &mut u64 = &mut batches[usize::from(shard.0)].home_mask;
+            let mut transaction: Option<Transaction<'_>> = None;
+            let is_valid: bool = if event.is_head() {
+                let read: Transaction<'_>;
+                (read, after) = parse_transaction(rest, index, piece.of)?;
+                validator.transaction(transaction.insert(read), index, mask, turned)
+            } else {
+                let invalid = |reason: u16| turned.push(Turned { index, status: Status::Invalid, reason });
+                validator.event(&event, mask).map_err(invalid).is_ok()
+            };
             rest = after;
-            let shard = self.routing.shard_of_key(event.key());
-            let batch = &mut self.batches[usize::from(shard.0)];
-            if let Err(reason) = validate(
-                (&self.domains, &self.logic),
-                &mut last_domain,
-                &*self.guard,
-                &self.limits,
-                &self.routing,
-                &event,
-                &mut self.entities,
-                full_mask,
-                &mut batch.home_mask,
-            ) {
-                turned.push(Turned { index, status: Status::Invalid, reason });
-            }
-            let is_turned = turned.last().is_some_and(|last| last.index == index);
-            if whole && (is_turned || only.is_some_and(|only| only != shard)) {
+            if whole && (!is_valid || only.is_some_and(|only| only != shard)) {
                 // No longer one run of bytes for one shard: what was only counted so far is copied.
                 whole = false;
                 if let Some(only) = only {
-                    self.batches[usize::from(only.0)].bytes.extend_from_slice(&piece.events[..consumed]);
+                    batches[usize::from(only.0)].bytes.extend_from_slice(&piece.events[..consumed]);
                 }
             }
-            if is_turned {
-                continue;
+            if is_valid {
+                only = only.or(Some(shard));
+                let batch = &mut batches[usize::from(shard.0)];
+                batch.push(index, event.bytes(), !whole);
+                if let Some(transaction) = &transaction {
+                    batch.push_members(index, transaction, !whole);
+                }
             }
-            only = only.or(Some(shard));
-            let batch = &mut self.batches[usize::from(shard.0)];
-            batch.indexes.push(index);
-            if whole {
-                batch.ends.push((consumed + event.bytes().len()) as u32);
-            } else {
-                batch.bytes.extend_from_slice(event.bytes());
-                batch.ends.push(batch.bytes.len() as u32);
-            }
+            index += 1 + transaction.map_or(0, |transaction| u32::from(transaction.count()));
         }
-        if piece.whole {
-            check_end(rest, piece.count)?;
+        if index == piece.of {
+            check_end(rest, piece.of)?;
         }
-        Ok((whole, piece.events.len() - rest.len()))
+        Ok((whole, index - piece.first, piece.events.len() - rest.len()))
     }
 
     /// Gives a shard's part of a piece to the core that owns the shard.
@@ -208,13 +200,14 @@ impl Usher {
         if placed == all {
             return;
         }
-        if !at.is_admitting() || self.seats[seat].queue.is_stuck() {
+        if !at.is_admitting() || (self.seats[seat].queue.is_stuck() && !room.is_stale()) {
             return self.tell_busy(&batch.indexes[placed..], turned);
         }
         let batch = super::Batch {
             indexes: batch.indexes.clone(),
             ends: batch.ends.clone(),
             bytes: bytes.to_vec(),
+            transactions: batch.transactions.clone(),
             by: batch.by,
             home_mask: batch.home_mask,
         };
@@ -234,35 +227,50 @@ impl Usher {
         room: &mut Room,
         now: u64,
     ) -> usize {
-        let start = placed.checked_sub(1).map_or(0, |last| batch.ends[last]);
-        let mut promised = self.promised();
-        if self.seats[seat].lists(batch.by) {
-            // The batch may begin a run in each stripe that waits.
-            promised.waiting_bytes += (self.limits.window * RUN_BYTES_MAX) as u64;
+        let mut through: usize = placed;
+        while through < batch.indexes.len() {
+            let (from, (end, is_one)) = (through, batch.stretch(through));
+            let start = from.checked_sub(1).map_or(0, |last| batch.ends[last]);
+            let mut promised = self.promised();
+            if self.seats[seat].lists(batch.by) {
+                // The batch may begin a run in each stripe that waits.
+                promised.waiting_bytes += (self.limits.window * RUN_BYTES_MAX) as u64;
+            }
+            let fitting: usize = match is_one {
+                true if room.admits_transaction(
+                    promised,
+                    (end - from) as u32,
+                    batch.ends[end - 1] - start,
+                ) =>
+                {
+                    end - from
+                }
+                true => 0,
+                false => room.fitting(promised, start, &batch.ends[from..end]),
+            };
+            let (indexes, ends) = (&batch.indexes[from..from + fitting], &batch.ends[from..from + fitting]);
+            let (pool, limits, mask) = (&mut self.pool, &self.limits, batch.home_mask);
+            through += self.seats[seat].admit(
+                pool,
+                limits,
+                origin,
+                request,
+                (indexes, is_one),
+                ends,
+                start,
+                bytes,
+                mask,
+                batch.by,
+                now,
+            );
+            if through < end {
+                break;
+            }
         }
-        let fitting = room.fitting(promised, start, &batch.ends[placed..]);
-        if fitting == 0 {
-            return 0;
+        if through > placed {
+            self.seats[seat].queue.note_moved(now);
         }
-        let through = placed + fitting;
-        let seat = &mut self.seats[seat];
-        let taken = seat.admit(
-            &mut self.pool,
-            &self.limits,
-            origin,
-            request,
-            &batch.indexes[placed..through],
-            &batch.ends[placed..through],
-            start,
-            bytes,
-            batch.home_mask,
-            batch.by,
-            now,
-        );
-        if taken > 0 {
-            seat.queue.note_moved(now);
-        }
-        taken
+        through - placed
     }
 
     /// Gives events that wait at their shard a place there, if there is one now. True if any got one.
@@ -307,8 +315,15 @@ impl Usher {
 /// whole (B14).
 pub(crate) fn check_form(submit: &Submit<'_>) -> Result<(), String> {
     let mut rest = submit.events;
-    for index in 0..submit.count {
-        (_, rest) = parse(rest, index)?;
+    let mut index: u32 = 0;
+    while index < submit.count {
+        let (event, mut after) = parse(rest, index)?;
+        if event.is_head() {
+            let transaction: Transaction<'_>;
+            (transaction, after) = parse_transaction(rest, index, submit.count)?;
+            index += u32::from(transaction.count());
+        }
+        (rest, index) = (after, index + 1);
     }
     check_end(rest, submit.count)
 }
@@ -318,63 +333,17 @@ fn parse(bytes: &[u8], index: u32) -> Result<(Event<'_>, &[u8]), String> {
     Event::parse(bytes).map_err(|error| alloc::format!("event {index}: {error}"))
 }
 
+/// The one whose head has this index in a request of so many events.
+fn parse_transaction(bytes: &[u8], index: u32, of: u32) -> Result<(Transaction<'_>, &[u8]), String> {
+    Transaction::parse(bytes, of - index - 1).map_err(|error| alloc::format!("event {index}: {error}"))
+}
+
 /// A frame's payload is padded to 16 bytes, which is what events are padded to: nothing may follow them.
 fn check_end(rest: &[u8], events: u32) -> Result<(), String> {
     match rest.len() {
         0 => Ok(()),
         more => Err(alloc::format!("{more} bytes follow the {events} events")),
     }
-}
-
-/// Whether the event is one that its domain can read; adds the homes of its entities to `mask`. `last` is the
-/// domain of the event before it.
-#[allow(clippy::too_many_arguments, reason = "parts of an Usher of which another is borrowed")]
-#[inline(always)]
-fn validate<'a>(
-    (domains, logic): (&'a assize_domain::DomainRegistry, &LogicVersions),
-    last: &mut Option<(DomainId, &'a dyn Domain)>,
-    guard: &dyn assize_shards::PanicGuard,
-    limits: &UsherLimits,
-    routing: &assize_wire::routing::Routing,
-    event: &Event<'_>,
-    entities: &mut assize_domain::Entities,
-    full_mask: u64,
-    mask: &mut u64,
-) -> Result<(), u16> {
-    let domain = event.domain();
-    if domain == ENGINE && event.number().is_some() {
-        // Small stripes must hold it, too.
-        let fits = STRIPE_HEADER_BYTES + event.bytes().len() <= limits.stripe_bytes;
-        return Command::parse(event.payload())
-            .filter(|_| fits)
-            .map(drop)
-            .ok_or(EngineReason::Unreadable as u16);
-    }
-    if last.is_none_or(|(last, _)| last != domain) {
-        let found = logic.get(domain).and_then(|version| domains.get(LogicVersion { domain, version }));
-        *last = found.map(|found| (domain, found));
-    }
-    let (_, domain) = last.ok_or(EngineReason::UnknownDomain as u16)?;
-    entities.clear();
-    let mut named = Ok(());
-    let completed = guard.run(&mut || named = domain.entities(event, entities));
-    if !completed {
-        // D4: it is the log that makes a domain's panic the outcome `fault`, and records it.
-        return Ok(());
-    }
-    named.map_err(|invalid| invalid.reason)?;
-    let too_large = event.payload().len() > limits.event_payload_bytes_max
-        || entities.as_slice().len() > limits.event_entities_max;
-    if too_large || !entities.is_valid() {
-        return Err(EngineReason::BadEntities as u16);
-    }
-    // The mask is a superset: once it names every home there is nothing to add (X6).
-    if *mask != full_mask {
-        for entity in entities.as_slice() {
-            *mask |= 1 << routing.home_of(event.domain(), *entity).0;
-        }
-    }
-    Ok(())
 }
 
 /// Appends a frame that answers them.

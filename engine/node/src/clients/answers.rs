@@ -6,7 +6,8 @@ use assize_shards::{FirstResponse, Published};
 use assize_wire::canary::{self, Canary};
 use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Answer, Answers};
-use assize_wire::outcome::Outcome;
+use assize_wire::outcome::{Outcome, Status};
+use assize_wire::transaction::Summary;
 use assize_wire::{Position, ShardId};
 
 use super::Clients;
@@ -24,6 +25,8 @@ pub(crate) struct Unfilled {
     answer: Answer<'static>,
     /// Of the response, as the key's entry has it and the replicas compared it; 0 where they did not.
     check: u64,
+    /// Of the head of a duplicate transaction. It lacks the first outcomes of all members, and `check` is of those.
+    summary: Option<Summary>,
 }
 
 impl Unfilled {
@@ -52,7 +55,6 @@ impl Clients {
         for runs in runs.chunk_by(of_one) {
             let Run { connection, request, .. } = runs[0];
             let events: u32 = runs.iter().map(|run| run.events).sum();
-            let unfilled_before = wanted.len();
             let mut answered = events;
             let mut write = |out: &mut Vec<u8>| {
                 let writer = FrameWriter::begin(out, FrameKind::Answers, request);
@@ -60,9 +62,32 @@ impl Clients {
                 out.extend_from_slice(&Answers::header(events, time));
                 let indexes = runs.iter().flat_map(|run| run.first..run.first + run.events);
                 // The indexes come first: an outcome that was taken off the stripe's is answered.
-                for (index, outcome) in indexes.zip(&mut outcomes) {
+                let mut answers = indexes.zip(&mut outcomes);
+                while let Some((index, outcome)) = answers.next() {
                     let fill = fills.next_if(|fill| fill.index == outcome.index);
                     let mut answer = answer_of(&outcome, index, shard);
+                    if outcome.status == Status::Duplicate
+                        && let Some(summary) = Summary::of(&outcome)
+                    {
+                        let (answer, members) = (Answer { response: &[], ..answer }, summary.count);
+                        let then = Unfilled {
+                            connection,
+                            request,
+                            answer,
+                            check: summary.check,
+                            summary: Some(summary),
+                        };
+                        wanted.push(Wanted {
+                            shard,
+                            slot: outcome.original_slot,
+                            index: outcome.original_index,
+                            members,
+                            then,
+                        });
+                        answers.nth(usize::from(members) - 1);
+                        answered -= 1 + u32::from(members);
+                        continue;
+                    }
                     match fill.map(|fill| &fill.first) {
                         None => answer.encode(out),
                         Some(FirstResponse::Inline { bytes, length }) => {
@@ -72,17 +97,18 @@ impl Clients {
                         Some(FirstResponse::InStream { slot, index, check }) => {
                             let off = u32::from(canary::armed(Canary::WrongFirstResponse));
                             let answer = Answer { response: &[], ..answer };
-                            let then = Unfilled { connection, request, answer, check: *check };
+                            let then = Unfilled { connection, request, answer, check: *check, summary: None };
+                            answered -= 1;
                             wanted.push(Wanted {
                                 shard,
                                 slot: *slot,
                                 index: index.saturating_sub(off),
+                                members: 0,
                                 then,
                             });
                         }
                     }
                 }
-                answered = events - (wanted.len() - unfilled_before) as u32;
                 if answered == 0 {
                     out.truncate(writer.payload_start() - assize_wire::frame::FRAME_HEADER_BYTES);
                 } else {
@@ -126,15 +152,28 @@ impl Unfilled {
         (self.check != 0 && checks[0] != checks[1]).then_some((self.answer.position, checks))
     }
 
-    /// Sends the answer with the response that was read from the outcome stream.
+    /// Sends the answer with what was read from the outcome stream: its response, or its members' outcomes.
     pub(crate) fn send(self, response: &[u8], at: &Standing, out: &mut Outbox) {
-        let Unfilled { connection, request, answer, .. } = self;
+        let Unfilled { connection, request, answer, summary, .. } = self;
+        let answered: u32 = 1 + summary.map_or(0, |summary| u32::from(summary.count));
         let mut bytes = Vec::new();
         let writer = FrameWriter::begin(&mut bytes, FrameKind::Answers, request);
-        bytes.extend_from_slice(&Answers::header(1, at.stream_time));
-        Answer { response, ..answer }.encode(&mut bytes);
+        bytes.extend_from_slice(&Answers::header(answered, at.stream_time));
+        match summary.map(|summary| summary.encode()) {
+            None => Answer { response, ..answer }.encode(&mut bytes),
+            Some(summary) => {
+                Answer { response: &summary, ..answer }.encode(&mut bytes);
+                let mut rest: &[u8] = response;
+                for index in answer.index + 1..answer.index + answered {
+                    let (first, after) = Outcome::parse(rest).expect("the check has covered them");
+                    Answer { status: Status::Duplicate, ..answer_of(&first, index, answer.position.shard) }
+                        .encode(&mut bytes);
+                    rest = after;
+                }
+            }
+        }
         writer.finish(&mut bytes);
-        out.send(connection.core, CoreMessage::Frames { connection, answered: 1, bytes });
+        out.send(connection.core, CoreMessage::Frames { connection, answered, bytes });
     }
 }
 

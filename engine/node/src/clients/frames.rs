@@ -9,6 +9,7 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::frame::{Frame, FrameKind, FrameWriter, Parsed};
 use assize_wire::message::{Hello, Read, Refused, RefusedCode, Submit};
 use assize_wire::outcome::Status;
+use assize_wire::transaction::Transaction;
 
 use super::Clients;
 use super::connections::HeldRequest;
@@ -151,7 +152,13 @@ impl Clients {
         at: &Standing,
     ) -> Option<HeldRequest> {
         let unanswered = self.connections.get(id)?.unanswered;
-        if let Err(refused) = self.check_credit(unanswered, submit.count, at) {
+        // A transaction cannot come in parts, so it counts as one event where nothing is unanswered.
+        let is_one =
+            || Transaction::parse(submit.events, submit.count).is_ok_and(|(_, rest)| rest.is_empty());
+        let is_over: bool = unanswered == 0 && submit.count > self.credit_events;
+        if let Err(refused) =
+            self.check_credit(unanswered, if is_over && is_one() { 1 } else { submit.count }, at)
+        {
             self.connections.refuse(id, request, &refused, false);
             return None;
         }

@@ -77,7 +77,8 @@ impl Turns {
         if let Some((of, left)) = &mut self.given
             && *of == id
         {
-            *left -= events;
+            // A transaction enters whole, however little is left of the turn.
+            *left = left.saturating_sub(events);
         }
     }
 
@@ -165,6 +166,8 @@ mod tests {
         credit_events: 1 << 16,
         connections_max: 1,
         event_payload_bytes_max: 1024,
+        agreed_stripe_bytes: 2 << 20,
+        agreed_stripe_events: 8190,
         event_entities_max: 16,
         annex_bytes: 0,
     };

@@ -154,7 +154,9 @@ impl Logic {
             return Vec::new();
         }
         let higher = |wanted: &LogicVersion| {
-            self.in_force.get(wanted.domain).is_some_and(|version| version < wanted.version)
+            // A domain joins by a switch from no version. Older programs would refuse the checkpoints after that.
+            let may_join: bool = self.in_force.engine() >= EngineVersion::V7;
+            self.in_force.get(wanted.domain).map_or(may_join, |version| version < wanted.version)
         };
         let everywhere = |wanted: &LogicVersion| {
             self.program.has(*wanted) && self.peers.values().all(|has| has.has(*wanted))

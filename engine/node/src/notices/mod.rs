@@ -81,6 +81,8 @@ pub enum Notice {
     },
     /// The device has no space for another segment of this log; told again now and then while that lasts.
     DiskFull(LogId),
+    /// A timer does not come to its end (T5); told again now and then while that lasts.
+    TimerStuck(assize_shards::TimerTrouble),
     /// A shard refused new keys, since as many as it may hold are live; told again now and then while that lasts.
     KeysFull {
         /// The shard.

@@ -5,6 +5,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 
+use assize_shards::TimerTrouble;
+
 use super::{ClockAhead, Notice};
 
 impl fmt::Display for Notice {
@@ -40,6 +42,15 @@ fn text_of(notice: &Notice) -> String {
         Notice::DiskFull(log) => format!(
             "the disk has no space for another segment of log {log}: when what is prepared is used up, this replica takes \
              nothing more; free some space, or give it a larger disk"
+        ),
+        Notice::TimerStuck(TimerTrouble { domain, entity, panicked }) => format!(
+            "the timer of entity {entity} in domain {domain} does not end: {}. Other timers go on. Mend the domain's logic, or \
+             change the entity with an event",
+            if *panicked {
+                "the domain panics when it is asked for it"
+            } else {
+                "its event fails, or leaves it due"
+            }
         ),
         Notice::KeysFull { shard, capacity, ttl_ns } => format!(
             "shard {shard} refuses events with new keys as `full`: {capacity} keys are live, as many as it may hold, and \

@@ -21,6 +21,8 @@ pub(crate) struct Wanted<T> {
     pub(crate) shard: ShardId,
     pub(crate) slot: Slot,
     pub(crate) index: u32,
+    /// Above 0: not the response of this event is wanted, but the outcomes of so many members behind it (O16).
+    pub(crate) members: u16,
     /// What to do with it.
     pub(crate) then: T,
 }
@@ -486,7 +488,18 @@ fn find_all<T: Copy>(chunk: &[u8], mut wanted: Vec<Wanted<T>>, mut found: impl F
                 }
             };
             assert_eq!(outcome.index, wanted.index, "slot {slot} of shard {shard} lacks an outcome");
-            found(*wanted, outcome.response);
+            let mut behind: &[u8] = outcomes;
+            for _ in 0..wanted.members {
+                behind = Outcome::parse(behind).map_or(behind, |(_, after)| after);
+            }
+            found(
+                *wanted,
+                if wanted.members > 0 {
+                    &outcomes[..outcomes.len() - behind.len()]
+                } else {
+                    outcome.response
+                },
+            );
         }
     }
 }
@@ -534,7 +547,7 @@ mod tests {
     }
 
     fn wanted() -> Wanted<()> {
-        Wanted { shard: SHARD, slot: Slot(4), index: 0, then: () }
+        Wanted { shard: SHARD, slot: Slot(4), index: 0, members: 0, then: () }
     }
 
     /// SegmentGivenUp: what a shard stored before it moved here lies in the log of a core that does not know who reads
@@ -732,7 +745,8 @@ mod tests {
             chunk.extend_from_slice(&outcomes);
         }
         let all = [(9, 1), (4, 2), (4, 0), (9, 1)];
-        let wanted = all.map(|(slot, index)| Wanted { shard: SHARD, slot: Slot(slot), index, then: () });
+        let wanted =
+            all.map(|(slot, index)| Wanted { shard: SHARD, slot: Slot(slot), index, members: 0, then: () });
         let mut found = Vec::new();
         find_all(&chunk, wanted.to_vec(), |wanted, response| {
             assert_eq!(response, [wanted.slot.0 as u8, wanted.index as u8]);

@@ -11,10 +11,12 @@
 use assize_wal::{BLOCK_BYTES, BlockBuffer, Log};
 use assize_wire::accept::ACCEPT_HEADER_BYTES;
 use assize_wire::manifest::{MANIFEST_CONTROLS_BYTES_MAX, MANIFEST_HEADER_BYTES, MANIFEST_STRIPE_BYTES};
+use assize_wire::stripe::STRIPE_HEADER_BYTES;
+use assize_wire::submitters::RUN_BYTES_MAX;
 
 use crate::limits::{
     OUTCOME_BYTES_MAX, OUTCOME_CHUNK_BYTES, OUTCOMES_BACKLOG_BYTES, RECORD_OVERHEAD_BYTES, SLOT_BLOCKS,
-    SPARE_BLOCKS, UsherLimits,
+    SPARE_BLOCKS, TRANSACTION_OUTCOME_BYTES_MAX, UsherLimits,
 };
 
 /// What was admitted and is not published.
@@ -33,6 +35,10 @@ pub(crate) struct Room {
     stripe_record_bytes: usize,
     /// The largest record of the outcome stream.
     chunk_record_bytes: usize,
+    /// Both of those, while no transaction above this core's limits is under way.
+    usual_record_bytes: (usize, usize),
+    /// Bytes at which a chunk of the outcome stream is full.
+    chunk_bytes: u64,
     /// The most that one event takes in the outcome stream, and the most events that a record then holds.
     event_bytes: u64,
     events_max: u32,
@@ -62,6 +68,8 @@ pub(crate) struct Room {
     unready: bool,
     /// The same of the outcome stream, whatever it is that it lacks.
     outcomes_missed: bool,
+    /// The largest records have grown since the last measure.
+    is_stale: bool,
 }
 
 impl Room {
@@ -80,11 +88,17 @@ impl Room {
         // When the Docket's core says that its log is short, each shard has at most a window of stripes offered; the
         // slots it was told of before may free as many places, and as many again wait to be sealed.
         let slots = 3 * window * u64::from(all_shards);
+        let usual_record_bytes: (usize, usize) =
+            (BlockBuffer::record_bytes(limits.stripe_bytes), BlockBuffer::record_bytes(chunk_bytes as usize));
+        // A transaction keeps its states however small this core's own stripes are.
+        let of_transaction: u64 = (segment_bytes / 4).min(TRANSACTION_OUTCOME_BYTES_MAX) / event_bytes;
         let mut room = Room {
-            stripe_record_bytes: BlockBuffer::record_bytes(limits.stripe_bytes),
-            chunk_record_bytes: BlockBuffer::record_bytes(chunk_bytes as usize),
+            stripe_record_bytes: usual_record_bytes.0,
+            chunk_record_bytes: usual_record_bytes.1,
+            usual_record_bytes,
+            chunk_bytes: self::chunk_bytes(segment_bytes),
             event_bytes,
-            events_max: limits.stripe_events,
+            events_max: limits.stripe_events.max(of_transaction as u32),
             stripes: window * own_shards as u64,
             accepts: slots * SLOT_BLOCKS * BLOCK_BYTES as u64,
             runs_docket,
@@ -99,6 +113,7 @@ impl Room {
             wanted: false,
             unready: false,
             outcomes_missed: false,
+            is_stale: false,
         };
         let one_stripe = room.outcomes_wanted(Promised::default(), limits.stripe_events.into());
         room.backlog_bytes_max = OUTCOMES_BACKLOG_BYTES.max(2 * one_stripe);
@@ -128,6 +143,7 @@ impl Room {
 
     /// The logs as they are after what was appended. `open_bytes` wait in chunks of the outcome stream.
     pub(crate) fn measure(&mut self, log: &Log, outcomes: &Log, open_bytes: u64) {
+        self.is_stale = false;
         self.log = log.room_bytes(self.stripe_record_bytes);
         self.log_in_all = log.room_bytes_in_all(self.stripe_record_bytes);
         self.log_at_limit = log.is_at_limit();
@@ -194,8 +210,39 @@ impl Room {
 
     /// Whether events with this many bytes may be admitted beside what is `promised`.
     fn admits(&mut self, promised: Promised, events: u64, bytes: u64) -> bool {
-        let log = self.log_wanted(promised) + bytes;
-        let outcomes = self.outcomes_wanted(promised, events);
+        self.has(self.log_wanted(promised) + bytes, self.outcomes_wanted(promised, events))
+    }
+
+    /// The same for a transaction, head included. If its records are larger than any that the room was measured for,
+    /// it waits for the next measure.
+    pub(crate) fn admits_transaction(&mut self, promised: Promised, events: u32, bytes: u32) -> bool {
+        let outcomes: u64 = self.outcome_bytes(events, 2 * RUN_BYTES_MAX);
+        let stripe: usize =
+            BlockBuffer::record_bytes(STRIPE_HEADER_BYTES + bytes as usize + 2 * RUN_BYTES_MAX);
+        let chunk: usize =
+            BlockBuffer::record_bytes((self.chunk_bytes + outcomes + RECORD_OVERHEAD_BYTES) as usize);
+        if stripe > self.stripe_record_bytes || chunk > self.chunk_record_bytes {
+            self.stripe_record_bytes = self.stripe_record_bytes.max(stripe);
+            self.chunk_record_bytes = self.chunk_record_bytes.max(chunk);
+            self.is_stale = true;
+        }
+        let (log, outcomes) =
+            (self.log_wanted(promised) + u64::from(bytes), self.outcomes_wanted(promised, 0) + outcomes);
+        !self.is_stale && self.has(log, outcomes)
+    }
+
+    /// Nothing is under way, so no transaction is.
+    pub(crate) fn narrow(&mut self) {
+        (self.stripe_record_bytes, self.chunk_record_bytes) = self.usual_record_bytes;
+    }
+
+    /// Whether a transaction waits for the next measure.
+    pub(crate) fn is_stale(&self) -> bool {
+        self.is_stale
+    }
+
+    /// Whether the log and the outcome stream surely take so many bytes.
+    fn has(&mut self, log: u64, outcomes: u64) -> bool {
         let (log_short, outcomes_short) = (log > self.log, outcomes > self.outcomes);
         self.wanted |= log_short && self.log_at_limit || outcomes_short && self.outcomes_at_limit;
         self.unready |= log_short && !self.log_at_limit;
@@ -317,6 +364,8 @@ mod tests {
         credit_events: 1 << 20,
         connections_max: 1,
         event_payload_bytes_max: 1024,
+        agreed_stripe_bytes: 2 << 20,
+        agreed_stripe_events: 8190,
         event_entities_max: 16,
         annex_bytes: 0,
     };

@@ -190,10 +190,11 @@ pub enum OutcomeForm {
 }
 
 impl Config {
-    /// What the outcome stream must hold for `[kafka.out]`.
+    /// What the outcome stream must hold for `[outcomes]` and `[kafka.out]`.
     #[must_use]
     pub fn detail(&self) -> Detail {
         match self.kafka.as_ref().and_then(|kafka| kafka.out.as_ref()) {
+            _ if self.outcomes.changes => Detail::States,
             None => Detail::None,
             Some(KafkaOutput { states: None, .. }) => Detail::Entity,
             Some(_) => Detail::States,

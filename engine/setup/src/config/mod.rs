@@ -124,6 +124,8 @@ pub struct Config {
     pub limits: Limits,
     /// The logs.
     pub log: Log,
+    /// What the published outcomes hold.
+    pub outcomes: Outcomes,
     /// What is written to standard error.
     pub logging: Logging,
     /// Faults on purpose.
@@ -171,6 +173,7 @@ impl Default for Config {
             http: HttpSection::default(),
             limits: Limits::default(),
             log: Log::default(),
+            outcomes: Outcomes::default(),
             logging: Logging::default(),
             rehearsal: Rehearsal::default(),
             logic: BTreeMap::new(),
@@ -316,6 +319,8 @@ impl Limits {
             connections_max: self.connections_max as usize,
             event_payload_bytes_max: usize::MAX,
             event_entities_max: usize::MAX,
+            agreed_stripe_bytes: self.stripe_bytes,
+            agreed_stripe_events: self.stripe_events,
             annex_bytes: 0,
         }
     }
@@ -378,6 +383,14 @@ impl Default for Log {
 pub struct Rehearsal {
     /// Whether `assize serve --fault` may commit one.
     pub allow_faults: bool,
+}
+
+/// `[outcomes]`: what the published outcomes hold.
+#[derive(Clone, Debug, PartialEq, Eq, Default, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Outcomes {
+    /// Each names the entities that its event changed, and their new states.
+    pub changes: bool,
 }
 
 /// `[logging]`: what is written to standard error.

@@ -34,6 +34,7 @@ fn the_example_holds_the_defaults() {
     assert!(example.config.listen.http.is_some());
     // This key tells a new configuration from one of the first release.
     defaults.listen.without_certificate = Some(WithoutCertificate::Auto);
+    defaults.outcomes.changes = true;
     assert_eq!(example.config, defaults);
     assert_eq!(example.validate(&host(1), Some(&agreed(1))), Ok(()));
     assert_eq!(ConfigFile::parse("", "empty.toml").unwrap().config, Config::default());

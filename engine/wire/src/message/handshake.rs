@@ -74,7 +74,8 @@ struct WelcomeHeader {
     replicas: u8,
     copies: u8,
     durable: u8,
-    reserved_a: u8,
+    /// Bit 0: the program reads the heads of transactions.
+    abilities: u8,
     shards: U16,
     list: U32,
     next_slot: U64,
@@ -83,7 +84,13 @@ struct WelcomeHeader {
 impl Welcome {
     /// Appends the payload.
     pub fn encode(&self, out: &mut Vec<u8>) {
-        self.encode_with_list(0, out);
+        self.encode_with(0, 0, out);
+    }
+
+    /// Whether the sender of this payload reads the heads of transactions. An older one would close the connection.
+    #[must_use]
+    pub fn reads_heads_in(payload: &[u8]) -> bool {
+        WelcomeHeader::ref_from_prefix(payload).is_ok_and(|(header, _)| header.abilities & READS_HEADS != 0)
     }
 
     /// The number of the newest list of members that the sender of this payload knew; 0 if there was no change.
@@ -92,8 +99,12 @@ impl Welcome {
         WelcomeHeader::ref_from_prefix(payload).map_or(0, |(header, _)| header.list.get())
     }
 
-    /// Appends the payload, with the number of the sender's newest list.
+    /// Appends the payload of a replica of this program, with the number of its newest list.
     pub fn encode_with_list(&self, list: u32, out: &mut Vec<u8>) {
+        self.encode_with(list, READS_HEADS, out);
+    }
+
+    fn encode_with(&self, list: u32, abilities: u8, out: &mut Vec<u8>) {
         let header = WelcomeHeader {
             cluster: U128::new(self.cluster.0),
             routing_seed: U64::new(self.routing_seed),
@@ -105,7 +116,7 @@ impl Welcome {
             replicas: self.replicas,
             copies: self.copies,
             durable: self.durable.into(),
-            reserved_a: 0,
+            abilities,
             shards: U16::new(self.ports.len() as u16),
             list: U32::new(list),
             next_slot: U64::new(self.next_slot.0),
@@ -150,5 +161,7 @@ impl Welcome {
         })
     }
 }
+
+const READS_HEADS: u8 = 1;
 
 const _: () = assert!(size_of::<WelcomeHeader>() == 64);

@@ -25,6 +25,7 @@ extern crate alloc;
 
 pub mod evaluate;
 pub mod event;
+mod expiry;
 pub mod ids;
 pub mod inspected;
 pub mod item;

@@ -1,7 +1,7 @@
 //! States that begin with a name (O4). Only the states of versions 1 and 2 have 32 bytes, so the length tells the two
 //! kinds apart.
 
-use assize_domain::{ENTITY_STATE_BYTES_MAX, EntityId, text_id};
+use assize_domain::{ENTITY_STATE_BYTES_MAX, EntityId, StreamTime, text_id};
 
 use crate::ids::is_item;
 use crate::item::{ITEM_STATE_BYTES, ItemState};
@@ -45,6 +45,8 @@ pub struct NamedHold<'a> {
     pub item_name: &'a str,
     /// Its item, its quantity and how it stands.
     pub reservation: ReservationState,
+    /// When it is released by itself.
+    pub expires: Option<StreamTime>,
 }
 
 impl<'a> NamedHold<'a> {
@@ -52,7 +54,12 @@ impl<'a> NamedHold<'a> {
     #[must_use]
     pub fn parse(state: &'a [u8]) -> Option<NamedHold<'a>> {
         if is_unnamed(state) {
-            return Some(NamedHold { name: "", item_name: "", reservation: ReservationState::parse(state)? });
+            return Some(NamedHold {
+                name: "",
+                item_name: "",
+                reservation: ReservationState::parse(state)?,
+                expires: None,
+            });
         }
         let (name, rest) = text_id::split(state)?;
         let (item_name, rest) = text_id::split(rest)?;
@@ -61,10 +68,13 @@ impl<'a> NamedHold<'a> {
             _ => (Named::hashed(true, item_name).id, rest),
         };
         let (quantity, rest) = rest.split_first_chunk()?;
-        let zeros = EXPIRY_BYTES + usize::from(state.len() - rest.len() + EXPIRY_BYTES == UNNAMED_BYTES);
+        let (expires, rest) = rest.split_first_chunk::<EXPIRY_BYTES>()?;
+        let expires: Option<StreamTime> =
+            Some(StreamTime(u64::from_le_bytes(*expires))).filter(|time| time.0 > 0);
+        let zeros: usize = (state.len() - rest.len() == UNNAMED_BYTES).into();
         let reservation =
             ReservationState { item, quantity: u64::from_le_bytes(*quantity), settlement: Settlement::Open };
-        (rest == &[0; EXPIRY_BYTES + 1][..zeros]).then_some(NamedHold { name, item_name, reservation })
+        (rest == &[0][..zeros]).then_some(NamedHold { name, item_name, reservation, expires })
     }
 
     /// The item that it holds stock of.
@@ -75,7 +85,7 @@ impl<'a> NamedHold<'a> {
 
     pub(crate) fn encode(&self) -> StateBytes {
         let mut bytes = StateBytes::new();
-        if self.name.is_empty() && self.item_name.is_empty() {
+        if self.name.is_empty() && self.item_name.is_empty() && self.expires.is_none() {
             bytes.push(&self.reservation.encode());
             return bytes;
         }
@@ -86,7 +96,7 @@ impl<'a> NamedHold<'a> {
             bytes.push(&self.reservation.item.0.to_le_bytes());
         }
         bytes.push(&self.reservation.quantity.to_le_bytes());
-        bytes.push(&[0; EXPIRY_BYTES]);
+        bytes.push(&self.expires.map_or(0, |time| time.0).to_le_bytes());
         if is_unnamed(bytes.as_slice()) {
             bytes.push(&[0]);
         }
@@ -135,7 +145,7 @@ impl StateBytes {
 /// The longest state: a hold with both names at their limits.
 pub(crate) const STATE_BYTES_MAX: usize = 1 + HOLD_BYTES_MAX + 1 + ITEM_NAME_BYTES_MAX + 8 + EXPIRY_BYTES;
 
-/// A hold has room for the time at which it expires. All zeros mean never.
+/// The time at which a hold expires. All zeros mean never.
 const EXPIRY_BYTES: usize = 8;
 
 const UNNAMED_BYTES: usize = ITEM_STATE_BYTES;

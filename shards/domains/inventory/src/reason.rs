@@ -58,6 +58,8 @@ reasons! {
     NameReason {
         /// A rejection (O4).
         OtherName = 13, "the entity with this id has another name";
+        /// A rejection of `expire`.
+        NotDue = 14, "no such reservation has expired";
         /// The event is invalid.
         BadName = 263, "a name is too long, is no UTF-8, lacks its warehouse or SKU, or is a plain number";
     }

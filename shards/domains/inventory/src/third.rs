@@ -5,7 +5,7 @@
 
 use assize_domain::{
     Cell, Domain, DomainId, EVENT_ENTITIES_MAX, Entities, Event, InvalidEvent, Notation, Response, States,
-    StreamTime, Sweep, Verdict,
+    StreamTime, Sweep, Timers, Verdict,
 };
 
 use crate::evaluate::{FIRST, INVENTORY, SECOND, VERSION, load};
@@ -75,8 +75,8 @@ impl Domain for ThirdInventory {
         let read = ThirdEvent::parse(event.version(), event.payload(), &mut entities);
         let event = read.expect("its entities were read");
         match entities.as_slice().len() {
-            ..=2 => evaluate::<2>(&event, &entities, states, out),
-            _ => evaluate::<EVENT_ENTITIES_MAX>(&event, &entities, states, out),
+            ..=2 => evaluate::<2>(&event, &entities, now, states, out),
+            _ => evaluate::<EVENT_ENTITIES_MAX>(&event, &entities, now, states, out),
         }
     }
 
@@ -92,12 +92,17 @@ impl Domain for ThirdInventory {
     fn sweep(&self) -> Option<&dyn Sweep> {
         SecondInventory.sweep()
     }
+
+    fn timers(&self) -> Option<&dyn Timers> {
+        Some(self)
+    }
 }
 
 /// Evaluates an event of at most `N` entities. Most events have two, and should not pay for clearing sixteen cells.
 fn evaluate<const N: usize>(
     event: &ThirdEvent<'_>,
     entities: &Entities,
+    now: StreamTime,
     states: &mut States<'_>,
     out: &mut Response,
 ) -> Verdict {
@@ -110,7 +115,12 @@ fn evaluate<const N: usize>(
     }
     let mut cells: [Cell; N] = core::array::from_fn(|_| Cell::absent());
     let cells = &mut cells[..named.len()];
+    let is_early = || {
+        let due = || ThirdInventory.due(named[SECOND].id, states.get(SECOND)?);
+        matches!(event.action, Action::Expire { .. }) && due().is_none_or(|due| now < due)
+    };
     let applied = match (0..named.len()).all(|at| unname(named[at], states.get(at), &mut cells[at])) {
+        true if is_early() => Err(NameReason::NotDue.number()),
         true => apply(&event.action, &mut States::new(cells), out).map_err(Reason::number),
         false => Err(NameReason::OtherName.number()),
     };
@@ -131,9 +141,18 @@ fn evaluate<const N: usize>(
             }
             Some(state) => {
                 let reservation = ReservationState::parse(state).expect("the rules wrote a reservation");
+                // Only a reservation writes a hold: all else removes it.
+                let expires: Option<StreamTime> = match event.action {
+                    Action::ReserveExpiring { seconds, .. } => {
+                        Some(StreamTime(now.0.saturating_add(u64::from(seconds) * 1_000_000_000)))
+                    }
+                    _ => None,
+                };
                 states.set(
                     at,
-                    NamedHold { name, item_name: named[FIRST].name, reservation }.encode().as_slice(),
+                    NamedHold { name, item_name: named[FIRST].name, reservation, expires }
+                        .encode()
+                        .as_slice(),
                 );
             }
         }
@@ -176,6 +195,12 @@ fn apply(action: &Action<'_>, states: &mut States<'_>, out: &mut Response) -> Re
     match *action {
         Action::First(event) => return apply_first(&event, states, out),
         Action::Second(event) => return apply_second(&event, states, out),
+        Action::ReserveExpiring { item, reservation, quantity, .. } => {
+            return apply_first(&InventoryEvent::Reserve { item, reservation, quantity }, states, out);
+        }
+        Action::Expire { item, reservation } => {
+            return apply_first(&InventoryEvent::Release { item, reservation }, states, out);
+        }
         Action::Create { .. } => push(out, create(states, FIRST).quantity),
         Action::Count { quantity, .. } => {
             let before = load(states, FIRST).unwrap_or(ItemState::EMPTY);

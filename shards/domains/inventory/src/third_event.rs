@@ -1,4 +1,4 @@
-//! Events as version 3 reads them. Layout 3 is layout 1 or 2, or one of three new kinds, followed by the name of each
+//! Events as version 3 reads them. Layout 3 is layout 1 or 2, or one of five new kinds, followed by the name of each
 //! entity. An event that an older layout can express keeps that layout (O1).
 
 use alloc::vec::Vec;
@@ -9,6 +9,7 @@ use crate::evaluate::VERSION;
 use crate::event::{
     ADJUST, INSPECT, InventoryEvent, LINES_MAX, Line, RELEASE, SET_LIMITS, TRANSFER, TRANSFER_LINES, item,
 };
+use crate::ids::is_item;
 use crate::name::Named;
 use crate::reason::{Malformed, NameReason};
 use crate::second_event::{CONFIRM_PART, SECOND_VERSION, SecondEvent};
@@ -42,6 +43,24 @@ pub enum Action<'a> {
         /// How much.
         quantity: u64,
     },
+    /// A reservation that is released by itself unless it is settled in time.
+    ReserveExpiring {
+        /// The item.
+        item: EntityId,
+        /// The reservation.
+        reservation: EntityId,
+        /// How much.
+        quantity: u64,
+        /// After how long; above 0.
+        seconds: u32,
+    },
+    /// Releases a reservation if its time has come. The leader submits it.
+    Expire {
+        /// The item.
+        item: EntityId,
+        /// The reservation.
+        reservation: EntityId,
+    },
 }
 
 impl Action<'_> {
@@ -52,8 +71,10 @@ impl Action<'_> {
     #[must_use]
     pub fn payload(&self, names: &[Named<'_>]) -> Payload {
         let mut bytes = Vec::with_capacity(64);
+        let seconds: u32 = if let Action::ReserveExpiring { seconds, .. } = *self { seconds } else { 0 };
         let mut write = |kind: u16, value: u64, ids: &[EntityId]| {
-            bytes.extend_from_slice(&(u128::from(kind) | u128::from(value) << 64).to_le_bytes());
+            let head: u128 = u128::from(kind) | u128::from(seconds) << 32 | u128::from(value) << 64;
+            bytes.extend_from_slice(&head.to_le_bytes());
             ids.iter().for_each(|id| bytes.extend_from_slice(&id.0.to_le_bytes()));
         };
         let is_named = names.iter().any(|named| !named.name.is_empty());
@@ -73,6 +94,10 @@ impl Action<'_> {
             Action::TransferCreating { source, destination, quantity } => {
                 write(TRANSFER_CREATING, quantity, &[source, destination]);
             }
+            Action::ReserveExpiring { item, reservation, quantity, .. } => {
+                write(RESERVE_EXPIRING, quantity, &[item, reservation])
+            }
+            Action::Expire { item, reservation } => write(EXPIRE, 0, &[item, reservation]),
         }
         let mut entities = Entities::new();
         self.entities(&mut entities);
@@ -94,6 +119,9 @@ impl Action<'_> {
             Action::Create { item } | Action::Count { item, .. } => entities.push(item),
             Action::TransferCreating { source, destination, quantity } => {
                 InventoryEvent::Transfer { source, destination, quantity }.entities(entities);
+            }
+            Action::ReserveExpiring { item, reservation, .. } | Action::Expire { item, reservation } => {
+                [item, reservation].into_iter().for_each(|id| entities.push(id));
             }
         }
     }
@@ -171,17 +199,26 @@ fn split(payload: &[u8]) -> Result<ThirdEvent<'_>, Malformed> {
         ADJUST | INSPECT | CREATE | COUNT => 32,
         TRANSFER_LINES if !(1..=LINES_MAX).contains(&detail.into()) => return Err(Malformed::BadLineCount),
         TRANSFER_LINES => 16 + usize::from(detail) * size_of::<Line>(),
-        SET_LIMITS | TRANSFER..=RELEASE | CONFIRM_PART | TRANSFER_CREATING => 48,
+        SET_LIMITS | TRANSFER..=RELEASE | CONFIRM_PART | TRANSFER_CREATING..=EXPIRE => 48,
         _ => return Err(Malformed::UnknownKind),
     };
     let (fixed, names) = payload.split_at_checked(length).ok_or(Malformed::WrongLength)?;
-    let item = |at: usize| item(EntityId(u128::from_le_bytes(fixed.as_chunks().0[at])));
+    let id = |at: usize| EntityId(u128::from_le_bytes(fixed.as_chunks().0[at]));
+    let item = |at: usize| item(id(at));
+    let reservation = || Some(id(2)).filter(|id| !is_item(*id)).ok_or(Malformed::NotAReservation);
+    let seconds = (head >> 32) as u32;
     let action = match kind {
         ..=INSPECT => Action::First(InventoryEvent::parse(fixed)?),
         CONFIRM_PART => Action::Second(SecondEvent::parse(fixed)?),
-        _ if head as u64 >> 16 != 0 || kind == CREATE && value != 0 => {
+        // Without a time it is a reservation of an older layout.
+        RESERVE_EXPIRING if detail == 0 && seconds > 0 => {
+            Action::ReserveExpiring { item: item(1)?, reservation: reservation()?, quantity: value, seconds }
+        }
+        RESERVE_EXPIRING if detail == 0 => return Err(Malformed::UnknownKind),
+        _ if head as u64 >> 16 != 0 || matches!(kind, CREATE | EXPIRE) && value != 0 => {
             return Err(Malformed::ReservedNotZero);
         }
+        EXPIRE => Action::Expire { item: item(1)?, reservation: reservation()? },
         CREATE => Action::Create { item: item(1)? },
         COUNT => Action::Count { item: item(1)?, quantity: value },
         _ => Action::TransferCreating { source: item(1)?, destination: item(2)?, quantity: value },
@@ -195,3 +232,5 @@ pub const THIRD_VERSION: u16 = 3;
 const CREATE: u16 = 11;
 const COUNT: u16 = 12;
 const TRANSFER_CREATING: u16 = 13;
+const RESERVE_EXPIRING: u16 = 14;
+const EXPIRE: u16 = 15;

@@ -9,6 +9,7 @@ use assize_wire::submitters::{self, Submitter};
 use assize_wire::{Position, ShardId, Slot};
 
 use super::hold;
+use crate::bank::Op;
 use crate::left::LoggedSlot;
 use crate::model::{Ended, Model};
 use crate::recorder::Stored;
@@ -38,11 +39,18 @@ impl ExactlyOnce {
                 let event = event.unwrap();
                 let position = Position { slot: number, shard: *shard, index: index as u32 };
                 let left = self.submitted.get_mut(&(by, event.bytes().to_vec())).filter(|left| **left > 0);
-                hold!("exactly once", left.is_some(), "more often in the log than submitted: {position:?}");
+                let is_timer: bool =
+                    by.is_nobody() && matches!(Op::decode(event.payload()), Some(Op::Mature { .. }));
+                hold!(
+                    "exactly once",
+                    left.is_some() || is_timer,
+                    "more often in the log than submitted: {position:?}"
+                );
                 left.into_iter().for_each(|left| *left -= 1);
                 // A source's number counts once, whoever sent it. Opening has none, and may be repeated.
+                // A member of a transaction counts with its head.
                 let key = if event.number().is_some() { event.key().0 >> 64 << 64 } else { event.key().0 };
-                if event.number() != Some(0) {
+                if event.number() != Some(0) && (key, event.deadline().0) != (0, 0) {
                     self.submissions.insert(position, (key, event.deadline().0));
                 }
                 self.evaluate(position, model.ended[&position].status);

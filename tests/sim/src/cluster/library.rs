@@ -2,16 +2,19 @@
 //! requests of a few events, with deadlines that often pass while they are under way, and remembers what it was told.
 //! What it was told must be so in the log, whoever led when.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use assize_client::{Completion, Core, LaneAction, LaneId, NewEvent, Options, Outcome, Tick, Ticket};
+use assize_client::{
+    AnswerOwned, Completion, Core, LaneAction, LaneId, NewEvent, Options, Outcome, Tick, Ticket,
+};
 use assize_domain::DomainRegistry;
 use assize_wal::memory::Random;
 use assize_wire::event::Event;
 use assize_wire::frame::{Frame, FrameKind, Parsed};
 use assize_wire::message::Submit;
 use assize_wire::outcome::Status;
+use assize_wire::transaction::Summary;
 use assize_wire::{EventKey, Position, ShardId};
 
 use super::Cluster;
@@ -30,6 +33,9 @@ pub(super) struct Library {
     sockets: Vec<Option<(usize, usize)>>,
     random: Random,
     lifetime_ns: u64,
+    transaction_percent: u64,
+    /// The tickets of transactions, and those with keys of their own, to be submitted again.
+    transactions: (BTreeSet<Ticket>, Vec<NewEvent>),
     /// When the log last decided one of its events.
     decided_at: Tick,
     domains: DomainRegistry,
@@ -39,7 +45,12 @@ pub(super) struct Library {
 }
 
 impl Library {
-    pub(super) fn new(replicas: usize, follows_members: bool, seed: u64) -> Library {
+    pub(super) fn new(
+        replicas: usize,
+        follows_members: bool,
+        transaction_percent: u64,
+        seed: u64,
+    ) -> Library {
         let mut random = Random(seed ^ 0x11b2_a27e);
         let mut domains = DomainRegistry::new();
         domains.register(Bank(VERSION)).expect("it is the only one");
@@ -59,6 +70,8 @@ impl Library {
                 Core::new(replicas, options)
             },
             given: replicas,
+            transaction_percent,
+            transactions: Default::default(),
             sockets: Vec::new(),
             decided_at: Tick(0),
             random,
@@ -78,9 +91,61 @@ impl Library {
         if self.core.welcome().is_none() || self.random.below(ACT_ONE_IN) > 0 {
             return;
         }
+        if self.transaction_percent > 0 && self.random.below(100) < self.transaction_percent {
+            return self.transact(mix, cluster);
+        }
         let count = 1 + self.random.below(REQUEST_EVENTS_MAX);
         let ops: Vec<Op> = (0..count).map(|_| mix.draw_op(&mut self.random)).collect();
         self.submit(&ops, cluster);
+    }
+
+    /// Submits a few transactions, or an earlier one again: as it was, or with another last event.
+    fn transact(&mut self, mix: &Mix, cluster: &Cluster) {
+        let Library { core, random, domains, transactions: (all, keyed), .. } = self;
+        let event_of = |op: &Op| NewEvent::new(BANK, VERSION, op.encode());
+        if !keyed.is_empty() && random.below(4) == 0 {
+            let mut again: NewEvent =
+                keyed[keyed.len() - 1 - random.below(keyed.len().min(8) as u64) as usize].clone();
+            if random.below(4) == 0 {
+                // The amount of its last event.
+                let at: usize = again.payload.len() - 46;
+                again.payload[at] ^= 1;
+            }
+            let key: EventKey = again.key.expect("it has one");
+            all.extend(core.enqueue(&again, key, tick(cluster)));
+            return;
+        }
+        let (mut events, mut accounts): (Vec<NewEvent>, Vec<Vec<u128>>) = (Vec::new(), Vec::new());
+        for _ in 0..=random.below(3) {
+            let most: u64 = [2, 6, TRANSACTION_EVENTS_MAX][random.below(3) as usize];
+            let mut ops: Vec<Op> = (0..=random.below(most)).map(|_| mix.draw_op(random)).collect();
+            if random.below(2) == 0 {
+                // Each account is paid into first, so that long ones are applied, too.
+                ops.retain(|op| !matches!(op, Op::Transfer { from, to, .. } if from == to));
+                let paid = |op: Op| [Op::Deposit { account: op.accounts()[0], amount: 1000, extra: 0 }, op];
+                ops = ops.into_iter().take(25).flat_map(paid).collect();
+            }
+            let Ok(mut whole) = NewEvent::all(&ops.iter().map(event_of).collect::<Vec<NewEvent>>()) else {
+                continue;
+            };
+            if random.below(2) == 0 {
+                // A retry needs the first deadline.
+                let ttl_ns: u64 = core.welcome().map_or(0, |welcome| welcome.warden_ttl_ns);
+                let deadline =
+                    core.clock().deadline(tick(cluster), Duration::from_nanos(self.lifetime_ns), ttl_ns);
+                whole = whole.with_key(draw_key(random)).with_deadline(deadline);
+                keyed.push(whole.clone());
+            }
+            accounts.push(ops.iter().flat_map(Op::accounts).collect());
+            events.push(whole);
+        }
+        let tickets = core.enqueue_in_order(&events, domains, tick(cluster), || Ok(draw_key(random)));
+        let tickets: Vec<Ticket> = tickets.expect("transactions of the bank fit");
+        trace!("library at {:?}: transacts {tickets:?}", tick(cluster));
+        all.extend(&tickets);
+        // One that is submitted again may take effect by that later submission.
+        let drawn = tickets.into_iter().zip(accounts).zip(&events).filter(|(_, event)| event.key.is_none());
+        self.requests.push(drawn.map(|(entry, _)| entry).collect());
     }
 
     /// Whether the library can know stream time. While that is ahead of the clocks it moves only with slots,
@@ -206,16 +271,29 @@ impl Library {
     pub(super) fn check(&self, model: &Model) {
         let mut recorded: BTreeMap<u128, Vec<(Position, Status)>> = BTreeMap::new();
         for (position, ended) in &model.ended {
-            if ended.status.is_recorded() {
+            if ended.status.is_recorded() && ended.key != 0 {
                 recorded.entry(ended.key).or_default().push((*position, ended.status));
             }
         }
         self.check_order(&recorded);
-        for (key, outcome) in self.told.values() {
+        for (ticket, (key, outcome)) in &self.told {
             let recorded = recorded.get(&key.0).map_or(&[][..], Vec::as_slice);
             hold!("library", recorded.len() <= 1, "N24: key {key} is evaluated more than once: {recorded:?}");
             let Outcome::Answered(answer) = outcome else { continue };
+            if self.transactions.0.contains(ticket) && answer.first_status.is_recorded() {
+                check_members(answer, model);
+            }
             match answer.status {
+                // Two bodies had this key, or the same one was submitted again after its deadline.
+                Status::Conflict | Status::Expired if self.is_sent_again(*key) => {}
+                Status::Duplicate if self.is_sent_again(*key) => {
+                    let first = [(answer.position, answer.first_status)];
+                    hold!(
+                        "library",
+                        recorded == first,
+                        "O16: {key} was told {answer:?}, the log has {recorded:?}"
+                    );
+                }
                 Status::Expired => {
                     hold!(
                         "library",
@@ -230,6 +308,10 @@ impl Library {
                 }
             }
         }
+    }
+
+    fn is_sent_again(&self, key: EventKey) -> bool {
+        self.transactions.1.iter().any(|whole| whole.key == Some(key))
     }
 
     /// Events of one request that share an account stand in the log in their order, whatever was told of them.
@@ -259,6 +341,23 @@ impl Library {
             Outcome::Answered(answer) => Some(answer.status),
             Outcome::Unknown => None,
         }
+    }
+}
+
+/// O16: each member was told what the log has, also by a duplicate.
+fn check_members(answer: &AnswerOwned, model: &Model) {
+    let count: Option<u16> =
+        model.ended.get(&answer.position).and_then(|head| Some(Summary::parse(&head.response)?.count));
+    hold!(
+        "library",
+        count == Some(answer.members().count() as u16),
+        "O16: {answer:?} has not {count:?} members"
+    );
+    for member in answer.members() {
+        let logged =
+            model.ended.get(&member.position).map(|ended| (ended.status, ended.reason, &ended.response));
+        let told = Some((member.first_status, member.reason, &member.response));
+        hold!("library", logged == told, "O16: a member was told {member:?}, the log has {logged:?}");
     }
 }
 
@@ -292,3 +391,5 @@ const CALM_LIFETIME_NS: u64 = 2_000_000_000;
 const ACT_ONE_IN: u64 = 60;
 /// Events of a request.
 const REQUEST_EVENTS_MAX: u64 = 5;
+/// Members of a transaction: a few more than the agreed stripe allows.
+const TRANSACTION_EVENTS_MAX: u64 = 56;

@@ -45,6 +45,8 @@ pub struct ClusterOptions {
     pub set_back: Option<(usize, u64)>,
     /// How many clients.
     pub clients: usize,
+    /// How many of the client library's events are transactions.
+    pub transaction_percent: u64,
     /// Whether ordered sources may send beside them.
     pub senders: bool,
     /// Whether clients have names, under every other seed.
@@ -87,6 +89,7 @@ impl ClusterOptions {
             affliction: None,
             set_back: None,
             clients: 1,
+            transaction_percent: 0,
             senders: true,
             identities: true,
             patience_ns: 2_000_000_000,
@@ -177,6 +180,23 @@ impl ClusterOptions {
                 (shape.copies.min(self.replicas), keys, entities);
         }
         self.members = Some(MemberHabits::draw(random));
+        self
+    }
+
+    /// The client library submits transactions. In half of the runs the members seldom change.
+    #[must_use]
+    pub fn with_transactions(mut self, random: &mut Random) -> ClusterOptions {
+        self.transaction_percent = [20, 60, 100][random.below(3) as usize];
+        // With full keys a timer waits for as long as the TTL.
+        let has_timers: bool = random.below(3) > 0;
+        self.shapes
+            .iter_mut()
+            .for_each(|shape| shape.has_timers = has_timers && shape.warden_capacity >= 10_000);
+        // Or hardly any long one would be applied.
+        self.mix.panic_percent = self.mix.panic_percent.min(2);
+        if let (Some(habits), 0) = (&mut self.members, random.below(2)) {
+            habits.order_one_in *= 20;
+        }
         self
     }
 

@@ -28,11 +28,13 @@ pub enum Kind {
     RejoinCheckpoints,
     /// The swarm with an operator who changes the members and the parameters.
     Members,
+    /// The same, with transactions and timers.
+    Transactions,
 }
 
 impl Kind {
     /// All of them.
-    pub const ALL: [Kind; 8] = [
+    pub const ALL: [Kind; 9] = [
         Kind::Swarm,
         Kind::Load,
         Kind::Checkpoints,
@@ -41,6 +43,7 @@ impl Kind {
         Kind::Rejoin,
         Kind::RejoinCheckpoints,
         Kind::Members,
+        Kind::Transactions,
     ];
 
     /// As it is named on the command line.
@@ -55,6 +58,7 @@ impl Kind {
             Kind::Rejoin => "cluster-rejoin",
             Kind::RejoinCheckpoints => "cluster-rejoin-checkpoints",
             Kind::Members => "cluster-members",
+            Kind::Transactions => "cluster-transactions",
         }
     }
 

@@ -13,6 +13,9 @@ use crate::options::Faults;
 /// What a seed draws.
 #[must_use]
 pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
+    if kind == Kind::Transactions {
+        return options(seed, Kind::Members).with_transactions(&mut Random(seed ^ 0xa11_0d));
+    }
     let mut random = Random(seed ^ 0xc1b5_7e20);
     let mut options = ClusterOptions::draw(&mut random);
     match kind {
@@ -21,7 +24,7 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
         Kind::Checkpoints => options = options.with_checkpoints(&mut random),
         Kind::Wrong => options = options.with_a_wrong_replica(&mut random),
         Kind::Spoiled => options = options.with_checkpoints(&mut random).with_a_spoiler(&mut random),
-        Kind::Members => options = options.with_changing_members(&mut random),
+        Kind::Members | Kind::Transactions => options = options.with_changing_members(&mut random),
         Kind::Rejoin => options = options.with_lost_disks(&mut random),
         Kind::RejoinCheckpoints => {
             options = options.with_checkpoints(&mut random).with_lost_disks(&mut random)

@@ -49,7 +49,7 @@ impl ClusterWorld {
                 options.identities && seed % 2 == 1,
                 seed,
             ),
-            library: Library::new(replicas.into(), shape.changes_members, seed),
+            library: Library::new(replicas.into(), shape.changes_members, options.transaction_percent, seed),
             senders: options.senders.then(|| Senders::new(seed)),
             faults: Faults::new(options.faults, replicas, options.spoiler, seed),
             operator: Operator::new(options),
@@ -241,7 +241,14 @@ impl ClusterWorld {
                             .iter()
                             .any(|core| core.leads() != assize_wire::Ballot::NONE && core.inside() > 0)
                 });
-            let open = !self.clients.again.is_empty() || under_way > 0 || sent;
+            // T2: every timer fires, whoever has led.
+            let is_timed = |balance: &u64| crate::bank::due_at(*balance).is_some();
+            let timers: bool = self.cluster.replicas[0].shape.has_timers
+                && (self.checkers.model.balances().values().any(is_timed)
+                    || self.cluster.leader().is_some_and(|at| {
+                        self.cluster.replicas[at].cores.iter().any(|core| core.inside() > 0)
+                    }));
+            let open = !self.clients.again.is_empty() || under_way > 0 || sent || timers;
             let chosen = self.checkers.log().len() as u64;
             let behind = self.cluster.replicas.iter().enumerate().any(|(at, replica)| {
                 let behind = replica.watermarks().published.0 < chosen;

@@ -60,6 +60,7 @@ impl Replica {
             Notice::CopiesMissing { .. } => self.seen.copies_missing += 1,
             Notice::CopiesGone { .. } => self.seen.copies_gone += 1,
             Notice::DiskFull(_) => self.seen.disks_full += 1,
+            Notice::TimerStuck(trouble) => hold!("timers", !trouble.panicked, "T5: {trouble:?}"),
             Notice::KeysFull { .. } => self.seen.keys_full += 1,
             Notice::RecordDecayed { .. } => self.seen.decayed += 1,
             Notice::CheckpointNeeded { .. } => self.seen.checkpoints_needed += 1,

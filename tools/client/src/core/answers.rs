@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use assize_wire::frame::FrameKind;
-use assize_wire::message::{Answer, Refused, RefusedCode, States, Welcome};
+use assize_wire::message::{Answer, Answers, Refused, RefusedCode, States, Welcome};
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
 use assize_wire::{ReplicaId, Slot, StreamTime};
@@ -12,7 +12,7 @@ use super::Core;
 use crate::clock::Tick;
 use crate::error::SessionError;
 use crate::event::{AnswerOwned, EntityRead, Outcome};
-use crate::lane::{ANSWERED, InFlight, Part};
+use crate::lane::{ANSWERED, InFlight, MEMBER, Part};
 use crate::session::{Session, SessionEvent};
 use crate::unfinished::{Expired, Job};
 
@@ -36,11 +36,15 @@ impl Core {
                     self.lanes[lane].backoff = Duration::ZERO;
                     self.handle_welcome(welcome, now)?;
                 }
-                SessionEvent::Answers { tag, whole, answers } => {
+                SessionEvent::Answers { tag, whole, mut answers } => {
                     let time = answers.stream_time;
                     self.tell_clock(now, |clock| clock.handle_told(time, now));
-                    for answer in answers {
+                    while let Some(answer) = answers.next() {
                         let answer = answer.map_err(SessionError::Message)?;
+                        let members: Option<Vec<u8>> =
+                            self.take_members(lane, tag, answer.index, &mut answers)?;
+                        let answer =
+                            Answer { response: members.as_deref().unwrap_or(answer.response), ..answer };
                         self.handle_answer(lane, tag, &answer, time, now)?;
                     }
                     if whole {
@@ -82,6 +86,30 @@ impl Core {
         Ok(())
     }
 
+    /// If this event of a request is a head: the answers to its members, which follow its own in one frame (O16).
+    fn take_members(
+        &self,
+        lane: usize,
+        tag: u64,
+        head: u32,
+        answers: &mut Answers<'_>,
+    ) -> Result<Option<Vec<u8>>, SessionError> {
+        let Some(InFlight::Events(tickets)) = &self.lanes[lane].in_flight[tag as usize] else {
+            return Ok(None);
+        };
+        let behind =
+            tickets.get(head as usize + 1..).unwrap_or_default().iter().zip(head.saturating_add(1)..);
+        let mut packed: Option<Vec<u8>> = None;
+        for (_, index) in behind.take_while(|(ticket, _)| **ticket == MEMBER) {
+            let answer = answers.next().transpose().map_err(SessionError::Message)?;
+            let answer = answer
+                .filter(|answer| answer.index == index)
+                .ok_or(SessionError::TooManyAnswers { number: tag })?;
+            crate::transaction::pack(&answer, packed.get_or_insert_default());
+        }
+        Ok(packed)
+    }
+
     fn handle_answer(
         &mut self,
         lane: usize,
@@ -95,7 +123,7 @@ impl Core {
             _ => None,
         };
         let ticket = match slot {
-            Some(ticket) if *ticket != ANSWERED => std::mem::replace(ticket, ANSWERED),
+            Some(ticket) if *ticket < MEMBER => std::mem::replace(ticket, ANSWERED),
             _ => return Err(SessionError::TooManyAnswers { number: tag }),
         };
         if answer.status == Status::NotLeader {
@@ -190,7 +218,7 @@ impl Core {
         let hint = Duration::from_micros(refused.retry_after_us.into());
         let jobs: Vec<Job> = match self.lanes[lane].finish(tag) {
             Some(InFlight::Events(tickets)) => {
-                tickets.into_iter().filter(|ticket| *ticket != ANSWERED).map(Job::Event).collect()
+                tickets.into_iter().filter(|ticket| *ticket < MEMBER).map(Job::Event).collect()
             }
             Some(InFlight::Read(number)) => vec![Job::Read(number)],
             None => Vec::new(),

@@ -3,8 +3,8 @@
 use std::num::NonZeroU64;
 
 use assize_domain::DomainRegistry;
-use assize_wire::event::{Event, EventError};
-use assize_wire::limits::{EVENT_PAYLOAD_BYTES_MAX, STRIPE_EVENTS_MAX};
+use assize_wire::limits::STRIPE_EVENTS_MAX;
+use assize_wire::transaction::events_in;
 use assize_wire::{EventKey, ShardId};
 
 use super::Core;
@@ -72,8 +72,8 @@ impl Core {
                 let key = event.key.map_or_else(&mut draw, Ok)?;
                 let mut pending = self.prepare(event, key, now).map_err(ClientError::Event)?;
                 let ticket = Ticket(self.draw_id());
-                let (parsed, _) = Event::parse(&pending.bytes).expect("the event was encoded here");
-                let before = sequence.push(ticket, &parsed, event.key, domains);
+                let parsed = events_in(&pending.bytes).skip((pending.members > 0).into());
+                let before = sequence.push(ticket, parsed, event.key, domains);
                 if event.key.is_none() {
                     // Events of one shard can follow each other in one request.
                     let nearest = before.first().and_then(|nearest| self.pending.events.get(nearest.0));
@@ -99,8 +99,5 @@ const DRAWN_KEYS_OF_ONE_SHARD: usize = STRIPE_EVENTS_MAX;
 
 /// Whether all of them can be sent.
 pub(crate) fn check_lengths(events: &[NewEvent]) -> Result<(), ClientError> {
-    match events.iter().map(|event| event.payload.len()).find(|bytes| *bytes > EVENT_PAYLOAD_BYTES_MAX) {
-        Some(bytes) => Err(ClientError::Event(EventError::PayloadTooLong { bytes })),
-        None => Ok(()),
-    }
+    events.iter().try_for_each(NewEvent::check).map_err(ClientError::Event)
 }

@@ -170,6 +170,10 @@ fn text(outcome: &Value) -> String {
     let entities = outcome["entities"].as_array().into_iter().flatten().map(shown);
     let key = [key].into_iter().chain(entities).collect::<Vec<_>>().join("  ");
     let mut text = format!("{position}  {key}  {domain}  {status}");
+    let part: &Value = &outcome["transaction"];
+    if let (None, Some(of)) = (part["event"].as_u64(), part["of"].as_u64()) {
+        return format!("{position}  {key}  transaction of {of}  {status}");
+    }
     if let Some(original) = outcome.get("original") {
         text.push_str(&format!(" of {} ({})", shown(original), shown(&outcome["first_status"])));
     }

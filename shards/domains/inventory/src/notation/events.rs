@@ -48,7 +48,7 @@ impl<'a> Reader<'a> {
                 lines = Members::of(json, &["lines"])?.read("lines", |json| self.lines(json))?;
                 Action::First(InventoryEvent::TransferLines { lines: &lines })
             }
-            "reserve" | "confirm" | "release" => self.of_a_reservation(kind, json)?,
+            "reserve" | "confirm" | "release" | "expire" => self.of_a_reservation(kind, json)?,
             "inspect" => {
                 let entity = Members::of(json, &["entity"])?.read("entity", |json| self.entity(json))?.id;
                 Action::First(InventoryEvent::Inspect { entity })
@@ -81,15 +81,19 @@ impl<'a> Reader<'a> {
 
     fn of_a_reservation(&mut self, kind: &str, json: &'a Value) -> Result<Action<'static>, NotationError> {
         let has_quantity = kind == "reserve" || kind == "confirm" && json.get("quantity").is_some();
-        let members =
-            Members::of(json, &["item", "reservation", "quantity"][..2 + usize::from(has_quantity)])?;
+        let expires: bool = kind == "reserve" && json.get("expires_in_s").is_some();
+        let count: usize = 2 + usize::from(has_quantity) + usize::from(expires);
+        let members = Members::of(json, &["item", "reservation", "quantity", "expires_in_s"][..count])?;
+        let seconds: Option<u32> = if expires { members.read("expires_in_s", seconds)? } else { None };
         let item = self.item(members, "item")?;
         let reservation = members.read("reservation", |json| self.reservation(json))?;
         let quantity = has_quantity.then(|| members.number("quantity")).transpose()?;
         Ok(match (kind, quantity) {
-            ("reserve", Some(quantity)) => {
-                Action::First(InventoryEvent::Reserve { item, reservation, quantity })
-            }
+            ("reserve", Some(quantity)) => match seconds {
+                Some(seconds) => Action::ReserveExpiring { item, reservation, quantity, seconds },
+                None => Action::First(InventoryEvent::Reserve { item, reservation, quantity }),
+            },
+            ("expire", _) => Action::Expire { item, reservation },
             (_, Some(quantity)) => Action::Second(SecondEvent::ConfirmPart { item, reservation, quantity }),
             ("confirm", None) => Action::First(InventoryEvent::Confirm { item, reservation }),
             (_, None) => Action::First(InventoryEvent::Release { item, reservation }),
@@ -155,6 +159,16 @@ fn ceiling(json: &Value) -> Result<u64, NotationError> {
     if json.is_null() { Ok(NO_CEILING) } else { number_from_json(json) }
 }
 
+/// `null`, as of an empty cell, means never.
+fn seconds(json: &Value) -> Result<Option<u32>, NotationError> {
+    match Some(json).filter(|json| !json.is_null()).map(number_from_json).transpose()? {
+        Some(0) => {
+            Err(NotationError::new("must be above 0; leave it out for a reservation that never expires"))
+        }
+        seconds => Ok(seconds),
+    }
+}
+
 /// A table has only texts, and a spreadsheet writes `TRUE`.
 fn flag(json: &Value) -> Result<bool, NotationError> {
     let flag = json.as_bool().or_else(|| json.as_str()?.to_ascii_lowercase().parse().ok());
@@ -204,6 +218,14 @@ pub(super) fn to_json(version: u16, payload: &[u8]) -> Option<Value> {
         Action::Second(forget) => {
             json!({"forget": {"reservations": forget.entities().map(name).collect::<Vec<_>>()}})
         }
+        Action::ReserveExpiring { item, reservation, quantity, seconds } => {
+            let mut members = part(item, reservation, quantity);
+            members["expires_in_s"] = seconds.into();
+            json!({"reserve": members})
+        }
+        Action::Expire { item, reservation } => {
+            json!({"expire": {"item": name(item), "reservation": name(reservation)}})
+        }
         Action::Create { item } => json!({"create": {"item": name(item)}}),
         Action::Count { item, quantity } => {
             json!({"count": {"item": name(item), "quantity": number_to_json(quantity)}})
@@ -217,7 +239,7 @@ pub(super) fn to_json(version: u16, payload: &[u8]) -> Option<Value> {
 }
 
 /// What an event is called, in the order of the numbers of their kinds.
-const KINDS: [&str; 11] = [
+const KINDS: [&str; 12] = [
     "adjust",
     "set_limits",
     "transfer",
@@ -229,6 +251,7 @@ const KINDS: [&str; 11] = [
     "forget",
     "create",
     "count",
+    "expire",
 ];
 
 /// Only a transfer of its own may have the last one.

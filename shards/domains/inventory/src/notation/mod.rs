@@ -102,5 +102,9 @@ fn reservation_to_json(state: &[u8]) -> Option<Value> {
         Settlement::Released => "released",
     };
     let quantity = number_to_json(hold.reservation.quantity);
-    Some(json!({"item": hold.item().to_string(), "quantity": quantity, "status": status}))
+    let mut json = json!({"item": hold.item().to_string(), "quantity": quantity, "status": status});
+    if let Some(expires) = hold.expires {
+        json["expires"] = assize_domain::notation::moment::to_text(expires.0).into();
+    }
+    Some(json)
 }

@@ -88,7 +88,9 @@ fn quantities_to_json(action: Option<Action<'_>>, quantities: Quantities<'_>) ->
         }
         Some(Action::Count { .. }) => &["previous", "quantity"],
         Some(Action::Second(SecondEvent::Forget { .. })) => &["removed"],
-        Some(Action::First(_) | Action::Second(_)) => &["quantity", "reserved"],
+        Some(
+            Action::First(_) | Action::Second(_) | Action::ReserveExpiring { .. } | Action::Expire { .. },
+        ) => &["quantity", "reserved"],
     };
     (quantities.len() == members.len()).then(|| object(members, 0))
 }

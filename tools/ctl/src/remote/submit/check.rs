@@ -68,7 +68,7 @@ pub(super) fn check(file: &EventFile, survey: &Survey, cluster: &Cluster) -> Res
         match plain.find_map(|((event, _), encoded)| Some((event.line, encoded.needs_logic.as_ref()?))) {
             // A cluster that has just started may be about to switch.
             Some(_) if began.elapsed() < SWITCH_WITHIN => thread::sleep(SWITCH_WITHIN / 20),
-            Some((line, logic)) if survey.count > 1 => {
+            Some((line, logic)) if survey.read > 1 => {
                 let why = format!(
                     "the cluster's logic is too old for this event: set `[logic] {logic}` on each replica, and restart them"
                 );
@@ -78,10 +78,10 @@ pub(super) fn check(file: &EventFile, survey: &Survey, cluster: &Cluster) -> Res
         }
     };
     let is_alike = details.as_ref().is_some_and(|details| is_encoded_alike(survey, details));
-    if !is_alike && survey.count > survey.samples.len() as u64 {
+    if !is_alike && survey.read > survey.samples.len() as u64 {
         let (mut pieces, mut nothing) =
             (Pieces::new("/v1/events/check", file, false), |_: &Piece, _: Vec<Value>| Ok(()));
-        let mut reader = file.reader().map_err(|error| malformed(&error))?;
+        let mut reader = file.rows().map_err(|error| malformed(&error))?;
         while let Some(event) = reader.read().map_err(|error| malformed(&error))? {
             pieces
                 .add(event, ANY_KEY.to_owned(), String::new(), cluster, &mut nothing)

@@ -44,12 +44,13 @@ pub(crate) fn submit(
     domains: &Arc<DomainRegistry>,
     printer: &mut Printer<'_>,
 ) -> Result<Exit, Ended> {
-    let file = file_of(&command.events, &command.table)?;
+    let file =
+        file_of(&command.events, &TableFlags { all_by: command.all_by.clone(), ..command.table.clone() })?;
     let mut encoder = Encoder::new(domains);
     let survey = Survey::of(&file, command, domains, &mut encoder)?;
     let cluster = Cluster::at(&command.at)?;
     let checked = check::check(&file, &survey, &cluster)?;
-    let is_long = survey.count > BY_HTTP_MAX;
+    let is_long = survey.rows > BY_HTTP_MAX && !survey.is_alone;
     let has_run = survey.count > 1 && survey.without_key > 0;
     let mut unfinished = has_run.then(|| Unfinished::of(&file, &cluster, checked.routing)).flatten();
     let run = run_of(command, checked.routing.filter(|_| is_long), &cluster, unfinished.as_mut())?;
@@ -63,7 +64,7 @@ pub(crate) fn submit(
             run.name()
         ));
     }
-    let mut report = Report::new(printer, survey.count, run.is_routed());
+    let mut report = Report::new(printer, (survey.count, survey.rows), run.is_routed());
     tell_when_interrupted(goes_on.clone(), report.progress())?;
     let import = Import { file: &file, survey: &survey, run: &run, domains };
     let by_wire = match checked.wire.as_ref().filter(|_| is_long && !command.accepted) {

@@ -18,6 +18,8 @@ pub(crate) struct Piece {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sent {
     line: u64,
+    /// Those of the rows that it was gathered from.
+    lines: Vec<u64>,
     key: String,
     expect: Option<String>,
     reason: Option<u16>,
@@ -29,8 +31,8 @@ pub(super) struct Sent {
 
 impl Sent {
     pub(super) fn asked(&self) -> Asked<'_> {
-        let Sent { line, key, expect, reason, entities, .. } = self;
-        Asked { line: *line, key, entities, expect: expect.as_deref(), reason: *reason }
+        let Sent { line, lines, key, expect, reason, entities, .. } = self;
+        Asked { line: *line, lines, key, entities, expect: expect.as_deref(), reason: *reason }
     }
 }
 
@@ -73,7 +75,8 @@ impl<'a> Pieces<'a> {
         self.piece.bytes += text.len();
         let (line, expect, reason) = (event.line, event.expect.clone(), event.reason);
         let has_deadline = event.deadline_ns.is_some();
-        self.piece.events.push(Sent { line, key, expect, reason, has_deadline, entities, text });
+        let lines = event.members().iter().filter(|_| event.group.is_some()).map(|row| row.line).collect();
+        self.piece.events.push(Sent { line, lines, key, expect, reason, has_deadline, entities, text });
         Ok(())
     }
 
@@ -134,7 +137,7 @@ fn with_line(ended: Ended, file: &EventFile, piece: &Piece) -> Ended {
     let named = text.split_once(": event ").and_then(|(_, rest)| {
         let (number, detail) = rest.split_once(": ")?;
         let line = piece.events.get(number.parse::<usize>().ok()?)?.line;
-        let event = file.events().map_while(Result::ok).find(|event| event.line == line);
+        let event = file.event_at(line);
         let detail = event.map_or_else(|| detail.to_owned(), |event| file.with_advice(&event, detail));
         Some(format!("{}, line {line}: {detail}", file.name))
     });

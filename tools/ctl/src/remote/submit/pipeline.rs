@@ -53,6 +53,8 @@ impl Block {
 /// What the report needs of an event.
 struct Row {
     line: u64,
+    /// Those of the rows that it was gathered from.
+    lines: Vec<u64>,
     /// Where in `texts` its key and its entities end.
     ends: (usize, usize),
     expect: Option<String>,
@@ -109,7 +111,8 @@ fn read_blocks(
             waker.wake();
             bytes = 0;
         }
-        let EncodedEvent { place, deadline_ns, expect: (expect, reason), payload, entities, .. } = event;
+        let EncodedEvent { place, deadline_ns, expect: (expect, reason), payload, entities, lines, .. } =
+            event;
         let (domain, version, payload) =
             payload.map(|(domain, version, bytes)| (domain, version, bytes.to_vec()))?;
         (count, bytes) = (count + 1, bytes + payload.len());
@@ -118,7 +121,13 @@ fn read_blocks(
         block.texts.push_str(entities);
         block.events.push(NewEvent { key, deadline: deadline_ns.map(StreamTime), domain, version, payload });
         let expect = expect.map(str::to_owned);
-        block.rows.push(Row { line: place.line, ends: (key_end, block.texts.len()), expect, reason });
+        block.rows.push(Row {
+            line: place.line,
+            lines: lines.to_vec(),
+            ends: (key_end, block.texts.len()),
+            expect,
+            reason,
+        });
     }
     out.send(block).ok()?;
     waker.wake();
@@ -184,10 +193,15 @@ fn print(block: &Block, domains: &DomainRegistry, report: &mut Report<'_, '_>) -
     {
         let (key, entities) = (&block.texts[begin..row.ends.0], &block.texts[row.ends.0..row.ends.1]);
         begin = row.ends.1;
-        let asked =
-            Asked { line: row.line, key, entities, expect: row.expect.as_deref(), reason: row.reason };
-        let (verdict, of) =
-            ((answered.first_status, answered.reason), Some((event.version, &event.payload[..])));
+        let asked = Asked {
+            line: row.line,
+            lines: &row.lines,
+            key,
+            entities,
+            expect: row.expect.as_deref(),
+            reason: row.reason,
+        };
+        let telling = event.telling(answered);
         if status.0 != answered.first_status {
             status = (answered.first_status, answered.first_status.to_string());
         }
@@ -196,17 +210,15 @@ fn print(block: &Block, domains: &DomainRegistry, report: &mut Report<'_, '_>) -
             duplicate: answered.status == Status::Duplicate,
             slot: Some(answered.position.slot.0).filter(|slot| *slot > 0),
             reason: Some(answered.reason.into()).filter(|reason| *reason > 0),
-            reason_text: (answered.reason > 0)
-                .then(|| domains.reason(event.domain, answered.reason))
-                .flatten(),
-            response: &domains
-                .response_to_json(event.domain, verdict, of, &answered.response)
-                .unwrap_or_default(),
+            failed: telling.failed,
+            reason_text: telling.reason_text(domains),
+            response: &telling.response_json(domains).unwrap_or_default(),
             deadline_ns: Some(deadline.0),
         };
         if deadline_text.0 != *deadline {
             deadline_text = (*deadline, moment::to_text(deadline.0));
         }
+        let each = || (event.is_transaction() && answered.took_effect()).then(|| event.tellings(answered));
         report.tell(&asked, &answer, || Document {
             deadline: &deadline_text.1,
             deadline_ns: deadline.0,
@@ -214,11 +226,15 @@ fn print(block: &Block, domains: &DomainRegistry, report: &mut Report<'_, '_>) -
             entities: asked.entities().collect(),
             key: format!("{:032x}", event.key.map_or(0, |key| key.0)),
             key_text: key,
-            line: row.line,
+            failed: answer.failed,
+            line: asked.line_of(&answer),
             reason: answer.reason,
             reason_text: answer.reason_text,
             response: answer.response,
-            response_bytes: STANDARD.encode(&answered.response),
+            response_bytes: STANDARD.encode(telling.response),
+            responses: each()
+                .map(|each| each.map(|one| one.response_json(domains).unwrap_or_default()).collect()),
+            responses_bytes: each().map(|each| each.map(|one| STANDARD.encode(one.response)).collect()),
             slot: answer.slot,
             status: &status.1,
         })?;
@@ -233,6 +249,8 @@ struct Document<'a> {
     deadline_ns: u64,
     duplicate: bool,
     entities: Vec<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failed: Option<usize>,
     key: String,
     key_text: &'a str,
     line: u64,
@@ -242,6 +260,10 @@ struct Document<'a> {
     reason_text: Option<&'a str>,
     response: &'a Value,
     response_bytes: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    responses: Option<Vec<Value>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    responses_bytes: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     slot: Option<u64>,
     status: &'a str,

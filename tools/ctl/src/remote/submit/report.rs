@@ -18,6 +18,8 @@ use crate::print::{Printer, utc};
 #[derive(Default)]
 pub(super) struct Asked<'a> {
     pub(super) line: u64,
+    /// Those of the rows that it was gathered from.
+    pub(super) lines: &'a [u64],
     pub(super) key: &'a str,
     /// Each with a NUL after it.
     pub(super) entities: &'a str,
@@ -26,6 +28,11 @@ pub(super) struct Asked<'a> {
 }
 
 impl<'a> Asked<'a> {
+    /// That of the row that failed, or else its first.
+    pub(super) fn line_of(&self, answer: &Answer<'_>) -> u64 {
+        answer.failed.and_then(|failed| self.lines.get(failed)).copied().unwrap_or(self.line)
+    }
+
     pub(super) fn entities(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         self.entities.split_terminator('\0')
     }
@@ -37,6 +44,8 @@ pub(super) struct Answer<'a> {
     pub(super) status: Option<&'a str>,
     pub(super) duplicate: bool,
     pub(super) slot: Option<u64>,
+    /// Of a transaction: the event that ended it.
+    pub(super) failed: Option<usize>,
     pub(super) reason: Option<u64>,
     pub(super) reason_text: Option<&'a str>,
     pub(super) response: &'a Value,
@@ -49,6 +58,7 @@ impl<'a> Answer<'a> {
             status: json["status"].as_str(),
             duplicate: json["duplicate"] == true,
             slot: json["slot"].as_u64(),
+            failed: json["failed"].as_u64().map(|failed| failed as usize),
             reason: json["reason"].as_u64(),
             reason_text: json["reason_text"].as_str(),
             response: &json["response"],
@@ -83,6 +93,11 @@ impl<'a> Answer<'a> {
         }
         if let Some(slot) = self.slot {
             push_number(out, " in slot ", slot);
+        }
+        match self.failed {
+            Some(_) if !asked.lines.is_empty() => push_number(out, " at line ", asked.line_of(self)),
+            Some(failed) => write!(out, " at all[{failed}]")?,
+            None => {}
         }
         if let Some(reason) = self.reason {
             out.extend([": ", self.reason_text.unwrap_or("-")]);
@@ -121,12 +136,20 @@ pub(super) struct Report<'a, 'p> {
 }
 
 impl<'a, 'p> Report<'a, 'p> {
-    /// Of a file with this many events.
-    pub(super) fn new(printer: &'a mut Printer<'p>, count: u64, names_lines: bool) -> Report<'a, 'p> {
+    /// Of a file that gets `count` answers for so many `rows`.
+    pub(super) fn new(
+        printer: &'a mut Printer<'p>,
+        (count, rows): (u64, u64),
+        names_lines: bool,
+    ) -> Report<'a, 'p> {
         Report {
             names_lines,
             printer,
-            progress: Progress { answered: Arc::default(), count },
+            progress: Progress {
+                answered: Arc::default(),
+                count,
+                what: if rows > count { "transactions" } else { "events" },
+            },
             began: Instant::now(),
             status_line: StatusLine::new(),
             outcomes: Vec::new(),
@@ -152,7 +175,7 @@ impl<'a, 'p> Report<'a, 'p> {
         self.duplicates += u64::from(answer.duplicate);
         let is_unexpected = !answer.is_as_expected(asked);
         if is_unexpected {
-            self.unexpected_from.get_or_insert(asked.line);
+            self.unexpected_from.get_or_insert(asked.line_of(answer));
         }
         if self.printer.is_json() {
             return self.printer.answer(&document(), String::new);
@@ -160,7 +183,7 @@ impl<'a, 'p> Report<'a, 'p> {
         self.text.clear();
         // Writing to a string cannot fail.
         let _ = answer.write(asked, &mut self.text);
-        if is_unexpected && self.names_lines {
+        if is_unexpected && self.names_lines && (answer.failed.is_none() || asked.lines.is_empty()) {
             push_number(&mut self.text, "  line ", asked.line);
         }
         self.printer.line(&self.text)
@@ -193,7 +216,7 @@ impl<'a, 'p> Report<'a, 'p> {
             }
             self.tell(&asked, &Answer::of(&json), || {
                 let mut document = json.clone();
-                document["line"] = asked.line.into();
+                document["line"] = asked.line_of(&Answer::of(&json)).into();
                 document["key_text"] = asked.key.into();
                 document["entities"] = asked.entities().collect();
                 document
@@ -218,7 +241,8 @@ impl<'a, 'p> Report<'a, 'p> {
             let rate = answered as f64 / self.began.elapsed().as_secs_f64();
             let percent = 100 * answered / count;
             self.status_line.show(format_args!(
-                "{answered} of {count} events answered ({percent} %), {rate:.0} a second"
+                "{answered} of {count} {} answered ({percent} %), {rate:.0} a second",
+                self.progress.what
             ));
         }
         Ok(())
@@ -252,7 +276,7 @@ impl<'a, 'p> Report<'a, 'p> {
         self.outcomes.sort_unstable();
         let outcomes: Vec<String> =
             self.outcomes.iter().map(|(status, count)| format!("{count} {status}")).collect();
-        let mut summary = format!("{} events: {}", self.progress.count, outcomes.join(", "));
+        let mut summary = format!("{} {}: {}", self.progress.count, self.progress.what, outcomes.join(", "));
         let open = self.progress.count - self.told();
         if open > 0 {
             summary.push_str(&format!(", {open} without an answer"));
@@ -275,13 +299,14 @@ impl<'a, 'p> Report<'a, 'p> {
 pub(super) struct Progress {
     answered: Arc<AtomicU64>,
     count: u64,
+    what: &'static str,
 }
 
 impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.answered.load(Ordering::Relaxed) {
             0 => f.write_str("No answer was printed, and some events may have taken effect"),
-            answered => write!(f, "The first {answered} of {} events were answered", self.count),
+            answered => write!(f, "The first {answered} of {} {} were answered", self.count, self.what),
         }
     }
 }

@@ -1,7 +1,10 @@
 //! The first pass over a file: what it holds, before anybody is asked.
 
 use assize_domain::{DomainId, DomainRegistry, Payload};
-use assize_tools::events::{Encoder, EventFile, FileError, GivenEvent, Spellings};
+use assize_tools::events::{EncodedEvent, Encoder, EventFile, FileError, GivenEvent, Spellings, too_large};
+use assize_wire::event::EVENT_HEADER_BYTES;
+use assize_wire::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_USES_MAX, padded};
+use assize_wire::transaction::HEAD_BYTES;
 
 use super::malformed;
 use super::report::StatusLine;
@@ -10,7 +13,12 @@ use crate::exit::Ended;
 
 /// What a file holds.
 pub(super) struct Survey {
+    /// Events and transactions, each of which gets one answer.
     pub(super) count: u64,
+    /// The same before rows are gathered.
+    pub(super) read: u64,
+    /// Events, those within transactions included.
+    pub(super) rows: u64,
     pub(super) without_key: u64,
     /// Whether any event brings its own deadline.
     pub(super) has_deadlines: bool,
@@ -48,22 +56,34 @@ impl Survey {
         domains: &DomainRegistry,
         encoder: &mut Encoder<'_>,
     ) -> Result<Survey, FileError> {
-        let mut survey =
-            Survey { count: 0, without_key: 0, has_deadlines: false, is_alone: false, samples: Vec::new() };
+        let mut survey = Survey {
+            count: 0,
+            read: 0,
+            rows: 0,
+            without_key: 0,
+            has_deadlines: false,
+            is_alone: false,
+            samples: Vec::new(),
+        };
         let (mut reader, mut spellings, mut line) =
-            (file.reader()?, Spellings::of(file, domains), StatusLine::new());
+            (file.rows()?, Spellings::of(file, domains), StatusLine::new());
         let mut layouts: Vec<Option<(DomainId, u16, bool)>> = Vec::new();
+        let mut sizes: Vec<Size> = Vec::new();
         while let Some(event) = reader.read_encoded(encoder)? {
             let expects = event.expect.0.is_some();
-            survey.count += 1;
-            survey.without_key += u64::from(event.place.key.is_none());
+            let is_first: bool = event.place.group.is_none_or(|group| group.number as usize == sizes.len());
+            note_size(&event, &mut sizes).map_err(|why| FileError::new(&file.name, event.place.line, why))?;
+            survey.count += u64::from(is_first);
+            survey.read += 1;
+            survey.rows += event.unseen.map_or(0, |given| given.members().len() as u64).max(1);
+            survey.without_key += u64::from(is_first && event.place.key.is_none());
             survey.has_deadlines |= event.deadline_ns.is_some();
             survey.is_alone = survey.count == 1 && !expects;
             if let Some(given) = event.unseen {
                 spellings.note(given);
                 let layout = event.payload.map(|(domain, version, _)| (domain, version, expects));
                 let is_first = !layouts.contains(&layout);
-                if is_first || survey.count <= FIRST_SAMPLES {
+                if is_first || survey.read <= FIRST_SAMPLES {
                     let payload = event
                         .payload
                         .map(|(domain, version, bytes)| (domain, Payload { version, bytes: bytes.into() }));
@@ -71,8 +91,8 @@ impl Survey {
                 }
                 layouts.extend(is_first.then_some(layout));
             }
-            if survey.count.is_multiple_of(1 << 16) {
-                line.show(format_args!("checked {} events", survey.count));
+            if survey.read.is_multiple_of(1 << 16) {
+                line.show(format_args!("checked {} events", survey.read));
             }
         }
         spellings.finish()?;
@@ -81,6 +101,25 @@ impl Survey {
             _ => Ok(survey),
         }
     }
+}
+
+/// The bytes of a transaction's rows so far, and the entities that they name.
+type Size = (usize, usize);
+
+/// Refuses a row that makes its transaction too large, so that no part of the file is sent.
+fn note_size(row: &EncodedEvent<'_>, sizes: &mut Vec<Size>) -> Result<(), String> {
+    let Some(group) = row.place.group else { return Ok(()) };
+    sizes.resize(sizes.len().max(group.number as usize + 1), (HEAD_BYTES, 0));
+    let (bytes, uses) = &mut sizes[group.number as usize];
+    *bytes += EVENT_HEADER_BYTES + row.payload.map_or(0, |(_, _, payload)| padded(payload.len()));
+    *uses += row.entities.matches('\0').count();
+    if *bytes > TRANSACTION_BYTES_MAX {
+        return Err(too_large(group, &format!("{TRANSACTION_BYTES_MAX} bytes")));
+    }
+    if *uses > TRANSACTION_USES_MAX {
+        return Err(too_large(group, &format!("{TRANSACTION_USES_MAX} uses of entities")));
+    }
+    Ok(())
 }
 
 const FIRST_SAMPLES: u64 = 16;

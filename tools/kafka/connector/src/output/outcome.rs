@@ -9,6 +9,7 @@ use assize_wire::annex::Touched;
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::submitters;
+use assize_wire::transaction::Parts;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -35,8 +36,16 @@ pub(super) struct Line<'a> {
     pub(super) response: Option<Json<'a>>,
     pub(super) response_bytes: &'a str,
     pub(super) number: Option<u64>,
+    pub(super) transaction: Option<InTransaction>,
     pub(super) entity: Option<Text<'a>>,
     pub(super) changes: Option<Vec<State<'a>>>,
+}
+
+/// An outcome's place in its transaction. The head has no `event`.
+#[derive(Clone, Copy, Deserialize)]
+pub(super) struct InTransaction {
+    pub(super) event: Option<u16>,
+    pub(super) of: u16,
 }
 
 /// What is only passed on stays JSON.
@@ -80,12 +89,15 @@ pub(super) fn each_of_stripe(
     let (slot, time, mut position) =
         (stripe.slot.0, moment::to_text(stripe.time.0), format!("{}.{shard}.", stripe.slot));
     let (stem, mut buffers) = (position.len(), [Vec::new(), Vec::new(), Vec::new()]);
+    let mut parts = Parts::default();
     while !rest.is_empty() {
         let (outcome, behind) = Outcome::parse(rest).map_err(|error| unreadable(&error))?;
         let (touched, by) =
             (Touched::take(&mut touched).unwrap_or_default(), submitters.next().unwrap_or_default());
         let Outcome { domain, status, reason, response, .. } = outcome;
         rest = behind;
+        let transaction =
+            parts.of_next(&outcome).map(|part| InTransaction { event: part.member, of: part.summary.count });
         if [slot, shard, outcome.index.into(), 0] <= after {
             continue;
         }
@@ -136,6 +148,7 @@ pub(super) fn each_of_stripe(
             response_bytes: &if answer.is_none() { STANDARD.encode(response) } else { String::new() },
             response: json(answer, for_response),
             number: Some(outcome.number).filter(|number| *number > 0),
+            transaction,
             entity: touched.first.map(|id| name(id, None)),
             changes: touched.changes.as_ref().map(|_| states.collect()),
         })?;

@@ -7,7 +7,7 @@ use assize_domain::SourceReason;
 use assize_setup::config::{KafkaOutput, OutcomeForm};
 use assize_wire::source::SourceId;
 
-use super::outcome::{Line, State};
+use super::outcome::{InTransaction, Line, State};
 use super::position::Place;
 use crate::input::record::{partition_named, source_name};
 use crate::{Bridge, Failure};
@@ -23,6 +23,8 @@ pub(super) struct Piece {
     pub(super) outcomes: u64,
     /// An event changed entities, and the replica has not kept how.
     pub(super) lacks_states: bool,
+    /// While it ends within a transaction: what it was before the head, without the text and the records (O17).
+    before_head: Option<(Box<Piece>, usize, usize)>,
 }
 
 pub(super) struct Record {
@@ -63,6 +65,7 @@ impl<'a> Output<'a> {
 
     /// Appends the outcome's record, then its states. Nothing for a duplicate, a refusal or a skip.
     pub(super) fn push(&mut self, text: &str, line: &Line<'_>, piece: &mut Piece) -> Result<(), Failure> {
+        piece.note_part(line.transaction);
         line.position.clone_into(&mut piece.after);
         piece.time_ns = line.time_ns;
         let is_bad = line.domain.is_none() && line.reason == Some(SourceReason::Bad.number());
@@ -223,10 +226,46 @@ fn compact(line: &Line<'_>, status: &str, with_key: bool, piece: &mut Piece) {
             piece.append(&[",\"", name, "\":", quote, value, quote]);
         }
     }
+    if let Some(InTransaction { event: Some(event), of }) = line.transaction {
+        let (mut one, mut other) = (itoa::Buffer::new(), itoa::Buffer::new());
+        piece.append(&[r#","transaction":{"event":"#, one.format(event), r#","of":"#, other.format(of), "}"]);
+    }
     piece.text.push('}');
 }
 
 impl Piece {
+    /// The next outcome has this place in a transaction.
+    fn note_part(&mut self, part: Option<InTransaction>) {
+        match part {
+            Some(InTransaction { event: None, .. }) => {
+                let Piece { time_ns, outcomes, lacks_states, .. } = *self;
+                let before =
+                    Piece { after: self.after.clone(), time_ns, outcomes, lacks_states, ..Piece::default() };
+                self.before_head = Some((Box::new(before), self.text.len(), self.records.len()));
+            }
+            Some(InTransaction { event: Some(event), of }) if event + 1 < of => {}
+            _ => self.before_head = None,
+        }
+    }
+
+    /// Whether it may be committed: it ends with no half of a transaction.
+    pub(super) fn is_whole(&self) -> bool {
+        self.before_head.is_none()
+    }
+
+    /// Drops the half of a transaction with which it ends.
+    pub(super) fn make_whole(&mut self) {
+        if let Some((before, text, records)) = self.before_head.take() {
+            self.text.truncate(text);
+            self.records.truncate(records);
+            *self = Piece {
+                text: std::mem::take(&mut self.text),
+                records: std::mem::take(&mut self.records),
+                ..*before
+            };
+        }
+    }
+
     #[inline]
     pub(super) fn append(&mut self, parts: &[&str]) -> Range<usize> {
         let from = self.text.len();

@@ -82,8 +82,11 @@ fn pass_on(
             let _ = to.send(Followed::Failed(failure));
             return None;
         }
+        if pushed.is_none() {
+            piece.make_whole();
+        }
         let is_due = pushed.is_none() || body.buffer().is_empty() || piece.text.len() >= PIECE_BYTES;
-        if is_due && !piece.after.is_empty() {
+        if is_due && piece.is_whole() && !piece.after.is_empty() {
             after.clone_from(&piece.after);
             let next = Piece { text: String::with_capacity(piece.text.len()), ..Piece::default() };
             to.send(Followed::Records(std::mem::replace(&mut piece, next))).ok()?;

@@ -1,0 +1,119 @@
+//! The leader submits the events of entities that are due (T2 to T5). Each core does so for its own shards, as a client
+//! would whose connection is gone: the events are ordinary, and nobody waits for their answers.
+
+use alloc::vec::Vec;
+
+use assize_shards::{DueEvent, Shard};
+use assize_wire::event::encode_event;
+use assize_wire::submitters::Submitter;
+use assize_wire::{EventKey, Hash, ShardId, StreamTime};
+
+use crate::admission::{Epoch, Piece, Usher};
+use crate::clients::Clients;
+use crate::limits::FULL_AGAIN_NS;
+use crate::messages::ConnectionId;
+use crate::notices::Notice;
+use crate::outbox::Outbox;
+use crate::standing::Standing;
+use crate::storage::Room;
+
+/// What one core keeps for that.
+#[derive(Debug, Default)]
+pub(crate) struct Firing {
+    /// When it last fired. In another one, the events may have been turned away.
+    epoch: Epoch,
+    /// Batches so far. With the ballot that makes their keys unique.
+    batches: u64,
+    told: Option<u64>,
+}
+
+impl Firing {
+    /// Keeps the shards' indexes up to date, and fires what is due. True if there may be more to do at once.
+    pub(crate) fn step(
+        &mut self,
+        shards: &mut [Shard],
+        (admission, clients, room): (&mut Usher, &mut Clients, &mut Room),
+        at: &Standing,
+        out: &mut Outbox,
+    ) -> bool {
+        let mut more: bool = false;
+        for (seat, shard) in shards.iter_mut().enumerate().filter(|_| at.quarantine.is_none()) {
+            more |= shard.index_timers(INDEXED_TOGETHER);
+            self.tell_trouble(shard, at, out);
+            let Some(next) = shard.next_timer() else { continue };
+            if next > at.time_to_come() || !may_fire(admission, seat, at) {
+                continue;
+            }
+            // Keys run out only when a stripe comes, so one event goes on trying while the table is full.
+            let is_full: bool = shard.counters().live_keys >= shard.capacities().0;
+            let epoch: Epoch = admission.epoch(at);
+            let elsewhere: bool = core::mem::replace(&mut self.epoch, epoch) != epoch || is_full;
+            let due: Vec<DueEvent> = shard.fire_timers(at.time_to_come(), FIRED_TOGETHER, elsewhere);
+            let (events, count) =
+                self.encode(shard.id(), &due[..if is_full { due.len().min(1) } else { due.len() }], at);
+            more = true;
+            if count > 0 {
+                let (by, serial) = (Submitter::default(), admission.next_serial());
+                let piece = Piece { request: 0, serial, first: 0, count, events: &events, of: count, by };
+                let (_, _, turned) =
+                    admission.submit(NOBODY, &piece, room, at).expect("they were encoded here");
+                clients.note_taken(NOBODY, 0, count, &turned, at);
+            }
+        }
+        more
+    }
+
+    /// When [`Firing::step`] has something to do though nothing came.
+    pub(crate) fn next_due(shards: &[Shard], admission: &Usher, at: &Standing) -> Option<u64> {
+        let nexts = shards.iter().enumerate().filter_map(|(seat, shard)| Some((seat, shard.next_timer()?)));
+        let next: StreamTime =
+            nexts.filter(|(seat, _)| may_fire(admission, *seat, at)).map(|(_, next)| next).min()?;
+        // The wall clock may be set meanwhile.
+        Some(at.now.monotonic_ns + next.0.saturating_sub(at.time_to_come().0).min(LOOK_AGAIN_NS))
+    }
+
+    /// The events under new keys of this shard, and how many they are. One that is too long is left out: it stays due.
+    fn encode(&mut self, shard: ShardId, due: &[DueEvent], at: &Standing) -> (Vec<u8>, u32) {
+        self.batches += 1;
+        let unique: [u64; 5] =
+            [at.routing.seed, at.ballot.to_raw(), shard.0.into(), self.batches, at.now.wall_ns];
+        let first: u128 = u128::from_le_bytes(
+            *Hash::of(unique.map(u64::to_le_bytes).as_flattened()).0.first_chunk().expect("32 bytes"),
+        );
+        let keys = (0..).map(|step: u128| EventKey(first.wrapping_add(step)));
+        let keys = keys.filter(|key| at.routing.shard_of_key(*key) == shard);
+        let deadline = StreamTime(at.time_to_come().0.saturating_add(at.ttl_ns() / 2));
+        let (mut events, mut count): (Vec<u8>, u32) = (Vec::new(), 0);
+        for (DueEvent { domain, payload }, key) in due.iter().zip(keys) {
+            count += u32::from(
+                encode_event(&mut events, key, deadline, *domain, payload.version, &payload.bytes).is_ok(),
+            );
+        }
+        (events, count)
+    }
+
+    fn tell_trouble(&mut self, shard: &mut Shard, at: &Standing, out: &mut Outbox) {
+        let now: u64 = at.now.monotonic_ns;
+        if let Some(trouble) =
+            shard.take_timer_trouble().filter(|_| self.told.is_none_or(|told| now >= told + FULL_AGAIN_NS))
+        {
+            self.told = Some(now);
+            out.notify(Notice::TimerStuck(trouble));
+        }
+    }
+}
+
+/// One batch of a shard is under way at a time, so that timers leave room for clients.
+fn may_fire(admission: &Usher, seat: usize, at: &Standing) -> bool {
+    at.is_admitting() && !admission.seats[seat].owed().any(|(to, _)| to.connection == NOBODY)
+}
+
+/// No connection has this index.
+const NOBODY: ConnectionId = ConnectionId { index: u32::MAX, generation: 0 };
+
+const FIRED_TOGETHER: usize = 1000;
+
+/// Records of one step (X12).
+const INDEXED_TOGETHER: u32 = 512;
+
+const LOOK_AGAIN_NS: u64 = 100_000_000;

@@ -1,0 +1,176 @@
+//! Which entities of a shard are due, and when (T1 to T5).
+//!
+//! A timer is a function of a state, so this index is only a cache. No digest and no checkpoint covers it. The
+//! Registrar notes each record that changes, and the index asks the domain later, in steps. At a start, and after a
+//! switch of logic, it asks about every record.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::ops::Range;
+
+use assize_domain::{Payload, Timers};
+use assize_wire::{DomainId, EntityId, LogicVersions, StreamTime};
+
+use crate::{Name, Shard};
+
+/// The timers of one shard.
+///
+/// Invariant: `by_time` has exactly the entries of `of_record`, and `paused` those that were fired.
+#[derive(Default)]
+pub(crate) struct TimerIndex {
+    /// What the Registrar watches for. None until somebody keeps the index: a tool that replays a log does not.
+    logic: Option<LogicVersions>,
+    /// Records that were there before it did.
+    unseen: Range<u32>,
+    of_record: BTreeMap<u32, Timer>,
+    /// When each is fired next.
+    by_time: BTreeSet<(StreamTime, u32)>,
+    /// Since when each is due.
+    paused: BTreeSet<(StreamTime, u32)>,
+    trouble: Option<TimerTrouble>,
+}
+
+#[derive(Clone, Copy)]
+struct Timer {
+    due: StreamTime,
+    next: StreamTime,
+    /// How often it was fired without effect.
+    tries: u8,
+}
+
+/// The event of an entity that is due.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DueEvent {
+    /// Its domain.
+    pub domain: DomainId,
+    /// What the domain gave.
+    pub payload: Payload,
+}
+
+/// A timer that does not come to its end (T5).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TimerTrouble {
+    /// The entity's domain.
+    pub domain: DomainId,
+    /// The entity.
+    pub entity: EntityId,
+    /// The domain panicked when it was asked. Otherwise its event leaves it due.
+    pub panicked: bool,
+}
+
+impl TimerIndex {
+    fn put(&mut self, record: u32, timer: Option<Timer>) {
+        if let Some(old) = self.of_record.remove(&record) {
+            self.by_time.remove(&(old.next, record));
+            self.paused.remove(&(old.due, record));
+        }
+        let Some(timer) = timer else { return };
+        self.of_record.insert(record, timer);
+        self.by_time.insert((timer.next, record));
+        if timer.next != timer.due {
+            self.paused.insert((timer.due, record));
+        }
+    }
+}
+
+impl Shard {
+    /// Brings the index up to date for so many records. True if more wait.
+    pub fn index_timers(&mut self, records: u32) -> bool {
+        if self.timers.logic != Some(self.logic) {
+            self.watch_timers();
+        }
+        for _ in 0..records {
+            let Some(record) = self.entities.take_changed().or_else(|| self.timers.unseen.next()) else {
+                return false;
+            };
+            let due: Option<StreamTime> = self.ask_timers(record, |timers, id, state| timers.due(id, state));
+            // While the time stays, so does the pause of a timer that was fired in vain.
+            if due != self.timers.of_record.get(&record).map(|timer| timer.due) {
+                self.timers.put(record, due.map(|due| Timer { due, next: due, tries: 0 }));
+            }
+        }
+        true
+    }
+
+    /// When [`Shard::fire_timers`] has something next.
+    #[must_use]
+    pub fn next_timer(&self) -> Option<StreamTime> {
+        self.timers.by_time.first().map(|(next, _)| *next)
+    }
+
+    /// The events of at most so many entities that are due. Each of those pauses, in case its event has no effect. The
+    /// pause doubles each time, unless the cause is known to lie `elsewhere`.
+    pub fn fire_timers(&mut self, now: StreamTime, most: usize, elsewhere: bool) -> Vec<DueEvent> {
+        let due = self.timers.by_time.iter().take_while(|(next, _)| *next <= now).take(most);
+        let records: Vec<u32> = due.map(|(_, record)| *record).collect();
+        let fire = |record: u32| {
+            let timer: Timer = self.timers.of_record[&record];
+            let pause_ns: u64 = (PAUSE_NS << timer.tries).min(PAUSE_NS_MAX);
+            let tries: u8 = timer.tries + u8::from(!elsewhere && pause_ns < PAUSE_NS_MAX);
+            self.timers.put(
+                record,
+                Some(Timer { next: StreamTime(now.0.saturating_add(pause_ns)), tries, ..timer }),
+            );
+            // The index may be a step behind the state.
+            let payload: Option<Payload> = self.ask_timers(record, |timers, id, state| {
+                timers.due(id, state).filter(|due| *due <= now).and_then(|_| timers.event(id, state))
+            });
+            let name: Name = *self.entities.name(record);
+            if timer.tries >= TRIES_TOLD {
+                let trouble = TimerTrouble { domain: name.domain(), entity: name.id(), panicked: false };
+                self.timers.trouble.get_or_insert(trouble);
+            }
+            payload.map(|payload| DueEvent { domain: name.domain(), payload })
+        };
+        records.into_iter().filter_map(fire).collect()
+    }
+
+    /// How many entities have a timer, and when the first of them is or was due.
+    #[must_use]
+    pub fn timers(&self) -> (u64, Option<StreamTime>) {
+        let firsts = [self.timers.by_time.first(), self.timers.paused.first()];
+        (self.timers.of_record.len() as u64, firsts.into_iter().flatten().map(|(time, _)| *time).min())
+    }
+
+    /// A timer that has had trouble since the last call.
+    pub fn take_timer_trouble(&mut self) -> Option<TimerTrouble> {
+        self.timers.trouble.take()
+    }
+
+    /// Other logic is in force, which may see other times in the same states.
+    #[cold]
+    fn watch_timers(&mut self) {
+        let in_force = self.logic.iter().filter_map(|logic| self.rules.domains.get(logic)?.timers());
+        let in_force: Vec<&dyn Timers> = in_force.collect();
+        let tags: [bool; 256] =
+            core::array::from_fn(|tag| in_force.iter().any(|timers| timers.watches(tag as u8)));
+        let has_work: bool = !in_force.is_empty() || !self.timers.of_record.is_empty();
+        self.timers.unseen = 0..if has_work { self.entities.fresh_records() } else { 0 };
+        self.timers.logic = Some(self.logic);
+        self.entities.watch(tags);
+    }
+
+    /// Asks the logic in force about a record, if that has a state and a domain with timers.
+    fn ask_timers<T>(
+        &mut self,
+        record: u32,
+        ask: impl Fn(&dyn Timers, EntityId, &[u8]) -> Option<T>,
+    ) -> Option<T> {
+        let (name, state) = self.entities.watched(record)?;
+        let version: u16 = self.logic.get(name.domain())?;
+        let domain = self.rules.domains.get(assize_wire::LogicVersion { domain: name.domain(), version })?;
+        let (timers, mut answer) = (domain.timers()?, None);
+        if !self.rules.guard.run(&mut || answer = ask(timers, name.id(), state)) {
+            self.timers.trouble =
+                Some(TimerTrouble { domain: name.domain(), entity: name.id(), panicked: true });
+        }
+        answer
+    }
+}
+
+/// A timer that was fired is fired again after this long, if it is still due. A slot takes far less.
+const PAUSE_NS: u64 = 250_000_000;
+const PAUSE_NS_MAX: u64 = 3_600_000_000_000;
+
+/// The operator hears of a timer that was fired so often in vain: after about eight seconds.
+const TRIES_TOLD: u8 = 5;

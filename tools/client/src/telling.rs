@@ -1,0 +1,64 @@
+//! An answer in its domain's words.
+
+use assize_domain::DomainRegistry;
+use assize_wire::DomainId;
+use assize_wire::outcome::Status;
+use serde_json::Value;
+
+use crate::event::{AnswerOwned, NewEvent};
+use crate::transaction::packed;
+
+/// An event with what it came to.
+#[derive(Clone, Copy, Debug)]
+pub struct Telling<'a> {
+    /// Of a transaction: the member that ended it. All else is then about that member.
+    pub failed: Option<usize>,
+    /// What the domain returned.
+    pub response: &'a [u8],
+    domain: DomainId,
+    event: (u16, &'a [u8]),
+    verdict: (Status, u16),
+}
+
+impl Telling<'_> {
+    /// Why it was rejected, or is invalid.
+    #[must_use]
+    pub fn reason_text(&self, domains: &DomainRegistry) -> Option<&'static str> {
+        Some(self.verdict.1)
+            .filter(|reason| *reason > 0)
+            .and_then(|reason| domains.reason(self.domain, reason))
+    }
+
+    /// The response, if its domain can say it.
+    #[must_use]
+    pub fn response_json(&self, domains: &DomainRegistry) -> Option<Value> {
+        domains.response_to_json(self.domain, self.verdict, Some(self.event), self.response)
+    }
+}
+
+impl NewEvent {
+    /// What its answer tells. A transaction has no response of its own: it tells that of the member that failed.
+    #[must_use]
+    pub fn telling<'a>(&'a self, answer: &'a AnswerOwned) -> Telling<'a> {
+        let own = Telling {
+            failed: None,
+            response: if self.is_transaction() { &[] } else { &answer.response },
+            domain: self.domain,
+            event: (self.version, &self.payload),
+            verdict: (answer.first_status, answer.reason),
+        };
+        let failed: Option<usize> = self.is_transaction().then(|| answer.failed()).flatten();
+        failed.and_then(|at| self.tellings(answer).nth(at)).map_or(own, |member| Telling { failed, ..member })
+    }
+
+    /// The same for each member of a transaction.
+    pub fn tellings<'a>(&'a self, answer: &'a AnswerOwned) -> impl Iterator<Item = Telling<'a>> {
+        self.members().zip(packed(&answer.response)).map(|(event, (status, reason, response))| Telling {
+            failed: None,
+            response,
+            domain: event.domain(),
+            event: (event.version(), event.payload()),
+            verdict: (status, reason),
+        })
+    }
+}
