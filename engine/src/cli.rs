@@ -50,6 +50,8 @@ pub enum Command {
     Certificates(CertificatesCommand),
     /// Generate a bearer token for HTTP, and its line for the access list
     Token,
+    /// Write a crate with a domain of your own, to begin with
+    New(NewCommand),
     /// Read events from Kafka and write outcomes to it: runs assize-kafka
     #[command(disable_help_flag = true)]
     Kafka {
@@ -74,6 +76,16 @@ pub struct FormatCommand {
     /// What all replicas agree on.
     #[command(flatten)]
     pub agreed: FormatArgs,
+}
+
+/// `assize new`.
+#[derive(Clone, Debug, PartialEq, Args)]
+pub struct NewCommand {
+    /// The name of the folder, the crate, the program and the domain
+    pub name: String,
+    /// A clone of Assize, which the crate depends on [default: the one that this program was built from]
+    #[arg(long, value_name = "DIR")]
+    pub source: Option<PathBuf>,
 }
 
 /// `assize certificates`.

@@ -1,4 +1,4 @@
-//! The Assize engine: [`run`] is all that a domain author's own `main` has to call.
+//! The Assize engine. [`main!`] makes a program of typed domains. With hand-written ones, `main` calls [`run`]:
 //!
 //! ```no_run
 //! use assize_domain::DomainRegistry;
@@ -15,7 +15,7 @@
 //!
 //! A program with a `main` of its own starts each replica as a [`Ring`].
 //!
-//! Only `run`, `Ring` and `RingError` are stable. The rest is internal, and may change in any commit.
+//! Only `main!`, `register`, `run`, `Ring` and `RingError` are stable. The rest is internal, and may change in any commit.
 #![warn(missing_docs)]
 
 mod addresses;
@@ -36,7 +36,10 @@ pub mod logging;
 mod lookout;
 mod membership;
 mod missing_lanes;
+mod new;
 mod peer_log;
+#[doc(hidden)]
+pub mod program;
 pub mod reactor;
 mod rings;
 mod run;
@@ -46,5 +49,6 @@ mod signals;
 mod sweeper;
 
 pub use assize_setup::config;
+pub use program::register;
 pub use rings::{Ring, RingError};
 pub use run::run;

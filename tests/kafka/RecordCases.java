@@ -110,10 +110,10 @@ final class RecordCases {
 
     /** The template's program, through the command that its engine offers. */
     static void ownDomain(Shop shop) throws Exception {
-        shop.program = "vouchers";
-        shop.domain = "vouchers";
-        shop.open().connect().send("{\"issue\":{\"voucher\":\"voucher:7\",\"amount\":50,\"expires_s\":4102444800}}");
-        Site.require(shop.await(shop.outcomes, 1).get(0).value().contains("\"domain\":\"vouchers\",\"status\":\"applied\""), "no voucher");
+        shop.program = "bank";
+        shop.domain = "bank";
+        shop.open().connect().send("{\"open\":{\"account\":\"alice\"}}");
+        Site.require(shop.await(shop.outcomes, 1).get(0).value().contains("\"domain\":\"bank\",\"status\":\"applied\""), "no account");
     }
 
     /** The settings and the records of the example for Compose. */

@@ -7,8 +7,8 @@ use crate::tree::Source;
 use crate::{report, tree};
 
 /// Crates of state machines and layouts: a clock, a socket or a thread must not compile there.
-const PURE_CRATES: [&str; 6] =
-    ["engine/wire", "engine/consensus", "engine/node", "shards", "shards/domain", "wal"];
+const PURE_CRATES: [&str; 7] =
+    ["engine/wire", "engine/consensus", "engine/node", "shards", "shards/domain", "shards/typed", "wal"];
 const PURE_ATTRIBUTES: [&str; 2] = ["#![no_std]", "#![forbid(unsafe_code)]"];
 /// How far above an unsafe block its reason may begin.
 const REASON_LINES_MAX: usize = 12;

@@ -5,6 +5,7 @@
 //! `cargo test -p assize-bench --test allocations -- --nocapture`.
 
 mod counting;
+mod typed;
 
 use assize_bench::replica::{Replica, Shape};
 use counting::{Counting, allocations};

@@ -20,6 +20,7 @@
 //! | `members.rs` | `/v1/members`: the list of members, and orders to change it |
 //! | `bulletin.rs` | where the others are, and what went wrong |
 //! | `process.rs` | what the system says of the process, for `GET /metrics` |
+//! | `domains.rs` | `GET /v1/domains/{domain}`: a domain's JSON Schema |
 //! | `openapi.rs` | `GET /v1/openapi.json`: all of this, for programs, in `openapi.json` |
 //! | `dashboard.rs` | `GET /`: the live dashboard, whose files are in `assets/` |
 //! | `problem.rs` | errors, as RFC 9457 has them |
@@ -41,6 +42,7 @@ mod bulletin;
 mod check;
 mod cluster;
 mod dashboard;
+mod domains;
 mod entities;
 mod events;
 mod gateway;

@@ -1,14 +1,32 @@
 //! `GET /v1/openapi.json`: what is served here, for programs (OpenAPI 3.1). The document is written by hand;
 //! `tests/openapi/run` holds it against what a replica answers.
 
-use axum::http::header;
-use axum::response::{IntoResponse, Response};
+use axum::Json;
+use axum::extract::State;
+use serde_json::Value;
+
+use crate::Faces;
+use crate::domains::schema;
+use crate::notation::domain_name;
 
 /// The document.
 const DOCUMENT: &str = include_str!("../openapi.json");
 
-pub(crate) async fn document() -> Response {
-    ([(header::CONTENT_TYPE, "application/json")], DOCUMENT).into_response()
+/// The document, with each domain's schemas among its components: `bank.event`, `bank.state.account` and so on.
+pub(crate) async fn document(State(faces): State<Faces>) -> Json<Value> {
+    let mut document: Value = serde_json::from_str(DOCUMENT).expect("a test reads it");
+    let schemas: &mut Value = &mut document["components"]["schemas"];
+    for logic in faces.domains.newest().iter() {
+        let Some(mut schema) = schema(&faces.domains, logic.domain) else { continue };
+        let name: String = domain_name(&faces.domains, logic.domain);
+        for part in ["event", "response", "reason"] {
+            schemas[format!("{name}.{part}")] = schema[part].take();
+        }
+        for (kind, state) in schema["states"].as_object_mut().into_iter().flatten() {
+            schemas[format!("{name}.state.{kind}")] = state.take();
+        }
+    }
+    Json(document)
 }
 
 #[cfg(test)]
@@ -16,7 +34,6 @@ mod tests {
     use std::collections::BTreeSet;
 
     use assize_metrics::{CONTENT_TYPE, PLAIN_CONTENT_TYPE, STAGES};
-    use serde_json::Value;
 
     use super::*;
     use crate::ROUTES;

@@ -28,6 +28,7 @@ pub const ROUTES: &[(&str, &str, Needs)] = &[
     ("/readyz", "GET", Needs::Nothing),
     ("/metrics", "GET", Needs::Right(Right::Watch)),
     ("/v1/openapi.json", "GET", Needs::Tls),
+    ("/v1/domains/{domain}", "GET", Needs::Tls),
     ("/v1/whoami", "GET", Needs::Identity),
     ("/v1/status", "GET", Needs::Right(Right::Watch)),
     ("/v1/cluster", "GET", Needs::Right(Right::Watch)),
@@ -55,6 +56,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         .route("/readyz", get(readyz))
         .route("/metrics", get(metrics))
         .route("/v1/openapi.json", get(openapi::document))
+        .route("/v1/domains/{domain}", get(crate::domains::describe))
         .route("/v1/whoami", get(whoami))
         .route("/v1/status", get(status))
         .route("/v1/cluster", get(cluster::cluster))

@@ -1,9 +1,3 @@
-//! `vouchers`: the engine with the vouchers in it.
+//! One program that serves, asks (`ctl`) and sends load (`load`).
 
-fn main() -> std::process::ExitCode {
-    let mut domains = assize_domain::DomainRegistry::new();
-    match domains.register(vouchers::Vouchers) {
-        Ok(()) => assize::run(domains),
-        Err(error) => panic!("{error}"),
-    }
-}
+assize::main!(bank::Bank);

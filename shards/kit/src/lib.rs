@@ -21,11 +21,14 @@
 //! computes differently; a recursion that fills the stack. The domain template's lints are for those, and at last the
 //! comparison of copies between replicas.
 //!
-//! It never does I/O and is no part of any replica: a dependency for tests alone.
+//! A typed domain needs only [`check`], and [`Sandbox`] for its rules.
+//!
+//! It is no part of any replica: a dependency for tests alone. Its only I/O is the lock file of [`check`].
 //!
 //! | module | is |
 //! |---|---|
 //! | `kit` | [`Kit`]: what is run, and for how long |
+//! | `lock`, `sandbox` | [`check`] and [`Sandbox`], for typed domains |
 //! | `draft`, `sequence` | events, and the order, keys and times that a seed gives them |
 //! | `books` | [`Books`]: the events one after the other, by plain calls: what everything is compared with |
 //! | `again` | each event once more, at once and elsewhere |
@@ -44,7 +47,9 @@ mod draft;
 pub mod drive;
 mod failure;
 mod kit;
+mod lock;
 mod report;
+mod sandbox;
 mod seeds;
 mod sequence;
 mod sharded;
@@ -56,5 +61,7 @@ pub use dice::Dice;
 pub use draft::Draft;
 pub use failure::{Failure, Kind};
 pub use kit::Kit;
+pub use lock::{check, check_lock};
 pub use report::Report;
+pub use sandbox::Sandbox;
 pub use seeds::{again, seeds};

@@ -126,7 +126,7 @@ fn logic_at(domains: &DomainRegistry, switches: &[usize], at: usize) -> LogicVer
 }
 
 /// Some day in 2027.
-const BEGIN_NS: u64 = 1_800_000_000_000_000_000;
+pub(crate) const BEGIN_NS: u64 = 1_800_000_000_000_000_000;
 
 /// No key is too old within a run.
 pub(crate) const LIFETIME_NS: u64 = 1 << 61;

@@ -21,7 +21,9 @@ const RIGHTS: [&str; 6] = ["submit inventory", "submit telemetry", "read", "foll
 /// Written down a second time, apart from `ROUTES`. "" is any identity, and none is anybody.
 fn right_of(method: &str, path: &str) -> Option<&'static str> {
     Some(match path {
-        "/" | "/assets/{name}" | "/healthz" | "/readyz" | "/v1/openapi.json" => return None,
+        "/" | "/assets/{name}" | "/healthz" | "/readyz" | "/v1/openapi.json" | "/v1/domains/{domain}" => {
+            return None;
+        }
         "/v1/whoami" => "",
         "/v1/members" if method == "GET" => "watch",
         "/metrics" | "/v1/status" | "/v1/cluster" | "/v1/sources" => "watch",

@@ -32,6 +32,7 @@ mod remote;
 mod stopped;
 mod superblock;
 
+use std::ffi::OsString;
 use std::io;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -47,11 +48,17 @@ use print::Printer;
 /// Runs `assizectl` with these domains: reads the command line, does what it says, returns the exit code.
 #[must_use]
 pub fn run(domains: DomainRegistry) -> ExitCode {
-    let cli = match Cli::try_parse() {
+    run_with(domains, std::env::args_os().collect())
+}
+
+/// The same with this command line, for a program that has `assizectl` as one of its commands.
+#[must_use]
+pub fn run_with(domains: DomainRegistry, arguments: Vec<OsString>) -> ExitCode {
+    let cli = match Cli::try_parse_from(&arguments) {
         Ok(cli) => cli,
         Err(error) => {
             // What cannot be read cannot say that programs ask; whoever wrote the word is one.
-            if error.use_stderr() && std::env::args_os().any(|argument| argument == "--json") {
+            if error.use_stderr() && arguments.iter().any(|argument| argument == "--json") {
                 let told = error.to_string();
                 tell_programs(
                     &Ended::Usage(told.trim_end().to_owned()),

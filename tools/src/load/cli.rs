@@ -10,7 +10,7 @@ use super::flags::{LoadFlags, seconds};
 use super::replay::{Order, ReplayPlan, Speed};
 use crate::events::{Run, TableFlags};
 
-/// Drives an Assize engine with events of its bundled domains, measures, and checks the books
+/// Drives an Assize engine with random events, measures, and checks the books
 #[derive(Clone, Debug, Parser)]
 #[command(name = "assize-load", version, after_help = EXIT_CODES, args_conflicts_with_subcommands = true)]
 pub struct Cli {
@@ -42,6 +42,13 @@ pub struct LoadCommand {
     /// What load.
     #[command(flatten)]
     pub load: LoadFlags,
+    /// Draw events from this domain's schema, and keep no books [default: the first domain of a program without the
+    /// inventory]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["workload", "mix", "stock", "warehouse"])]
+    pub domain: Option<String>,
+    /// Which of its events are drawn; one that is named twice comes twice as often [default: all but inspect]
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
+    pub events: Vec<String>,
     /// Where the report goes.
     #[command(flatten)]
     pub output: OutputFlags,

@@ -38,7 +38,7 @@ pub struct LoadFlags {
     /// Whose events are sent
     #[arg(long, value_enum, default_value_t = WorkloadFlag::Inventory)]
     pub workload: WorkloadFlag,
-    /// Stock items, and about as many sensors
+    /// Stock items, and about as many sensors; with events from a schema, the entities of each kind
     #[arg(long, default_value_t = 10_000, value_name = "N")]
     pub accounts: usize,
     /// Initial stock of each item

@@ -61,7 +61,7 @@ impl Generator {
             self.payload.clear();
             let (domain, version) = self.drawer.draw(&mut self.rng, batch, &mut self.payload);
             encode_event(batch.event_bytes(), key, deadline, domain, version, &self.payload)
-                .expect("an event of a bundled domain fits");
+                .expect("a drawn event fits");
             batch.close_event(None);
         }
     }

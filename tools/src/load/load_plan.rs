@@ -8,7 +8,7 @@ use assize_wire::limits::STRIPE_EVENTS_MAX;
 use serde::Serialize;
 
 use super::error::PlanError;
-use super::workload::Workload;
+use super::workload::{Drawn, Workload};
 
 /// A load to be run.
 #[derive(Clone, Debug)]
@@ -31,6 +31,8 @@ pub struct LoadPlan {
     pub pin: Vec<usize>,
     /// Whose events are sent.
     pub workload: Workload,
+    /// The events of [`Workload::Drawn`].
+    pub drawn: Option<Arc<Drawn>>,
     /// Stock items, and about as many sensors: a whole number for each lane of the load.
     pub accounts: usize,
     /// What every item that does not exist yet is given.
@@ -115,6 +117,7 @@ impl LoadPlan {
             client_cores: 1,
             pin: Vec::new(),
             workload: Workload::Inventory,
+            drawn: None,
             accounts: 10_000,
             stock: 1_000_000,
             skew: Skew::Uniform,
@@ -174,6 +177,13 @@ impl LoadPlan {
         }
         if self.warehouse.is_some_and(|warehouse| warehouse >= 1 << 63) {
             return refuse("warehouse", format!("{:?}", self.warehouse), "below 2^63");
+        }
+        if (self.workload == Workload::Drawn) != self.drawn.is_some() {
+            return refuse(
+                "workload",
+                format!("{:?}", self.workload),
+                "drawn events with their workload, or neither",
+            );
         }
         if self.duration.is_zero() {
             return refuse("seconds", "0".into(), "above 0");

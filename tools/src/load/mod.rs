@@ -1,4 +1,4 @@
-//! The load generator: drives an engine with events of the bundled domains, measures, and closes the books.
+//! The load generator: drives an engine with events, measures, and closes the books.
 //!
 //! [`run`] creates items and sensors, keeps a [`LoadPlan`]'s load up through restarts and changes of leader, resubmits
 //! what is unanswered under the same keys until it is answered, reads all of them back and compares them with what the
@@ -23,6 +23,7 @@ mod interval_log;
 mod journal;
 mod load_plan;
 mod plot;
+mod program;
 mod progress;
 pub mod replay;
 mod report;
@@ -52,6 +53,7 @@ pub use interval_log::write_interval_log;
 pub use journal::{JournalCheck, JournalEntry, JournalMismatch, verify_journal};
 pub use load_plan::{LoadPlan, Mix, Rate, Skew};
 pub use plot::{Plotted, write_svg};
+pub use program::main;
 pub use progress::{LiveLine, Phase, Progress, ProgressLine, Quiet};
 pub use report::{
     Counts, Gap, LatencyUs, LoadReport, RunKind, RunReport, SCHEMA, SCHEMA_VERSION, print_report,
@@ -60,5 +62,5 @@ pub use run::run;
 pub use saved::{NoReport, SavedReport, SavedReportError};
 pub use seconds::{Ranked, Second};
 pub use stats::{Interval, Measured};
-pub use workload::{SensorBooks, Workload};
+pub use workload::{Drawn, SensorBooks, Workload};
 pub use zipf::Ranks;

@@ -22,7 +22,7 @@ pub struct LoadReport {
     pub run: RunReport,
     /// Whether every unit is where the answers say.
     pub books: Books,
-    /// Whose events were sent: `inventory`, `telemetry` or `both`.
+    /// Whose events were sent: `inventory`, `telemetry`, `both` or `drawn`.
     pub workload: Workload,
     /// What the inventory's events were.
     pub mix: Mix,
@@ -258,7 +258,11 @@ impl LatencyUs {
 pub fn print_report(report: &LoadReport) -> String {
     let mut out = String::new();
     print_run(&report.run, "Load", &mut out);
-    writeln!(out, "\nBooks: {}", report.books).expect("writing to a string cannot fail");
+    let books: String = match report.workload {
+        Workload::Drawn if report.books.ok => "not kept for events from a schema".to_owned(),
+        _ => report.books.to_string(),
+    };
+    writeln!(out, "\nBooks: {books}").expect("writing to a string cannot fail");
     out
 }
 

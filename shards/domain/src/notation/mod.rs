@@ -10,12 +10,16 @@
 //! * A number is written as a JSON number up to 2^53 - 1, and beyond as a text of its decimal digits: programs that
 //!   keep every JSON number as a double (JavaScript) would lose its last ones, without a word.
 
+mod draw;
 mod exact;
 pub mod moment;
 mod name;
+pub mod schema;
 
+pub use draw::Draw;
 pub use exact::ExactJson;
 pub use name::DomainName;
+pub use schema::Schema;
 
 use alloc::borrow::ToOwned;
 use alloc::format;
@@ -73,6 +77,17 @@ pub trait Notation: Send + Sync {
     /// The entity under which this one is listed (`assizectl list --of`). The event that makes it so must touch both.
     fn owner(&self, entity: EntityId, state: &[u8]) -> Option<EntityId> {
         let _ = (entity, state);
+        None
+    }
+
+    /// What kind of entity this is, such as `account`: one of [`Schema::states`].
+    fn kind_of(&self, entity: EntityId) -> Option<&'static str> {
+        let _ = entity;
+        None
+    }
+
+    /// What its events, states and responses look like. HTTP serves it, and `load` draws events from it.
+    fn schema(&self) -> Option<Schema> {
         None
     }
 

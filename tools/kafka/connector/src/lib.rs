@@ -79,11 +79,17 @@ struct Bridge {
 /// Runs `assize-kafka` with these domains, and returns its exit code.
 #[must_use]
 pub fn run(domains: DomainRegistry) -> ExitCode {
+    run_with(domains, std::env::args_os().collect())
+}
+
+/// The same with this command line, for a program that has the connector as one of its commands.
+#[must_use]
+pub fn run_with(domains: DomainRegistry, arguments: Vec<std::ffi::OsString>) -> ExitCode {
     let ended = |code: u8, failure: Failure| {
         aside::say(format_args!("assize-kafka: {failure}"));
         ExitCode::from(code)
     };
-    let cli = match Cli::try_parse() {
+    let cli = match Cli::try_parse_from(arguments) {
         Ok(cli) => cli,
         Err(error) => {
             aside::say_of_command_line(&error);

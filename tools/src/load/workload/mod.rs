@@ -4,14 +4,18 @@
 //! | file | is |
 //! |---|---|
 //! | `stock.rs` | the inventory's events |
+//! | `drawn.rs` | any domain's events, from its schema |
 //! | `fleet.rs` | the telemetry's events: reports, by lane in their order |
 //! | `commands.rs` | the telemetry's commands of one lane, each from its issue to its end |
 //! | `sensors.rs` | the telemetry's set-up, its books, and their comparison |
 
 mod commands;
+mod drawn;
 mod fleet;
 mod sensors;
 mod transfers;
+
+use std::sync::Arc;
 
 use assize_inventory::INVENTORY;
 use assize_telemetry::TELEMETRY;
@@ -20,6 +24,7 @@ use assize_wire::message::Answer;
 use assize_wire::outcome::Status;
 use serde::Serialize;
 
+pub use self::drawn::Drawn;
 use self::fleet::Fleet;
 use self::sensors::SensorBook;
 pub use self::sensors::SensorBooks;
@@ -33,7 +38,7 @@ use super::setup::create_items;
 use super::zipf::Ranks;
 use assize_client::Client;
 
-/// Which of the bundled domains' events are sent.
+/// Whose events are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Workload {
@@ -43,15 +48,17 @@ pub enum Workload {
     Telemetry,
     /// Both, one event in two.
     Both,
+    /// Events from the schema of any domain. Nothing is set up for them, and no books are kept.
+    Drawn,
 }
 
 impl Workload {
     fn has_inventory(self) -> bool {
-        self != Workload::Telemetry
+        matches!(self, Workload::Inventory | Workload::Both)
     }
 
     fn has_telemetry(self) -> bool {
-        self != Workload::Inventory
+        matches!(self, Workload::Telemetry | Workload::Both)
     }
 }
 
@@ -96,6 +103,7 @@ impl Scene {
         let stock = self.workload.has_inventory();
         let fleet = self.workload.has_telemetry();
         Drawer {
+            drawn: plan.drawn.clone(),
             stock: stock.then(|| Stock::new(plan, self.ranks.clone(), self.warehouse)),
             fleet: fleet.then(|| {
                 let ranks = Ranks::new(plan.skew, self.sensors_each as u32);
@@ -154,6 +162,7 @@ impl Told {
 
 /// One thread's source of events, and what their answers mean.
 pub(super) struct Drawer {
+    drawn: Option<Arc<Drawn>>,
     stock: Option<Stock>,
     fleet: Option<Fleet>,
 }
@@ -173,7 +182,7 @@ impl Drawer {
                 fleet.draw(rng, batch.lane, payload);
                 return (TELEMETRY, assize_telemetry::VERSION);
             }
-            (None, None) => unreachable!("every workload is of a domain"),
+            (None, None) => return self.drawn.as_ref().expect("the plan was checked").draw(rng, payload),
         }
         (INVENTORY, assize_inventory::VERSION)
     }

@@ -3,10 +3,11 @@
 
 mod events;
 mod responses;
+mod schema;
 
 use alloc::string::{String, ToString};
 
-use assize_domain::notation::number_to_json;
+use assize_domain::notation::{Schema, number_to_json};
 use assize_domain::{EntityId, Mention, Notation, NotationError, Payload, Verdict};
 use serde_json::{Value, json};
 
@@ -66,6 +67,14 @@ impl Notation for InventoryDomain {
     fn owner(&self, entity: EntityId, state: &[u8]) -> Option<EntityId> {
         let reservation = NamedHold::parse(state).filter(|_| !is_item(entity))?.reservation;
         (reservation.settlement == Settlement::Open).then_some(reservation.item)
+    }
+
+    fn kind_of(&self, entity: EntityId) -> Option<&'static str> {
+        Some(if is_item(entity) { "item" } else { "reservation" })
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(schema::schema())
     }
 
     fn inspection(&self, entity: EntityId) -> Option<Payload> {

@@ -1,5 +1,6 @@
 //! The domain in JSON: its events and entities. Examples of each are in the crate's `README.md`.
 
+mod schema;
 mod shown;
 
 use alloc::format;
@@ -7,7 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use assize_domain::notation::{
-    Members, number_from_json, number_from_text, number_to_json, only_member, text_from_json,
+    Members, Schema, number_from_json, number_from_text, number_to_json, only_member, text_from_json,
 };
 use assize_domain::{EntityId, Notation, NotationError, Payload, Verdict};
 use serde_json::{Value, json};
@@ -112,6 +113,14 @@ impl Notation for TelemetryDomain {
         let fits = shown::fits_verdict(&answer, verdict)
             && event.is_none_or(|event| shown::fits_event(&answer, &event));
         if fits { shown::answer(&answer) } else { None }
+    }
+
+    fn kind_of(&self, entity: EntityId) -> Option<&'static str> {
+        Some(if is_sensor(entity) { "sensor" } else { "command" })
+    }
+
+    fn schema(&self) -> Option<Schema> {
+        Some(schema::schema())
     }
 
     fn inspection(&self, entity: EntityId) -> Option<Payload> {

@@ -1,0 +1,29 @@
+//! `GET /v1/domains/{domain}`: what a domain's events, states, responses and reasons look like.
+
+use assize_domain::notation::DomainName;
+use assize_domain::{Domain, DomainId, DomainRegistry};
+use axum::Json;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use serde_json::{Value, json};
+
+use crate::notation::{domain_name, domain_of};
+use crate::{Faces, Problem};
+
+pub(crate) async fn describe(
+    State(faces): State<Faces>,
+    path: Result<Path<String>, PathRejection>,
+) -> Result<Json<Value>, Problem> {
+    let Path(name) = path.map_err(|error| Problem::malformed(error.body_text()))?;
+    let domains: &DomainRegistry = &faces.domains;
+    let id: DomainId = domain_of(domains, &DomainName::Name(name))?;
+    let versions: Vec<u16> = domains.iter().filter(|known| known.id() == id).map(Domain::version).collect();
+    Ok(Json(
+        json!({"name": domain_name(domains, id), "id": id.0, "versions": versions, "schema": schema(domains, id)}),
+    ))
+}
+
+/// That of the newest version, whichever is in force.
+pub(crate) fn schema(domains: &DomainRegistry, id: DomainId) -> Option<Value> {
+    Some(domains.notation(id)?.schema()?.to_json(domains.newest_of(id)?))
+}

@@ -1,0 +1,84 @@
+//! One program for an application: the engine, `assizectl`, `assize-load` and perhaps the Kafka connector.
+
+use std::ffi::OsString;
+use std::panic;
+use std::process::ExitCode;
+
+use assize_domain::DomainRegistry;
+use assize_typed::{Logic, Typed, TypedError};
+use clap::{Command, CommandFactory};
+
+use crate::cli::Cli;
+use crate::exit::{Exit, complain};
+
+/// Writes `fn main` for a program with these typed domains: `assize::main!(bank::Bank);`.
+///
+/// The program has the commands of `assize`, and also `ctl` and `load`. If its crate has the feature `kafka` and the
+/// dependency `assize-kafka`, the command `kafka` is the connector itself.
+#[macro_export]
+macro_rules! main {
+    ($($logic:ty),+ $(,)?) => {
+        #[allow(unexpected_cfgs, reason = "the crate need not have the feature")]
+        fn main() -> ::std::process::ExitCode {
+            #[cfg(feature = "kafka")]
+            let kafka: ::std::option::Option<$crate::program::Tool> = Some(::assize_kafka::run_with);
+            #[cfg(not(feature = "kafka"))]
+            let kafka: ::std::option::Option<$crate::program::Tool> = None;
+            $crate::program::main(::std::env!("CARGO_BIN_NAME"), &[$($crate::register::<$logic>),+], kafka)
+        }
+    };
+}
+
+/// Adds every version of a typed domain, for a program with a `main` of its own. Call it before any thread starts: it
+/// replaces the panic hook for a moment.
+///
+/// # Errors
+/// [`TypedError`] says what to change, such as a profile without overflow checks.
+pub fn register<L: Logic>(domains: &mut DomainRegistry) -> Result<(), TypedError> {
+    Typed::<L>::register(domains, |probe| {
+        let hook = panic::take_hook();
+        panic::set_hook(Box::new(|_| {}));
+        let panicked: bool = panic::catch_unwind(probe).is_err();
+        panic::set_hook(hook);
+        panicked
+    })
+}
+
+/// A program that takes its domains and its command line.
+pub type Tool = fn(DomainRegistry, Vec<OsString>) -> ExitCode;
+
+/// [`register`] for one domain.
+pub type Register = fn(&mut DomainRegistry) -> Result<(), TypedError>;
+
+/// The body of [`main!`](crate::main).
+#[must_use]
+pub fn main(name: &'static str, registers: &[Register], kafka: Option<Tool>) -> ExitCode {
+    let mut domains = DomainRegistry::new();
+    if let Err(error) = registers.iter().try_for_each(|register| register(&mut domains)) {
+        return complain(&error, Exit::Usage).into();
+    }
+    let word: String = std::env::args_os().nth(1).unwrap_or_default().to_string_lossy().into_owned();
+    let arguments: Vec<OsString> =
+        [format!("{name} {word}").into()].into_iter().chain(std::env::args_os().skip(2)).collect();
+    match (word.as_str(), kafka) {
+        ("ctl", _) => assize_ctl::run_with(domains, arguments),
+        ("load", _) => assize_tools::load::main(&domains, arguments),
+        ("kafka", Some(kafka)) => kafka(domains, arguments),
+        ("kafka", None) => {
+            complain(&"this program has no Kafka connector; build it with `--features kafka`", Exit::Usage)
+                .into()
+        }
+        _ => {
+            let line: Command = Cli::command()
+                .name(name)
+                .subcommand(
+                    Command::new("ctl").about("Submit, read, and operate a cluster, as assizectl does"),
+                )
+                .subcommand(
+                    Command::new("load")
+                        .about("Send random events and report latencies, as assize-load does"),
+                );
+            crate::run::run_as(line, domains)
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! [`check`], and its lock file: what each version of a typed domain did when it was first tested.
+//!
+//! The file holds the events themselves, so a later release of the kit may draw other ones.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
+
+use assize_domain::notation::{Draw, Schema};
+use assize_domain::{DomainId, Notation, Payload, StreamTime};
+use assize_typed::Logic;
+use assize_wire::Hash;
+use serde_json::Value;
+
+use crate::books::Evaluated;
+use crate::sandbox::{SECOND_NS, domains};
+use crate::sequence::BEGIN_NS;
+use crate::{Dice, Draft, Kit, Sandbox};
+
+/// The one test that each typed domain needs. It runs [`Kit`] with events drawn from the types, and keeps `NAME.lock`
+/// beside the crate's `Cargo.toml`. A version that is new is added to that file. `ASSIZE_RELOCK=N` records version N again.
+///
+/// # Panics
+/// When a locked version has changed, the rules panic, a timer stays due, or the kit finds something.
+pub fn check<L: Logic>() {
+    let folder: PathBuf = env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default().into();
+    let relock: Option<u16> = env::var("ASSIZE_RELOCK").ok().map(|version| {
+        version
+            .parse()
+            .unwrap_or_else(|_| panic!("ASSIZE_RELOCK is '{version}'; expected the number of a version"))
+    });
+    let sandbox: Sandbox<L> = Sandbox::new();
+    let schema: Schema = schema_of(&sandbox);
+    // Spoiled bytes make huge numbers, whose overflows are faults. `check_lock` looks for other panics.
+    let checked = Kit::new(domains::<L>).faults_expected().check(|dice, now| {
+        let Payload { version, bytes } = draw(sandbox.notation(), &schema, dice, now);
+        Draft { domain: DomainId(L::ID), version, payload: bytes }
+    });
+    let locked = || check_lock::<L>(&folder.join(format!("{}.lock", L::NAME)), relock);
+    if let Err(why) = checked.map_err(|failure| failure.to_string()).and_then(|_| locked()) {
+        panic!("{why}");
+    }
+}
+
+/// Compares each version of `L` with the lock file at `path`. It adds those that the file lacks, and records `relock` again.
+///
+/// # Errors
+/// What has changed or is wrong, and what to do. The file stays as it was.
+pub fn check_lock<L: Logic>(path: &Path, relock: Option<u16>) -> Result<(), String> {
+    let file = path.display();
+    let before: String = match fs::read_to_string(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
+        read => read.map_err(|error| format!("{file}: {error}"))?,
+    };
+    let mut locked: BTreeMap<u16, String> = sections(&before).ok_or_else(|| format!("{file} {DAMAGED}"))?;
+    locked.retain(|version, _| Some(*version) != relock);
+    if let Some(lost) = locked.keys().find(|version| *version > L::VERSIONS.end()) {
+        return Err(format!(
+            "{file} has version {lost}, which `VERSIONS` lacks. If no cluster has run it: ASSIZE_RELOCK={lost} cargo test"
+        ));
+    }
+    for version in L::VERSIONS {
+        let mut sandbox: Sandbox<L> = Sandbox::new();
+        sandbox.switch_to(version);
+        let Some(section) = locked.get(&version) else {
+            locked.insert(
+                version,
+                record(sandbox).map_err(|why| format!("version {version} of {}: {why}", L::NAME))?,
+            );
+            continue;
+        };
+        compare(sandbox, section).map_err(|what| {
+            let (name, first, next) = (L::NAME, *L::VERSIONS.start(), L::VERSIONS.end() + 1);
+            format!(
+                "version {version} of {name} differs from {file}: {what}\n\
+                 A replica that replays its log would compute other outcomes. Add a version: set \
+                 `const VERSIONS: Versions = {first}..={next};`, mark new variants and fields with `#[since({next})]`, \
+                 and put new rules under `if tx.version() >= {next}`.\n\
+                 If no cluster has run version {version} yet: ASSIZE_RELOCK={version} cargo test"
+            )
+        })?;
+    }
+    let after: String =
+        locked.iter().fold(HEAD.into(), |text, (version, lines)| format!("{text}version {version}\n{lines}"));
+    if after.lines().eq(before.lines()) {
+        Ok(())
+    } else {
+        fs::write(path, after).map_err(|error| format!("{file}: {error}"))
+    }
+}
+
+/// The lines of each version.
+fn sections(text: &str) -> Option<BTreeMap<u16, String>> {
+    let (mut sections, mut version): (BTreeMap<u16, String>, Option<u16>) = Default::default();
+    for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        match line.strip_prefix("version ") {
+            Some(number) => version = Some(number.parse().ok()?),
+            None => writeln!(sections.entry(version?).or_default(), "{line}").ok()?,
+        }
+    }
+    Some(sections)
+}
+
+/// What clients rely on, one line each. The reasons come last, because a later version may append some.
+fn interface<L: Logic>(sandbox: &Sandbox<L>) -> Vec<String> {
+    let Schema { events, states, response } = schema_of(sandbox);
+    let reasons: String =
+        (1..=u8::MAX).map_while(|it| sandbox.domain().reason(it.into())).flat_map(|it| [it, ","]).collect();
+    let mut lines: Vec<String> = vec![format!("number {}", L::ID)];
+    lines.extend(states.iter().map(|(kind, schema)| format!("state {kind} {schema}")));
+    lines.extend(events.iter().map(|(name, schema)| format!("event {name} {schema}")));
+    lines.extend([format!("response {response}"), format!("reasons :{reasons}")]);
+    lines
+}
+
+/// Draws a version's events, and fires its timers between them.
+fn record<L: Logic>(mut sandbox: Sandbox<L>) -> Result<String, String> {
+    let (mut lines, schema, mut dice) = (interface(&sandbox), schema_of(&sandbox), Dice::new(1));
+    for at in 0..EVENTS {
+        // Every other event at most, so that a timer that repeats leaves room for the rest.
+        let timer = sandbox.next_timer().filter(|(due, ..)| *due <= sandbox.now && at % 2 == 0);
+        let (payload, evaluated): (Payload, Evaluated) = match timer {
+            Some((_, entity, payload)) => sandbox.fire(entity, &payload).map(|fired| (payload, fired))?,
+            None => {
+                let most: u64 = *dice.one_of(&[1, 2, 2, 10, 10, 60, 60, 3600]);
+                sandbox.now.0 += dice.below(most) * SECOND_NS;
+                let payload: Payload = draw(sandbox.notation(), &schema, &mut dice, sandbox.now);
+                let evaluated: Evaluated = sandbox.evaluate(&payload);
+                (payload, evaluated)
+            }
+        };
+        let event: Value =
+            sandbox.notation().event_to_json(payload.version, &payload.bytes).unwrap_or_default();
+        // A sum that outgrows its type is a fault by design. Any other panic is a rule that is missing.
+        let is_overflow =
+            |why: &str| why.ends_with("add with overflow") || why.ends_with("multiply with overflow");
+        if let Some(why) = evaluated.fault.as_ref().filter(|why| !is_overflow(why)) {
+            return Err(format!("{event} is a fault: {why}. Reject such an event with a reason"));
+        }
+        let second: u64 = (sandbox.now.0 - BEGIN_NS) / SECOND_NS;
+        lines.push(format!("{second} {} {event}", outcome(&sandbox, &payload, &evaluated)));
+    }
+    Ok(lines.join("\n") + "\n")
+}
+
+/// The first difference from a version's lines.
+fn compare<L: Logic>(mut sandbox: Sandbox<L>, section: &str) -> Result<(), String> {
+    let mut lines = section.lines();
+    for now in interface(&sandbox) {
+        let was: &str = lines.next().ok_or(DAMAGED)?;
+        if was != now && !(was.starts_with("reasons") && now.starts_with(was)) {
+            return Err(format!("its types have changed\n  was  {was}\n  is   {now}"));
+        }
+    }
+    if lines.clone().count() != EVENTS {
+        return Err(DAMAGED.into());
+    }
+    for (at, line) in lines.enumerate() {
+        let [second, was, event] = line.splitn(3, ' ').collect::<Vec<&str>>()[..] else {
+            return Err(DAMAGED.into());
+        };
+        sandbox.now =
+            StreamTime(BEGIN_NS + u64::from(second.parse::<u32>().map_err(|_| DAMAGED)?) * SECOND_NS);
+        let payload: Payload =
+            sandbox.encode(event).map_err(|error| format!("{event} is no event now: {error}"))?;
+        let evaluated: Evaluated = sandbox.evaluate(&payload);
+        let now: String = outcome(&sandbox, &payload, &evaluated);
+        if now != was {
+            let [was, now] = [was, &now].map(|outcome| outcome.split('/').next().unwrap_or_default());
+            let how: &str = if was == now { ", with another response, state or timer" } else { "" };
+            return Err(format!(
+                "event {} has another outcome\n  event  {event}\n  was    {was}\n  is     {now}{how}",
+                at + 1
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// How an event ended, and a digest of its bytes and of all that it did.
+fn outcome<L: Logic>(
+    sandbox: &Sandbox<L>,
+    payload: &Payload,
+    Evaluated { ending, .. }: &Evaluated,
+) -> String {
+    let mut all: Vec<u8> = Vec::new();
+    let mut add = |bytes: Option<&[u8]>| {
+        all.extend(bytes.map_or(u16::MAX, |bytes| bytes.len() as u16).to_le_bytes());
+        all.extend(bytes.unwrap_or_default());
+    };
+    [&payload.bytes, &ending.response].into_iter().for_each(|bytes| add(Some(bytes)));
+    for change in &ending.changes {
+        add(Some(&change.entity.0.to_le_bytes()));
+        add(change.state.as_deref());
+        add(sandbox
+            .timer(change.entity)
+            .map(|(due, event)| [&due.0.to_le_bytes()[..], &event.bytes].concat())
+            .as_deref());
+    }
+    let reason: Option<&str> = sandbox.domain().reason(ending.reason).filter(|words| !words.contains(' '));
+    let [a, b, c, d, ..] = Hash::of(&all).0;
+    format!(
+        "{}/{:08x}",
+        reason.map_or_else(|| ending.status.to_string(), str::to_owned),
+        u32::from_be_bytes([a, b, c, d])
+    )
+}
+
+/// An event that is no verified read: the kit sends those by itself.
+fn draw(notation: &dyn Notation, schema: &Schema, dice: &mut Dice, now: StreamTime) -> Payload {
+    let mut entities = Dice::new(dice.below(1 << 50));
+    let (_, events) = schema.events.split_last().expect("the verified read is the last event");
+    let event: Value =
+        Draw { below: &mut |bound| dice.below(bound), entity: &mut || entities.below(ENTITIES), now }
+            .event(events);
+    notation
+        .event_from_json(&event)
+        .unwrap_or_else(|error| panic!("{event} fits the schema, and is refused: {error}"))
+}
+
+fn schema_of<L: Logic>(sandbox: &Sandbox<L>) -> Schema {
+    sandbox.notation().schema().expect("every typed domain has one")
+}
+
+/// For each version.
+const EVENTS: usize = 1000;
+
+/// Of each kind: few, so that events meet.
+const ENTITIES: u64 = 6;
+
+const HEAD: &str = "# Written by assize_kit::check. Commit it, and do not edit it.\n";
+const DAMAGED: &str = "is damaged: restore the lock file from version control";

@@ -1,0 +1,181 @@
+//! [`Sandbox`]: a typed domain without an engine, spoken to in JSON.
+
+use std::collections::BTreeMap;
+use std::marker::PhantomData;
+
+use assize_domain::notation::ExactJson;
+use assize_domain::{
+    Domain, DomainId, DomainRegistry, EntityId, LogicVersion, LogicVersions, Notation, NotationError,
+    Payload, StreamTime,
+};
+use assize_typed::{Logic, Typed};
+use assize_wire::EventKey;
+use serde_json::Value;
+
+use crate::books::{Asked, Evaluated, encoded, evaluate, keep};
+use crate::drive::{Guard, quietly};
+use crate::sequence::BEGIN_NS;
+use crate::{Draft, Ending, Status};
+
+/// Evaluates a typed domain's events one after the other, to test its rules. Time passes only when the test says so.
+pub struct Sandbox<L> {
+    domains: DomainRegistry,
+    logic: LogicVersion,
+    states: BTreeMap<(DomainId, EntityId), Vec<u8>>,
+    pub(crate) now: StreamTime,
+    rules: PhantomData<fn() -> L>,
+}
+
+impl<L: Logic> Sandbox<L> {
+    /// Without entities, with the newest version, at 2027-01-15T08:00:00Z.
+    ///
+    /// # Panics
+    /// When the engine would refuse the domain.
+    #[must_use]
+    pub fn new() -> Sandbox<L> {
+        let logic = LogicVersion { domain: DomainId(L::ID), version: *L::VERSIONS.end() };
+        Sandbox {
+            domains: domains::<L>(),
+            logic,
+            states: BTreeMap::new(),
+            now: StreamTime(BEGIN_NS),
+            rules: PhantomData,
+        }
+    }
+
+    /// Puts a version of the logic in force.
+    ///
+    /// # Panics
+    /// When the domain lacks it.
+    pub fn switch_to(&mut self, version: u16) {
+        assert!(L::VERSIONS.contains(&version), "{} has no version {version}", L::NAME);
+        self.logic.version = version;
+    }
+
+    /// Evaluates an event, and returns its response.
+    ///
+    /// # Errors
+    /// The reason for which it was rejected, or is invalid.
+    ///
+    /// # Panics
+    /// When the text is no event, or its outcome is `fault`.
+    #[track_caller]
+    pub fn submit(&mut self, event: &str) -> Result<Value, &'static str> {
+        let payload: Payload = match self.encode(event) {
+            Ok(payload) => payload,
+            Err(error) => panic!("{event} is no event: {error}"),
+        };
+        let Evaluated { ending, fault, .. } = self.evaluate(&payload);
+        assert!(fault.is_none(), "{event} is a fault: {}", fault.unwrap_or_default());
+        let (domain, outcome) = (self.logic.domain, (ending.status, ending.reason));
+        match ending.status {
+            Status::Applied => {
+                Ok(self.domains.response_to_json(domain, outcome, None, &ending.response).unwrap_or_default())
+            }
+            _ => Err(self.domains.reason(domain, ending.reason).unwrap_or_default()),
+        }
+    }
+
+    /// Evaluates an event's bytes, as a client in another language might send them.
+    pub fn submit_bytes(&mut self, payload: &Payload) -> Ending {
+        self.evaluate(payload).ending
+    }
+
+    /// The state of an entity such as `account:alice`, or `null` if it is absent.
+    ///
+    /// # Panics
+    /// When that names no entity.
+    #[must_use]
+    pub fn get(&self, entity: &str) -> Value {
+        let id: EntityId =
+            self.notation().entity_from_text(entity).unwrap_or_else(|error| panic!("{entity}: {error}"));
+        let state: Option<&Vec<u8>> = self.states.get(&(self.logic.domain, id));
+        state.and_then(|state| self.notation().state_to_json(id, state)).unwrap_or_default()
+    }
+
+    /// Lets time pass. Each timer fires at its own time; a cluster may fire it later.
+    ///
+    /// # Panics
+    /// When a timer stays due after its event.
+    pub fn pass_seconds(&mut self, seconds: u64) {
+        let end = StreamTime(self.now.0 + seconds * SECOND_NS);
+        while let Some((due, entity, payload)) = self.next_timer().filter(|(due, ..)| *due <= end) {
+            self.now = self.now.max(due);
+            self.fire(entity, &payload).unwrap_or_else(|why| panic!("{why}"));
+        }
+        self.now = end;
+    }
+
+    pub(crate) fn domain(&self) -> &dyn Domain {
+        self.domains.get(self.logic).expect("every version was registered")
+    }
+
+    pub(crate) fn notation(&self) -> &dyn Notation {
+        self.domain().notation().expect("every typed domain has one")
+    }
+
+    pub(crate) fn encode(&self, event: &str) -> Result<Payload, NotationError> {
+        let ExactJson(json) =
+            serde_json::from_str(event).map_err(|error| NotationError::new(error.to_string()))?;
+        self.notation().event_from_json(&json)
+    }
+
+    pub(crate) fn evaluate(&mut self, payload: &Payload) -> Evaluated {
+        let draft =
+            Draft { domain: self.logic.domain, version: payload.version, payload: payload.bytes.clone() };
+        let bytes: Vec<u8> = encoded(&draft, EventKey(1), StreamTime(u64::MAX));
+        let logic: LogicVersions = [self.logic].into_iter().collect();
+        let asked = Asked { bytes: &bytes, logic: &logic, now: self.now };
+        let evaluated: Evaluated =
+            evaluate(&self.domains, &Guard::default(), asked, |name| self.states.get(name));
+        keep(&mut self.states, &evaluated.ending);
+        evaluated
+    }
+
+    pub(crate) fn timer(&self, entity: EntityId) -> Option<(StreamTime, Payload)> {
+        let (timers, state) = self.domain().timers().zip(self.states.get(&(self.logic.domain, entity)))?;
+        timers.due(entity, state).zip(timers.event(entity, state))
+    }
+
+    /// The timer that is due first.
+    pub(crate) fn next_timer(&self) -> Option<(StreamTime, EntityId, Payload)> {
+        let timers = self.states.keys().filter_map(|(_, entity)| Some((*entity, self.timer(*entity)?)));
+        timers.map(|(entity, (due, payload))| (due, entity, payload)).min_by_key(|(due, ..)| *due)
+    }
+
+    /// Evaluates a timer's event. The error says that a leader would send it again and again.
+    pub(crate) fn fire(&mut self, entity: EntityId, payload: &Payload) -> Result<Evaluated, String> {
+        let before: Option<(StreamTime, Payload)> = self.timer(entity);
+        let evaluated: Evaluated = self.evaluate(payload);
+        if self.timer(entity) != before {
+            return Ok(evaluated);
+        }
+        let event: Value = self.notation().event_to_json(payload.version, &payload.bytes).unwrap_or_default();
+        let why: &str = evaluated
+            .fault
+            .as_deref()
+            .or(self.domain().reason(evaluated.ending.reason))
+            .unwrap_or("no change");
+        Err(format!(
+            "a timer stays due after its event {event}, which was {} ({why}). The event must hold the entity's id, \
+             must be applied, and must change or remove the entity",
+            evaluated.ending.status
+        ))
+    }
+}
+
+impl<L: Logic> Default for Sandbox<L> {
+    fn default() -> Sandbox<L> {
+        Sandbox::new()
+    }
+}
+
+/// Every version of `L`.
+pub(crate) fn domains<L: Logic>() -> DomainRegistry {
+    let mut domains = DomainRegistry::new();
+    Typed::<L>::register(&mut domains, |probe| quietly(probe).is_err())
+        .unwrap_or_else(|error| panic!("{error}"));
+    domains
+}
+
+pub(crate) const SECOND_NS: u64 = 1_000_000_000;

@@ -1,0 +1,44 @@
+//! The derives of `assize-typed`, which documents and exports them. They describe a type and move its fields from and
+//! to bytes. They never make JSON: `assize-typed` does that from the description.
+#![forbid(unsafe_code)]
+
+mod data;
+mod entity;
+mod reason;
+
+use proc_macro::TokenStream;
+use proc_macro2::TokenStream as Tokens;
+use syn::{DeriveInput, Error, Result};
+
+/// Makes a struct or an enum an event, a response, or a field of one of them or of a state.
+#[proc_macro_derive(Data, attributes(since))]
+pub fn derive_data(input: TokenStream) -> TokenStream {
+    derive(input, data::derive)
+}
+
+/// Makes a struct the state of an entity: `#[entity(kind = 1, id = Text<40>)]`, perhaps with `timer = function`.
+#[proc_macro_derive(Entity, attributes(entity, owner, since))]
+pub fn derive_entity(input: TokenStream) -> TokenStream {
+    derive(input, entity::derive)
+}
+
+/// Makes an enum the reasons for which a domain rejects events.
+#[proc_macro_derive(Reason)]
+pub fn derive_reason(input: TokenStream) -> TokenStream {
+    derive(input, reason::derive)
+}
+
+fn derive(input: TokenStream, make: fn(&DeriveInput) -> Result<Tokens>) -> TokenStream {
+    let made = syn::parse(input).and_then(|input: DeriveInput| match input.generics.params.is_empty() {
+        true => make(&input),
+        false => {
+            Err(Error::new_spanned(&input.generics, "a domain's types have no type or lifetime parameters"))
+        }
+    });
+    made.unwrap_or_else(Error::into_compile_error).into()
+}
+
+/// What JSON calls a type or a variant.
+fn json_name(name: &syn::Ident) -> String {
+    heck::AsSnakeCase(syn::ext::IdentExt::unraw(name).to_string()).to_string()
+}

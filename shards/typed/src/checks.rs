@@ -1,0 +1,192 @@
+//! An author's mistakes that the compiler finds. Each panic here is a compile error.
+
+use assize_domain::{ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, RESPONSE_BYTES_MAX};
+use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
+
+use self::Piece::{Number, Words};
+use crate::domain::{OWN_HEAD_BYTES, RESPONSE_HEAD_BYTES};
+use crate::entity::Kind;
+use crate::id::Key;
+use crate::shape::{Extent, Part, Shape};
+use crate::{Data, Entity, Logic};
+
+/// Refuses a type that has no single encoding, in bytes or in JSON.
+pub const fn check_data(name: &str, shape: &Shape) {
+    const OPEN: &str = "` holds a type with `since` fields, which may only stand last and in no list. \
+        Use a struct without `since` in that place";
+    match *shape {
+        Shape::Text(most) | Shape::List(_, most) if most > u8::MAX as usize => {
+            refuse(&[Words("`"), Words(name), Words("` has a `Text` or a `List` that is longer than 255")])
+        }
+        Shape::Option(Shape::Option(_) | Shape::Unit) => refuse(&[
+            Words("`"),
+            Words(name),
+            Words("` has an `Option` of something that JSON writes as null, too. Use an enum"),
+        ]),
+        Shape::List(item, _) if item.is_open() => refuse(&[Words("`"), Words(name), Words(OPEN)]),
+        Shape::List(inner, _) | Shape::Option(inner) => check_data(name, inner),
+        Shape::Struct(parts) | Shape::Enum(parts) => {
+            let mut at: usize = 0;
+            while at < parts.len() {
+                check_data(name, parts[at].shape);
+                if matches!(shape, Shape::Struct(_)) && at + 1 < parts.len() && parts[at].shape.is_open() {
+                    refuse(&[Words("`"), Words(name), Words(OPEN)]);
+                }
+                at += 1;
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Refuses an entity whose state could be too large.
+pub const fn check_entity<T: Entity>(name: &str) {
+    if matches!(T::Key::TEXT_BYTES_MAX, Some(0)) {
+        refuse(&[Words("the ids of `"), Words(name), Words("` need at least one byte")]);
+    }
+    let (fields, id): (usize, usize) = (T::SHAPE.extent().bytes, T::KIND.text_bytes());
+    if fields + id > ENTITY_STATE_BYTES_MAX {
+        refuse(&[
+            Words("a state of `"),
+            Words(name),
+            Words("` can take "),
+            Number(fields + id),
+            Words(" bytes, "),
+            Number(id),
+            Words(" of them for its id. The limit is "),
+            Number(ENTITY_STATE_BYTES_MAX),
+            Words(": shorten a text or a list, or move fields to a second entity"),
+        ]);
+    }
+}
+
+/// Refuses a domain whose events or responses the engine could not take.
+pub(crate) const fn check_logic<L: Logic>() {
+    let Shape::Enum(events) = *L::SHAPE else {
+        refuse(&[Words("the events of `"), Words(L::NAME), Words("` must be the variants of an enum")])
+    };
+    if *L::VERSIONS.start() == 0 || *L::VERSIONS.start() > *L::VERSIONS.end() {
+        refuse(&[Words("the `VERSIONS` of `"), Words(L::NAME), Words("` must be a range such as `1..=2`")]);
+    }
+    let mut at: usize = 0;
+    while at < events.len() {
+        check_event(&events[at]);
+        at += 1;
+    }
+    check_data("Response", L::Response::SHAPE);
+    let (bytes, limit) = (L::Response::SHAPE.extent().bytes, RESPONSE_BYTES_MAX - RESPONSE_HEAD_BYTES);
+    if bytes > limit {
+        let what = Words("` can take ");
+        refuse(&[
+            Words("a response of `"),
+            Words(L::NAME),
+            what,
+            Number(bytes),
+            Words(" bytes. The limit is "),
+            Number(limit),
+        ]);
+    }
+    let mut kinds: Kinds = [None; 1 << u8::BITS];
+    check_kinds(L::SHAPE, &mut kinds);
+    check_kinds(L::Response::SHAPE, &mut kinds);
+}
+
+const fn check_event(event: &Part) {
+    let (the, name) = (Words("the event `"), Words(event.name));
+    let Extent { bytes, text_bytes, ids } = event.shape.extent();
+    let (bytes, limit): (usize, usize) = (1 + bytes + text_bytes, EVENT_PAYLOAD_BYTES_MAX - OWN_HEAD_BYTES);
+    if equal(event.name, "inspect") || equal(event.name, "timer") {
+        refuse(&[the, name, Words("` exists in every typed domain: give yours another name")]);
+    } else if ids == 0 {
+        refuse(&[the, name, Words("` touches no entity: give it an `Id` field")]);
+    } else if ids > EVENT_ENTITIES_MAX {
+        refuse(&[
+            the,
+            name,
+            Words("` can hold "),
+            Number(ids),
+            Words(" ids. The limit is "),
+            Number(EVENT_ENTITIES_MAX),
+        ]);
+    } else if bytes > limit {
+        refuse(&[
+            the,
+            name,
+            Words("` can take "),
+            Number(bytes),
+            Words(" bytes. The limit is "),
+            Number(limit),
+        ]);
+    }
+}
+
+/// The kinds that were seen, by their numbers.
+type Kinds = [Option<&'static Kind>; 1 << u8::BITS];
+
+const fn check_kinds(shape: &'static Shape, kinds: &mut Kinds) {
+    match shape {
+        Shape::Id(kind) => match kinds[kind.number as usize].replace(kind) {
+            Some(other) if !equal(other.path, kind.path) => refuse(&[
+                Words("`"),
+                Words(other.path),
+                Words("` and `"),
+                Words(kind.path),
+                Words("` both have kind "),
+                Number(kind.number as usize),
+                Words(": give each entity its own"),
+            ]),
+            _ => {}
+        },
+        Shape::List(inner, _) | Shape::Option(inner) => check_kinds(inner, kinds),
+        Shape::Struct(parts) | Shape::Enum(parts) => {
+            let mut at: usize = 0;
+            while at < parts.len() {
+                check_kinds(parts[at].shape, kinds);
+                at += 1;
+            }
+        }
+        _ => {}
+    }
+}
+
+const fn equal(one: &str, other: &str) -> bool {
+    let (one, other, mut at): (&[u8], &[u8], usize) = (one.as_bytes(), other.as_bytes(), 0);
+    while at < one.len() && at < other.len() && one[at] == other[at] {
+        at += 1;
+    }
+    at == one.len() && at == other.len()
+}
+
+/// A piece of a message. `format!` does not run while compiling.
+#[derive(Clone, Copy)]
+enum Piece<'a> {
+    Words(&'a str),
+    Number(usize),
+}
+
+const fn refuse(mut pieces: &[Piece<'_>]) -> ! {
+    let (mut message, mut length): ([u8; 2048], usize) = ([0; 2048], 0);
+    while let [piece, rest @ ..] = pieces {
+        let room: &mut [u8] = message.split_at_mut(length).1;
+        match *piece {
+            Words(words) => {
+                room.split_at_mut(words.len()).0.copy_from_slice(words.as_bytes());
+                length += words.len();
+            }
+            Number(mut number) => {
+                let mut digits: usize = if number == 0 { 1 } else { number.ilog10() as usize + 1 };
+                length += digits;
+                while digits > 0 {
+                    digits -= 1;
+                    room[digits] = b'0' + (number % 10) as u8;
+                    number /= 10;
+                }
+            }
+        }
+        pieces = rest;
+    }
+    match str::from_utf8(message.split_at(length).0) {
+        Ok(message) => panic!("{}", message),
+        Err(_) => panic!("whole texts and digits are UTF-8"),
+    }
+}

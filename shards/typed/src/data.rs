@@ -1,0 +1,275 @@
+//! Values as bytes: [`Data`], and what it reads from and writes to. Each value has exactly one encoding.
+
+use assize_domain::{EntityId, text_id};
+
+use crate::entity::Kind;
+use crate::id;
+use crate::shape::Shape;
+
+/// A value in an event, a state or a response. `#[derive(Data)]` implements it; nobody does so by hand.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be part of an event, a state or a response",
+    label = "it has no fixed size, or no single encoding",
+    note = "use integers other than `usize`, `bool`, `Time`, `Text<N>`, `List<T, N>`, `Option<T>`, `Id<T>`, or a type with `#[derive(Data)]`",
+    note = "for a `String` use `Text<N>`, for a `Vec` use `List<T, N>`, and for a float count small units such as cents"
+)]
+pub trait Data: Sized {
+    #[doc(hidden)]
+    const SHAPE: &'static Shape;
+
+    #[doc(hidden)]
+    fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Self>;
+
+    #[doc(hidden)]
+    fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>);
+
+    /// The derive writes this into the author's crate, so it shows whether that crate checks for overflows.
+    #[doc(hidden)]
+    fn add_one(number: u8) -> u8 {
+        number.wrapping_add(1)
+    }
+}
+
+/// Hears of each id in an event, with its text if the event carries one.
+pub trait Note<'a>: FnMut(EntityId, &'a str) {}
+
+impl<'a, F: FnMut(EntityId, &'a str)> Note<'a> for F {}
+
+/// Bytes that are being read.
+pub struct Reader<'a, N> {
+    rest: &'a [u8],
+    /// What a later version added is not read.
+    version: u16,
+    /// Only an event has this, and only there a long id is followed by its text.
+    note: Option<N>,
+}
+
+/// A reader that hears of no ids.
+pub(crate) type StoredReader<'a> = Reader<'a, fn(EntityId, &'a str)>;
+
+impl<'a> StoredReader<'a> {
+    /// Over the fields of a state, or over a response.
+    #[inline(always)]
+    pub(crate) fn stored(bytes: &'a [u8]) -> StoredReader<'a> {
+        Reader { rest: bytes, version: u16::MAX, note: None }
+    }
+}
+
+impl<'a, N: Note<'a>> Reader<'a, N> {
+    #[inline(always)]
+    pub(crate) fn event(bytes: &'a [u8], version: u16, note: N) -> Reader<'a, N> {
+        Reader { rest: bytes, version, note: Some(note) }
+    }
+
+    /// The one value that all the bytes are.
+    #[inline(always)]
+    pub(crate) fn whole<T: Data>(mut self) -> Option<T> {
+        let value: T = T::read(&mut self)?;
+        self.is_done().then_some(value)
+    }
+
+    #[inline(always)]
+    pub(crate) fn is_done(&self) -> bool {
+        self.rest.is_empty()
+    }
+
+    /// Whether the version that is read has what version `since` added.
+    #[inline(always)]
+    pub fn knows(&self, since: u16) -> bool {
+        since == 1 || since <= self.version
+    }
+
+    /// The next byte.
+    #[inline(always)]
+    pub fn byte(&mut self) -> Option<u8> {
+        self.array().map(u8::from_le_bytes)
+    }
+
+    #[inline(always)]
+    pub(crate) fn array<const BYTES: usize>(&mut self) -> Option<[u8; BYTES]> {
+        let (array, rest) = self.rest.split_first_chunk()?;
+        self.rest = rest;
+        Some(*array)
+    }
+
+    #[inline]
+    pub(crate) fn text(&mut self, bytes_max: usize) -> Option<&'a str> {
+        let (text, rest) = text_id::split(self.rest).filter(|(text, _)| text.len() <= bytes_max)?;
+        self.rest = rest;
+        Some(text)
+    }
+
+    /// An id, and its text if one follows. Whether the two belong together is decided against the entity's state.
+    #[inline(always)]
+    pub(crate) fn id(&mut self, kind: &Kind) -> Option<(EntityId, &'a str)> {
+        let entity = EntityId(u128::from_le_bytes(self.array()?));
+        let mut text: &str = "";
+        if text_id::tag_of(entity) != kind.number {
+            if !kind.has(entity) {
+                return None;
+            }
+            if self.note.is_some() {
+                (text, self.rest) = id::split_long_text(kind.text_bytes_max?, self.rest)?;
+            }
+        }
+        if let Some(note) = &mut self.note {
+            note(entity, text);
+        }
+        Some((entity, text))
+    }
+
+    /// A field that version `since` added.
+    #[inline]
+    pub fn added<T: Data>(&mut self, since: u16) -> Option<Option<T>> {
+        if self.has_added(since)? { T::read(self).map(Some) } else { Some(None) }
+    }
+
+    /// Whether such a field has a value.
+    #[inline]
+    pub(crate) fn has_added(&mut self, since: u16) -> Option<bool> {
+        match self.byte() {
+            None => Some(false),
+            // A `None` at the end takes no byte. Written out, it would be a second encoding.
+            Some(0) if !self.is_done() => Some(false),
+            Some(1) if self.knows(since) => Some(true),
+            Some(_) => None,
+        }
+    }
+}
+
+/// Where bytes go.
+pub struct Writer<O> {
+    out: O,
+    /// What a later version added is not written.
+    version: u16,
+    is_event: bool,
+    /// Added fields without a value, whose bytes are only written if one with a value follows.
+    nones: usize,
+    /// A variant of a later version was written, so the bytes must not be used.
+    pub(crate) is_too_new: bool,
+}
+
+impl<O: FnMut(&[u8])> Writer<O> {
+    #[inline(always)]
+    pub(crate) fn event(version: u16, out: O) -> Writer<O> {
+        Writer { out, version, is_event: true, nones: 0, is_too_new: false }
+    }
+
+    /// Writes the fields of a state, or a response.
+    #[inline(always)]
+    pub(crate) fn store(value: &impl Data, version: u16, out: O) {
+        let mut writer = Writer { is_event: false, ..Writer::event(version, out) };
+        value.write(&mut writer);
+        assert!(
+            !writer.is_too_new,
+            "the rules used a variant that their version lacks: check `tx.version()`"
+        );
+    }
+
+    #[inline(always)]
+    pub(crate) fn bytes(&mut self, bytes: &[u8]) {
+        (self.out)(bytes);
+    }
+
+    #[inline]
+    pub(crate) fn text(&mut self, text: &[u8]) {
+        self.bytes(&[text.len() as u8]);
+        self.bytes(text);
+    }
+
+    #[inline]
+    pub(crate) fn id(&mut self, entity: EntityId, text: &str) {
+        self.bytes(&entity.0.to_le_bytes());
+        if self.is_event && id::is_long(entity) {
+            self.text(text.as_bytes());
+        }
+    }
+
+    /// Begins a variant that version `since` added.
+    #[inline(always)]
+    pub fn variant(&mut self, number: u8, since: u16) {
+        self.is_too_new |= since > 1 && since > self.version;
+        self.bytes(&[number]);
+    }
+
+    /// A field that version `since` added. An earlier version leaves it out, as the program that lacked it did.
+    #[inline]
+    pub fn added<T: Data>(&mut self, since: u16, value: &Option<T>) {
+        let value: Option<&T> = value.as_ref().filter(|_| since <= self.version);
+        self.begin_added(value.is_some());
+        if let Some(value) = value {
+            value.write(self);
+        }
+    }
+
+    #[inline]
+    pub(crate) fn begin_added(&mut self, has_value: bool) {
+        if has_value {
+            (0..core::mem::take(&mut self.nones)).for_each(|_| self.bytes(&[0]));
+            self.bytes(&[1]);
+        } else {
+            self.nones += 1;
+        }
+    }
+}
+
+macro_rules! numbers {
+    ($($type:ty)*) => {
+        $(impl Data for $type {
+            const SHAPE: &'static Shape = &Shape::Number(size_of::<$type>(), <$type>::MIN != 0);
+
+            #[inline(always)]
+            fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<$type> {
+                reader.array().map(<$type>::from_le_bytes)
+            }
+
+            #[inline(always)]
+            fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>) {
+                writer.bytes(&self.to_le_bytes());
+            }
+        })*
+    };
+}
+
+numbers!(u8 u16 u32 u64 u128 i8 i16 i32 i64 i128);
+
+impl Data for () {
+    const SHAPE: &'static Shape = &Shape::Unit;
+
+    fn read<'a>(_: &mut Reader<'a, impl Note<'a>>) -> Option<()> {
+        Some(())
+    }
+
+    fn write(&self, _: &mut Writer<impl FnMut(&[u8])>) {}
+}
+
+impl Data for bool {
+    const SHAPE: &'static Shape = &Shape::Bool;
+
+    #[inline]
+    fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<bool> {
+        reader.byte().filter(|byte| *byte <= 1).map(|byte| byte == 1)
+    }
+
+    #[inline]
+    fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>) {
+        writer.bytes(&[u8::from(*self)]);
+    }
+}
+
+impl<T: Data> Data for Option<T> {
+    const SHAPE: &'static Shape = &Shape::Option(T::SHAPE);
+
+    #[inline]
+    fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Option<T>> {
+        if bool::read(reader)? { T::read(reader).map(Some) } else { Some(None) }
+    }
+
+    #[inline]
+    fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>) {
+        self.is_some().write(writer);
+        if let Some(value) = self {
+            value.write(writer);
+        }
+    }
+}

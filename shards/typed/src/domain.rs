@@ -1,0 +1,419 @@
+//! [`Logic`], which an author implements, and [`Typed`], which makes a [`Domain`] of it.
+
+use alloc::vec::Vec;
+use core::any::TypeId;
+use core::fmt;
+use core::hint::black_box;
+use core::marker::PhantomData;
+use core::ops::RangeInclusive;
+
+use assize_domain::{
+    Domain, DomainId, DomainRegistry, ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, Entities, EntityId, Event,
+    InvalidEvent, Notation, Payload, RESPONSE_BYTES_MAX, RegistryError, Response, States, StreamTime, Timers,
+    Verdict,
+};
+
+use crate::checks::check_logic;
+use crate::data::{Reader, Writer};
+use crate::entity::{Kind, Timer, split_state};
+use crate::id::{ID_BYTES, is_hash_of};
+use crate::reason::{OwnReason, words};
+use crate::shape::Shape;
+use crate::{Data, Reason, Result, Time, Tx};
+
+/// A domain's rules. It is implemented by the enum of the domain's events.
+pub trait Logic: Data + 'static {
+    /// The domain's name: lower-case letters, digits, `-` and `_`, the first a letter.
+    const NAME: &str;
+
+    /// The domain's number, which never changes. Set it if you rename the domain, or if two names give the same one.
+    const ID: u16 = number_of(Self::NAME);
+
+    /// The versions that this source has. A new cluster begins with the last one.
+    const VERSIONS: Versions = 1..=1;
+
+    /// What an applied event returns. `()` is nothing.
+    type Response: Data;
+
+    /// Why an event is rejected.
+    type Reason: Reason;
+
+    /// Decides one event. It must depend only on its arguments. A panic, such as an overflow, is the outcome `fault`.
+    ///
+    /// # Errors
+    /// The reason for which the event is rejected. Nothing changes then.
+    fn apply(self, tx: &mut Tx<'_, '_>) -> Result<Self::Response, Self::Reason>;
+}
+
+/// See [`Logic::VERSIONS`].
+pub type Versions = RangeInclusive<u16>;
+
+/// One version of a [`Logic`], as the engine takes it.
+pub struct Typed<L> {
+    pub(crate) version: u16,
+    /// Those of all versions, which share one notation.
+    pub(crate) kinds: Vec<Kind>,
+    timers: Vec<(Kind, Timer)>,
+    logic: PhantomData<fn() -> L>,
+}
+
+impl<L: Logic> Typed<L> {
+    /// Adds every version of `L`. `assize::main!` and `assize::register` call this.
+    ///
+    /// This crate cannot catch a panic, so `panics` must call its argument and say whether that panicked.
+    ///
+    /// # Errors
+    /// [`TypedError`] says what to change.
+    pub fn register(
+        domains: &mut DomainRegistry,
+        panics: impl FnOnce(fn()) -> bool,
+    ) -> core::result::Result<(), TypedError> {
+        if !panics(|| _ = black_box(L::add_one(black_box(u8::MAX)))) {
+            return Err(TypedError::Wraps { domain: L::NAME });
+        }
+        L::VERSIONS.into_iter().try_for_each(|version| {
+            domains.register(Typed::<L>::of_version(version)?).map_err(TypedError::Registry)
+        })
+    }
+
+    /// One version, for tests and clients.
+    ///
+    /// # Errors
+    /// [`TypedError`] for a mistake that the compiler cannot see.
+    pub fn of_version(version: u16) -> core::result::Result<Typed<L>, TypedError> {
+        const { check_logic::<L>() };
+        let kinds: Vec<Kind> = kinds_of::<L>(u16::MAX);
+        let shapes =
+            [L::SHAPE, L::Response::SHAPE].into_iter().chain(kinds.iter().map(|kind| (kind.stored)().shape));
+        let newest: u16 = shapes.map(Shape::newest).max().unwrap_or(1);
+        if newest > *L::VERSIONS.end() {
+            return Err(TypedError::NoSuchVersion { domain: L::NAME, version: newest });
+        }
+        if !L::VERSIONS.contains(&version) {
+            return Err(TypedError::NoSuchVersion { domain: L::NAME, version });
+        }
+        for (at, kind) in kinds.iter().enumerate() {
+            if let Some(other) =
+                kinds[..at].iter().find(|it| it.number == kind.number || it.name == kind.name)
+            {
+                return Err(TypedError::SameKind { one: other.path, other: kind.path });
+            }
+        }
+        let timers: Vec<(Kind, Timer)> =
+            kinds.iter().filter_map(|kind| Some((*kind, (kind.stored)().timer?))).collect();
+        if let Some((kind, _)) = timers.iter().find(|(_, timer)| (timer.logic)() != TypeId::of::<L>()) {
+            return Err(TypedError::ForeignTimer { domain: L::NAME, entity: kind.path });
+        }
+        Ok(Typed { version, kinds, timers, logic: PhantomData })
+    }
+
+    /// Evaluates one of the author's events, which has at most `IDS` ids.
+    #[inline(always)]
+    fn run<const IDS: usize>(
+        &self,
+        (timer, bytes): (Option<EntityId>, &[u8]),
+        now: Time,
+        states: &mut States<'_>,
+        response: &mut Response,
+    ) -> Result<(), L::Reason> {
+        let (mut ids, mut count): ([(EntityId, &str); IDS], usize) = ([(EntityId(0), ""); IDS], 0);
+        let mut texts_fit: bool = true;
+        let reader = Reader::event(
+            bytes,
+            self.version,
+            #[inline(always)]
+            |entity, text| {
+                let at: usize = ids[..count].iter().position(|(known, _)| *known == entity).unwrap_or(count);
+                if at == count {
+                    ids[at] = (entity, "");
+                    count += 1;
+                }
+                if !str::is_empty(text) {
+                    texts_fit &= is_text_of(entity, text, states.get(at));
+                    ids[at].1 = text;
+                }
+            },
+        );
+        let event: L = reader.whole().expect("its entities were read from these bytes");
+        let ids: &[(EntityId, &str)] = &ids[..count];
+        if !texts_fit {
+            return Err(OwnReason::WrongId.rejection());
+        }
+        if let Some(entity) = timer {
+            let state: Option<&[u8]> =
+                ids.iter().position(|(id, _)| *id == entity).and_then(|at| states.get(at));
+            if !state.is_some_and(|state| self.is_due(entity, state, now, bytes)) {
+                return Err(OwnReason::NotDue.rejection());
+            }
+        }
+        let answer: L::Response = event.apply(&mut Tx { states, ids, now, version: self.version })?;
+        if !matches!(L::Response::SHAPE, Shape::Unit) {
+            response.extend_from_slice(&[ANSWER]);
+            Writer::store(&answer, self.version, |piece| response.extend_from_slice(piece));
+        }
+        Ok(())
+    }
+
+    /// Whether the entity's timer gives exactly this event, and its time has come.
+    fn is_due(&self, entity: EntityId, state: &[u8], now: Time, event: &[u8]) -> bool {
+        let mut rest: Option<&[u8]> = Some(event);
+        let due: Option<Time> =
+            self.ask(entity, state, &mut |piece| rest = rest.and_then(|rest| rest.strip_prefix(piece)));
+        due.is_some_and(|due| due <= now) && rest.is_some_and(<[u8]>::is_empty)
+    }
+
+    #[inline]
+    fn ask(&self, entity: EntityId, state: &[u8], out: &mut dyn FnMut(&[u8])) -> Option<Time> {
+        let (_, timer) = self.timers.iter().find(|(kind, _)| kind.has(entity))?;
+        (timer.ask)(entity, state, self.version, out)
+    }
+}
+
+impl<L: Logic> Domain for Typed<L> {
+    fn id(&self) -> DomainId {
+        DomainId(L::ID)
+    }
+
+    fn name(&self) -> &'static str {
+        L::NAME
+    }
+
+    fn version(&self) -> u16 {
+        self.version
+    }
+
+    fn reads(&self, version: u16) -> bool {
+        version == LAYOUT
+    }
+
+    fn state_bytes_max(&self) -> usize {
+        self.kinds
+            .iter()
+            .map(|kind| kind.text_bytes() + (kind.stored)().shape.extent().bytes)
+            .max()
+            .unwrap_or(0)
+    }
+
+    fn entities(&self, event: &Event<'_>, entities: &mut Entities) -> core::result::Result<(), InvalidEvent> {
+        let bytes: &[u8] = match Wrapped::of(event.payload()) {
+            Wrapped::Inspect(entity) => {
+                entities.push(entity);
+                return Ok(());
+            }
+            Wrapped::Event(_, bytes) => bytes,
+        };
+        let reader = Reader::event(
+            bytes,
+            self.version,
+            #[inline(always)]
+            |entity, _| {
+                if !entities.as_slice().iter().any(|known| known.0 == entity.0) {
+                    entities.push(entity);
+                }
+            },
+        );
+        reader.whole::<L>().map(drop).ok_or(InvalidEvent { reason: OwnReason::Malformed.number() })
+    }
+
+    fn evaluate(
+        &self,
+        event: &Event<'_>,
+        now: StreamTime,
+        states: &mut States<'_>,
+        response: &mut Response,
+    ) -> Verdict {
+        let event: (Option<EntityId>, &[u8]) = match Wrapped::of(event.payload()) {
+            Wrapped::Inspect(entity) => return inspect(entity, states, response),
+            Wrapped::Event(timer, bytes) => (timer, bytes),
+        };
+        // The table of ids is cleared for each event, so most domains get a short one.
+        let ran: Result<(), L::Reason> = match const { L::SHAPE.extent().ids } {
+            0..=2 => self.run::<2>(event, Time(now.0), states, response),
+            3..=4 => self.run::<4>(event, Time(now.0), states, response),
+            _ => self.run::<EVENT_ENTITIES_MAX>(event, Time(now.0), states, response),
+        };
+        ran.map_or_else(|rejection| Verdict::Rejected(rejection.0), |()| Verdict::Applied)
+    }
+
+    fn reason(&self, reason: u16) -> Option<&'static str> {
+        words::<L::Reason>(reason)
+    }
+
+    fn notation(&self) -> Option<&dyn Notation> {
+        Some(self)
+    }
+
+    fn timers(&self) -> Option<&dyn Timers> {
+        (!self.timers.is_empty()).then_some(self)
+    }
+}
+
+impl<L: Logic> Timers for Typed<L> {
+    fn due(&self, entity: EntityId, state: &[u8]) -> Option<StreamTime> {
+        self.ask(entity, state, &mut |_| {}).map(|due| StreamTime(due.0))
+    }
+
+    fn event(&self, entity: EntityId, state: &[u8]) -> Option<Payload> {
+        let mut payload: Payload = own_event(TIMER, entity);
+        self.ask(entity, state, &mut |piece| payload.bytes.extend_from_slice(piece))?;
+        Some(payload)
+    }
+}
+
+/// What an event's first byte says of it. The layer's own events take any id, also of an unknown kind: a program that
+/// knows more kinds must give the same outcome.
+pub(crate) enum Wrapped<'a> {
+    /// The verified read of this entity.
+    Inspect(EntityId),
+    /// One of the author's events, perhaps sent for the timer of an entity.
+    Event(Option<EntityId>, &'a [u8]),
+}
+
+impl Wrapped<'_> {
+    #[inline(always)]
+    pub(crate) fn of(payload: &[u8]) -> Wrapped<'_> {
+        if let [first @ (TIMER | INSPECT), rest @ ..] = payload
+            && let Some((id, rest)) = rest.split_first_chunk()
+        {
+            let entity = EntityId(u128::from_le_bytes(*id));
+            match (*first, rest) {
+                (TIMER, _) => return Wrapped::Event(Some(entity), rest),
+                (_, []) => return Wrapped::Inspect(entity),
+                _ => {}
+            }
+        }
+        Wrapped::Event(None, payload)
+    }
+}
+
+/// The start of [`TIMER`], or the whole of [`INSPECT`].
+pub(crate) fn own_event(first: u8, entity: EntityId) -> Payload {
+    Payload { version: LAYOUT, bytes: [first].into_iter().chain(entity.0.to_le_bytes()).collect() }
+}
+
+fn inspect(entity: EntityId, states: &States<'_>, response: &mut Response) -> Verdict {
+    match states.get(0) {
+        Some(state) => {
+            [&[PRESENT], &entity.0.to_le_bytes()[..], state]
+                .iter()
+                .for_each(|it| response.extend_from_slice(it));
+        }
+        None => response.extend_from_slice(&[ABSENT]),
+    }
+    Verdict::Applied
+}
+
+/// Only the text of an absent entity is hashed. A stored text was checked when its entity was created.
+fn is_text_of(entity: EntityId, text: &str, state: Option<&[u8]>) -> bool {
+    match state {
+        Some(state) => split_state(entity, state).is_some_and(|(head, _)| head[1..] == *text.as_bytes()),
+        None => is_hash_of(entity, text),
+    }
+}
+
+/// The kinds that a version's events and responses name, and those that their states name.
+pub(crate) fn kinds_of<L: Logic>(version: u16) -> Vec<Kind> {
+    let (mut kinds, mut unseen): (Vec<Kind>, Vec<&Shape>) =
+        (Vec::new(), [L::SHAPE, L::Response::SHAPE].into());
+    while let Some(shape) = unseen.pop() {
+        shape.each_kind(version, &mut |kind| {
+            if kinds.iter().all(|known| known.path != kind.path) {
+                kinds.push(kind);
+                unseen.push((kind.stored)().shape);
+            }
+        });
+    }
+    kinds.sort_by_key(|kind| kind.number);
+    kinds
+}
+
+/// FNV-1a of the name, above the numbers that are given by hand. Logs hold it, so it never changes.
+const fn number_of(name: &str) -> u16 {
+    const FIRST: u32 = 256;
+    let (mut hash, mut rest): (u32, &[u8]) = (0x811c_9dc5, name.as_bytes());
+    while let [byte, more @ ..] = rest {
+        hash = (hash ^ *byte as u32).wrapping_mul(0x0100_0193);
+        rest = more;
+    }
+    (FIRST + hash % (u16::MAX as u32 + 1 - FIRST)) as u16
+}
+
+/// Why a typed domain cannot be registered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum TypedError {
+    /// Its crate was built without overflow checks.
+    Wraps {
+        /// Its name.
+        domain: &'static str,
+    },
+    /// [`Logic::VERSIONS`] lacks a version that is asked for, or that a `since` names.
+    NoSuchVersion {
+        /// Its name.
+        domain: &'static str,
+        /// That version.
+        version: u16,
+    },
+    /// Two of its entities have the same kind or the same name.
+    SameKind {
+        /// The type of one.
+        one: &'static str,
+        /// That of the other.
+        other: &'static str,
+    },
+    /// A timer gives events of another domain.
+    ForeignTimer {
+        /// Its name.
+        domain: &'static str,
+        /// The type that has the timer.
+        entity: &'static str,
+    },
+    /// What would stop any domain.
+    Registry(RegistryError),
+}
+
+impl fmt::Display for TypedError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            TypedError::Wraps { domain } => write!(
+                f,
+                "domain '{domain}' was built without overflow checks, so its sums could wrap around. In Cargo.toml, \
+                 set `overflow-checks = true` under [profile.release.package.CRATE] for the domain's crate"
+            ),
+            TypedError::NoSuchVersion { domain, version } => {
+                write!(
+                    f,
+                    "domain '{domain}' has no version {version}: set `const VERSIONS: Versions = 1..={version};`"
+                )
+            }
+            TypedError::SameKind { one, other } => {
+                write!(f, "{one} and {other} have the same kind or the same name: give each entity its own")
+            }
+            TypedError::ForeignTimer { domain, entity } => {
+                write!(f, "the timer of {entity} must give events of domain '{domain}'")
+            }
+            TypedError::Registry(error) => error.fmt(f),
+        }
+    }
+}
+
+impl core::error::Error for TypedError {}
+
+/// The version of every event's layout. New versions of the logic only append to it, so a retry keeps its bytes.
+pub(crate) const LAYOUT: u16 = 1;
+
+// First bytes of the layer's own events. An id follows.
+pub(crate) const TIMER: u8 = 0xfe;
+pub(crate) const INSPECT: u8 = 0xff;
+pub(crate) const OWN_HEAD_BYTES: usize = 1 + ID_BYTES;
+
+// First bytes of responses, which must be readable without their events.
+pub(crate) const ANSWER: u8 = 0;
+pub(crate) const ABSENT: u8 = 1;
+pub(crate) const PRESENT: u8 = 2;
+pub(crate) const RESPONSE_HEAD_BYTES: usize = 1;
+
+const _: () = assert!(
+    RESPONSE_HEAD_BYTES + ID_BYTES + ENTITY_STATE_BYTES_MAX <= RESPONSE_BYTES_MAX,
+    "a verified read returns an id and its state"
+);

@@ -1,0 +1,159 @@
+//! Entities: their kinds, the bytes of their states, and their timers.
+
+use core::any::TypeId;
+
+use assize_domain::{EntityId, text_id};
+
+use crate::data::{Reader, Writer};
+use crate::id::{self, Key, LONG, SHORT_BYTES_MAX};
+use crate::shape::Shape;
+use crate::{Data, Id, Logic, Time};
+
+/// The state of an entity. `#[derive(Entity)]` implements it; nobody does so by hand.
+///
+/// | attribute | says |
+/// |---|---|
+/// | `#[entity(kind = 1)]` | Its number, from 1 to 127. It is part of each id, so it never changes. |
+/// | `#[entity(id = Text<40>)]` | What its ids are: `u64`, or `Text<N>`. |
+/// | `#[entity(timer = f)]` | `fn f(Id<Self>, &Self) -> Option<(Time, Event)>` gives its due time and its event. |
+/// | `#[owner]` | `list --of` shows it under the entity in this field. |
+/// | `#[since(2)]` | Version 2 added this field. |
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is no entity",
+    label = "its struct needs `#[derive(Entity)]`"
+)]
+pub trait Entity: Data {
+    /// What its ids are made from.
+    type Key: Key;
+
+    #[doc(hidden)]
+    const KIND: Kind;
+
+    #[doc(hidden)]
+    const TIMER: Option<Timer> = None;
+
+    #[doc(hidden)]
+    fn owner(&self) -> Option<EntityId> {
+        None
+    }
+}
+
+/// A type of entity, as far as its ids need it.
+#[derive(Clone, Copy, Debug)]
+pub struct Kind {
+    pub(crate) number: u8,
+    /// In JSON and in paths.
+    pub(crate) name: &'static str,
+    /// The Rust type, to tell two with the same number or name apart.
+    pub(crate) path: &'static str,
+    /// `None` if its ids are numbers.
+    pub(crate) text_bytes_max: Option<usize>,
+    /// A function, because a state may hold ids of its own kind, and a constant cannot contain itself.
+    pub(crate) stored: fn() -> Stored,
+}
+
+/// What is known of the states of a kind.
+#[derive(Clone, Copy)]
+pub struct Stored {
+    pub(crate) shape: &'static Shape,
+    pub(crate) owner: fn(EntityId, &[u8]) -> Option<EntityId>,
+    pub(crate) timer: Option<Timer>,
+}
+
+impl Kind {
+    /// That of `T`.
+    #[must_use]
+    pub const fn of<T: Entity>(number: u8, name: &'static str, path: &'static str) -> Kind {
+        Kind { number, name, path, text_bytes_max: T::Key::TEXT_BYTES_MAX, stored: stored::<T> }
+    }
+
+    /// The most bytes that the text of a long id takes, with its length. 0 if no id is long.
+    pub(crate) const fn text_bytes(&self) -> usize {
+        match self.text_bytes_max {
+            Some(most) if most > SHORT_BYTES_MAX => 1 + most,
+            _ => 0,
+        }
+    }
+
+    #[inline(always)]
+    pub(crate) fn has(&self, entity: EntityId) -> bool {
+        let tag: u8 = text_id::tag_of(entity);
+        tag == self.number || self.text_bytes() > 0 && tag == self.number | LONG
+    }
+}
+
+fn stored<T: Entity>() -> Stored {
+    Stored {
+        shape: T::SHAPE,
+        owner: |entity, state| read_state::<T>(entity, state)?.1.owner(),
+        timer: T::TIMER,
+    }
+}
+
+/// The text of a long id with its length byte, which a state begins with, and the fields behind it.
+#[inline(always)]
+pub(crate) fn split_state(entity: EntityId, state: &[u8]) -> Option<(&[u8], &[u8])> {
+    match id::is_long(entity) {
+        true => state.split_at_checked(1 + usize::from(*state.first()?)),
+        false => Some((&[], state)),
+    }
+}
+
+#[inline(always)]
+pub(crate) fn read_state<T: Entity>(entity: EntityId, state: &[u8]) -> Option<(&[u8], T)> {
+    let (head, fields) =
+        if T::KIND.text_bytes() > 0 { split_state(entity, state)? } else { (&[][..], state) };
+    Some((head, Reader::stored(fields).whole()?))
+}
+
+/// An entity's timer function, without its types.
+#[derive(Clone, Copy)]
+pub struct Timer {
+    /// [`ask`] with that function.
+    pub ask: Ask,
+    /// The type of its events.
+    pub logic: fn() -> TypeId,
+}
+
+type Ask = fn(EntityId, &[u8], u16, &mut dyn FnMut(&[u8])) -> Option<Time>;
+
+/// When an entity is due. The bytes of its event go to `out`. A version that lacks the event has no such timer.
+#[inline]
+pub fn ask<T: Entity, L: Logic>(
+    timer: impl Fn(Id<T>, &T) -> Option<(Time, L)>,
+    entity: EntityId,
+    state: &[u8],
+    version: u16,
+    out: &mut dyn FnMut(&[u8]),
+) -> Option<Time> {
+    let (due, event) = timer(Id::of(entity), &read_state(entity, state)?.1)?;
+    let mut writer = Writer::event(version, out);
+    event.write(&mut writer);
+    (!writer.is_too_new).then_some(due)
+}
+
+/// The type of the events of a timer function.
+pub fn logic_of<T: Entity, L: Logic>(_: impl Fn(Id<T>, &T) -> Option<(Time, L)>) -> TypeId {
+    TypeId::of::<L>()
+}
+
+/// A field that may have `#[owner]`.
+#[diagnostic::on_unimplemented(
+    message = "`#[owner]` belongs on an `Id` or an `Option` of one, not on `{Self}`"
+)]
+pub trait Owner {
+    /// The entity that it names.
+    fn owner(&self) -> Option<EntityId>;
+}
+
+impl<T> Owner for Id<T> {
+    fn owner(&self) -> Option<EntityId> {
+        Some(self.0)
+    }
+}
+
+impl<T> Owner for Option<Id<T>> {
+    fn owner(&self) -> Option<EntityId> {
+        self.map(|id| id.0)
+    }
+}

@@ -1,0 +1,226 @@
+//! Ids of entities: [`Id`], and how numbers and texts lie in the engine's 16 bytes.
+//!
+//! The top byte is the kind. A number, or a text of up to 15 bytes, lies below it. A longer text is hashed
+//! ([`text_id`]), and the top bit says so.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use core::cmp::Ordering;
+use core::fmt;
+use core::marker::PhantomData;
+
+use assize_domain::notation::number_from_text;
+use assize_domain::{EntityId, NotationError, text_id};
+
+use crate::data::{Note, Reader, Writer};
+use crate::entity::Kind;
+use crate::shape::Shape;
+use crate::{Data, Entity, Text};
+
+/// The id of an entity of type `T`. An event touches exactly the entities whose ids it holds.
+pub struct Id<T>(pub(crate) EntityId, PhantomData<fn() -> T>);
+
+impl<T: Entity> Id<T> {
+    /// The id that JSON writes as this text or number. `None` if `T` has no such id.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Id<T>> {
+        from_text(&T::KIND, text).ok().map(|(entity, _)| Id::of(entity))
+    }
+
+    /// What the engine and the client library call it.
+    #[must_use]
+    pub fn entity(self) -> EntityId {
+        self.0
+    }
+
+    pub(crate) fn of(entity: EntityId) -> Id<T> {
+        Id(entity, PhantomData)
+    }
+}
+
+impl<T: Entity<Key = u64>> Id<T> {
+    /// The id with this number.
+    #[must_use]
+    pub fn new(number: u64) -> Id<T> {
+        Id::of(numbered(&T::KIND, number))
+    }
+
+    /// Its number.
+    #[must_use]
+    pub fn number(self) -> u64 {
+        self.0.0 as u64
+    }
+}
+
+impl<T: Entity> Data for Id<T> {
+    const SHAPE: &'static Shape = &Shape::Id(T::KIND);
+
+    #[inline(always)]
+    fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Id<T>> {
+        reader.id(&T::KIND).map(|(entity, _)| Id::of(entity))
+    }
+
+    #[inline]
+    fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>) {
+        writer.id(self.0, "");
+    }
+}
+
+// Derives would ask the same of `T`.
+impl<T> Clone for Id<T> {
+    fn clone(&self) -> Id<T> {
+        *self
+    }
+}
+
+impl<T> Copy for Id<T> {}
+
+impl<T> PartialEq for Id<T> {
+    fn eq(&self, other: &Id<T>) -> bool {
+        self.0 == other.0
+    }
+}
+
+impl<T> Eq for Id<T> {}
+
+impl<T> PartialOrd for Id<T> {
+    fn partial_cmp(&self, other: &Id<T>) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+/// The same on every replica, but not alphabetical.
+impl<T> Ord for Id<T> {
+    fn cmp(&self, other: &Id<T>) -> Ordering {
+        self.0.cmp(&other.0)
+    }
+}
+
+impl<T: Entity> fmt::Debug for Id<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", T::KIND.name, to_text(&T::KIND, self.0, ""))
+    }
+}
+
+/// What an entity's ids are made from.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be an entity's id",
+    label = "use `u64` or `Text<N>`"
+)]
+pub trait Key {
+    /// `None` for numbers.
+    const TEXT_BYTES_MAX: Option<usize>;
+}
+
+impl Key for u64 {
+    const TEXT_BYTES_MAX: Option<usize> = None;
+}
+
+impl<const N: usize> Key for Text<N> {
+    const TEXT_BYTES_MAX: Option<usize> = Some(N);
+}
+
+#[inline(always)]
+pub(crate) fn is_long(entity: EntityId) -> bool {
+    text_id::tag_of(entity) & LONG != 0
+}
+
+/// Splits off the text that follows a long id in an event. It is empty if the sender has only the hash.
+pub(crate) fn split_long_text(bytes_max: usize, bytes: &[u8]) -> Option<(&str, &[u8])> {
+    text_id::split(bytes).filter(|(text, _)| text.is_empty() || is_long_text(bytes_max, text))
+}
+
+fn is_long_text(bytes_max: usize, text: &str) -> bool {
+    text.len() > SHORT_BYTES_MAX && is_text(bytes_max, text)
+}
+
+fn is_text(bytes_max: usize, text: &str) -> bool {
+    (1..=bytes_max).contains(&text.len()) && !text.starts_with(RAW) && !text.contains('\0')
+}
+
+/// Whether an id that is not long holds a number or a text as it should. Events may name others, but cannot create them,
+/// so only `create` pays for this.
+pub(crate) fn is_well_formed(kind: &Kind, entity: EntityId) -> bool {
+    match kind.text_bytes_max {
+        Some(bytes_max) => short_text(bytes_max, &entity.0.to_le_bytes()).is_some(),
+        None => entity == numbered(kind, entity.0 as u64),
+    }
+}
+
+fn short_text(bytes_max: usize, id: &[u8; ID_BYTES]) -> Option<&str> {
+    let length: usize = id[..SHORT_BYTES_MAX].iter().rposition(|byte| *byte != 0)? + 1;
+    str::from_utf8(&id[..length])
+        .ok()
+        .filter(|text| is_text(bytes_max, text) && id[SHORT_BYTES_MAX] & LONG == 0)
+}
+
+fn numbered(kind: &Kind, number: u64) -> EntityId {
+    EntityId(u128::from(kind.number) << (u128::BITS - u8::BITS) | u128::from(number))
+}
+
+/// The id that a text names, and the text that an event carries with it.
+pub(crate) fn from_text<'a>(kind: &Kind, text: &'a str) -> Result<(EntityId, &'a str), NotationError> {
+    if text.starts_with(RAW) {
+        // `~HEX=TEXT` is how an event is shown whose sender hashed wrongly. It must read back as the same bytes.
+        let (raw, claimed) = text.split_once('=').unwrap_or((text, ""));
+        let fits = |entity: &EntityId| {
+            let may_claim: bool = is_long(*entity) && is_long_text(kind.text_bytes_max.unwrap_or(0), claimed);
+            kind.has(*entity) && (raw == text || may_claim)
+        };
+        let why = || format!("this is no {} id: only an id's raw form begins with {RAW}", kind.name);
+        return from_raw(raw)
+            .filter(fits)
+            .map(|entity| (entity, claimed))
+            .ok_or_else(|| NotationError::new(why()));
+    }
+    let Some(bytes_max) = kind.text_bytes_max else {
+        return Ok((numbered(kind, number_from_text(text)?), ""));
+    };
+    if !is_text(bytes_max, text) {
+        let (name, found) = (kind.name, text.len());
+        let why = format!("{name} ids have 1 to {bytes_max} bytes and no NUL; this text has {found} bytes");
+        return Err(NotationError::new(why));
+    }
+    if text.len() > SHORT_BYTES_MAX {
+        return Ok((text_id::hashed(kind.number | LONG, text), text));
+    }
+    let mut id: [u8; ID_BYTES] = numbered(kind, 0).0.to_le_bytes();
+    id[..text.len()].copy_from_slice(text.as_bytes());
+    Ok((EntityId(u128::from_le_bytes(id)), ""))
+}
+
+/// What [`from_text`] reads as this id and this text.
+pub(crate) fn to_text(kind: &Kind, entity: EntityId, text: &str) -> String {
+    match kind.text_bytes_max {
+        _ if !text.is_empty() && is_hash_of(entity, text) => text.to_string(),
+        _ if !text.is_empty() => format!("{}={text}", to_raw(entity)),
+        Some(most) => {
+            short_text(most, &entity.0.to_le_bytes()).map_or_else(|| to_raw(entity), str::to_string)
+        }
+        None if is_well_formed(kind, entity) => (entity.0 as u64).to_string(),
+        None => to_raw(entity),
+    }
+}
+
+pub(crate) fn is_hash_of(entity: EntityId, text: &str) -> bool {
+    text_id::hashed(text_id::tag_of(entity), text) == entity
+}
+
+/// The form that every id has.
+pub(crate) fn to_raw(entity: EntityId) -> String {
+    format!("{RAW}{:032x}", entity.0)
+}
+
+pub(crate) fn from_raw(text: &str) -> Option<EntityId> {
+    let digits: &str = text.strip_prefix(RAW)?;
+    let is_hex: bool = digits.len() == 2 * ID_BYTES && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+    u128::from_str_radix(digits, 16).ok().filter(|_| is_hex).map(EntityId)
+}
+
+pub(crate) const ID_BYTES: usize = size_of::<EntityId>();
+pub(crate) const SHORT_BYTES_MAX: usize = ID_BYTES - 1;
+
+/// In the top byte of an id that is a hash.
+pub(crate) const LONG: u8 = 0x80;
+
+const RAW: char = '~';

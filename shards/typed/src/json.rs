@@ -1,0 +1,204 @@
+//! From JSON to bytes and back, by a [`Shape`].
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use assize_domain::notation::{
+    Members, moment, number_from_json, number_to_json, only_member, text_from_json,
+};
+use assize_domain::{EntityId, NotationError};
+use serde_json::{Map, Value};
+
+use crate::Data;
+use crate::data::{Note, Reader, Writer};
+use crate::entity::Kind;
+use crate::id;
+use crate::shape::{Part, Shape};
+
+/// Calls a generic function with the integer type of so many bytes, with or without a sign.
+macro_rules! with_integer {
+    ($bytes:expr, $signed:expr, $function:ident($($argument:expr),*)) => {
+        match ($bytes, $signed) {
+            (1, false) => $function::<u8>($($argument),*),
+            (2, false) => $function::<u16>($($argument),*),
+            (4, false) => $function::<u32>($($argument),*),
+            (8, false) => $function::<u64>($($argument),*),
+            (_, false) => $function::<u128>($($argument),*),
+            (1, true) => $function::<i8>($($argument),*),
+            (2, true) => $function::<i16>($($argument),*),
+            (4, true) => $function::<i32>($($argument),*),
+            (8, true) => $function::<i64>($($argument),*),
+            (_, true) => $function::<i128>($($argument),*),
+        }
+    };
+}
+
+pub(crate) use with_integer;
+
+/// Writes the bytes of the value that `json` is.
+pub(crate) fn encode(
+    shape: &Shape,
+    json: &Value,
+    out: &mut Writer<impl FnMut(&[u8])>,
+) -> Result<(), NotationError> {
+    match *shape {
+        Shape::Unit if json.is_null() => {}
+        Shape::Unit => return Err(NotationError::new("must be null")),
+        Shape::Bool => {
+            // A table has only texts, and a spreadsheet writes `TRUE`.
+            let flag: Option<bool> =
+                json.as_bool().or_else(|| json.as_str()?.to_ascii_lowercase().parse().ok());
+            flag.ok_or_else(|| NotationError::new("must be true or false"))?.write(out);
+        }
+        Shape::Number(bytes, signed) => with_integer!(bytes, signed, encode_number(json, out))?,
+        Shape::Time => {
+            let ns: Option<u64> = json.as_str().and_then(moment::from_text);
+            ns.ok_or_else(|| NotationError::new("must be a time in UTC, such as 2027-01-15T08:00:00Z"))?
+                .write(out);
+        }
+        Shape::Text(most) => {
+            let text: &str = text_from_json(json)?;
+            if text.len() > most || text.contains('\0') {
+                let why =
+                    format!("expected at most {most} bytes and no NUL; this text has {} bytes", text.len());
+                return Err(NotationError::new(why));
+            }
+            out.text(text.as_bytes());
+        }
+        Shape::List(item, most) => {
+            let items: Option<&Vec<Value>> = json.as_array().filter(|items| items.len() <= most);
+            let items =
+                items.ok_or_else(|| NotationError::new(format!("must be a list of at most {most} items")))?;
+            out.bytes(&[items.len() as u8]);
+            for (at, json) in items.iter().enumerate() {
+                encode(item, json, out).map_err(|error| error.within_element(at))?;
+            }
+        }
+        Shape::Option(_) if json.is_null() => false.write(out),
+        Shape::Option(value) => {
+            true.write(out);
+            encode(value, json, out)?;
+        }
+        Shape::Id(kind) => {
+            let text: String = match json {
+                Value::Number(_) if kind.text_bytes_max.is_none() => {
+                    number_from_json::<u64>(json)?.to_string()
+                }
+                _ => text_from_json(json)?.to_string(),
+            };
+            let (entity, text) = id::from_text(&kind, &text)?;
+            out.id(entity, text);
+        }
+        Shape::Struct(fields) => encode_fields(fields, json, out)?,
+        Shape::Enum(variants) => encode_variant(variants, json, out)?,
+    }
+    Ok(())
+}
+
+fn encode_number<T: Data + assize_domain::notation::WholeNumber>(
+    json: &Value,
+    out: &mut Writer<impl FnMut(&[u8])>,
+) -> Result<(), NotationError> {
+    number_from_json::<T>(json).map(|number| number.write(out))
+}
+
+fn encode_fields(
+    fields: &[Part],
+    json: &Value,
+    out: &mut Writer<impl FnMut(&[u8])>,
+) -> Result<(), NotationError> {
+    // An `Option` may be left out. The message about an unknown member names those, too.
+    let is_known = |name: &String| fields.iter().any(|field| field.name == name);
+    let all_known: bool = json.as_object().is_some_and(|members| members.keys().all(is_known));
+    let is_left_out =
+        |field: &Part| all_known && matches!(field.shape, Shape::Option(_)) && json.get(field.name).is_none();
+    let names: Vec<&str> =
+        fields.iter().filter(|field| !is_left_out(field)).map(|field| field.name).collect();
+    Members::of(json, &names)?;
+    for field in fields {
+        let member: &Value = &json[field.name];
+        let written: Result<(), NotationError> = match field.shape {
+            Shape::Option(value) if field.since > 1 => {
+                out.begin_added(!member.is_null());
+                if member.is_null() { Ok(()) } else { encode(value, member, out) }
+            }
+            shape => encode(shape, member, out),
+        };
+        written.map_err(|error| error.within(field.name))?;
+    }
+    Ok(())
+}
+
+fn encode_variant(
+    variants: &[Part],
+    json: &Value,
+    out: &mut Writer<impl FnMut(&[u8])>,
+) -> Result<(), NotationError> {
+    let names: Vec<&str> = variants.iter().map(|variant| variant.name).collect();
+    let (name, value): (&str, &Value) = match json {
+        Value::String(name) => (name, &Value::Null),
+        _ => only_member(json, &names)?,
+    };
+    let Some(at) = names.iter().position(|known| *known == name) else {
+        return Err(NotationError::new(format!("expected one of {}", names.join(", "))));
+    };
+    out.bytes(&[at as u8]);
+    encode(variants[at].shape, value, out).map_err(|error| error.within(name))
+}
+
+/// The value that all the bytes are.
+pub(crate) fn decode_whole<'a>(shape: &Shape, mut reader: Reader<'a, impl Note<'a>>) -> Option<Value> {
+    decode(shape, &mut reader).filter(|_| reader.is_done())
+}
+
+fn decode<'a>(shape: &Shape, reader: &mut Reader<'a, impl Note<'a>>) -> Option<Value> {
+    Some(match *shape {
+        Shape::Unit => Value::Null,
+        Shape::Bool => bool::read(reader)?.into(),
+        Shape::Number(bytes, signed) => {
+            let mut wide: [u8; 16] = [0; 16];
+            for byte in &mut wide[..bytes] {
+                *byte = reader.byte()?;
+            }
+            let (number, unused_bits): (u128, usize) = (u128::from_le_bytes(wide), 8 * (wide.len() - bytes));
+            match signed {
+                true => number_to_json((number << unused_bits).cast_signed() >> unused_bits),
+                false => i128::try_from(number).map_or_else(|_| number.to_string().into(), number_to_json),
+            }
+        }
+        Shape::Time => moment::to_text(u64::read(reader)?).into(),
+        Shape::Text(most) => reader.text(most)?.into(),
+        Shape::List(item, most) => {
+            let count: u8 = reader.byte().filter(|count| usize::from(*count) <= most)?;
+            (0..count).map(|_| decode(item, reader)).collect::<Option<Value>>()?
+        }
+        Shape::Option(value) if bool::read(reader)? => decode(value, reader)?,
+        Shape::Option(_) => Value::Null,
+        Shape::Id(kind) => reader.id(&kind).map(|(entity, text)| id_to_json(&kind, entity, text))?,
+        Shape::Struct(fields) => {
+            let mut members: Map<String, Value> = Map::new();
+            for field in fields {
+                let shape: &Shape = match field.shape {
+                    // Left out, so that what an older version wrote keeps its JSON.
+                    Shape::Option(_) if field.since > 1 && !reader.has_added(field.since)? => continue,
+                    Shape::Option(value) if field.since > 1 => value,
+                    shape => shape,
+                };
+                members.insert(field.name.into(), decode(shape, reader)?);
+            }
+            members.into()
+        }
+        Shape::Enum(variants) => match variants.get(usize::from(reader.byte()?))? {
+            Part { name, shape: Shape::Unit, .. } => (*name).into(),
+            Part { name, shape, .. } => Map::from_iter([((*name).into(), decode(shape, reader)?)]).into(),
+        },
+    })
+}
+
+pub(crate) fn id_to_json(kind: &Kind, entity: EntityId, text: &str) -> Value {
+    match kind.text_bytes_max.is_none() && id::is_well_formed(kind, entity) {
+        true => number_to_json(entity.0 as u64),
+        false => id::to_text(kind, entity, text).into(),
+    }
+}

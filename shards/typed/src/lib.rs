@@ -1,0 +1,83 @@
+//! Typed domains: an author writes structs, an enum and one function. This crate gives them byte layouts, JSON, a JSON
+//! Schema, text ids, timers and versions. It never decides an event: [`Logic::apply`] does.
+//!
+//! ```
+//! use assize_typed::*;
+//!
+//! #[derive(Entity)]
+//! #[entity(kind = 1, id = u64)]
+//! pub struct Show {
+//!     free: u32,
+//! }
+//!
+//! #[derive(Data)]
+//! pub enum Seats {
+//!     Open { show: Id<Show>, seats: u32 },
+//!     Book { show: Id<Show> },
+//! }
+//!
+//! #[derive(Reason)]
+//! pub enum Refusal {
+//!     SoldOut,
+//! }
+//!
+//! impl Logic for Seats {
+//!     const NAME: &str = "seats";
+//!     type Response = Show;
+//!     type Reason = Refusal;
+//!
+//!     fn apply(self, tx: &mut Tx) -> Result<Show, Refusal> {
+//!         match self {
+//!             Seats::Open { show, seats } => tx.create(show, Show { free: seats }),
+//!             Seats::Book { show } => {
+//!                 require(tx.get(show)?.free > 0, Refusal::SoldOut)?;
+//!                 tx.update(show, |show| show.free -= 1)
+//!             }
+//!         }
+//!     }
+//! }
+//! ```
+//!
+//! `engine/template/README.md` is the guide, and `shards/typed/README.md` has the bytes.
+#![no_std]
+#![forbid(unsafe_code)]
+
+extern crate alloc;
+
+mod checks;
+mod data;
+mod domain;
+mod entity;
+mod id;
+mod json;
+mod list;
+mod notation;
+mod reason;
+mod schema;
+mod shape;
+mod text;
+mod time;
+mod tx;
+
+pub use assize_derive::{Data, Entity, Reason};
+pub use data::Data;
+pub use domain::{Logic, Typed, TypedError, Versions};
+pub use entity::Entity;
+pub use id::Id;
+pub use list::List;
+pub use reason::{Reason, Rejection, Result, reject, require};
+pub use text::Text;
+pub use time::Time;
+pub use tx::Tx;
+
+/// What derived code uses. It may change in any commit.
+#[doc(hidden)]
+pub mod derived {
+    pub use assize_domain::EntityId;
+
+    pub use crate::checks::{check_data, check_entity};
+    pub use crate::data::{Note, Reader, Writer};
+    pub use crate::entity::{Kind, Owner, Stored, Timer, ask, logic_of};
+    pub use crate::id::Key;
+    pub use crate::shape::{Part, Shape};
+}

@@ -1,0 +1,130 @@
+//! What a type looks like. Limits are checked on this while compiling, and JSON and its schema are made from it.
+
+use crate::entity::Kind;
+use crate::id::ID_BYTES;
+
+/// What a type looks like.
+#[derive(Clone, Copy, Debug)]
+pub enum Shape {
+    /// No bytes.
+    Unit,
+    /// `bool`.
+    Bool,
+    /// A whole number of so many bytes, and whether it has a sign.
+    Number(usize, bool),
+    /// A point in time.
+    Time,
+    /// A text of at most so many bytes.
+    Text(usize),
+    /// At most so many of these.
+    List(&'static Shape, usize),
+    /// This, or nothing.
+    Option(&'static Shape),
+    /// The id of an entity.
+    Id(Kind),
+    /// All of these, in order.
+    Struct(&'static [Part]),
+    /// One of these.
+    Enum(&'static [Part]),
+}
+
+/// A field or a variant.
+#[derive(Clone, Copy, Debug)]
+pub struct Part {
+    /// Its name in JSON.
+    pub name: &'static str,
+    /// The first version that has it.
+    pub since: u16,
+    /// What it holds.
+    pub shape: &'static Shape,
+}
+
+/// The most that a value of some shape can take.
+#[derive(Clone, Copy)]
+pub(crate) struct Extent {
+    pub(crate) bytes: usize,
+    /// What the texts of long ids add to `bytes` in an event.
+    pub(crate) text_bytes: usize,
+    pub(crate) ids: usize,
+}
+
+impl Shape {
+    pub(crate) const fn extent(&self) -> Extent {
+        const fn plain(bytes: usize) -> Extent {
+            Extent { bytes, text_bytes: 0, ids: 0 }
+        }
+        const fn counted(one: Extent, most: usize) -> Extent {
+            Extent { bytes: 1 + most * one.bytes, text_bytes: most * one.text_bytes, ids: most * one.ids }
+        }
+        match *self {
+            Shape::Unit => plain(0),
+            Shape::Bool => plain(1),
+            Shape::Number(bytes, _) => plain(bytes),
+            Shape::Time => plain(size_of::<u64>()),
+            Shape::Text(most) => plain(1 + most),
+            Shape::List(item, most) => counted(item.extent(), most),
+            Shape::Option(value) => counted(value.extent(), 1),
+            Shape::Id(kind) => Extent { bytes: ID_BYTES, text_bytes: kind.text_bytes(), ids: 1 },
+            Shape::Struct(parts) | Shape::Enum(parts) => {
+                let is_enum: bool = matches!(self, Shape::Enum(_));
+                let (mut all, mut at): (Extent, usize) = (plain(0), 0);
+                while at < parts.len() {
+                    let part: Extent = parts[at].shape.extent();
+                    all.bytes = join(all.bytes, part.bytes, is_enum);
+                    all.text_bytes = join(all.text_bytes, part.text_bytes, is_enum);
+                    all.ids = join(all.ids, part.ids, is_enum);
+                    at += 1;
+                }
+                all.bytes += is_enum as usize;
+                all
+            }
+        }
+    }
+
+    /// Whether a value can end with fields that a later version added. Their absence shows only at the end of the bytes.
+    pub(crate) const fn is_open(&self) -> bool {
+        match *self {
+            Shape::Option(value) => value.is_open(),
+            Shape::Struct([.., last]) => last.since > 1 || last.shape.is_open(),
+            Shape::Enum([first, rest @ ..]) => first.shape.is_open() || Shape::Enum(rest).is_open(),
+            _ => false,
+        }
+    }
+
+    /// The highest version that any part names.
+    pub(crate) fn newest(&self) -> u16 {
+        match *self {
+            Shape::List(inner, _) | Shape::Option(inner) => inner.newest(),
+            Shape::Struct(parts) | Shape::Enum(parts) => {
+                parts.iter().map(|part| part.since.max(part.shape.newest())).max().unwrap_or(1)
+            }
+            _ => 1,
+        }
+    }
+
+    /// Calls `found` for each id that this version has.
+    pub(crate) fn each_kind(&self, version: u16, found: &mut dyn FnMut(Kind)) {
+        match *self {
+            Shape::Id(kind) => found(kind),
+            Shape::List(inner, _) | Shape::Option(inner) => inner.each_kind(version, found),
+            Shape::Struct(parts) | Shape::Enum(parts) => {
+                of_version(parts, version).for_each(|part| part.shape.each_kind(version, found));
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The fields or variants that a version has.
+pub(crate) fn of_version(parts: &[Part], version: u16) -> impl Iterator<Item = &Part> {
+    parts.iter().filter(move |part| part.since <= version)
+}
+
+/// Variants share their bytes, and fields do not.
+const fn join(one: usize, other: usize, is_enum: bool) -> usize {
+    match is_enum {
+        true if one > other => one,
+        true => other,
+        false => one + other,
+    }
+}
