@@ -15,7 +15,7 @@
 //!
 //! A program with a `main` of its own starts each replica as a [`Ring`].
 //!
-//! Only `main!`, `register`, `run`, `Ring` and `RingError` are stable. The rest is internal, and may change in any commit.
+//! Only `main!`, `register`, `run`, `Ring` and `RingError` are stable. The rest may change in any commit.
 #![warn(missing_docs)]
 
 mod addresses;

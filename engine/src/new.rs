@@ -12,7 +12,7 @@ const FILES: [(&str, &str); 5] = [
     ("clippy.toml", include_str!("../template/clippy.toml")),
     ("src/lib.rs", include_str!("../template/src/lib.rs")),
     ("src/main.rs", include_str!("../template/src/main.rs")),
-    ("tests/rules.rs", include_str!("../template/tests/rules.rs")),
+    ("tests/logic.rs", include_str!("../template/tests/logic.rs")),
 ];
 
 /// What the template cannot say, because it is a member of this workspace.

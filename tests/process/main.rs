@@ -47,6 +47,7 @@ mod quarantine;
 mod raw;
 mod replay;
 mod rings;
+mod schemas;
 mod secure;
 mod site;
 mod start;

@@ -34,6 +34,7 @@ fn the_page_has_the_files_of_the_template() {
             Some((source.path.strip_prefix(&format!("{TEMPLATE}/"))?.to_owned(), source.text))
         })
         .collect();
+    assert!(page.lines().count() <= 200 && in_folder["src/lib.rs"].lines().count() <= 70, "keep both short");
     for path in in_folder.keys() {
         assert!(page.contains(&format!("`{path}`")), "the page does not name {path}");
     }
@@ -58,6 +59,19 @@ fn an_empty_folder_becomes_three_replicas_of_a_domain_of_its_own() {
     for step in steps(&read_page()) {
         let (shown, printed) = match step {
             Step::Excerpt { .. } => continue,
+            Step::Edit { hunks } => {
+                let path = place.folder.join("src/lib.rs");
+                let edited =
+                    hunks.iter().fold(fs::read_to_string(&path).expect("the domain"), |text, (old, new)| {
+                        assert_eq!(text.matches(old).count(), 1, "{old}");
+                        text.replace(old, new)
+                    });
+                fs::write(&path, edited).expect("editing the domain");
+                continue;
+            }
+            Step::Run { script, output } if script.starts_with("assize new") => {
+                (output, run(&format!("PATH=$PWD/bank/target/debug:$PATH\n{script}"), &place.both))
+            }
             Step::Demo { script } => {
                 demo = Some(Demo::start(&here(&script), &place.folder));
                 continue;
@@ -83,7 +97,7 @@ fn read_page() -> String {
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// Two folders side by side: this repository, and the author's. Removed in the end.
+/// The author's folder, and the one around it. Removed in the end.
 struct Place {
     both: PathBuf,
     folder: PathBuf,
@@ -100,13 +114,17 @@ impl Place {
         // What a run left that was killed.
         let _ = fs::remove_dir_all(&both);
         fs::create_dir_all(&both).expect("a temporary folder");
-        symlink(&top, both.join("assize")).expect("a link to the tree");
-        let folder = both.join("vouchers");
+        let folder = both.join("bank");
         fs::create_dir(&folder).expect("the author's folder");
         // What is built for one build is built for all: in one place, from the same versions, in the same way.
         let built = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().expect("the folder of all that is built");
         symlink(built, folder.join("target")).expect("a link to what is built");
-        fs::copy(top.join("Cargo.lock"), folder.join("Cargo.lock")).expect("the versions of this workspace");
+        // With examples, the engine's parts have the features that the tests were built with.
+        let target = built.display();
+        run(
+            &format!("cargo build -q --locked --workspace --examples --bin assize --target-dir '{target}'"),
+            &top,
+        );
         fs::create_dir(both.join(".cargo")).expect("a folder for the configuration");
         fs::write(both.join(".cargo/config.toml"), profiles(&top)).expect("the profiles of this workspace");
         Place { both, folder }

@@ -5,6 +5,8 @@
 pub(crate) enum Step {
     /// Read a part of a file: the paragraph before the block ends with its name in backticks and a colon.
     Excerpt { path: String, text: String },
+    /// Change `src/lib.rs`: replace each first text with the second.
+    Edit { hunks: Vec<(String, String)> },
     /// Run commands; what they print is compared with the block of text that follows, if one does.
     Run { script: String, output: Option<String> },
     /// Run a command in a terminal of its own, until it is stopped.
@@ -31,6 +33,7 @@ pub(crate) fn steps(page: &str) -> Vec<Step> {
         }
         match language {
             "rust" | "toml" => steps.push(Step::Excerpt { path: named(&prose), text }),
+            "diff" => steps.push(Step::Edit { hunks: text.split("@@\n").map(hunk).collect() }),
             "sh" if prose.contains("terminal of its own") => steps.push(Step::Demo { script: text }),
             "sh" => steps.push(Step::Run { script: text, output: None }),
             // Only right behind what prints it; elsewhere it is an example.
@@ -39,11 +42,19 @@ pub(crate) fn steps(page: &str) -> Vec<Step> {
                 Some(Step::Interrupt { output }) => *output = Some(text),
                 _ => {}
             },
-            other => panic!("a block of '{other}': expected rust, toml, sh or text"),
+            other => panic!("a block of '{other}': expected rust, toml, diff, sh or text"),
         }
         prose.clear();
     }
     steps
+}
+
+/// The lines of a diff before and after.
+fn hunk(lines: &str) -> (String, String) {
+    let without = |sign: char| {
+        lines.split_inclusive('\n').filter(|line| !line.starts_with(sign)).map(|line| &line[1..]).collect()
+    };
+    (without('+'), without('-'))
 }
 
 /// The file that a paragraph ends with.

@@ -119,6 +119,14 @@ impl Cell {
         self.present.then(|| &self.bytes[..usize::from(self.length)])
     }
 
+    /// Overwrites the state in place, from byte `kept` on. `write` returns how many bytes it wrote there.
+    #[doc(hidden)]
+    #[inline(always)]
+    pub fn rewrite(&mut self, kept: usize, write: impl FnOnce(&mut [u8]) -> usize) {
+        self.length = (kept + write(&mut self.bytes[kept..])) as u8;
+        (self.present, self.changed) = (true, true);
+    }
+
     /// Whether a domain set or removed it since it was loaded.
     #[must_use]
     pub fn is_changed(&self) -> bool {
@@ -185,6 +193,30 @@ impl<'a> States<'a> {
         cell.changed = true;
     }
 
+    /// The cell of entity `index`. It counts as one call.
+    #[doc(hidden)]
+    #[must_use]
+    #[inline(always)]
+    pub fn counted(&self, index: usize) -> &Cell {
+        self.count_call();
+        &self.cells[index]
+    }
+
+    /// The same, to be read and written.
+    #[doc(hidden)]
+    #[inline(always)]
+    pub fn counted_mut(&mut self, index: usize) -> &mut Cell {
+        self.count_call();
+        &mut self.cells[index]
+    }
+
+    /// The same cells, without a second pointer to follow. Calls are counted anew.
+    #[doc(hidden)]
+    #[inline(always)]
+    pub fn reborrow(&mut self) -> States<'_> {
+        States::new(self.cells)
+    }
+
     /// Makes entity `index` absent.
     ///
     /// # Panics
@@ -230,7 +262,7 @@ impl Response {
     ///
     /// # Panics
     /// When it grows over the limit, or is called without end ([`CALLS_MAX`]): the event's outcome is `fault`.
-    #[inline]
+    #[inline(always)]
     pub fn extend_from_slice(&mut self, bytes: &[u8]) {
         self.calls += 1;
         assert!(self.calls <= CALLS_MAX, "a domain that calls more than {CALLS_MAX} times for one event");

@@ -19,7 +19,7 @@ use crate::sequence::BEGIN_NS;
 use crate::{Dice, Draft, Kit, Sandbox};
 
 /// The one test that each typed domain needs. It runs [`Kit`] with events drawn from the types, and keeps `NAME.lock`
-/// beside the crate's `Cargo.toml`. A version that is new is added to that file. `ASSIZE_RELOCK=N` records version N again.
+/// beside the crate's `Cargo.toml`. It adds new versions to that file. `ASSIZE_RELOCK=N` records version N again.
 ///
 /// # Panics
 /// When a locked version has changed, the rules panic, a timer stays due, or the kit finds something.
@@ -43,7 +43,7 @@ pub fn check<L: Logic>() {
     }
 }
 
-/// Compares each version of `L` with the lock file at `path`. It adds those that the file lacks, and records `relock` again.
+/// Compares each version of `L` with the lock file at `path`. It adds new ones, and records `relock` again.
 ///
 /// # Errors
 /// What has changed or is wrong, and what to do. The file stays as it was.

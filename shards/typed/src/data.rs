@@ -10,7 +10,7 @@ use crate::shape::Shape;
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be part of an event, a state or a response",
     label = "it has no fixed size, or no single encoding",
-    note = "use integers other than `usize`, `bool`, `Time`, `Text<N>`, `List<T, N>`, `Option<T>`, `Id<T>`, or a type with `#[derive(Data)]`",
+    note = "use `u8` to `i128`, `bool`, `Time`, `Text<N>`, `List<T, N>`, `Option<T>`, `Id<T>`, or a type with `#[derive(Data)]`",
     note = "for a `String` use `Text<N>`, for a `Vec` use `List<T, N>`, and for a float count small units such as cents"
 )]
 pub trait Data: Sized {
@@ -23,6 +23,17 @@ pub trait Data: Sized {
     #[doc(hidden)]
     fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>);
 
+    /// Reads a value and passes it on. An enum calls `then` once for each variant, so the compiler knows in each call
+    /// how many ids there were, and where.
+    #[doc(hidden)]
+    #[inline(always)]
+    fn read_then<'a, N: Note<'a>, R>(
+        mut reader: Reader<'a, N>,
+        then: impl FnOnce(Self, Reader<'a, N>) -> Option<R>,
+    ) -> Option<R> {
+        then(Self::read(&mut reader)?, reader)
+    }
+
     /// The derive writes this into the author's crate, so it shows whether that crate checks for overflows.
     #[doc(hidden)]
     fn add_one(number: u8) -> u8 {
@@ -31,9 +42,17 @@ pub trait Data: Sized {
 }
 
 /// Hears of each id in an event, with its text if the event carries one.
-pub trait Note<'a>: FnMut(EntityId, &'a str) {}
+pub trait Note<'a> {
+    /// The next id.
+    fn note(&mut self, entity: EntityId, text: &'a [u8]);
+}
 
-impl<'a, F: FnMut(EntityId, &'a str)> Note<'a> for F {}
+impl<'a, F: FnMut(EntityId, &'a [u8])> Note<'a> for F {
+    #[inline(always)]
+    fn note(&mut self, entity: EntityId, text: &'a [u8]) {
+        self(entity, text);
+    }
+}
 
 /// Bytes that are being read.
 pub struct Reader<'a, N> {
@@ -42,23 +61,30 @@ pub struct Reader<'a, N> {
     version: u16,
     /// Only an event has this, and only there a long id is followed by its text.
     note: Option<N>,
+    /// A long id is an error if this is false. Code for short ids alone is much faster.
+    takes_long_ids: bool,
 }
 
 /// A reader that hears of no ids.
-pub(crate) type StoredReader<'a> = Reader<'a, fn(EntityId, &'a str)>;
+pub(crate) type StoredReader<'a> = Reader<'a, fn(EntityId, &'a [u8])>;
 
 impl<'a> StoredReader<'a> {
     /// Over the fields of a state, or over a response.
     #[inline(always)]
     pub(crate) fn stored(bytes: &'a [u8]) -> StoredReader<'a> {
-        Reader { rest: bytes, version: u16::MAX, note: None }
+        Reader { rest: bytes, version: u16::MAX, note: None, takes_long_ids: true }
     }
 }
 
 impl<'a, N: Note<'a>> Reader<'a, N> {
     #[inline(always)]
     pub(crate) fn event(bytes: &'a [u8], version: u16, note: N) -> Reader<'a, N> {
-        Reader { rest: bytes, version, note: Some(note) }
+        Reader { rest: bytes, version, note: Some(note), takes_long_ids: true }
+    }
+
+    #[inline(always)]
+    pub(crate) fn with_long_ids(self, takes_long_ids: bool) -> Reader<'a, N> {
+        Reader { takes_long_ids, ..self }
     }
 
     /// The one value that all the bytes are.
@@ -66,6 +92,12 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
     pub(crate) fn whole<T: Data>(mut self) -> Option<T> {
         let value: T = T::read(&mut self)?;
         self.is_done().then_some(value)
+    }
+
+    /// What heard of the ids, if all the bytes were read.
+    #[inline(always)]
+    pub(crate) fn finish(self) -> Option<N> {
+        if self.is_done() { self.note } else { None }
     }
 
     #[inline(always)]
@@ -101,11 +133,13 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
 
     /// An id, and its text if one follows. Whether the two belong together is decided against the entity's state.
     #[inline(always)]
-    pub(crate) fn id(&mut self, kind: &Kind) -> Option<(EntityId, &'a str)> {
+    pub(crate) fn id(&mut self, kind: &Kind) -> Option<(EntityId, &'a [u8])> {
+        // The byte in memory is compared in one instruction. That of the number takes three.
+        let tag: u8 = *self.rest.get(id::ID_BYTES - 1)?;
         let entity = EntityId(u128::from_le_bytes(self.array()?));
-        let mut text: &str = "";
-        if text_id::tag_of(entity) != kind.number {
-            if !kind.has(entity) {
+        let mut text: &[u8] = &[];
+        if tag != kind.number {
+            if !self.takes_long_ids || !kind.has(entity) {
                 return None;
             }
             if self.note.is_some() {
@@ -113,7 +147,7 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
             }
         }
         if let Some(note) = &mut self.note {
-            note(entity, text);
+            note.note(entity, text);
         }
         Some((entity, text))
     }
@@ -153,17 +187,6 @@ impl<O: FnMut(&[u8])> Writer<O> {
     #[inline(always)]
     pub(crate) fn event(version: u16, out: O) -> Writer<O> {
         Writer { out, version, is_event: true, nones: 0, is_too_new: false }
-    }
-
-    /// Writes the fields of a state, or a response.
-    #[inline(always)]
-    pub(crate) fn store(value: &impl Data, version: u16, out: O) {
-        let mut writer = Writer { is_event: false, ..Writer::event(version, out) };
-        value.write(&mut writer);
-        assert!(
-            !writer.is_too_new,
-            "the rules used a variant that their version lacks: check `tx.version()`"
-        );
     }
 
     #[inline(always)]
@@ -211,6 +234,24 @@ impl<O: FnMut(&[u8])> Writer<O> {
             self.nones += 1;
         }
     }
+}
+
+/// Writes the fields of a state, or a response, and returns their length.
+#[inline(always)]
+pub(crate) fn store(value: &impl Data, version: u16, room: &mut [u8]) -> usize {
+    let mut length: usize = 0;
+    let mut writer = Writer::event(
+        version,
+        #[inline(always)]
+        |piece: &[u8]| {
+            room[length..][..piece.len()].copy_from_slice(piece);
+            length += piece.len();
+        },
+    );
+    writer.is_event = false;
+    value.write(&mut writer);
+    assert!(!writer.is_too_new, "the rules used a variant that their version lacks: check `tx.version()`");
+    length
 }
 
 macro_rules! numbers {

@@ -14,7 +14,7 @@ use assize_domain::{
 };
 
 use crate::checks::check_logic;
-use crate::data::{Reader, Writer};
+use crate::data::{Note, Reader, store};
 use crate::entity::{Kind, Timer, split_state};
 use crate::id::{ID_BYTES, is_hash_of};
 use crate::reason::{OwnReason, words};
@@ -42,7 +42,7 @@ pub trait Logic: Data + 'static {
     ///
     /// # Errors
     /// The reason for which the event is rejected. Nothing changes then.
-    fn apply(self, tx: &mut Tx<'_, '_>) -> Result<Self::Response, Self::Reason>;
+    fn apply(self, tx: &mut Tx<'_>) -> Result<Self::Response, Self::Reason>;
 }
 
 /// See [`Logic::VERSIONS`].
@@ -55,6 +55,17 @@ pub struct Typed<L> {
     pub(crate) kinds: Vec<Kind>,
     timers: Vec<(Kind, Timer)>,
     logic: PhantomData<fn() -> L>,
+}
+
+/// Calls a method with room for the ids of `L`'s events. That room is cleared for each event, so it should be small.
+macro_rules! with_ids {
+    ($self:ident.$method:ident::<_ $(, $more:literal)?>($($argument:expr),*)) => {
+        match const { L::SHAPE.extent().ids } {
+            0..=2 => $self.$method::<2 $(, $more)?>($($argument),*),
+            3..=4 => $self.$method::<4 $(, $more)?>($($argument),*),
+            _ => $self.$method::<EVENT_ENTITIES_MAX $(, $more)?>($($argument),*),
+        }
+    };
 }
 
 impl<L: Logic> Typed<L> {
@@ -107,51 +118,100 @@ impl<L: Logic> Typed<L> {
         Ok(Typed { version, kinds, timers, logic: PhantomData })
     }
 
-    /// Evaluates one of the author's events, which has at most `IDS` ids.
+    /// Names the entities of one of the author's events. `None` if it is malformed, or has a long id without `LONG`.
     #[inline(always)]
-    fn run<const IDS: usize>(
-        &self,
-        (timer, bytes): (Option<EntityId>, &[u8]),
-        now: Time,
-        states: &mut States<'_>,
-        response: &mut Response,
-    ) -> Result<(), L::Reason> {
-        let (mut ids, mut count): ([(EntityId, &str); IDS], usize) = ([(EntityId(0), ""); IDS], 0);
-        let mut texts_fit: bool = true;
-        let reader = Reader::event(
-            bytes,
-            self.version,
+    fn list<const IDS: usize, const LONG: bool>(&self, bytes: &[u8], entities: &mut Entities) -> Option<()> {
+        let reader = Reader::event(bytes, self.version, Ids::<IDS>::new()).with_long_ids(LONG);
+        L::read_then(
+            reader,
             #[inline(always)]
-            |entity, text| {
-                let at: usize = ids[..count].iter().position(|(known, _)| *known == entity).unwrap_or(count);
-                if at == count {
-                    ids[at] = (entity, "");
-                    count += 1;
+            |_, reader| {
+                let Ids { ids, count } = reader.finish()?;
+                // A loop with a constant bound is unrolled.
+                for at in 0..IDS {
+                    if at < count {
+                        entities.push(ids[at]);
+                    }
                 }
-                if !str::is_empty(text) {
-                    texts_fit &= is_text_of(entity, text, states.get(at));
-                    ids[at].1 = text;
-                }
+                Some(())
             },
-        );
+        )
+    }
+
+    /// [`Domain::entities`] for any bytes.
+    #[inline(never)]
+    fn list_any(&self, payload: &[u8], entities: &mut Entities) -> Option<()> {
+        match Wrapped::of(payload) {
+            Wrapped::Inspect(entity) => entities.push(entity),
+            Wrapped::Event(_, bytes) => with_ids!(self.list::<_, true>(bytes, entities))?,
+        }
+        Some(())
+    }
+
+    /// Evaluates an event of the author's that has only short ids. `None` for any other.
+    #[inline(always)]
+    fn run_short<const IDS: usize>(&self, bytes: &[u8], call: &mut Call<'_>) -> Option<Verdict> {
+        let reader = Reader::event(bytes, self.version, Ids::<IDS>::new()).with_long_ids(false);
+        L::read_then(
+            reader,
+            #[inline(always)]
+            |event, reader| Some(self.apply(event, &reader.finish()?, &[], call)),
+        )
+    }
+
+    /// [`Domain::evaluate`] for any event.
+    #[inline(never)]
+    fn run_any<'a, const IDS: usize>(&self, payload: &'a [u8], mut call: Call<'_>) -> Verdict {
+        let (timer, bytes): (Option<EntityId>, &[u8]) = match Wrapped::of(payload) {
+            Wrapped::Inspect(entity) => return inspect(entity, &call.states, call.response),
+            Wrapped::Event(timer, bytes) => (timer, bytes),
+        };
+        let (mut ids, mut texts, mut texts_fit): (Ids<IDS>, [&[u8]; IDS], bool) =
+            (Ids::new(), [&[]; IDS], true);
+        let reader = Reader::event(bytes, self.version, |entity, text: &'a [u8]| {
+            let at: usize = ids.add(entity);
+            if !text.is_empty() {
+                texts_fit &= is_text_of(entity, text, call.states.get(at));
+                texts[at] = text;
+            }
+        });
         let event: L = reader.whole().expect("its entities were read from these bytes");
-        let ids: &[(EntityId, &str)] = &ids[..count];
         if !texts_fit {
-            return Err(OwnReason::WrongId.rejection());
+            return Verdict::Rejected(OwnReason::WrongId.number());
         }
         if let Some(entity) = timer {
-            let state: Option<&[u8]> =
-                ids.iter().position(|(id, _)| *id == entity).and_then(|at| states.get(at));
-            if !state.is_some_and(|state| self.is_due(entity, state, now, bytes)) {
-                return Err(OwnReason::NotDue.rejection());
+            let at: Option<usize> = ids.as_slice().iter().position(|id| *id == entity);
+            if !at
+                .and_then(|at| call.states.get(at))
+                .is_some_and(|state| self.is_due(entity, state, call.now, bytes))
+            {
+                return Verdict::Rejected(OwnReason::NotDue.number());
             }
         }
-        let answer: L::Response = event.apply(&mut Tx { states, ids, now, version: self.version })?;
+        self.apply(event, &ids, &texts, &mut call)
+    }
+
+    #[inline(always)]
+    fn apply<const IDS: usize>(
+        &self,
+        event: L,
+        ids: &Ids<IDS>,
+        texts: &[&[u8]],
+        call: &mut Call<'_>,
+    ) -> Verdict {
+        let (first, others) = ([ids.ids[0], ids.ids[1]], if IDS > 2 { &ids.ids[2..] } else { &[] });
+        let mut tx =
+            Tx { states: call.states.reborrow(), first, others, texts, now: call.now, version: self.version };
+        let answer: L::Response = match event.apply(&mut tx) {
+            Ok(answer) => answer,
+            Err(rejection) => return Verdict::Rejected(rejection.0),
+        };
         if !matches!(L::Response::SHAPE, Shape::Unit) {
-            response.extend_from_slice(&[ANSWER]);
-            Writer::store(&answer, self.version, |piece| response.extend_from_slice(piece));
+            let mut bytes: [u8; RESPONSE_BYTES_MAX] = [ANSWER; RESPONSE_BYTES_MAX];
+            let length: usize = store(&answer, self.version, &mut bytes[RESPONSE_HEAD_BYTES..]);
+            call.response.extend_from_slice(&bytes[..RESPONSE_HEAD_BYTES + length]);
         }
-        Ok(())
+        Verdict::Applied
     }
 
     /// Whether the entity's timer gives exactly this event, and its time has come.
@@ -195,24 +255,11 @@ impl<L: Logic> Domain for Typed<L> {
     }
 
     fn entities(&self, event: &Event<'_>, entities: &mut Entities) -> core::result::Result<(), InvalidEvent> {
-        let bytes: &[u8] = match Wrapped::of(event.payload()) {
-            Wrapped::Inspect(entity) => {
-                entities.push(entity);
-                return Ok(());
-            }
-            Wrapped::Event(_, bytes) => bytes,
-        };
-        let reader = Reader::event(
-            bytes,
-            self.version,
-            #[inline(always)]
-            |entity, _| {
-                if !entities.as_slice().iter().any(|known| known.0 == entity.0) {
-                    entities.push(entity);
-                }
-            },
-        );
-        reader.whole::<L>().map(drop).ok_or(InvalidEvent { reason: OwnReason::Malformed.number() })
+        let payload: &[u8] = event.payload();
+        let named: Option<()> = with_ids!(self.list::<_, false>(payload, entities));
+        named
+            .or_else(|| self.list_any(payload, entities))
+            .ok_or(InvalidEvent { reason: OwnReason::Malformed.number() })
     }
 
     fn evaluate(
@@ -222,17 +269,12 @@ impl<L: Logic> Domain for Typed<L> {
         states: &mut States<'_>,
         response: &mut Response,
     ) -> Verdict {
-        let event: (Option<EntityId>, &[u8]) = match Wrapped::of(event.payload()) {
-            Wrapped::Inspect(entity) => return inspect(entity, states, response),
-            Wrapped::Event(timer, bytes) => (timer, bytes),
-        };
-        // The table of ids is cleared for each event, so most domains get a short one.
-        let ran: Result<(), L::Reason> = match const { L::SHAPE.extent().ids } {
-            0..=2 => self.run::<2>(event, Time(now.0), states, response),
-            3..=4 => self.run::<4>(event, Time(now.0), states, response),
-            _ => self.run::<EVENT_ENTITIES_MAX>(event, Time(now.0), states, response),
-        };
-        ran.map_or_else(|rejection| Verdict::Rejected(rejection.0), |()| Verdict::Applied)
+        let (payload, mut call) =
+            (event.payload(), Call { now: Time(now.0), states: states.reborrow(), response });
+        match with_ids!(self.run_short::<_>(payload, &mut call)) {
+            Some(verdict) => verdict,
+            None => with_ids!(self.run_any::<_>(payload, call)),
+        }
     }
 
     fn reason(&self, reason: u16) -> Option<&'static str> {
@@ -257,6 +299,50 @@ impl<L: Logic> Timers for Typed<L> {
         let mut payload: Payload = own_event(TIMER, entity);
         self.ask(entity, state, &mut |piece| payload.bytes.extend_from_slice(piece))?;
         Some(payload)
+    }
+}
+
+/// What the engine passes beside an event.
+struct Call<'a> {
+    now: Time,
+    states: States<'a>,
+    response: &'a mut Response,
+}
+
+/// An event's ids, each once. Equal ids share a state.
+struct Ids<const MOST: usize> {
+    /// Zeros from `count` on. No kind has that id.
+    ids: [EntityId; MOST],
+    count: usize,
+}
+
+impl<const MOST: usize> Ids<MOST> {
+    #[inline(always)]
+    fn new() -> Ids<MOST> {
+        Ids { ids: [EntityId(0); MOST], count: 0 }
+    }
+
+    /// Returns its place.
+    #[inline(always)]
+    fn add(&mut self, entity: EntityId) -> usize {
+        if let Some(at) = self.as_slice().iter().position(|known| *known == entity) {
+            return at;
+        }
+        self.ids[self.count] = entity;
+        self.count += 1;
+        self.count - 1
+    }
+
+    #[inline(always)]
+    fn as_slice(&self) -> &[EntityId] {
+        &self.ids[..self.count]
+    }
+}
+
+impl<const MOST: usize> Note<'_> for Ids<MOST> {
+    #[inline(always)]
+    fn note(&mut self, entity: EntityId, _: &[u8]) {
+        self.add(entity);
     }
 }
 
@@ -304,10 +390,10 @@ fn inspect(entity: EntityId, states: &States<'_>, response: &mut Response) -> Ve
 }
 
 /// Only the text of an absent entity is hashed. A stored text was checked when its entity was created.
-fn is_text_of(entity: EntityId, text: &str, state: Option<&[u8]>) -> bool {
+fn is_text_of(entity: EntityId, text: &[u8], state: Option<&[u8]>) -> bool {
     match state {
-        Some(state) => split_state(entity, state).is_some_and(|(head, _)| head[1..] == *text.as_bytes()),
-        None => is_hash_of(entity, text),
+        Some(state) => split_state(entity, state).is_some_and(|(head, _)| head[1..] == *text),
+        None => str::from_utf8(text).is_ok_and(|text| is_hash_of(entity, text)),
     }
 }
 

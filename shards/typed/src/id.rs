@@ -126,8 +126,23 @@ pub(crate) fn is_long(entity: EntityId) -> bool {
 }
 
 /// Splits off the text that follows a long id in an event. It is empty if the sender has only the hash.
-pub(crate) fn split_long_text(bytes_max: usize, bytes: &[u8]) -> Option<(&str, &[u8])> {
-    text_id::split(bytes).filter(|(text, _)| text.is_empty() || is_long_text(bytes_max, text))
+#[inline]
+pub(crate) fn split_long_text(bytes_max: usize, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    let (length, rest) = bytes.split_first()?;
+    let (text, rest) = rest.split_at_checked(usize::from(*length))?;
+    let is_plain: bool =
+        (ID_BYTES..=bytes_max).contains(&text.len()) && text[0] != RAW as u8 && is_plain_ascii(text);
+    let is_other = || str::from_utf8(text).is_ok_and(|text| text.is_empty() || is_long_text(bytes_max, text));
+    (is_plain || is_other()).then_some((text, rest))
+}
+
+/// Whether a text of at least 8 bytes has only bytes from 1 to 127. Any other has its top bit set, or borrows into it.
+#[inline]
+fn is_plain_ascii(text: &[u8]) -> bool {
+    const ONES: u64 = u64::from_le_bytes([1; 8]);
+    let tops = |word: &[u8; 8]| u64::from_le_bytes(*word) | u64::from_le_bytes(*word).wrapping_sub(ONES);
+    let last: u64 = text.last_chunk().map_or(u64::MAX, tops);
+    text.as_chunks().0.iter().fold(last, |all, word| all | tops(word)) & ONES << 7 == 0
 }
 
 fn is_long_text(bytes_max: usize, text: &str) -> bool {
@@ -138,8 +153,8 @@ fn is_text(bytes_max: usize, text: &str) -> bool {
     (1..=bytes_max).contains(&text.len()) && !text.starts_with(RAW) && !text.contains('\0')
 }
 
-/// Whether an id that is not long holds a number or a text as it should. Events may name others, but cannot create them,
-/// so only `create` pays for this.
+/// Whether an id that is not long holds a number or a text as it should. Events may name others, but cannot create
+/// them, so only `create` pays for this.
 pub(crate) fn is_well_formed(kind: &Kind, entity: EntityId) -> bool {
     match kind.text_bytes_max {
         Some(bytes_max) => short_text(bytes_max, &entity.0.to_le_bytes()).is_some(),

@@ -175,7 +175,10 @@ fn decode<'a>(shape: &Shape, reader: &mut Reader<'a, impl Note<'a>>) -> Option<V
         }
         Shape::Option(value) if bool::read(reader)? => decode(value, reader)?,
         Shape::Option(_) => Value::Null,
-        Shape::Id(kind) => reader.id(&kind).map(|(entity, text)| id_to_json(&kind, entity, text))?,
+        Shape::Id(kind) => {
+            let (entity, text) = reader.id(&kind)?;
+            id_to_json(&kind, entity, str::from_utf8(text).ok()?)
+        }
         Shape::Struct(fields) => {
             let mut members: Map<String, Value> = Map::new();
             for field in fields {

@@ -46,7 +46,7 @@ impl<L: Logic> Notation for Typed<L> {
         match Some(Wrapped::of(payload)).filter(|_| version == LAYOUT)? {
             Wrapped::Inspect(entity) => Some(json!({"inspect": {"entity": self.name(entity, "")}})),
             Wrapped::Event(timer, bytes) => {
-                let event: Value = decode_whole(L::SHAPE, Reader::event(bytes, u16::MAX, |_, _| {}))?;
+                let event: Value = decode_whole(L::SHAPE, Reader::event(bytes, u16::MAX, |_, _: &[u8]| {}))?;
                 let Some(entity) = timer else { return Some(event) };
                 Some(json!({"timer": {"entity": self.name(entity, ""), "event": event}}))
             }

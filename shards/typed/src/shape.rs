@@ -81,7 +81,7 @@ impl Shape {
         }
     }
 
-    /// Whether a value can end with fields that a later version added. Their absence shows only at the end of the bytes.
+    /// Whether a value can end with fields that a later version added. Only the end of the bytes shows their absence.
     pub(crate) const fn is_open(&self) -> bool {
         match *self {
             Shape::Option(value) => value.is_open(),

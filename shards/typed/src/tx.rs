@@ -1,8 +1,8 @@
 //! [`Tx`]: what the rules see of the world.
 
-use assize_domain::{ENTITY_STATE_BYTES_MAX, EntityId, States};
+use assize_domain::{Cell, EntityId, States};
 
-use crate::data::Writer;
+use crate::data::{Reader, store};
 use crate::entity::read_state;
 use crate::id::{is_long, is_well_formed};
 use crate::reason::OwnReason;
@@ -15,15 +15,18 @@ use crate::{Entity, Id, Result, Time};
 ///
 /// # Panics
 /// Each method panics for an id that the event does not hold. The event's outcome is then `fault`.
-pub struct Tx<'a, 'b> {
-    pub(crate) states: &'a mut States<'b>,
-    /// Each of the event's ids once, in the order of `states`, with its text if it is long and the event has that.
-    pub(crate) ids: &'a [(EntityId, &'a str)],
+pub struct Tx<'a> {
+    pub(crate) states: States<'a>,
+    /// Each of the event's ids once, in the order of `states`, and then zeros. Most events have only these.
+    pub(crate) first: [EntityId; 2],
+    pub(crate) others: &'a [EntityId],
+    /// The texts of long ids in the same order, as far as the event has them.
+    pub(crate) texts: &'a [&'a [u8]],
     pub(crate) now: Time,
     pub(crate) version: u16,
 }
 
-impl Tx<'_, '_> {
+impl Tx<'_> {
     /// The event's stream time: the same on every replica, and never earlier than that of the event before.
     #[must_use]
     #[inline]
@@ -42,7 +45,7 @@ impl Tx<'_, '_> {
     #[must_use]
     #[inline(always)]
     pub fn find<T: Entity>(&self, id: Id<T>) -> Option<T> {
-        self.states.get(self.place(id)).map(|state| read(id, state).1)
+        read(id, self.states.counted(self.place(id))).map(|(_, state)| state)
     }
 
     /// An entity's state.
@@ -63,14 +66,18 @@ impl Tx<'_, '_> {
         if self.states.get(at).is_some() {
             return Err(OwnReason::Exists.rejection());
         }
-        let (mut bytes, text): (Bytes, &str) = (Bytes::new(), self.ids[at].1);
-        if is_long(id.0) && !text.is_empty() {
-            bytes.push(&[text.len() as u8]);
-            bytes.push(text.as_bytes());
+        let mut head_bytes: usize = 0;
+        if let Some(text) = self.texts.get(at).filter(|text| !text.is_empty()) {
+            head_bytes = 1 + text.len();
+            self.states.counted_mut(at).rewrite(0, |room| {
+                room[0] = text.len() as u8;
+                room[1..head_bytes].copy_from_slice(text);
+                head_bytes
+            });
         } else if !is_well_formed(&T::KIND, id.0) {
             return Err(OwnReason::WrongId.rejection());
         }
-        self.set(at, &mut bytes, &state);
+        self.states.counted_mut(at).rewrite(head_bytes, |room| store(&state, self.version, room));
         Ok(state)
     }
 
@@ -97,16 +104,10 @@ impl Tx<'_, '_> {
         change: impl FnOnce(&mut T) -> Result<(), R>,
     ) -> Result<T, R> {
         let at: usize = self.place(id);
-        let (head, mut state) = read(id, self.states.get(at).ok_or(OwnReason::NotFound.rejection())?);
+        let cell: &mut Cell = self.states.counted_mut(at);
+        let (head_bytes, mut state) = read(id, cell).ok_or(OwnReason::NotFound.rejection())?;
         change(&mut state)?;
-        let mut bytes: Bytes = Bytes::new();
-        // With a call of its own, the compiler knows the length of a state without a head, and copies it in place.
-        if head.is_empty() {
-            self.set(at, &mut bytes, &state);
-        } else {
-            bytes.push(head);
-            self.set(at, &mut bytes, &state);
-        }
+        cell.rewrite(head_bytes, |room| store(&state, self.version, room));
         Ok(state)
     }
 
@@ -123,13 +124,14 @@ impl Tx<'_, '_> {
 
     #[inline(always)]
     fn place<T: Entity>(&self, id: Id<T>) -> usize {
-        self.ids.iter().position(|(entity, _)| *entity == id.0).unwrap_or_else(|| foreign(id))
-    }
-
-    #[inline(always)]
-    fn set(&mut self, at: usize, bytes: &mut Bytes, state: &impl Entity) {
-        Writer::store(state, self.version, |piece| bytes.push(piece));
-        self.states.set(at, &bytes.bytes[..bytes.length]);
+        match self.first {
+            [first, _] if first == id.0 => 0,
+            [_, second] if second == id.0 => 1,
+            first => {
+                first.len()
+                    + self.others.iter().position(|other| *other == id.0).unwrap_or_else(|| foreign(id))
+            }
+        }
     }
 }
 
@@ -138,26 +140,15 @@ fn foreign<T: Entity>(id: Id<T>) -> ! {
     panic!("the rules used {id:?}, which the event does not hold: give the event an `Id` field for it")
 }
 
+/// The length of what stands before the fields, and the state.
 #[inline(always)]
-fn read<T: Entity>(id: Id<T>, state: &[u8]) -> (&[u8], T) {
-    read_state(id.0, state).expect("a stored state does not fit its struct: only append fields, with `since`")
-}
-
-/// A state that is being written.
-struct Bytes {
-    bytes: [u8; ENTITY_STATE_BYTES_MAX],
-    length: usize,
-}
-
-impl Bytes {
-    #[inline(always)]
-    fn new() -> Bytes {
-        Bytes { bytes: [0; ENTITY_STATE_BYTES_MAX], length: 0 }
+fn read<T: Entity>(id: Id<T>, cell: &Cell) -> Option<(usize, T)> {
+    const MISFIT: &str = "a stored state does not fit its struct: only append fields, with `since`";
+    let ((length, bytes), full) = (cell.padded(), const { T::SHAPE.extent().bytes });
+    // Most states have one length. Once the compiler knows it, it checks no further bounds.
+    if length == Some(full as u8) && !is_long(id.0) {
+        return Some((0, Reader::stored(&bytes[..full]).whole().expect(MISFIT)));
     }
-
-    #[inline(always)]
-    fn push(&mut self, piece: &[u8]) {
-        self.bytes[self.length..][..piece.len()].copy_from_slice(piece);
-        self.length += piece.len();
-    }
+    let (head, state) = read_state(id.0, cell.get()?).expect(MISFIT);
+    Some((head.len(), state))
 }

@@ -11,6 +11,7 @@ use crate::json_name;
 /// The three parts of an implementation.
 struct Parts {
     shape: Tokens,
+    /// An expression for the value, from `reader`.
     read: Tokens,
     write: Tokens,
 }
@@ -23,10 +24,10 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
             "`since` belongs on the variant or field that uses this type",
         ));
     }
-    let Parts { shape, read, write } = match &input.data {
+    let (Parts { shape, read, write }, read_then) = match &input.data {
         Data::Struct(data) => {
             let (pattern, Parts { shape, read, write }) = of_fields(&quote!(Self), &data.fields)?;
-            Parts { shape, read, write: quote!(let #pattern = self; #write) }
+            (Parts { shape, read, write: quote!(let #pattern = self; #write) }, Tokens::new())
         }
         Data::Enum(data) => of_enum(name, data)?,
         Data::Union(_) => {
@@ -47,7 +48,9 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
                 ::core::option::Option::Some(#read)
             }
 
-            #[inline]
+            #read_then
+
+            #[inline(always)]
             fn write(&self, writer: &mut ::assize_typed::derived::Writer<impl ::core::ops::FnMut(&[u8])>) {
                 #write
             }
@@ -61,12 +64,13 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
     })
 }
 
-fn of_enum(name: &Ident, data: &DataEnum) -> Result<Parts> {
+/// The parts for an enum, and its own `read_then`.
+fn of_enum(name: &Ident, data: &DataEnum) -> Result<(Parts, Tokens)> {
     if !(1..=VARIANTS_MAX).contains(&data.variants.len()) {
         return Err(Error::new_spanned(name, format!("an enum needs 1 to {VARIANTS_MAX} variants")));
     }
     let (mut shapes, mut reads, mut writes): (Vec<Tokens>, Vec<Tokens>, Vec<Tokens>) = Default::default();
-    let (mut newest, mut names): (u16, Vec<String>) = (1, Vec::new());
+    let (mut newest, mut names, mut arms): (u16, Vec<String>, Vec<Tokens>) = (1, Vec::new(), Vec::new());
     for (number, variant) in (0_u8..).zip(&data.variants) {
         let (ident, text, since) = (&variant.ident, json_name(&variant.ident), since(&variant.attrs)?);
         if let Some((_, discriminant)) = &variant.discriminant {
@@ -81,16 +85,28 @@ fn of_enum(name: &Ident, data: &DataEnum) -> Result<Parts> {
         }
         let (pattern, Parts { shape, read, write }) = of_fields(&quote!(Self::#ident), &variant.fields)?;
         shapes.push(quote!(::assize_typed::derived::Part { name: #text, since: #since, shape: #shape }));
-        reads.push(quote!(#number if reader.knows(#since) => #read));
+        arms.push(quote!(#number if reader.knows(#since)));
+        reads.push(read);
         writes.push(quote!(#pattern => { writer.variant(#number, #since); #write }));
         names.push(text);
         newest = since;
     }
-    Ok(Parts {
+    let parts = Parts {
         shape: quote!(&::assize_typed::derived::Shape::Enum(&[#(#shapes),*])),
-        read: quote!(match reader.byte()? { #(#reads,)* _ => return ::core::option::Option::None }),
+        read: quote!(match reader.byte()? { #(#arms => #reads,)* _ => return ::core::option::Option::None }),
         write: quote!(match self { #(#writes)* }),
-    })
+    };
+    let read_then: Tokens = quote! {
+        #[inline(always)]
+        fn read_then<'a, __N: ::assize_typed::derived::Note<'a>, __R>(
+            mut whole: ::assize_typed::derived::Reader<'a, __N>,
+            then: impl ::core::ops::FnOnce(Self, ::assize_typed::derived::Reader<'a, __N>) -> ::core::option::Option<__R>,
+        ) -> ::core::option::Option<__R> {
+            let reader = &mut whole;
+            match reader.byte()? { #(#arms => then(#reads, whole),)* _ => ::core::option::Option::None }
+        }
+    };
+    Ok((parts, read_then))
 }
 
 /// The parts for a struct or a variant, and the pattern that binds what `write` uses.
