@@ -4,8 +4,8 @@ use assize_domain::{ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, RESPONSE_BYTES_M
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 
 use self::Piece::{Number, Words};
-use crate::domain::{OWN_HEAD_BYTES, RESPONSE_HEAD_BYTES};
 use crate::entity::Kind;
+use crate::envelope::{OWN_HEAD_BYTES, RESPONSE_HEAD_BYTES};
 use crate::id::Key;
 use crate::shape::{Extent, Part, Shape};
 use crate::{Data, Entity, Logic};

@@ -1,52 +1,24 @@
-//! [`Logic`], which an author implements, and [`Typed`], which makes a [`Domain`] of it.
+//! [`Typed`]: makes a [`Domain`] of a [`Logic`]. It runs on a replica's cores, and allocates nothing for an event.
 
 use alloc::vec::Vec;
 use core::any::TypeId;
-use core::fmt;
 use core::hint::black_box;
 use core::marker::PhantomData;
-use core::ops::RangeInclusive;
 
 use assize_domain::{
-    Domain, DomainId, DomainRegistry, ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, Entities, EntityId, Event,
-    InvalidEvent, Notation, Payload, RESPONSE_BYTES_MAX, RegistryError, Response, States, StreamTime, Timers,
-    Verdict,
+    Domain, DomainId, DomainRegistry, EVENT_ENTITIES_MAX, Entities, EntityId, Event, InvalidEvent, Notation,
+    Payload, RESPONSE_BYTES_MAX, Response, States, StreamTime, Timers, Verdict,
 };
 
 use crate::checks::check_logic;
 use crate::data::{Note, Reader, store};
 use crate::entity::{Kind, Timer, split_state};
-use crate::id::{ID_BYTES, is_hash_of};
+use crate::envelope::{ANSWER, LAYOUT, RESPONSE_HEAD_BYTES, TIMER, Wrapped, inspect, own_event};
+use crate::id::is_hash_of;
+use crate::logic::kinds_of;
 use crate::reason::{OwnReason, words};
 use crate::shape::Shape;
-use crate::{Data, Reason, Result, Time, Tx};
-
-/// A domain's rules. It is implemented by the enum of the domain's events.
-pub trait Logic: Data + 'static {
-    /// The domain's name: lower-case letters, digits, `-` and `_`, the first a letter.
-    const NAME: &str;
-
-    /// The domain's number, which never changes. Set it if you rename the domain, or if two names give the same one.
-    const ID: u16 = number_of(Self::NAME);
-
-    /// The versions that this source has. A new cluster begins with the last one.
-    const VERSIONS: Versions = 1..=1;
-
-    /// What an applied event returns. `()` is nothing.
-    type Response: Data;
-
-    /// Why an event is rejected.
-    type Reason: Reason;
-
-    /// Decides one event. It must depend only on its arguments. A panic, such as an overflow, is the outcome `fault`.
-    ///
-    /// # Errors
-    /// The reason for which the event is rejected. Nothing changes then.
-    fn apply(self, tx: &mut Tx<'_>) -> Result<Self::Response, Self::Reason>;
-}
-
-/// See [`Logic::VERSIONS`].
-pub type Versions = RangeInclusive<u16>;
+use crate::{Data, Logic, Time, Tx, TypedError};
 
 /// One version of a [`Logic`], as the engine takes it.
 pub struct Typed<L> {
@@ -78,7 +50,7 @@ impl<L: Logic> Typed<L> {
     pub fn register(
         domains: &mut DomainRegistry,
         panics: impl FnOnce(fn()) -> bool,
-    ) -> core::result::Result<(), TypedError> {
+    ) -> Result<(), TypedError> {
         if !panics(|| _ = black_box(L::add_one(black_box(u8::MAX)))) {
             return Err(TypedError::Wraps { domain: L::NAME });
         }
@@ -91,7 +63,7 @@ impl<L: Logic> Typed<L> {
     ///
     /// # Errors
     /// [`TypedError`] for a mistake that the compiler cannot see.
-    pub fn of_version(version: u16) -> core::result::Result<Typed<L>, TypedError> {
+    pub fn of_version(version: u16) -> Result<Typed<L>, TypedError> {
         const { check_logic::<L>() };
         let kinds: Vec<Kind> = kinds_of::<L>(u16::MAX);
         let shapes =
@@ -128,9 +100,9 @@ impl<L: Logic> Typed<L> {
             |_, reader| {
                 let Ids { ids, count } = reader.finish()?;
                 // A loop with a constant bound is unrolled.
-                for at in 0..IDS {
+                for (at, entity) in ids.iter().enumerate() {
                     if at < count {
-                        entities.push(ids[at]);
+                        entities.push(*entity);
                     }
                 }
                 Some(())
@@ -254,7 +226,7 @@ impl<L: Logic> Domain for Typed<L> {
             .unwrap_or(0)
     }
 
-    fn entities(&self, event: &Event<'_>, entities: &mut Entities) -> core::result::Result<(), InvalidEvent> {
+    fn entities(&self, event: &Event<'_>, entities: &mut Entities) -> Result<(), InvalidEvent> {
         let payload: &[u8] = event.payload();
         let named: Option<()> = with_ids!(self.list::<_, false>(payload, entities));
         named
@@ -346,49 +318,6 @@ impl<const MOST: usize> Note<'_> for Ids<MOST> {
     }
 }
 
-/// What an event's first byte says of it. The layer's own events take any id, also of an unknown kind: a program that
-/// knows more kinds must give the same outcome.
-pub(crate) enum Wrapped<'a> {
-    /// The verified read of this entity.
-    Inspect(EntityId),
-    /// One of the author's events, perhaps sent for the timer of an entity.
-    Event(Option<EntityId>, &'a [u8]),
-}
-
-impl Wrapped<'_> {
-    #[inline(always)]
-    pub(crate) fn of(payload: &[u8]) -> Wrapped<'_> {
-        if let [first @ (TIMER | INSPECT), rest @ ..] = payload
-            && let Some((id, rest)) = rest.split_first_chunk()
-        {
-            let entity = EntityId(u128::from_le_bytes(*id));
-            match (*first, rest) {
-                (TIMER, _) => return Wrapped::Event(Some(entity), rest),
-                (_, []) => return Wrapped::Inspect(entity),
-                _ => {}
-            }
-        }
-        Wrapped::Event(None, payload)
-    }
-}
-
-/// The start of [`TIMER`], or the whole of [`INSPECT`].
-pub(crate) fn own_event(first: u8, entity: EntityId) -> Payload {
-    Payload { version: LAYOUT, bytes: [first].into_iter().chain(entity.0.to_le_bytes()).collect() }
-}
-
-fn inspect(entity: EntityId, states: &States<'_>, response: &mut Response) -> Verdict {
-    match states.get(0) {
-        Some(state) => {
-            [&[PRESENT], &entity.0.to_le_bytes()[..], state]
-                .iter()
-                .for_each(|it| response.extend_from_slice(it));
-        }
-        None => response.extend_from_slice(&[ABSENT]),
-    }
-    Verdict::Applied
-}
-
 /// Only the text of an absent entity is hashed. A stored text was checked when its entity was created.
 fn is_text_of(entity: EntityId, text: &[u8], state: Option<&[u8]>) -> bool {
     match state {
@@ -396,110 +325,3 @@ fn is_text_of(entity: EntityId, text: &[u8], state: Option<&[u8]>) -> bool {
         None => str::from_utf8(text).is_ok_and(|text| is_hash_of(entity, text)),
     }
 }
-
-/// The kinds that a version's events and responses name, and those that their states name.
-pub(crate) fn kinds_of<L: Logic>(version: u16) -> Vec<Kind> {
-    let (mut kinds, mut unseen): (Vec<Kind>, Vec<&Shape>) =
-        (Vec::new(), [L::SHAPE, L::Response::SHAPE].into());
-    while let Some(shape) = unseen.pop() {
-        shape.each_kind(version, &mut |kind| {
-            if kinds.iter().all(|known| known.path != kind.path) {
-                kinds.push(kind);
-                unseen.push((kind.stored)().shape);
-            }
-        });
-    }
-    kinds.sort_by_key(|kind| kind.number);
-    kinds
-}
-
-/// FNV-1a of the name, above the numbers that are given by hand. Logs hold it, so it never changes.
-const fn number_of(name: &str) -> u16 {
-    const FIRST: u32 = 256;
-    let (mut hash, mut rest): (u32, &[u8]) = (0x811c_9dc5, name.as_bytes());
-    while let [byte, more @ ..] = rest {
-        hash = (hash ^ *byte as u32).wrapping_mul(0x0100_0193);
-        rest = more;
-    }
-    (FIRST + hash % (u16::MAX as u32 + 1 - FIRST)) as u16
-}
-
-/// Why a typed domain cannot be registered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum TypedError {
-    /// Its crate was built without overflow checks.
-    Wraps {
-        /// Its name.
-        domain: &'static str,
-    },
-    /// [`Logic::VERSIONS`] lacks a version that is asked for, or that a `since` names.
-    NoSuchVersion {
-        /// Its name.
-        domain: &'static str,
-        /// That version.
-        version: u16,
-    },
-    /// Two of its entities have the same kind or the same name.
-    SameKind {
-        /// The type of one.
-        one: &'static str,
-        /// That of the other.
-        other: &'static str,
-    },
-    /// A timer gives events of another domain.
-    ForeignTimer {
-        /// Its name.
-        domain: &'static str,
-        /// The type that has the timer.
-        entity: &'static str,
-    },
-    /// What would stop any domain.
-    Registry(RegistryError),
-}
-
-impl fmt::Display for TypedError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            TypedError::Wraps { domain } => write!(
-                f,
-                "domain '{domain}' was built without overflow checks, so its sums could wrap around. In Cargo.toml, \
-                 set `overflow-checks = true` under [profile.release.package.CRATE] for the domain's crate"
-            ),
-            TypedError::NoSuchVersion { domain, version } => {
-                write!(
-                    f,
-                    "domain '{domain}' has no version {version}: set `const VERSIONS: Versions = 1..={version};`"
-                )
-            }
-            TypedError::SameKind { one, other } => {
-                write!(f, "{one} and {other} have the same kind or the same name: give each entity its own")
-            }
-            TypedError::ForeignTimer { domain, entity } => {
-                write!(f, "the timer of {entity} must give events of domain '{domain}'")
-            }
-            TypedError::Registry(error) => error.fmt(f),
-        }
-    }
-}
-
-impl core::error::Error for TypedError {}
-
-/// The version of every event's layout. New versions of the logic only append to it, so a retry keeps its bytes.
-pub(crate) const LAYOUT: u16 = 1;
-
-// First bytes of the layer's own events. An id follows.
-pub(crate) const TIMER: u8 = 0xfe;
-pub(crate) const INSPECT: u8 = 0xff;
-pub(crate) const OWN_HEAD_BYTES: usize = 1 + ID_BYTES;
-
-// First bytes of responses, which must be readable without their events.
-pub(crate) const ANSWER: u8 = 0;
-pub(crate) const ABSENT: u8 = 1;
-pub(crate) const PRESENT: u8 = 2;
-pub(crate) const RESPONSE_HEAD_BYTES: usize = 1;
-
-const _: () = assert!(
-    RESPONSE_HEAD_BYTES + ID_BYTES + ENTITY_STATE_BYTES_MAX <= RESPONSE_BYTES_MAX,
-    "a verified read returns an id and its state"
-);

@@ -9,8 +9,8 @@ use assize_domain::{EntityId, Mention, Notation, NotationError, Payload, Verdict
 use serde_json::{Value, json};
 
 use crate::data::{Reader, Writer};
-use crate::domain::{ABSENT, ANSWER, INSPECT, LAYOUT, PRESENT, TIMER, Wrapped, own_event};
 use crate::entity::Kind;
+use crate::envelope::{ANSWER, INSPECT, LAYOUT, TIMER, Wrapped, inspected, own_event};
 use crate::json::{decode_whole, encode, id_to_json};
 use crate::{Data, Logic, Typed, id, schema};
 
@@ -144,16 +144,5 @@ impl<L: Logic> Typed<L> {
                 forms.join(" or ")
             ))
         })
-    }
-}
-
-/// What a verified read returned: the entity and its state, or within that nothing.
-fn inspected(response: &[u8]) -> Option<Option<(EntityId, &[u8])>> {
-    match response {
-        [ABSENT] => Some(None),
-        [PRESENT, rest @ ..] => {
-            rest.split_first_chunk().map(|(id, state)| Some((EntityId(u128::from_le_bytes(*id)), state)))
-        }
-        _ => None,
     }
 }

@@ -10,9 +10,9 @@ use assize_domain::notation::schema::{
 };
 use serde_json::{Value, json};
 
-use crate::domain::kinds_of;
 use crate::entity::Kind;
 use crate::json::with_integer;
+use crate::logic::kinds_of;
 use crate::shape::{Part, Shape, of_version};
 use crate::{Data, Logic};
 

@@ -1,0 +1,62 @@
+//! [`Logic`]: what an author implements.
+
+use alloc::vec::Vec;
+use core::ops::RangeInclusive;
+
+use crate::entity::Kind;
+use crate::shape::Shape;
+use crate::{Data, Reason, Result, Tx};
+
+/// A domain's rules. It is implemented by the enum of the domain's events.
+pub trait Logic: Data + 'static {
+    /// The domain's name: lower-case letters, digits, `-` and `_`, the first a letter.
+    const NAME: &str;
+
+    /// The domain's number, which never changes. Set it if you rename the domain, or if two names give the same one.
+    const ID: u16 = number_of(Self::NAME);
+
+    /// The versions that this source has. A new cluster begins with the last one.
+    const VERSIONS: Versions = 1..=1;
+
+    /// What an applied event returns. `()` is nothing.
+    type Response: Data;
+
+    /// Why an event is rejected.
+    type Reason: Reason;
+
+    /// Decides one event. It must depend only on its arguments. A panic, such as an overflow, is the outcome `fault`.
+    ///
+    /// # Errors
+    /// The reason for which the event is rejected. Nothing changes then.
+    fn apply(self, tx: &mut Tx<'_>) -> Result<Self::Response, Self::Reason>;
+}
+
+/// See [`Logic::VERSIONS`].
+pub type Versions = RangeInclusive<u16>;
+
+/// FNV-1a of the name, above the numbers that are given by hand. Logs hold it, so it never changes.
+const fn number_of(name: &str) -> u16 {
+    const FIRST: u32 = 256;
+    let (mut hash, mut rest): (u32, &[u8]) = (0x811c_9dc5, name.as_bytes());
+    while let [byte, more @ ..] = rest {
+        hash = (hash ^ *byte as u32).wrapping_mul(0x0100_0193);
+        rest = more;
+    }
+    (FIRST + hash % (u16::MAX as u32 + 1 - FIRST)) as u16
+}
+
+/// The kinds that a version's events and responses name, and those that their states name.
+pub(crate) fn kinds_of<L: Logic>(version: u16) -> Vec<Kind> {
+    let (mut kinds, mut unseen): (Vec<Kind>, Vec<&Shape>) =
+        (Vec::new(), [L::SHAPE, L::Response::SHAPE].into());
+    while let Some(shape) = unseen.pop() {
+        shape.each_kind(version, &mut |kind| {
+            if kinds.iter().all(|known| known.path != kind.path) {
+                kinds.push(kind);
+                unseen.push((kind.stored)().shape);
+            }
+        });
+    }
+    kinds.sort_by_key(|kind| kind.number);
+    kinds
+}
