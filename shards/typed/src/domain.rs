@@ -1,0 +1,327 @@
+//! [`Typed`]: makes a [`Domain`] of a [`Logic`]. It runs on a replica's cores, and allocates nothing for an event.
+
+use alloc::vec::Vec;
+use core::any::TypeId;
+use core::hint::black_box;
+use core::marker::PhantomData;
+
+use assize_domain::{
+    Domain, DomainId, DomainRegistry, EVENT_ENTITIES_MAX, Entities, EntityId, Event, InvalidEvent, Notation,
+    Payload, RESPONSE_BYTES_MAX, Response, States, StreamTime, Timers, Verdict,
+};
+
+use crate::checks::check_logic;
+use crate::data::{Note, Reader, store};
+use crate::entity::{Kind, Timer, split_state};
+use crate::envelope::{ANSWER, LAYOUT, RESPONSE_HEAD_BYTES, TIMER, Wrapped, inspect, own_event};
+use crate::id::is_hash_of;
+use crate::logic::kinds_of;
+use crate::reason::{OwnReason, words};
+use crate::shape::Shape;
+use crate::{Data, Logic, Time, Tx, TypedError};
+
+/// One version of a [`Logic`], as the engine takes it.
+pub struct Typed<L> {
+    pub(crate) version: u16,
+    /// Those of all versions, which share one notation.
+    pub(crate) kinds: Vec<Kind>,
+    timers: Vec<(Kind, Timer)>,
+    logic: PhantomData<fn() -> L>,
+}
+
+/// Calls a method with room for the ids of `L`'s events. That room is cleared for each event, so it should be small.
+macro_rules! with_ids {
+    ($self:ident.$method:ident::<_ $(, $more:literal)?>($($argument:expr),*)) => {
+        match const { L::SHAPE.extent().ids } {
+            0..=2 => $self.$method::<2 $(, $more)?>($($argument),*),
+            3..=4 => $self.$method::<4 $(, $more)?>($($argument),*),
+            _ => $self.$method::<EVENT_ENTITIES_MAX $(, $more)?>($($argument),*),
+        }
+    };
+}
+
+impl<L: Logic> Typed<L> {
+    /// Adds every version of `L`. `assize::main!` and `assize::register` call this.
+    ///
+    /// This crate cannot catch a panic, so `panics` must call its argument and say whether that panicked.
+    ///
+    /// # Errors
+    /// [`TypedError`] says what to change.
+    pub fn register(
+        domains: &mut DomainRegistry,
+        panics: impl FnOnce(fn()) -> bool,
+    ) -> Result<(), TypedError> {
+        if !panics(|| _ = black_box(L::add_one(black_box(u8::MAX)))) {
+            return Err(TypedError::Wraps { domain: L::NAME });
+        }
+        L::VERSIONS.into_iter().try_for_each(|version| {
+            domains.register(Typed::<L>::of_version(version)?).map_err(TypedError::Registry)
+        })
+    }
+
+    /// One version, for tests and clients.
+    ///
+    /// # Errors
+    /// [`TypedError`] for a mistake that the compiler cannot see.
+    pub fn of_version(version: u16) -> Result<Typed<L>, TypedError> {
+        const { check_logic::<L>() };
+        let kinds: Vec<Kind> = kinds_of::<L>(u16::MAX);
+        let shapes =
+            [L::SHAPE, L::Response::SHAPE].into_iter().chain(kinds.iter().map(|kind| (kind.stored)().shape));
+        let newest: u16 = shapes.map(Shape::newest).max().unwrap_or(1);
+        if newest > *L::VERSIONS.end() {
+            return Err(TypedError::NoSuchVersion { domain: L::NAME, version: newest });
+        }
+        if !L::VERSIONS.contains(&version) {
+            return Err(TypedError::NoSuchVersion { domain: L::NAME, version });
+        }
+        for (at, kind) in kinds.iter().enumerate() {
+            if let Some(other) =
+                kinds[..at].iter().find(|it| it.number == kind.number || it.name == kind.name)
+            {
+                return Err(TypedError::SameKind { one: other.path, other: kind.path });
+            }
+        }
+        let timers: Vec<(Kind, Timer)> =
+            kinds.iter().filter_map(|kind| Some((*kind, (kind.stored)().timer?))).collect();
+        if let Some((kind, _)) = timers.iter().find(|(_, timer)| (timer.logic)() != TypeId::of::<L>()) {
+            return Err(TypedError::ForeignTimer { domain: L::NAME, entity: kind.path });
+        }
+        Ok(Typed { version, kinds, timers, logic: PhantomData })
+    }
+
+    /// Names the entities of one of the author's events. `None` if it is malformed, or has a long id without `LONG`.
+    #[inline(always)]
+    fn list<const IDS: usize, const LONG: bool>(&self, bytes: &[u8], entities: &mut Entities) -> Option<()> {
+        let reader = Reader::event(bytes, self.version, Ids::<IDS>::new()).with_long_ids(LONG);
+        L::read_then(
+            reader,
+            #[inline(always)]
+            |_, reader| {
+                let Ids { ids, count } = reader.finish()?;
+                // A loop with a constant bound is unrolled.
+                for (at, entity) in ids.iter().enumerate() {
+                    if at < count {
+                        entities.push(*entity);
+                    }
+                }
+                Some(())
+            },
+        )
+    }
+
+    /// [`Domain::entities`] for any bytes.
+    #[inline(never)]
+    fn list_any(&self, payload: &[u8], entities: &mut Entities) -> Option<()> {
+        match Wrapped::of(payload) {
+            Wrapped::Inspect(entity) => entities.push(entity),
+            Wrapped::Event(_, bytes) => with_ids!(self.list::<_, true>(bytes, entities))?,
+        }
+        Some(())
+    }
+
+    /// Evaluates an event of the author's that has only short ids. `None` for any other.
+    #[inline(always)]
+    fn run_short<const IDS: usize>(&self, bytes: &[u8], call: &mut Call<'_>) -> Option<Verdict> {
+        let reader = Reader::event(bytes, self.version, Ids::<IDS>::new()).with_long_ids(false);
+        L::read_then(
+            reader,
+            #[inline(always)]
+            |event, reader| Some(self.apply(event, &reader.finish()?, &[], call)),
+        )
+    }
+
+    /// [`Domain::evaluate`] for any event.
+    #[inline(never)]
+    fn run_any<'a, const IDS: usize>(&self, payload: &'a [u8], mut call: Call<'_>) -> Verdict {
+        let (timer, bytes): (Option<EntityId>, &[u8]) = match Wrapped::of(payload) {
+            Wrapped::Inspect(entity) => return inspect(entity, &call.states, call.response),
+            Wrapped::Event(timer, bytes) => (timer, bytes),
+        };
+        let (mut ids, mut texts, mut texts_fit): (Ids<IDS>, [&[u8]; IDS], bool) =
+            (Ids::new(), [&[]; IDS], true);
+        let reader = Reader::event(bytes, self.version, |entity, text: &'a [u8]| {
+            let at: usize = ids.add(entity);
+            if !text.is_empty() {
+                texts_fit &= is_text_of(entity, text, call.states.get(at));
+                texts[at] = text;
+            }
+        });
+        let event: L = reader.whole().expect("its entities were read from these bytes");
+        if !texts_fit {
+            return Verdict::Rejected(OwnReason::WrongId.number());
+        }
+        if let Some(entity) = timer {
+            let at: Option<usize> = ids.as_slice().iter().position(|id| *id == entity);
+            if !at
+                .and_then(|at| call.states.get(at))
+                .is_some_and(|state| self.is_due(entity, state, call.now, bytes))
+            {
+                return Verdict::Rejected(OwnReason::NotDue.number());
+            }
+        }
+        self.apply(event, &ids, &texts, &mut call)
+    }
+
+    #[inline(always)]
+    fn apply<const IDS: usize>(
+        &self,
+        event: L,
+        ids: &Ids<IDS>,
+        texts: &[&[u8]],
+        call: &mut Call<'_>,
+    ) -> Verdict {
+        let (first, others) = ([ids.ids[0], ids.ids[1]], if IDS > 2 { &ids.ids[2..] } else { &[] });
+        let mut tx =
+            Tx { states: call.states.reborrow(), first, others, texts, now: call.now, version: self.version };
+        let answer: L::Response = match event.apply(&mut tx) {
+            Ok(answer) => answer,
+            Err(rejection) => return Verdict::Rejected(rejection.0),
+        };
+        if !matches!(L::Response::SHAPE, Shape::Unit) {
+            let mut bytes: [u8; RESPONSE_BYTES_MAX] = [ANSWER; RESPONSE_BYTES_MAX];
+            let length: usize = store(&answer, self.version, &mut bytes[RESPONSE_HEAD_BYTES..]);
+            call.response.extend_from_slice(&bytes[..RESPONSE_HEAD_BYTES + length]);
+        }
+        Verdict::Applied
+    }
+
+    /// Whether the entity's timer gives exactly this event, and its time has come.
+    fn is_due(&self, entity: EntityId, state: &[u8], now: Time, event: &[u8]) -> bool {
+        let mut rest: Option<&[u8]> = Some(event);
+        let due: Option<Time> =
+            self.ask(entity, state, &mut |piece| rest = rest.and_then(|rest| rest.strip_prefix(piece)));
+        due.is_some_and(|due| due <= now) && rest.is_some_and(<[u8]>::is_empty)
+    }
+
+    #[inline]
+    fn ask(&self, entity: EntityId, state: &[u8], out: &mut dyn FnMut(&[u8])) -> Option<Time> {
+        let (_, timer) = self.timers.iter().find(|(kind, _)| kind.has(entity))?;
+        (timer.ask)(entity, state, self.version, out)
+    }
+}
+
+impl<L: Logic> Domain for Typed<L> {
+    fn id(&self) -> DomainId {
+        DomainId(L::ID)
+    }
+
+    fn name(&self) -> &'static str {
+        L::NAME
+    }
+
+    fn version(&self) -> u16 {
+        self.version
+    }
+
+    fn reads(&self, version: u16) -> bool {
+        version == LAYOUT
+    }
+
+    fn state_bytes_max(&self) -> usize {
+        self.kinds
+            .iter()
+            .map(|kind| kind.text_bytes() + (kind.stored)().shape.extent().bytes)
+            .max()
+            .unwrap_or(0)
+    }
+
+    fn entities(&self, event: &Event<'_>, entities: &mut Entities) -> Result<(), InvalidEvent> {
+        let payload: &[u8] = event.payload();
+        let named: Option<()> = with_ids!(self.list::<_, false>(payload, entities));
+        named
+            .or_else(|| self.list_any(payload, entities))
+            .ok_or(InvalidEvent { reason: OwnReason::Malformed.number() })
+    }
+
+    fn evaluate(
+        &self,
+        event: &Event<'_>,
+        now: StreamTime,
+        states: &mut States<'_>,
+        response: &mut Response,
+    ) -> Verdict {
+        let (payload, mut call) =
+            (event.payload(), Call { now: Time(now.0), states: states.reborrow(), response });
+        match with_ids!(self.run_short::<_>(payload, &mut call)) {
+            Some(verdict) => verdict,
+            None => with_ids!(self.run_any::<_>(payload, call)),
+        }
+    }
+
+    fn reason(&self, reason: u16) -> Option<&'static str> {
+        words::<L::Reason>(reason)
+    }
+
+    fn notation(&self) -> Option<&dyn Notation> {
+        Some(self)
+    }
+
+    fn timers(&self) -> Option<&dyn Timers> {
+        (!self.timers.is_empty()).then_some(self)
+    }
+}
+
+impl<L: Logic> Timers for Typed<L> {
+    fn due(&self, entity: EntityId, state: &[u8]) -> Option<StreamTime> {
+        self.ask(entity, state, &mut |_| {}).map(|due| StreamTime(due.0))
+    }
+
+    fn event(&self, entity: EntityId, state: &[u8]) -> Option<Payload> {
+        let mut payload: Payload = own_event(TIMER, entity);
+        self.ask(entity, state, &mut |piece| payload.bytes.extend_from_slice(piece))?;
+        Some(payload)
+    }
+}
+
+/// What the engine passes beside an event.
+struct Call<'a> {
+    now: Time,
+    states: States<'a>,
+    response: &'a mut Response,
+}
+
+/// An event's ids, each once. Equal ids share a state.
+struct Ids<const MOST: usize> {
+    /// Zeros from `count` on. No kind has that id.
+    ids: [EntityId; MOST],
+    count: usize,
+}
+
+impl<const MOST: usize> Ids<MOST> {
+    #[inline(always)]
+    fn new() -> Ids<MOST> {
+        Ids { ids: [EntityId(0); MOST], count: 0 }
+    }
+
+    /// Returns its place.
+    #[inline(always)]
+    fn add(&mut self, entity: EntityId) -> usize {
+        if let Some(at) = self.as_slice().iter().position(|known| *known == entity) {
+            return at;
+        }
+        self.ids[self.count] = entity;
+        self.count += 1;
+        self.count - 1
+    }
+
+    #[inline(always)]
+    fn as_slice(&self) -> &[EntityId] {
+        &self.ids[..self.count]
+    }
+}
+
+impl<const MOST: usize> Note<'_> for Ids<MOST> {
+    #[inline(always)]
+    fn note(&mut self, entity: EntityId, _: &[u8]) {
+        self.add(entity);
+    }
+}
+
+/// Only the text of an absent entity is hashed. A stored text was checked when its entity was created.
+fn is_text_of(entity: EntityId, text: &[u8], state: Option<&[u8]>) -> bool {
+    match state {
+        Some(state) => split_state(entity, state).is_some_and(|(head, _)| head[1..] == *text),
+        None => str::from_utf8(text).is_ok_and(|text| is_hash_of(entity, text)),
+    }
+}

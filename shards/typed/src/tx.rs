@@ -1,0 +1,154 @@
+//! [`Tx`]: what the rules see of the world.
+
+use assize_domain::{Cell, EntityId, States};
+
+use crate::data::{Reader, store};
+use crate::entity::read_state;
+use crate::id::{is_long, is_well_formed};
+use crate::reason::OwnReason;
+use crate::{Entity, Id, Result, Time};
+
+/// The entities of one event. Changes take effect together, and only if [`Logic::apply`](crate::Logic::apply) succeeds.
+///
+/// No method writes back a copy that was read earlier. So two equal ids, as in a transfer to oneself, cannot lose a
+/// change.
+///
+/// # Panics
+/// Each method panics for an id that the event does not hold. The event's outcome is then `fault`.
+pub struct Tx<'a> {
+    pub(crate) states: States<'a>,
+    /// Each of the event's ids once, in the order of `states`, and then zeros. Most events have only these.
+    pub(crate) first: [EntityId; 2],
+    pub(crate) others: &'a [EntityId],
+    /// The texts of long ids in the same order, as far as the event has them.
+    pub(crate) texts: &'a [&'a [u8]],
+    pub(crate) now: Time,
+    pub(crate) version: u16,
+}
+
+impl Tx<'_> {
+    /// The event's stream time: the same on every replica, and never earlier than that of the event before.
+    #[must_use]
+    #[inline]
+    pub fn now(&self) -> Time {
+        self.now
+    }
+
+    /// The version of the logic that is in force for this event.
+    #[must_use]
+    #[inline]
+    pub fn version(&self) -> u16 {
+        self.version
+    }
+
+    /// An entity's state, if it exists.
+    #[must_use]
+    #[inline(always)]
+    pub fn find<T: Entity>(&self, id: Id<T>) -> Option<T> {
+        read(id, self.states.counted(self.place(id))).map(|(_, state)| state)
+    }
+
+    /// An entity's state.
+    ///
+    /// # Errors
+    /// `not_found`.
+    #[inline(always)]
+    pub fn get<T: Entity, R>(&self, id: Id<T>) -> Result<T, R> {
+        self.find(id).ok_or(OwnReason::NotFound.rejection())
+    }
+
+    /// Creates an entity, and returns its state.
+    ///
+    /// # Errors
+    /// `exists`. Or `wrong_id`, if the event has only the raw form of a long id.
+    pub fn create<T: Entity, R>(&mut self, id: Id<T>, state: T) -> Result<T, R> {
+        let at: usize = self.place(id);
+        if self.states.get(at).is_some() {
+            return Err(OwnReason::Exists.rejection());
+        }
+        let mut head_bytes: usize = 0;
+        if let Some(text) = self.texts.get(at).filter(|text| !text.is_empty()) {
+            head_bytes = 1 + text.len();
+            self.states.counted_mut(at).rewrite(0, |room| {
+                room[0] = text.len() as u8;
+                room[1..head_bytes].copy_from_slice(text);
+                head_bytes
+            });
+        } else if !is_well_formed(&T::KIND, id.0) {
+            return Err(OwnReason::WrongId.rejection());
+        }
+        self.states.counted_mut(at).rewrite(head_bytes, |room| store(&state, self.version, room));
+        Ok(state)
+    }
+
+    /// Changes an entity, and returns its new state.
+    ///
+    /// # Errors
+    /// `not_found`.
+    #[inline(always)]
+    pub fn update<T: Entity, R>(&mut self, id: Id<T>, change: impl FnOnce(&mut T)) -> Result<T, R> {
+        self.try_update(id, |state| {
+            change(state);
+            Ok(())
+        })
+    }
+
+    /// The same with a change that can reject the event.
+    ///
+    /// # Errors
+    /// `not_found`, or that of `change`.
+    #[inline(always)]
+    pub fn try_update<T: Entity, R>(
+        &mut self,
+        id: Id<T>,
+        change: impl FnOnce(&mut T) -> Result<(), R>,
+    ) -> Result<T, R> {
+        let at: usize = self.place(id);
+        let cell: &mut Cell = self.states.counted_mut(at);
+        let (head_bytes, mut state) = read(id, cell).ok_or(OwnReason::NotFound.rejection())?;
+        change(&mut state)?;
+        cell.rewrite(head_bytes, |room| store(&state, self.version, room));
+        Ok(state)
+    }
+
+    /// Removes an entity, and returns its last state.
+    ///
+    /// # Errors
+    /// `not_found`.
+    #[inline]
+    pub fn remove<T: Entity, R>(&mut self, id: Id<T>) -> Result<T, R> {
+        let state: T = self.get(id)?;
+        self.states.remove(self.place(id));
+        Ok(state)
+    }
+
+    #[inline(always)]
+    fn place<T: Entity>(&self, id: Id<T>) -> usize {
+        match self.first {
+            [first, _] if first == id.0 => 0,
+            [_, second] if second == id.0 => 1,
+            first => {
+                first.len()
+                    + self.others.iter().position(|other| *other == id.0).unwrap_or_else(|| foreign(id))
+            }
+        }
+    }
+}
+
+#[cold]
+fn foreign<T: Entity>(id: Id<T>) -> ! {
+    panic!("the rules used {id:?}, which the event does not hold: give the event an `Id` field for it")
+}
+
+/// The length of what stands before the fields, and the state.
+#[inline(always)]
+fn read<T: Entity>(id: Id<T>, cell: &Cell) -> Option<(usize, T)> {
+    const MISFIT: &str = "a stored state does not fit its struct: only append fields, with `since`";
+    let ((length, bytes), full) = (cell.padded(), const { T::SHAPE.extent().bytes });
+    // Most states have one length. Once the compiler knows it, it checks no further bounds.
+    if length == Some(full as u8) && !is_long(id.0) {
+        return Some((0, Reader::stored(&bytes[..full]).whole().expect(MISFIT)));
+    }
+    let (head, state) = read_state(id.0, cell.get()?).expect(MISFIT);
+    Some((head.len(), state))
+}
