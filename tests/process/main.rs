@@ -24,6 +24,7 @@
 //! | `raw.rs` | the protocol by hand, without manners |
 
 mod answers;
+mod applications;
 mod bad_input;
 mod bad_manners;
 mod bounded;

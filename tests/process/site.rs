@@ -108,6 +108,8 @@ pub(crate) struct Site {
     pub trial_version: Cell<bool>,
     /// Whether it is started with the program that one kind of event ends.
     pub deadly: Cell<bool>,
+    /// Whether it is started with the program that has two typed domains as well.
+    pub more_domains: Cell<bool>,
     /// That key of `[listen]`.
     pub without_certificate: Cell<Option<&'static str>>,
     /// Further sections of its configuration.
@@ -127,6 +129,7 @@ impl Site {
             next_logic: Cell::new(false),
             trial_version: Cell::new(false),
             deadly: Cell::new(false),
+            more_domains: Cell::new(false),
             without_certificate: Cell::default(),
             more: RefCell::default(),
         }
@@ -166,6 +169,7 @@ impl Site {
         let program = match (self.next_logic.get(), self.trial_version.get()) {
             (true, _) => program_with_next_logic(),
             (_, true) => program_with_trial_version(),
+            _ if self.more_domains.get() => program_with_more_domains(),
             _ if self.deadly.get() => built("examples/deadly_event"),
             _ => built("assize"),
         };
@@ -281,6 +285,11 @@ pub(crate) fn program_with_next_logic() -> PathBuf {
 /// The example that has the next version of the engine.
 pub(crate) fn program_with_trial_version() -> PathBuf {
     built("examples/trial_version")
+}
+
+/// The example that has two typed domains beside the bundled ones.
+pub(crate) fn program_with_more_domains() -> PathBuf {
+    built("examples/more_domains")
 }
 
 /// `assizectl`, to be run.

@@ -6,7 +6,8 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use assize_domain::notation::DomainName;
+use assize_domain::notation::{DomainName, Schema};
+use assize_domain::{DomainRegistry, Notation};
 use assize_wire::{DomainId, EntityId, ShardId};
 use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
@@ -31,6 +32,7 @@ type Candidate = (EntityId, Option<Vec<u8>>);
 #[serde(deny_unknown_fields)]
 pub(crate) struct ListQuery {
     of: Option<String>,
+    kind: Option<String>,
     from: Option<String>,
 }
 
@@ -40,25 +42,37 @@ pub(crate) async fn list(
     query: Result<Query<ListQuery>, QueryRejection>,
 ) -> Result<Json<Value>, Problem> {
     let Path(domain) = path.map_err(|error| Problem::malformed(error.body_text()))?;
-    let Query(ListQuery { of, from }) = query.map_err(|error| Problem::malformed(error.body_text()))?;
+    let Query(ListQuery { of, kind, from }) = query.map_err(|error| Problem::malformed(error.body_text()))?;
     let domain = domain_of(&faces.domains, &DomainName::Name(domain))?;
     let owner = of.map(|owner| entity_of(&faces.domains, domain, &owner)).transpose()?;
+    kind.iter().try_for_each(|kind| check_kind(&faces.domains, domain, kind))?;
     let from = from.map_or(Some((0, 0)), |text| place_of(faces.about.began, &text)).ok_or_else(|| {
         Problem::malformed(
             "`from` is no `next` that this replica gave since its start: begin the list again".to_owned(),
         )
     })?;
     let within = faces.limits.request_timeout;
-    timeout(within, page(&faces, domain, owner, from))
+    timeout(within, page(&faces, domain, (owner, kind.as_deref()), from))
         .await
         .map_err(|_| Problem::unanswered(within))?
         .map(Json)
 }
 
+/// A misspelt kind would give an empty list, which looks like an answer.
+fn check_kind(domains: &DomainRegistry, domain: DomainId, kind: &str) -> Result<(), Problem> {
+    let schema: Option<Schema> = domains.notation(domain).and_then(Notation::schema);
+    let kinds: Vec<&str> = schema.iter().flat_map(|schema| &schema.states).map(|(name, _)| *name).collect();
+    match &kinds[..] {
+        _ if kinds.contains(&kind) => Ok(()),
+        [] => Err(Problem::malformed("this domain does not name its kinds of entities".to_owned())),
+        _ => Err(Problem::malformed(format!("`kind` must be one of: {}", kinds.join(", ")))),
+    }
+}
+
 async fn page(
     faces: &Faces,
     domain: DomainId,
-    owner: Option<EntityId>,
+    (owner, kind): (Option<EntityId>, Option<&str>),
     (mut shard, mut from): (u16, u32),
 ) -> Result<Value, Problem> {
     let readings = faces.board.read();
@@ -81,7 +95,8 @@ async fn page(
             let next = format!("{}.{shard}.{from}", start_name(faces.about.began));
             return Ok(json!({"entities": entities, "next": next}));
         }
-        let (candidates, next) = step(faces, ShardId(shard), domain, from).await?;
+        let (mut candidates, next) = step(faces, ShardId(shard), domain, from).await?;
+        candidates.retain(|(id, _)| kind.is_none() || notation.and_then(|of| of.kind_of(*id)) == kind);
         let worth =
             candidates.iter().filter(|(id, state)| state.as_ref().is_none_or(|state| is_wanted(*id, state)));
         let ids: Vec<EntityId> = worth.map(|(id, _)| *id).collect();

@@ -1,12 +1,14 @@
 //! Bounds of one core's composition.
 
+use assize_domain::DomainRegistry;
 use assize_shards::limits::CHECKPOINT_STEP_KEYS;
 use assize_wal::BLOCK_BYTES;
 use assize_wal::limits::{PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES};
 use assize_wire::accept::ACCEPT_HEADER_BYTES;
+use assize_wire::annex::Detail;
 use assize_wire::limits::{
-    PEER_COPIES_MAX, PEER_PART_BYTES_MAX, PEER_PAYLOAD_BYTES_MAX, RESPONSE_BYTES_MAX, SHARDS_MAX,
-    STRIPE_EVENTS_MAX, padded,
+    ENTITY_STATE_BYTES_MAX, PEER_COPIES_MAX, PEER_PART_BYTES_MAX, PEER_PAYLOAD_BYTES_MAX, RESPONSE_BYTES_MAX,
+    SHARDS_MAX, STRIPE_EVENTS_MAX, padded,
 };
 use assize_wire::outcome::OUTCOME_HEADER_BYTES;
 use assize_wire::peer::PEER_FRAME_HEADER_BYTES;
@@ -40,6 +42,23 @@ pub struct UsherLimits {
     pub annex_bytes: u64,
 }
 
+impl UsherLimits {
+    /// The same where wide domains make the changes of an event larger (D7). A stripe then has fewer events, so its
+    /// outcomes need no more room than the configuration was checked for.
+    pub(crate) fn widened_for(self, domains: &DomainRegistry) -> UsherLimits {
+        let usual: u64 = Detail::States.bytes_max();
+        if self.annex_bytes < usual {
+            return self;
+        }
+        let state_bytes: usize = domains.state_bytes_max().max(ENTITY_STATE_BYTES_MAX);
+        let annex_bytes: u64 =
+            self.annex_bytes - usual + Detail::states_bytes_max(domains.entities_max(), state_bytes);
+        let stripe_bytes: u64 = u64::from(self.stripe_events) * (OUTCOME_BYTES_MAX + self.annex_bytes);
+        let stripe_events = (stripe_bytes / (OUTCOME_BYTES_MAX + annex_bytes)).max(1) as u32;
+        UsherLimits { annex_bytes, stripe_events, ..self }
+    }
+}
+
 /// The outcome stream is appended to its log in chunks of about this many bytes; fewer where segments are small, or
 /// when it falls idle.
 pub(crate) const OUTCOME_CHUNK_BYTES: u64 = 1 << 20;
@@ -52,7 +71,7 @@ pub(crate) const OUTCOMES_BACKLOG_BYTES: u64 = 64 << 20;
 pub(crate) const OUTCOME_BYTES_MAX: u64 = (OUTCOME_HEADER_BYTES + padded(RESPONSE_BYTES_MAX)) as u64;
 
 /// The most that the outcomes of a transaction take with all their states: 2,049 outcomes and 8,192 changes.
-pub(crate) const TRANSACTION_OUTCOME_BYTES_MAX: u64 = 2 << 20;
+pub(crate) const TRANSACTION_OUTCOME_BYTES_MAX: u64 = 2816 << 10;
 
 /// The most that a record of a stripe, or of its outcomes, takes beside the events or outcomes: headers and padding.
 pub(crate) const RECORD_OVERHEAD_BYTES: u64 =

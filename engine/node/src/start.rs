@@ -115,6 +115,7 @@ impl Core {
         assert!(ids.eq(layout.owned_by(id)), "core {id} has other shards than the layout gives it");
         let CoreStart { logs, index, stored, retention, checkpoints, tip, stripes, accepts, mark } = start;
         let segment_bytes = logs.outcomes.identity().segment_bytes;
+        let limits: UsherLimits = limits.widened_for(&domains);
         // A stripe of many small events must not have more outcomes than a record of the outcome stream holds.
         let stripe_events = limits.stripe_events.min(stripe_events_max(segment_bytes, limits.annex_bytes));
         // Only a replica that is alone may have smaller segments than the agreed stripe needs.

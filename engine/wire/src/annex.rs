@@ -34,8 +34,14 @@ impl Detail {
         match self {
             Detail::None => 0,
             Detail::Entity => 32,
-            Detail::States => (32 + EVENT_ENTITIES_MAX * (17 + ENTITY_STATE_BYTES_MAX)) as u64,
+            Detail::States => Detail::states_bytes_max(EVENT_ENTITIES_MAX, ENTITY_STATE_BYTES_MAX),
         }
+    }
+
+    /// The same of [`Detail::States`] where events have so many entities, and states so many bytes.
+    #[must_use]
+    pub fn states_bytes_max(entities: usize, state_bytes: usize) -> u64 {
+        crate::limits::padded(32 + entities * (17 + state_bytes)) as u64
     }
 }
 

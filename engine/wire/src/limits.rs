@@ -24,6 +24,9 @@ pub const LIST_BYTES_MAX: usize = 3 << 10;
 /// Entities that one event may touch (X6).
 pub const EVENT_ENTITIES_MAX: usize = 16;
 
+/// The same in a domain that asks for more (D7).
+pub const WIDE_EVENT_ENTITIES_MAX: usize = 64;
+
 /// Payload bytes of one event, before padding.
 pub const EVENT_PAYLOAD_BYTES_MAX: usize = 4096;
 
@@ -50,6 +53,9 @@ pub const RESPONSE_INLINE_BYTES_MAX: usize = 16;
 
 /// State bytes of one entity.
 pub const ENTITY_STATE_BYTES_MAX: usize = 128;
+
+/// The same in a domain that asks for more (D7). A record then has four cache lines, and a length still fits a byte.
+pub const WIDE_STATE_BYTES_MAX: usize = 232;
 
 /// Entities in one read request.
 pub const READ_ENTITIES_MAX: usize = 8190;
@@ -83,7 +89,7 @@ pub const PEER_COPIES_MAX: usize = 4096;
 
 /// Bytes of one event's outcome and of the entities that it changed, as digests cover them.
 pub const EVENT_PIECE_BYTES_MAX: usize =
-    48 + padded(RESPONSE_BYTES_MAX) + 1 + EVENT_ENTITIES_MAX * (20 + ENTITY_STATE_BYTES_MAX);
+    48 + padded(RESPONSE_BYTES_MAX) + 1 + WIDE_EVENT_ENTITIES_MAX * (20 + WIDE_STATE_BYTES_MAX);
 
 /// Every header and every padded body is a multiple of this, so that what follows can be read in place.
 pub const ALIGN_BYTES: usize = 16;
@@ -121,7 +127,7 @@ const _: () = assert!(
 const _: () =
     assert!(STRIPE_BYTES_MAX >= 64 + 32 + EVENT_PAYLOAD_BYTES_MAX, "the largest event must fit a stripe");
 const _: () = assert!(
-    READ_ENTITIES_MAX * (16 + padded(ENTITY_STATE_BYTES_MAX)) + 32 <= FRAME_PAYLOAD_BYTES_MAX,
+    READ_ENTITIES_MAX * (16 + padded(WIDE_STATE_BYTES_MAX)) + 32 <= FRAME_PAYLOAD_BYTES_MAX,
     "the answer to the largest read must fit a frame"
 );
 const _: () = assert!(

@@ -19,7 +19,10 @@ mod states;
 pub mod text_id;
 
 pub use assize_wire::event::Event;
-pub use assize_wire::limits::{ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, RESPONSE_BYTES_MAX};
+pub use assize_wire::limits::{
+    ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, RESPONSE_BYTES_MAX, WIDE_EVENT_ENTITIES_MAX,
+    WIDE_STATE_BYTES_MAX,
+};
 pub use assize_wire::{DomainId, EntityId, LogicVersion, LogicVersions, StreamTime};
 pub use notation::{Mention, Notation, NotationError, Payload};
 pub use reasons::{ENGINE_REASONS, EngineReason, SourceReason, TransactionReason};
@@ -51,8 +54,15 @@ pub trait Domain: Send + Sync + 'static {
         false
     }
 
-    /// The most bytes that a state of one of its entities takes, at most [`ENTITY_STATE_BYTES_MAX`].
+    /// The most bytes that a state of one of its entities takes, at most [`WIDE_STATE_BYTES_MAX`]. The largest state
+    /// sizes the records of all domains, and older wire clients cannot read one above [`ENTITY_STATE_BYTES_MAX`].
     fn state_bytes_max(&self) -> usize;
+
+    /// The most entities of one event, from [`EVENT_ENTITIES_MAX`] to [`WIDE_EVENT_ENTITIES_MAX`]. More make the stripes
+    /// of a replica that keeps changes smaller.
+    fn entities_max(&self) -> usize {
+        EVENT_ENTITIES_MAX
+    }
 
     /// Adds every entity that `event` may touch to `entities`, each once: a function of the event's bytes alone (X6).
     /// [`States`] is later indexed in the same order.

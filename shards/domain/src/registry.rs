@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-use assize_wire::limits::{DOMAINS_MAX, ENTITY_STATE_BYTES_MAX, PEER_LOGIC_MAX};
+use assize_wire::limits::{DOMAINS_MAX, PEER_LOGIC_MAX, WIDE_STATE_BYTES_MAX};
 use assize_wire::outcome::Status;
 use assize_wire::{DomainId, EntityId, LogicVersion, LogicVersions, Speaks};
 use serde_json::Value;
@@ -51,7 +51,7 @@ impl DomainRegistry {
     /// are too large.
     pub fn register(&mut self, domain: impl Domain) -> Result<(), RegistryError> {
         let logic = LogicVersion { domain: domain.id(), version: domain.version() };
-        if domain.state_bytes_max() > ENTITY_STATE_BYTES_MAX {
+        if domain.state_bytes_max() > WIDE_STATE_BYTES_MAX {
             return Err(RegistryError::StateTooLarge {
                 domain: domain.name(),
                 bytes: domain.state_bytes_max(),
@@ -225,6 +225,13 @@ impl DomainRegistry {
     pub fn state_bytes_max(&self) -> usize {
         self.iter().map(Domain::state_bytes_max).max().unwrap_or(0)
     }
+
+    /// The most entities that an event of any of them may have.
+    #[must_use]
+    pub fn entities_max(&self) -> usize {
+        let most: usize = self.iter().map(Domain::entities_max).max().unwrap_or(0);
+        most.clamp(crate::EVENT_ENTITIES_MAX, crate::WIDE_EVENT_ENTITIES_MAX)
+    }
 }
 
 impl Default for DomainRegistry {
@@ -308,7 +315,7 @@ impl fmt::Display for RegistryError {
             }
             RegistryError::StateTooLarge { domain, bytes } => write!(
                 f,
-                "domain '{domain}' asks for states of {bytes} bytes; the limit is {ENTITY_STATE_BYTES_MAX}"
+                "domain '{domain}' asks for states of {bytes} bytes; the limit is {WIDE_STATE_BYTES_MAX}"
             ),
         }
     }

@@ -145,12 +145,14 @@ pub(crate) fn evaluate<'a>(
     };
     let mut entities = Entities::new();
     match guard.call(|| domain.entities(&event, &mut entities)) {
-        Ok(Ok(())) if entities.is_valid() => {}
-        Ok(Ok(())) => return invalid(EngineReason::BadEntities as u16),
+        Ok(Ok(())) => {}
         Ok(Err(error)) => return invalid(error.reason),
         Err(said) => {
             return fault(Vec::new(), format!("asked for its entities, the domain panicked: {said}"));
         }
+    }
+    if !entities.is_valid_for(domain) {
+        return invalid(EngineReason::BadEntities as u16);
     }
     let ids = entities.as_slice().to_vec();
     let mut cells = vec![Cell::absent(); ids.len()];
@@ -158,8 +160,14 @@ pub(crate) fn evaluate<'a>(
         cell.load(state(&(event.domain(), *id)).map(Vec::as_slice));
     }
     let mut response = Response::new();
-    let called =
-        guard.call(|| domain.evaluate(&event, asked.now, &mut States::new(&mut cells), &mut response));
+    let called = guard.call(|| {
+        domain.evaluate(
+            &event,
+            asked.now,
+            &mut States::within(&mut cells, domain.state_bytes_max()),
+            &mut response,
+        )
+    });
     let (status, reason) = match called {
         Err(said) => return fault(ids, format!("the domain panicked: {said}")),
         Ok(Verdict::Applied) => (Status::Applied, 0),

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use assize_domain::{Cell, ENGINE_REASONS, EngineReason, Event, Response, States, Verdict};
 use assize_wire::canary::{self, Canary};
-use assize_wire::limits::EVENT_ENTITIES_MAX;
+use assize_wire::limits::WIDE_EVENT_ENTITIES_MAX;
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::{EventKey, LogicVersions, Slot, StreamTime};
 
@@ -93,7 +93,7 @@ pub(super) struct Bench<'a> {
 impl Arbiter {
     pub(crate) fn new() -> Arbiter {
         Arbiter {
-            cells: vec![Cell::absent(); EVENT_ENTITIES_MAX],
+            cells: vec![Cell::absent(); WIDE_EVENT_ENTITIES_MAX],
             response: Response::new(),
             copies: Copies::default(),
         }
@@ -127,7 +127,7 @@ impl Bench<'_> {
     pub(super) fn prefetch(&self, step: &Step, loans: &Loans) {
         let bytes = [0, 64].into_iter().filter_map(|line| self.bytes.get(step.offset as usize + line));
         bytes.for_each(prefetch);
-        self.places[step.uses()].iter().take(EVENT_ENTITIES_MAX).for_each(|at| loans.prefetch(*at));
+        self.places[step.uses()].iter().take(WIDE_EVENT_ENTITIES_MAX).for_each(|at| loans.prefetch(*at));
     }
 
     /// Runs one event: stores what it changed, and appends its piece to `out`.
@@ -204,14 +204,14 @@ impl Bench<'_> {
         let (domain, state_bytes_max) = self.logic.of(event.domain()).expect("it was found before");
         let (cells, response, now) = (&mut self.cells[..places.len()], &mut *self.response, self.now);
         // A bit for each entity that does not exist, and for which there is no room (D5).
-        let mut barred = 0_u32;
+        let mut barred = 0_u64;
         for (number, (cell, at)) in cells.iter_mut().zip(places).enumerate() {
             let state = stock.load(*at);
             if let Some(short) = state.short() {
                 cell.load_padded(short, state.mark);
             } else {
                 cell.load(state.get());
-                barred |= u32::from(!state.is_present() && !stock.has_room(*at)) << number;
+                barred |= u64::from(!state.is_present() && !stock.has_room(*at)) << number;
             }
         }
         response.clear();
@@ -220,7 +220,7 @@ impl Bench<'_> {
             self.slot,
             EventKey(key.0 ^ u128::from(event.number().unwrap_or(0))),
             &mut || {
-                verdict = domain.evaluate(event, now, &mut States::new(cells), response);
+                verdict = domain.evaluate(event, now, &mut States::within(cells, state_bytes_max), response);
             },
         );
         match verdict {

@@ -7,7 +7,7 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use assize_domain::{EVENT_ENTITIES_MAX, EngineReason, Entities as EntityList, Event};
+use assize_domain::{EngineReason, Entities as EntityList, Event, WIDE_EVENT_ENTITIES_MAX};
 use assize_wire::canary::{self, Canary};
 use assize_wire::outcome::Status;
 use assize_wire::routing::body_hash;
@@ -93,7 +93,7 @@ pub(super) struct Examined<'a> {
     pub(super) slot: Slot,
     mask: u64,
     /// The homes of the entities that were named last.
-    homes: [u8; EVENT_ENTITIES_MAX],
+    homes: [u8; WIDE_EVENT_ENTITIES_MAX],
 }
 
 impl Examiner<'_> {
@@ -103,7 +103,7 @@ impl Examiner<'_> {
         let Plan { bytes, logic, events: all, examined, mask, unread, ahead, sheet, .. } = plan;
         let mut rest = (**bytes).as_ref().get(unread.clone()).unwrap_or_default();
         let logic = Logic::new(self.rules, logic);
-        let mut stripe = Examined { sheet, logic, slot, mask: *mask, homes: [0; EVENT_ENTITIES_MAX] };
+        let mut stripe = Examined { sheet, logic, slot, mask: *mask, homes: [0; WIDE_EVENT_ENTITIES_MAX] };
         let mut announced = (**bytes).as_ref().get(*ahead..unread.end).unwrap_or_default();
         if *examined == 0 {
             (0..AHEAD as u32).for_each(|index| self.announce(index, &mut announced, stripe.sheet));
@@ -293,7 +293,7 @@ impl Examined<'_> {
             return Err(Unnamed::Panicked);
         }
         named.map_err(|error| Unnamed::Invalid(error.reason))?;
-        if !entities.is_valid() {
+        if !entities.is_valid_for(domain) {
             return Err(invalid(EngineReason::BadEntities));
         }
         let mut touched = u64::from(rules.routing.shards == 1);

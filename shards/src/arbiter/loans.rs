@@ -7,7 +7,7 @@
 use alloc::vec::Vec;
 
 use assize_wire::canary::{self, Canary};
-use assize_wire::limits::ENTITY_STATE_BYTES_MAX;
+use assize_wire::limits::WIDE_STATE_BYTES_MAX;
 use assize_wire::{ShardId, Slot};
 
 use super::evaluate::Stock;
@@ -23,7 +23,7 @@ pub(crate) struct Loans {
     homes: Vec<Home>,
     rows: Vec<Row>,
     /// The states that are not short. A row that has had one keeps its place here.
-    long: Vec<[u8; ENTITY_STATE_BYTES_MAX]>,
+    long: Vec<[u8; WIDE_STATE_BYTES_MAX]>,
     /// A bit for each home whose first grant has not come.
     awaited: u64,
     late: u32,
@@ -198,7 +198,7 @@ impl Loans {
         }
         if row.long == NONE {
             row.long = self.long.len() as u32;
-            self.long.push([0; ENTITY_STATE_BYTES_MAX]);
+            self.long.push([0; WIDE_STATE_BYTES_MAX]);
         }
         state.copy_to(&mut self.long[row.long as usize]);
     }

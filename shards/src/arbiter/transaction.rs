@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use assize_domain::{Event, TransactionReason};
 use assize_wire::canary::{self, Canary};
-use assize_wire::limits::{ENTITY_STATE_BYTES_MAX, RESPONSE_BYTES_MAX, TRANSACTION_USES_MAX, padded};
+use assize_wire::limits::{RESPONSE_BYTES_MAX, TRANSACTION_USES_MAX, WIDE_STATE_BYTES_MAX, padded};
 use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Outcome, Status};
 use assize_wire::transaction::Summary;
 use assize_wire::version::ENGINE;
@@ -31,7 +31,7 @@ struct Copy {
     /// Where `index` names it.
     indexed: u16,
     mark: u8,
-    bytes: [u8; ENTITY_STATE_BYTES_MAX],
+    bytes: [u8; WIDE_STATE_BYTES_MAX],
 }
 
 impl Copies {
@@ -71,7 +71,7 @@ impl<S: Stock> Stock for Draft<'_, S> {
                 place: at,
                 indexed: indexed as u16,
                 mark: 0,
-                bytes: [0; ENTITY_STATE_BYTES_MAX],
+                bytes: [0; WIDE_STATE_BYTES_MAX],
             });
         }
         let copy: &mut Copy = &mut changed[usize::from(index[indexed])];

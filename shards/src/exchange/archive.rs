@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::marker::PhantomData;
 
 use assize_wire::Slot;
-use assize_wire::limits::{ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, STRIPE_EVENTS_MAX};
+use assize_wire::limits::{EVENT_ENTITIES_MAX, STRIPE_EVENTS_MAX, WIDE_STATE_BYTES_MAX};
 use rkyv::api::low::access;
 use rkyv::api::serialize_using;
 use rkyv::rancor::{Fallible, Panic, ResultExt};
@@ -279,7 +279,7 @@ const SPENT_BYTES_MAX: usize = 8 << 20;
 
 const _: () =
     assert!(STRIPE_EVENTS_MAX * EVENT_ENTITIES_MAX <= 1 << ROW_BITS, "each use may be a row of its own");
-const _: () = assert!(ENTITY_STATE_BYTES_MAX < ABSENT as usize, "a length and both marks share a byte");
+const _: () = assert!(WIDE_STATE_BYTES_MAX < ABSENT as usize, "a length and both marks share a byte");
 
 #[cfg(test)]
 mod tests {
@@ -289,7 +289,7 @@ mod tests {
 
     #[test]
     fn x13_rows_of_every_length_are_read_as_they_were_written() {
-        let (bytes, mut buffers) = ([7; ENTITY_STATE_BYTES_MAX], Buffers::default());
+        let (bytes, mut buffers) = ([7; WIDE_STATE_BYTES_MAX], Buffers::default());
         let present = (0..=bytes.len()).map(|length| Lent::Present(&bytes[..length]));
         let rows: Vec<_> =
             ((1 << ROW_BITS) - 300..).zip(present.chain([Lent::Absent, Lent::Unchanged])).collect();

@@ -1,6 +1,9 @@
 //! An author's mistakes that the compiler finds. Each panic here is a compile error.
 
-use assize_domain::{ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, RESPONSE_BYTES_MAX};
+use assize_domain::{
+    ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, RESPONSE_BYTES_MAX, WIDE_EVENT_ENTITIES_MAX,
+    WIDE_STATE_BYTES_MAX,
+};
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 
 use self::Piece::{Number, Words};
@@ -40,12 +43,13 @@ pub const fn check_data(name: &str, shape: &Shape) {
 }
 
 /// Refuses an entity whose state could be too large.
-pub const fn check_entity<T: Entity>(name: &str) {
+pub const fn check_entity<T: Entity>(name: &str, is_wide: bool) {
+    let limit: usize = if is_wide { WIDE_STATE_BYTES_MAX } else { ENTITY_STATE_BYTES_MAX };
     if matches!(T::Key::TEXT_BYTES_MAX, Some(0)) {
         refuse(&[Words("the ids of `"), Words(name), Words("` need at least one byte")]);
     }
     let (fields, id): (usize, usize) = (T::SHAPE.extent().bytes, T::KIND.text_bytes());
-    if fields + id > ENTITY_STATE_BYTES_MAX {
+    if fields + id > limit {
         refuse(&[
             Words("a state of `"),
             Words(name),
@@ -54,8 +58,9 @@ pub const fn check_entity<T: Entity>(name: &str) {
             Words(" bytes, "),
             Number(id),
             Words(" of them for its id. The limit is "),
-            Number(ENTITY_STATE_BYTES_MAX),
+            Number(limit),
             Words(": shorten a text or a list, or move fields to a second entity"),
+            Words(if is_wide { "" } else { ". With `wide` in `#[entity(…)]` it may take 232" }),
         ]);
     }
 }
@@ -70,7 +75,7 @@ pub(crate) const fn check_logic<L: Logic>() {
     }
     let mut at: usize = 0;
     while at < events.len() {
-        check_event(&events[at]);
+        check_event(&events[at], L::WIDE_EVENTS);
         at += 1;
     }
     check_data("Response", L::Response::SHAPE);
@@ -91,7 +96,8 @@ pub(crate) const fn check_logic<L: Logic>() {
     check_kinds(L::Response::SHAPE, &mut kinds);
 }
 
-const fn check_event(event: &Part) {
+const fn check_event(event: &Part, is_wide: bool) {
+    let ids_max: usize = if is_wide { WIDE_EVENT_ENTITIES_MAX } else { EVENT_ENTITIES_MAX };
     let (the, name) = (Words("the event `"), Words(event.name));
     let Extent { bytes, text_bytes, ids } = event.shape.extent();
     let (bytes, limit): (usize, usize) = (1 + bytes + text_bytes, EVENT_PAYLOAD_BYTES_MAX - OWN_HEAD_BYTES);
@@ -99,14 +105,15 @@ const fn check_event(event: &Part) {
         refuse(&[the, name, Words("` exists in every typed domain: give yours another name")]);
     } else if ids == 0 {
         refuse(&[the, name, Words("` touches no entity: give it an `Id` field")]);
-    } else if ids > EVENT_ENTITIES_MAX {
+    } else if ids > ids_max {
         refuse(&[
             the,
             name,
             Words("` can hold "),
             Number(ids),
             Words(" ids. The limit is "),
-            Number(EVENT_ENTITIES_MAX),
+            Number(ids_max),
+            Words(if is_wide { "" } else { ", or 64 with `const WIDE_EVENTS: bool = true`" }),
         ]);
     } else if bytes > limit {
         refuse(&[

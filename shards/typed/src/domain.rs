@@ -7,7 +7,7 @@ use core::marker::PhantomData;
 
 use assize_domain::{
     Domain, DomainId, DomainRegistry, EVENT_ENTITIES_MAX, Entities, EntityId, Event, InvalidEvent, Notation,
-    Payload, RESPONSE_BYTES_MAX, Response, States, StreamTime, Timers, Verdict,
+    Payload, RESPONSE_BYTES_MAX, Response, States, StreamTime, Timers, Verdict, WIDE_EVENT_ENTITIES_MAX,
 };
 
 use crate::checks::check_logic;
@@ -35,7 +35,8 @@ macro_rules! with_ids {
         match const { L::SHAPE.extent().ids } {
             0..=2 => $self.$method::<2 $(, $more)?>($($argument),*),
             3..=4 => $self.$method::<4 $(, $more)?>($($argument),*),
-            _ => $self.$method::<EVENT_ENTITIES_MAX $(, $more)?>($($argument),*),
+            5..=EVENT_ENTITIES_MAX => $self.$method::<EVENT_ENTITIES_MAX $(, $more)?>($($argument),*),
+            _ => $self.$method::<WIDE_EVENT_ENTITIES_MAX $(, $more)?>($($argument),*),
         }
     };
 }
@@ -216,6 +217,10 @@ impl<L: Logic> Domain for Typed<L> {
 
     fn reads(&self, version: u16) -> bool {
         version == LAYOUT
+    }
+
+    fn entities_max(&self) -> usize {
+        L::SHAPE.extent().ids.max(EVENT_ENTITIES_MAX)
     }
 
     fn state_bytes_max(&self) -> usize {

@@ -1,8 +1,6 @@
 //! The first byte of events and responses, which tells the author's from the layer's own: timers and verified reads.
 
-use assize_domain::{
-    ENTITY_STATE_BYTES_MAX, EntityId, Payload, RESPONSE_BYTES_MAX, Response, States, Verdict,
-};
+use assize_domain::{EntityId, Payload, RESPONSE_BYTES_MAX, Response, States, Verdict, WIDE_STATE_BYTES_MAX};
 
 use crate::id::ID_BYTES;
 
@@ -75,6 +73,6 @@ const PRESENT: u8 = 2;
 pub(crate) const RESPONSE_HEAD_BYTES: usize = 1;
 
 const _: () = assert!(
-    RESPONSE_HEAD_BYTES + ID_BYTES + ENTITY_STATE_BYTES_MAX <= RESPONSE_BYTES_MAX,
+    RESPONSE_HEAD_BYTES + ID_BYTES + WIDE_STATE_BYTES_MAX <= RESPONSE_BYTES_MAX,
     "a verified read returns an id and its state"
 );

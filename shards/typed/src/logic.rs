@@ -18,6 +18,9 @@ pub trait Logic: Data + 'static {
     /// The versions that this source has. A new cluster begins with the last one.
     const VERSIONS: Versions = 1..=1;
 
+    /// Whether an event may hold 64 ids instead of 16. A replica that keeps changes then makes smaller stripes.
+    const WIDE_EVENTS: bool = false;
+
     /// What an applied event returns. `()` is nothing.
     type Response: Data;
 

@@ -55,5 +55,6 @@ mod two_domains;
 mod upgrade;
 
 pub(crate) use devices::telemetry;
+pub(crate) use released::released_cluster;
 pub(crate) use replicas::{Cluster, ClusterPlace, Running, make_secret};
 pub(crate) use steady::{Steady, check_all, check_results, events};

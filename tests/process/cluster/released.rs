@@ -34,15 +34,7 @@ fn v9_what_released_programs_stored_opens_whole() {
     drop(assizectl());
     for Released { commit, version, digest, live_keys } in RELEASED {
         println!("{commit}, version {version}");
-        let settings = Settings {
-            segment_bytes: "1MiB",
-            bytes_max: "64MiB",
-            checkpoint_bytes: "1MiB",
-            ..Settings::small()
-        };
-        let cores: [(&[&[u16]], bool); REPLICAS] =
-            [(&[&[0], &[1]], false), (&[&[0, 1]], true), (&[&[1, 0]], false)];
-        let cluster = Cluster::placed(&settings, cores, |replica, data| unpack(commit, replica, data));
+        let cluster = released_cluster(commit);
         // Each slot above the checkpoint comes to what was published then.
         for site in &cluster.sites {
             let data = site.data();
@@ -86,6 +78,15 @@ fn v9_what_released_programs_stored_opens_whole() {
         assert_eq!(sensor["state"]["alarm"]["raised"], true, "{sensor}");
         running.settle();
     }
+}
+
+/// The three replicas in the archive of this release.
+pub(crate) fn released_cluster(commit: &str) -> Cluster {
+    let settings =
+        Settings { segment_bytes: "1MiB", bytes_max: "64MiB", checkpoint_bytes: "1MiB", ..Settings::small() };
+    let cores: [(&[&[u16]], bool); REPLICAS] =
+        [(&[&[0], &[1]], false), (&[&[0, 1]], true), (&[&[1, 0]], false)];
+    Cluster::placed(&settings, cores, |replica, data| unpack(commit, replica, data))
 }
 
 fn unpack(commit: &str, replica: usize, data: &Path) {

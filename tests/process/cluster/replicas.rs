@@ -53,7 +53,7 @@ impl Cluster {
     /// Three replicas with these core maps, whose data directories are made by whoever asks.
     pub(crate) fn placed(
         settings: &Settings,
-        core_maps: [CoreMap; REPLICAS],
+        core_maps: [(&[&[u16]], bool); REPLICAS],
         mut prepare: impl FnMut(usize, &Path),
     ) -> Cluster {
         let place = ClusterPlace::take();

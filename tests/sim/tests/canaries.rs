@@ -104,6 +104,13 @@ const CAUGHT_AMID_CHANGES: &[(Canary, &[&str])] = &[
     (Canary::ShorterTtlAtOnce, &["outputs"]),
 ];
 
+/// The same among transactions.
+const CAUGHT_IN_TRANSACTIONS: &[(Canary, &[&str])] = &[
+    (Canary::HalfTransactionKept, &["outputs", "copies"]),
+    (Canary::MemberSeesNoChange, &["outputs", "copies"]),
+    (Canary::OnlyHeadHashed, &["outputs", "copies"]),
+];
+
 /// Seeds in which each must be found out.
 const SEEDS: u64 = 1000;
 
@@ -143,15 +150,17 @@ fn each_canary_of_clusters_is_found_out() {
     let sound = sound.chain(sound_damaged).collect::<Vec<_>>();
     assert!(sound.is_empty(), "nothing is armed, and a run fails: {sound:?}");
     let mut wrong = Vec::new();
-    for (canary, checkers) in
-        CAUGHT_IN_A_CLUSTER.iter().chain(CAUGHT_AMID_CHANGES).filter(|(canary, _)| is_wanted(*canary))
-    {
+    let all = CAUGHT_IN_A_CLUSTER.iter().chain(CAUGHT_AMID_CHANGES).chain(CAUGHT_IN_TRANSACTIONS);
+    for (canary, checkers) in all.filter(|(canary, _)| is_wanted(*canary)) {
         let kind = match canary {
             Canary::ActivateUncompared | Canary::LogicNotRestored | Canary::TakenNotRestored => {
                 cluster::Kind::Checkpoints
             }
             Canary::VoteAfterEmptyDisk => cluster::Kind::Rejoin,
             _ if CAUGHT_AMID_CHANGES.iter().any(|(other, _)| other == canary) => cluster::Kind::Members,
+            _ if CAUGHT_IN_TRANSACTIONS.iter().any(|(other, _)| other == canary) => {
+                cluster::Kind::Transactions
+            }
             _ => cluster::Kind::Swarm,
         };
         arm(Some(*canary));

@@ -128,6 +128,8 @@ fn entities_of<'e>(
 ) -> Option<&'e [EntityId]> {
     entities.clear();
     let read = catch_unwind(AssertUnwindSafe(|| domain.entities(event, entities))).ok()?;
+    // This shows a wide event's entities. An invalid event waits for those that it has.
+    let _ = entities.is_valid_for(domain);
     Some(if read.is_ok() { entities.as_slice() } else { &[] })
 }
 

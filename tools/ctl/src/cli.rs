@@ -172,6 +172,9 @@ pub struct ListCommand {
     /// Only what belongs to this entity, such as item:1:1001
     #[arg(long, value_name = "ENTITY")]
     pub of: Option<String>,
+    /// Only entities of this kind, such as reservation
+    #[arg(long, value_name = "KIND")]
+    pub kind: Option<String>,
 }
 
 /// How a state is read (C8).

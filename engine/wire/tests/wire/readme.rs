@@ -90,7 +90,7 @@ fn the_limits_are_those_of_the_code() {
     has(&format!("entities *n*, 1 to {}", limits::READ_ENTITIES_MAX));
     has(&format!("payload length, at most {}", limits::EVENT_PAYLOAD_BYTES_MAX));
     has(&format!("response length, at most {}", limits::RESPONSE_BYTES_MAX));
-    has(&format!("state length, at most {}", limits::ENTITY_STATE_BYTES_MAX));
+    has(&format!("state length, at most {}", limits::WIDE_STATE_BYTES_MAX));
     has(&format!("shards *S*, 1 to {}", limits::SHARDS_MAX));
     has(&format!("or more than {}", limits::EVENT_ENTITIES_MAX));
 }

@@ -11,6 +11,7 @@ struct Settings {
     kind: u8,
     key: Type,
     timer: Option<Path>,
+    is_wide: bool,
 }
 
 pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
@@ -26,7 +27,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
             "an entity's JSON has its `id` already: remove or rename this field",
         ));
     }
-    let (Settings { kind, key, timer }, data, owner) =
+    let (Settings { kind, key, timer, is_wide }, data, owner) =
         (settings(input)?, data::derive(input)?, owner(fields)?);
     let (text, json): (String, String) = (name.to_string(), json_name(name));
     let timer = timer.map(|function| {
@@ -40,7 +41,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
                 });
         }
     });
-    let check = quote_spanned!(name.span()=> ::assize_typed::derived::check_entity::<#name>(#text));
+    let check = quote_spanned!(name.span()=> ::assize_typed::derived::check_entity::<#name>(#text, #is_wide));
     Ok(quote! {
         #data
 
@@ -59,6 +60,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
 
 fn settings(input: &DeriveInput) -> Result<Settings> {
     let (mut kind, mut key, mut timer): (Option<u8>, Option<Type>, Option<Path>) = (None, None, None);
+    let mut is_wide: bool = false;
     for attribute in input.attrs.iter().filter(|attribute| attribute.path().is_ident("entity")) {
         attribute.parse_nested_meta(|setting| {
             if setting.path.is_ident("kind") {
@@ -69,8 +71,10 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
                 key = Some(setting.value()?.parse()?);
             } else if setting.path.is_ident("timer") {
                 timer = Some(setting.value()?.parse()?);
+            } else if setting.path.is_ident("wide") {
+                is_wide = true;
             } else {
-                return Err(setting.error("expected `kind`, `id` or `timer`"));
+                return Err(setting.error("expected `kind`, `id`, `timer` or `wide`"));
             }
             Ok(())
         })?;
@@ -78,7 +82,7 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
     let missing =
         "an entity needs a kind and the type of its ids, such as `#[entity(kind = 1, id = Text<40>)]`";
     let (kind, key) = kind.zip(key).ok_or_else(|| Error::new_spanned(&input.ident, missing))?;
-    Ok(Settings { kind, key, timer })
+    Ok(Settings { kind, key, timer, is_wide })
 }
 
 fn owner(fields: &FieldsNamed) -> Result<Option<Tokens>> {

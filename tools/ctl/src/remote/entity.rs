@@ -47,8 +47,10 @@ pub(crate) fn list(
 ) -> Result<Exit, Ended> {
     let cluster = Cluster::at(&command.at)?;
     let owner = command.of.as_ref().map(|of| without_prefix(of, &command.domain, domains)).transpose()?;
-    let owner = owner.map(|owner| format!("of={}", in_path(owner))).unwrap_or_default();
-    let first = format!("/v1/entities/{}?{owner}", in_path(&command.domain));
+    let owner = owner.map(|owner| format!("of={}", in_path(owner)));
+    let kind: Option<String> = command.kind.as_ref().map(|kind| format!("kind={}", in_path(kind)));
+    let query: String = owner.into_iter().chain(kind).collect::<Vec<String>>().join("&");
+    let first = format!("/v1/entities/{}?{query}", in_path(&command.domain));
     let mut next = Some(first.clone());
     while let Some(path) = next {
         let page = cluster.document_in_time(&path)?;

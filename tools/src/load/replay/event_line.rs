@@ -76,7 +76,9 @@ impl Line {
         let mut reading =
             domains.iter().filter(|known| known.id() == self.domain && known.reads(self.version));
         let mut entities = Entities::new();
-        let read = reading.next().is_some_and(|domain| domain.entities(&event, &mut entities).is_ok());
+        let read = reading.next().is_some_and(|domain| {
+            domain.entities(&event, &mut entities).is_ok() && entities.is_valid_for(domain)
+        });
         Ok(if read { entities.as_slice().to_vec() } else { Vec::new() })
     }
 }

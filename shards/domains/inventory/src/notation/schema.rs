@@ -24,9 +24,10 @@ fn events() -> Vec<(&'static str, Value)> {
         ("set_limits", of_item(&[("floor", units()), ("ceiling", nullable(units()))])),
         ("transfer", object(line.iter().cloned().chain([("create?", boolean())]))),
         ("transfer_lines", object([("lines", list(object(line), 1, LINES_MAX))])),
-        ("reserve", of_item(&[held.clone(), ("quantity", units())])),
+        ("reserve", of_item(&[held.clone(), ("quantity", units()), ("expires_in_s?", nullable(seconds()))])),
         ("confirm", of_item(&[held.clone(), ("quantity?", units())])),
-        ("release", of_item(&[held])),
+        ("release", of_item(core::slice::from_ref(&held))),
+        ("expire", of_item(&[held])),
         ("inspect", object([("entity", any_of([item(), reservation()]))])),
         ("forget", object([("reservations", list(reservation(), 1, EVENT_ENTITIES_MAX))])),
         ("create", of_item(&[])),
@@ -40,7 +41,12 @@ fn item_state() -> Value {
 }
 
 fn reservation_state() -> Value {
-    object([("item", item()), ("quantity", units()), ("status", words(&["open", "confirmed", "released"]))])
+    object([
+        ("item", item()),
+        ("quantity", units()),
+        ("status", words(&["open", "confirmed", "released"])),
+        ("expires?", json!({"type": "string"})),
+    ])
 }
 
 /// Which members there are depends on the event, and on whether it is at hand.
@@ -62,6 +68,10 @@ fn item() -> Value {
 
 fn reservation() -> Value {
     entity("reservation", "reservation:")
+}
+
+fn seconds() -> Value {
+    json!({"type": "integer", "minimum": 1, "maximum": u32::MAX})
 }
 
 fn units() -> Value {

@@ -109,9 +109,9 @@ impl<'a> Reading<'a> {
             .entities(&event, entities)
             .map_err(|invalid| logic.reason(invalid.reason).unwrap_or("its domain cannot read it"))?;
         entities
-            .is_valid()
+            .is_valid_for(logic)
             .then(|| entities.as_slice().to_vec())
-            .ok_or_else(|| "it names no entity, one twice, or more than 16".to_owned())
+            .ok_or_else(|| format!("it names no entity, one twice, or more than {}", logic.entities_max()))
     }
 
     /// The event alone, or a line as `assizectl submit` reads it. That line is returned, too.

@@ -1,0 +1,53 @@
+//! A program with two typed domains beside the bundled ones: what a running cluster is restarted with when a second
+//! application joins it. One is the template's bank. The other asks for wide states and wide events (D7).
+
+#[path = "../template/src/lib.rs"]
+#[allow(unused_attributes, unreachable_pub, reason = "it is the root of another crate")]
+mod bank;
+
+use assize_domain::DomainRegistry;
+use assize_typed::{Data, Entity, Id, List, Logic, Reason, Result, Text, Tx, Typed, TypedError};
+
+#[derive(Entity)]
+#[entity(kind = 1, id = u64, wide)]
+struct Parcel {
+    scans: u8,
+    address: Text<230>,
+}
+
+#[derive(Data)]
+enum Post {
+    Label { parcel: Id<Parcel>, address: Text<230> },
+    Scan { parcels: List<Id<Parcel>, 64>, times: u8 },
+}
+
+#[derive(Reason)]
+enum Never {}
+
+impl Logic for Post {
+    const NAME: &str = "post";
+    const WIDE_EVENTS: bool = true;
+    type Response = ();
+    type Reason = Never;
+
+    fn apply(self, tx: &mut Tx<'_>) -> Result<(), Never> {
+        match self {
+            Post::Label { parcel, address } => tx.create(parcel, Parcel { scans: 0, address }).map(drop),
+            Post::Scan { parcels, times } => parcels.iter().try_for_each(|parcel| {
+                tx.update(*parcel, |it| it.scans = it.scans.checked_add(times).expect("at most 255 scans"))
+                    .map(drop)
+            }),
+        }
+    }
+}
+
+/// Tests also build this without overflow checks, which `assize::register` would refuse.
+fn register(domains: &mut DomainRegistry) -> core::result::Result<(), TypedError> {
+    *domains = assize_client::bundled_domains();
+    domains.register(Typed::<bank::Bank>::of_version(1)?).map_err(TypedError::Registry)?;
+    domains.register(Typed::<Post>::of_version(1)?).map_err(TypedError::Registry)
+}
+
+fn main() -> std::process::ExitCode {
+    assize::program::main("more_domains", &[register], None)
+}
