@@ -16,7 +16,7 @@ use serde_json::Value;
 use crate::books::Evaluated;
 use crate::sandbox::{SECOND_NS, domains};
 use crate::sequence::BEGIN_NS;
-use crate::{Dice, Draft, Kit, Sandbox};
+use crate::{Dice, Draft, Kit, Sandbox, Status};
 
 /// The one test that each typed domain needs. It runs [`Kit`] with events drawn from the types, and keeps `NAME.lock`
 /// beside the crate's `Cargo.toml`. It adds new versions to that file. `ASSIZE_RELOCK=N` records version N again.
@@ -34,7 +34,7 @@ pub fn check<L: Logic>() {
     let schema: Schema = schema_of(&sandbox);
     // Spoiled bytes make huge numbers, whose overflows are faults. `check_lock` looks for other panics.
     let checked = Kit::new(domains::<L>).faults_expected().check(|dice, now| {
-        let Payload { version, bytes } = draw(sandbox.notation(), &schema, dice, now);
+        let Payload { version, bytes } = draw(sandbox.notation(), &schema, dice, 0, now);
         Draft { domain: DomainId(L::ID), version, payload: bytes }
     });
     let locked = || check_lock::<L>(&folder.join(format!("{}.lock", L::NAME)), relock);
@@ -117,17 +117,33 @@ fn interface<L: Logic>(sandbox: &Sandbox<L>) -> Vec<String> {
 /// Draws a version's events, and fires its timers between them.
 fn record<L: Logic>(mut sandbox: Sandbox<L>) -> Result<String, String> {
     let (mut lines, schema, mut dice) = (interface(&sandbox), schema_of(&sandbox), Dice::new(1));
+    let mut rejections: BTreeMap<(u8, u16), usize> = BTreeMap::new();
     for at in 0..EVENTS {
         // Every other event at most, so that a timer that repeats leaves room for the rest.
         let timer = sandbox.next_timer().filter(|(due, ..)| *due <= sandbox.now && at % 2 == 0);
         let (payload, evaluated): (Payload, Evaluated) = match timer {
             Some((_, entity, payload)) => sandbox.fire(entity, &payload).map(|fired| (payload, fired))?,
             None => {
-                let most: u64 = *dice.one_of(&[1, 2, 2, 10, 10, 60, 60, 3600]);
+                let most: u64 = *dice.one_of(&[1, 2, 2, 10, 10, 10, 10, 60, 60, 1000]);
                 sandbox.now.0 += dice.below(most) * SECOND_NS;
-                let payload: Payload = draw(sandbox.notation(), &schema, &mut dice, sandbox.now);
-                let evaluated: Evaluated = sandbox.evaluate(&payload);
-                (payload, evaluated)
+                // Most random events are rejected, and say little. They change nothing, so they can be left out.
+                let mut tries: usize = 0;
+                loop {
+                    let first_entity: u64 = (at / EVENTS_FOR_AN_ENTITY) as u64;
+                    let payload: Payload =
+                        draw(sandbox.notation(), &schema, &mut dice, first_entity, sandbox.now);
+                    let evaluated: Evaluated = sandbox.evaluate(&payload);
+                    let alike: &mut usize =
+                        rejections.entry((payload.bytes[0], evaluated.ending.reason)).or_default();
+                    (*alike, tries) = (*alike + 1, tries + 1);
+                    if evaluated.ending.status != Status::Rejected
+                        || *alike <= 10
+                        || *alike % 50 == 0
+                        || tries == 30
+                    {
+                        break (payload, evaluated);
+                    }
+                }
             }
         };
         let event: Value =
@@ -208,12 +224,21 @@ fn outcome<L: Logic>(
 }
 
 /// An event that is no verified read: the kit sends those by itself.
-fn draw(notation: &dyn Notation, schema: &Schema, dice: &mut Dice, now: StreamTime) -> Payload {
+fn draw(
+    notation: &dyn Notation,
+    schema: &Schema,
+    dice: &mut Dice,
+    first_entity: u64,
+    now: StreamTime,
+) -> Payload {
     let mut entities = Dice::new(dice.below(1 << 50));
     let (_, events) = schema.events.split_last().expect("the verified read is the last event");
-    let event: Value =
-        Draw { below: &mut |bound| dice.below(bound), entity: &mut || entities.below(ENTITIES), now }
-            .event(events);
+    let event: Value = Draw {
+        below: &mut |bound| dice.below(bound),
+        entity: &mut || first_entity + entities.below(ENTITIES),
+        now,
+    }
+    .event(events);
     notation
         .event_from_json(&event)
         .unwrap_or_else(|error| panic!("{event} fits the schema, and is refused: {error}"))
@@ -228,6 +253,9 @@ const EVENTS: usize = 1000;
 
 /// Of each kind: few, so that events meet.
 const ENTITIES: u64 = 6;
+
+/// After so many events a new entity takes the place of the oldest, so that there is always something to create.
+const EVENTS_FOR_AN_ENTITY: usize = 25;
 
 const HEAD: &str = "# Written by assize_kit::check. Commit it, and do not edit it.\n";
 const DAMAGED: &str = "is damaged: restore the lock file from version control";

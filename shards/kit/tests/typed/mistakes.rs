@@ -66,6 +66,17 @@ fn a_kind_that_only_a_state_names_is_checked_at_registration() {
 }
 
 #[test]
+fn a_timer_with_events_of_another_domain_is_refused() {
+    let logic = &RIGHT[RIGHT.find("impl Logic").unwrap()..RIGHT.find("fn main").unwrap()];
+    let other = "#[derive(Data)] enum Mail { Send(Id<Cart>) }
+        fn remind(cart: Id<Cart>, _: &Cart) -> Option<(Time, Mail)> { Some((Time(0), Mail::Send(cart))) }";
+    let source =
+        RIGHT.replace("kind = 1", "kind = 1, timer = remind") + other + &logic.replace("Shop", "Mail");
+    let (_, said) = build_and_run(&source, true);
+    assert!(said.contains("the timer of shop::Cart must give events of domain 'shop'"), "{said}");
+}
+
+#[test]
 fn mistakes_are_compile_errors_in_plain_words() {
     let (state, ids, response) = (ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, RESPONSE_BYTES_MAX);
     let (total, item, texts) = ("total: u64,", "item: Id<Item>,", EVENT_PAYLOAD_BYTES_MAX / 256);
