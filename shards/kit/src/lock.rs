@@ -136,11 +136,8 @@ fn record<L: Logic>(mut sandbox: Sandbox<L>) -> Result<String, String> {
                     let alike: &mut usize =
                         rejections.entry((payload.bytes[0], evaluated.ending.reason)).or_default();
                     (*alike, tries) = (*alike + 1, tries + 1);
-                    if evaluated.ending.status != Status::Rejected
-                        || *alike <= 10
-                        || *alike % 50 == 0
-                        || tries == 30
-                    {
+                    let is_sample: bool = *alike <= 10 || alike.is_multiple_of(50) || tries == 30;
+                    if is_sample || evaluated.ending.status != Status::Rejected {
                         break (payload, evaluated);
                     }
                 }
