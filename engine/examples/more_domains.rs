@@ -1,5 +1,5 @@
 //! A program with two typed domains beside the bundled ones: what a running cluster is restarted with when a second
-//! application joins it. One is the template's bank. The other asks for wide states and wide events (D7).
+//! application joins it. One is the template's bank. The other asks for wide states and wide events (D6).
 
 #[path = "../template/src/lib.rs"]
 #[allow(unused_attributes, unreachable_pub, reason = "it is the root of another crate")]

@@ -7,6 +7,7 @@
 //! | `bounded.rs` | does the data directory stay within its bounds, whatever comes |
 //! | `bad_input.rs`, `bad_manners.rs` | is malformed, slow and half-open input refused, and everyone else served |
 //! | `answers.rs` | what is a client told when there is no room, no time, or another body |
+//! | `applications/` | transactions, timers, changes, and domains that join |
 //! | `cluster/` | what holds of three replicas under load when they are killed, cut off, or their disks fail |
 //! | `ctl/` | what `assizectl` tells of a running cluster, and of a stopped replica |
 //! | `federation.rs` | do three processes find each other by themselves, and refuse whom they do not know |

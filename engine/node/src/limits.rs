@@ -43,7 +43,7 @@ pub struct UsherLimits {
 }
 
 impl UsherLimits {
-    /// The same where wide domains make the changes of an event larger (D7). A stripe then has fewer events, so its
+    /// The same where wide domains make the changes of an event larger (D6). A stripe then has fewer events, so its
     /// outcomes need no more room than the configuration was checked for.
     pub(crate) fn widened_for(self, domains: &DomainRegistry) -> UsherLimits {
         let usual: u64 = Detail::States.bytes_max();

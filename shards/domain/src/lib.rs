@@ -58,8 +58,8 @@ pub trait Domain: Send + Sync + 'static {
     /// sizes the records of all domains, and older wire clients cannot read one above [`ENTITY_STATE_BYTES_MAX`].
     fn state_bytes_max(&self) -> usize;
 
-    /// The most entities of one event, from [`EVENT_ENTITIES_MAX`] to [`WIDE_EVENT_ENTITIES_MAX`]. More make the stripes
-    /// of a replica that keeps changes smaller.
+    /// The most entities of one event, from [`EVENT_ENTITIES_MAX`] to [`WIDE_EVENT_ENTITIES_MAX`]. More make the
+    /// stripes of a replica that keeps changes smaller.
     fn entities_max(&self) -> usize {
         EVENT_ENTITIES_MAX
     }
@@ -116,8 +116,8 @@ pub trait Timers {
         true
     }
 
-    /// The event that the leader submits once the entity is due. It may run late, twice, or on a newer state. So it must
-    /// check again that the entity is due, and must leave it not due.
+    /// The event that the leader submits once the entity is due. It may run late, twice, or on a newer state. So it
+    /// must check again that the entity is due, and must leave it not due.
     fn event(&self, entity: EntityId, state: &[u8]) -> Option<Payload>;
 }
 

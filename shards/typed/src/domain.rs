@@ -272,6 +272,10 @@ impl<L: Logic> Timers for Typed<L> {
         self.ask(entity, state, &mut |_| {}).map(|due| StreamTime(due.0))
     }
 
+    fn watches(&self, tag: u8) -> bool {
+        self.timers.iter().any(|(kind, _)| kind.has(EntityId(u128::from(tag) << 120)))
+    }
+
     fn event(&self, entity: EntityId, state: &[u8]) -> Option<Payload> {
         let mut payload: Payload = own_event(TIMER, entity);
         self.ask(entity, state, &mut |piece| payload.bytes.extend_from_slice(piece))?;

@@ -16,6 +16,7 @@ use crate::{Data, Id, Logic, Time};
 /// | `#[entity(kind = 1)]` | Its number, from 1 to 127. It is part of each id, so it never changes. |
 /// | `#[entity(id = Text<40>)]` | What its ids are: `u64`, or `Text<N>`. |
 /// | `#[entity(timer = f)]` | `fn f(Id<Self>, &Self) -> Option<(Time, Event)>` gives its due time and its event. |
+/// | `#[entity(wide)]` | Its state may take 232 bytes instead of 128. |
 /// | `#[owner]` | `list --of` shows it under the entity in this field. |
 /// | `#[since(2)]` | Version 2 added this field. |
 #[diagnostic::on_unimplemented(

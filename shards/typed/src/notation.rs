@@ -71,7 +71,7 @@ impl<L: Logic> Notation for Typed<L> {
     fn name_in(&self, entity: EntityId, mention: Mention<'_>) -> Option<String> {
         let text: &str = match mention {
             _ if !id::is_long(entity) => return Some(self.name(entity, "")),
-            Mention::State(state) => text_id::split(state)?.0,
+            // Not from a state: a removal has none, and a reader of changes needs one name for both.
             Mention::Text(text) => self.parse(text).ok()?.1,
             Mention::Response(response) => text_id::split(self.inspected(response)??)?.0,
             _ => return None,

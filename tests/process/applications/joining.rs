@@ -28,7 +28,7 @@ fn own_ctl(arguments: &[&str]) -> Value {
     serde_json::Deserializer::from_slice(&ended.stdout).into_iter().last().unwrap().unwrap()
 }
 
-/// D7: states of 232 bytes, and events of 60 entities.
+/// D6: states of 232 bytes, and events of 60 entities.
 fn use_both(engine: &Engine) {
     let label = |parcel: u64| parcels(json!({"label": {"parcel": parcel, "address": "ü".repeat(115)}}));
     apply(engine, &(0..60).map(label).collect());

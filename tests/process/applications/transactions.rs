@@ -75,7 +75,9 @@ fn o9_the_largest_on_sixteen_shards_survives_a_killed_leader() {
 
     // These are under way when the leader dies.
     let leader = cluster.leader();
-    (2..=6).for_each(|key| drop(client.enqueue(&order(key)).unwrap()));
+    for key in 2..=6 {
+        client.enqueue(&order(key)).unwrap();
+    }
     while client.unanswered() == 5 {
         client.poll(Duration::from_millis(1)).unwrap();
     }
@@ -87,7 +89,7 @@ fn o9_the_largest_on_sixteen_shards_survives_a_killed_leader() {
     let again = other.transact(&order(1)).unwrap();
     assert_eq!((again.status, again.position), (Status::Duplicate, first.position));
     assert!(again.members().map(|it| it.response).eq(first.members().map(|it| it.response)));
-    let ids: Vec<_> = (0..2048).map(|item| assize_inventory::item_id(1, item)).collect();
+    let ids: Vec<_> = (0..2048).map(load::item_of).collect();
     for (item, state) in (1..).zip(other.read(INVENTORY, &ids).unwrap()) {
         assert_eq!(assize_inventory::ItemState::parse(&state.unwrap()).unwrap().quantity, 6 * item);
     }

@@ -56,7 +56,7 @@ impl Validator<'_> {
             return Ok(());
         }
         named.map_err(|invalid| invalid.reason)?;
-        // Here the list ends at 16. So a cluster that agreed on that many takes what a wide domain allows (D7).
+        // Here the list ends at 16. So a cluster that agreed on that many takes what a wide domain allows (D6).
         let too_large = event.payload().len() > limits.event_payload_bytes_max
             || entities.as_slice().len() > limits.event_entities_max;
         if too_large || !entities.is_valid_for(domain) {

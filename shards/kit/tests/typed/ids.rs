@@ -76,7 +76,15 @@ fn every_text_names_its_own_entity_and_is_shown_again() {
             bank.submit_bytes(&payload::<Bank>(json!({"open": {"account": text}}))).changes.remove(0).state;
         assert_eq!(bank.get(&name)["id"], text);
         let read = bank.submit_bytes(&notation.inspection(entity).unwrap()).response;
-        for mention in [Mention::State(&state.unwrap()), Mention::Text(&name), Mention::Response(&read)] {
+        let of_change = |mention: Mention<'_>| {
+            notation.name_in(entity, mention).unwrap_or_else(|| notation.entity_to_text(entity))
+        };
+        assert_eq!(
+            of_change(Mention::State(&state.unwrap())),
+            of_change(Mention::Response(&[0])),
+            "as its tombstone"
+        );
+        for mention in [Mention::Text(&name), Mention::Response(&read)] {
             assert_eq!(notation.name_in(entity, mention).as_ref(), Some(&name));
         }
         let in_path = notation.entity_to_text(entity);
