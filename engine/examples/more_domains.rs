@@ -1,12 +1,13 @@
 //! A program with two typed domains beside the bundled ones: what a running cluster is restarted with when a second
-//! application joins it. One is the template's bank. The other asks for wide states and wide events (D6).
+//! application joins it. One is the template's bank. The other asks for wide states and wide events (D6),
+//! and has a timer that never ends.
 
 #[path = "../template/src/lib.rs"]
 #[allow(unused_attributes, unreachable_pub, reason = "it is the root of another crate")]
 mod bank;
 
 use assize_domain::DomainRegistry;
-use assize_typed::{Data, Entity, Id, List, Logic, Reason, Result, Text, Tx, Typed, TypedError};
+use assize_typed::{Data, Entity, Id, List, Logic, Reason, Result, Text, Time, Tx, Typed, TypedError};
 
 #[derive(Entity)]
 #[entity(kind = 1, id = u64, wide)]
@@ -15,8 +16,21 @@ struct Parcel {
     address: Text<230>,
 }
 
+/// Its timer is broken on purpose: it panics, or its event leaves it due.
+#[derive(Entity)]
+#[entity(kind = 2, id = u64, timer = remind)]
+struct Reminder {
+    panics: bool,
+}
+
+fn remind(id: Id<Reminder>, reminder: &Reminder) -> Option<(Time, Post)> {
+    assert!(!reminder.panics, "as it was asked to");
+    Some((Time::default(), Post::Remind { reminder: id, panics: false }))
+}
+
 #[derive(Data)]
 enum Post {
+    Remind { reminder: Id<Reminder>, panics: bool },
     Label { parcel: Id<Parcel>, address: Text<230> },
     Scan { parcels: List<Id<Parcel>, 64>, times: u8 },
 }
@@ -32,6 +46,7 @@ impl Logic for Post {
 
     fn apply(self, tx: &mut Tx<'_>) -> Result<(), Never> {
         match self {
+            Post::Remind { reminder, panics } => tx.create(reminder, Reminder { panics }).map(drop),
             Post::Label { parcel, address } => tx.create(parcel, Parcel { scans: 0, address }).map(drop),
             Post::Scan { parcels, times } => parcels.iter().try_for_each(|parcel| {
                 tx.update(*parcel, |it| it.scans = it.scans.checked_add(times).expect("at most 255 scans"))

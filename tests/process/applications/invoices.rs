@@ -80,7 +80,7 @@ fn each_invoice_is_all_or_none_past_a_killed_leader_and_a_second_run_changes_not
     let refused = submit(&file, &all).output().unwrap();
     let said = text(&refused);
     assert!(
-        refused.status.code() == Some(2) && said.contains("Invoice=huge has more than 2048 rows"),
+        refused.status.code() == Some(2) && said.contains("\"Invoice=huge\" has more than 2048 rows"),
         "{said}"
     );
     assert_eq!(listed(&all), stock);

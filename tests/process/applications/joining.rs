@@ -35,10 +35,6 @@ fn use_both(engine: &Engine) {
     let scan = |times: u8| parcels(json!({"scan": {"parcels": (0..60).collect::<Vec<_>>(), "times": times}}));
     let deposit = bank(json!({"deposit": {"account": "alice", "amount": 50}}));
     apply(engine, &json!({"all": [bank(json!({"open": {"account": "alice"}})), deposit, scan(1)]}));
-    let last = outcomes(engine)
-        .into_iter()
-        .rfind(|line| line["domain"] == "post" && line["transaction"].is_object());
-    assert!(last.is_none_or(|line| line["changes"].as_array().unwrap().len() == 60));
     // O12: a panic in any place changes nothing.
     for place in 0..3 {
         let mut all = vec![deposit.clone(), scan(1)];
@@ -60,6 +56,29 @@ fn check_both(engine: &Engine) {
     assert_eq!(state(engine, "inventory/item:1:4")["quantity"].as_u64().map(|it| it > 0), Some(true));
 }
 
+/// D6: the room for changes follows the widest domain.
+#[test]
+fn d6_outcomes_have_all_changes_of_wide_events() {
+    program_with_more_domains();
+    let cluster = super::cluster(4, 4096);
+    for site in &cluster.sites {
+        site.more_domains.set(true);
+        site.more.borrow_mut().push_str("bank = 1\npost = 1\n");
+    }
+    let mut running = super::start(&cluster);
+    let engine = running.engine(cluster.leader());
+    use_both(engine);
+    let scan = parcels(json!({"scan": {"parcels": (0..60).collect::<Vec<_>>(), "times": 0}}));
+    apply(engine, &vec![scan.clone(); 300].into());
+    // 8,160 uses, and one event more is too many.
+    let slot = apply(engine, &json!({"all": vec![scan.clone(); 136]}))["slot"].as_u64();
+    assert_eq!(post(engine, None, &json!([{"all": vec![scan; 137]}])).json()[0]["reason"], 65313);
+    ask_until(engine, "/v1/status", |status| status.json()["slots"]["published"].as_u64() >= slot);
+    let is_scan = |line: &&Value| line["status"] == "applied" && line["changes"][59]["state"]["scans"] == 1;
+    assert_eq!(outcomes(engine).iter().filter(is_scan).count(), 1 + 300 + 136);
+    running.settle();
+}
+
 /// R5
 #[test]
 fn domains_join_released_data_under_load_and_survive_restart_rebuild_rejoin_and_restore() {
@@ -74,9 +93,7 @@ fn domains_join_released_data_under_load_and_survive_restart_rebuild_rejoin_and_
     );
     for replica in 0..3 {
         cluster.sites[replica].more_domains.set(true);
-        cluster.sites[replica]
-            .more
-            .replace("[outcomes]\nchanges = true\n[logic]\nbank = 1\npost = 1\n".to_owned());
+        cluster.sites[replica].more.replace("[logic]\nbank = 1\npost = 1\n".to_owned());
         running.restart(replica);
     }
     let open = bank(json!({"open": {"account": "early"}}));
@@ -132,7 +149,7 @@ fn domains_join_released_data_under_load_and_survive_restart_rebuild_rejoin_and_
             "--replica",
             &replica,
             "--cluster",
-            "c2",
+            &"c2".repeat(16),
         ]);
     }
     let mut running = Running::start(&cluster);

@@ -12,6 +12,7 @@ use crate::cluster::{Running, events};
 use crate::ctl::ctl_json;
 use crate::engine::Engine;
 use crate::faces::{ask, ask_until, post};
+use crate::site::{Settings, Site};
 
 const ITEMS: u64 = 100;
 
@@ -111,4 +112,28 @@ fn t3_each_hold_is_released_once_and_never_early_whoever_leads() {
     assert_eq!(left.iter().map(|hold| &hold["entity"]).collect::<Vec<_>>(), ["hold:stays"]);
     assert!(ask(engine, "GET", "/v1/entities/inventory?kind=hold").body.contains("item, reservation"));
     running.settle();
+}
+
+/// T4
+#[test]
+fn t5_a_broken_timer_raises_an_alarm_and_the_others_go_on() {
+    for (panics, words) in [(true, "the domain panics"), (false, "leaves it due")] {
+        let site = Site::new(Settings::small());
+        site.more_domains.set(true);
+        site.format(&["--warden-capacity", "4Ki", "--entity-capacity", "4Ki"]);
+        let engine = site.start();
+        apply(&engine, &json!({"domain": "post", "event": {"remind": {"reminder": 1, "panics": panics}}}));
+        ask_until(&engine, "/v1/status", |status| status.json()["alarms"].to_string().contains(words));
+        // It has paused between its tries, or there would be thousands.
+        assert!(outcomes(&engine).len() < 20);
+        let hold = json!({"reserve": {"hold": "h", "account": "a", "amount": 0, "seconds": 0}});
+        apply(
+            &engine,
+            &[json!({"open": {"account": "a"}}), hold]
+                .map(|it| json!({"domain": "bank", "event": it}))
+                .into(),
+        );
+        ask_until(&engine, "/v1/entities/bank/hold:h", |read| read.status == 404);
+        engine.kill();
+    }
 }

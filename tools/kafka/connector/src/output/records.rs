@@ -287,3 +287,41 @@ pub(super) fn partition_of(key: &[u8], partitions: usize) -> usize {
     hash = mix(hash ^ hash >> 13);
     ((hash ^ hash >> 15) & 0x7fff_ffff) as usize % partitions
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn push(piece: &mut Piece, position: &str, part: Option<(Option<u16>, u16)>) {
+        piece.note_part(part.map(|(event, of)| InTransaction { event, of }));
+        piece.after = position.to_owned();
+        piece.outcomes += 1;
+        piece.append(&[position]);
+    }
+
+    #[test]
+    fn o17_no_piece_ends_within_a_transaction() {
+        let mut piece = Piece::default();
+        let parts = [
+            None,
+            Some((None, 2)),
+            Some((Some(0), 2)),
+            Some((Some(1), 2)),
+            Some((None, 2)),
+            Some((Some(0), 2)),
+        ];
+        for ((position, part), is_whole) in ["a", "b", "c", "d", "e", "f"]
+            .into_iter()
+            .zip(parts)
+            .zip([true, false, false, true, false, false])
+        {
+            push(&mut piece, position, part);
+            assert_eq!(piece.is_whole(), is_whole, "{position}");
+        }
+        piece.make_whole();
+        assert_eq!(
+            (&piece.text[..], &piece.after[..], piece.outcomes, piece.is_whole()),
+            ("abcd", "d", 4, true)
+        );
+    }
+}
