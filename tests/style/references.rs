@@ -53,8 +53,9 @@ fn every_key_is_on_its_page_with_its_default() {
         table.iter().flat_map(of).collect()
     };
     let mut example: Table = EXAMPLE.parse().expect("the example is TOML");
-    // Of all keys this one alone is no default in the example, which serves HTTP.
+    // Only these are no defaults in the example, which serves HTTP and keeps changes.
     example["listen"]["http"] = "".into();
+    example["outcomes"]["changes"] = false.into();
     findings.extend(differences(CONFIGURATION, &keys(&described), &keys(&example)));
     report(findings);
 }
@@ -189,6 +190,8 @@ fn every_reason_of_the_engine_is_on_the_page_of_the_protocol() {
     let text = page(WIRE_PAGE);
     let described = rows(&text, "reason").into_iter().map(|row| format!("{} {}", row[0], row[2]));
     let there = EngineReason::ALL.iter().map(|reason| format!("{} {}", reason.number(), reason.words()));
+    let of_transactions = assize_domain::TransactionReason::ALL.iter();
+    let there = there.chain(of_transactions.map(|reason| format!("{} {}", reason.number(), reason.words())));
     report(differences(WIRE_PAGE, &described.collect(), &there.collect()));
 }
 

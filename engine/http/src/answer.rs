@@ -7,6 +7,7 @@ use assize_wire::outcome::Status;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::Problem;
 use crate::gateway::{Accepted, Submitted};
 use crate::notation::base64;
 
@@ -33,6 +34,9 @@ pub struct EventAnswer {
     /// The same in words.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason_text: Option<&'static str>,
+    /// The same for programs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason_name: Option<String>,
     /// Where the log has it.
     #[serde(skip_serializing_if = "Option::is_none")]
     slot: Option<u64>,
@@ -59,6 +63,7 @@ impl EventAnswer {
             failed: None,
             reason: None,
             reason_text: None,
+            reason_name: None,
             slot: None,
             response: Value::Null,
             response_bytes: String::new(),
@@ -73,6 +78,7 @@ impl EventAnswer {
             failed: telling.failed,
             reason: (answer.reason > 0).then_some(answer.reason),
             reason_text: telling.reason_text(domains),
+            reason_name: telling.reason_name(domains),
             slot: (answer.position.slot.0 > 0).then_some(answer.position.slot.0),
             response: telling.response_json(domains).unwrap_or_default(),
             response_bytes: base64(telling.response),
@@ -84,4 +90,30 @@ impl EventAnswer {
             ..unknown
         }
     }
+}
+
+/// An event of an array that was not submitted.
+#[derive(Serialize)]
+struct Refusal<'a> {
+    status: &'static str,
+    detail: &'a str,
+}
+
+/// The answers with the refusals in their places. One after the other: of many, the text is all that there is at once.
+pub(crate) fn array(mut answers: impl Iterator<Item = EventAnswer>, refused: &[(usize, Problem)]) -> Vec<u8> {
+    let (mut text, mut refused) = (Vec::from(*b"["), refused.iter().peekable());
+    for place in 0.. {
+        let written = if let Some((_, problem)) = refused.next_if(|(at, _)| *at == place) {
+            let status: &str = if problem.status == 403 { "denied" } else { "malformed" };
+            serde_json::to_writer(&mut text, &Refusal { status, detail: &problem.detail })
+        } else {
+            let Some(answer) = answers.next() else { break };
+            serde_json::to_writer(&mut text, &answer)
+        };
+        written.unwrap_or_else(|error| panic!("an answer cannot be written into memory: {error}"));
+        text.push(b',');
+    }
+    text.pop_if(|last| *last == b',');
+    text.push(b']');
+    text
 }

@@ -10,7 +10,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::http::HeaderMap;
 use serde::{Deserialize, Serialize};
 
-use crate::events::allowed;
+use crate::events::{Errors, allowed};
 use crate::guard::Acting;
 use crate::notation::base64;
 use crate::{Faces, Problem};
@@ -66,7 +66,7 @@ pub(crate) async fn check(
     body: Bytes,
 ) -> Result<Json<CheckAnswer>, Problem> {
     let Query(query) = query.map_err(|error| Problem::malformed(error.body_text()))?;
-    let events = allowed(&faces, &caller, &headers, &body)?.events;
+    let events = allowed(&faces, &caller, &headers, &body, Errors::All)?.events;
     Ok(Json(CheckAnswer { events: events.len(), details: query.details.then(|| details(&faces, &events)) }))
 }
 

@@ -14,6 +14,7 @@ use assize_domain::notation::{DomainName, ExactJson};
 use assize_domain::{DomainRegistry, Payload};
 use assize_wire::event::EventError;
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
+use assize_wire::outcome::Status;
 use assize_wire::{EventKey, StreamTime};
 use axum::Json;
 use axum::body::Bytes;
@@ -26,16 +27,18 @@ use base64::engine::general_purpose::STANDARD;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use tokio::time::timeout;
 
-use crate::answer::EventAnswer;
+use crate::answer::{EventAnswer, array};
+use crate::expiry::Ttl;
 use crate::gateway::{Accepted, Order};
 use crate::guard::{Acting, require};
 use crate::notation::{domain_of, event_of};
 use crate::whole::{Named, Whole, perhaps_number};
-use crate::{Faces, Problem};
+use crate::{Faces, Problem, stamps};
 
-/// An event as it comes: `event`, if its domain has a form in JSON, or `version` and `payload`. A transaction has `all`.
+/// An event as it comes: `event`, or `version` and `payload`. A transaction has `all`.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EventBody {
@@ -47,6 +50,8 @@ pub struct EventBody {
     deadline_ns: Option<u64>,
     /// The same as a text (RFC 3339).
     deadline: Option<String>,
+    /// When it was first sent, by the leader's clock (RFC 3339).
+    since: Option<String>,
     /// The domain.
     domain: Option<DomainName>,
     /// The event, in its domain's own words.
@@ -72,6 +77,19 @@ pub struct SubmitQuery {
     wait: Wait,
     #[serde(default)]
     order: Order,
+    #[serde(default)]
+    errors: Errors,
+}
+
+/// What an event of an array refuses that is malformed, or not allowed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Errors {
+    /// The whole array.
+    #[default]
+    All,
+    /// Only itself.
+    Each,
 }
 
 /// What is waited for.
@@ -101,6 +119,10 @@ pub struct AcceptedAnswer {
 #[derive(Debug, Default)]
 pub(crate) struct Taken {
     pub(crate) events: Vec<NewEvent>,
+    /// For each of them.
+    since: Vec<Option<StreamTime>>,
+    /// Those that ended alone, by their places in the list.
+    refused: Vec<(usize, Problem)>,
     /// It is one event, and not a list.
     alone: bool,
 }
@@ -111,14 +133,32 @@ pub(crate) fn allowed(
     caller: &Caller,
     headers: &HeaderMap,
     body: &Bytes,
+    errors: Errors,
 ) -> Result<Taken, Problem> {
-    let taken = taken(faces, headers, body)?;
-    let members = taken.events.iter().flat_map(NewEvent::members);
-    let members = members.map(|member| (member.domain(), member.version(), member.payload()));
-    let plain = taken.events.iter().filter(|event| !event.is_transaction());
-    for (domain, version, payload) in
-        plain.map(|event| (event.domain, event.version, &event.payload[..])).chain(members)
-    {
+    if !is_json(headers) {
+        return Err(Problem::not_json());
+    }
+    let may_submit = |event: &NewEvent| may_submit(faces, caller, event);
+    let reader = Reader {
+        domains: &faces.domains,
+        key: key_of(headers)?,
+        most: faces.limits.waiting_max,
+        each: (errors == Errors::Each).then_some(&may_submit),
+        weight: 0,
+        taken: Taken::default(),
+        problem: None,
+    };
+    let taken: Taken = reader.read(body)?;
+    if errors == Errors::All || taken.alone {
+        taken.events.iter().try_for_each(may_submit)?;
+    }
+    Ok(taken)
+}
+
+fn may_submit(faces: &Faces, caller: &Caller, event: &NewEvent) -> Result<(), Problem> {
+    let members = event.members().map(|member| (member.domain(), member.version(), member.payload()));
+    let plain = (!event.is_transaction()).then_some((event.domain, event.version, &event.payload[..]));
+    for (domain, version, payload) in plain.into_iter().chain(members) {
         let only_reads = || is_inspection(&faces.domains, domain, version, payload);
         if caller.check(Right::Submit(domain)).is_err()
             && !(caller.check(Right::Read).is_ok() && only_reads())
@@ -126,7 +166,7 @@ pub(crate) fn allowed(
             require(&faces.gate, caller, Right::Submit(domain))?;
         }
     }
-    Ok(taken)
+    Ok(())
 }
 
 /// Submits, and waits for the outcome. What a domain decided is an answer, whatever it was; what was not evaluated is a
@@ -137,15 +177,23 @@ pub(crate) async fn submit(
     query: Result<Query<SubmitQuery>, QueryRejection>,
     body: Bytes,
 ) -> Response {
-    let Query(SubmitQuery { wait, order }) = match query {
+    let Query(SubmitQuery { wait, order, errors }) = match query {
+        Ok(query) if (query.wait, query.errors) == (Wait::Accepted, Errors::Each) => {
+            return Problem::malformed("`errors=each` needs `wait=outcome`".to_owned()).into_response();
+        }
         Ok(query) => query,
         Err(error) => return Problem::malformed(error.body_text()).into_response(),
     };
-    let Taken { events, alone } = match allowed(&faces, &caller, &headers, &body) {
+    let Taken { mut events, since, refused, alone } = match allowed(&faces, &caller, &headers, &body, errors)
+    {
         Ok(taken) => taken,
         Err(problem) => return problem.into_response(),
     };
-    let within = faces.limits.request_timeout;
+    let (within, sent) = (faces.limits.request_timeout, stamps::now(&faces));
+    let ttl = since.iter().any(Option::is_some).then(|| ttl_of(&faces));
+    for (event, since) in events.iter_mut().zip(&since) {
+        event.deadline = event.deadline.or_else(|| Some(ttl?.deadline((*since)?)));
+    }
     if wait == Wait::Accepted {
         return match timeout(within, faces.gateway.accept(events, order)).await {
             Ok(Ok(accepted)) => accepted_as(&accepted, alone),
@@ -153,48 +201,37 @@ pub(crate) async fn submit(
             Err(_) => Problem::undecided(within).with_cause(&faces).into_response(),
         };
     }
-    let submitted = match timeout(within, faces.gateway.submit(events.clone(), order)).await {
+    let mut submitted = match timeout(within, faces.gateway.submit(events.clone(), order)).await {
         Ok(Ok(submitted)) => submitted,
         Ok(Err(error)) => return Problem::of_gateway(error).into_response(),
         Err(_) => return Problem::undecided(within).with_cause(&faces).into_response(),
     };
+    let answered: StreamTime = stamps::now(&faces);
+    for (one, since) in submitted.iter_mut().zip(&since) {
+        if let (Some(ttl), Some(since)) = (ttl, since) {
+            let is_sure = || ttl.proves_never((*since, one.accepted.deadline), (sent, answered));
+            one.answer.take_if(|answer| answer.status == Status::Expired && !is_sure());
+        }
+    }
     if let (true, [one], [event]) = (alone, &submitted[..], &events[..]) {
         let telling = one.answer.as_ref().map(|answer| event.telling(answer));
         let problem = Problem::of(one, telling.and_then(|telling| telling.reason_text(&faces.domains)));
         return match (problem, telling.and_then(|telling| telling.failed)) {
             (Some(problem), Some(failed)) => problem.within(&format!("all[{failed}]")).into_response(),
+            (Some(problem), None) if since[0].is_some() => problem.of_all_copies().into_response(),
             (Some(problem), None) => problem.into_response(),
             (None, _) => Json(EventAnswer::of(&faces.domains, event, one)).into_response(),
         };
     }
-    // One after the other: of many, the text is all that there is at once.
-    let mut text = Vec::from(*b"[");
-    for (event, one) in events.iter().zip(&submitted) {
-        if text.len() > 1 {
-            text.push(b',');
-        }
-        let written = serde_json::to_writer(&mut text, &EventAnswer::of(&faces.domains, event, one));
-        written.unwrap_or_else(|error| panic!("an answer cannot be written into memory: {error}"));
-    }
-    text.push(b']');
-    ([(header::CONTENT_TYPE, "application/json")], text).into_response()
+    let answers =
+        events.iter().zip(&submitted).map(|(event, one)| EventAnswer::of(&faces.domains, event, one));
+    ([(header::CONTENT_TYPE, "application/json")], array(answers, &refused)).into_response()
 }
 
-/// What came, as events that may be submitted.
-fn taken(faces: &Faces, headers: &HeaderMap, body: &[u8]) -> Result<Taken, Problem> {
-    if !is_json(headers) {
-        return Err(Problem::not_json());
-    }
-    let most = faces.limits.waiting_max;
-    let reader = Reader {
-        domains: &faces.domains,
-        key: key_of(headers)?,
-        most,
-        weight: 0,
-        taken: Taken::default(),
-        problem: None,
-    };
-    reader.read(body)
+fn ttl_of(faces: &Faces) -> Ttl {
+    let news = faces.bulletin.news();
+    let list = &news.list;
+    Ttl { ns: faces.about.under(list.as_ref()).keys_live.as_nanos() as u64, may_have_changed: list.is_some() }
 }
 
 /// Reads a body event by event. A long list costs the memory of its events, and not of its JSON as well.
@@ -204,12 +241,16 @@ struct Reader<'a> {
     key: Option<String>,
     /// Events of a list.
     most: usize,
+    /// With `errors=each`: whether the caller may submit an event.
+    each: Option<MaySubmit<'a>>,
     /// Events so far, those of transactions included.
     weight: usize,
     taken: Taken,
     /// What is wrong, where it is not the JSON.
     problem: Option<Problem>,
 }
+
+type MaySubmit<'a> = &'a dyn Fn(&NewEvent) -> Result<(), Problem>;
 
 impl Reader<'_> {
     fn read(mut self, body: &[u8]) -> Result<Taken, Problem> {
@@ -228,16 +269,32 @@ impl Reader<'_> {
     }
 
     fn take<E: Error>(&mut self, body: &EventBody) -> Result<(), E> {
-        let (at, taken) = (self.taken.events.len(), event(self.domains, body));
+        let (at, taken) = (self.taken.events.len(), event_since(self.domains, body));
         match taken {
-            Ok(event) => {
-                self.weight += event.weight();
-                self.taken.events.push(event);
-            }
+            Ok(event) => self.push(event),
             Err(problem) if self.taken.alone => self.problem = Some(problem),
             Err(problem) => self.problem = Some(problem.within(&format!("event {at}"))),
         }
         self.ended()
+    }
+
+    /// With `errors=each`.
+    fn take_alone(&mut self, json: &RawValue, may_submit: MaySubmit<'_>) {
+        let body = serde_json::from_str(json.get()).map_err(|error| Problem::malformed(error.to_string()));
+        let event = body.and_then(|Whole::<EventBody>(body)| event_since(self.domains, &body));
+        match event.and_then(|event| may_submit(&event.0).map(|()| event)) {
+            Ok(event) => self.push(event),
+            Err(problem) => {
+                self.weight += 1;
+                self.taken.refused.push((self.taken.events.len() + self.taken.refused.len(), problem));
+            }
+        }
+    }
+
+    fn push(&mut self, (event, since): (NewEvent, Option<StreamTime>)) {
+        self.weight += event.weight();
+        self.taken.events.push(event);
+        self.taken.since.push(since);
     }
 
     /// An error where there is a problem: nothing more is read.
@@ -261,14 +318,19 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
             self.problem = Some(Problem::malformed(detail.to_owned()));
             return self.ended();
         }
-        while let Some(Whole(body)) = list.next_element::<Whole<EventBody>>()? {
-            self.take(&body)?;
-            if self.weight > self.most && self.taken.events.len() > 1 {
+        loop {
+            if let Some(may_submit) = self.each {
+                let Some(json) = list.next_element::<&RawValue>()? else { return Ok(()) };
+                self.take_alone(json, may_submit);
+            } else {
+                let Some(Whole(body)) = list.next_element::<Whole<EventBody>>()? else { return Ok(()) };
+                self.take(&body)?;
+            }
+            if self.weight > self.most && self.taken.events.len() + self.taken.refused.len() > 1 {
                 self.problem = Some(Problem::too_many_events(self.most));
                 return self.ended();
             }
         }
-        Ok(())
     }
 
     fn visit_map<A: MapAccess<'de>>(self, members: A) -> Result<(), A::Error> {
@@ -304,6 +366,19 @@ fn accepted_as(accepted: &[Accepted], alone: bool) -> Response {
         _ => (StatusCode::ACCEPTED, Json(accepted.iter().map(shown).collect::<Vec<AcceptedAnswer>>()))
             .into_response(),
     }
+}
+
+fn event_since(
+    domains: &DomainRegistry,
+    body: &EventBody,
+) -> Result<(NewEvent, Option<StreamTime>), Problem> {
+    let read = |text: &str| {
+        let problem = || {
+            Problem::malformed(format!("since is {text:?}; expected a time as the header Assize-Time has it"))
+        };
+        moment::from_text(text).map(StreamTime).ok_or_else(problem)
+    };
+    Ok((event(domains, body)?, body.since.as_deref().map(read).transpose()?))
 }
 
 fn event(domains: &DomainRegistry, body: &EventBody) -> Result<NewEvent, Problem> {
@@ -345,7 +420,9 @@ fn event(domains: &DomainRegistry, body: &EventBody) -> Result<NewEvent, Problem
 
 fn transaction(domains: &DomainRegistry, members: &[Whole<EventBody>]) -> Result<NewEvent, Problem> {
     let read = |(at, Whole(member)): (usize, &Whole<EventBody>)| {
-        event(domains, member).map_err(|problem| problem.within(&format!("all[{at}]")))
+        let refused = || Problem::malformed("only the whole transaction has `since`".to_owned());
+        let read = if member.since.is_some() { Err(refused()) } else { event(domains, member) };
+        read.map_err(|problem| problem.within(&format!("all[{at}]")))
     };
     let members: Vec<NewEvent> = members.iter().enumerate().map(read).collect::<Result<_, _>>()?;
     NewEvent::all(&members).map_err(|error| match error {
@@ -441,8 +518,15 @@ mod tests {
         let mut domains = DomainRegistry::new();
         domains.register(assize_inventory::InventoryDomain).expect("the first of its name");
         let key = key.map(str::to_owned);
-        let reader =
-            Reader { weight: 0, domains: &domains, key, most: 2, taken: Taken::default(), problem: None };
+        let reader = Reader {
+            each: None,
+            weight: 0,
+            domains: &domains,
+            key,
+            most: 2,
+            taken: Taken::default(),
+            problem: None,
+        };
         reader.read(body.as_bytes()).map_err(|problem| problem.detail)
     }
 

@@ -18,6 +18,7 @@ use serde::Deserialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use crate::bulletin::{Bulletin, Place};
+use crate::stamps::LeaderClock;
 
 /// Where events and reads go that came by HTTP.
 #[derive(Clone, Debug)]
@@ -36,6 +37,7 @@ struct Shared {
     bulletin: Arc<Bulletin>,
     gate: Arc<Gate>,
     threads: Mutex<BTreeMap<Submitter, Way>>,
+    clock: LeaderClock,
 }
 
 impl Shared {
@@ -130,13 +132,34 @@ impl Gateway {
         gate: Arc<Gate>,
         waiting_max: usize,
     ) -> Gateway {
-        let shared = Arc::new(Shared { cluster, domains, bulletin, gate, threads: Mutex::default() });
+        let shared = Arc::new(Shared {
+            cluster,
+            domains,
+            bulletin,
+            gate,
+            threads: Mutex::default(),
+            clock: LeaderClock::default(),
+        });
         Gateway { by: Submitter::default(), shared, room: Arc::new(Semaphore::new(waiting_max)), waiting_max }
     }
 
     /// The same in this identity's name.
     pub(crate) fn acting_for(&self, by: Submitter) -> Gateway {
         Gateway { by, ..self.clone() }
+    }
+
+    pub(crate) fn clock(&self) -> &LeaderClock {
+        &self.shared.clock
+    }
+
+    /// Ends when the leader's clock was heard within the last second. Only an answer is sure to bring it.
+    pub(crate) async fn hear_clock(&self) {
+        if self.clock().now(Duration::from_secs(1)).is_none()
+            && let Some(domain) = self.shared.domains.iter().next()
+        {
+            // The replica reads in its own name, and tells nobody of the state.
+            let _ = self.acting_for(Submitter::default()).read(domain.id(), EntityId(0)).await;
+        }
     }
 
     /// Ends all threads, which give up what is not decided. Nobody may wait for an answer any more.
@@ -318,7 +341,11 @@ impl Loop {
                 }
             }
             match self.client.poll(TURN) {
-                Ok(done) => done.into_iter().for_each(|completion| self.complete(completion)),
+                Ok(done) if done.is_empty() => {}
+                Ok(done) => {
+                    self.shared.clock.set(self.client.stream_time());
+                    done.into_iter().for_each(|completion| self.complete(completion));
+                }
                 Err(ClientError::Refused(why)) => {
                     self.shared.gate.trouble(format!("the leader refuses this replica: {why}"))
                 }
@@ -331,6 +358,7 @@ impl Loop {
                     continue;
                 };
                 drop(room);
+                self.shared.clock.set(self.client.stream_time());
                 // Whoever asked may be gone.
                 let _ = answer.send(state);
             }

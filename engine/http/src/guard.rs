@@ -217,6 +217,10 @@ impl FromRequestParts<Faces> for Acting {
 
 /// `GET /v1/whoami`: the caller, and the little that every tool must know of the replica.
 pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
+    // Without a leader the answer still comes, with this replica's own time.
+    if faces.board.read().control.leader > 0 {
+        let _ = timeout(CLOCK_WITHIN, faces.gateway.hear_clock()).await;
+    }
     let may: Vec<String> = caller.may.iter().map(|right| right.name(&faces.domains)).collect();
     let (about, readings) = (faces.about_now(), faces.board.read());
     Json(json!({
@@ -225,6 +229,8 @@ pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
         "leader": readings.control.leader.checked_sub(1),
     }))
 }
+
+const CLOCK_WITHIN: Duration = Duration::from_millis(500);
 
 /// Less than a stranger's seat lasts.
 const DRAINED_WITHIN: Duration = Duration::from_secs(4);

@@ -264,6 +264,22 @@ impl Problem {
         self
     }
 
+    /// The same of an event with `since`, for which `expired` is proof.
+    pub(crate) fn of_all_copies(mut self) -> Problem {
+        if self.title == DEADLINE_PASSED {
+            "the deadline has passed: no copy of the event took effect, and none will"
+                .clone_into(&mut self.detail);
+        }
+        self
+    }
+
+    pub(crate) fn another_cluster(own: &str) -> Problem {
+        let detail = format!(
+            "this is cluster {own}, and the header Assize-Cluster names another one. Nothing was done"
+        );
+        Problem::new(409, "Another cluster", detail)
+    }
+
     pub(crate) fn transaction_too_large(limit: &str) -> Problem {
         Problem::new(413, "Transaction too large", format!("{limit}, and is never split. Nothing was sent"))
     }
@@ -293,9 +309,9 @@ impl Problem {
                 (503, NO_ROOM_FOR_KEYS, detail)
             }
             Status::Expired => {
-                let detail = "the deadline has passed, or lies further ahead than keys live: the event did not take effect \
-                    and will not";
-                (422, "Deadline passed", detail)
+                let detail = "the deadline has passed, or lies further ahead than keys live: this copy had no effect. \
+                    An earlier one may have had, if its key has run out: give `since`, and this answer rules that out";
+                (422, DEADLINE_PASSED, detail)
             }
             Status::Invalid => (422, "Invalid event", "its domain cannot read the payload"),
             Status::Fault => {
@@ -312,6 +328,7 @@ impl Problem {
     }
 }
 
+const DEADLINE_PASSED: &str = "Deadline passed";
 const NO_ROOM_FOR_KEYS: &str = "No room for keys";
 
 impl IntoResponse for Problem {

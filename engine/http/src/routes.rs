@@ -76,6 +76,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         .fallback(|uri: Uri| async move { Problem::no_such_path(uri.path()) })
         // What stands above it has taken bodies in, and refused those that are too long for the configuration.
         .layer(DefaultBodyLimit::disable())
+        .layer(from_fn_with_state(faces.clone(), crate::stamps::stamped))
         .layer(from_fn_with_state(faces.limits, bounded))
         .layer(from_fn_with_state(faces.clone(), guard))
         .layer(from_fn_with_state(faces.clone(), meant))

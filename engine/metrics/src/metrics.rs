@@ -329,11 +329,14 @@ pub const METRICS: &[Metric] = &[
         Value::Shard(|shard| shard.timers),
         "Entities of a shard that have a timer",
     ),
-    gauge(
-        "assize_shard_timers_overdue_seconds",
-        BY_SHARD,
-        Value::Shard(|shard| shard.timers_overdue_s),
-        "For how long the first timer of a shard has been due",
+    in_unit(
+        "seconds",
+        gauge(
+            "assize_shard_timers_overdue_seconds",
+            BY_SHARD,
+            Value::Shard(|shard| shard.timers_overdue_s),
+            "For how long the first timer of a shard has been due",
+        ),
     ),
     gauge(
         "assize_shard_entities",

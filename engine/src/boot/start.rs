@@ -345,7 +345,9 @@ pub(crate) fn files_own(config: &Config) -> u64 {
         2 * config.federation.replicas.len().saturating_sub(1).max(4) * (config.cores.shard_count() + 1);
     let of_strangers =
         config.tls().map_or(0, |_| Port::Client.seats() + Port::Federation.seats() + Port::Http.seats());
-    doctor::FILES_OWN + (of_peers + of_strangers) as u64
+    // The constant has room for 256 of them.
+    let of_http: u32 = assize_http::connections_within_files(config.http.connections_max).saturating_sub(256);
+    doctor::FILES_OWN + (of_peers + of_strangers) as u64 + u64::from(of_http)
 }
 
 fn check(file: &ConfigFile, superblock: &Superblock, agreed: &Agreed) -> Result<(), BootError> {

@@ -88,6 +88,11 @@ pub trait Domain: Send + Sync + 'static {
     /// A rejection's reason in words, for people.
     fn reason(&self, reason: u16) -> Option<&'static str>;
 
+    /// A reason's name for programs, which never changes. `TooLittle` is shown as `too_little`.
+    fn reason_name(&self, _reason: u16) -> Option<&'static str> {
+        None
+    }
+
     /// Its events, states and answers in JSON, for people and for systems that do not write byte layouts. Nothing if it
     /// has none: then they are bytes everywhere.
     fn notation(&self) -> Option<&dyn Notation> {

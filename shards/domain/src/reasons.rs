@@ -46,6 +46,14 @@ macro_rules! reasons {
                 self as u16
             }
 
+            /// The name of its variant.
+            #[must_use]
+            pub const fn identifier(self) -> &'static str {
+                match self {
+                    $($name::$variant => ::core::stringify!($variant),)*
+                }
+            }
+
             /// In words, for people.
             #[must_use]
             pub const fn words(self) -> &'static str {

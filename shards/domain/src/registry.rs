@@ -192,6 +192,24 @@ impl DomainRegistry {
         self.iter().filter(|known| known.id() == domain).filter_map(|known| known.reason(reason)).last()
     }
 
+    /// The same for programs: small letters and `_`.
+    #[must_use]
+    pub fn reason_name(&self, domain: DomainId, reason: u16) -> Option<String> {
+        let of_transaction =
+            crate::TransactionReason::from_number(reason).map(crate::TransactionReason::identifier);
+        let of_engine = EngineReason::from_number(reason).map(EngineReason::identifier).or(of_transaction);
+        let versions = self.iter().filter(|known| known.id() == domain);
+        let name: &str =
+            of_engine.or_else(|| versions.filter_map(|known| known.reason_name(reason)).last())?;
+        let letters = name.char_indices().flat_map(|(at, letter)| {
+            (at > 0 && letter.is_ascii_uppercase())
+                .then_some('_')
+                .into_iter()
+                .chain([letter.to_ascii_lowercase()])
+        });
+        Some(letters.collect())
+    }
+
     /// All of them, by domain and version ascending.
     pub fn iter(&self) -> impl Iterator<Item = &dyn Domain> {
         self.domains.iter().map(|(_, domain)| domain.as_ref())

@@ -254,6 +254,10 @@ impl<L: Logic> Domain for Typed<L> {
         }
     }
 
+    fn reason_name(&self, reason: u16) -> Option<&'static str> {
+        OwnReason::from_number(reason).map(OwnReason::identifier).or_else(|| words::<L::Reason>(reason))
+    }
+
     fn reason(&self, reason: u16) -> Option<&'static str> {
         words::<L::Reason>(reason)
     }

@@ -138,19 +138,13 @@ fn domains_join_released_data_under_load_and_survive_restart_rebuild_rejoin_and_
     (0..3).for_each(|replica| check_both(running.engine(replica)));
     running.settle();
 
+    let mut same: Vec<String> = Vec::new();
     for (replica, site) in cluster.sites.iter().enumerate() {
         std::fs::remove_dir_all(site.data()).unwrap();
         let (replica, data) = (replica.to_string(), site.data());
-        own_ctl(&[
-            "restore",
-            backup,
-            "--data",
-            data.to_str().unwrap(),
-            "--replica",
-            &replica,
-            "--cluster",
-            &"c2".repeat(16),
-        ]);
+        let mut restore = vec!["restore", backup, "--data", data.to_str().unwrap(), "--replica", &replica];
+        restore.extend(same.iter().map(String::as_str));
+        same = vec!["--cluster".to_owned(), own_ctl(&restore)["cluster"].as_str().unwrap().to_owned()];
     }
     let mut running = Running::start(&cluster);
     check_both(running.engine(0));

@@ -6,11 +6,13 @@
 //! | `invoices.rs` | the same from a table, with `--all-by` |
 //! | `timers.rs` | holds that expire |
 //! | `changes.rs` | the example that keeps an SQLite table current |
+//! | `retries.rs` | `since`, `errors=each` and the headers that clients rely on |
 //! | `joining.rs` | domains that join a cluster of released data, and wide ones |
 
 mod changes;
 mod invoices;
 mod joining;
+mod retries;
 mod timers;
 mod transactions;
 

@@ -34,7 +34,21 @@ fn every_metric_is_moved_by_something() {
     three_replicas_that_all_must_agree(&mut seen);
     one_replica_that_is_full(&mut seen);
     one_replica_that_gets_a_learner(&mut seen);
+    one_replica_with_a_timer_that_never_ends(&mut seen);
     assert_eq!(seen.unmoved(), NOT_MOVED, "never had two values");
+}
+
+fn one_replica_with_a_timer_that_never_ends(seen: &mut Seen) {
+    let site = Site::new(Settings::small());
+    site.more_domains.set(true);
+    site.format(&["--warden-capacity", "4Ki", "--entity-capacity", "4Ki"]);
+    let engine = site.start();
+    let remind = serde_json::json!({"domain": "post", "event": {"remind": {"reminder": 1, "panics": false}}});
+    assert_eq!(crate::faces::post(&engine, None, &remind).status, 200);
+    seen.until(&engine, "a timer is overdue", |it| {
+        it.sum("assize_shard_timers", &[]) == 1.0 && it.sum("assize_shard_timers_overdue_seconds", &[]) > 0.0
+    });
+    engine.kill();
 }
 
 fn one_replica_that_gets_a_learner(seen: &mut Seen) {

@@ -29,6 +29,14 @@ impl Telling<'_> {
             .and_then(|reason| domains.reason(self.domain, reason))
     }
 
+    /// The same for programs, such as `insufficient_stock`.
+    #[must_use]
+    pub fn reason_name(&self, domains: &DomainRegistry) -> Option<String> {
+        Some(self.verdict.1)
+            .filter(|reason| *reason > 0)
+            .and_then(|reason| domains.reason_name(self.domain, reason))
+    }
+
     /// The response, if its domain can say it.
     #[must_use]
     pub fn response_json(&self, domains: &DomainRegistry) -> Option<Value> {

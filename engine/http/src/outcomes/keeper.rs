@@ -72,6 +72,8 @@ pub(super) struct Wanted {
     /// So many at most.
     pub(super) limit: u64,
     pub(super) form: Form,
+    /// Whoever has heard nothing for so long is told so.
+    pub(super) heartbeat: Duration,
 }
 
 #[derive(Debug)]
@@ -103,7 +105,7 @@ impl Outcomes {
         self.ask(Request::Open(from, answer), answered).await
     }
 
-    /// The next outcomes, once there are any; a batch of none once nothing has come for [`STILL_AFTER`], or when
+    /// The next outcomes, once there are any; a batch of none once nothing has come for a heartbeat, or when
     /// nothing more is wanted.
     pub(super) async fn next(&self, wanted: Wanted) -> Result<Batch, Ended> {
         let (answer, answered) = oneshot::channel();
@@ -231,12 +233,12 @@ impl Keeper {
         if waiting.answer.is_closed() {
             return;
         }
-        let Wanted { after, through, limit, form } = waiting.wanted;
+        let Wanted { after, through, limit, form, heartbeat } = waiting.wanted;
         let quarantine = self.check_quarantine();
         let archive = self.archive.as_mut().map_err(|ended| ended.clone());
         let batch = quarantine.and(archive).and_then(|archive| archive.batch(after, through, limit, form));
         let over = |batch: &Batch| batch.after.whole_slot() >= through;
-        let still = waiting.since.elapsed() >= STILL_AFTER;
+        let still = waiting.since.elapsed() >= heartbeat;
         match batch {
             Ok(batch) if batch.outcomes == 0 && !over(&batch) && !still => {
                 // What holds nothing need not be looked through again.
@@ -258,9 +260,6 @@ impl Keeper {
 /// How often what is written is looked at while somebody waits for it, and while nobody does.
 const TURN: Duration = Duration::from_millis(10);
 const IDLE_TURN: Duration = Duration::from_millis(250);
-
-/// Whoever has heard nothing for so long is told so: a proxy would else close the connection.
-const STILL_AFTER: Duration = Duration::from_secs(15);
 
 /// Cores go on handing their outcomes over for so long after the last subscriber, who may be about to come back.
 const FRESH_KEPT_FOR: Duration = Duration::from_secs(5);

@@ -24,6 +24,7 @@ mod outcome_line;
 mod recent;
 
 use std::convert::Infallible;
+use std::time::Duration;
 
 use assize_metrics::Board;
 use assize_wire::Slot;
@@ -55,6 +56,8 @@ pub(crate) struct OutcomesQuery {
     limit: Option<String>,
     /// Whether what is published later comes, too.
     follow: Option<String>,
+    /// How often an idle stream says that it lives.
+    heartbeat_ms: Option<String>,
 }
 
 impl OutcomesQuery {
@@ -63,6 +66,14 @@ impl OutcomesQuery {
             let problem = || Problem::malformed(format!("limit is {limit:?}; expected a number of outcomes"));
             limit.parse().map_err(|_| problem())
         })
+    }
+
+    fn heartbeat(&self) -> Result<Duration, Problem> {
+        let Some(given) = &self.heartbeat_ms else { return Ok(Duration::from_millis(HEARTBEAT_MS_MAX)) };
+        let ms: Option<u64> = given.parse().ok().filter(|ms| (100..=HEARTBEAT_MS_MAX).contains(ms));
+        let problem =
+            || Problem::malformed(format!("heartbeat_ms is {given:?}; expected 100 to {HEARTBEAT_MS_MAX}"));
+        ms.map(Duration::from_millis).ok_or_else(problem)
     }
 
     fn follows(&self) -> Result<bool, Problem> {
@@ -146,7 +157,7 @@ async fn subscribe(
     let Some(outcomes) = outcomes else { return Err(Problem::no_such_path("/v1/outcomes")) };
     let Query(query) = query.map_err(|error| Problem::malformed(error.body_text()))?;
     let (from, limit, follows) = (from(&query, headers)?, query.limit()?, query.follows()?);
-    let readings = board.read();
+    let (heartbeat, readings) = (query.heartbeat()?, board.read());
     if !readings.is_readable() {
         return Err(Problem::not_ready(readings.cores.iter().any(|core| core.quarantined == 1)));
     }
@@ -161,6 +172,7 @@ async fn subscribe(
         through,
         left: limit,
         form,
+        heartbeat,
         // Where it begins is told at once: whoever is cut off before the first outcome can go on there.
         told: Vec::from([form.still(opened.after)]),
         over: false,
@@ -210,6 +222,7 @@ struct Subscriber {
     through: Slot,
     left: u64,
     form: Form,
+    heartbeat: Duration,
     told: Vec<Vec<u8>>,
     over: bool,
     _place: OwnedSemaphorePermit,
@@ -222,8 +235,8 @@ impl Subscriber {
             return Some(told);
         }
         while !self.over && self.left > 0 && self.after.whole_slot() < self.through {
-            let Subscriber { after, through, left, form, .. } = *self;
-            match self.outcomes.next(Wanted { after, through, limit: left, form }).await {
+            let Subscriber { after, through, left, form, heartbeat, .. } = *self;
+            match self.outcomes.next(Wanted { after, through, limit: left, form, heartbeat }).await {
                 Ok(batch) => {
                     (self.after, self.left) = (batch.after, left.saturating_sub(batch.outcomes));
                     if batch.outcomes > 0 {
@@ -246,6 +259,9 @@ impl Subscriber {
 
 /// Subscribers at once. Each holds a batch at most, and what its connection has buffered.
 pub const OUTCOME_SUBSCRIBERS_MAX: usize = 64;
+
+/// After a longer silence a proxy would close the connection.
+const HEARTBEAT_MS_MAX: u64 = 15_000;
 
 /// A batch is full with so many bytes; one outcome goes beyond at most.
 const BATCH_BYTES: usize = 256 << 10;

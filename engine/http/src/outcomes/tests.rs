@@ -442,7 +442,7 @@ fn served(world: &World, ready: u64, quarantined: u64) -> Served {
 
 fn status(served: &Served) -> (StatusCode, Option<axum::response::Response>) {
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
-    let query = super::OutcomesQuery { from: None, limit: None, follow: None };
+    let query = super::OutcomesQuery { from: None, limit: None, follow: None, heartbeat_ms: None };
     let headers = axum::http::HeaderMap::new();
     match runtime.block_on(super::subscribe(
         Some(&served.outcomes),
@@ -464,7 +464,13 @@ fn c5_a_replica_that_is_not_ready_or_quarantined_gives_nothing() {
     }
     let outcomes = served(&world, 1, 1).outcomes;
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
-    let wanted = super::Wanted { after: After::Slot(Slot(0)), through: Slot(9), limit: 1, form: Form::Lines };
+    let wanted = super::Wanted {
+        after: After::Slot(Slot(0)),
+        through: Slot(9),
+        limit: 1,
+        form: Form::Lines,
+        heartbeat: std::time::Duration::from_secs(15),
+    };
     assert_eq!(
         runtime.block_on(outcomes.next(wanted)),
         Err(Ended::Quarantined),

@@ -15,6 +15,18 @@ impl fmt::Display for Notice {
     }
 }
 
+fn of_timer(TimerTrouble { domain, entity, panicked }: &TimerTrouble) -> String {
+    let why: &str = if *panicked {
+        "the domain panics when it is asked for it"
+    } else {
+        "its event fails, or leaves it due"
+    };
+    format!(
+        "the timer of entity {entity} in domain {domain} does not end: {why}. Other timers go on. Mend the domain's logic, or \
+         change the entity with an event"
+    )
+}
+
 fn text_of(notice: &Notice) -> String {
     match notice {
         Notice::Alarm(alarm) => alarm.to_string(),
@@ -43,15 +55,7 @@ fn text_of(notice: &Notice) -> String {
             "the disk has no space for another segment of log {log}: when what is prepared is used up, this replica takes \
              nothing more; free some space, or give it a larger disk"
         ),
-        Notice::TimerStuck(TimerTrouble { domain, entity, panicked }) => format!(
-            "the timer of entity {entity} in domain {domain} does not end: {}. Other timers go on. Mend the domain's logic, or \
-             change the entity with an event",
-            if *panicked {
-                "the domain panics when it is asked for it"
-            } else {
-                "its event fails, or leaves it due"
-            }
-        ),
+        Notice::TimerStuck(trouble) => of_timer(trouble),
         Notice::KeysFull { shard, capacity, ttl_ns } => format!(
             "shard {shard} refuses events with new keys as `full`: {capacity} keys are live, as many as it may hold, and \
              each is for {} s after its event; until some run out let clients send less, or raise the capacity with \

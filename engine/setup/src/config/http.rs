@@ -45,7 +45,7 @@ impl Default for HttpSection {
             body_bytes_max: 4 << 20,
             headers_max: 64,
             head_bytes_max: 16 << 10,
-            connections_max: 256,
+            connections_max: 4_096,
             request_timeout: 30_000_000_000,
             idle_timeout: 660_000_000_000,
             hosts: Vec::new(),

@@ -54,6 +54,12 @@ impl Domain for InventoryDomain {
         }
     }
 
+    fn reason_name(&self, reason: u16) -> Option<&'static str> {
+        Reason::from_number(reason)
+            .map(Reason::identifier)
+            .or_else(|| Malformed::from_number(reason).map(Malformed::identifier))
+    }
+
     fn reason(&self, reason: u16) -> Option<&'static str> {
         Reason::from_number(reason)
             .map(Reason::words)

@@ -80,6 +80,13 @@ impl Domain for ThirdInventory {
         }
     }
 
+    fn reason_name(&self, reason: u16) -> Option<&'static str> {
+        // The registry finds the older reasons in version 1, which a later program may lack.
+        crate::InventoryDomain
+            .reason_name(reason)
+            .or_else(|| NameReason::from_number(reason).map(NameReason::identifier))
+    }
+
     fn reason(&self, reason: u16) -> Option<&'static str> {
         SecondInventory.reason(reason).or_else(|| NameReason::from_number(reason).map(NameReason::words))
     }

@@ -57,6 +57,12 @@ impl Domain for TelemetryDomain {
         }
     }
 
+    fn reason_name(&self, reason: u16) -> Option<&'static str> {
+        Reason::from_number(reason)
+            .map(Reason::identifier)
+            .or_else(|| Malformed::from_number(reason).map(Malformed::identifier))
+    }
+
     fn reason(&self, reason: u16) -> Option<&'static str> {
         Reason::from_number(reason)
             .map(Reason::words)

@@ -136,7 +136,7 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
         let error = notation().event_from_json(&json).unwrap_err().to_string();
         assert_eq!(error, words, "{json}");
     };
-    let kinds = "adjust, set_limits, transfer, transfer_lines, reserve, confirm, release, inspect, forget, create, count";
+    let kinds = "adjust, set_limits, transfer, transfer_lines, reserve, confirm, release, inspect, forget, create, count, expire";
     says(json!({"adjuts": {}}), &format!("'adjuts' is not known here; expected one of {kinds}"));
     says(json!("adjust"), &format!("\"adjust\" is not an object with one member; expected one of {kinds}"));
     says(

@@ -229,6 +229,7 @@ fn print(block: &Block, domains: &DomainRegistry, report: &mut Report<'_, '_>) -
             failed: answer.failed,
             line: asked.line_of(&answer),
             reason: answer.reason,
+            reason_name: telling.reason_name(domains),
             reason_text: answer.reason_text,
             response: answer.response,
             response_bytes: STANDARD.encode(telling.response),
@@ -256,6 +257,8 @@ struct Document<'a> {
     line: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason_name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     reason_text: Option<&'a str>,
     response: &'a Value,
