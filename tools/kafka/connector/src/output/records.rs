@@ -24,7 +24,7 @@ pub(super) struct Piece {
     /// An event changed entities, and the replica has not kept how.
     pub(super) lacks_states: bool,
     /// While it ends within a transaction: what it was before the head, without the text and the records (O17).
-    before_head: Option<(Box<Piece>, usize, usize)>,
+    pub(super) before_head: Option<(Box<Piece>, usize, usize)>,
 }
 
 pub(super) struct Record {
