@@ -1,0 +1,1 @@
+"""Runs each client through its driver against real replicas, behind a proxy that injects faults."""

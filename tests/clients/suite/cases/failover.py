@@ -1,0 +1,81 @@
+"""Replicas die or stand still, and the client goes on at another one."""
+
+import threading
+
+from ..checks import PATIENCE_S, applied, equal, require, wait_until
+from ..faults import Gate, lose_answer, lose_request, on_events
+from ..proxy import Exchange
+from ..trial import Trial, deposit
+
+
+def kill_leader_at(trial: Trial, gate: Gate) -> None:
+    gate.wait()
+    trial.together(trial.cluster.kill_leader)
+    gate.open()
+
+
+def leader_killed(trial: Trial) -> None:
+    driver, account, gate = trial.connect(), trial.account(), Gate(before=lose_answer)
+    trial.proxy.rule = on_events(then=gate)
+    calls = driver.begin_all("submit", [deposit(account)] * 200)
+    kill_leader_at(trial, gate)
+    endings = [driver.result(call) for call in calls]
+    for ending in endings:
+        applied("a call", ending)
+    trial.require_balance("200 deposits", account, 200)
+    equal("the balances in the responses", sorted(ending["response"]["balance"] for ending in endings), list(range(1, 201)))
+    trial.require_equal_copies("200 deposits", account, 200)
+    equal("get", driver.call("get", domain="bank", entity=f"account:{account}"), {"state": {"balance": 200, "id": account}})
+
+
+def replica_frozen(trial: Trial) -> None:
+    driver, account, cluster = trial.connect(), trial.account(), trial.cluster
+    applied("a deposit before", driver.submit(deposit(trial.account())))
+    trial.together(lambda: cluster.freeze(cluster.leader()))
+    frozen, late_copy_ended = cluster.frozen()[0], threading.Event()
+    doors: list[int] = []
+
+    def rule(exchange: Exchange) -> None:
+        # Whichever address the client uses for the event leads to the frozen replica from then on.
+        if exchange.submits and not doors:
+            doors.append(exchange.door)
+        if not doors or exchange.door != doors[0]:
+            exchange.replica = (frozen + 1 + exchange.door % 2) % 3
+            exchange.relay()
+            return
+        exchange.replica = frozen
+        try:
+            exchange.relay()
+        finally:
+            late_copy_ended.set()
+
+    trial.proxy.rule = rule
+    applied("a deposit", driver.submit(deposit(account)))
+    trial.together(cluster.heal)
+    require(late_copy_ended.wait(PATIENCE_S), "the thawed replica does not answer")
+    trial.require_balance("after the thaw", account, 1)
+    trial.require_equal_copies("a deposit", account)
+
+
+def order(trial: Trial) -> None:
+    driver, account, gate = trial.connect(), trial.account(), Gate(before=lose_answer)
+    # The first events are lost before the log, so events that overtake them change the balances.
+    trial.proxy.rule = on_events(lose_request, Exchange.relay, then=gate)
+    call = driver.begin("submit_all", events=[deposit(account, at) for at in range(1, 161)])
+    kill_leader_at(trial, gate)
+    balances = [(ending.get("response") or ending) for ending in driver.result(call)["endings"]]
+    equal("the responses", balances, [{"balance": at * (at + 1) // 2} for at in range(1, 161)])
+    trial.require_balance("160 deposits", account, 160 * 161 // 2)
+    trial.require_equal_copies("160 deposits", account, 160)
+    free = [each for each in trial.proxy.submissions() if each.query.get("order") == "any" and len(each.events) > 1]
+    require(not free, "submit_all sends with order=any")
+
+
+def members(trial: Trial) -> None:
+    """The client gets one address, and must learn the others."""
+    driver, account = trial.connect(urls=trial.proxy.urls[:1]), trial.account()
+    applied("a deposit before", driver.submit(deposit(account)))
+    wait_until("the client asks /v1/cluster", lambda: any(each.path == "/v1/cluster" and each.answered for each in trial.proxy.seen))
+    trial.proxy.rule = lambda exchange: lose_request(exchange) if exchange.door == 0 else exchange.relay()
+    applied("a deposit without the given address", driver.submit(deposit(account)))
+    trial.require_balance("two deposits", account, 2)

@@ -1,0 +1,77 @@
+"""A request fails on its way, and the client's retry leads to exactly one effect."""
+
+from ..checks import applied, equal, has, require
+from ..faults import after_effect, end_each_as, lose_answer, lose_request, on_events, problem, refuse
+from ..proxy import Exchange, Reply, Rule
+from ..trial import Trial, deposit
+
+HTML = {"content-type": "text/html"}
+
+
+def _cut_answer(exchange: Exchange) -> None:
+    reply = exchange.forward()
+    exchange.answer(reply, cut_at=len(reply.body) // 2)
+
+
+def _survive(trial: Trial, faults: dict[str, Rule]) -> None:
+    driver = trial.connect()
+    for what, fault in faults.items():
+        account = trial.account()
+        trial.proxy.rule = on_events(fault)
+        ending = driver.submit(deposit(account))
+        applied(what, ending)
+        trial.require_balance(what, account, 1)
+        has(what, ending, response={"balance": 1})
+        require(len(trial.proxy.copies(account)) > 1, f"{what}: the client has an answer without a retry")
+        trial.require_equal_copies(what, account)
+
+
+def lost_answers(trial: Trial) -> None:
+    faults: dict[str, Rule] = {
+        "the answer is dropped": lose_answer,
+        "the answer is cut": _cut_answer,
+        "502 in HTML": after_effect(lambda exchange: exchange.answer(Reply(502, HTML, b"<h1>Bad Gateway</h1>"))),
+        "504": after_effect(refuse(504, "Undecided")),
+        "the status unknown": after_effect(end_each_as("unknown")),
+        "silence": after_effect(Exchange.stay_silent),
+    }
+    _survive(trial, faults)
+
+
+def refusals(trial: Trial) -> None:
+    faults: dict[str, Rule] = {
+        "the request is dropped": lose_request,
+        "408": refuse(408, "Request timeout"),
+        "503": refuse(503, "Not admitted"),
+        "the status full": end_each_as("full"),
+    }
+    _survive(trial, faults)
+
+
+def too_large(trial: Trial) -> None:
+    def limit(exchange: Exchange) -> None:
+        if len(exchange.events) > 8:
+            exchange.answer(problem(413, "Too many events"))
+        else:
+            exchange.relay()
+
+    driver, account, other = trial.connect(), trial.account(), trial.account()
+    trial.proxy.rule = limit
+    endings = driver.call("submit_all", events=[deposit(account)] * 30)["endings"]
+    equal("submit_all", [ending.get("response") for ending in endings], [{"balance": at + 1} for at in range(30)])
+    for call in driver.begin_all("submit", [deposit(other)] * 100):
+        applied("a concurrent call", driver.result(call))
+    trial.require_balance("submit_all", account, 30)
+    trial.require_balance("concurrent calls", other, 100)
+    trial.proxy.rule = on_events(then=refuse(413, "Body too long"))
+    has("an event that is too large by itself", driver.submit(deposit(other)), ending="not_applied")
+
+
+def redirect(trial: Trial) -> None:
+    """A client that follows one takes its token elsewhere."""
+    driver, account = trial.connect(), trial.account()
+    elsewhere = Reply(307, {"location": f"{trial.proxy.urls[0]}/elsewhere"}, b"")
+    trial.proxy.rule = on_events(lambda exchange: exchange.answer(elsewhere))
+    ending = driver.submit(deposit(account))
+    require(all(exchange.path != "/elsewhere" for exchange in trial.proxy.seen), "the client followed a redirect")
+    trial.require_balance(f"after {ending}", account, int(ending.get("ending") == "answer"))

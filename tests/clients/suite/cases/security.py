@@ -1,0 +1,63 @@
+"""TLS, tokens and certificates. The client talks to the replicas directly here."""
+
+import socket
+import threading
+from contextlib import suppress
+
+from .. import processes
+from ..checks import PATIENCE_S, Json, applied, equal, has, require
+from ..cluster import HOST
+from ..trial import Trial, deposit
+
+
+def tls(trial: Trial) -> None:
+    cluster, account = trial.cluster, trial.account()
+    trusting: Json = {"urls": cluster.urls, "ca_file": str(cluster.folder / "tls/authority.pem")}
+    teller = trial.connect(**trusting, token=cluster.tokens["teller"])
+    applied("a deposit with a token", teller.submit(deposit(account)))
+    equal("outcomes with a token", len(teller.call("outcomes", after="oldest", limit=1).get("outcomes", [])), 1)
+    item = {"domain": "inventory", "event": {"adjust": {"item": "item:1:1", "delta": 1, "reason": 0}}}
+    endings = [teller.result(call) for call in teller.begin_all("submit", [item, deposit(account), item, deposit(account)])]
+    equal("calls with and without the right", [each.get("status") or each.get("applied") for each in endings], ["denied", True] * 2)
+    certified = trial.connect(**trusting, identity_file=str(cluster.folder / "tls/client.pem"))
+    applied("a deposit with a certificate", certified.submit(deposit(account)))
+    equal("get", certified.call("get", domain="bank", entity=f"account:{account}"), {"state": {"balance": 4, "id": account}})
+    has("outcomes without the right", certified.call("outcomes", after="oldest", limit=1), error="denied")
+    ending = _try_deposit(trial, account, **trusting, token="assize_" + "0" * 64)
+    require("denied" in (ending.get("status"), ending.get("error")), f"a call with a wrong token ended as {ending}")
+    trial.require_balance("in the end", account, 4)
+
+
+def _try_deposit(trial: Trial, account: str, **members: object) -> Json:
+    """A client may fail when it connects, or at its first call."""
+    driver = trial.start(trial.client)
+    result = driver.call("connect", **members)
+    if result.get("ok"):
+        result = driver.submit(deposit(account))
+    trial.dismiss(driver)
+    return result
+
+
+def untrusted(trial: Trial) -> None:
+    cluster, account = trial.cluster, trial.account()
+    stranger = cluster.folder / trial.name()
+    processes.run([cluster.program, "certificates", stranger], trial.log(), PATIENCE_S)
+    first_bytes: list[bytes] = []
+
+    def listen(listener: socket.socket) -> None:
+        with suppress(OSError):
+            while True:
+                with listener.accept()[0] as connection, suppress(OSError):
+                    first_bytes.append(connection.recv(1))
+                    connection.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+
+    # One address has a certificate of another authority, and the other speaks no TLS.
+    with socket.create_server((HOST, 0)) as plain:
+        threading.Thread(target=listen, args=(plain,), daemon=True).start()
+        urls = [cluster.urls[0], f"https://{HOST}:{plain.getsockname()[1]}"]
+        ca_file = str(stranger / "authority.pem")
+        ending = _try_deposit(trial, account, urls=urls, ca_file=ca_file, token=cluster.tokens["teller"], timeout_ms=2000)
+        plain.shutdown(socket.SHUT_RDWR)
+    require("error" in ending or ending.get("ending") == "not_applied", f"a call that trusts no replica ended as {ending}")
+    require(set(first_bytes) <= {b"\x16", b""}, "the client sent something that is no TLS handshake")
+    trial.require_balance("a call that trusts no replica", account, 0)

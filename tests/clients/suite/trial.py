@@ -1,0 +1,144 @@
+"""One case for one language. The trials of all languages share a cluster, and run at the same time."""
+
+import os
+import threading
+import traceback
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from .checks import PATIENCE_S, Failure, Json, equal, require
+from .cluster import Cluster, Shape
+from .driver import Driver
+from .proxy import Proxy
+
+
+@dataclass(frozen=True)
+class Client:
+    """A language, and the folder into which it is installed."""
+
+    language: str
+    folder: Path
+
+
+@dataclass(frozen=True)
+class Case:
+    """With `alone`, the languages take turns. With `fresh`, each also gets a cluster of its own."""
+
+    body: Callable[["Trial"], None]
+    shape: Shape = field(default_factory=Shape)
+    alone: bool = False
+    fresh: bool = False
+
+    @property
+    def name(self) -> str:
+        return self.body.__name__.replace("_", "-")
+
+
+class Meeting:
+    """A barrier that a trial leaves when it ends, so that one language's failure does not hold up the others."""
+
+    def __init__(self, parties: int) -> None:
+        self._parties, self._arrived, self._round = parties, 0, 0
+        self._changed = threading.Condition()
+
+    def meet(self, action: Callable[[], object]) -> None:
+        with self._changed:
+            mine = self._round
+            self._arrived += 1
+            self._changed.wait_for(lambda: self._round > mine or self._arrived >= self._parties)
+            if self._round == mine:
+                self._round, self._arrived = mine + 1, 0
+                self._changed.notify_all()
+                action()
+
+    def leave(self) -> None:
+        with self._changed:
+            self._parties -= 1
+            self._changed.notify_all()
+
+
+def bank(kind: str, **members: object) -> Json:
+    return {"domain": "bank", "event": {kind: members}}
+
+
+def deposit(account: str, amount: int | str = 1) -> Json:
+    return bank("deposit", account=account, amount=amount)
+
+
+def transfer(source: str, target: str, amount: int) -> Json:
+    return bank("transfer", **{"from": source, "to": target, "amount": amount})
+
+
+class Trial:
+    def __init__(self, client: Client, other: Client, cluster: Cluster, meeting: Meeting) -> None:
+        self.client, self.other, self.cluster, self._meeting = client, other, cluster, meeting
+        self.proxy = Proxy(cluster.ports)
+        self.note = ""
+        self._drivers: list[Driver] = []
+
+    def together(self, action: Callable[[], object]) -> None:
+        """Waits for the other languages, and runs the action once. Whatever harms the cluster goes through here."""
+        self._meeting.meet(action)
+
+    def start(self, client: Client) -> Driver:
+        self._drivers.append(Driver(client.folder / "driver", self.log()))
+        return self._drivers[-1]
+
+    def dismiss(self, driver: Driver) -> None:
+        """Ends a driver whose exit code does not count."""
+        self._drivers.remove(driver)
+        driver.kill()
+
+    def connect(self, client: Client | None = None, **members: object) -> Driver:
+        driver = self.start(client or self.client)
+        members = {"urls": self.proxy.urls, "timeout_ms": 1000 * (PATIENCE_S - 10)} | members
+        equal("connect", driver.call("connect", **members), {"ok": True})
+        return driver
+
+    def log(self) -> Path:
+        return self.cluster.folder / f"{self.name()}.log"
+
+    def name(self) -> str:
+        """No other trial has it. It is short, because lists show a long id as a hash."""
+        return os.urandom(5).hex()
+
+    def account(self) -> str:
+        name = self.name()
+        self.cluster.submit([bank("open", account=name)])
+        return name
+
+    def balance(self, account: str) -> int:
+        state = self.cluster.state("bank", f"account:{account}")
+        if state is None:
+            raise Failure(f"the replicas have no account {account}")
+        return int(state["balance"])
+
+    def require_balance(self, what: str, account: str, expected: int) -> None:
+        equal(f"{what}: the balance at the replicas", self.balance(account), expected)
+
+    def require_equal_copies(self, what: str, account: str, events: int = 1) -> None:
+        """Every retry must repeat key, `since`, deadline and event."""
+        first: dict[str, Json] = {}
+        for copy in self.proxy.copies(account):
+            require(copy.keys() >= {"key", "since", "deadline"}, f"{what}: key, since or deadline is missing in {copy}")
+            equal(f"{what}: a retry", copy, first.setdefault(copy["key"], copy))
+        equal(f"{what}: the number of keys", len(first), events)
+
+    def run(self, case: Case) -> str:
+        """Returns why the trial failed, or the empty text."""
+        try:
+            case.body(self)
+            for driver in self._drivers:
+                driver.finish()
+            equal("requests that the proxy could not handle", self.proxy.errors[:1], [])
+            return ""
+        except Failure as failure:
+            return "\n".join([str(failure), *self.proxy.errors[:1]])
+        except (LookupError, TypeError, ValueError):
+            return f"a result has an unexpected form\n{traceback.format_exc(limit=-2)}"
+        finally:
+            self._meeting.leave()
+            for driver in self._drivers:
+                driver.kill()
+            self.proxy.close()
