@@ -1,0 +1,3 @@
+module assize.example/assize
+
+go 1.24

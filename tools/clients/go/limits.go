@@ -1,0 +1,41 @@
+package assize
+
+import "time"
+
+const (
+	// timeoutDefault ends a call whose context has no deadline.
+	timeoutDefault = 30 * time.Second
+
+	// A replica may stay silent for silenceFirst. That doubles with each round over all addresses, because a healthy
+	// cluster can be slow.
+	silenceFirst = 2 * time.Second
+	silenceMax   = 32 * time.Second
+
+	// The pause before a retry is random below a bound, which doubles with each round.
+	pauseFirst = 20 * time.Millisecond
+	pauseMax   = 500 * time.Millisecond
+
+	// quietMax is how long the client trusts its estimate of the leader's clock, and its list of members.
+	quietMax = time.Minute
+
+	// eventLifeMax bounds the time from an event's first sending to its deadline.
+	eventLifeMax = time.Hour
+
+	// Concurrent calls share requestsMax requests. Callers beyond queuedMax wait.
+	requestsMax    = 2
+	batchEventsMax = 1000
+	batchBytesMax  = 1 << 20
+	queuedMax      = 10_000
+
+	// orderedEventsMax is small, because an ordered array can cost a round trip between replicas for each event.
+	orderedEventsMax = 100
+
+	// readsMax keeps a burst of reads from using up a replica's connections.
+	readsMax = 64
+
+	// listRestartsMax ends a list that never gets further, as behind a balancer that sends each page elsewhere.
+	listRestartsMax = 8
+
+	// answerBytesMax bounds the memory for one answer or one outcome.
+	answerBytesMax = 256 << 20
+)

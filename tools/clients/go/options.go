@@ -1,0 +1,90 @@
+package assize
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+)
+
+// An Option configures a [Client].
+type Option func(*config) error
+
+type config struct {
+	timeout time.Duration
+	silence time.Duration
+	token   string
+	tls     *tls.Config
+}
+
+// WithTimeout sets how long a call may take if its context has no deadline. The default is 30 seconds.
+func WithTimeout(timeout time.Duration) Option {
+	return func(c *config) error {
+		if timeout <= 0 {
+			return fmt.Errorf("the timeout is %v, and must be positive", timeout)
+		}
+		c.timeout = timeout
+		return nil
+	}
+}
+
+// WithToken identifies the client by a bearer token. It needs https, unless the address is a loopback address.
+func WithToken(token string) Option {
+	return func(c *config) error {
+		c.token = strings.TrimSpace(token)
+		if c.token == "" || strings.ContainsFunc(c.token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+			return errors.New("the token is empty, or has a character that a header cannot carry")
+		}
+		return nil
+	}
+}
+
+// WithCAFile trusts the certificates in a PEM file, in place of those of the system.
+func WithCAFile(path string) Option {
+	return func(c *config) error {
+		pem, err := os.ReadFile(path)
+		if err != nil {
+			return fmt.Errorf("read the CA file: %w", err)
+		}
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(pem) {
+			return fmt.Errorf("the CA file %s has no certificate", path)
+		}
+		c.secure().RootCAs = roots
+		return nil
+	}
+}
+
+// WithIdentityFile identifies the client by a PEM file that holds its private key and its chain of certificates.
+func WithIdentityFile(path string) Option {
+	return func(c *config) error {
+		identity, err := tls.LoadX509KeyPair(path, path)
+		if err != nil {
+			return fmt.Errorf("read the identity file %s: %w", path, err)
+		}
+		c.secure().Certificates = []tls.Certificate{identity}
+		return nil
+	}
+}
+
+// WithTLSConfig uses a copy of base for TLS. Put it before [WithCAFile] and [WithIdentityFile], which add to it.
+func WithTLSConfig(base *tls.Config) Option {
+	return func(c *config) error {
+		if c.tls != nil {
+			return errors.New("the option WithTLSConfig must come before the other TLS options")
+		}
+		c.tls = base.Clone()
+		c.secure().NextProtos = nil
+		return nil
+	}
+}
+
+func (c *config) secure() *tls.Config {
+	if c.tls == nil {
+		c.tls = &tls.Config{}
+	}
+	return c.tls
+}
