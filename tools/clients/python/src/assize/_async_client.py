@@ -1,0 +1,118 @@
+"""The client for asyncio."""
+
+import asyncio
+import builtins
+import contextlib
+from collections.abc import AsyncGenerator, Iterable
+from typing import Any, Self, TypeVar, overload
+
+from . import _fork
+from ._call import Call, Ending
+from ._core import Core
+from ._errors import ClientClosed
+from ._events import Prepared, Submission, encode
+from ._results import Answer, Entity, Outcome
+from ._settings import FilePath, Settings
+from ._stream import Stream
+
+T = TypeVar("T")
+
+
+class AsyncClient:
+    """`Client` for asyncio, with the same arguments. Share it among the tasks of one event loop.
+
+    Cancelling a call recalls nothing: the event may still take effect. `prepare` it first if you need to find out.
+    """
+
+    def __init__(
+        self,
+        urls: str | Iterable[str],
+        *,
+        token: str | None = None,
+        ca_file: FilePath | None = None,
+        identity_file: FilePath | None = None,
+        timeout: float = 30.0,
+    ) -> None:
+        self._settings = Settings.of(urls, token, ca_file, identity_file, timeout)
+        self._core: Core | None = None
+        self._closed = False
+        _fork.watch(self)
+
+    @overload
+    async def submit(self, domain: str, event: object, /, *, key: str | None = None, timeout: float | None = None) -> Answer: ...
+    @overload
+    async def submit(self, event: Submission, /, *, key: str | None = None, timeout: float | None = None) -> Answer: ...
+    async def submit(
+        self, what: str | Submission, event: object = None, /, *, key: str | None = None, timeout: float | None = None
+    ) -> Answer:
+        """Returns the answer, or raises `NotApplied` or `OutcomeUnknown`. See `Client.submit`."""
+        core = self._start()
+        body, stamp = encode(what, event, key)
+        future: asyncio.Future[Ending] = core.loop.create_future()
+        core.batcher.add(Call(body, stamp, future), self._settings.seconds(timeout))
+        ending = await future
+        if isinstance(ending, Answer):
+            return ending
+        raise ending
+
+    async def submit_all(self, events: Iterable[Submission], /, *, timeout: float | None = None) -> builtins.list[Ending]:
+        """Submits events in their order, and returns one ending for each. See `Client.submit_all`."""
+        return await self._start().submit_all([encode(event, None, None) for event in events], self._settings.seconds(timeout))
+
+    @overload
+    async def prepare(self, domain: str, event: object, /, *, key: str | None = None, timeout: float | None = None) -> Prepared: ...
+    @overload
+    async def prepare(self, event: Submission, /, *, key: str | None = None, timeout: float | None = None) -> Prepared: ...
+    async def prepare(
+        self, what: str | Submission, event: object = None, /, *, key: str | None = None, timeout: float | None = None
+    ) -> Prepared:
+        """Fixes an event's key and deadline, and submits nothing. See `Client.prepare`."""
+        return await self._start().prepare(*encode(what, event, key), self._settings.seconds(timeout))
+
+    async def get(self, domain: str, entity: str, /, *, timeout: float | None = None) -> Any:
+        """Returns an entity's state, or `None` if it does not exist. See `Client.get`."""
+        return await self._start().entities.get(domain, entity, self._settings.seconds(timeout))
+
+    def list(
+        self, domain: str, /, *, kind: str | None = None, of: str | None = None, timeout: float | None = None
+    ) -> AsyncGenerator[Entity, None]:
+        """Yields a domain's entities once each, in no order. See `Client.list`."""
+        return _flatten(self._start().entities.pages(domain, kind, of, self._settings.seconds(timeout)))
+
+    def outcomes(self, *, after: str, duplicates: bool = False, timeout: float | None = None) -> AsyncGenerator[Outcome, None]:
+        """Yields the outcomes in their order, and waits for new ones. See `Client.outcomes`."""
+        stream = Stream(after, duplicates=duplicates, seconds=self._settings.seconds(timeout))
+        return _flatten(stream.batches(self._start().transport))
+
+    async def close(self) -> None:
+        """Ends the open calls at once. An event that may have left ends as `OutcomeUnknown`."""
+        self._closed = True
+        if self._core is not None and not self._core.loop.is_closed():
+            await self._core.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def _start(self) -> Core:
+        if self._closed:
+            raise ClientClosed
+        core, loop = self._core, asyncio.get_running_loop()
+        if core is None or core.loop is not loop:
+            if core is not None and not core.loop.is_closed():
+                raise RuntimeError("this AsyncClient belongs to another event loop: make one for each loop, or use Client")
+            core = self._core = Core(self._settings, loop)
+        return core
+
+    def _after_fork(self) -> object:
+        inherited, self._core = self._core, None
+        return inherited
+
+
+async def _flatten(batches: AsyncGenerator[list[T], None]) -> AsyncGenerator[T, None]:
+    async with contextlib.aclosing(batches):
+        async for batch in batches:
+            for item in batch:
+                yield item

@@ -1,0 +1,174 @@
+"""What a caller submits, and its JSON."""
+
+import math
+import os
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from decimal import Decimal
+from typing import Any, Protocol, Self, TypeAlias
+
+import msgspec
+
+from ._clock import Stamp
+
+CLUSTER_ID = re.compile(r"[0-9a-f]{32}")
+
+_encode = msgspec.json.Encoder(decimal_format="number").encode
+
+
+@dataclass(slots=True)
+class Event:
+    """An event of a domain.
+
+    Attributes:
+        domain: The domain's name.
+        body: The event as plain JSON values. `int` and `Decimal` stay exact.
+        key: The idempotency key. The client draws one if there is none.
+    """
+
+    domain: str
+    body: object
+    key: str | None = field(default=None, kw_only=True)
+
+    def to_event(self) -> "Event":
+        return self
+
+
+class TypedEvent(Protocol):
+    """Any object that can give its domain and its JSON may stand for an event."""
+
+    def to_event(self) -> Event: ...
+
+
+@dataclass(slots=True)
+class Transaction:
+    """Events that take effect in their order, all or none. They share the transaction's key."""
+
+    events: Sequence[TypedEvent]
+    key: str | None = field(default=None, kw_only=True)
+
+
+@dataclass(frozen=True, slots=True, repr=False)
+class Prepared:
+    """An event or transaction with a fixed key and deadline. It never applies twice, however often you submit it.
+
+    Get one from `prepare`, from `OutcomeUnknown` or from `Prepared.from_json`.
+    """
+
+    _stamp: Stamp
+    _body: bytes
+
+    @property
+    def key(self) -> str:
+        return msgspec.json.decode(self._body, type=_Body).key
+
+    @property
+    def cluster(self) -> str:
+        return self._stamp.cluster
+
+    @property
+    def since(self) -> str:
+        """When the event was prepared, by the leader's clock, as RFC 3339."""
+        return self._stamp.since
+
+    @property
+    def deadline(self) -> str:
+        """Until when the event may take effect, as RFC 3339."""
+        return self._stamp.deadline
+
+    def to_json(self) -> str:
+        """Returns a text to store. The clients of all languages read it."""
+        return f'{{"cluster":"{self.cluster}",{(self._stamp.opening[1:] + self._body[1:]).decode()}'
+
+    @classmethod
+    def from_json(cls, text: str | bytes) -> Self:
+        """Reads what `to_json` wrote, and raises `ValueError` for anything else."""
+        try:
+            head, body = msgspec.json.decode(text, type=_Head), msgspec.json.decode(text, type=_Body)
+        except msgspec.DecodeError as error:
+            raise ValueError(f"this is not a prepared event: {error}") from None
+        members = (bool(body.domain), bool(body.event), bool(body.all))
+        if not body.key or not CLUSTER_ID.fullmatch(head.cluster) or members not in ((True, True, False), (False, False, True)):
+            raise ValueError("a prepared event needs a cluster, a key, and either `domain` and `event`, or `all`")
+        return cls(Stamp.of(head.cluster, head.since, head.deadline), _encode(body))
+
+    def __repr__(self) -> str:
+        return f"Prepared(key={self.key!r}, deadline={self.deadline!r})"
+
+
+Submission: TypeAlias = TypedEvent | Transaction | Prepared
+
+
+class _Head(msgspec.Struct):
+    cluster: str
+    since: str
+    deadline: str
+
+
+class _Body(msgspec.Struct, omit_defaults=True):
+    """The event stays raw, so that each digit goes out again as it came."""
+
+    key: str
+    domain: str | int | None = None
+    event: msgspec.Raw = msgspec.Raw()
+    all: msgspec.Raw = msgspec.Raw()
+
+
+def encode(what: str | Submission, body: object, key: str | None) -> tuple[bytes, Stamp | None]:
+    """Fixes the key and the JSON. Only a prepared event has its stamp already."""
+    members: dict[str, Any]
+    if isinstance(what, str):
+        if body is None:
+            raise TypeError(f"the domain {what!r} needs an event as the second argument")
+        members = {"key": key, "domain": what, "event": body}
+    elif body is not None:
+        raise TypeError("only the name of a domain takes a second argument; pass a key as `key=`")
+    elif isinstance(what, Prepared):
+        if key is not None and key != what.key:
+            raise ValueError("a prepared event keeps its key")
+        return what._body, what._stamp
+    elif isinstance(what, Transaction):
+        members = {"key": _one_key(key, what.key), "all": [_member(event) for event in what.events]}
+    else:
+        event = _event(what)
+        members = {"key": _one_key(key, event.key), "domain": event.domain, "event": event.body}
+    if members["key"] is None:
+        # A generator inside the process would repeat its keys in a forked child or a cloned machine.
+        members["key"] = os.urandom(16).hex()
+    elif not isinstance(members["key"], str):
+        raise TypeError("a key must be a str")
+    elif not members["key"]:
+        raise ValueError("the key is empty: give each event its own, or none to have one drawn")
+    encoded = _encode(members)
+    # The encoder writes a NaN or an infinity as null, which a domain may accept as "not set".
+    if b"null" in encoded:
+        _require_finite(members)
+    return encoded, None
+
+
+def _one_key(given: str | None, own: str | None) -> str | None:
+    if given is not None and own is not None and given != own:
+        raise ValueError(f"the event has two keys, {own!r} and {given!r}")
+    return own if given is None else given
+
+
+def _event(what: TypedEvent) -> Event:
+    if not hasattr(what, "to_event"):
+        raise TypeError(f"expected an event such as assize.Event(domain, body), not {type(what).__name__}")
+    return what.to_event()
+
+
+def _member(what: TypedEvent) -> dict[str, object]:
+    event = _event(what)
+    if event.key is not None:
+        raise ValueError("an event in a transaction has no key of its own: give the key to the transaction")
+    return {"domain": event.domain, "event": event.body}
+
+
+def _require_finite(value: object) -> None:
+    if isinstance(value, float | Decimal) and not math.isfinite(value):
+        raise ValueError(f"JSON has no number {value}")
+    if isinstance(value, dict | list | tuple):
+        for inner in value.values() if isinstance(value, dict) else value:
+            _require_finite(inner)
