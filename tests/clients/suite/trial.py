@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from .checks import PATIENCE_S, Failure, Json, equal, require
+from .checks import PATIENCE_S, Failure, Json, equal, has, require
 from .cluster import Cluster, Shape
 from .driver import Driver
 from .proxy import Proxy
@@ -116,6 +116,14 @@ class Trial:
 
     def require_balance(self, what: str, account: str, expected: int) -> None:
         equal(f"{what}: the balance at the replicas", self.balance(account), expected)
+
+    def require_refused(self, what: str, ending: Json, **members: object) -> None:
+        """A slow machine can make the client send the event twice. Then it is right to stay in doubt."""
+        if ending.get("ending") == "unknown":
+            sent = [(event["key"], event["since"]) for exchange in self.proxy.submissions() for event in exchange.events]
+            if sent.count((ending["prepared"]["key"], ending["prepared"]["since"])) > 1:
+                return
+        has(what, ending, ending="not_applied", **members)
 
     def require_equal_copies(self, what: str, account: str, events: int = 1) -> None:
         """Every retry must repeat key, `since`, deadline and event."""

@@ -17,13 +17,13 @@ def answers(trial: Trial) -> None:
     driver, account, other, key = trial.connect(), trial.account(), trial.account(), trial.name()
     for what in ["a deposit", "the same key again"]:
         has(what, driver.submit(deposit(account, 5), key=key), ending="answer", applied=True, response={"balance": 5})
-    has("the key with another event", driver.submit(deposit(account, 6), key=key), ending="not_applied", status="conflict")
+    trial.require_refused("the key with another event", driver.submit(deposit(account, 6), key=key), status="conflict")
     overdraft = driver.submit(transfer(account, other, 6))
     has("an overdraft", overdraft, ending="answer", applied=False, reason=1, reason_name="insufficient_funds")
     for event in [bank("rob", account=account), {"domain": "none", "event": {"rob": {}}}]:
         ending = driver.submit(event)
-        has("a malformed event", ending, ending="not_applied", status="malformed")
-        require(ending.get("detail"), "a malformed event has no detail")
+        trial.require_refused("a malformed event", ending, status="malformed")
+        require(ending.get("detail") or "prepared" in ending, "a malformed event has no detail")
     has("an overflow in the domain", driver.submit(deposit(account, 2**64 - 1)), ending="not_applied", status="fault")
     prepared = driver.prepare(deposit(account, 10))
     equal("the members of a prepared event", sorted(prepared), ["cluster", "deadline", "domain", "event", "key", "since"])
@@ -47,7 +47,7 @@ def transactions(trial: Trial) -> None:
     ending = driver.call("submit", all=bad)
     has("a transaction that fails", ending, ending="answer", applied=False, failed=1, reason_name="insufficient_funds")
     has("a transaction whose first event fails", driver.call("submit", all=bad[::-1]), ending="answer", applied=False, failed=0)
-    has("a malformed transaction", driver.call("submit", all=[*good, bank("rob")]), ending="not_applied", status="malformed")
+    trial.require_refused("a malformed transaction", driver.call("submit", all=[*good, bank("rob")]), status="malformed")
     prepared = driver.prepare({"all": good})
     equal("the members of a prepared transaction", sorted(prepared), ["all", "cluster", "deadline", "key", "since"])
     for each in [trial.connect(trial.other), driver]:

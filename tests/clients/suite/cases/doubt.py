@@ -39,7 +39,7 @@ def doubt_stays(trial: Trial) -> None:
         _resolve(trial, other, f"a lost answer, then {what}", ending, account)
     account = trial.account()
     trial.proxy.rule = on_events(then=refusals["403"])
-    has("403 for the first copy", driver.submit(deposit(account)), ending="not_applied", status="denied")
+    trial.require_refused("403 for the first copy", driver.submit(deposit(account)), status="denied")
     _require_rest_unsent(trial, driver)
 
 

@@ -31,7 +31,7 @@ def crowd(trial: Trial) -> None:
     ending = driver.result(numbers[cancelled])
     gate.open()
     require(ending.get("ending") in ("cancelled", "unknown", "not_applied"), f"the cancelled call ended as {ending}")
-    has("the malformed call", driver.result(numbers[malformed]), ending="not_applied", status="malformed")
+    trial.require_refused("the malformed call", driver.result(numbers[malformed]), status="malformed")
     balances = []
     for at in sorted(set(range(CALLS)) - {malformed, cancelled}):
         has(f"call {at}", driver.result(numbers[at]), ending="answer", applied=at % 7 != 0)

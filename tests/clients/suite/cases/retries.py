@@ -64,7 +64,7 @@ def too_large(trial: Trial) -> None:
     trial.require_balance("submit_all", account, 30)
     trial.require_balance("concurrent calls", other, 100)
     trial.proxy.rule = on_events(then=refuse(413, "Body too long"))
-    has("an event that is too large by itself", driver.submit(deposit(other)), ending="not_applied")
+    trial.require_refused("an event that is too large by itself", driver.submit(deposit(other)))
 
 
 def redirect(trial: Trial) -> None:

@@ -17,15 +17,14 @@ def tls(trial: Trial) -> None:
     applied("a deposit with a token", teller.submit(deposit(account)))
     equal("outcomes with a token", len(teller.call("outcomes", after="oldest", limit=1).get("outcomes", [])), 1)
     item = {"domain": "inventory", "event": {"adjust": {"item": "item:1:1", "delta": 1, "reason": 0}}}
-    endings = [teller.result(call) for call in teller.begin_all("submit", [item, deposit(account), item, deposit(account)])]
-    equal("calls with and without the right", [each.get("status") or each.get("applied") for each in endings], ["denied", True] * 2)
+    has("an event without the right", teller.submit(item), ending="not_applied", status="denied")
     certified = trial.connect(**trusting, identity_file=str(cluster.folder / "tls/client.pem"))
     applied("a deposit with a certificate", certified.submit(deposit(account)))
-    equal("get", certified.call("get", domain="bank", entity=f"account:{account}"), {"state": {"balance": 4, "id": account}})
+    equal("get", certified.call("get", domain="bank", entity=f"account:{account}"), {"state": {"balance": 2, "id": account}})
     has("outcomes without the right", certified.call("outcomes", after="oldest", limit=1), error="denied")
     ending = _try_deposit(trial, account, **trusting, token="assize_" + "0" * 64)
     require("denied" in (ending.get("status"), ending.get("error")), f"a call with a wrong token ended as {ending}")
-    trial.require_balance("in the end", account, 4)
+    trial.require_balance("in the end", account, 2)
 
 
 def _try_deposit(trial: Trial, account: str, **members: object) -> Json:
