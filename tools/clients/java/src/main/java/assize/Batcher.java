@@ -1,0 +1,238 @@
+package assize;
+
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+
+/** Joins concurrent submissions into arrays. No timer delays a call: what arrives during two requests forms the next. */
+final class Batcher {
+    static final int REQUESTS_MAX = 2;
+    static final int EVENTS_MAX = 1_000;
+    static final int QUEUED_MAX = 10_000;
+
+    private final Cluster cluster;
+    private final Sender sender;
+    private final Threads threads;
+    private final Set<Call> open = ConcurrentHashMap.newKeySet();
+    private final Deque<Call> queue = new ArrayDeque<>();
+    /** The senders that run. There is one whenever the queue has a call. */
+    private int requests;
+    /** Tells a call that times out what the trouble was. It is null after a success. */
+    private volatile Unavailable lastFailure;
+
+    Batcher(Cluster cluster, Threads threads) {
+        this.cluster = cluster;
+        this.sender = Sender.unordered(cluster);
+        this.threads = threads;
+    }
+
+    CompletableFuture<Answer> submitAsync(Submission submission, Duration timeout) {
+        return start(submission, timeout);
+    }
+
+    Answer submit(Submission submission, Duration timeout) {
+        Call call = start(submission, timeout);
+        try {
+            return call.get();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            call.abandon(RequestException.interrupted());
+            return call.pending.ending().orThrow();
+        } catch (ExecutionException e) {
+            // The trace should lead to the caller, not to the thread that read the answer.
+            throw (AssizeException) e.getCause().fillInStackTrace();
+        }
+    }
+
+    /** Ends all open calls. The cluster must be closed first, so that no new call gets in. */
+    void close() {
+        synchronized (this) {
+            queue.clear();
+            notifyAll();
+        }
+        RequestException closed = RequestException.closed();
+        List<Call> calls = List.copyOf(open);
+        calls.forEach(call -> call.pending.abandon(closed));
+        calls.forEach(Call::deliver);
+    }
+
+    private Call start(Submission submission, Duration timeout) {
+        var call = new Call(new Pending(submission), Deadline.after(timeout));
+        open.add(call);
+        call.alarm = threads.timer.schedule(call::expire, call.deadline.remainingNanos(), TimeUnit.NANOSECONDS);
+        try {
+            enqueue(call);
+            startSender();
+        } catch (RequestException e) {
+            call.abandon(e);
+        }
+        return call;
+    }
+
+    private synchronized void enqueue(Call call) {
+        cluster.check(call.deadline, lastFailure);
+        while (queue.size() >= QUEUED_MAX) {
+            try {
+                TimeUnit.NANOSECONDS.timedWait(this, call.deadline.remainingNanos());
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+            }
+            cluster.check(call.deadline, lastFailure);
+        }
+        queue.add(call);
+    }
+
+    private synchronized void requeue(List<Call> calls) {
+        for (int i = calls.size() - 1; i >= 0; i--) {
+            queue.addFirst(calls.get(i));
+        }
+    }
+
+    private void startSender() {
+        synchronized (this) {
+            if (queue.isEmpty() || requests == REQUESTS_MAX || cluster.isClosed()) {
+                return;
+            }
+            requests++;
+        }
+        threads.senders.execute(this::runSender);
+    }
+
+    /** Gives up its place before it runs the callers' callbacks, because these may block or submit. */
+    private void runSender() {
+        List<Call> batch;
+        try {
+            batch = sendOne();
+        } finally {
+            synchronized (this) {
+                requests--;
+            }
+            startSender();
+        }
+        var undecided = new ArrayList<Call>();
+        var ended = new ArrayList<Call>(batch.size());
+        batch.forEach(call -> (call.pending.isOpen() ? undecided : ended).add(call));
+        retryLater(undecided);
+        ended.forEach(Call::deliver);
+    }
+
+    /** Fails over until one array has an answer, and returns that array. New calls join at each attempt. */
+    private List<Call> sendOne() {
+        var retry = new Retry();
+        while (true) {
+            List<Call> batch = take();
+            if (batch.isEmpty()) {
+                return batch;
+            }
+            var events = new ArrayList<Pending>(batch.size());
+            Deadline deadline = batch.get(0).deadline;
+            for (Call call : batch) {
+                events.add(call.pending);
+                deadline = deadline.orLater(call.deadline);
+            }
+            try {
+                if (sender.send(events, retry, deadline)) {
+                    lastFailure = null;
+                    return batch;
+                }
+                batch.forEach(call -> call.eventsMax = (batch.size() + 1) / 2);
+            } catch (Unavailable failure) {
+                lastFailure = failure;
+                cluster.pause(retry, deadline);
+            } catch (RequestException refusal) {
+                events.forEach(pending -> pending.abandon(refusal));
+                return batch;
+            }
+            requeue(batch.stream().filter(call -> call.pending.isOpen()).toList());
+            batch.stream().filter(call -> !call.pending.isOpen()).forEach(call -> threads.notifiers.execute(call::deliver));
+        }
+    }
+
+    private synchronized List<Call> take() {
+        var batch = new ArrayList<Call>();
+        int eventsMax = EVENTS_MAX;
+        long bytes = 0;
+        while (!queue.isEmpty() && !cluster.isClosed()) {
+            Call call = queue.peek();
+            // Whoever ends a queued call delivers it.
+            if (call.pending.isOpen() && !call.isDone()) {
+                eventsMax = Math.min(eventsMax, call.eventsMax);
+                bytes += call.pending.bytes();
+                if (!batch.isEmpty() && (batch.size() >= eventsMax || bytes > Sender.BYTES_MAX)) {
+                    break;
+                }
+                batch.add(call);
+            }
+            queue.remove();
+        }
+        notifyAll();
+        return batch;
+    }
+
+    /** Pauses the events that the cluster could not decide. They hold no sender meanwhile, so others pass them. */
+    private void retryLater(List<Call> calls) {
+        if (calls.isEmpty()) {
+            return;
+        }
+        int round = 0;
+        for (Call call : calls) {
+            round = Math.max(round, call.rounds++);
+        }
+        threads.timer.schedule(() -> {
+            requeue(calls);
+            startSender();
+        }, Retry.pauseMs(round), TimeUnit.MILLISECONDS);
+    }
+
+    /** A submission and the future that its caller holds. */
+    private final class Call extends CompletableFuture<Answer> {
+        private final Pending pending;
+        private final Deadline deadline;
+        private volatile Future<?> alarm;
+        private int eventsMax = EVENTS_MAX;
+        private int rounds;
+
+        Call(Pending pending, Deadline deadline) {
+            this.pending = pending;
+            this.deadline = deadline;
+        }
+
+        /** Sends no further copy. It cannot recall one that has left. */
+        @Override
+        public boolean cancel(boolean mayInterruptIfRunning) {
+            boolean cancelled = super.cancel(mayInterruptIfRunning);
+            abandon(RequestException.interrupted());
+            return cancelled;
+        }
+
+        void expire() {
+            pending.abandon(RequestException.timeout(lastFailure));
+            threads.notifiers.execute(this::deliver);
+        }
+
+        void abandon(RequestException cause) {
+            pending.abandon(cause);
+            deliver();
+        }
+
+        void deliver() {
+            open.remove(this);
+            if (alarm != null) {
+                alarm.cancel(false);
+            }
+            if (pending.ending() instanceof Answer answer) {
+                complete(answer);
+            } else {
+                completeExceptionally((AssizeException) pending.ending());
+            }
+        }
+    }
+}

@@ -1,0 +1,194 @@
+package assize;
+
+import assize.Transport.Exchange;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import okhttp3.HttpUrl;
+
+/** What the client knows of its cluster: the id, the members and the time. It decides which failures cause a failover. */
+final class Cluster {
+    private static final Duration MEMBERS_INTERVAL = Duration.ofSeconds(10);
+
+    final Addresses addresses;
+    final LeaderClock clock = new LeaderClock(System::nanoTime, System::currentTimeMillis);
+    private final Transport transport;
+    private final Executor background;
+    /** The first answer fixes it. Then every request names it, so no retry can reach another cluster. */
+    private final AtomicReference<String> id = new AtomicReference<>();
+    private final AtomicReference<Deadline> membersDue = new AtomicReference<>(Deadline.after(Duration.ZERO));
+    private final CountDownLatch closed = new CountDownLatch(1);
+
+    Cluster(Addresses addresses, Transport transport, Executor background) {
+        this.addresses = addresses;
+        this.transport = transport;
+        this.background = background;
+    }
+
+    /** Returns null before the first answer. */
+    String id() {
+        return id.get();
+    }
+
+    /** Repeats an attempt, each time at the address in use, until it succeeds or the deadline passes. */
+    <T> T persist(Deadline deadline, Attempt<T> attempt) {
+        var retry = new Retry();
+        Unavailable last = null;
+        while (true) {
+            check(deadline, last);
+            try {
+                return attempt.run(addresses.current(), retry);
+            } catch (Unavailable failure) {
+                last = failure;
+                pause(retry, deadline);
+            }
+        }
+    }
+
+    /** Throws if the call must end now. {@code last} may be null. */
+    void check(Deadline deadline, Unavailable last) {
+        if (isClosed()) {
+            throw RequestException.closed();
+        }
+        if (Thread.currentThread().isInterrupted()) {
+            throw RequestException.interrupted();
+        }
+        if (deadline.passed()) {
+            throw RequestException.timeout(last);
+        }
+    }
+
+    /** Ends early if the client closes or the thread is interrupted. {@link #check} then tells the caller. */
+    void pause(Retry retry, Deadline deadline) {
+        long nanos = TimeUnit.MILLISECONDS.toNanos(retry.nextPauseMs(addresses.size()));
+        try {
+            closed.await(Math.min(nanos, deadline.remainingNanos()), TimeUnit.NANOSECONDS);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /** Returns the times for events that the client sends now. It asks the replica first if its clock is stale. */
+    Stamp stamp(HttpUrl address, Retry retry, Deadline deadline) throws Unavailable {
+        if (!clock.isFresh()) {
+            Reply reply = request(address, url(address, "v1/whoami").build(), null, retry, deadline);
+            long keysLiveMs = reply.orThrow().path("keys_live_ms").asLong();
+            if (reply.time() == null || keysLiveMs <= 0) {
+                throw fail(address, "it does not tell the leader's time", false, null);
+            }
+            clock.refresh(reply.time(), Duration.ofMillis(keysLiveMs));
+        }
+        return clock.stamp(id());
+    }
+
+    /** Makes one attempt. It returns a success, or a refusal that every replica would repeat. */
+    Reply request(HttpUrl address, HttpUrl url, byte[] body, Retry retry, Deadline deadline) throws Unavailable {
+        retry.begin(address);
+        Exchange exchange = transport.exchange(url, "application/json", id(), body, retry.patienceMs());
+        try (exchange) {
+            exchange.limit(deadline);
+            if (exchange.send() != 200) {
+                return refusal(address, exchange.reply());
+            }
+            identify(address, exchange);
+            Reply reply = exchange.reply();
+            if (reply.time() != null) {
+                clock.hear(reply.time());
+            }
+            followMembers(address);
+            return reply;
+        } catch (IOException e) {
+            throw broken(address, exchange, retry, e);
+        }
+    }
+
+    /** Makes the request of a stream, which its owner sends and closes. {@code wanted} may be null. */
+    Exchange stream(HttpUrl url, String wanted, int patienceMs) {
+        String known = id();
+        if (wanted != null && known != null && !wanted.equals(known)) {
+            throw RequestException.anotherCluster(wanted, known);
+        }
+        return transport.exchange(url, "text/event-stream", wanted == null ? known : wanted, null, patienceMs);
+    }
+
+    /** Makes sure that a success came from a replica of this cluster. */
+    void identify(HttpUrl address, Exchange exchange) throws Unavailable {
+        String found = exchange.cluster();
+        if (found == null) {
+            throw fail(address, "its answer names no cluster", true, null);
+        }
+        id.compareAndSet(null, found);
+        if (!found.equals(id())) {
+            throw fail(address, "it belongs to cluster " + found, true, null);
+        }
+    }
+
+    /** Returns the reply if it is final, and fails over if another replica may answer better. */
+    Reply refusal(HttpUrl address, Reply reply) throws Unavailable {
+        if (reply.isTransient()) {
+            throw fail(address, reply.detail(), true, null);
+        }
+        // A learned address may be stale, or a name that its replica does not serve. That is not the caller's fault.
+        if (!addresses.isGiven(address) && (reply.status() == 421 || reply.isProblem("another-cluster"))) {
+            throw fail(address, reply.detail(), false, null);
+        }
+        return reply;
+    }
+
+    Unavailable broken(HttpUrl address, Exchange exchange, Retry retry, IOException cause) {
+        if (Transport.isSilence(cause)) {
+            retry.silence(address);
+            return fail(address, "it did not answer", exchange.connected(), cause);
+        }
+        return fail(address, exchange.connected() ? "its answer broke off" : "cannot connect", exchange.connected(), cause);
+    }
+
+    Unavailable fail(HttpUrl address, String what, boolean mayHaveLeft, Throwable cause) {
+        addresses.failed(address);
+        return new Unavailable(address + ": " + what, mayHaveLeft, cause);
+    }
+
+    /** From time to time, asks a replica that has just answered for the members. No call waits for that. */
+    void followMembers(HttpUrl address) {
+        Deadline due = membersDue.get();
+        if (due.passed() && membersDue.compareAndSet(due, Deadline.after(MEMBERS_INTERVAL))) {
+            background.execute(() -> learnMembers(address));
+        }
+    }
+
+    boolean isClosed() {
+        return closed.getCount() == 0;
+    }
+
+    void close() {
+        closed.countDown();
+        transport.close();
+    }
+
+    static HttpUrl.Builder url(HttpUrl address, String path) {
+        return address.newBuilder().addPathSegments(path);
+    }
+
+    private void learnMembers(HttpUrl address) {
+        HttpUrl url = url(address, "v1/cluster").build();
+        try (Exchange exchange = transport.exchange(url, "application/json", id(), null, new Retry().patienceMs())) {
+            exchange.limit(Deadline.after(MEMBERS_INTERVAL));
+            // A caller without the right `watch` gets 403, and keeps the given addresses.
+            if (exchange.send() == 200) {
+                addresses.learn(exchange.reply().json().path("replicas").valueStream()
+                    .map(replica -> replica.path("http").textValue()).filter(Objects::nonNull).toList());
+            }
+        } catch (IOException e) {
+            System.getLogger(Client.class.getName()).log(System.Logger.Level.DEBUG, "cannot learn the members from " + address, e);
+        }
+    }
+
+    /** One attempt at one replica. */
+    interface Attempt<T> {
+        T run(HttpUrl address, Retry retry) throws Unavailable;
+    }
+}

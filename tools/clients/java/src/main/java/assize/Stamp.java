@@ -1,0 +1,23 @@
+package assize;
+
+import java.io.Serializable;
+import java.nio.charset.StandardCharsets;
+import java.time.Instant;
+
+/** Where and when an event may take effect. The events of a batch share one, so the client formats its times once. */
+final class Stamp implements Serializable {
+    private static final long serialVersionUID = 1L;
+
+    final String cluster;
+    final Instant since;
+    final Instant deadline;
+    /** The two times as members of a JSON object, with a comma before and after them. */
+    final byte[] members;
+
+    Stamp(String cluster, Instant since, Instant deadline) {
+        this.cluster = cluster;
+        this.since = since;
+        this.deadline = deadline;
+        this.members = (",\"since\":\"" + since + "\",\"deadline\":\"" + deadline + "\",").getBytes(StandardCharsets.UTF_8);
+    }
+}
