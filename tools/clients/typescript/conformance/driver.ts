@@ -1,0 +1,152 @@
+// Lets tests/clients/run drive the installed package: one call for each line of input, one line of output for each.
+
+import { readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+import {
+    AnotherCluster, Client, Closed, type DomainEvent, type Ending, NotApplied, OutcomesGone, OutcomeUnknown, Prepared, type PreparedJson,
+    Refused, type Submission, TimedOut,
+} from "@assize/client";
+import { isInteger, isSafeNumber, parse } from "lossless-json";
+
+interface Item extends DomainEvent {
+    all?: DomainEvent[];
+    prepared?: PreparedJson;
+    key?: string;
+}
+
+interface Line extends Item {
+    id: unknown;
+    call: string;
+    urls: string[];
+    token?: string;
+    ca_file?: string;
+    identity_file?: string;
+    timeout_ms?: number;
+    cancel_after_ms?: number;
+    events: Item[];
+    entity: string;
+    kind?: string;
+    of?: string;
+    after: string;
+    limit: number;
+    duplicates?: boolean;
+    count: number;
+    callers: number;
+}
+
+let connected: Client | undefined;
+
+function connect({ urls, token, ca_file, identity_file, timeout_ms }: Line): object {
+    const read = (file?: string): Buffer | undefined => (file === undefined ? undefined : readFileSync(file));
+    connected = new Client(urls, { token, ca: read(ca_file), identity: read(identity_file), timeout: timeout_ms });
+    return { ok: true };
+}
+
+async function run(line: Line): Promise<object> {
+    if (line.call === "connect") return connect(line);
+    if (line.call === "cpu") return { cpu_us: cpuUs() };
+    const client = connected;
+    if (!client) throw new Error("the first call must be connect");
+    const signal = line.cancel_after_ms === undefined ? undefined : AbortSignal.timeout(line.cancel_after_ms);
+    const options = { signal, timeout: line.timeout_ms };
+    switch (line.call) {
+        case "submit":
+            return showEnding(await client.submit(submissionOf(line), options).catch(endingOf));
+        case "submit_all":
+            return { endings: (await client.submitAll(line.events.map(submissionOf), options)).map(showEnding) };
+        case "prepare":
+            return { prepared: await client.prepare(eventOf(line), options) };
+        case "get":
+            return { state: (await client.get(line.domain, line.entity, options)) ?? null };
+        case "list": {
+            const entities = [];
+            for await (const entity of client.list(line.domain, { ...options, kind: line.kind, of: line.of })) entities.push(entity);
+            return { entities };
+        }
+        case "outcomes":
+            return outcomes(client, line);
+        case "bench":
+            return bench(client, line);
+        case "close":
+            client.close();
+            return { ok: true };
+        default:
+            throw new Error(`no such call: ${line.call}`);
+    }
+}
+
+async function outcomes(client: Client, { after, duplicates, limit, timeout_ms }: Line): Promise<object> {
+    const outcomes: object[] = [];
+    try {
+        for await (const { cursor, position, status, key } of client.outcomes({ after, duplicates, timeout: timeout_ms })) {
+            if (outcomes.push({ cursor, position, status, key }) >= limit) break;
+        }
+        return { outcomes };
+    } catch (error) {
+        return { outcomes, ...showError(error) };
+    }
+}
+
+async function bench(client: Client, { domain, event, count, callers }: Line): Promise<object> {
+    const [cpuBefore, wallBefore] = [cpuUs(), performance.now()];
+    let [left, applied] = [count, 0];
+    const caller = async (): Promise<void> => {
+        while (left-- > 0) if ((await client.submit({ domain, event })).applied) applied++;
+    };
+    await Promise.all(Array.from({ length: callers }, caller));
+    return { applied, cpu_us: cpuUs() - cpuBefore, wall_us: Math.round((performance.now() - wallBefore) * 1000) };
+}
+
+function cpuUs(): number {
+    const { user, system } = process.cpuUsage();
+    return user + system;
+}
+
+function eventOf({ domain, event, all, key }: Item): Submission {
+    return all ? { all, key } : { domain, event, key };
+}
+
+function submissionOf(item: Item): Submission | Prepared {
+    return item.prepared ? Prepared.from(item.prepared) : eventOf(item);
+}
+
+function endingOf(error: unknown): Ending {
+    if (error instanceof NotApplied || error instanceof OutcomeUnknown) return error;
+    throw error;
+}
+
+function showEnding(ending: Ending): object {
+    if (ending instanceof NotApplied) return { ending: "not_applied", status: ending.status, detail: ending.detail };
+    if (ending instanceof OutcomeUnknown) return { ending: "unknown", prepared: ending.prepared, detail: ending.detail };
+    const { applied, reason = null, reasonName = null, response, responses = null, failed = null } = ending;
+    return { ending: "answer", applied, reason, reason_name: reasonName, response, responses, failed };
+}
+
+function showError(error: unknown): object {
+    return { error: kindOf(error), detail: String(error) };
+}
+
+function kindOf(error: unknown): string {
+    if (error instanceof OutcomesGone) return "outcomes_gone";
+    if (error instanceof AnotherCluster) return "another_cluster";
+    if (error instanceof Refused && (error.status === 401 || error.status === 403)) return "denied";
+    if (error instanceof Closed) return "closed";
+    return error instanceof TimedOut ? "timeout" : "other";
+}
+
+/** Writes numbers as the server does. */
+function exactly(_: string, value: unknown): unknown {
+    if (typeof value !== "bigint") return value;
+    return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);
+}
+
+async function answer(text: string): Promise<void> {
+    const json = parse(text, null, (digits) => (isInteger(digits) && !isSafeNumber(digits) ? BigInt(digits) : Number(digits)));
+    const line = Object.fromEntries(Object.entries(json as object).filter(([, value]) => value !== null)) as unknown as Line;
+    const result = await run(line).catch(showError);
+    process.stdout.write(`${JSON.stringify({ id: line.id, ...result }, exactly)}\n`);
+}
+
+createInterface({ input: process.stdin })
+    .on("line", (text) => void answer(text))
+    .on("close", () => connected?.close());

@@ -1,0 +1,147 @@
+import type { Clock, Stamp } from "./clock.js";
+import { isDenial } from "./cluster.js";
+import { AnotherCluster, Closed, type Ending, NotApplied, type NotAppliedStatus, OutcomeUnknown, Refused, TimedOut } from "./errors.js";
+import { revive } from "./json.js";
+import { type Draft, Prepared } from "./prepared.js";
+
+/** What the server says of one event in an array. */
+export interface Reply {
+    readonly status: string;
+    readonly detail?: string;
+    readonly reason?: number;
+    readonly reason_name?: string;
+    readonly reason_text?: string;
+    readonly response?: unknown;
+    readonly responses?: unknown[];
+    readonly failed?: number;
+}
+
+/** The brackets, the member names and both times of an event in an array. */
+const ENVELOPE_BYTES = 96;
+
+/** One submission on its way to an ending. It holds the doubt: whether some copy may take effect. */
+export class Call {
+    /** About how many bytes the event takes in a request. */
+    readonly bytes: number;
+    ending: Ending | undefined;
+    /** Tells the request that carries the call when the call ends. */
+    carrier: { release(): void } | undefined;
+    readonly #draft: Draft;
+    readonly #keyJson: string;
+    readonly #onEnd: (ending: Ending) => void;
+    #stamp: Stamp | undefined;
+    /** The copies that may have left, without those that the server turned down. */
+    #copies = 0;
+
+    constructor(event: Draft | Prepared, onEnd: (ending: Ending) => void) {
+        this.#draft = event;
+        this.#keyJson = JSON.stringify(event.key);
+        this.#onEnd = onEnd;
+        this.bytes = Buffer.byteLength(event.content) + Buffer.byteLength(this.#keyJson) + ENVELOPE_BYTES;
+        if (event instanceof Prepared) {
+            this.#stamp = event;
+            // Somebody may have sent it before.
+            this.#copies = 1;
+        }
+    }
+
+    /** Ends the call if another cluster prepared its event. */
+    checkCluster(id: string): void {
+        if (this.#stamp && this.#stamp.cluster !== id) this.fail(new AnotherCluster(this.#stamp.cluster, id));
+    }
+
+    /** Returns the JSON of one more copy. The first copy fixes the times for all. */
+    send(stamp: Stamp): string {
+        const { since, deadline } = (this.#stamp ??= stamp);
+        this.#copies++;
+        return `{"key":${this.#keyJson},"since":"${since}","deadline":"${deadline}",${this.#draft.content}}`;
+    }
+
+    /** Notes that the last copy had no effect. This says nothing of earlier ones. */
+    turnedDown(): void {
+        this.#copies--;
+    }
+
+    /** Ends the call, unless the reply asks for another copy. */
+    hear(reply: Reply, clock: Clock): void {
+        const { status } = reply;
+        switch (status) {
+            case "applied":
+            case "rejected":
+                this.#end({
+                    applied: status === "applied",
+                    reason: reply.reason,
+                    reasonName: reply.reason_name,
+                    reasonText: reply.reason_text,
+                    response: revive(reply.response),
+                    responses: reply.responses?.map(revive),
+                    failed: reply.failed,
+                });
+                break;
+            case "fault":
+            case "expired":
+                this.#end(new NotApplied(status, reply.detail ?? reply.reason_text ?? DETAILS[status]));
+                break;
+            case "conflict":
+            case "invalid":
+            case "malformed":
+            case "denied":
+                this.turnedDown();
+                this.giveUp(status, reply.detail ?? reply.reason_text ?? DETAILS[status]);
+                break;
+            case "full":
+                break;
+            default:
+                // A status from a later version proves as little as `unknown`.
+                if (this.#stamp && clock.hasPassed(this.#stamp.deadline)) this.giveUp("timeout", "its deadline passed without an answer");
+        }
+    }
+
+    fail(cause: unknown): void {
+        this.giveUp(statusOf(cause), describe(cause), { cause });
+    }
+
+    cancel(cause: unknown): void {
+        this.giveUp("cancelled", describe(cause), { cause });
+    }
+
+    /** Ends the call without a word from the log. */
+    giveUp(status: NotAppliedStatus, detail: string, options?: ErrorOptions): void {
+        if (this.ending) return;
+        if (this.#stamp && this.#copies > 0) this.#end(new OutcomeUnknown(new Prepared(this.#draft, this.#stamp), detail, options));
+        else this.#end(new NotApplied(status, detail, options));
+    }
+
+    #end(ending: Ending): void {
+        if (this.ending) return;
+        this.ending = ending;
+        this.carrier?.release();
+        this.#onEnd(ending);
+    }
+}
+
+const DETAILS = {
+    fault: "the domain's logic failed on it",
+    expired: "its deadline passed",
+    conflict: "its key is in use for another event or identity",
+    invalid: "its domain cannot read it",
+    malformed: "the server cannot read it",
+    denied: "the identity may not submit it",
+};
+
+export function describe(cause: unknown): string {
+    return cause instanceof Error ? cause.message : String(cause);
+}
+
+/** Whether the server could not take the body. It may take a part of it. */
+export function isBadBody(failure: unknown): boolean {
+    return failure instanceof Refused && (failure.status === 400 || failure.status === 413);
+}
+
+function statusOf(cause: unknown): NotAppliedStatus {
+    if (cause instanceof TimedOut) return "timeout";
+    if (cause instanceof Closed) return "closed";
+    if (cause instanceof AnotherCluster) return "another_cluster";
+    if (isDenial(cause)) return "denied";
+    return isBadBody(cause) ? "malformed" : "refused";
+}

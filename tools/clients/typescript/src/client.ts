@@ -1,0 +1,125 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+
+import { Batcher } from "./batcher.js";
+import { describe } from "./call.js";
+import { Cluster } from "./cluster.js";
+import { getEntity, listEntities } from "./entities.js";
+import { type Ending, NotApplied } from "./errors.js";
+import { type Limits, retry } from "./failover.js";
+import { followOutcomes } from "./outcomes.js";
+import { type Draft, draft, Prepared, type PreparedJson } from "./prepared.js";
+import { submitInOrder } from "./sequence.js";
+import type {
+    Answer, CallOptions, ClientOptions, Entity, ListOptions, Outcome, OutcomesOptions, Submission, SubmitOptions, Value,
+} from "./types.js";
+
+const TIMEOUT_MS = 30_000;
+
+/** A client of one cluster. Share it: concurrent calls travel in one request. It connects at the first call. */
+export class Client implements Disposable {
+    readonly #cluster: Cluster;
+    readonly #batcher: Batcher;
+    readonly #timeoutMs: number;
+
+    /** @param urls The addresses of one or more replicas, such as `https://db1:7600`. */
+    constructor(urls: string | URL | Iterable<string | URL>, options: ClientOptions = {}) {
+        this.#timeoutMs = checkTimeout(options.timeout ?? TIMEOUT_MS);
+        this.#cluster = new Cluster(typeof urls === "string" || urls instanceof URL ? [urls] : urls, options);
+        this.#batcher = new Batcher(this.#cluster);
+    }
+
+    /**
+     * Submits an event or a transaction, and retries under one key until the domain applies or rejects it.
+     * Concurrent calls have no order.
+     *
+     * @throws {NotApplied} The event did not take effect, and never will.
+     * @throws {OutcomeUnknown} A copy may have left before a timeout, an abort, `close` or a refusal.
+     */
+    submit(event: Submission | Prepared, options: SubmitOptions = {}): Promise<Answer> {
+        // An `async` method would add a promise to each event.
+        try {
+            const fixed = fix(event, options.key);
+            if (fixed instanceof NotApplied) throw fixed;
+            return this.#batcher.submit(fixed, checkTimeout(options.timeout ?? this.#timeoutMs), options.signal);
+        } catch (error) {
+            return Promise.reject(error as Error);
+        }
+    }
+
+    /**
+     * Submits events so that those which share an entity take effect in their order. It is not a transaction.
+     * It returns one ending for each event. It sends no more after an `OutcomeUnknown`, a timeout or an abort.
+     */
+    async submitAll(events: Iterable<Submission | Prepared>, options: CallOptions = {}): Promise<Ending[]> {
+        return submitInOrder(this.#cluster, Array.from(events, (event) => fix(event)), this.#limits(options));
+    }
+
+    /** Fixes an event's key and deadline without sending it. Store the result, and submit it again after a crash. */
+    async prepare(event: Submission, options: SubmitOptions = {}): Promise<Prepared> {
+        const fixed = fix(event, options.key);
+        if (fixed instanceof NotApplied) throw fixed;
+        if (fixed instanceof Prepared) return fixed;
+        const stampNow = await retry(this.#cluster, this.#limits(options), (attempt) => this.#cluster.calibrate(attempt));
+        return new Prepared(fixed, stampNow());
+    }
+
+    /** Resolves when fewer than 10,000 calls of `submit` are open. Await it in a loop that does not await each call. */
+    ready(): Promise<void> {
+        return this.#batcher.ready();
+    }
+
+    /** Reads an entity's state, or `undefined` if it does not exist. The read sees every event that was answered. */
+    async get(domain: string, entity: string, options: CallOptions = {}): Promise<Value | undefined> {
+        return getEntity(this.#cluster, domain, entity, this.#limits(options));
+    }
+
+    /** Yields a domain's entities once each, in no order. The list is not a snapshot. */
+    list(domain: string, options: ListOptions = {}): AsyncGenerator<Entity, void> {
+        return listEntities(this.#cluster, domain, this.#limits(options));
+    }
+
+    /**
+     * Yields the outcomes in the log's order, without a gap or a repeat, until you leave the loop.
+     *
+     * @throws {OutcomesGone} The cluster no longer keeps the outcomes after the cursor.
+     * @throws {AnotherCluster} The cursor belongs to another cluster.
+     * @throws {TimedOut} No replica sent an outcome or a heartbeat within `timeout`.
+     */
+    outcomes(options: OutcomesOptions = {}): AsyncGenerator<Outcome, void> {
+        return followOutcomes(this.#cluster, this.#limits(options));
+    }
+
+    /** Ends all open calls at once, and closes the connections. An idle client does not keep the process alive. */
+    close(): void {
+        this.#cluster.close();
+    }
+
+    [Symbol.dispose](): void {
+        this.close();
+    }
+
+    #limits<Options extends CallOptions>(options: Options): Options & Limits {
+        return { ...options, timeout: checkTimeout(options.timeout ?? this.#timeoutMs) };
+    }
+}
+
+/** Fixes the key and the JSON, so that the caller may change its object afterwards. */
+function fix(event: Submission | Prepared | PreparedJson, key?: string): Draft | NotApplied {
+    // A stored event must keep its times, even if the caller only parsed it. A fault in it is a TypeError, because
+    // NotApplied would be a false promise: an earlier copy may have taken effect.
+    if (event instanceof Prepared || "since" in Object(event)) {
+        const prepared = event instanceof Prepared ? event : Prepared.from(event as PreparedJson);
+        if (key !== undefined && key !== prepared.key) throw new TypeError("a prepared event has its key already");
+        return prepared;
+    }
+    try {
+        return draft(event, key);
+    } catch (cause) {
+        return new NotApplied("malformed", describe(cause), { cause });
+    }
+}
+
+function checkTimeout(ms: number): number {
+    if (!(ms > 0)) throw new RangeError(`the timeout is ${ms}, but must be a positive number of milliseconds`);
+    return ms;
+}

@@ -1,0 +1,46 @@
+// Exact numbers in both directions. JSON carries a whole number above 2^53 - 1 as a text of its digits.
+
+import { isInteger, parse } from "lossless-json";
+import type { Value } from "./types.js";
+
+const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
+/** 2^53 has 16 digits, and 2^128 has 39. */
+const LONG_NUMBER = /^-?[1-9]\d{15,38}$/;
+
+/** Writes JSON, and throws a `RangeError` for a `number` that may have lost digits. */
+export function encode(value: unknown): string {
+    return JSON.stringify(value, exactly);
+}
+
+/** Turns the whole numbers in freshly parsed JSON into `bigint`, in place. */
+export function revive(json: unknown): Value {
+    if (typeof json === "number") return Number.isInteger(json) ? BigInt(json) : json;
+    if (typeof json === "string") return LONG_NUMBER.test(json) && !isSafe(BigInt(json)) ? BigInt(json) : json;
+    if (Array.isArray(json)) return json.map(revive);
+    if (isObject(json)) for (const member of Object.keys(json)) json[member] = revive(json[member]);
+    return (json ?? null) as Value;
+}
+
+/** Reads JSON from other languages, which write large numbers bare. `JSON.parse` would round them. */
+export function parseExactly(text: string): unknown {
+    return parse(text, null, (digits) => (isInteger(digits) ? BigInt(digits) : Number(digits)));
+}
+
+export function isObject(value: unknown): value is Record<string, unknown> {
+    return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+function exactly(this: Record<string, unknown>, member: string, converted: unknown): unknown {
+    // Many programs define BigInt.prototype.toJSON, which has run by now and may have rounded the value.
+    const original = this[member];
+    const value = typeof original === "bigint" ? original : converted;
+    if (typeof value === "bigint") return isSafe(value) ? Number(value) : value.toString();
+    if (typeof value === "number" && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER)) {
+        throw new RangeError(`"${member}" is ${value}, which is not an exact number; pass a bigint`);
+    }
+    return value;
+}
+
+function isSafe(value: bigint): boolean {
+    return -SAFE_MAX <= value && value <= SAFE_MAX;
+}

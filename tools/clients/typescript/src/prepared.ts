@@ -1,0 +1,71 @@
+import { randomUUID } from "node:crypto";
+import { parseTime, type Stamp } from "./clock.js";
+import { encode, isObject, parseExactly } from "./json.js";
+import type { Submission } from "./types.js";
+
+/** The stored form of a prepared event. The clients of all languages read it. */
+export type PreparedJson = Submission & {
+    readonly cluster: string;
+    readonly key: string;
+    readonly since: string;
+    readonly deadline: string;
+};
+
+/** An event with a fixed key and deadline. It takes effect at most once, however often and late you submit it. */
+export class Prepared {
+    readonly cluster: string;
+    readonly key: string;
+    readonly since: string;
+    readonly deadline: string;
+    /** @internal */
+    readonly content: string;
+
+    /** @internal */
+    constructor({ key, content }: Draft, { cluster, since, deadline }: Stamp) {
+        this.cluster = cluster;
+        this.key = key;
+        this.since = since;
+        this.deadline = deadline;
+        this.content = content;
+    }
+
+    /** Reads what `JSON.stringify(prepared)` or another language's client wrote, as a text or as an object. */
+    static from(stored: string | PreparedJson): Prepared {
+        const json: unknown = typeof stored === "string" ? parseExactly(stored) : stored;
+        if (!isObject(json)) throw new TypeError("a prepared event must be a JSON object");
+        const { cluster, key, since, deadline } = json;
+        if (typeof cluster !== "string" || !/^[0-9a-f]{32}$/.test(cluster) || typeof key !== "string") {
+            throw new TypeError("a prepared event needs a key, and a cluster of 32 hexadecimal digits");
+        }
+        if (!isTime(since) || !isTime(deadline)) throw new TypeError("a prepared event needs since and deadline as RFC 3339 in UTC");
+        return new Prepared(draft(json as unknown as Submission), { cluster, since, deadline });
+    }
+
+    toJSON(): PreparedJson {
+        const { cluster, key, since, deadline } = this;
+        return { cluster, key, since, deadline, ...(JSON.parse(`{${this.content}}`) as Submission) };
+    }
+}
+
+/** An event with a fixed key and fixed JSON, but no times yet. */
+export interface Draft {
+    readonly key: string;
+    /** The members `domain` and `event`, or `all`, as JSON without the braces. */
+    readonly content: string;
+}
+
+export function draft(submission: Submission, key: string = submission.key ?? randomUUID()): Draft {
+    if (typeof key !== "string" || key === "") throw new TypeError("the key must be a text that is not empty");
+    if (submission.key !== undefined && submission.key !== key) throw new TypeError("the event and the options name different keys");
+    const content = "all" in submission ? `"all":[${submission.all.map((each) => `{${members(each)}}`).join(",")}]` : members(submission);
+    return { key, content };
+}
+
+function members({ domain, event }: { domain?: unknown; event?: unknown }): string {
+    if (domain === undefined || event === undefined) throw new TypeError("an event needs the members domain and event");
+    return `"domain":${typeof domain === "string" ? JSON.stringify(domain) : encode(domain)},"event":${encode(event)}`;
+}
+
+function isTime(value: unknown): value is string {
+    return typeof value === "string" && parseTime(value) !== undefined;
+}

@@ -1,0 +1,108 @@
+/**
+ * JSON from a domain. Every whole number is a `bigint`.
+ *
+ * The server writes a number above 2^53 - 1 as a text of digits, so such a text arrives as a `bigint`, too.
+ * If your domain means it as a text, `String(value)` restores it.
+ */
+export type Value = null | boolean | number | bigint | string | Value[] | { [member: string]: Value };
+
+/** An event for a domain. Any object with these members will do, so a function can build typed events. */
+export interface DomainEvent {
+    readonly domain: string;
+    /** The event as JSON. It may hold `bigint`. The client refuses a `number` above 2^53 - 1. */
+    readonly event: object | string;
+}
+
+/** Events that take effect in their order, all or none. */
+export interface Transaction {
+    readonly all: readonly DomainEvent[];
+}
+
+/** An event or a transaction, perhaps with its idempotency key. */
+export type Submission = (DomainEvent | Transaction) & { readonly key?: string | undefined };
+
+/** What the domain decided. A retry or a duplicate gets the answer of the first submission. */
+export interface Answer {
+    /** `false` if the domain rejected the event. */
+    readonly applied: boolean;
+    /** Why the domain rejected it: its number, a name such as `insufficient_stock`, and a sentence. */
+    readonly reason: number | undefined;
+    readonly reasonName: string | undefined;
+    readonly reasonText: string | undefined;
+    readonly response: Value;
+    /** Of an applied transaction: the response to each event. */
+    readonly responses: Value[] | undefined;
+    /** Of a rejected transaction: the event that ended it, from 0. */
+    readonly failed: number | undefined;
+}
+
+export interface Entity {
+    /** Its name, such as `account:alice`. */
+    readonly entity: string;
+    /** `null` if the state has no form in JSON. In a change, `null` also means that the entity is gone. */
+    readonly state: Value;
+}
+
+/** One entry of the log. */
+export interface Outcome {
+    /** `CLUSTER/POSITION`. Store it together with your own changes, and pass it as `after` to resume. */
+    readonly cursor: string;
+    readonly position: string;
+    /** The stream time, in RFC 3339 with nine decimals. */
+    readonly time: string;
+    /** The key as the engine has it, in hexadecimal. */
+    readonly key: string;
+    readonly status: string;
+    readonly domain: string | number | undefined;
+    /** The identity that submitted the event. */
+    readonly by: string | undefined;
+    readonly reason: number | undefined;
+    readonly reasonName: string | undefined;
+    readonly reasonText: string | undefined;
+    readonly response: Value;
+    /** The place in a transaction. The head comes first, and has no `event`. */
+    readonly transaction: { readonly event?: number; readonly of: number; readonly failed?: number } | undefined;
+    /** The event's first entity. It needs `[outcomes] changes` in the server's configuration, as `changes` does. */
+    readonly entity: string | undefined;
+    readonly changes: Entity[] | undefined;
+    /** Of a duplicate: the status and the position of the first submission. */
+    readonly firstStatus: string | undefined;
+    readonly original: string | undefined;
+}
+
+export interface ClientOptions {
+    /** A bearer token. */
+    readonly token?: string | undefined;
+    /** The authorities to trust, as PEM. The default is Node's list. */
+    readonly ca?: string | Uint8Array | undefined;
+    /** The identity's key and certificate chain, as PEM. */
+    readonly identity?: string | Uint8Array | undefined;
+    /** The default `timeout` of calls, in milliseconds: 30,000. */
+    readonly timeout?: number | undefined;
+}
+
+export interface CallOptions {
+    /** Ends the wait. It does not recall an event that has left. */
+    readonly signal?: AbortSignal | undefined;
+    /** How many milliseconds the call may go without progress. `Infinity` sets no limit. */
+    readonly timeout?: number | undefined;
+}
+
+export interface SubmitOptions extends CallOptions {
+    /** The idempotency key. The client draws one by default. */
+    readonly key?: string | undefined;
+}
+
+export interface ListOptions extends CallOptions {
+    /** Only entities of this kind, such as `account`. */
+    readonly kind?: string | undefined;
+    /** Only what belongs to this entity. */
+    readonly of?: string | undefined;
+}
+
+export interface OutcomesOptions extends CallOptions {
+    /** A cursor, `"oldest"` or `"now"`. The default is `"now"`, which means the start of the iteration. */
+    readonly after?: string | undefined;
+    /** Whether to yield outcomes with the status `duplicate`, too. */
+    readonly duplicates?: boolean | undefined;
+}

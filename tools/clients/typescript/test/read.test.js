@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { AnotherCluster, OutcomesGone } from "../dist/index.js";
+import { CLUSTER, collect, connect, problem } from "./replica.js";
+
+const sse = (position, status = "applied") => `id: ${position}\ndata: ${JSON.stringify({ position, status })}\n\n`;
+
+test("get escapes the name, and tells an absent entity from another 404", async (t) => {
+    const { client, requests } = await connect(t, ({ response, count }) =>
+        count === 1 ? { state: { balance: "18446744073709551615" } } : problem(response, 404, count === 2 ? "No such entity" : "No path"));
+    assert.deepEqual(await client.get("bank", "a/b?"), { balance: 2n ** 64n - 1n });
+    assert.equal(requests[0].url.pathname, "/v1/entities/bank/a%2Fb%3F");
+    assert.equal(await client.get("bank", "a"), undefined);
+    await assert.rejects(client.get("bank", "a"), { name: "Refused", status: 404 });
+});
+
+test("more reads than connections all end, also when some are aborted in the queue", async (t) => {
+    const { client } = await connect(t, () => ({ state: 1 }));
+    const controller = new AbortController();
+    const reads = Array.from({ length: 200 }, (_, n) => client.get("bank", "a", { signal: n % 2 ? controller.signal : undefined }));
+    controller.abort("stop");
+    const results = await Promise.all(reads.map((read) => read.catch((reason) => reason)));
+    assert.deepEqual(results, reads.map((_, n) => (n % 2 ? "stop" : 1n)));
+});
+
+test("a list restarts when the replica forgets its page, and repeats no entity", async (t) => {
+    const page = (names, next) => ({ entities: names.map((entity) => ({ entity, state: 1 })), next });
+    const pages = [page(["a"], "old"), undefined, page(["b", "a"], "new"), page(["c"], null)];
+    const { client, requests } = await connect(t, ({ response, count }) => pages[count - 1] ?? problem(response, 400));
+    assert.deepEqual((await collect(client.list("bank", { kind: "k" }))).map(({ entity }) => entity), ["a", "b", "c"]);
+    assert.deepEqual(requests.map(({ url }) => url.search), ["?kind=k", "?kind=k&from=old", "?kind=k", "?kind=k&from=new"]);
+});
+
+test("the stream resumes after the last whole event or heartbeat", async (t) => {
+    const streams = [": idle\nid: 4\n\nid: 9", sse("5.0.0") + sse("6.0.0", "duplicate") + sse("7.0.0").slice(0, -1), sse("7.0.0")];
+    const { client, requests } = await connect(t, ({ response, count }) => void response.end(streams[count - 1]));
+    assert.deepEqual((await collect(client.outcomes(), 2)).map(({ cursor }) => cursor), [`${CLUSTER}/5.0.0`, `${CLUSTER}/7.0.0`]);
+    assert.deepEqual(requests.map(({ url }) => url.searchParams.get("from")), ["now", "4", "6.0.0"]);
+});
+
+test("the stream yields duplicates on request, and ends at an abort", async (t) => {
+    const { client } = await connect(t, ({ response }) => void response.write(sse("1.0.0", "duplicate")));
+    const controller = new AbortController();
+    const stream = client.outcomes({ duplicates: true, signal: controller.signal });
+    assert.equal((await stream.next()).value.status, "duplicate");
+    const next = stream.next();
+    controller.abort();
+    await assert.rejects(next, { name: "AbortError" });
+});
+
+test("410 raises OutcomesGone, as a status and within the stream", async (t) => {
+    const { client } = await connect(t, ({ response, count }) =>
+        count === 1 ? problem(response, 410) : void response.end('event: problem\ndata: {"status":410}\n\n'));
+    await assert.rejects(collect(client.outcomes()), OutcomesGone);
+    await assert.rejects(collect(client.outcomes()), OutcomesGone);
+});
+
+test("a cursor must be whole, and of this cluster", async (t) => {
+    const { client } = await connect(t, () => undefined);
+    await assert.rejects(collect(client.outcomes({ after: "1.0.0" })), TypeError);
+    await assert.rejects(collect(client.outcomes({ after: `${"f".repeat(32)}/1.0.0` })), AnotherCluster);
+});
