@@ -9,6 +9,9 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
@@ -110,7 +113,7 @@ public final class Client implements AutoCloseable {
      * @throws RequestException if the client needs the leader's time and cannot get it
      */
     public Prepared prepare(Submission submission) {
-        return preparing(submission).get();
+        return prepare(new Pending(submission), Deadline.after(timeout));
     }
 
     /** Does {@link #prepare(Submission)} under an idempotency key of yours. */
@@ -120,7 +123,8 @@ public final class Client implements AutoCloseable {
 
     /** Starts {@link #prepare(Submission)}. */
     public CompletableFuture<Prepared> prepareAsync(Submission submission) {
-        return async(threads.readers, preparing(submission));
+        var pending = new Pending(submission);
+        return readAsync(deadline -> prepare(pending, deadline));
     }
 
     /**
@@ -139,13 +143,12 @@ public final class Client implements AutoCloseable {
 
     /** Starts {@link #get(String, String)}. */
     public CompletableFuture<Optional<JsonNode>> getAsync(String domain, String entity) {
-        Deadline deadline = Deadline.after(timeout);
-        return async(threads.readers, () -> reads.get(domain, entity, deadline));
+        return readAsync(deadline -> reads.get(domain, entity, deadline));
     }
 
     /** Starts {@link #get(String, String, Class)}. */
     public <T> CompletableFuture<Optional<T>> getAsync(String domain, String entity, Class<T> type) {
-        return getAsync(domain, entity).thenApply(found -> found.map(state -> Json.convert(state, type)));
+        return readAsync(deadline -> reads.get(domain, entity, deadline).map(state -> Json.convert(state, type)));
     }
 
     /** Does {@link #list(String, Filter)} for all entities of a domain. */
@@ -185,13 +188,25 @@ public final class Client implements AutoCloseable {
         threads.close();
     }
 
-    private Supplier<Prepared> preparing(Submission submission) {
-        var pending = new Pending(submission);
+    private Prepared prepare(Pending pending, Deadline deadline) {
+        return pending.prepare(cluster.persist(deadline, (address, retry) -> cluster.stamp(address, retry, deadline)), Pending.keys());
+    }
+
+    /** A read may wait for a thread behind reads with longer timeouts, so a timer ends it if it has not begun. */
+    private <T> CompletableFuture<T> readAsync(Function<Deadline, T> read) {
         Deadline deadline = Deadline.after(timeout);
-        return () -> cluster.persist(deadline, (address, retry) -> {
-            Stamp stamp = cluster.stamp(address, retry, deadline);
-            return pending.prepare(stamp, Pending.keys());
+        var begun = new AtomicBoolean();
+        CompletableFuture<T> result = async(threads.readers, () -> {
+            begun.set(true);
+            return read.apply(deadline);
         });
+        Future<?> alarm = threads.timer.schedule(() -> {
+            if (!begun.get()) {
+                threads.notifiers.execute(() -> result.completeExceptionally(RequestException.timeout(null)));
+            }
+        }, deadline.remainingNanos(), TimeUnit.NANOSECONDS);
+        result.whenComplete((value, failure) -> alarm.cancel(false));
+        return result;
     }
 
     private static <T> CompletableFuture<T> async(ExecutorService executor, Supplier<T> work) {

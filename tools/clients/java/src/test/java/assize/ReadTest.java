@@ -1,0 +1,85 @@
+package assize;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+@Timeout(60)
+class ReadTest {
+    private final FakeReplica replica = new FakeReplica();
+    private final Client client = Client.connect(replica.url());
+
+    ReadTest() throws IOException {
+    }
+
+    @AfterEach
+    void close() {
+        client.close();
+        replica.close();
+    }
+
+    @Test
+    void onlyAnAbsentEntityIsEmpty() throws Exception {
+        var absent = client.getAsync("bank", "account:a/b?");
+        var request = replica.take();
+        assertEquals("/v1/entities/bank/account:a%2Fb%3F", request.exchange().getRequestURI().getRawPath());
+        request.answer(404, "{'type':'urn:problem-type:assize:no-such-entity'}");
+        assertTrue(absent.join().isEmpty());
+
+        var misrouted = client.getAsync("bank", "account:a");
+        replica.take().answer(404, "<html>");
+        assertInstanceOf(RequestException.class, assertThrows(CompletionException.class, misrouted::join).getCause());
+    }
+
+    @Test
+    void aReadThatWaitsBehindOthersKeepsItsTimeout() {
+        var slow = IntStream.range(0, Threads.READS_MAX).mapToObj(i -> client.getAsync("bank", "account:a")).toList();
+        var hasty = client.withTimeout(Duration.ofMillis(50)).getAsync("bank", "account:a");
+        var failure = assertInstanceOf(RequestException.class, assertThrows(CompletionException.class, hasty::join).getCause());
+        assertEquals(RequestException.Kind.TIMEOUT, failure.kind());
+        assertTrue(slow.stream().noneMatch(CompletableFuture::isDone));
+    }
+
+    @Test
+    void aListStartsAgainAfterAFailover() throws Exception {
+        var list = client.listAsync("bank", Filter.all().kind("account"));
+        replica.take().answer(200, "{'entities':[{'entity':'a'}],'next':'x'}");
+        replica.take().answer(503, "{}");
+        var again = replica.take();
+        assertEquals("kind=account", again.query());
+        again.answer(200, "{'entities':[{'entity':'a'}],'next':'y'}");
+        replica.take().answer(200, "{'entities':[{'entity':'b'}],'next':null}");
+        assertEquals(List.of("a", "b"), list.join().stream().map(Entity::name).toList());
+    }
+
+    @Test
+    void aStreamResumesAfterTheLastWholeFrame() throws Exception {
+        var seen = new ArrayList<String>();
+        var reader = CompletableFuture.runAsync(() -> {
+            try (Outcomes outcomes = client.outcomes(Start.now())) {
+                outcomes.forEach(outcome -> seen.add(outcome.cursor().position()));
+            }
+        });
+        replica.take().answer(200, ": heartbeat\nid: 7\n\nid: 8.0.0\ndata: {'status':'applied'}\n");
+        var second = replica.take();
+        assertEquals("from=7&heartbeat_ms=1000", second.query());
+        second.answer(200, "id: 8.0.0\ndata: {'status':'applied'}\n\nid: 9.0.0\ndata: {'status':'duplicate'}\n\n");
+        var third = replica.take();
+        assertEquals("from=9.0.0&heartbeat_ms=1000", third.query());
+        third.answer(200, "event: problem\ndata: {'status':410}\n\n");
+        assertInstanceOf(OutcomesGoneException.class, assertThrows(CompletionException.class, reader::join).getCause());
+        assertEquals(List.of("8.0.0"), seen);
+    }
+}
