@@ -143,7 +143,7 @@ func (c *Client) learnMembers(address string) {
 			HTTP string `json:"http"`
 		} `json:"replicas"`
 	}
-	if c.exchange(ctx, request{address: address, path: "/v1/cluster", silence: c.silence}, &cluster) != nil {
+	if c.exchange(ctx, request{address: address, path: "/v1/cluster", silence: silenceFirst}, &cluster) != nil {
 		return
 	}
 	var members []string

@@ -6,7 +6,7 @@ import (
 	"net/http"
 )
 
-// Test for these causes with [errors.Is]. After a submission, look for [*OutcomeUnknown] first: it can wrap any of them.
+// Test for these causes with [errors.Is]. After a submission, look for [*OutcomeUnknown] first: it can wrap each.
 var (
 	// ErrClosed says that [Client.Close] was called.
 	ErrClosed = errors.New("the client is closed")

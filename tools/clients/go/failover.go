@@ -34,12 +34,12 @@ func (f *failover) judge(ctx context.Context, address string, err error) (retry 
 	c := f.client
 	switch {
 	case err == nil || isRefusal(err) && !isUnfit(err):
-		if c.addresses.answered(address) && err == nil {
+		if c.addresses.answered(address) && !errors.Is(err, ErrDenied) {
 			c.spawn(func() { c.learnMembers(address) })
 		}
 		return false
 	case errors.Is(ctx.Err(), context.Canceled):
-		// The replica is not to blame. A deadline does count, or calls with short ones would never leave a frozen replica.
+		// The replica is not to blame. A deadline does count, or short calls would never leave a frozen replica.
 		return true
 	}
 	return !c.addresses.failed(address, err)

@@ -150,6 +150,7 @@ func (s *stream) listen(ctx context.Context, r request) error {
 	}
 	defer body.Close()
 	s.judge(ctx, r.address, nil)
+	first, began := true, s.position
 	for message, err := range serverSentEvents(body) {
 		if err == nil {
 			// The buffer may hold many more outcomes.
@@ -161,6 +162,12 @@ func (s *stream) listen(ctx context.Context, r request) error {
 		if err != nil {
 			return err
 		}
+		// A replica that cannot read its outcomes still sends the first heartbeat, so that one proves nothing.
+		if !first || s.position != began {
+			s.heard = time.Now()
+			s.reset()
+		}
+		first = false
 	}
 	return errors.New("the replica ended the stream")
 }
@@ -185,8 +192,6 @@ func (s *stream) handle(m *message) error {
 	case m.id != "":
 		s.position = m.id
 	}
-	s.heard = time.Now()
-	s.reset()
 	return nil
 }
 
