@@ -115,14 +115,14 @@ final class Cluster {
         return transport.exchange(url, "text/event-stream", wanted == null ? known : wanted, null, patienceMs);
     }
 
-    /** Makes sure that a success came from a replica of this cluster. */
+    /** Learns the cluster's id from the first success, and refuses a later one that names another. */
     void identify(HttpUrl address, Exchange exchange) throws Unavailable {
         String found = exchange.cluster();
-        if (found == null) {
+        id.compareAndSet(null, found);
+        if (id() == null) {
             throw fail(address, "its answer names no cluster", true, null);
         }
-        id.compareAndSet(null, found);
-        if (!found.equals(id())) {
+        if (found != null && !found.equals(id())) {
             throw fail(address, "it belongs to cluster " + found, true, null);
         }
     }
