@@ -151,7 +151,8 @@ class Transport:
         is_ours = self._hear(response)
         if response.status != 200:
             error = error_of(await self._read(retry, response), response.status)
-            if isinstance(error, Refused) and response.status == 404 and not is_ours:
+            # A 404 without a problem document comes from some other server.
+            if isinstance(error, Refused) and response.status == 404 and not error.title:
                 raise Broken(error.detail, sent=False, refusal=error)
             raise error
         if not is_ours:
@@ -198,16 +199,17 @@ class Transport:
         return self._session
 
     def _hear(self, response: aiohttp.ClientResponse) -> bool:
-        """Returns whether the answer is of this client's cluster. The first 200 decides which one that is."""
+        """Returns whether a 200 is of this client's cluster. The first one decides which cluster that is."""
         cluster = response.headers.get("Assize-Cluster", "")
         if not CLUSTER_ID.fullmatch(cluster):
-            return False
+            # The request named the cluster, so a replica of another one would have refused it.
+            return bool(self.cluster)
         if not self.cluster and response.status == 200:
             self.cluster = cluster
         if cluster == self.cluster:
             with contextlib.suppress(ValueError):
                 self.clock.hear(response.headers.get("Assize-Time", ""))
-        return self.cluster in ("", cluster)
+        return cluster == self.cluster
 
     async def _ask_whoami(self, retry: Retry) -> None:
         self.clock.keys_live_ms = _read_whoami(await self.request(retry, "/v1/whoami")).keys_live_ms
