@@ -11,6 +11,7 @@ from ._failover import Broken, Retry
 from ._results import Outcome
 from ._transport import Decoder, Transport, error_of
 
+_HEARTBEAT_S = 1
 _POSITION = re.compile(r"[0-9]+(?:\.[0-9]+\.[0-9]+)?")
 _CURSOR = re.compile(rf"([0-9a-f]{{32}})/({_POSITION.pattern})")
 
@@ -28,7 +29,8 @@ class Stream:
         else:
             raise ValueError(f"`after` is {after!r}: give an outcome's cursor, 'oldest' or 'now'")
         self._duplicates = duplicates
-        self._seconds = seconds
+        # A short timeout must not end a healthy stream between two heartbeats.
+        self._seconds = seconds + _HEARTBEAT_S
         self._response: aiohttp.ClientResponse | None = None
         self._unfinished = b""
 
@@ -65,7 +67,7 @@ class Stream:
             if transport.cluster not in ("", self._cluster):
                 raise AnotherCluster(f"the cursor is of cluster {self._cluster}, and this is {transport.cluster}")
             headers["Assize-Cluster"] = self._cluster
-        self._response = await transport.open(retry, f"/v1/outcomes?from={self._position}&heartbeat_ms=1000", headers)
+        self._response = await transport.open(retry, f"/v1/outcomes?from={self._position}&heartbeat_ms={1000 * _HEARTBEAT_S}", headers)
         self._cluster = transport.cluster
 
     def _disconnect(self) -> None:

@@ -1,0 +1,49 @@
+import itertools
+
+import pytest
+
+import assize
+
+
+def event(position, status="applied"):
+    return f'id: {position}\ndata: {{"position":"{position}","status":"{status}","key":"k"}}\n\n'.encode()
+
+
+def page(names, after):
+    return 200, {"entities": [{"entity": name, "state": {}} for name in names], "next": after}
+
+
+def test_get_quotes_the_name_and_tells_absence_from_an_error(replica, client):
+    replica.script = [(404, {"title": "No such entity"}), (404, {"title": "No such path"})]
+    assert client.get("bank", "account:a/b?é") is None
+    assert replica.paths == ["/v1/entities/bank/account%3Aa%2Fb%3F%C3%A9"]
+    with pytest.raises(assize.Refused):
+        client.get("bank", "a")
+
+
+def test_a_list_begins_again_without_repeats(replica, client):
+    replica.script = [page("ab", "1"), (400, {}), page("ba", "2"), page("", "3"), page("c", None)]
+    assert [entity.name for entity in client.list("bank")] == ["a", "b", "c"]
+
+
+def test_a_stream_resumes_after_the_last_whole_event(replica, client):
+    second = event("8.0.0")
+    replica.script = [(200, b": idle\nid: 6\n\n" + second[:cut]) for cut in (3, 11, len(second) - 1)]
+    replica.script += [(200, second + event("8.0.1", "duplicate") + event("9.0.0"))]
+    outcomes = itertools.islice(client.outcomes(after="now"), 2)
+    assert [outcome.cursor for outcome in outcomes] == [f"{replica.cluster}/8.0.0", f"{replica.cluster}/9.0.0"]
+    assert [path.partition("from=")[2].partition("&")[0] for path in replica.paths] == ["now", "6", "6", "6"]
+
+
+def test_a_stream_gives_what_came_before_its_problem(replica, client):
+    replica.script = [(200, event("1.0.0") + b'event: problem\ndata: {"status":410}\n\n')]
+    stream = client.outcomes(after="oldest")
+    assert next(stream).position == "1.0.0"
+    with pytest.raises(assize.OutcomesGone):
+        next(stream)
+
+
+def test_a_cursor_of_another_cluster_is_refused(client):
+    client.prepare("bank", {})
+    with pytest.raises(assize.AnotherCluster):
+        next(client.outcomes(after=f"{'0' * 32}/1.0.0"))
