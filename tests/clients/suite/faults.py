@@ -21,7 +21,7 @@ def problem(status: int, title: str, **members: object) -> Reply:
 
 
 def refuse(status: int, title: str) -> Rule:
-    return lambda exchange: exchange.answer(problem(status, title))
+    return lambda exchange: exchange.answer_as_replica(problem(status, title))
 
 
 def end_each_as(status: str) -> Rule:
@@ -29,7 +29,7 @@ def end_each_as(status: str) -> Rule:
 
     def rule(exchange: Exchange) -> None:
         answers = [{"status": status, "detail": "the proxy says so"} for _ in exchange.events]
-        exchange.answer(Reply(200, {"content-type": "application/json"}, json.dumps(answers).encode()))
+        exchange.answer_as_replica(Reply(200, {"content-type": "application/json"}, json.dumps(answers).encode()))
 
     return rule
 

@@ -8,6 +8,7 @@ import traceback
 from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from functools import cached_property
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from http.server import BaseHTTPRequestHandler
@@ -15,7 +16,7 @@ from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
 from .checks import PATIENCE_S, Failure, Json
-from .cluster import HOST
+from .cluster import HOST, Cluster
 
 # These describe one connection, so a proxy does not pass them on.
 HOP_HEADERS = {"connection", "content-length", "transfer-encoding", "keep-alive", "upgrade", "http2-settings", "expect"}
@@ -71,7 +72,7 @@ class Exchange:
         return response, {name.lower(): value for name, value in response.getheaders() if name.lower() not in HOP_HEADERS}
 
     def _connect(self) -> "closing[HTTPConnection]":
-        return closing(HTTPConnection(HOST, self._proxy.replica_ports[self.replica], timeout=PATIENCE_S))
+        return closing(HTTPConnection(HOST, self._proxy.cluster.ports[self.replica], timeout=PATIENCE_S))
 
     def forward(self) -> Reply:
         """Gets the replica's whole answer. The client hears nothing yet."""
@@ -116,6 +117,11 @@ class Exchange:
         self._handler.wfile.write(self._head(reply, f"content-length: {len(reply.body)}") + reply.body[:cut_at])
         self.answered = cut_at is None
 
+    def answer_as_replica(self, reply: Reply) -> None:
+        """Adds the headers that each answer of a replica has."""
+        headers = {"assize-cluster": self._proxy.cluster.id, "assize-time": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%S.%f}000Z"}
+        self.answer(Reply(reply.status, headers | reply.headers, reply.body))
+
     def begin_stream(self, reply: Reply) -> None:
         self._handler.wfile.write(self._head(reply, "transfer-encoding: chunked"))
 
@@ -136,12 +142,12 @@ Rule = Callable[[Exchange], None]
 
 
 class Proxy:
-    def __init__(self, replica_ports: list[int]) -> None:
-        self.replica_ports = replica_ports
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
         self.rule: Rule = Exchange.relay
         self.seen: list[Exchange] = []
         self.errors: list[str] = []
-        listeners = [socket.create_server((HOST, 0), backlog=256) for _ in replica_ports]
+        listeners = [socket.create_server((HOST, 0), backlog=256) for _ in cluster.ports]
         self._sockets = set(listeners)
         self.ports = [listener.getsockname()[1] for listener in listeners]
         self.urls = [f"http://{HOST}:{port}" for port in self.ports]

@@ -73,7 +73,7 @@ def transfer(source: str, target: str, amount: int) -> Json:
 class Trial:
     def __init__(self, client: Client, other: Client, cluster: Cluster, meeting: Meeting) -> None:
         self.client, self.other, self.cluster, self._meeting = client, other, cluster, meeting
-        self.proxy = Proxy(cluster.ports)
+        self.proxy = Proxy(cluster)
         self.note = ""
         self._drivers: list[Driver] = []
 

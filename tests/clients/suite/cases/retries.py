@@ -51,7 +51,7 @@ def refusals(trial: Trial) -> None:
 def too_large(trial: Trial) -> None:
     def limit(exchange: Exchange) -> None:
         if len(exchange.events) > 8:
-            exchange.answer(problem(413, "Too many events"))
+            exchange.answer_as_replica(problem(413, "Too many events"))
         else:
             exchange.relay()
 

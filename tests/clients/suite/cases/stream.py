@@ -126,7 +126,7 @@ def stream_errors(trial: Trial) -> None:
 
         return rule
 
-    _require_outcomes(trial, "410", follow(lambda exchange: exchange.answer(gone)), [], "outcomes_gone")
+    _require_outcomes(trial, "410", follow(lambda exchange: exchange.answer_as_replica(gone)), [], "outcomes_gone")
     _require_outcomes(trial, "410 within the stream", follow(one_and_then(gone)), expected[:1], "outcomes_gone")
     _require_outcomes(trial, "503 within the stream", follow(one_and_then(problem(503, "Not ready"))), expected)
     has("403", follow(refuse(403, "Missing right")), error="denied")
