@@ -1,11 +1,10 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Call } from "./call.js";
 import type { Cluster } from "./cluster.js";
+import { Cohort } from "./cohort.js";
 import { Courier } from "./courier.js";
-import { TimedOut } from "./errors.js";
 import type { Draft } from "./prepared.js";
 import type { Answer } from "./types.js";
-import { after, onAbort } from "./waiting.js";
 
 const REQUESTS_MAX = 2;
 const REQUEST_EVENTS_MAX = 1_000;
@@ -15,34 +14,39 @@ const QUEUED_MAX = 10_000;
 export class Batcher {
     readonly #cluster: Cluster;
     readonly #idle: Courier[];
-    /** Calls that have not ended. Each is in `queued`, in `returned` or with a courier. */
-    readonly #open = new Set<Call>();
     readonly #queued = new Set<Call>();
     /** Calls that need another attempt. They go first. */
     readonly #returned = new Set<Call>();
+    /** How many calls have not ended. Each is in `queued`, in `returned` or with a courier. */
+    #open = 0;
+    #cohort: Cohort | undefined;
     #waitingForRoom: (() => void)[] = [];
 
     constructor(cluster: Cluster) {
         this.#cluster = cluster;
         this.#idle = Array.from({ length: REQUESTS_MAX }, () => new Courier(cluster, "any", REQUEST_EVENTS_MAX));
-        onAbort(cluster.closed, () => this.#open.forEach((call) => call.fail(cluster.closed.reason)));
     }
 
     submit(event: Draft, timeoutMs: number, signal: AbortSignal | undefined): Promise<Answer> {
+        const { closed } = this.#cluster;
+        if (signal?.aborted || closed.aborted) {
+            return new Promise((_, reject) => {
+                const call = new Call(event, reject);
+                if (signal?.aborted) call.cancel(signal.reason);
+                else call.fail(closed.reason);
+            });
+        }
+        if (!this.#cohort?.admits(timeoutMs, signal)) this.#cohort = new Cohort(this.#cluster, timeoutMs, signal);
+        const cohort = this.#cohort;
         return new Promise((resolve, reject) => {
-            let stopListening: (() => void) | undefined;
             const call = new Call(event, (ending) => {
-                clearTimeout(timer);
-                stopListening?.();
+                cohort.leave();
                 this.#forget(call);
                 if (ending instanceof Error) reject(ending);
                 else resolve(ending);
             });
-            const timer = after(timeoutMs, () => call.fail(new TimedOut(timeoutMs, this.#cluster.lastFailure)));
-            if (signal) stopListening = onAbort(signal, () => call.cancel(signal.reason));
-            if (this.#cluster.closed.aborted) call.fail(this.#cluster.closed.reason);
-            if (call.ending) return;
-            this.#open.add(call);
+            cohort.join(call);
+            this.#open++;
             this.#queued.add(call);
             const courier = this.#idle.pop();
             if (courier) void this.#run(courier);
@@ -50,7 +54,7 @@ export class Batcher {
     }
 
     async ready(): Promise<void> {
-        while (this.#open.size >= QUEUED_MAX) await new Promise<void>((resolve) => this.#waitingForRoom.push(resolve));
+        while (this.#open >= QUEUED_MAX) await new Promise<void>((resolve) => this.#waitingForRoom.push(resolve));
     }
 
     async #run(courier: Courier): Promise<void> {
@@ -71,9 +75,9 @@ export class Batcher {
     }
 
     #forget(call: Call): void {
-        this.#open.delete(call);
+        this.#open--;
         if (!call.carrier) this.#dequeue(call);
-        if (this.#waitingForRoom.length > 0 && this.#open.size < QUEUED_MAX) {
+        if (this.#waitingForRoom.length > 0 && this.#open < QUEUED_MAX) {
             for (const wake of this.#waitingForRoom) wake();
             this.#waitingForRoom = [];
         }

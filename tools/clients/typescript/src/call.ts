@@ -16,8 +16,8 @@ export interface Reply {
     readonly failed?: number;
 }
 
-/** The brackets, the member names and both times of an event in an array. */
-const ENVELOPE_BYTES = 96;
+/** What `since` and `deadline` add to an event's JSON. */
+const TIMES_BYTES = 88;
 
 /** One submission on its way to an ending. It holds the doubt: whether some copy may take effect. */
 export class Call {
@@ -27,7 +27,6 @@ export class Call {
     /** Tells the request that carries the call when the call ends. */
     carrier: { release(): void } | undefined;
     readonly #draft: Draft;
-    readonly #keyJson: string;
     readonly #onEnd: (ending: Ending) => void;
     #stamp: Stamp | undefined;
     /** The copies that may have left, without those that the server turned down. */
@@ -35,9 +34,8 @@ export class Call {
 
     constructor(event: Draft | Prepared, onEnd: (ending: Ending) => void) {
         this.#draft = event;
-        this.#keyJson = JSON.stringify(event.key);
         this.#onEnd = onEnd;
-        this.bytes = Buffer.byteLength(event.content) + Buffer.byteLength(this.#keyJson) + ENVELOPE_BYTES;
+        this.bytes = Buffer.byteLength(event.json) + TIMES_BYTES;
         if (event instanceof Prepared) {
             this.#stamp = event;
             // Somebody may have sent it before.
@@ -50,11 +48,16 @@ export class Call {
         if (this.#stamp && this.#stamp.cluster !== id) this.fail(new AnotherCluster(this.#stamp.cluster, id));
     }
 
-    /** Returns the JSON of one more copy. The first copy fixes the times for all. */
-    send(stamp: Stamp): string {
-        const { since, deadline } = (this.#stamp ??= stamp);
-        this.#copies++;
-        return `{"key":${this.#keyJson},"since":"${since}","deadline":"${deadline}",${this.#draft.content}}`;
+    /** Returns a JSON array with one more copy of each call. A call's first copy fixes its times. */
+    static send(calls: readonly Call[], now: Stamp): string {
+        const opening = ({ since, deadline }: Stamp): string => JSON.stringify({ since, deadline }).replace("}", ",");
+        const openingNow = opening(now);
+        const copies = calls.map((call) => {
+            call.#stamp ??= now;
+            call.#copies++;
+            return (call.#stamp === now ? openingNow : opening(call.#stamp)) + call.#draft.json.slice(1);
+        });
+        return `[${copies.join(",")}]`;
     }
 
     /** Notes that the last copy had no effect. This says nothing of earlier ones. */

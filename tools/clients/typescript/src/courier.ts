@@ -1,4 +1,4 @@
-import { type Call, isBadBody, type Reply } from "./call.js";
+import { Call, isBadBody, type Reply } from "./call.js";
 import type { Cluster } from "./cluster.js";
 import { AssizeError } from "./errors.js";
 import { Failover, isRefusal } from "./failover.js";
@@ -73,8 +73,7 @@ export class Courier {
         const body = (): string => {
             // A call that ended while the connection was made has told its caller that nothing left.
             sent = calls.filter((call) => !call.ending);
-            const stamp = stampNow();
-            return `[${sent.map((call) => call.send(stamp)).join(",")}]`;
+            return Call.send(sent, stampNow());
         };
         const replies = await this.#cluster.json(attempt, { path: this.#path, headers: HEADERS, body }).catch((failure: unknown) => {
             if (isRefusal(failure)) for (const call of sent) call.turnedDown();

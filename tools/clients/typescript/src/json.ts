@@ -7,9 +7,21 @@ const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
 /** 2^53 has 16 digits, and 2^128 has 39. */
 const LONG_NUMBER = /^-?[1-9]\d{15,38}$/;
 
-/** Writes JSON, and throws a `RangeError` for a `number` that may have lost digits. */
-export function encode(value: unknown): string {
-    return JSON.stringify(value, exactly);
+/**
+ * Returns a copy that `JSON.stringify` can write, and throws a `RangeError` for a `number` that may have lost digits.
+ * A replacer would take `JSON.stringify` off its fast path.
+ */
+export function exact(value: unknown): unknown {
+    if (typeof value === "bigint") return isSafe(value) ? Number(value) : value.toString();
+    if (typeof value === "number" && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER)) {
+        throw new RangeError(`${value} is not an exact number; pass a bigint`);
+    }
+    if (Array.isArray(value)) return value.map(exact);
+    if (!isObject(value)) return value;
+    if (typeof value.toJSON === "function") return exact((value as { toJSON(): unknown }).toJSON());
+    const copy = { ...value };
+    for (const member of Object.keys(copy)) copy[member] = exact(copy[member]);
+    return copy;
 }
 
 /** Turns the whole numbers in freshly parsed JSON into `bigint`, in place. */
@@ -28,17 +40,6 @@ export function parseExactly(text: string): unknown {
 
 export function isObject(value: unknown): value is Record<string, unknown> {
     return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-function exactly(this: Record<string, unknown>, member: string, converted: unknown): unknown {
-    // Many programs define BigInt.prototype.toJSON, which has run by now and may have rounded the value.
-    const original = this[member];
-    const value = typeof original === "bigint" ? original : converted;
-    if (typeof value === "bigint") return isSafe(value) ? Number(value) : value.toString();
-    if (typeof value === "number" && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER)) {
-        throw new RangeError(`"${member}" is ${value}, which is not an exact number; pass a bigint`);
-    }
-    return value;
 }
 
 function isSafe(value: bigint): boolean {

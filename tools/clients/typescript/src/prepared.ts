@@ -1,7 +1,7 @@
-import { randomUUID } from "node:crypto";
 import { parseTime, type Stamp } from "./clock.js";
-import { encode, isObject, parseExactly } from "./json.js";
-import type { Submission } from "./types.js";
+import { exact, isObject, parseExactly } from "./json.js";
+import { drawKey } from "./keys.js";
+import type { DomainEvent, Submission } from "./types.js";
 
 /** The stored form of a prepared event. The clients of all languages read it. */
 export type PreparedJson = Submission & {
@@ -18,15 +18,15 @@ export class Prepared {
     readonly since: string;
     readonly deadline: string;
     /** @internal */
-    readonly content: string;
+    readonly json: string;
 
     /** @internal */
-    constructor({ key, content }: Draft, { cluster, since, deadline }: Stamp) {
+    constructor({ key, json }: Draft, { cluster, since, deadline }: Stamp) {
         this.cluster = cluster;
         this.key = key;
         this.since = since;
         this.deadline = deadline;
-        this.content = content;
+        this.json = json;
     }
 
     /** Reads what `JSON.stringify(prepared)` or another language's client wrote, as a text or as an object. */
@@ -43,27 +43,27 @@ export class Prepared {
 
     toJSON(): PreparedJson {
         const { cluster, key, since, deadline } = this;
-        return { cluster, key, since, deadline, ...(JSON.parse(`{${this.content}}`) as Submission) };
+        return { cluster, key, since, deadline, ...(JSON.parse(this.json) as Submission) };
     }
 }
 
 /** An event with a fixed key and fixed JSON, but no times yet. */
 export interface Draft {
     readonly key: string;
-    /** The members `domain` and `event`, or `all`, as JSON without the braces. */
-    readonly content: string;
+    /** An object with `key`, and with `domain` and `event` or with `all`. */
+    readonly json: string;
 }
 
-export function draft(submission: Submission, key: string = submission.key ?? randomUUID()): Draft {
+export function draft(submission: Submission, key: string = submission.key ?? drawKey()): Draft {
     if (typeof key !== "string" || key === "") throw new TypeError("the key must be a text that is not empty");
     if (submission.key !== undefined && submission.key !== key) throw new TypeError("the event and the options name different keys");
-    const content = "all" in submission ? `"all":[${submission.all.map((each) => `{${members(each)}}`).join(",")}]` : members(submission);
-    return { key, content };
+    if ("all" in submission) return { key, json: JSON.stringify({ key, all: submission.all.map((each) => eventJson(each)) }) };
+    return { key, json: JSON.stringify(eventJson(submission, key)) };
 }
 
-function members({ domain, event }: { domain?: unknown; event?: unknown }): string {
+function eventJson({ domain, event }: Partial<DomainEvent>, key?: string): object {
     if (domain === undefined || event === undefined) throw new TypeError("an event needs the members domain and event");
-    return `"domain":${typeof domain === "string" ? JSON.stringify(domain) : encode(domain)},"event":${encode(event)}`;
+    return { key, domain: exact(domain), event: exact(event) };
 }
 
 function isTime(value: unknown): value is string {

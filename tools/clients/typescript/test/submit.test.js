@@ -116,6 +116,18 @@ test("an abort is certain only before the event leaves", async (t) => {
     assert.deepEqual(sizes(requests), [1]);
 });
 
+test("a call ends by its own limits, not by those of the call before it", async (t) => {
+    const { client } = await connect(t, async ({ events }) => {
+        await short;
+        return applied(events);
+    });
+    const short = client.submit(event(), { timeout: 20 }).catch(({ cause }) => cause.name);
+    const long = client.submit(event());
+    await assert.rejects(client.submit(event(), { signal: AbortSignal.abort() }), { status: "cancelled" });
+    assert.equal(await short, "TimedOut");
+    assert.equal((await long).applied, true);
+});
+
 test("a timeout keeps the doubt", async (t) => {
     const { client } = await connect(t, () => undefined);
     const prepared = await client.prepare(event());

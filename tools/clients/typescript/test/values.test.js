@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client, Prepared } from "../dist/index.js";
-import { encode, revive } from "../dist/json.js";
+import { exact, revive } from "../dist/json.js";
 import { MessageParser } from "../dist/sse.js";
 import { CLUSTER, TIME } from "./replica.js";
+
+const encode = (value) => JSON.stringify(exact(value));
 
 test("whole numbers survive the way out and back", () => {
     const numbers = [0n, 2n ** 53n - 1n, 2n ** 53n, 2n ** 64n - 1n, -(2n ** 63n)];
