@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 )
 
 // A batcher holds the calls that wait for a request. No timer delays them: a batch is what arrived while all senders
@@ -14,8 +15,9 @@ type batcher struct {
 	// wake has an element if the queue may have grown.
 	wake chan struct{}
 
-	mu    sync.Mutex
-	queue []*call
+	mu     sync.Mutex
+	queue  []*call
+	closed bool
 }
 
 func (c *Client) startBatcher() {
@@ -26,38 +28,53 @@ func (c *Client) startBatcher() {
 	}
 }
 
-// await queues a call, and returns when it has ended or the caller must give up.
-func (c *Client) await(ctx context.Context, call *call) error {
-	if err := c.acquire(ctx, c.batcher.places); err != nil {
-		return err
+// await queues a call, and returns when it has ended.
+func (c *Client) await(ctx context.Context, call *call) {
+	began := time.Now()
+	now, err := c.enter(ctx)
+	if err != nil {
+		call.abort(err)
+		return
 	}
 	defer func() { <-c.batcher.places }()
-	// The event's life begins only now, so that backpressure does not use it up.
-	now, err := c.now(ctx)
-	if err != nil {
-		return err
-	}
 	if call.fix(now); call.hasEnded() {
-		return nil
+		return
 	}
 	c.batcher.push(call)
+	if _, ok := ctx.Deadline(); !ok {
+		// A timer costs much less than a context for each event.
+		timer := time.AfterFunc(c.timeout-time.Since(began), func() { call.abort(c.timedOut()) })
+		defer timer.Stop()
+	}
 	select {
 	case <-call.done:
-		return nil
 	case <-ctx.Done():
-	case <-c.life.Done():
+		call.abort(c.interrupted(ctx))
 	}
-	return c.interrupted(ctx)
+}
+
+// enter takes a place, and then reads the clock. In that order, backpressure does not use up an event's life.
+func (c *Client) enter(ctx context.Context) (now reading, err error) {
+	if now, fresh := c.clock.read(); fresh && ctx.Err() == nil {
+		select {
+		case c.batcher.places <- struct{}{}:
+			return now, nil
+		default:
+		}
+	}
+	ctx, cancel := c.bound(ctx)
+	defer cancel()
+	if err := c.acquire(ctx, c.batcher.places); err != nil {
+		return now, err
+	}
+	if now, err = c.now(ctx); err != nil {
+		<-c.batcher.places
+	}
+	return now, err
 }
 
 // acquire waits for room in a semaphore.
 func (c *Client) acquire(ctx context.Context, semaphore chan<- struct{}) error {
-	// The short select is much cheaper than the long one.
-	select {
-	case semaphore <- struct{}{}:
-		return nil
-	default:
-	}
 	select {
 	case semaphore <- struct{}{}:
 		return nil
@@ -81,8 +98,8 @@ func (c *Client) sendBatches() {
 		}
 		// The calls stay with this sender during its pause. Else the other one would repeat them at once.
 		open, pause := s.send(c.life, calls)
-		if pause && s.pause(c.life) != nil {
-			return
+		if pause {
+			s.pause(c.life)
 		}
 		c.batcher.putBack(open)
 	}
@@ -91,8 +108,22 @@ func (c *Client) sendBatches() {
 func (b *batcher) push(call *call) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.closed {
+		call.abort(ErrClosed)
+		return
+	}
 	b.queue = append(b.queue, call)
 	b.signal()
+}
+
+// close ends all calls. The senders must have stopped, so that the queue holds every open call.
+func (b *batcher) close() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, call := range b.queue {
+		call.abort(ErrClosed)
+	}
+	b.queue, b.closed = nil, true
 }
 
 // putBack returns calls to the front, where the next batch takes them together with newer ones.

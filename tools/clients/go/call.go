@@ -60,7 +60,7 @@ func (c *call) fix(now reading) {
 	case c.wire != nil || c.hasEnded():
 		return
 	case c.prepared.Cluster == "":
-		now.stamp(&c.prepared)
+		c.prepared.Cluster, c.prepared.Since, c.prepared.Deadline = now.cluster, now.since, now.deadline
 	case c.prepared.Cluster != now.cluster:
 		c.fail(StatusRefused, anotherCluster("the prepared event", c.prepared.Cluster, now.cluster))
 		return

@@ -86,6 +86,7 @@ func (c *Client) Close() error {
 	c.end(ErrClosed)
 	c.starting.Unlock()
 	c.workers.Wait()
+	c.batcher.close()
 	c.transport.CloseIdleConnections()
 	return nil
 }
@@ -119,12 +120,17 @@ func (c *Client) interrupted(ctx context.Context) error {
 	}
 	err := ctx.Err()
 	if errors.Is(err, context.DeadlineExceeded) {
-		// A bare timeout does not tell an operator where to look.
-		if last := c.addresses.lastFailure(); last != nil {
-			return fmt.Errorf("%w (last failure: %v)", err, last)
-		}
+		return c.timedOut()
 	}
 	return err
+}
+
+// timedOut names the last failure, because a bare timeout does not tell an operator where to look.
+func (c *Client) timedOut() error {
+	if last := c.addresses.lastFailure(); last != nil {
+		return fmt.Errorf("%w (last failure: %v)", context.DeadlineExceeded, last)
+	}
+	return context.DeadlineExceeded
 }
 
 // newTransport speaks only HTTP/1.1. There the transport reports a connection before it writes, in the caller's

@@ -19,6 +19,9 @@ type clock struct {
 	leader, heard time.Time
 	// keysLive is zero while the client must ask for it.
 	keysLive time.Duration
+	// last is the reading that was made at readAt. A burst of events shares it, which saves formatting the times.
+	last   reading
+	readAt time.Time
 	// inquiry is the question to /v1/whoami that is under way.
 	inquiry *inquiry
 }
@@ -29,18 +32,9 @@ type inquiry struct {
 	err  error
 }
 
-// A reading is what the client knows of the cluster at one moment.
+// A reading has what the clock gives to a new event.
 type reading struct {
-	cluster  string
-	time     time.Time
-	keysLive time.Duration
-}
-
-func (r reading) stamp(p *Prepared) {
-	const layout = "2006-01-02T15:04:05.000000000Z"
-	p.Cluster = r.cluster
-	p.Since = r.time.Format(layout)
-	p.Deadline = r.time.Add(min(eventLifeMax, r.keysLive/2)).Format(layout)
+	cluster, since, deadline string
 }
 
 // now reads the clock. It asks a replica first if the estimate is missing or old.
@@ -106,8 +100,16 @@ func (k *clock) read() (r reading, fresh bool) {
 	age := now.Sub(k.heard)
 	// The monotonic clock may stand still while the host sleeps. The time of day then shows the gap.
 	ageByDay := now.Round(0).Sub(k.heard.Round(0)).Abs()
-	fresh = k.keysLive > 0 && age < quietMax && ageByDay < quietMax
-	return reading{k.cluster, k.leader.Add(age), k.keysLive}, fresh
+	if k.keysLive <= 0 || age >= quietMax || ageByDay >= quietMax {
+		return reading{}, false
+	}
+	if now.Sub(k.readAt) > readingAgeMax {
+		const layout = "2006-01-02T15:04:05.000000000Z"
+		since := k.leader.Add(age)
+		deadline := since.Add(min(eventLifeMax, k.keysLive/2))
+		k.last, k.readAt = reading{k.cluster, since.Format(layout), deadline.Format(layout)}, now
+	}
+	return k.last, true
 }
 
 // observe takes the cluster and the time from the head of an answer. It refuses an answer of another cluster.
@@ -131,7 +133,7 @@ func (k *clock) observe(header http.Header) error {
 func (k *clock) setKeysLive(keysLive time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.keysLive = keysLive
+	k.keysLive, k.readAt = keysLive, time.Time{}
 }
 
 // distrust makes the next call ask a replica first.
@@ -144,9 +146,10 @@ func (k *clock) clusterID() string {
 }
 
 func (k *clock) hasPassed(deadline string) bool {
-	r, _ := k.read()
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	at, err := time.Parse(time.RFC3339Nano, deadline)
-	return err != nil || r.time.After(at)
+	return err != nil || k.leader.Add(time.Since(k.heard)).After(at)
 }
 
 func anotherCluster(what, its, ours string) error {

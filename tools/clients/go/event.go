@@ -1,6 +1,7 @@
 package assize
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -99,6 +100,9 @@ func encodeSingle(event Event) (domain string, text Value, err error) {
 	}
 	if domain = event.AssizeDomain(); domain == "" {
 		return "", nil, errors.New("the event names no domain")
+	}
+	if raw, ok := value.(json.RawMessage); ok && json.Valid(raw) {
+		return domain, bytes.Clone(raw), nil
 	}
 	text, err = json.Marshal(value)
 	return domain, text, err

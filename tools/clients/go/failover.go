@@ -46,7 +46,7 @@ func (f *failover) judge(ctx context.Context, address string, err error) (retry 
 }
 
 // pause waits for a random time, so that the clients of a failed replica do not arrive at the next one together.
-func (f *failover) pause(ctx context.Context) error {
+func (f *failover) pause(ctx context.Context) {
 	timer := time.NewTimer(rand.N(doubled(pauseFirst, f.round, pauseMax)))
 	defer timer.Stop()
 	select {
@@ -54,14 +54,13 @@ func (f *failover) pause(ctx context.Context) error {
 	case <-ctx.Done():
 	case <-f.client.life.Done():
 	}
-	return f.client.interrupted(ctx)
 }
 
 // retry repeats an attempt until it succeeds, a replica refuses it, or the call must end.
 func (c *Client) retry(ctx context.Context, path string, attempt func(request) error) error {
 	f := failover{client: c}
-	for err := c.interrupted(ctx); ; err = f.pause(ctx) {
-		if err != nil {
+	for ; ; f.pause(ctx) {
+		if err := c.interrupted(ctx); err != nil {
 			return err
 		}
 		r := f.next(path)

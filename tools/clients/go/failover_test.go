@@ -80,8 +80,10 @@ func TestTheClockAgesAndGoesStale(t *testing.T) {
 	var k clock
 	k.observe(http.Header{clusterHeader: {testCluster}, timeHeader: {testTime}})
 	k.setKeysLive(time.Hour)
+	k.heard = k.heard.Add(-10 * time.Second)
+	r, _ := k.read()
+	equal(t, r.since >= "2001-02-03T04:05:16", true)
 	k.heard = k.heard.Add(-quietMax)
-	r, fresh := k.read()
+	_, fresh := k.read()
 	equal(t, fresh, false)
-	equal(t, r.time.Sub(k.leader) >= quietMax, true)
 }

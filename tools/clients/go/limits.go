@@ -18,6 +18,9 @@ const (
 	// quietMax is how long the client trusts its estimate of the leader's clock, and its list of members.
 	quietMax = time.Minute
 
+	// readingAgeMax is how long events share one reading of the clock. An early `since` never weakens a proof.
+	readingAgeMax = time.Millisecond
+
 	// eventLifeMax bounds the time from an event's first sending to its deadline.
 	eventLifeMax = time.Hour
 

@@ -113,7 +113,8 @@ func (s *stream) follow(ctx context.Context, after Cursor) error {
 		if errors.Is(err, errLoopLeft) || !s.judge(ctx, r.address, err) {
 			return err
 		}
-		if err := s.pause(ctx); err != nil {
+		s.pause(ctx)
+		if err := s.client.interrupted(ctx); err != nil {
 			return err
 		}
 		if time.Since(s.heard) > s.client.timeout {

@@ -49,11 +49,7 @@ func Key(key string) SubmitOption {
 func (c *Client) Submit(ctx context.Context, event Event, options ...SubmitOption) (Answer, error) {
 	call := callWith(event, options)
 	if !call.hasEnded() {
-		ctx, cancel := c.bound(ctx)
-		defer cancel()
-		if err := c.await(ctx, call); err != nil {
-			call.abort(err)
-		}
+		c.await(ctx, call)
 	}
 	return call.result.Answer, call.result.Err
 }
@@ -166,8 +162,7 @@ func (s *sender) advance(ctx context.Context, calls []*call, timeout time.Durati
 		}
 		if open := openCalls(window); len(open) > 0 {
 			if _, pause := s.send(ctx, open[:s.fitting(open)]); pause {
-				// The next pass reports an interruption, unless the first call has ended.
-				_ = s.pause(ctx)
+				s.pause(ctx)
 			}
 		}
 	}
