@@ -128,11 +128,12 @@ def main() -> int:
                 run_chosen(options, suite)
             finally:
                 processes.end_all()
+        summary = f"{suite.passed} passed, {len(suite.failed)} failed in {time.monotonic() - began:.0f} s"
+        print(summary, *suite.failed, sep="\n    ", flush=True)
     except Failure as failure:
         print(f"tests/clients/run: {failure}", file=sys.stderr)
         return 2
     except (KeyboardInterrupt, BrokenPipeError):
         # A normal exit would wait for the trials' threads, which wait for the processes that are gone.
         os._exit(130)
-    print(f"{suite.passed} passed, {len(suite.failed)} failed in {time.monotonic() - began:.0f} s", *suite.failed, sep="\n    ")
     return 1 if suite.failed else 0

@@ -41,7 +41,8 @@ def stream_cut(trial: Trial) -> None:
     """Each connection brings one whole outcome and a part of the next. Many streams share the cuts, to save time."""
     streams, length = 32, 24
     driver, start = trial.connect(), _begin(trial)
-    trial.cluster.submit([bank("open", account=f"😀{trial.name()}") for _ in range(length + 2)])
+    # With twice as many, a client that skips outcomes shows its gaps, and does not wait for more.
+    trial.cluster.submit([bank("open", account=f"😀{trial.name()}") for _ in range(2 * length + 2)])
     trial.together(trial.cluster.await_followers)
     expected = trial.cluster.outcomes(start, length)
     longest = max(len(json.dumps(each, separators=(",", ":"), ensure_ascii=False).encode()) for each in expected) + 40
