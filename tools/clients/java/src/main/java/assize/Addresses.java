@@ -5,7 +5,7 @@ import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
 import okhttp3.HttpUrl;
 
-/** The replicas' addresses, and the one in use. The given addresses always stay; the learned ones follow the members. */
+/** The replicas' addresses, and the one in use. The given addresses stay; the learned ones follow the members. */
 final class Addresses {
     private final List<HttpUrl> given;
     private List<HttpUrl> all;

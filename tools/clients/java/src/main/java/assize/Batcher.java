@@ -12,7 +12,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 
-/** Joins concurrent submissions into arrays. No timer delays a call: what arrives during two requests forms the next. */
+/** Joins concurrent submissions into arrays. No timer delays a call: what waits for a sender forms the next array. */
 final class Batcher {
     static final int REQUESTS_MAX = 2;
     static final int EVENTS_MAX = 1_000;

@@ -10,7 +10,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import okhttp3.HttpUrl;
 
-/** What the client knows of its cluster: the id, the members and the time. It decides which failures cause a failover. */
+/** What the client knows of its cluster: the id, the members and the time. It decides when to fail over. */
 final class Cluster {
     private static final Duration MEMBERS_INTERVAL = Duration.ofSeconds(10);
 

@@ -9,7 +9,9 @@ import com.fasterxml.jackson.databind.PropertyNamingStrategies;
 import com.fasterxml.jackson.databind.cfg.JsonNodeFeature;
 import com.fasterxml.jackson.databind.json.JsonMapper;
 import com.fasterxml.jackson.databind.node.NullNode;
+import java.io.ByteArrayOutputStream;
 import java.math.BigInteger;
+import java.nio.charset.StandardCharsets;
 import java.util.Optional;
 import java.util.OptionalInt;
 
@@ -66,6 +68,20 @@ public final class Json {
         } catch (JsonProcessingException e) {
             throw new IllegalArgumentException("the value has no form in JSON: " + e.getOriginalMessage(), e);
         }
+    }
+
+    /** Writes a JSON string. Most keys and domains need no escapes, and Jackson would set up a generator for each. */
+    static void writeText(String text, ByteArrayOutputStream out) {
+        for (int i = 0; i < text.length(); i++) {
+            char c = text.charAt(i);
+            if (c < ' ' || c > '~' || c == '"' || c == '\\') {
+                out.writeBytes(bytes(text));
+                return;
+            }
+        }
+        out.write('"');
+        out.writeBytes(text.getBytes(StandardCharsets.US_ASCII));
+        out.write('"');
     }
 
     static JsonNode orNull(JsonNode node) {

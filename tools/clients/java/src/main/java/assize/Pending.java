@@ -139,7 +139,7 @@ final class Pending {
 
     private static void write(Event event, ByteArrayOutputStream out) {
         out.writeBytes(DOMAIN_MEMBER);
-        out.writeBytes(Json.bytes(event.domain()));
+        Json.writeText(event.domain(), out);
         out.writeBytes(EVENT_MEMBER);
         out.writeBytes(Json.bytes(event.json()));
         out.write('}');

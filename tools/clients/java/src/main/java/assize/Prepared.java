@@ -97,7 +97,7 @@ public final class Prepared implements Submission, Serializable {
 
     private void writeMembers(ByteArrayOutputStream out) {
         out.writeBytes(KEY_MEMBER);
-        out.writeBytes(Json.bytes(key));
+        Json.writeText(key, out);
         out.writeBytes(stamp.members);
         out.write(content, 1, content.length - 1);
     }

@@ -12,7 +12,7 @@ import java.util.concurrent.TimeUnit;
 /**
  * A client's threads. They are daemons, so they never keep a process alive.
  *
- * <p>After {@link #close()} a late task runs on the thread that brings it. It finds the client closed and ends its call.
+ * <p>After {@link #close()} a late task runs on the thread that brings it. It ends its call as closed.
  */
 final class Threads {
     /** Each read under way holds a connection. Further reads wait, so that a burst does not exhaust a replica. */

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import java.math.BigInteger;
+import java.time.Instant;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -23,6 +24,14 @@ class ValuesTest {
     @Test
     void aPreparedEventSurvivesItsJsonExactly() {
         assertEquals(PREPARED, Prepared.fromJson(PREPARED).toJson());
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"plain", "a\\b", "a\nb", "\u00e9", "\ud83d\ude00"})
+    void aKeySurvivesItsJson(String key) {
+        var stamp = new Stamp(FakeReplica.CLUSTER, Instant.EPOCH, Instant.EPOCH);
+        Prepared prepared = new Pending(Event.of("bank", "event").withKey(key)).prepare(stamp, Pending.keys());
+        assertEquals(key, Prepared.fromJson(prepared.toJson()).key());
     }
 
     @ParameterizedTest
