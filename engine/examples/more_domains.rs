@@ -29,6 +29,7 @@ fn remind(id: Id<Reminder>, reminder: &Reminder) -> Option<(Time, Post)> {
 }
 
 #[derive(Data)]
+#[allow(clippy::large_enum_variant, reason = "a typed event allocates nothing")]
 enum Post {
     Remind { reminder: Id<Reminder>, panics: bool },
     Label { parcel: Id<Parcel>, address: Text<230> },

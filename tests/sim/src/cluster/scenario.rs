@@ -14,7 +14,7 @@ use crate::options::Faults;
 #[must_use]
 pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
     if kind == Kind::Transactions {
-        return options(seed, Kind::Members).with_transactions(&mut Random(seed ^ 0xa11_0d));
+        return options(seed, Kind::Members).with_transactions(&mut Random(seed ^ 0x000a_110d));
     }
     let mut random = Random(seed ^ 0xc1b5_7e20);
     let mut options = ClusterOptions::draw(&mut random);
