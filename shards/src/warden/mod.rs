@@ -226,7 +226,7 @@ impl Warden {
     ///
     /// # Errors
     /// [`Refusal`], with nothing recorded.
-    #[inline]
+    #[inline(always)]
     pub fn admit(
         &mut self,
         vacancy: Vacancy,

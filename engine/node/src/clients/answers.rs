@@ -62,8 +62,13 @@ impl Clients {
                 out.extend_from_slice(&Answers::header(events, time));
                 let indexes = runs.iter().flat_map(|run| run.first..run.first + run.events);
                 // The indexes come first: an outcome that was taken off the stripe's is answered.
-                let mut answers = indexes.zip(&mut outcomes);
-                while let Some((index, outcome)) = answers.next() {
+                let mut members_left: u16 = 0;
+                for (index, outcome) in indexes.zip(&mut outcomes) {
+                    // They are answered with their head. A second call of `next` would keep it from being inlined.
+                    if members_left > 0 {
+                        members_left -= 1;
+                        continue;
+                    }
                     let fill = fills.next_if(|fill| fill.index == outcome.index);
                     let mut answer = answer_of(&outcome, index, shard);
                     if outcome.status == Status::Duplicate
@@ -84,7 +89,7 @@ impl Clients {
                             members,
                             then,
                         });
-                        answers.nth(usize::from(members) - 1);
+                        members_left = members;
                         answered -= 1 + u32::from(members);
                         continue;
                     }
