@@ -42,7 +42,8 @@ pub(crate) fn serve(
         began,
     };
     let address = http.address();
-    let limits = limits(&file.config.http);
+    let connections_max = assize_http::connections_within_files(file.config.http.connections_max) as usize;
+    let limits = HttpLimits { connections_max, ..limits(&file.config.http) };
     let gateway = Gateway::new(
         agreed.cluster,
         Arc::clone(&replica.domains),
@@ -155,7 +156,7 @@ fn limits(http: &HttpSection) -> HttpLimits {
         body_bytes_max: http.body_bytes_max as usize,
         headers_max: http.headers_max as usize,
         head_bytes_max: http.head_bytes_max as usize,
-        connections_max: assize_http::connections_within_files(http.connections_max) as usize,
+        connections_max: http.connections_max as usize,
         request_timeout: Duration::from_nanos(http.request_timeout),
         idle_timeout: Duration::from_nanos(http.idle_timeout),
         waiting_max: http.waiting_max as usize,
