@@ -29,7 +29,7 @@ macro_rules! meter {
             }
 
             #[derive(Reason)]
-            #[allow(dead_code)]
+            #[allow(dead_code, reason = "not every version of the domain uses it")]
             pub(super) enum Refusal {
                 Spent,
             }
