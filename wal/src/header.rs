@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | 0..4 | magic | `ASZR` |
 //! | 4..6 | version | 1, or 2 where the payload is packed (`packing.rs`) |
-//! | 6 | kind | 1 stripe, 2 accept, 3 idle, 4 outcomes, 5 start, 6 entities, 7 keys, 8 part |
+//! | 6 | kind | 1 stripe, 2 accept, 3 idle, 4 outcomes, 5 start, 6 entities, 7 keys, 8 part, 9 run, 10 table |
 //! | 7 | copy | 0, or 1 for the second copy of an accept |
 //! | 8..12 | checksum | crc32c over cluster id and record key, then the record's whole blocks with this field zero |
 //! | 12..16 | previous | checksum of the record before it in this log, 0 for the first |
@@ -17,13 +17,15 @@
 //! | 44..48 | payload | payload bytes after the header; zeros follow to the end of the block |
 //! | 48..56 | mark ballot | accepted-through mark when the record was formed (L5) |
 //! | 56..64 | mark slot | |
-//! | 64..96 | hash | stripe: blake3 of its bytes. accept: the manifest's hash. outcomes: stream time, zeros |
-//! | 96..98 | shard | stripe, outcomes, entities, keys, part: the shard |
+//! | 64..96 | hash | stripe: blake3 of its bytes. accept: the manifest's hash. outcomes: stream time. table: piece, pieces |
+//! | 96..98 | shard | of the kinds that belong to a shard: the shard |
 //! | 98..100 | | 0 |
 //! | 100..104 | group blocks | blocks from the first record of its group commit to this record |
 //! | 104..112 | durable through | logical offset below which this log was durable when the record was formed |
 //! | 112..120 | first | accept, entities, part: slot. outcomes: first slot. keys: number of the first key |
 //! | 120..128 | last | accept: ballot. outcomes: last slot. entities: its number. keys: the next key. part: records |
+//!
+//! A table has `first` and `last` as keys do. A run has its id as `first`, and the record's number as `last`.
 
 use core::fmt;
 
@@ -86,7 +88,8 @@ pub enum Entry {
         /// Number of the key after the last one.
         next: u64,
     },
-    /// The payload is the head of a shard's part of the checkpoint after `slot`; the part is complete with it.
+    /// The payload is the head of a shard's part of the checkpoint after `slot`, and then the list of its runs if it
+    /// has any. The part is complete with it.
     Part {
         /// The slot.
         slot: Slot,
@@ -94,6 +97,29 @@ pub enum Entry {
         shard: ShardId,
         /// How many records of entities the part has. They were written by the same incarnation.
         records: u64,
+    },
+    /// The payload is some pages of a run of entities, or a piece of its summary (G13).
+    Run {
+        /// The shard.
+        shard: ShardId,
+        /// The run. No two starts use the same id.
+        run: u64,
+        /// Counts the run's records, from 0.
+        number: u64,
+    },
+    /// The payload is a piece of the table that finds the cold keys `first .. next` (G6). A start that lacks a piece
+    /// makes the table anew from the keys.
+    Table {
+        /// The shard.
+        shard: ShardId,
+        /// Number of the first key.
+        first: u64,
+        /// Number of the key after the last one.
+        next: u64,
+        /// Counts the pieces, from 0.
+        piece: u32,
+        /// How many there are.
+        pieces: u32,
     },
 }
 
@@ -116,6 +142,10 @@ pub enum RecordKind {
     Keys,
     /// The head of a shard's part of a checkpoint.
     Part,
+    /// Pages of a run, or its summary.
+    Run,
+    /// A table of cold keys.
+    Table,
 }
 
 /// Accepted-through: every slot up to `slot` is accepted here, the last under `ballot`. Compared in that order.
@@ -198,6 +228,8 @@ impl Entry {
             Entry::Entities { .. } => RecordKind::Entities,
             Entry::Keys { .. } => RecordKind::Keys,
             Entry::Part { .. } => RecordKind::Part,
+            Entry::Run { .. } => RecordKind::Run,
+            Entry::Table { .. } => RecordKind::Table,
         }
     }
 
@@ -222,6 +254,8 @@ impl fmt::Display for RecordKind {
             RecordKind::Entities => "checkpoint's entities",
             RecordKind::Keys => "Warden's keys",
             RecordKind::Part => "checkpoint's head",
+            RecordKind::Run => "run of entities",
+            RecordKind::Table => "table of cold keys",
         })
     }
 }
@@ -346,10 +380,14 @@ impl RecordHeader {
         let (hash, shard, first, last) = match self.entry {
             Entry::Stripe(stripe) => (stripe.hash, stripe.shard, 0, 0),
             Entry::Accept { slot, ballot, manifest } => (manifest, ShardId(0), slot.0, ballot.to_raw()),
-            Entry::Outcomes { shard, first, last, time } => (time_hash(time), shard, first.0, last.0),
+            Entry::Outcomes { shard, first, last, time } => (word_hash(time.0), shard, first.0, last.0),
             Entry::Entities { slot, shard, number } => (Hash::ZERO, shard, slot.0, number),
             Entry::Keys { shard, first, next } => (Hash::ZERO, shard, first, next),
             Entry::Part { slot, shard, records } => (Hash::ZERO, shard, slot.0, records),
+            Entry::Run { shard, run, number } => (Hash::ZERO, shard, run, number),
+            Entry::Table { shard, first, next, piece, pieces } => {
+                (word_hash(u64::from(pieces) << 32 | u64::from(piece)), shard, first, next)
+            }
             Entry::Idle | Entry::Start => (Hash::ZERO, ShardId(0), 0, 0),
         };
         RawHeader {
@@ -383,16 +421,21 @@ impl RawHeader {
     fn entry(&self) -> Option<Entry> {
         let hash = Hash(self.hash);
         let shard = ShardId(self.shard.get());
-        let first = Slot(self.first.get());
+        let (first, word) = (Slot(self.first.get()), word_of(hash));
         Some(match self.kind {
             1 => Entry::Stripe(StripeId { shard, hash }),
             2 => Entry::Accept { slot: first, ballot: Ballot::from_raw(self.last.get()), manifest: hash },
             3 => Entry::Idle,
-            4 => Entry::Outcomes { shard, first, last: Slot(self.last.get()), time: time_of(hash) },
+            4 => Entry::Outcomes { shard, first, last: Slot(self.last.get()), time: StreamTime(word) },
             5 => Entry::Start,
             6 => Entry::Entities { slot: first, shard, number: self.last.get() },
             7 => Entry::Keys { shard, first: first.0, next: self.last.get() },
             8 => Entry::Part { slot: first, shard, records: self.last.get() },
+            9 => Entry::Run { shard, run: first.0, number: self.last.get() },
+            10 => {
+                let (piece, pieces) = (word as u32, (word >> 32) as u32);
+                Entry::Table { shard, first: first.0, next: self.last.get(), piece, pieces }
+            }
             _ => return None,
         })
     }
@@ -552,18 +595,20 @@ fn kind_code(kind: RecordKind) -> u8 {
         RecordKind::Entities => 6,
         RecordKind::Keys => 7,
         RecordKind::Part => 8,
+        RecordKind::Run => 9,
+        RecordKind::Table => 10,
     }
 }
 
-/// A record of outcomes has no hash: its stream time stands in that place.
-fn time_hash(time: StreamTime) -> Hash {
+/// A record without a hash may have a number in that place.
+fn word_hash(word: u64) -> Hash {
     let mut hash = Hash::ZERO;
-    hash.0[..8].copy_from_slice(&time.0.to_le_bytes());
+    hash.0[..8].copy_from_slice(&word.to_le_bytes());
     hash
 }
 
-fn time_of(hash: Hash) -> StreamTime {
-    StreamTime(u64::from_le_bytes(hash.0[..8].try_into().expect("eight bytes")))
+fn word_of(hash: Hash) -> u64 {
+    u64::from_le_bytes(hash.0[..8].try_into().expect("eight bytes"))
 }
 
 /// crc32c over the cluster id, the record key and the record with its checksum field taken as zero.

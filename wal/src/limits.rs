@@ -35,8 +35,9 @@ pub const PARAMETERS_BYTES_MAX: usize = 8 << 10;
 /// Events above the active checkpoint that may be declared `fault`. The superblock counts them in a byte.
 pub const DECLARED_MAX: usize = u8::MAX as usize;
 
-/// The logs that a superblock can list: four for each core, of which there are at most one a shard and one more.
-pub const LOGS_MAX: usize = 4 * (SHARDS_MAX + 1);
+/// The logs that a superblock can list: four for each core, of which there are at most one a shard and one more; and
+/// the log of each shard's runs.
+pub const LOGS_MAX: usize = 4 * (SHARDS_MAX + 1) + SHARDS_MAX;
 
 /// One copy of the superblock.
 pub const SUPERBLOCK_COPY_BYTES: usize = 32 << 10;

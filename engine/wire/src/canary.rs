@@ -174,6 +174,28 @@ pub enum Canary {
     LongerTtlRevives,
     /// V12: a shorter TTL ends older keys at once.
     ShorterTtlAtOnce,
+    /// G4: a shard waits for room in its cache although none of its writes will make any.
+    WaitsForRoomInVain,
+    /// G5: an entry leaves the ring although a stripe that has not run refers to it.
+    HeldKeyCooled,
+    /// G7: keys turn cold after the keys of the stripe were looked up.
+    CooledWhileExamined,
+    /// G8: cold keys expire by whole groups.
+    ColdExpiresByGroup,
+    /// G10: a turn does not wait for a load that a hint began.
+    LoadNotAwaited,
+    /// G12: a record leaves the cache before its row is in a run.
+    EvictedUnwritten,
+    /// G13: a checkpoint that is given up marks records as unchanged.
+    GivenUpClears,
+    /// G14: a spill goes on while a checkpoint is taken.
+    SpillInCheckpoint,
+    /// G15: every merge drops tombstones.
+    TombstoneDropped,
+    /// G16: segments are recycled that have the oldest run.
+    RunsGivenUp,
+    /// G17: a change of a later slot leaves the checkpoint's sum, too.
+    SumBookedEarly,
 }
 
 impl Canary {
@@ -262,6 +284,17 @@ impl Canary {
         Canary::AloneForEver,
         Canary::LongerTtlRevives,
         Canary::ShorterTtlAtOnce,
+        Canary::WaitsForRoomInVain,
+        Canary::HeldKeyCooled,
+        Canary::CooledWhileExamined,
+        Canary::ColdExpiresByGroup,
+        Canary::LoadNotAwaited,
+        Canary::EvictedUnwritten,
+        Canary::GivenUpClears,
+        Canary::SpillInCheckpoint,
+        Canary::TombstoneDropped,
+        Canary::RunsGivenUp,
+        Canary::SumBookedEarly,
     ];
 }
 

@@ -22,6 +22,9 @@
 //! | 80..112 | digest of the live keys from that number on, in order |
 //! | 112..152 | the versions of the domains' logic: how many (2), 0 (6), of each domain 2, version 2; then 0 |
 //!
+//! In a replica's own log a head may be followed by the list of its runs (G13): of each, the oldest first, its id (8),
+//! its records of pages (4) and all its records (4). Runs are local, so no peer gets the list and no digest covers it.
+//!
 //! A head holds nothing that two replicas which executed the same log may have differently, so the checkpoint's digest
 //! over all heads is what they compare (C7). Which keys are digested follows from the log, too: one replica may lack a
 //! checkpoint that another has, and then writes more keys, but slots are flagged for all.
@@ -125,6 +128,42 @@ impl PartHead {
     }
 }
 
+/// A run of entities, as a checkpoint lists it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ListedRun {
+    /// What its records carry.
+    pub id: u64,
+    /// Its first records have pages, and the others its summary.
+    pub page_records: u32,
+    /// All of them.
+    pub records: u32,
+}
+
+impl ListedRun {
+    /// Appends its bytes.
+    pub fn encode(&self, out: &mut alloc::vec::Vec<u8>) {
+        out.extend_from_slice(&self.id.to_le_bytes());
+        out.extend_from_slice(&self.page_records.to_le_bytes());
+        out.extend_from_slice(&self.records.to_le_bytes());
+    }
+
+    /// Reads the payload of a part's last record: the head, and the runs behind it.
+    ///
+    /// # Errors
+    /// [`CheckpointError`] when it is none.
+    pub fn behind_head(bytes: &[u8]) -> Result<(PartHead, alloc::vec::Vec<ListedRun>), CheckpointError> {
+        let error = CheckpointError::Head { bytes: bytes.len() };
+        let (head, list) = bytes.split_at_checked(PART_HEAD_BYTES).ok_or(error)?;
+        let (runs, []) = list.as_chunks::<16>() else { return Err(error) };
+        let runs = runs.iter().map(|run| u128::from_le_bytes(*run)).map(|all| {
+            let run =
+                ListedRun { id: all as u64, page_records: (all >> 64) as u32, records: (all >> 96) as u32 };
+            (run.page_records < run.records).then_some(run).ok_or(error)
+        });
+        Ok((PartHead::parse(head)?, runs.collect::<Result<_, _>>()?))
+    }
+}
+
 /// The digest of a checkpoint: blake3 over its slot's stream time and the hash of its manifest, then the heads of its
 /// parts, by shard.
 #[must_use]
@@ -193,10 +232,23 @@ impl SumDigest {
 
     /// Takes in one member.
     pub fn add(&mut self, member: &[u8]) {
-        let hash = Hash::of(member);
-        for (sum, word) in self.0.iter_mut().zip(hash.0.chunks_exact(8)) {
-            *sum = sum.wrapping_add(u64::from_le_bytes(word.try_into().expect("eight bytes")));
-        }
+        self.join(SumDigest::of(member));
+    }
+
+    /// Of one member.
+    #[must_use]
+    pub fn of(member: &[u8]) -> SumDigest {
+        SumDigest::from_bytes(&Hash::of(member).0)
+    }
+
+    /// Takes in the members of another one.
+    pub fn join(&mut self, other: SumDigest) {
+        self.0.iter_mut().zip(other.0).for_each(|(sum, word)| *sum = sum.wrapping_add(word));
+    }
+
+    /// Takes them out again.
+    pub fn remove(&mut self, other: SumDigest) {
+        self.0.iter_mut().zip(other.0).for_each(|(sum, word)| *sum = sum.wrapping_sub(word));
     }
 
     /// Its bytes.

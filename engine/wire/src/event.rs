@@ -111,6 +111,7 @@ impl<'a> Event<'a> {
 
     /// The payload, without its padding.
     #[must_use]
+    #[inline]
     pub fn payload(&self) -> &'a [u8] {
         &self.bytes[EVENT_HEADER_BYTES..EVENT_HEADER_BYTES + self.header.payload_len()]
     }

@@ -40,8 +40,9 @@ impl Routing {
 
 /// XXH3-64 of the id's 16 bytes and then the domain's 2, as its specification defines it for that length. The library
 /// would read words across both from memory, and a processor stalls on a word that two stores have just written.
+#[must_use]
 #[inline]
-fn hash_of_name(domain: DomainId, entity: EntityId, seed: u64) -> u64 {
+pub fn hash_of_name(domain: DomainId, entity: EntityId, seed: u64) -> u64 {
     let mix = |words: u128, [low, high]: [u64; 2]| {
         let (first, second) =
             (words as u64 ^ low.wrapping_add(seed), (words >> 64) as u64 ^ high.wrapping_sub(seed));

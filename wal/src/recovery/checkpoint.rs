@@ -7,7 +7,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use assize_wire::checkpoint::{PartHead, digest_of};
+use assize_wire::checkpoint::{ListedRun, PartHead, digest_of};
 use assize_wire::{Incarnation, ShardId};
 
 use super::report::Loss;
@@ -34,6 +34,21 @@ pub struct RecoveredPart {
     /// Keys that cover `keys_from .. keys_next` of the head, in order. They may overlap, and reach beyond on both
     /// sides.
     pub keys: Vec<KeysRecord>,
+    /// Its runs, the oldest first, and where the records of each lie.
+    pub runs: Vec<(ListedRun, Vec<RecordLocation>)>,
+    /// Tables of cold keys of which every piece is here, by their first key.
+    pub tables: Vec<RecoveredTable>,
+}
+
+/// A table of cold keys.
+#[derive(Clone, Debug)]
+pub struct RecoveredTable {
+    /// Number of its first key.
+    pub first: u64,
+    /// Number of the key after its last one.
+    pub next: u64,
+    /// Where its pieces lie.
+    pub pieces: Vec<RecordLocation>,
 }
 
 /// A record of keys.
@@ -83,7 +98,8 @@ pub(super) fn find(
     for (head, record) in heads.into_values() {
         let entities = entities_of(scans, &head, record, losses);
         let keys = keys_of(keys, &head, losses);
-        parts.push(RecoveredPart { head, entities, keys });
+        let (runs, tables) = (runs_of(scans, record, losses), tables_of(scans, &head));
+        parts.push(RecoveredPart { head, entities, keys, runs, tables });
     }
     (losses.len() == known).then_some(RecoveredCheckpoint { at, parts })
 }
@@ -94,7 +110,7 @@ fn heads_of(scans: &[LogScan], at: CheckpointRef) -> BTreeMap<ShardId, (PartHead
     let mut heads: BTreeMap<ShardId, (PartHead, &ScannedRecord)> = BTreeMap::new();
     for record in scans.iter().flat_map(|scan| &scan.records) {
         let Entry::Part { slot, shard, .. } = record.header.entry else { continue };
-        let head = PartHead::parse(&record.payload);
+        let head = ListedRun::behind_head(&record.payload).map(|(head, _)| head);
         let head = head.ok().filter(|head| slot == at.slot && (head.slot, head.shard) == (slot, shard));
         let Some(head) = head else { continue };
         // A crash during a checkpoint leaves a part; the next incarnation, evaluating the log again, took it again.
@@ -133,6 +149,49 @@ fn entities_of(
         losses.push(Loss::Entities { slot: head.slot, shard, number, named_at: named_at.location });
     }
     found.into_iter().filter(|(number, _)| *number < records).map(|(_, location)| location).collect()
+}
+
+/// The runs that a head's record lists.
+fn runs_of(
+    scans: &[LogScan],
+    named_at: &ScannedRecord,
+    losses: &mut Vec<Loss>,
+) -> Vec<(ListedRun, Vec<RecordLocation>)> {
+    let Ok((head, listed)) = ListedRun::behind_head(&named_at.payload) else {
+        unreachable!("it was read before")
+    };
+    let mut runs: Vec<(ListedRun, Vec<RecordLocation>)> =
+        listed.into_iter().map(|run| (run, Vec::new())).collect();
+    for record in scans.iter().flat_map(|scan| &scan.records) {
+        if let Entry::Run { shard, run, number } = record.header.entry
+            && shard == head.shard
+            && let Some((_, records)) = runs.iter_mut().find(|(listed, _)| listed.id == run)
+            && number == records.len() as u64
+        {
+            records.push(record.location);
+        }
+    }
+    if let Some((_, records)) = runs.iter().find(|(run, records)| records.len() != run.records as usize) {
+        let (number, named_at) = (records.len() as u64, named_at.location);
+        losses.push(Loss::Entities { slot: head.slot, shard: head.shard, number, named_at });
+    }
+    runs
+}
+
+/// The tables that have live keys, and none above the checkpoint. All pieces of one come from one start.
+fn tables_of(scans: &[LogScan], head: &PartHead) -> Vec<RecoveredTable> {
+    let mut found: BTreeMap<(u64, u64, Incarnation, u32), Vec<RecordLocation>> = BTreeMap::new();
+    for record in scans.iter().flat_map(|scan| &scan.records) {
+        if let Entry::Table { shard, first, next, piece, pieces } = record.header.entry
+            && shard == head.shard
+            && (head.keys_from + 1..=head.keys_next).contains(&next)
+        {
+            let have = found.entry((first, next, record.header.incarnation, pieces)).or_default();
+            have.extend((have.len() == piece as usize).then_some(record.location));
+        }
+    }
+    let whole = found.into_iter().filter(|((.., pieces), have)| have.len() == *pieces as usize);
+    whole.map(|((first, next, ..), pieces)| RecoveredTable { first, next, pieces }).collect()
 }
 
 /// The records that cover the live keys.

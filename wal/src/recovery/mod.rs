@@ -41,7 +41,7 @@ use assize_wire::accept::Accept;
 use assize_wire::canary::{self, Canary};
 use assize_wire::{Ballot, EventKey, Hash, Incarnation, LogId, Slot, StripeId};
 
-pub use checkpoint::{KeysRecord, RecoveredCheckpoint, RecoveredPart, cover_keys};
+pub use checkpoint::{KeysRecord, RecoveredCheckpoint, RecoveredPart, RecoveredTable, cover_keys};
 pub use decisions::{LogDecision, SlotDecision};
 pub use gap::{Gap, GapIn};
 pub use report::{Loss, RecoveryError};

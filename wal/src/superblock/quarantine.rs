@@ -40,11 +40,13 @@ pub enum QuarantineKind {
     SetBack = 6,
     /// The others may go on without slots that are accepted here and were answered (N12).
     OnlyCopy = 7,
+    /// Keys or entities that were needed cannot be read back from the disk, or have changed in memory (G19).
+    Damage = 8,
 }
 
 impl QuarantineKind {
     /// All of them.
-    pub const ALL: [QuarantineKind; 7] = [
+    pub const ALL: [QuarantineKind; 8] = [
         QuarantineKind::Outcomes,
         QuarantineKind::SplitBrain,
         QuarantineKind::Replay,
@@ -52,6 +54,7 @@ impl QuarantineKind {
         QuarantineKind::Rebuild,
         QuarantineKind::SetBack,
         QuarantineKind::OnlyCopy,
+        QuarantineKind::Damage,
     ];
 }
 
@@ -137,6 +140,7 @@ impl fmt::Display for Quarantine {
                 "this disk may hold the only copy of answered events, up to slot {slot}. Keep it, and take a backup of it \
                  (assizectl backup take)"
             ),
+            QuarantineKind::Damage => write!(f, "{place}: keys or entities are damaged, on the disk or in memory"),
             // Of no slot.
             QuarantineKind::Rebuild => {
                 f.write_str("what was evaluated here is replaced by a checkpoint of the others")

@@ -9,10 +9,12 @@
 //!
 //! Entities are written anew by every checkpoint and keys are not, so each has a log that can be recycled from its
 //! beginning.
+//!
+//! Each shard has a log of its own for its runs of entities, which goes with it from core to core (G16).
 
 use assize_wal::log::{FlushPolicy, LogConfig};
 use assize_wal::{Log, LogIdentity, OperationId, Recovered};
-use assize_wire::{CoreId, LogId};
+use assize_wire::{CoreId, LogId, ShardId};
 
 use crate::layout::Layout;
 
@@ -43,17 +45,29 @@ impl LogIds {
         [self.stripes, self.outcomes, self.parts, self.keys]
     }
 
+    /// The log of a shard's runs.
+    #[must_use]
+    pub fn of_runs(shard: ShardId) -> LogId {
+        LogId(FIRST_OF_RUNS + shard.0)
+    }
+
+    /// The shard whose runs a log holds, if it is such a log.
+    #[must_use]
+    pub fn shard_of(log: LogId) -> Option<ShardId> {
+        log.0.checked_sub(FIRST_OF_RUNS).map(ShardId)
+    }
+
     /// Whether a log is one of stripes and accepts.
     #[must_use]
     pub fn are_stripes(log: LogId) -> bool {
-        log.0.is_multiple_of(LOGS_PER_CORE)
+        log.0 < FIRST_OF_RUNS && log.0.is_multiple_of(LOGS_PER_CORE)
     }
 
     /// What a log holds, in a word: whichever core's it is.
     #[must_use]
     pub fn purpose(log: LogId) -> &'static str {
         let purposes: [&str; LOGS_PER_CORE as usize] = ["stripes", "outcomes", "parts", "keys"];
-        purposes[usize::from(log.0 % LOGS_PER_CORE)]
+        if log.0 < FIRST_OF_RUNS { purposes[usize::from(log.0 % LOGS_PER_CORE)] } else { "runs" }
     }
 
     /// The core that asked for an operation: the owner of its log, or for the superblock the control core.
@@ -61,7 +75,7 @@ impl LogIds {
     pub fn owner(operation: OperationId, layout: &Layout) -> CoreId {
         match operation.log {
             OperationId::SUPERBLOCK => layout.control,
-            log => CoreId(log.0 / LOGS_PER_CORE),
+            log => LogIds::shard_of(log).map_or(CoreId(log.0 / LOGS_PER_CORE), |shard| layout.owner(shard)),
         }
     }
 }
@@ -117,3 +131,6 @@ const LAZY_GROUP_BYTES: usize = 1 << 20;
 
 /// Each core's logs have the ids from this many times its number on.
 const LOGS_PER_CORE: u16 = 4;
+
+/// The log of the runs of shard 0. No core's log has so high an id.
+const FIRST_OF_RUNS: u16 = 1000;

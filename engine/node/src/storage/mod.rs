@@ -172,9 +172,7 @@ impl<T: Copy> Storage<T> {
                     return Some(Stored::Accept(slot, ballot));
                 }
                 Entry::Idle | Entry::Start => {}
-                Entry::Outcomes { .. } | Entry::Entities { .. } | Entry::Keys { .. } | Entry::Part { .. } => {
-                    panic!("a {} in the log of stripes", entry.kind())
-                }
+                _ => panic!("a {} in the log of stripes", entry.kind()),
             }
         }
         None

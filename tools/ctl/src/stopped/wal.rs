@@ -101,6 +101,18 @@ fn described(entry: &Entry) -> (&'static str, Vec<(&'static str, Value)>) {
         Entry::Part { slot, shard, records } => {
             ("part", vec![("slot", json!(slot.0)), ("shard", json!(shard.0)), ("records", json!(records))])
         }
+        Entry::Run { shard, run, number } => {
+            ("run", vec![("shard", json!(shard.0)), ("run", json!(run)), ("number", json!(number))])
+        }
+        Entry::Table { shard, first, next, piece, .. } => (
+            "table",
+            vec![
+                ("shard", json!(shard.0)),
+                ("first", json!(first)),
+                ("next", json!(next)),
+                ("piece", json!(piece)),
+            ],
+        ),
     }
 }
 
