@@ -122,6 +122,7 @@ impl Shards {
     #[must_use]
     pub fn parts(&self, shard: ShardId) -> (ShardConfig, Arc<DomainRegistry>, Arc<dyn PanicGuard>) {
         let config = ShardConfig {
+            budget: assize_shards::Budget::ALL,
             shard,
             replica: ReplicaId(0),
             routing: self.routing,

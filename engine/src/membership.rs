@@ -98,7 +98,7 @@ fn is_loopback(address: &Address) -> bool {
     boot::resolve(&address.clone().into()).is_ok_and(|at| at.ip().to_canonical().is_loopback())
 }
 
-/// The bytes that full tables take if a capacity changes, and else 0.
+/// The least bytes that full tables take if a capacity changes, and else 0. Each member has its own `[memory]`.
 fn memory_for(replica: &Replica, change: &ParameterChange) -> Result<u64, String> {
     let now: Agreed = replica.agreed.under(replica.list.as_deref());
     let then = Agreed {
@@ -110,7 +110,15 @@ fn memory_for(replica: &Replica, change: &ParameterChange) -> Result<u64, String
     then.check().map_err(|error| error.to_string())?;
     let grows: bool =
         then.warden_capacity > now.warden_capacity || then.entity_capacity > now.entity_capacity;
-    Ok(if grows { assize_setup::full_bytes(&then, replica.domains.state_bytes_max()) } else { 0 })
+    Ok(if grows {
+        assize_setup::full_bytes(
+            &then,
+            &assize_setup::config::Memory::LEAST,
+            replica.domains.state_bytes_max(),
+        )
+    } else {
+        0
+    })
 }
 
 /// What the operator hears of an order.

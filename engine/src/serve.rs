@@ -137,6 +137,7 @@ impl Life {
         if let Some(claim) = self.claim() {
             claim.add_memory(assize_setup::full_bytes(
                 &replica.agreed.under(replica.list.as_deref()),
+                &file.config.memory,
                 self.domains.state_bytes_max(),
             ));
         }
@@ -398,7 +399,7 @@ fn fail(core: u16, failure: &Failure) -> Exit {
         Failure::Read(ReadError::NoPart { .. } | ReadError::Restore { .. }) => Exit::DataDirectory,
         Failure::Log(failure) if failure.error.lacks_thread() => Exit::Host,
         Failure::Log(_) | Failure::Read(_) | Failure::OutcomesFull { .. } => Exit::Device,
-        Failure::Diverged { .. } => Exit::DataDirectory,
+        Failure::Diverged { .. } | Failure::Damaged(..) => Exit::DataDirectory,
         Failure::Io(_) => Exit::Host,
     };
     tracing::error!(core, %failure, "the replica stops");

@@ -10,6 +10,8 @@
 
 use alloc::vec::Vec;
 
+use zerocopy::{FromBytes, Immutable, IntoBytes};
+
 use crate::prefetch::prefetch;
 
 /// The index. The caller compares keys and knows the hash of each position.
@@ -22,11 +24,13 @@ pub(crate) struct Index {
 
 /// The slots, and then the counts. A slot is 0 while it is empty; else it has `position + 1` in the bits of
 /// `position_mask`, and bits of the hash above them.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, FromBytes, IntoBytes, Immutable)]
 #[repr(C, align(64))]
-struct Bucket([u32; SLOTS + 1]);
+pub(crate) struct Bucket(pub(crate) [u32; SLOTS + 1]);
 
 impl Bucket {
+    pub(crate) const EMPTY: Bucket = Bucket([0; SLOTS + 1]);
+
     /// How many positions with this hash's count have gone on to later buckets.
     #[inline]
     fn passed(&self, hash: u64) -> u32 {
@@ -41,7 +45,7 @@ impl Bucket {
 
     /// A bit for each slot whose bits under `mask` are `value`.
     #[inline]
-    fn matching(&self, mask: u32, value: u32) -> u32 {
+    pub(crate) fn matching(&self, mask: u32, value: u32) -> u32 {
         #[cfg(target_arch = "x86_64")]
         {
             use safe_arch::{bitand_m128i, cmp_eq_mask_i32_m128i, m128i, move_mask_i8_m128i};
@@ -120,6 +124,7 @@ impl Index {
     }
 
     /// Bytes that an index of so many positions takes.
+    #[cfg(test)]
     pub(crate) const fn bytes_for(positions: usize) -> usize {
         buckets_for(positions) * size_of::<Bucket>()
     }
@@ -170,6 +175,20 @@ impl Index {
             if at == home {
                 return None;
             }
+        }
+    }
+
+    /// Adds to `found` every position whose hash lies between these two, and some others.
+    pub(crate) fn positions_about(&self, low: u64, high: u64, found: &mut Vec<u32>) {
+        let (mut at, homes) = (self.home(low), self.home(high) - self.home(low) + 1);
+        for passed in 1..=self.buckets.len() {
+            let bucket: &Bucket = &self.buckets[at];
+            let used = bucket.0[..SLOTS].iter().filter(|slot| **slot != 0);
+            found.extend(used.map(|slot| (slot & self.position_mask) - 1));
+            if passed >= homes && bucket.0[COUNT] == 0 {
+                return;
+            }
+            at = self.after(at);
         }
     }
 

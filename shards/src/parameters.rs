@@ -40,7 +40,7 @@ impl Shard {
         }
         let Some(([ttl_ns, kept_ns, kept_until, keys, entities], [])) = words(state) else { return false };
         self.warden.restore_lifetime(KeyLifetime { ttl_ns, kept_ns, kept_until: StreamTime(kept_until) });
-        self.warden.restore_capacity(keys as u32);
+        self.warden.restore_capacity(&self.budget, keys as u32);
         self.entity_capacity = self.entity_capacity.max(entities);
         self.listed_entity_capacity.replace(entities as u32).is_none()
     }

@@ -1,5 +1,9 @@
 //! A walk over a shard's entities, in short steps between its events.
+//!
+//! A step has a range of hashes. It takes the records of that range and the list of runs at one moment. So a walk meets
+//! an entity exactly once if that exists all the while, wherever it moves in between.
 
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
 use assize_wire::version::ENGINE;
@@ -8,6 +12,7 @@ use assize_wire::{DomainId, EntityId};
 use crate::Shard;
 use crate::limits::CHECKPOINT_STEP_ENTITIES;
 use crate::registrar::NOBODY;
+use crate::runs::Reading;
 
 /// One step of a walk. Its states may be unpublished, so they only tell which entities are worth a read (C8).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,21 +25,79 @@ pub struct Scanned {
     pub logic: Option<u16>,
 }
 
+/// Steps that were asked for, each under the asker's number.
+#[derive(Default)]
+pub(crate) struct Scans {
+    /// While the start's entities are taken in.
+    early: Vec<(u64, DomainId, u32)>,
+    reading: Vec<Step>,
+    done: VecDeque<(u64, Scanned)>,
+}
+
+struct Step {
+    ask: u64,
+    domain: DomainId,
+    /// What the records say, which counts before any row. Nothing: the entity is absent.
+    records: BTreeMap<EntityId, Option<Option<Vec<u8>>>>,
+    reading: Reading,
+    scanned: Scanned,
+}
+
 impl Shard {
-    /// The next entities of a domain; a walk begins at 0. Records do not move, so it meets an entity exactly once if
-    /// that exists all the while. The entities of domain 0 are the ordered sources.
-    #[must_use]
-    pub fn scan(&self, domain: DomainId, from: u32) -> Scanned {
+    /// Asks for the next entities of a domain; a walk begins at 0. The entities of domain 0 are the ordered sources.
+    pub fn handle_scan(&mut self, ask: u64, domain: DomainId, from: u32) {
         if domain == ENGINE {
-            let sources = self.sources.states().map(|(id, state)| (id, Some(state)));
-            return Scanned { entities: sources.collect(), ..Scanned::default() };
+            let entities = self.sources.states().map(|(id, state)| (id, Some(state))).collect();
+            return self.scans.done.push_back((ask, Scanned { entities, ..Scanned::default() }));
         }
-        let (records, end) = (&self.entities, self.entities.fresh_records());
-        let to = end.min(from.saturating_add(CHECKPOINT_STEP_ENTITIES));
-        let found = records.in_use(from..to).filter(|at| records.name(*at).domain() == domain).map(|at| {
-            let state = records.state(at).filter(|_| records.queue(at) == NOBODY);
-            (records.name(at).id(), state.map(<[u8]>::to_vec))
-        });
-        Scanned { entities: found.collect(), next: (to < end).then_some(to), logic: self.logic.get(domain) }
+        self.scans.early.push((ask, domain, from));
+        self.serve_scans();
+    }
+
+    /// The next step that is done.
+    pub fn poll_scanned(&mut self) -> Option<(u64, Scanned)> {
+        self.scans.done.pop_front()
+    }
+
+    /// True if a step was done.
+    pub(crate) fn serve_scans(&mut self) -> bool {
+        while let Some((ask, domain, from)) = self.scans.early.pop_if(|_| self.intake.is_none()) {
+            let step: Step = self.begin_scan(ask, domain, from);
+            self.scans.reading.push(step);
+        }
+        let Scans { reading, done, .. } = &mut self.scans;
+        let before: usize = done.len();
+        for Step { ask, domain, mut records, reading, scanned } in
+            reading.extract_if(.., |step| step.reading.poll(&mut self.disk))
+        {
+            for (_, row) in reading.range.rows().into_iter().filter(|(_, row)| row.name().domain() == domain)
+            {
+                records
+                    .entry(row.name().id())
+                    .or_insert_with(|| row.state().get().map(|state| Some(state.to_vec())));
+            }
+            let entities = records.into_iter().filter_map(|(id, state)| Some((id, state?))).collect();
+            done.push_back((ask, Scanned { entities, ..scanned }));
+        }
+        done.len() > before
+    }
+
+    fn begin_scan(&mut self, ask: u64, domain: DomainId, from: u32) -> Step {
+        let entities = &self.entities;
+        let hashes = entities.range_from(from, CHECKPOINT_STEP_ENTITIES);
+        let mut found: Vec<u32> = entities.records_in(&hashes);
+        found.retain(|at| entities.name(*at).domain() == domain && !entities.is_loading(*at));
+        let state = |at: u32| match entities.queue(at) {
+            NOBODY => entities.state(at).map(|state| Some(state.to_vec())),
+            _ => Some(None),
+        };
+        let next: Option<u32> = ((*hashes.end() >> 32) as u32).checked_add(1);
+        Step {
+            ask,
+            domain,
+            records: found.into_iter().map(|at| (entities.name(at).id(), state(at))).collect(),
+            reading: Reading::begin(entities.runs.now().read(hashes), &mut self.disk),
+            scanned: Scanned { entities: Vec::new(), next, logic: self.logic.get(domain) },
+        }
     }
 }

@@ -21,6 +21,9 @@
 //! 3. A late row waits for an earlier stripe, which has given everything back. So all rows come, and the stripe runs.
 //! 4. Own stripes of shard s in slots below n are composed, so this one is, too.
 //!
+//! A shard may also wait for its disk, before it examines a slot or opens a turn (`storage.rs`). Such a wait ends
+//! whatever other shards do.
+//!
 //! No step waits for room in a channel (X3): what is sent is queued at the sender.
 //!
 //! Invariants:
@@ -30,6 +33,9 @@
 mod alone;
 mod lend;
 mod own;
+mod reads;
+mod scrub;
+pub(crate) mod storage;
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
@@ -43,20 +49,23 @@ use assize_wire::routing::Routing;
 use assize_wire::{EventKey, Hash, LogicVersions, Members, ReplicaId, ShardId, Slot};
 
 use crate::arbiter::{Arbiter, Composer, PanicGuard, Plan, Rules, Sheet};
-use crate::checkpoint::Taking;
+use crate::budget::Budget;
+use crate::checkpoint::{Intake, Taking};
 use crate::clerk::{Clerk, CopyFate, Finding};
+use crate::disk::Disk;
 use crate::endings::{DomainEndings, Endings};
 use crate::exchange::{Buffers, Claim, Exchange};
-use crate::index::Index;
 use crate::limits::{STEP_EVENTS, WINDOW_SLOTS_MAX};
 use crate::registrar::{Entities, ReadAnswer, ReadRequest, Turns};
 use crate::rehearsal::Rehearsal;
+use crate::runs::Snapshot;
+use crate::scan::Scans;
 use crate::sources::Sources;
 use crate::timers::TimerIndex;
 use crate::warden::Warden;
 use crate::{Effort, OrderedSlot, Published, StripeBytes};
 
-/// What a shard is started with. All but `replica` and `members` is agreed (D2).
+/// What a shard is started with. All but `replica`, `members` and `budget` is agreed (D2).
 #[derive(Clone, Debug)]
 pub struct ShardConfig {
     /// Which shard this is.
@@ -77,20 +86,15 @@ pub struct ShardConfig {
     pub entity_capacity: u32,
     /// What evaluates the first slot (R5).
     pub logic: LogicVersions,
+    /// What it may hold in memory.
+    pub budget: Budget,
 }
 
 impl ShardConfig {
-    /// Bytes of all entities' records at the capacity, where the largest state of any domain has so many.
+    /// Entries of its ring of keys.
     #[must_use]
-    pub fn record_bytes(&self, state_bytes_max: usize) -> u64 {
-        u64::from(self.entity_capacity) * crate::registrar::record_bytes(state_bytes_max) as u64
-    }
-
-    /// Bytes of each table that a shard allocates as a whole when it is built, however little is in it.
-    #[must_use]
-    pub fn table_bytes(&self) -> [usize; 3] {
-        let keys = Warden::entries(self.warden_capacity);
-        [Warden::ring_bytes(keys), Index::bytes_for(keys), Index::bytes_for(self.entity_capacity as usize)]
+    pub fn ring_entries(&self) -> u64 {
+        Warden::entries_within(&self.budget, self.warden_capacity) as u64
     }
 }
 
@@ -142,7 +146,7 @@ pub struct Shard {
     pub(crate) sources: Sources,
     pub(crate) entities: Entities,
     pub(crate) timers: TimerIndex,
-    turns: Turns,
+    pub(crate) turns: Turns,
     arbiter: Arbiter,
     composer: Composer,
     clerk: Clerk,
@@ -169,6 +173,8 @@ pub struct Shard {
     opening: Option<lend::Opening>,
     /// Reads that would see half a turn, or half a stripe.
     reads: Vec<ReadRequest>,
+    /// Those that wait for loads, and their records.
+    reads_loading: Vec<(ReadRequest, Vec<u32>)>,
     /// Claims of each shard that came before their turn, by slot.
     claims: Vec<VecDeque<Claim>>,
     /// Entities after slot `executed`, and room by slot modulo the window, fixed when the slot below it finished (D5).
@@ -177,6 +183,24 @@ pub struct Shard {
 
     /// The checkpoint's part that is being taken.
     pub(crate) taking: Option<Taking>,
+
+    pub(crate) budget: Budget,
+    pub(crate) disk: Disk,
+    /// Whether it may write runs and tables, which no program before version 7 of the engine reads.
+    may_spill: bool,
+    /// Why the next slot cannot begin, until something has changed.
+    pub(crate) waits: Option<storage::Wait>,
+    /// Slots that had to wait for room, and the last of them.
+    slots_held: u64,
+    held_slot: u64,
+    /// Entities of its checkpoint that a start had no room for.
+    pub(crate) intake: Option<Intake>,
+    /// The runs of the last checkpoint that it took or started from.
+    pub(crate) listed: Option<Snapshot>,
+    /// Entities that were loaded or newly changed, and full merges, when the last checkpoint began (G21).
+    pub(crate) checkpointed: (u64, u64),
+    pub(crate) scans: Scans,
+    scrub: scrub::Cursor,
 
     /// A fault that is still to be committed.
     rehearsal: Option<Rehearsal>,
@@ -239,6 +263,7 @@ impl Shard {
             rules: Rules {
                 shard,
                 routing,
+                lends: routing.shards > 1,
                 body_seed: config.body_seed,
                 domains,
                 guard,
@@ -246,8 +271,13 @@ impl Shard {
                 declared: Vec::new(),
                 detail: Detail::None,
             },
-            warden: Warden::new(config.warden_capacity, config.ttl_ns, config.body_seed),
-            entities: Entities::new(config.entity_capacity, state_bytes_max, routing.seed),
+            warden: Warden::within(&config.budget, config.warden_capacity, config.ttl_ns, config.body_seed),
+            entities: Entities::new(
+                config.entity_capacity,
+                state_bytes_max,
+                config.body_seed,
+                &config.budget,
+            ),
             sources: Sources::default(),
             timers: TimerIndex::default(),
             turns: Turns::default(),
@@ -267,10 +297,22 @@ impl Shard {
             own: VecDeque::new(),
             opening: None,
             reads: Vec::new(),
+            reads_loading: Vec::new(),
             claims: vec![VecDeque::new(); routing.shards.into()],
             entities_executed: 0,
             room: [config.entity_capacity > 0; WINDOW_SLOTS_MAX as usize],
             taking: None,
+            budget: config.budget,
+            disk: Disk::default(),
+            may_spill: false,
+            waits: None,
+            slots_held: 0,
+            held_slot: 0,
+            intake: None,
+            listed: None,
+            checkpointed: (0, 0),
+            scans: Scans::default(),
+            scrub: scrub::Cursor::default(),
             rehearsal: None,
             outbox: VecDeque::new(),
             counters: Counters::default(),
@@ -334,15 +376,15 @@ impl Shard {
     pub fn due(&self) -> Option<Work> {
         let composes = self.own.front().is_some_and(|plan| plan.sheet.has_run().is_some());
         let others = [
-            (self.opening.is_some(), Work::Turn),
+            (self.opening.as_ref().is_some_and(|opening| !opening.is_joined()), Work::Turn),
             (composes, Work::Compose),
-            (self.examines(), Work::Examine),
+            (self.examines() && self.waits.is_none(), Work::Examine),
         ];
         let others = others.into_iter().filter_map(|(is_due, work)| is_due.then_some(work));
         self.own.iter().filter_map(|plan| plan.sheet.due()).chain(others).min()
     }
 
-    /// Whether a slot is chosen that can be examined now.
+    /// Whether a slot is chosen that can be examined now, or once the disk has done its part.
     #[must_use]
     pub fn examines(&self) -> bool {
         self.examined < self.slots.len() && (self.examined as u64) < WINDOW_SLOTS_MAX
@@ -355,6 +397,9 @@ impl Shard {
         let Some(work) = self.due() else { return 0 };
         if !self.composer.has_begun() {
             self.rules.keeps_pieces = self.clerk.has_peers();
+        }
+        if work == Work::Examine && self.examining.is_none() && !self.prepare_stripe() {
+            return if self.waits.is_some() { 1 } else { events };
         }
         // How many of its things each kind of step gets through in the time of a whole event.
         let pace = match work {
@@ -501,7 +546,7 @@ impl Shard {
         assert!(examined as u64 <= WINDOW_SLOTS_MAX, "{examined} slots are examined and not finished");
         let slots = self.own.iter().map(|own| own.slot());
         assert!(slots.is_sorted(), "own stripes wait out of order");
-        if self.slots.is_empty() {
+        if self.slots.is_empty() && self.intake.is_none() {
             assert!(
                 self.entities_executed == self.entities.present(),
                 "{} entities after slot {}, {} counted",
@@ -509,8 +554,10 @@ impl Shard {
                 self.executed,
                 self.entities_executed
             );
+            let is_tidy: bool =
+                self.entities.cache.is_on || self.entities.records() as u64 == self.entities.present();
             assert!(
-                self.turns.under_way() == 0 && self.entities.records() as u64 == self.entities.present(),
+                self.turns.under_way() == 0 && is_tidy,
                 "nothing is under way, and {} turns are open",
                 self.turns.under_way()
             );
@@ -522,11 +569,11 @@ impl Shard {
     }
 
     /// Does whatever takes no time.
-    fn advance(&mut self) {
+    pub(crate) fn advance(&mut self) {
         loop {
             self.serve_reads();
-            let is_empty =
-                self.examines() && self.examining.is_none() && self.slots[self.examined].stripe.is_none();
+            let is_next: bool = self.examines() && self.examining.is_none() && self.waits.is_none();
+            let is_empty: bool = is_next && self.slots[self.examined].stripe.is_none() && self.may_begin();
             if is_empty {
                 self.end_examining();
             }
@@ -534,17 +581,12 @@ impl Shard {
                 break;
             }
         }
+        self.turn_to_runs_when_due();
         self.count();
     }
 
     fn is_alone(&self) -> bool {
-        self.rules.routing.shards == 1
-    }
-
-    fn serve_reads(&mut self) {
-        if self.opening.is_none() && !(self.is_alone() && self.examining.is_some()) {
-            self.reads.drain(..).for_each(|read| self.turns.read(&read, self.last_turn, &self.entities));
-        }
+        !self.rules.lends
     }
 
     /// Whether a slot is chosen that is not executed.
@@ -596,6 +638,7 @@ impl Shard {
         self.room[(self.executed.0 % WINDOW_SLOTS_MAX) as usize] =
             self.entities_executed < self.entity_capacity;
         self.checkpoint_finished(self.executed);
+        self.entities.look_again();
         let committed = match self.rehearsal.filter(|fault| self.executed >= fault.slot()) {
             Some(Rehearsal::FlipBit(_)) => self.entities.flip_bit(),
             Some(Rehearsal::FlipResponse(_)) => self.warden.flip_response(),

@@ -52,5 +52,8 @@ impl<'a> State<'a> {
 /// In place of a length.
 pub(crate) const ABSENT: u8 = 254;
 
+/// Likewise, while the state is on its way from the disk (G10).
+pub(crate) const LOADING: u8 = 255;
+
 /// A state of up to so many bytes is short.
 pub(crate) const SHORT_BYTES: usize = 32;

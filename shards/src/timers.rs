@@ -2,7 +2,8 @@
 //!
 //! A timer is a function of a state, so this index is only a cache. No digest and no checkpoint covers it. The
 //! Registrar notes each record that changes, and the index asks the domain later, in steps. At a start, and after a
-//! switch of logic, it asks about every record.
+//! switch of logic, it asks about every record, and walks over the runs for entities that have none. An entity with a
+//! timer stays in the cache.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -11,6 +12,8 @@ use core::ops::Range;
 use assize_domain::{Payload, Timers};
 use assize_wire::{DomainId, EntityId, LogicVersions, StreamTime};
 
+use crate::arbiter::Rules;
+use crate::runs::Walk;
 use crate::{Name, Shard};
 
 /// The timers of one shard.
@@ -22,6 +25,8 @@ pub(crate) struct TimerIndex {
     logic: Option<LogicVersions>,
     /// Records that were there before it did.
     unseen: Range<u32>,
+    /// The same of the runs.
+    walk: Option<Walk>,
     of_record: BTreeMap<u32, Timer>,
     /// When each is fired next.
     by_time: BTreeSet<(StreamTime, u32)>,
@@ -59,6 +64,11 @@ pub struct TimerTrouble {
 }
 
 impl TimerIndex {
+    /// Until then no record may leave the cache: the walk may be past the place of its row.
+    pub(crate) fn has_seen_all(&self) -> bool {
+        self.unseen.is_empty()
+    }
+
     fn put(&mut self, record: u32, timer: Option<Timer>) {
         if let Some(old) = self.of_record.remove(&record) {
             self.by_time.remove(&(old.next, record));
@@ -87,6 +97,36 @@ impl Shard {
             // While the time stays, so does the pause of a timer that was fired in vain.
             if due != self.timers.of_record.get(&record).map(|timer| timer.due) {
                 self.timers.put(record, due.map(|due| Timer { due, next: due, tries: 0 }));
+            }
+            self.entities.set_timed(record, due.is_some());
+            self.entities.cache.timed = self.timers.of_record.len() as u32;
+        }
+        true
+    }
+
+    /// Loads the entities of the next range of the runs that have timers. True if it took a step.
+    pub(crate) fn walk_for_timers(&mut self) -> bool {
+        let walk =
+            self.timers.walk.as_mut().filter(|_| self.intake.is_none() && self.entities.has_few_loads());
+        let Some(range) = walk.and_then(|walk| walk.poll(self.entities.runs.now(), &mut self.disk)) else {
+            return false;
+        };
+        self.timers.walk.take_if(|walk| walk.is_over());
+        for (_, row) in range.rows() {
+            let (name, state) = (row.name(), row.state().get());
+            let Some(state) = state.filter(|_| self.entities.watched[(name.id().0 >> 120) as usize]) else {
+                continue;
+            };
+            if ask_domain(
+                &self.rules,
+                &self.logic,
+                (name, state),
+                &mut self.timers.trouble,
+                |timers, id, state| timers.due(id, state),
+            )
+            .is_some()
+            {
+                self.entities.find_or_add(&name);
             }
         }
         true
@@ -146,6 +186,8 @@ impl Shard {
             core::array::from_fn(|tag| in_force.iter().any(|timers| timers.watches(tag as u8)));
         let has_work: bool = !in_force.is_empty() || !self.timers.of_record.is_empty();
         self.timers.unseen = 0..if has_work { self.entities.fresh_records() } else { 0 };
+        self.timers.walk.take().inspect(|walk| walk.give_up(&mut self.disk));
+        self.timers.walk = self.entities.runs.has_any(&tags).then(Walk::new);
         self.timers.logic = Some(self.logic);
         self.entities.watch(tags);
     }
@@ -156,16 +198,24 @@ impl Shard {
         record: u32,
         ask: impl Fn(&dyn Timers, EntityId, &[u8]) -> Option<T>,
     ) -> Option<T> {
-        let (name, state) = self.entities.watched(record)?;
-        let version: u16 = self.logic.get(name.domain())?;
-        let domain = self.rules.domains.get(assize_wire::LogicVersion { domain: name.domain(), version })?;
-        let (timers, mut answer) = (domain.timers()?, None);
-        if !self.rules.guard.run(&mut || answer = ask(timers, name.id(), state)) {
-            self.timers.trouble =
-                Some(TimerTrouble { domain: name.domain(), entity: name.id(), panicked: true });
-        }
-        answer
+        ask_domain(&self.rules, &self.logic, self.entities.watched(record)?, &mut self.timers.trouble, ask)
     }
+}
+
+fn ask_domain<T>(
+    rules: &Rules,
+    logic: &LogicVersions,
+    (name, state): (Name, &[u8]),
+    trouble: &mut Option<TimerTrouble>,
+    ask: impl Fn(&dyn Timers, EntityId, &[u8]) -> Option<T>,
+) -> Option<T> {
+    let version: u16 = logic.get(name.domain())?;
+    let domain = rules.domains.get(assize_wire::LogicVersion { domain: name.domain(), version })?;
+    let (timers, mut answer) = (domain.timers()?, None);
+    if !rules.guard.run(&mut || answer = ask(timers, name.id(), state)) {
+        *trouble = Some(TimerTrouble { domain: name.domain(), entity: name.id(), panicked: true });
+    }
+    answer
 }
 
 /// A timer that was fired is fired again after this long, if it is still due. A slot takes far less.

@@ -111,6 +111,7 @@ fn check_restored(image: &mut Image, superblock: &Superblock, recovered: &Recove
     let agreed = Agreed::decode(&superblock.parameters).map_err(|error| error.to_string())?;
     for shard in 0..agreed.shard_count {
         let config = ShardConfig {
+            budget: assize_shards::Budget::ALL,
             shard: ShardId(shard),
             replica: superblock.replica,
             routing: Routing { seed: agreed.routing_seed, shards: agreed.shard_count },

@@ -171,7 +171,7 @@ fn run(
 }
 
 fn options(recorder: &Arc<Recorder>, mode: DurabilityMode) -> DeviceOptions {
-    DeviceOptions { mode, tracer: Some(Arc::clone(recorder) as Arc<_>), others: 0 }
+    DeviceOptions { mode, tracer: Some(Arc::clone(recorder) as Arc<_>), others: 0, more_files: 0 }
 }
 
 /// What the replica has.

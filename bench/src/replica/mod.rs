@@ -241,6 +241,7 @@ impl Replica {
             Output::Refused(refused) => panic!("refused: {refused:?}"),
             Output::OutcomesFull { log, .. } => panic!("log {log} is full"),
             Output::Diverged { slot, .. } => panic!("slot {slot} diverged"),
+            Output::Damaged { .. } => panic!("nothing is read here"),
             Output::Notice(notice) => {
                 assert_eq!(notice.code_and_level().1, assize_node::Level::Info, "{notice}")
             }

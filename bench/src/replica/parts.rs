@@ -63,6 +63,7 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
     };
     let shard = |shard: ShardId| {
         let config = ShardConfig {
+            budget: assize_shards::Budget::ALL,
             shard,
             replica: ReplicaId(0),
             members: assize_wire::Members::first(1, 1),

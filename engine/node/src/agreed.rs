@@ -381,7 +381,13 @@ impl Agreed {
 
     /// What a replica's shard is started with, whose first slot `logic` evaluates.
     #[must_use]
-    pub fn shard_config(&self, shard: ShardId, replica: ReplicaId, logic: LogicVersions) -> ShardConfig {
+    pub fn shard_config(
+        &self,
+        shard: ShardId,
+        replica: ReplicaId,
+        logic: LogicVersions,
+        budget: assize_shards::Budget,
+    ) -> ShardConfig {
         ShardConfig {
             shard,
             replica,
@@ -392,6 +398,7 @@ impl Agreed {
             warden_capacity: u32::try_from(self.warden_capacity).expect("checked: no larger than a shard's"),
             entity_capacity: u32::try_from(self.entity_capacity).expect("checked: no larger than a shard's"),
             logic,
+            budget,
         }
     }
 

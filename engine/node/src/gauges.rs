@@ -111,6 +111,10 @@ pub struct ShardGauges<'a> {
     pub timers: u64,
     /// For how long the first of them has been due.
     pub timers_overdue_ns: u64,
+    /// What it has on its disk.
+    pub storage: assize_shards::StorageCounts,
+    /// Bytes of its log of runs.
+    pub run_bytes: u64,
 }
 
 impl Core {
@@ -123,7 +127,8 @@ impl Core {
     #[must_use]
     pub fn gauges(&self) -> CoreGauges {
         let quarantined = self.standing.quarantine.is_some();
-        let serves = self.standing.told_serving && !quarantined && !self.standing.stopping;
+        let is_starting: bool = self.execution.shards.iter().any(assize_shards::Shard::is_starting);
+        let serves = self.standing.told_serving && !quarantined && !self.standing.stopping && !is_starting;
         CoreGauges {
             ready: serves && self.standing.ailment.is_none(),
             readable: serves && !self.standing.is_stale(),
@@ -193,6 +198,8 @@ impl Core {
             let published = self.execution.published_through(seat);
             let (timers, first_due) = shard.timers();
             ShardGauges {
+                storage: shard.storage_counts(),
+                run_bytes: self.storage.shelves[seat].log.bytes_used(),
                 timers,
                 timers_overdue_ns: first_due
                     .map_or(0, |due| self.standing.time_to_come().0.saturating_sub(due.0)),

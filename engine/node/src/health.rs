@@ -69,7 +69,9 @@ impl Health {
     }
 
     pub(crate) fn handle_completed(&mut self, id: OperationId) {
-        self.at_disk.retain(|(other, _)| *other != id);
+        if let Some(at) = self.at_disk.iter().position(|(other, _)| *other == id) {
+            self.at_disk.remove(at);
+        }
     }
 
     pub(crate) fn handle_lane(

@@ -171,7 +171,12 @@ impl Core {
         let work = execution.due(at).map(|_| at.now.monotonic_ns);
         let others = [work, execution.copies_due(at), control, gathered, self.health.next_due(at)];
         let timers: Option<u64> = crate::timers::Firing::next_due(&execution.shards, admission, at);
-        own.into_iter().chain(of_peers).chain(others).chain([timers]).flatten().min()
+        own.into_iter()
+            .chain(of_peers)
+            .chain(others)
+            .chain([timers, execution.chores_due(at)])
+            .flatten()
+            .min()
     }
 
     /// Panics when a promise of a part of this core is broken.

@@ -81,4 +81,4 @@ pub use output::{Output, StartAgain};
 pub use stages::StripeStages;
 pub use standing::{Greeting, Now};
 pub use start::{ControlStart, CoreConfig};
-pub use storage::{CoreLogs, Fresh, LogIds, segments_ahead_min};
+pub use storage::{CoreLogs, Fresh, LogIds, location_of, place_of, segments_ahead_min};

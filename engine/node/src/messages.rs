@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use assize_consensus::Offer;
-use assize_shards::{Exchange, ReadEntity, StripeBytes};
+use assize_shards::{Exchange, Name, ReadEntity, StripeBytes};
 use assize_wal::{LogCut, Mark, Quarantine};
 use assize_wire::checkpoint::PartHead;
 use assize_wire::manifest::{ChosenList, Ordered};
@@ -112,6 +112,13 @@ pub enum CoreMessage {
         /// Claim, grant or return.
         message: Exchange,
     },
+    /// To the home of entities that a stripe will probably claim (G11). It may ignore that.
+    Warm {
+        /// The home, owned by the receiver.
+        home: ShardId,
+        /// The entities.
+        names: Vec<Name>,
+    },
     /// A client's read, to the home of its entities.
     Read {
         /// The home, owned by the receiver.
@@ -202,6 +209,8 @@ pub enum ToControl {
         /// Whether that is because the device has no space.
         disk_full: bool,
     },
+    /// A shard has so many changes in its cache that it asks for a checkpoint (G21).
+    CheckpointWanted,
     /// A shard published its stripe of this slot.
     Published {
         /// The slot.

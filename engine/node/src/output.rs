@@ -109,6 +109,13 @@ pub enum Output {
         /// The digest computed now.
         found: Hash,
     },
+    /// A single replica needs keys or entities that are damaged (G19). It must stop.
+    Damaged {
+        /// Whose.
+        shard: ShardId,
+        /// What is wrong.
+        damage: assize_shards::disk::Damage,
+    },
     /// What happened to a connection to another replica, for the operator.
     Peer(PeerNotice),
     /// Everything that was admitted is answered and durable: the core may end once its sockets are flushed.

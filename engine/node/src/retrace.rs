@@ -2,6 +2,10 @@
 //! after the other. Nothing is written, nobody is asked, and nothing is published (D1: whatever the cores were, the
 //! outcomes are the same).
 
+mod disk;
+
+pub use disk::{OfflineDisk, Scratch};
+
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -9,8 +13,9 @@ use core::fmt;
 
 use assize_consensus::LogTip;
 use assize_domain::DomainRegistry;
-use assize_shards::{Exchange, PanicGuard, Published, ReadEntity, ReadRequest, Shard, StateDigest};
-use assize_wal::{LogIdentity, Recovered, SegmentReader};
+use assize_shards::disk::Damage;
+use assize_shards::{Budget, Exchange, PanicGuard, Published, ReadEntity, ReadRequest, Shard, StateDigest};
+use assize_wal::{DeviceError, Recovered};
 use assize_wire::manifest::Ordered;
 use assize_wire::version::ENGINE;
 use assize_wire::{DomainId, EntityId, Hash, LogicVersion, LogicVersions, ReplicaId, ShardId, Slot};
@@ -30,16 +35,17 @@ pub struct Retrace {
     logic: LogicVersions,
     /// Where they stand.
     tip: LogTip,
+    disk: OfflineDisk,
 }
 
 impl Retrace {
-    /// As the active checkpoint has them, or before slot 1 if there is none.
+    /// As the active checkpoint has them, or before slot 1 if there is none. `budget` is that of each shard.
     ///
     /// # Errors
     /// [`RetraceError`]: the checkpoint cannot be read, or was evaluated by logic that is not here.
     pub fn restore(
-        reader: &mut dyn SegmentReader,
-        identity: LogIdentity,
+        mut disk: OfflineDisk,
+        budget: Budget,
         agreed: &Agreed,
         recovered: &Recovered,
         domains: Arc<DomainRegistry>,
@@ -56,15 +62,34 @@ impl Retrace {
             return Err(RetraceError::LogicMissing { slot: at.next(), logic });
         }
         let shard = |shard| {
-            let mut config = agreed.shard_config(ShardId(shard), ReplicaId(0), logic);
+            let mut config = agreed.shard_config(ShardId(shard), ReplicaId(0), logic, budget);
             // Nobody else is asked; and what each event changed is kept, as where there are peers to differ from.
             config.members = assize_wire::Members::first(3, 1);
-            restore_shard(reader, identity, checkpoint, config, Arc::clone(&domains), Arc::clone(guard))
-                .map(|shard| shard.with_declared_faults(&recovered.declared))
+            restore_shard(
+                &mut *disk.reader,
+                disk.identity,
+                checkpoint,
+                config,
+                Arc::clone(&domains),
+                Arc::clone(guard),
+            )
+            .map(|shard| shard.with_declared_faults(&recovered.declared))
         };
         let shards = (0..agreed.shard_count).map(shard).collect::<Result<_, _>>();
-        let shards = shards.map_err(RetraceError::Read)?;
-        Ok(Retrace { shards, domains, logic, tip: tip(recovered) })
+        let shards: Vec<Shard> = shards.map_err(RetraceError::Read)?;
+        for shard in &shards {
+            shard
+                .audit(|place| disk.read(place, false))
+                .map_err(|damage| RetraceError::Damaged { shard: shard.id(), damage })?;
+        }
+        let mut states = Retrace { shards, domains, logic, tip: tip(recovered), disk };
+        while states.serve_disk()? {}
+        Ok(states)
+    }
+
+    /// Does a step of the shards' chores, and what they ask of their disk. True if there was anything.
+    pub(crate) fn serve_disk(&mut self) -> Result<bool, RetraceError> {
+        self.shards.iter_mut().try_fold(false, |any, shard| Ok(self.disk.serve(shard)? | any))
     }
 
     /// The slot that was evaluated last.
@@ -102,7 +127,7 @@ impl Retrace {
         if let Some(logic) = lacking(&self.logic, &self.domains) {
             return Err(RetraceError::LogicMissing { slot: number, logic });
         }
-        self.run(&Arc::new(ordered), stripes);
+        self.run(&Arc::new(ordered), stripes)?;
         self.tip = tip;
         let mut published: Vec<Published> = Vec::new();
         for shard in &mut self.shards {
@@ -124,7 +149,11 @@ impl Retrace {
         Ok(published)
     }
 
-    fn run(&mut self, ordered: &Arc<Ordered>, mut stripes: Vec<(ShardId, assize_shards::StripeBytes)>) {
+    fn run(
+        &mut self,
+        ordered: &Arc<Ordered>,
+        mut stripes: Vec<(ShardId, assize_shards::StripeBytes)>,
+    ) -> Result<(), RetraceError> {
         ordered.manifest.switches().for_each(|version| self.logic.set(version));
         for shard in &mut self.shards {
             let own = stripes.iter().position(|(of, _)| *of == shard.id());
@@ -145,7 +174,7 @@ impl Retrace {
                     under_way.push_back((from, to, message));
                 }
             }
-            if under_way.is_empty() {
+            if !self.serve_disk()? && under_way.is_empty() {
                 break;
             }
             while let Some((from, to, message)) = under_way.pop_front() {
@@ -155,18 +184,28 @@ impl Retrace {
         let slot = ordered.manifest.slot;
         let stuck = self.shards.iter().find(|shard| shard.executed() != slot);
         assert!(stuck.is_none(), "slot {slot} does not come to its end in shard {:?}", stuck.map(Shard::id));
+        Ok(())
     }
 
     /// An entity's state, or nothing if it is absent.
-    pub fn state(&mut self, agreed: &Agreed, domain: DomainId, entity: EntityId) -> Option<Vec<u8>> {
-        let home = &mut self.shards[usize::from(agreed.routing().home_of(domain, entity).0)];
-        home.handle_read(ReadRequest {
+    ///
+    /// # Errors
+    /// [`RetraceError`]: it cannot be read.
+    pub fn state(
+        &mut self,
+        agreed: &Agreed,
+        domain: DomainId,
+        entity: EntityId,
+    ) -> Result<Option<Vec<u8>>, RetraceError> {
+        let home = usize::from(agreed.routing().home_of(domain, entity).0);
+        self.shards[home].handle_read(ReadRequest {
             token: 0,
             entities: alloc::vec![ReadEntity { index: 0, domain, entity }],
         });
-        let answer = home.poll_read();
+        while self.serve_disk()? {}
+        let answer = self.shards[home].poll_read();
         let states = answer.unwrap_or_else(|| panic!("entity {entity} is lent and no slot runs")).states;
-        states.into_iter().next().and_then(|(_, state)| state)
+        Ok(states.into_iter().next().and_then(|(_, state)| state))
     }
 
     /// What all entities come to: as every replica has it that executed the same slots.
@@ -208,6 +247,15 @@ pub enum RetraceError {
     },
     /// What was evaluated there is to be replaced by a checkpoint of the others (R3).
     ToBeRebuilt,
+    /// Keys or entities that are needed are damaged.
+    Damaged {
+        /// Whose.
+        shard: ShardId,
+        /// What is wrong.
+        damage: Damage,
+    },
+    /// What does not fit the memory cannot be written to the scratch file.
+    Scratch(DeviceError),
 }
 
 /// What is in force and a program does not have.
@@ -221,6 +269,10 @@ impl fmt::Display for RetraceError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             RetraceError::Read(error) => error.fmt(f),
+            RetraceError::Damaged { shard, damage } => {
+                write!(f, "shard {shard} is damaged: {damage}. Check the disk, and use another replica or backup")
+            }
+            RetraceError::Scratch(error) => error.fmt(f),
             RetraceError::LogicMissing { slot, logic } if logic.domain == ENGINE => {
                 write!(f, "slot {slot} goes by {logic}, which this program does not have: use the one that serves the cluster")
             }

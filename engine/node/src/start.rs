@@ -126,11 +126,12 @@ impl Core {
         let step_events = layout.step_events(config.step_events);
         let outcomes = OutcomeStream::new(logs.outcomes, index, stored, greeting.warden_ttl_ns);
         let accepts = if control.is_some() { accepts } else { BTreeMap::new() };
-        let logs = (logs.stripes, logs.parts, logs.keys);
+        let logs = (logs.stripes, logs.parts, logs.keys, logs.runs);
         let storage = Storage::new(logs, outcomes, stripes, retention, room, accepts);
         let own = (greeting.replica, federation.identity.failure_domain);
         for shard in &mut shards {
             shard.handle_failure_domain(own.0, own.1);
+            shard.number_runs_above(storage.log.incarnation().0 << RUNS_OF_A_START_BITS);
             shard.handle_members(if canary::armed(Canary::OldVotersCompare) { first } else { members });
         }
         let ttl_ns = list.as_ref().map_or(greeting.warden_ttl_ns, |list| list.parameters.ttl_ns);
@@ -177,7 +178,7 @@ impl Core {
             health: Health::new(&standing),
             clients: Clients::new(&limits, Arc::clone(&domains)),
             admission: Usher::new(id, layout, routing, domains, guard, logic, limits),
-            checkpoints: Checkpoints::new(checkpoints, shards.len(), config.keys_together, &storage.keys),
+            checkpoints: Checkpoints::new(checkpoints, &mut shards, config.keys_together, &storage.keys),
             execution: Execution::new(shards, tip.slot, rehearsal, &limits, step_events),
             firing: crate::timers::Firing::default(),
             storage,
@@ -219,3 +220,6 @@ impl ControlStart {
         })
     }
 }
+
+/// A run's id is its start's incarnation, and so many bits that count the runs of that start.
+const RUNS_OF_A_START_BITS: u32 = 36;

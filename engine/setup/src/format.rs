@@ -81,7 +81,11 @@ pub fn format(
         return Err(FormatError::NobodyToRejoin);
     }
     config.validate_under(cpus, Some(agreed), list.map(|list| &**list))?;
-    check_tables(&agreed.under(list.map(|list| &**list)), state_bytes_max).map_err(FormatError::Tables)?;
+    // A cluster's defaults are the same on every host, and few clusters ever fill them.
+    match check_tables(&agreed.under(list.map(|list| &**list)), &config.config.memory, state_bytes_max) {
+        Err(tables) if tables.at_once || !tables.are_default => return Err(FormatError::Tables(tables)),
+        _ => {}
+    }
     let replica = config.config.replica_id();
     let entropy = Entropy::draw()
         .map_err(|error| FormatError::Io("drawing a random key", io::Error::other(error.to_string())))?;

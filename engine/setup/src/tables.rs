@@ -4,9 +4,10 @@ use std::path::Path;
 use std::{fmt, fs};
 
 use assize_node::agreed::Agreed;
+use assize_shards::Budget;
 use assize_wire::{ReplicaId, ShardId};
 
-use crate::config::{show_bytes, show_duration_ns};
+use crate::config::{Config, FormatArgs, Memory, show_bytes, show_duration_ns};
 
 /// The agreed capacities need more memory than this host has.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,8 +17,10 @@ pub struct TablesTooLarge {
     shards: u16,
     bytes: u64,
     memory: u64,
-    /// One table alone is too large. Otherwise a replica runs until its tables have filled the memory.
+    /// What `[memory]` asks for is too much by itself. Otherwise a replica runs until its tables have filled the memory.
     pub at_once: bool,
+    /// They are what `format` takes on every host unless it is told others.
+    pub are_default: bool,
 }
 
 /// Compares the full tables with the host's memory. An allocation proves nothing: the kernel overcommits.
@@ -25,67 +28,112 @@ pub struct TablesTooLarge {
 ///
 /// # Errors
 /// They do not fit.
-pub fn check_tables(agreed: &Agreed, state_bytes_max: usize) -> Result<(), TablesTooLarge> {
-    memory().map_or(Ok(()), |memory| fit(agreed, state_bytes_max, memory))
+pub fn check_tables(agreed: &Agreed, given: &Memory, state_bytes_max: usize) -> Result<(), TablesTooLarge> {
+    memory().map_or(Ok(()), |memory| {
+        fit(agreed, &given.budget_on(memory, agreed, state_bytes_max), state_bytes_max, memory)
+    })
 }
 
-fn fit(agreed: &Agreed, state_bytes_max: usize, memory: u64) -> Result<(), TablesTooLarge> {
+fn fit(agreed: &Agreed, budget: &Budget, state_bytes_max: usize, memory: u64) -> Result<(), TablesTooLarge> {
     let Agreed { warden_capacity, entity_capacity, shard_count: shards, .. } = *agreed;
-    let bytes = full_bytes(agreed, state_bytes_max);
-    if bytes <= memory {
+    let parts = Parts::of(agreed, budget, state_bytes_max);
+    if parts.all() <= memory {
         return Ok(());
     }
-    let tables = agreed.shard_config(ShardId(0), ReplicaId(0), agreed.logic()).table_bytes();
-    let at_once = tables.iter().any(|table| *table as u64 > memory);
-    Err(TablesTooLarge { warden_capacity, entity_capacity, shards, bytes, memory, at_once })
+    let defaults = [FormatArgs::KEYS, FormatArgs::ENTITIES].map(|in_all| in_all / u64::from(shards));
+    let (at_once, are_default) = (parts.keys > memory, [warden_capacity, entity_capacity] == defaults);
+    Err(TablesTooLarge {
+        warden_capacity,
+        entity_capacity,
+        shards,
+        bytes: parts.all(),
+        memory,
+        at_once,
+        are_default,
+    })
 }
 
-/// What a replica under load takes when its tables are full.
+/// What a replica under load takes when its tables are full: its *budget* (G2).
 #[must_use]
-pub fn full_bytes(agreed: &Agreed, state_bytes_max: usize) -> u64 {
-    let shard = agreed.shard_config(ShardId(0), ReplicaId(0), agreed.logic());
-    let [ring, keys, entities] = shard.table_bytes().map(|bytes| bytes as u64);
-    // While the index of entities grows, the one of half its size is still there.
-    let tables = ring + keys + entities * 3 / 2 + shard.record_bytes(state_bytes_max);
-    let stripes = agreed.stripe_bytes_max * u64::from(agreed.window_max.min(STRIPES_HELD));
-    BUFFER_BYTES + (tables + stripes) * u64::from(agreed.shard_count)
+pub fn full_bytes(agreed: &Agreed, given: &Memory, state_bytes_max: usize) -> u64 {
+    Parts::of(agreed, &given.budget(agreed, state_bytes_max), state_bytes_max).all()
 }
 
-/// The capacities of keys and entities for each shard of a single replica that has this much memory. Keys take a
-/// quarter of it and entities an eighth, or less where that would not fit.
-#[must_use]
-pub fn capacities_for(memory: u64, agreed: &Agreed, state_bytes_max: usize) -> (u64, u64) {
-    let of = |warden_capacity, entity_capacity| {
-        full_bytes(&Agreed { warden_capacity, entity_capacity, ..agreed.clone() }, state_bytes_max)
-    };
-    let (least, memory) = (of(STEP, STEP), memory.min(MEMORY_USED_MAX));
-    let spare = memory.saturating_sub(least);
-    let fits = |bytes: u64, step_bytes: u64| (bytes / step_bytes.max(1)).max(1) * STEP;
-    // Of a million, since the smallest tables have a larger reserve.
-    let per_step = |more: u64| (more - least).div_ceil(1024);
-    let keys = fits((memory / 4).min(spare / 2), per_step(of(1025 * STEP, STEP)));
-    (keys, fits((memory / 8).min(spare / 4), per_step(of(STEP, 1025 * STEP))))
+/// What a budget consists of, in bytes.
+struct Parts {
+    keys: u64,
+    entities: u64,
+    /// For what lies on the disk.
+    summaries: u64,
+    buffers: u64,
 }
 
-/// What the tables carry, and the outcome streams of `log_bytes_max` for each of so many cores, in words.
+impl Parts {
+    fn of(agreed: &Agreed, budget: &Budget, state_bytes_max: usize) -> Parts {
+        let ring: u64 = agreed.shard_config(ShardId(0), ReplicaId(0), agreed.logic(), *budget).ring_entries();
+        let cached: u64 = agreed.entity_capacity.min(budget.entities.into());
+        let cold = |capacity: u64, held: u64, each: u64| if capacity > held { capacity * each } else { 0 };
+        let summaries: u64 = cold(agreed.warden_capacity, ring, Budget::COLD_KEY_BYTES)
+            + cold(agreed.entity_capacity, cached, Budget::COLD_ENTITY_BYTES);
+        let stripes: u64 = agreed.stripe_bytes_max * u64::from(agreed.window_max.min(STRIPES_HELD));
+        let shards = u64::from(agreed.shard_count);
+        Parts {
+            keys: ring * Budget::KEY_BYTES * shards,
+            entities: cached * Budget::entity_bytes(state_bytes_max) * shards,
+            summaries: summaries * shards,
+            buffers: BUFFER_BYTES + stripes * shards,
+        }
+    }
+
+    fn all(&self) -> u64 {
+        self.keys + self.entities + self.summaries + self.buffers
+    }
+}
+
+/// The capacities of keys and entities for each shard of a single replica that has this much memory: the defaults, or
+/// less where their summaries would not fit beside `given`.
 #[must_use]
-pub fn carried(agreed: &Agreed, cores: usize, log_bytes_max: u64) -> String {
+pub fn capacities_for(memory: u64, agreed: &Agreed, given: &Memory, state_bytes_max: usize) -> (u64, u64) {
+    let shards = u64::from(agreed.shard_count);
+    let (mut keys, mut entities) = (FormatArgs::KEYS / shards, FormatArgs::ENTITIES / shards);
+    loop {
+        let tried = Agreed { warden_capacity: keys, entity_capacity: entities, ..agreed.clone() };
+        let parts = Parts::of(&tried, &given.budget_on(memory, &tried, state_bytes_max), state_bytes_max);
+        if parts.all() <= memory && parts.summaries <= memory / 2 || entities <= STEP {
+            return (keys, entities);
+        }
+        (keys, entities) = (keys / 2, entities / 2);
+    }
+}
+
+/// What the tables and the outcome streams carry, and the memory and disk that they take when they do, in words.
+#[must_use]
+pub fn carried(agreed: &Agreed, config: &Config, state_bytes_max: usize) -> String {
     let (shards, ttl_s) = (u64::from(agreed.shard_count), agreed.warden_ttl_ns as f64 / 1e9);
     let rate = |events: u64| match events as f64 / ttl_s {
         rate if rate < 10.0 => format!("{rate:.2}"),
         rate => format!("{}", rate as u64),
     };
     let (keys, ttl) = (agreed.warden_capacity * shards, show_duration_ns(agreed.warden_ttl_ns));
+    let (entities, cores) = (agreed.entity_capacity * shards, config.cores.assignments.len().max(1) as u64);
+    let about =
+        |bytes: u64| show_bytes(bytes.next_multiple_of(if bytes < 10 << 30 { 1 << 20 } else { 1 << 30 }));
+    let parts = Parts::of(agreed, &config.memory.budget(agreed, state_bytes_max), state_bytes_max);
     let mut text = format!(
-        "it carries {} new events/s on average: {keys} keys that live for {ttl}, and {} entities",
+        "it carries {} new events/s on average: {keys} keys that live for {ttl}, and {entities} entities. At that rate \
+         it needs {} of memory, of which {} come only as the tables fill, and {} of disk, with {} more for each million \
+         entities",
         rate(keys),
-        agreed.entity_capacity * shards
+        about(parts.all()),
+        about(parts.summaries),
+        about(keys * (KEY_DISK_BYTES + OUTCOME_BYTES) + 2 * config.log.checkpoint_bytes),
+        about(ENTITY_DISK_BYTES * 1_000_000),
     );
-    let outcomes = log_bytes_max.saturating_mul(cores as u64) / OUTCOME_BYTES;
+    let outcomes: u64 = config.log.bytes_max.saturating_mul(cores) / OUTCOME_BYTES;
     if outcomes < keys {
-        let needed = show_bytes((keys * OUTCOME_BYTES / cores as u64).next_multiple_of(1 << 30));
+        let needed = show_bytes((keys * OUTCOME_BYTES / cores).next_multiple_of(1 << 30));
         text += &format!(
-            "; the outcomes of about {} events/s fill [log] bytes_max, which would have to be {needed}",
+            "; the outcomes of about {} events/s fill [log] outcome_bytes_max, which would have to be {needed}",
             rate(outcomes)
         );
     }
@@ -125,7 +173,7 @@ impl fmt::Display for TablesTooLarge {
         write!(
             f,
             "--warden-capacity {warden_capacity} and --entity-capacity {entity_capacity} take at least {} of memory for \
-             {shards} shard(s), and this host has {}",
+             {shards} shard(s) with this [memory], and this host has {}",
             show_bytes(self.bytes),
             show_bytes(self.memory)
         )
@@ -138,11 +186,14 @@ const BUFFER_BYTES: u64 = 96 << 20;
 /// Stripes of one shard that are in memory under full load, as a rule.
 const STRIPES_HELD: u32 = 8;
 
-/// Default capacities are multiples of this.
+/// No default capacity is smaller.
 const STEP: u64 = 1024;
 
-/// Defaults do not grow beyond this memory: a start reads all live keys.
-const MEMORY_USED_MAX: u64 = 64 << 30;
+/// A key in its record and its table.
+const KEY_DISK_BYTES: u64 = 57;
+
+/// An entity with a short state, before a full merge has freed its older rows.
+const ENTITY_DISK_BYTES: u64 = 200;
 
 /// An outcome with a short answer and the states beside it.
 const OUTCOME_BYTES: u64 = 104;
@@ -150,21 +201,34 @@ const OUTCOME_BYTES: u64 = 104;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{Entropy, FormatArgs};
+    use crate::config::Entropy;
 
     fn of(shards: u16) -> Agreed {
         let args = FormatArgs { warden_capacity: 1 << 20, entity_capacity: 1 << 20, ..FormatArgs::default() };
         args.agreed(shards, Vec::new(), &Entropy::draw().unwrap()).unwrap()
     }
 
+    fn fits(agreed: &Agreed, given: Memory, memory: u64) -> Result<(), TablesTooLarge> {
+        fit(agreed, &given.budget_on(memory, agreed, 160), 160, memory)
+    }
+
     #[test]
-    fn the_tables_of_all_shards_must_fit_together() {
-        assert_eq!(fit(&of(1), 160, 1 << 30), Ok(()));
-        let refused = fit(&of(16), 160, 1 << 30).unwrap_err();
+    fn g2_the_tables_of_all_shards_must_fit_together() {
+        let (auto, all) =
+            (Memory::default(), Memory { keys: Some(1 << 40), entities: Some(1 << 40), prewarm: true });
+        assert_eq!(fits(&of(1), all, 1 << 30), Ok(()));
+        let refused = fits(&of(8), all, 1 << 30).unwrap_err();
         assert!(!refused.at_once && refused.to_string().ends_with("this host has 1GiB"), "{refused}");
-        assert!(fit(&of(1), 160, 1 << 20).unwrap_err().at_once);
-        assert!(fit(&of(1), 160, 300 << 20).is_err(), "records of 192 bytes and buffers count");
-        assert!(check_tables(&Agreed { warden_capacity: 2_000_000_000, ..of(64) }, 160).is_err());
+        assert_eq!(fits(&of(8), auto, 1 << 30), Ok(()), "most of it goes to the disk");
+        assert!(fits(&of(1), all, 1 << 20).unwrap_err().at_once);
+        assert!(fits(&of(1), all, 300 << 20).is_err(), "records of 192 bytes and buffers count");
+        assert!(check_tables(&Agreed { warden_capacity: 2_000_000_000, ..of(64) }, &auto, 160).is_err());
+    }
+
+    #[test]
+    fn g2_tables_that_fit_well_stay_in_memory_unasked() {
+        let budget = Memory::default().budget_on(1 << 30, &of(1), 160);
+        assert!(budget.keys > 1 << 20 && budget.entities > 1 << 20, "{budget:?}");
     }
 
     #[test]
@@ -172,24 +236,27 @@ mod tests {
         for (memory, shards) in
             [(150 << 20, 1), (1 << 30, 1), (1 << 30, 8), (24 << 30, 1), (24 << 30, 64), (1 << 40, 2)]
         {
-            let (warden_capacity, entity_capacity) = capacities_for(memory, &of(shards), 160);
+            let (warden_capacity, entity_capacity) =
+                capacities_for(memory, &of(shards), &Memory::default(), 160);
             let agreed = Agreed { warden_capacity, entity_capacity, ..of(shards) };
-            assert_eq!((fit(&agreed, 160, memory), agreed.check()), (Ok(()), Ok(())), "{memory} {shards}");
+            let fit = fits(&agreed, Memory::default(), memory);
+            assert_eq!((fit, agreed.check()), (Ok(()), Ok(())), "{memory} {shards}");
         }
-        let (keys, entities) = capacities_for(24 << 30, &of(1), 160);
-        assert!(keys > 86_400_000 && entities > 10_000_000, "{keys} {entities}");
+        let (keys, entities) = capacities_for(12 << 30, &of(1), &Memory::default(), 160);
+        assert!(keys > 864_000_000 && entities > 100_000_000, "{keys} {entities}");
     }
 
     #[test]
     fn what_is_carried_is_told_as_a_rate() {
+        let config = Config { memory: Memory::LEAST, ..Config::default() };
         assert_eq!(
-            carried(&of(1), 1, 8 << 30),
-            "it carries 12 new events/s on average: 1048576 keys that live for 1d, and 1048576 entities"
+            carried(&of(1), &config, 160),
+            "it carries 12 new events/s on average: 1048576 keys that live for 1d, and 1048576 entities. At that rate it \
+             needs 130MiB of memory, of which 9MiB come only as the tables fill, and 2209MiB of disk, with 191MiB more for \
+             each million entities"
         );
-        assert!(
-            carried(&Agreed { warden_capacity: 100_000_000, ..of(1) }, 1, 8 << 30)
-                .ends_with("would have to be 10GiB")
-        );
+        let text = carried(&Agreed { warden_capacity: 100_000_000, ..of(1) }, &config, 160);
+        assert!(text.ends_with("would have to be 10GiB"), "{text}");
     }
 
     #[test]

@@ -138,10 +138,12 @@ impl CorePlan {
         let routing = agreed.routing();
         let guard: Arc<dyn assize_shards::PanicGuard> = Arc::new(CatchUnwind);
         let detail = config.detail();
+        let budget =
+            config.memory.budget(&agreed.under(self.superblock.list.as_deref()), domains.state_bytes_max());
         let shards = owned
             .iter()
             .map(|shard| {
-                let config = agreed.shard_config(*shard, config.replica_id(), logic);
+                let config = agreed.shard_config(*shard, config.replica_id(), logic, budget);
                 let (domains, guard) = (Arc::clone(&domains), Arc::clone(&guard));
                 let checkpoint = recovered.checkpoint.as_ref();
                 restore_shard(&mut directory, identity, checkpoint, config, domains, guard)

@@ -47,7 +47,8 @@ pub fn format_on(
     let (mut warnings, state_bytes_max) = (agreed.warnings(), domains.state_bytes_max());
     let is_auto = [args.warden_capacity, args.entity_capacity].map(|given| given == FormatArgs::AUTO);
     if let Some(memory) = assize_setup::memory().filter(|_| agreed.replicas == 1) {
-        let (keys, entities) = assize_setup::capacities_for(memory, &agreed, state_bytes_max);
+        let (keys, entities) =
+            assize_setup::capacities_for(memory, &agreed, &config.config.memory, state_bytes_max);
         agreed.warden_capacity = if is_auto[0] { keys } else { agreed.warden_capacity };
         agreed.entity_capacity = if is_auto[1] { entities } else { agreed.entity_capacity };
     }
@@ -56,6 +57,9 @@ pub fn format_on(
         warnings.extend(is_auto.contains(&true).then(|| OTHER_DEFAULTS.to_owned()));
     }
     assize_setup::format(config, (&agreed, None), state_bytes_max, disk, &allowed_cpus(), device)?;
+    let fit = assize_setup::check_tables(&agreed, &config.config.memory, state_bytes_max);
+    warnings
+        .extend(fit.err().map(|tables| format!("the memory runs out before the tables are full: {tables}")));
     Ok(FormatReport { agreed, warnings })
 }
 

@@ -244,15 +244,12 @@ pub fn start_on(
         return Err(BootError::Removed(config.data_directory.clone()));
     }
     check(file, &found.superblock, &agreed)?;
-    match check_tables(&in_effect, domains.state_bytes_max()) {
+    match check_tables(&in_effect, &config.memory, domains.state_bytes_max()) {
         Err(tables) if tables.at_once => return Err(BootError::Tables(tables)),
         Err(tables) => tracing::warn!("the memory runs out before the tables are full: {tables}"),
         Ok(()) => {}
     }
-    tracing::info!(
-        "{}",
-        assize_setup::carried(&in_effect, config.cores.assignments.len(), config.log.bytes_max)
-    );
+    tracing::info!("{}", assize_setup::carried(&in_effect, config, domains.state_bytes_max()));
     let wanted = logic::wanted(file, &domains)?;
     check_exposed(file, list)?;
     let gate = Gate::open(file, members, Arc::clone(&domains))?;
@@ -347,7 +344,14 @@ pub(crate) fn files_own(config: &Config) -> u64 {
         config.tls().map_or(0, |_| Port::Client.seats() + Port::Federation.seats() + Port::Http.seats());
     // The constant has room for 256 of them.
     let of_http: u32 = assize_http::connections_within_files(config.http.connections_max).saturating_sub(256);
-    doctor::FILES_OWN + (of_peers + of_strangers) as u64 + u64::from(of_http)
+    let of_segments: usize = more_files_kept(config) * core_count(config);
+    doctor::FILES_OWN + (of_peers + of_strangers + of_segments) as u64 + u64::from(of_http)
+}
+
+/// Segments that each core may keep open beside the usual few: loads read all over a log of runs.
+fn more_files_kept(config: &Config) -> usize {
+    let limit: u64 = doctor::open_files().soft.unwrap_or(u64::MAX);
+    ((limit / 64).min(4096) as usize / core_count(config)).saturating_sub(16)
 }
 
 fn check(file: &ConfigFile, superblock: &Superblock, agreed: &Agreed) -> Result<(), BootError> {
@@ -458,7 +462,7 @@ fn run(
         let thread = CoreThread {
             cpu: config.cores.pin.then(|| cpus[index]),
             data: directory.root().to_owned(),
-            device: device.clone(),
+            device: DeviceOptions { more_files: more_files_kept(config), ..device.clone() },
             inbox: receiver,
             parker,
             peers: mailboxes.clone(),

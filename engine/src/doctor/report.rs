@@ -92,14 +92,15 @@ fn tables(formatted: Option<Agreed>, config: &Config, domains: &DomainRegistry) 
             args.agreed(config.cores.shard_count() as u16, Vec::new(), &Entropy::draw().ok()?).ok()?;
         if let Some(memory) = assize_setup::memory().filter(|_| agreed.replicas == 1) {
             (agreed.warden_capacity, agreed.entity_capacity) =
-                assize_setup::capacities_for(memory, &agreed, state_bytes_max);
+                assize_setup::capacities_for(memory, &agreed, &config.memory, state_bytes_max);
         }
         Some(agreed)
     };
     let of = if formatted.is_some() { "the tables" } else { "the default tables" };
     let (is_formatted, agreed) = (formatted.is_some(), formatted.or_else(defaults)?);
-    let carried = assize_setup::carried(&agreed, config.cores.assignments.len().max(1), config.log.bytes_max);
-    let mut finding = capacities(of, assize_setup::check_tables(&agreed, state_bytes_max), &carried);
+    let carried = assize_setup::carried(&agreed, config, state_bytes_max);
+    let mut finding =
+        capacities(of, assize_setup::check_tables(&agreed, &config.memory, state_bytes_max), &carried);
     if !is_formatted && finding.verdict != Verdict::Good {
         (finding.verdict, finding.mend) = (Verdict::Warning, "format with smaller capacities".to_owned());
     }

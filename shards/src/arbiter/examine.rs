@@ -16,7 +16,7 @@ use assize_wire::stripe::{STRIPE_HEADER_BYTES, Stripe};
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::transaction::Transaction;
 use assize_wire::version::ENGINE;
-use assize_wire::{DomainId, LogicVersions, Slot};
+use assize_wire::{DomainId, LogicVersion, LogicVersions, ShardId, Slot};
 
 use super::plan::{Seeds, Step};
 use super::{Decision, Logic, Plan, Rules, Sheet};
@@ -44,11 +44,8 @@ impl Rules {
         mut sheet: Sheet,
     ) -> Plan {
         let named = *ordered.manifest.stripe_of(self.shard).expect("the slot has a stripe of this shard");
-        // Not the stripe that was ordered: as many unreadable events as the manifest counted, on every replica.
-        let stripe =
-            Stripe::parse((*bytes).as_ref()).ok().filter(|stripe| stripe.head.events == named.events);
-        let (length, list) =
-            stripe.map_or((0, &[][..]), |stripe| (stripe.head.events_bytes as usize, stripe.submitters));
+        let (events, list) = Rules::events_of((*bytes).as_ref(), named.events);
+        let length: usize = events.len();
         let mut until = 0_u32;
         sheet.seeds.extend(submitters::runs(list).map(|(by, events)| {
             until = until.saturating_add(u32::try_from(events).unwrap_or(u32::MAX));
@@ -66,6 +63,41 @@ impl Rules {
             ahead: unread.start,
             unread,
             sheet,
+        }
+    }
+
+    /// The events of a stripe of which the manifest says that it has so many, and the list of its submitters.
+    pub(crate) fn events_of(bytes: &[u8], count: u32) -> (&[u8], &[u8]) {
+        // Not the stripe that was ordered: as many unreadable events as the manifest counted, on every replica.
+        let stripe = Stripe::parse(bytes).ok().filter(|stripe| stripe.head.events == count);
+        stripe.map_or((&[], &[]), |stripe| {
+            (&bytes[STRIPE_HEADER_BYTES..][..stripe.head.events_bytes as usize], stripe.submitters)
+        })
+    }
+
+    /// Tells `found` the entities that these events will probably need, and their homes (G11).
+    pub(crate) fn guess_entities(
+        &self,
+        mut events: &[u8],
+        versions: &LogicVersions,
+        entities: &mut EntityList,
+        mut found: impl FnMut(ShardId, Name),
+    ) {
+        while let Ok((event, after)) = Event::parse(events) {
+            events = after;
+            let logic =
+                versions.get(event.domain()).map(|version| LogicVersion { domain: event.domain(), version });
+            let Some(domain) = logic.and_then(|logic| self.domains.get(logic)) else { continue };
+            entities.clear();
+            let mut is_named: bool = false;
+            if domain.reads(event.version())
+                && self.guard.run(&mut || is_named = domain.entities(&event, entities).is_ok())
+                && is_named
+            {
+                for id in entities.as_slice() {
+                    found(self.routing.home_of(event.domain(), *id), Name::new(event.domain(), *id));
+                }
+            }
         }
     }
 
@@ -195,7 +227,7 @@ impl Examiner<'_> {
 
     /// Its submitter may have recorded the key under the other seed (S9).
     #[cold]
-    fn decide_conflict(&self, read: &Read<'_>, other_seed: u64) -> Decision {
+    fn decide_conflict(&mut self, read: &Read<'_>, other_seed: u64) -> Decision {
         match self.warden.look(read.hash, read.event.key(), body_hash(&read.event, other_seed)) {
             Look::Duplicate(first) if !canary::armed(Canary::SharedKeyMissed) => Decision::Duplicate(first),
             _ => Decision::Conflict,
@@ -267,7 +299,7 @@ impl Examiner<'_> {
     #[inline(always)]
     fn note_entities(&self, domain: DomainId, Examined { sheet, homes, .. }: &mut Examined<'_>) {
         for (id, home) in self.entities.as_slice().iter().zip(homes) {
-            if self.rules.routing.shards > 1 {
+            if self.rules.lends {
                 sheet.loans.need(*home, Name::new(domain, *id), sheet.names.len() as u32);
             }
             sheet.names.push(Name::new(domain, *id));

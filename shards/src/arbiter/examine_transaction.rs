@@ -47,7 +47,7 @@ impl Examiner<'_> {
                 sheet.steps[head].entities = (sheet.names.len() - entities_from) as u16;
                 let routing = self.rules.routing;
                 for (number, name) in
-                    sheet.names.iter().enumerate().skip(entities_from).filter(|_| routing.shards > 1)
+                    sheet.names.iter().enumerate().skip(entities_from).filter(|_| self.rules.lends)
                 {
                     sheet.loans.need(routing.home_of(name.domain(), name.id()).0 as u8, *name, number as u32);
                 }

@@ -54,6 +54,8 @@ pub trait PanicGuard: Send + Sync {
 pub(crate) struct Rules {
     pub(crate) shard: ShardId,
     pub(crate) routing: Routing,
+    /// Whether stripes claim their entities. The only shard of a replica need not, while it has all in memory.
+    pub(crate) lends: bool,
     pub(crate) body_seed: u64,
     pub(crate) domains: Arc<DomainRegistry>,
     pub(crate) guard: Arc<dyn PanicGuard>,

@@ -7,10 +7,15 @@
 //! 2. its *turns* are open: an entity that a later turn acquires keeps its pre-image;
 //! 3. the slot is *finished*: everything is back, room and counts are those after the slot, and steps may be taken.
 //!
+//! A shard that has turned to runs writes only what has changed, and lists its runs behind its head (`rows.rs`).
+//!
 //! It never does I/O, and it does not know whether what it gave out became durable until it is told.
 
+mod intake;
 mod restore;
+mod rows;
 
+pub(crate) use intake::Intake;
 pub use restore::{RestoreError, ShardRestore};
 
 use alloc::vec::Vec;
@@ -21,10 +26,12 @@ use assize_wire::checkpoint::{
 use assize_wire::{Hash, LogicVersions, ShardId, Slot, StreamTime};
 
 use crate::Shard;
+use crate::disk::Damage;
 use crate::limits::{
     CHECKPOINT_RECORD_BYTES_MIN, CHECKPOINT_STEP_ENTITIES, CHECKPOINT_STEP_KEYS,
     CHECKPOINT_STEP_PRE_IMAGE_BYTES, WINDOW_SLOTS_MAX,
 };
+use crate::runs::Total;
 use crate::warden::{KeyNumbers, SavedKeys};
 
 /// One record of a part, its payload given apart. In this order: keys, entities, the head.
@@ -55,7 +62,7 @@ pub enum PartRecord {
 #[must_use = "a part without one of its records is not whole"]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CheckpointStep {
-    /// There is nothing to do: no checkpoint is being taken, or its slot is not finished here.
+    /// There is nothing to do: no checkpoint is being taken, its slot is not finished here, or it waits for the disk.
     Idle,
     /// It looked at records and found nothing to write. There is more to do.
     Walked,
@@ -79,6 +86,14 @@ pub(crate) struct Taking {
     entities: u64,
     entities_digest: SumDigest,
     keys_digest: ListDigest,
+    /// Its last step waited for the disk.
+    pub(crate) waits: bool,
+    /// Nobody wants it: its steps only bring the shard to its end.
+    is_given_up: bool,
+    /// It is to stand where none of the shard's runs are, so it has all entities.
+    is_whole: bool,
+    /// The runs, while such a one reads them.
+    export: Option<rows::Export>,
 }
 
 /// What a shard's entities come to.
@@ -131,6 +146,7 @@ impl Shard {
         let bytes = self.entities.present() * ENTITY_HEAD_BYTES as u64 + self.entities.state_bytes();
         // Each step of the walk gives a record, and so do the pre-images that are kept together.
         let walked = u64::from(self.entities.fresh_records().div_ceil(together));
+        let (bytes, walked) = if self.has_runs() { (0, 0) } else { (bytes, walked) };
         let pre_images = bytes / CHECKPOINT_STEP_PRE_IMAGE_BYTES as u64 + 1;
         let keys = self.warden.unwritten();
         let keys_together = CHECKPOINT_STEP_KEYS.min((bytes_max / SAVED_KEY_BYTES) as u64);
@@ -149,44 +165,109 @@ impl Shard {
     /// When `bytes_max` is below [`CHECKPOINT_RECORD_BYTES_MIN`].
     pub fn checkpoint_step(&mut self, bytes_max: usize, out: &mut Vec<u8>) -> CheckpointStep {
         assert!(bytes_max >= CHECKPOINT_RECORD_BYTES_MIN, "records of {bytes_max} bytes are too small");
-        let Some(mut taking) = self.taking.take() else { return CheckpointStep::Idle };
-        let Some((rooms, count)) = taking.finished else {
-            self.taking = Some(taking);
+        let Some(mut taking) = self.taking.take_if(|taking| taking.finished.is_some()) else {
             return CheckpointStep::Idle;
         };
+        let step = self
+            .step_keys(&mut taking, bytes_max, out)
+            .or_else(|| self.step_entities(&mut taking, bytes_max, out));
+        let step: CheckpointStep = match step {
+            Some(step) => {
+                taking.waits = step == CheckpointStep::Idle;
+                self.taking = Some(taking);
+                step
+            }
+            None => self.end_taking(taking, out),
+        };
+        // A slot may have waited for what this step has taken.
+        if step != CheckpointStep::Idle {
+            self.wake();
+        }
+        step
+    }
+
+    /// Nobody wants the checkpoint that is being taken. Its remaining steps give out nothing.
+    pub fn give_up_checkpoint(&mut self) {
+        if let Some(taking) =
+            self.taking.as_mut().filter(|taking| taking.finished.is_some() && !taking.is_given_up)
+        {
+            (taking.is_given_up, taking.waits) = (true, false);
+            self.warden.end_saving(&mut self.disk);
+            self.entities.give_up_saving();
+        }
+    }
+
+    /// Nothing once the keys are written and digested.
+    fn step_keys(
+        &mut self,
+        taking: &mut Taking,
+        bytes_max: usize,
+        out: &mut Vec<u8>,
+    ) -> Option<CheckpointStep> {
         let keys = CHECKPOINT_STEP_KEYS.min((bytes_max / SAVED_KEY_BYTES) as u64);
-        if let Some(SavedKeys { first, next }) = self.warden.write_rest(keys, out) {
-            self.taking = Some(taking);
-            return CheckpointStep::Record(PartRecord::Keys { first, next });
+        if self.warden.wants_keys() {
+            let saved: Option<SavedKeys> = self.warden.write_rest(keys, out, &mut self.disk);
+            let record = |SavedKeys { first, next }| CheckpointStep::Record(PartRecord::Keys { first, next });
+            return Some(saved.map_or(CheckpointStep::Idle, record));
         }
-        if self.warden.digest_next(keys, &mut taking.keys_digest) {
-            self.taking = Some(taking);
-            return CheckpointStep::Walked;
+        match self.warden.digest_next(keys, &mut taking.keys_digest, &mut self.disk) {
+            None => Some(CheckpointStep::Idle),
+            Some(more) => more.then_some(CheckpointStep::Walked),
         }
+    }
+
+    /// Nothing once the entities are given out, or lie in runs.
+    fn step_entities(
+        &mut self,
+        taking: &mut Taking,
+        bytes_max: usize,
+        out: &mut Vec<u8>,
+    ) -> Option<CheckpointStep> {
         let from = out.len();
         let entity_bytes = ENTITY_HEAD_BYTES + self.state_bytes_max;
         let entities = CHECKPOINT_STEP_ENTITIES.min((bytes_max / entity_bytes) as u32);
         let sources = taking.sources.0.len().min(SOURCES_TOGETHER);
         out.extend(taking.sources.0.drain(..sources).flatten());
-        if let Some(saved) =
-            (sources > 0).then_some(sources as u64).or_else(|| self.entities.save_next(entities, out))
-        {
-            let number = taking.records;
-            taking.entities += saved;
-            taking.records += u64::from(saved > 0);
-            add_entities(&mut taking.entities_digest, &out[from..]);
-            self.taking = Some(taking);
-            return match saved {
-                0 => CheckpointStep::Walked,
-                _ => CheckpointStep::Record(PartRecord::Entities { number }),
-            };
+        let saved: u64 = match sources {
+            0 if self.has_runs() => match self.step_rows(taking, bytes_max, out)? {
+                Ok(saved) => saved,
+                Err(rows::Waits) => return Some(CheckpointStep::Idle),
+            },
+            0 => self.entities.save_next(entities, out)?,
+            sources => sources as u64,
+        };
+        if saved == 0 || taking.is_given_up {
+            out.truncate(from);
+            return Some(CheckpointStep::Walked);
         }
-        assert!(
-            taking.entities == count,
-            "{} entities were given out after slot {}, there were {count}",
-            taking.entities,
-            taking.slot
-        );
+        taking.entities += saved;
+        taking.records += 1;
+        add_entities(&mut taking.entities_digest, &out[from..]);
+        Some(CheckpointStep::Record(PartRecord::Entities { number: taking.records - 1 }))
+    }
+
+    /// Appends the head, and the list of the runs if the part has any.
+    fn end_taking(&mut self, mut taking: Taking, out: &mut Vec<u8>) -> CheckpointStep {
+        let sum: SumDigest = self.entities.end_saving();
+        let Some((rooms, count)) = taking.finished.filter(|_| !taking.is_given_up) else {
+            return CheckpointStep::Walked;
+        };
+        let mut list: Vec<u8> = Vec::new();
+        self.listed = None;
+        if self.has_runs() {
+            let total = Total { count: count - taking.sources.1, sum };
+            if taking.is_whole {
+                if taking.export.is_some_and(|export| export.total != total) {
+                    self.disk.damage.get_or_insert(Damage::Sum);
+                }
+            } else {
+                self.listed = Some(self.entities.runs.list(total, &mut list, &mut self.disk));
+                taking.entities_digest.join(sum);
+            }
+        } else {
+            let (slot, given) = (taking.slot, taking.entities);
+            assert!(given == count, "{given} entities were given out after slot {slot}, there were {count}");
+        }
         let KeyNumbers { live: keys_from, next: keys_next, digested_from: keys_digested_from } = taking.keys;
         let head = PartHead {
             slot: taking.slot,
@@ -201,7 +282,14 @@ impl Shard {
             logic: taking.logic,
         };
         out.extend_from_slice(&head.encode());
+        out.extend_from_slice(&list);
         CheckpointStep::Record(PartRecord::Head { head, records: taking.records })
+    }
+
+    /// How many entities a checkpoint looks at.
+    #[must_use]
+    pub fn checkpoint_entities(&self) -> u64 {
+        if self.has_runs() { self.entities.fresh_records().into() } else { self.entities.present() }
     }
 
     /// How many keys the next checkpoint wants that were not given out yet.
@@ -214,7 +302,7 @@ impl Shard {
     /// while there are fewer, or while a checkpoint has not got all of its own. Whoever takes them writes them, or says
     /// so with [`Shard::write_keys_again`].
     pub fn write_keys_ahead(&mut self, count: u64, out: &mut Vec<u8>) -> Option<SavedKeys> {
-        self.warden.write_ahead(count, out).inspect(|_| self.effort.keys += count)
+        self.warden.write_ahead(count, out, &mut self.disk).inspect(|_| self.effort.keys += count)
     }
 
     /// What was given out of the keys from this number on, since the last active checkpoint, is not to be relied on: it
@@ -227,25 +315,23 @@ impl Shard {
     }
 
     /// The digest of every entity's state as it is now: the same on all replicas that executed the same slots, wherever
-    /// they keep them. It takes time with the number of entities.
+    /// they keep them. It takes time with the number of changed records.
     #[must_use]
     pub fn state_digest(&self) -> StateDigest {
-        let mut digest = SumDigest::EMPTY;
-        let mut encoded = Vec::new();
-        for at in self.entities.iter() {
-            let Some(state) = self.entities.state(at) else { continue };
-            let (domain, id) = (self.entities.name(at).domain(), self.entities.name(at).id());
-            encoded.clear();
-            SavedEntity { domain, id, state }.encode(&mut encoded);
-            add_entities(&mut digest, &encoded);
+        let (shard, slot) = (self.rules.shard, self.executed());
+        if let Some(intake) = &self.intake {
+            return StateDigest {
+                shard,
+                slot,
+                entities: self.entities_executed,
+                digest: intake.expected.sum,
+            };
         }
+        let mut digest: SumDigest = self.entities.cache.sum;
+        let changed = self.entities.iter().filter(|at| self.entities.is_changed(*at));
+        changed.for_each(|at| digest.join(self.entities.hash_of_state(at)));
         add_entities(&mut digest, &self.engine_entities().concat());
-        StateDigest {
-            shard: self.rules.shard,
-            slot: self.executed(),
-            entities: self.entities.present(),
-            digest,
-        }
+        StateDigest { shard, slot, entities: self.entities.present(), digest }
     }
 
     /// Whether a checkpoint's part is being taken.
@@ -257,25 +343,37 @@ impl Shard {
     /// Whether a step of a checkpoint has something to do now.
     #[must_use]
     pub fn is_checkpoint_due(&self) -> bool {
+        self.taking.as_ref().is_some_and(|taking| taking.finished.is_some() && !taking.waits)
+    }
+
+    /// Whether the slot of the checkpoint that is being taken is finished here.
+    #[must_use]
+    pub fn has_reached_checkpoint(&self) -> bool {
         self.taking.as_ref().is_some_and(|taking| taking.finished.is_some())
     }
 
     /// The checkpoint with this part is active: its keys need not be written again.
     pub fn handle_checkpoint_active(&mut self, head: &PartHead) {
         assert_eq!(head.shard, self.rules.shard, "the part of another shard");
-        self.warden.confirm_saved(head.keys_next);
+        self.warden.confirm_saved(head.keys_from, head.keys_next);
     }
 
     /// Begins a checkpoint of all that this shard has after the slot that was executed last, at that slot's stream
     /// time; while no slot is under way. Keys that an earlier checkpoint has are written again: it is for a place where
-    /// there is no earlier one.
-    pub fn begin_whole_checkpoint(&mut self, time: StreamTime) {
+    /// there is no earlier one. False while it waits for the disk: then it is to be called again.
+    #[must_use]
+    pub fn begin_whole_checkpoint(&mut self, time: StreamTime) -> bool {
         let slot = self.executed();
         assert!(!self.has_slots_under_way(), "a checkpoint of all after slot {slot} with others under way");
+        if self.intake.is_some() || !self.warden.expire_cold(time, &mut self.disk) {
+            return false;
+        }
         let keys = self.warden.begin_saving_all(time);
         self.begin_taking(slot, keys);
         self.checkpoint_turned(slot);
         self.checkpoint_finished(slot);
+        self.taking.iter_mut().for_each(|taking| taking.is_whole = true);
+        true
     }
 
     /// The slot of a checkpoint was examined, and none above it.
@@ -298,7 +396,12 @@ impl Shard {
             entities: 0,
             entities_digest: SumDigest::EMPTY,
             keys_digest: ListDigest::default(),
+            waits: false,
+            is_given_up: false,
+            is_whole: false,
+            export: None,
         });
+        self.checkpointed = self.since_start();
     }
 
     /// A flagged slot was examined, and none above it: see [`crate::warden::Warden::note_flagged`].

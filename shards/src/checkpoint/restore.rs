@@ -1,24 +1,33 @@
 //! A shard from its part of a checkpoint.
 
+use alloc::collections::VecDeque;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::fmt;
 
 use assize_domain::DomainRegistry;
 use assize_wire::canary::{self, Canary};
-use assize_wire::checkpoint::{CheckpointError, PartHead, SavedEntity, SumDigest};
+use assize_wire::checkpoint::{CheckpointError, ListedRun, PartHead, SavedEntity, SumDigest};
 use assize_wire::{DomainId, EntityId, ShardId, Slot, StreamTime};
 
+use super::Intake;
+use crate::disk::{Damage, Place};
 use crate::limits::WINDOW_SLOTS_MAX;
+use crate::runs::{Run, Total};
+use crate::warden::KeysAt;
 use crate::warden::KeysError;
 use crate::{PanicGuard, Shard, ShardConfig};
 
-/// A shard that is taking up a part: give it the records of entities, then those of keys in order, then
-/// [`ShardRestore::finish`]. The entities say how long keys live.
+/// A shard that is taking up a part: give it the records of entities, its runs, where its keys lie, its tables and the
+/// keys that those lack, and then call [`ShardRestore::finish`]. The entities say how long keys live.
 pub struct ShardRestore {
     shard: Shard,
     head: PartHead,
     entities: u64,
     digest: SumDigest,
+    /// Records of entities that are left to the running shard.
+    unread: VecDeque<Place>,
+    has_runs: bool,
 }
 
 impl ShardRestore {
@@ -41,7 +50,14 @@ impl ShardRestore {
         if !canary::armed(Canary::LogicNotRestored) {
             shard.logic = head.logic;
         }
-        ShardRestore { shard, head, entities: 0, digest: SumDigest::EMPTY }
+        ShardRestore {
+            shard,
+            head,
+            entities: 0,
+            digest: SumDigest::EMPTY,
+            unread: VecDeque::new(),
+            has_runs: false,
+        }
     }
 
     /// The part's head.
@@ -71,13 +87,53 @@ impl ShardRestore {
             if saved.state.len() > self.shard.state_bytes_max {
                 return Err(RestoreError::StateTooLong { domain, entity: id, bytes: saved.state.len() });
             }
-            let entities = &mut self.shard.entities;
-            let at = entities.find_or_add(&crate::Name::new(domain, id));
-            if entities.store(at, crate::state::State::of(Some(saved.state))) != 1 {
+            if !self.shard.entities.restore(&crate::Name::new(domain, id), saved.state) {
                 return Err(RestoreError::EntityTwice { domain, entity: id });
             }
         }
         Ok(())
+    }
+
+    /// Whether the record of entities at this place is left to the running shard, because the budget is used up.
+    /// Otherwise it is to be taken up now. The engine's own entities come first in every part.
+    pub fn leaves(&mut self, place: Place) -> bool {
+        self.shard.turn_to_runs_when_due();
+        if self.shard.has_runs() && self.shard.entities.present() > 0 {
+            self.unread.push_back(place);
+        }
+        !self.unread.is_empty()
+    }
+
+    /// Takes up the summary of the next run. `read` gives the payload of one of its `records`.
+    ///
+    /// # Errors
+    /// What `read` says; and inside, [`RestoreError`].
+    pub fn run<E>(
+        &mut self,
+        listed: ListedRun,
+        records: Vec<Place>,
+        read: impl FnMut(Place) -> Result<Vec<u8>, E>,
+    ) -> Result<Result<(), RestoreError>, E> {
+        self.has_runs = true;
+        let run: Result<Run, Damage> = Run::restore(listed, records, read)?;
+        Ok(run.map(|run| self.shard.entities.runs.push(run)).map_err(RestoreError::Damage))
+    }
+
+    /// Where the next of the records lies that cover its keys.
+    pub fn keys_at(&mut self, record: KeysAt) {
+        self.shard.warden.restore_record(record, self.head.keys_next);
+    }
+
+    /// The number of the first key that it lacks.
+    #[must_use]
+    pub fn next_key(&self) -> u64 {
+        self.shard.warden.next_number()
+    }
+
+    /// Takes up a table of cold keys, if it has use for one: it has the next key, and the keys do not fit the ring.
+    /// `read` gives each of its pieces.
+    pub fn table(&mut self, pieces: usize, read: impl FnMut(usize) -> Option<Vec<u8>>) -> bool {
+        self.shard.warden.restores_cold(self.head.keys_next) && self.shard.warden.restore_table(pieces, read)
     }
 
     /// Takes up a record of the keys `first .. next`.
@@ -85,8 +141,9 @@ impl ShardRestore {
     /// # Errors
     /// [`RestoreError`]
     pub fn keys(&mut self, first: u64, next: u64, payload: &[u8]) -> Result<(), RestoreError> {
-        let next = next.min(self.head.keys_next);
-        self.shard.warden.restore_keys(first, next, payload).map_err(RestoreError::Keys)
+        let (next, as_cold) =
+            (next.min(self.head.keys_next), self.shard.warden.restores_cold(self.head.keys_next));
+        self.shard.warden.restore_keys(first, next, payload, as_cold).map_err(RestoreError::Keys)
     }
 
     /// The shard, once every record was taken up.
@@ -95,15 +152,37 @@ impl ShardRestore {
     /// [`RestoreError`] when the records are not those that the head is about.
     pub fn finish(mut self) -> Result<Shard, RestoreError> {
         let (entities, head) = (self.entities, &self.head);
-        if (entities, self.digest) != (head.entities, head.entities_digest) {
+        let (found, expected) = (
+            Total { count: entities, sum: self.digest },
+            Total { count: head.entities, sum: head.entities_digest },
+        );
+        let is_partial: bool = self.has_runs || !self.unread.is_empty();
+        if entities > head.entities || !is_partial && found != expected {
             let (slot, shard) = (head.slot, head.shard);
             return Err(RestoreError::Entities { slot, shard, found: entities, expected: head.entities });
         }
-        let found = self.shard.warden.next_number();
-        if found != head.keys_next {
-            return Err(RestoreError::MissingKeys { shard: head.shard, found, expected: head.keys_next });
+        let next = self.shard.warden.next_number();
+        if next != head.keys_next {
+            return Err(RestoreError::MissingKeys {
+                shard: head.shard,
+                found: next,
+                expected: head.keys_next,
+            });
         }
-        self.shard.entities_executed = self.shard.entities.present();
+        self.shard.entities_executed = self.shard.entities.present() + (head.entities - entities);
+        if self.has_runs {
+            // The rows themselves are compared with the head by each full merge and each backup (G18).
+            let entities = &mut self.shard.entities;
+            entities.restore_count(self.shard.entities_executed);
+            entities.cache.sum = expected.sum;
+            entities.cache.sum.remove(found.sum);
+            self.shard.listed = Some(entities.runs.unpinned());
+            self.shard.turn_to_runs();
+        } else if is_partial {
+            self.shard.intake =
+                Some(Intake { unread: self.unread, reading: VecDeque::new(), expected, found });
+        }
+        self.shard.turn_to_runs_when_due();
         self.shard.count();
         Ok(self.shard)
     }
@@ -116,6 +195,8 @@ pub enum RestoreError {
     Payload(CheckpointError),
     /// A record of keys is not one, or not the next.
     Keys(KeysError),
+    /// The summary of a run is none.
+    Damage(Damage),
     /// A state is over the limit of the domains that this program has.
     StateTooLong {
         /// The domain.
@@ -159,6 +240,7 @@ impl fmt::Display for RestoreError {
         match self {
             RestoreError::Payload(error) => error.fmt(f),
             RestoreError::Keys(error) => error.fmt(f),
+            RestoreError::Damage(damage) => damage.fmt(f),
             RestoreError::StateTooLong { domain, entity, bytes } => write!(
                 f,
                 "entity {entity} of domain {domain} has a state of {bytes} bytes, more than this program's domains take"

@@ -4,7 +4,7 @@
 //! small state, and never more of them than its size needs. The slab grows by chunks, so that growing never copies.
 //! What a checkpoint takes of them is in `saving.rs`.
 //!
-//! Invariants:
+//! Invariants, until the records become a cache (`cache.rs`):
 //! * `present` records are present;
 //! * a record is in use while it is present or someone has it or waits for it (outside of a stripe that is running);
 //! * the index has exactly the records in use, but for those that it is yet to get while it grows (`growth.rs`).
@@ -13,14 +13,16 @@ use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use ahash::RandomState;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
+use super::cache::{Cache, Note};
 use super::growth::{Growth, first_positions};
 use super::saving::Saving;
 use crate::Name;
+use crate::budget::Budget;
 use crate::index::Index;
 use crate::prefetch::{AHEAD, prefetch};
+use crate::runs::{Order, Runs};
 use crate::state::{ABSENT, State};
 
 /// The records.
@@ -29,33 +31,40 @@ pub(crate) struct Entities {
     stride: usize,
     pub(super) index: Index,
     pub(super) growth: Growth,
-    hasher: RandomState,
+    /// That of the runs, so that a range of hashes is a range of the index, too.
+    order: Order,
+    pub(crate) cache: Cache,
+    pub(crate) runs: Runs,
     /// Records that were in use and are not.
     free: Vec<u32>,
     /// Records at or above this one were never in use.
     pub(super) fresh: u32,
     present: u64,
-    /// Bytes of all states.
+    /// Bytes of all states, until it turns to runs.
     state_bytes: u64,
     /// What the flag [`SAVED`] of a record is when no checkpoint wants it any more.
     pub(super) saved_flag: u8,
     /// The checkpoint that is being taken.
     pub(super) saving: Option<Saving>,
     /// By the top byte of an id: whether its entity may have a timer.
-    watched: [bool; 256],
+    pub(crate) watched: [bool; 256],
     /// Records of such entities that have changed. One that has the flag [`CHANGED`] is among them.
     changed: Vec<u32>,
 }
 
 impl Entities {
     /// None yet. Stripes under way may overshoot the `capacity` (D5).
-    pub(crate) fn new(capacity: u32, state_bytes_max: usize, seed: u64) -> Entities {
+    pub(crate) fn new(capacity: u32, state_bytes_max: usize, seed: u64, budget: &Budget) -> Entities {
+        let (order, limit) = (Order { seed, mask: budget.grain.hash_mask }, budget.entities);
+        let records: u32 = capacity.min(limit.saturating_add(limit / 4));
         Entities {
             chunks: Vec::new(),
             stride: record_bytes(state_bytes_max),
-            index: Index::new(first_positions(capacity)),
+            index: Index::new(first_positions(records)),
             growth: Growth::default(),
-            hasher: RandomState::with_seeds(seed, !seed, seed.rotate_left(16), 0x52),
+            order,
+            cache: Cache::of(limit, capacity),
+            runs: Runs::new(order, limit / 8, budget.grain),
             free: Vec::new(),
             fresh: 0,
             present: 0,
@@ -89,7 +98,7 @@ impl Entities {
 
     #[inline]
     pub(super) fn hash(&self, name: &Name) -> u64 {
-        self.hasher.hash_one(name.id().0 ^ u128::from(name.domain().0) << 112)
+        self.order.hash(name)
     }
 
     /// Announces the use of a record, if there is such a one.
@@ -141,8 +150,33 @@ impl Entities {
     }
 
     fn add(&mut self, name: &Name) -> u32 {
+        let hash: u64 = self.hash(name);
+        let at: u32 = self.add_absent(name, hash);
+        if self.cache.is_on {
+            self.begin_load(at, hash);
+        }
+        at
+    }
+
+    /// Adds an entity of a checkpoint, of which no run knows. False if it is here already.
+    pub(crate) fn restore(&mut self, name: &Name, state: &[u8]) -> bool {
+        let is_new: bool = self.find(name).is_none();
+        if is_new {
+            let at: u32 = self.add_absent(name, self.hash(name));
+            self.store(at, State::of(Some(state)));
+        }
+        is_new
+    }
+
+    /// So many entities lie in the runs of a checkpoint.
+    pub(crate) fn restore_count(&mut self, present: u64) {
+        self.present = present;
+    }
+
+    #[inline]
+    fn add_absent(&mut self, name: &Name, hash: u64) -> u32 {
         let at = self.free.pop().unwrap_or_else(|| self.add_fresh());
-        self.index.insert(self.hash(name), at);
+        self.index.insert(hash, at);
         // A checkpoint begins when every record that its slot needs is there: it does not want a new one.
         let saved_flag = self.saved_flag;
         let record = self.record_mut(at);
@@ -151,6 +185,32 @@ impl Entities {
         record[FLAGS] = IN_USE | saved_flag;
         record[QUEUE..STATE].copy_from_slice(&NOBODY.to_le_bytes());
         at
+    }
+
+    pub(super) fn set_mark(&mut self, at: u32, mark: u8) {
+        self.record_mut(at)[MARK] = mark;
+    }
+
+    /// The state has come from the disk.
+    pub(super) fn put_loaded(&mut self, at: u32, state: State<'_>) {
+        state.copy_to(&mut self.record_mut(at)[STATE..]);
+        self.set_mark(at, state.mark);
+        if state.is_present() && self.watched[usize::from(self.record(at)[TAG])] {
+            self.note_changed(at);
+        }
+    }
+
+    /// Adds a record's row to the open batch, and returns the number of that.
+    pub(super) fn give_row(&mut self, at: u32) -> u32 {
+        let from = at as usize % CHUNK_RECORDS * self.stride;
+        let record: &[u8] = &self.chunks[at as usize / CHUNK_RECORDS].as_bytes()[from..from + self.stride];
+        self.runs.take(name_in(record), State { mark: record[MARK], bytes: &record[STATE..] })
+    }
+
+    /// Whether a record has a timer. Such a one stays in the cache (T1).
+    pub(crate) fn set_timed(&mut self, at: u32, is_timed: bool) {
+        let flags: &mut u8 = &mut self.record_mut(at)[FLAGS];
+        *flags = *flags & !TIMED | if is_timed { TIMED } else { 0 };
     }
 
     /// The state, or nothing if the entity is absent.
@@ -170,8 +230,12 @@ impl Entities {
     /// Sets the state and returns by how much the number of entities changed.
     #[inline(always)]
     pub(crate) fn store(&mut self, at: u32, state: State<'_>) -> i64 {
-        let (head, bytes) = self.record_mut(at).split_at_mut(STATE);
-        assert!(head[FLAGS] & IN_USE != 0, "record {at} is not in use");
+        let mut record: &mut [u8] = self.record_mut(at);
+        if record[FLAGS] & (IN_USE | CLEAN) != IN_USE {
+            self.soil(at);
+            record = self.record_mut(at);
+        }
+        let (head, bytes) = record.split_at_mut(STATE);
         state.copy_to(bytes);
         let before = State { mark: core::mem::replace(&mut head[MARK], state.mark), bytes: &[] };
         let tag: u8 = head[TAG];
@@ -183,7 +247,7 @@ impl Entities {
         }
         let change = i64::from(state.is_present()) - i64::from(before.is_present());
         self.present = self.present.checked_add_signed(change).expect("entities are counted");
-        self.state_bytes = self.state_bytes + state.len() as u64 - before.len() as u64;
+        self.state_bytes = (self.state_bytes + state.len() as u64).saturating_sub(before.len() as u64);
         change
     }
 
@@ -241,12 +305,16 @@ impl Entities {
     #[inline]
     pub(crate) fn tidy(&mut self, at: u32) {
         let record = self.record(at);
-        if record[MARK] == ABSENT && record[FLAGS] & IN_USE != 0 && self.queue(at) == NOBODY {
+        if record[MARK] == ABSENT
+            && record[FLAGS] & IN_USE != 0
+            && self.queue(at) == NOBODY
+            && !self.cache.is_on
+        {
             self.give_up(at);
         }
     }
 
-    fn give_up(&mut self, at: u32) {
+    pub(super) fn give_up(&mut self, at: u32) {
         let name = *self.name(at);
         let was_indexed = self.index.remove(self.hash(&name), at);
         assert!(was_indexed || self.find(&name) == Some(at), "record {at} of {name:?} is in no index");
@@ -272,14 +340,22 @@ impl Entities {
     /// Panics when a promise at the head of this file is broken.
     pub(crate) fn check_invariants(&self) {
         let present = self.iter().filter(|at| self.state(*at).is_some()).count() as u64;
-        assert!(present == self.present, "{present} entities exist, {} are counted", self.present);
         let bytes = self.iter().filter_map(|at| self.state(at)).map(|state| state.len() as u64).sum::<u64>();
-        assert!(bytes == self.state_bytes, "states have {bytes} bytes, {} are counted", self.state_bytes);
+        if self.cache.is_on {
+            assert!(present <= self.present, "{present} entities are here, {} are counted", self.present);
+        } else {
+            assert_eq!(
+                (present, bytes),
+                (self.present, self.state_bytes),
+                "entities, and the bytes of their states"
+            );
+        }
+        assert_eq!(self.iter().filter(|at| self.is_changed(*at)).count() as u32, self.changed_records());
         for at in self.iter() {
             let id = self.name(at).id();
             assert!(self.find(self.name(at)) == Some(at), "record {at} of entity {id} is not in the index");
             assert!(
-                self.state(at).is_some() || self.queue(at) != NOBODY,
+                self.state(at).is_some() || self.queue(at) != NOBODY || self.cache.is_on,
                 "record {at} of entity {id} is neither present nor wanted"
             );
         }
@@ -297,6 +373,9 @@ impl Entities {
             self.chunks.push(vec![CacheLine([0; CACHE_LINE_BYTES]); lines].into_boxed_slice());
         }
         self.fresh += 1;
+        if self.cache.is_on {
+            self.cache.notes.push(Note::default());
+        }
         at
     }
 
@@ -352,5 +431,13 @@ const QUEUE: usize = 20;
 const STATE: usize = 24;
 
 pub(super) const IN_USE: u8 = 1;
+/// Its state is that of its last row.
+pub(super) const CLEAN: u8 = 2;
 pub(super) const SAVED: u8 = 4;
-const CHANGED: u8 = 8;
+/// The index of timers has not seen its state.
+pub(super) const CHANGED: u8 = 8;
+/// Somebody has used it since the clock hand passed.
+pub(super) const USED: u8 = 16;
+pub(super) const TIMED: u8 = 32;
+/// Its last row has a state, which only a tombstone hides.
+pub(super) const HAS_ROW: u8 = 64;

@@ -6,6 +6,7 @@
 //!
 //! It never evaluates and never decides the order: the caller opens turns in (slot, shard) order.
 
+mod cache;
 mod entities;
 mod growth;
 mod read;
@@ -13,6 +14,7 @@ mod saving;
 #[cfg(test)]
 mod tests;
 mod turns;
+mod walk;
 
 pub use read::{ReadAnswer, ReadEntity, ReadRequest};
 

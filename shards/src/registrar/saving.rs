@@ -7,6 +7,8 @@
 //!    queue every stripe up to the checkpoint has given it back, so its state is the one wanted: the pre-image is kept.
 //! 3. The walk over all records comes to it, once every stripe up to the checkpoint has given everything back.
 //!
+//! Once the records are a cache, saving takes the row of a changed record and leaves a clean one alone (G13).
+//!
 //! Whether a record is saved is one bit, whose meaning turns over with each checkpoint, so that beginning one touches
 //! no record.
 //!
@@ -16,11 +18,11 @@ use alloc::vec::Vec;
 
 use assize_wire::Slot;
 use assize_wire::canary::{self, Canary};
-use assize_wire::checkpoint::SavedEntity;
+use assize_wire::checkpoint::{SavedEntity, SumDigest};
 
 use crate::limits::CHECKPOINT_STEP_PRE_IMAGE_BYTES;
 
-use super::entities::{Entities, FLAGS, IN_USE, SAVED};
+use super::entities::{Entities, FLAGS, IN_USE, SAVED, USED};
 
 /// A checkpoint of a home's entities that is being taken.
 #[derive(Debug)]
@@ -33,6 +35,10 @@ pub(super) struct Saving {
     end: u32,
     /// Entities that were acquired before the walk came to them.
     pre_images: Vec<PreImages>,
+    /// Of a cache: the sum over the entities after the slot, but for changed records that are not saved (G17).
+    pub(super) sum: SumDigest,
+    /// The walk only comes to its end, and takes nothing.
+    is_given_up: bool,
 }
 
 /// Some pre-images, at most about [`CHECKPOINT_STEP_PRE_IMAGE_BYTES`].
@@ -47,7 +53,18 @@ impl Entities {
     pub(crate) fn begin_saving(&mut self, slot: Slot) {
         assert!(self.saving.is_none(), "a checkpoint of slot {slot} within another one");
         self.saved_flag ^= SAVED;
-        self.saving = Some(Saving { slot, cursor: 0, end: self.fresh, pre_images: Vec::new() });
+        let (end, sum) = (self.fresh, self.cache.sum);
+        self.saving = Some(Saving { slot, cursor: 0, end, pre_images: Vec::new(), sum, is_given_up: false });
+    }
+
+    /// Nobody wants the rest of the checkpoint.
+    pub(crate) fn give_up_saving(&mut self) {
+        self.saving.iter_mut().for_each(|saving| saving.is_given_up = true);
+    }
+
+    /// The checkpoint has listed its runs, or has none: spills may go on (G14). Returns the sum of a cache.
+    pub(crate) fn end_saving(&mut self) -> SumDigest {
+        self.saving.take().map_or(SumDigest::EMPTY, |saving| saving.sum)
     }
 
     /// A turn of `slot` has the entity from now on, and may change it; every earlier turn is over for it. The one place
@@ -61,30 +78,32 @@ impl Entities {
         }
     }
 
+    /// The same for a turn that has claimed the entity: the clock hand is to pass it once more (G12).
+    #[inline]
+    pub(crate) fn lend(&mut self, at: u32, slot: Slot) {
+        self.record_mut(at)[FLAGS] |= USED;
+        self.acquire(at, slot);
+    }
+
     /// Walks on: appends pre-images, or the entities of up to `records` records, to `out`, and says how many entities
     /// that were, or nothing when there are no more: then the checkpoint is complete here. Only once every stripe up to
     /// its slot has given everything back.
     pub(crate) fn save_next(&mut self, records: u32, out: &mut Vec<u8>) -> Option<u64> {
-        let mut saving = self.saving.take()?;
+        let saving: &mut Saving = self.saving.as_mut()?;
         // First, so that they do not pile up.
         if let Some(PreImages { encoded, count }) = saving.pre_images.pop() {
             out.extend_from_slice(&encoded);
-            self.saving = Some(saving);
             return Some(count);
         }
-        if saving.cursor == saving.end {
-            return None;
-        }
-        let to = saving.end.min(saving.cursor + records);
+        let (from, to) = (saving.cursor, saving.end.min(saving.cursor + records));
+        saving.cursor = to;
         let mut count = 0;
-        for at in saving.cursor..to {
+        for at in from..to {
             if self.is_wanted(at) {
                 count += u64::from(self.save(at, out));
             }
         }
-        saving.cursor = to;
-        self.saving = Some(saving);
-        Some(count)
+        (from < to).then_some(count)
     }
 
     /// Panics when a promise at the head of this file is broken.
@@ -99,32 +118,45 @@ impl Entities {
         if !self.is_wanted(at) {
             return;
         }
-        let Some(mut saving) = self.saving.take() else { return };
-        if saving.pre_images.last().is_none_or(|last| last.encoded.len() >= CHECKPOINT_STEP_PRE_IMAGE_BYTES) {
-            saving.pre_images.push(PreImages::default());
+        let Some(saving) = &mut self.saving else { return };
+        let open = saving.pre_images.pop_if(|last| last.encoded.len() < CHECKPOINT_STEP_PRE_IMAGE_BYTES);
+        let mut last: PreImages = open.unwrap_or_default();
+        last.count += u64::from(self.save(at, &mut last.encoded));
+        if let Some(saving) = self.saving.as_mut().filter(|_| last.count > 0) {
+            saving.pre_images.push(last);
         }
-        if let Some(last) = saving.pre_images.last_mut() {
-            last.count += u64::from(self.save(at, &mut last.encoded));
-        }
-        self.saving = Some(saving);
     }
 
-    fn is_wanted(&self, at: u32) -> bool {
+    pub(super) fn is_wanted(&self, at: u32) -> bool {
         let flags = self.record(at)[FLAGS];
         flags & IN_USE != 0 && flags & SAVED != self.saved_flag
     }
 
-    /// Appends the entity if it exists, and says whether it does.
+    /// Appends the entity if it exists, and says whether it did. A cache appends nothing.
+    #[inline]
     fn save(&mut self, at: u32, out: &mut Vec<u8>) -> bool {
-        let (domain, id) = (self.name(at).domain(), self.name(at).id());
-        let state = self.state(at);
-        if let Some(state) = state {
-            SavedEntity { domain, id, state }.encode(out);
-        }
-        let exists = state.is_some();
         let saved_flag = self.saved_flag;
         let flags = &mut self.record_mut(at)[FLAGS];
         *flags = *flags & !SAVED | saved_flag;
-        exists
+        let is_given_up: bool = self.saving.as_ref().is_some_and(|saving| saving.is_given_up);
+        if self.cache.is_on {
+            self.save_row(at, is_given_up);
+            return false;
+        }
+        let (domain, id) = (self.name(at).domain(), self.name(at).id());
+        let state = self.state(at).filter(|_| !is_given_up);
+        state.inspect(|state| SavedEntity { domain, id, state }.encode(out)).is_some()
+    }
+
+    #[inline(never)]
+    fn save_row(&mut self, at: u32, is_given_up: bool) {
+        if !self.is_changed(at) {
+            self.verify(at);
+        } else if !is_given_up {
+            let hash: SumDigest = self.take_row(at);
+            self.saving.iter_mut().for_each(|saving| saving.sum.join(hash));
+        } else if canary::armed(Canary::GivenUpClears) {
+            self.mark_clean(at);
+        }
     }
 }

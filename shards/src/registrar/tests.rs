@@ -24,7 +24,7 @@ proptest! {
     fn records_do_what_a_map_does_also_beyond_their_capacity(
         steps in proptest::collection::vec((0u128..60, proptest::option::of(0u8..50)), 0..300),
     ) {
-        let mut entities = Entities::new(5, 50, 1);
+        let mut entities = Entities::new(5, 50, 1, &crate::Budget::ALL);
         let mut model = BTreeMap::new();
         for (id, length) in steps {
             let mut at = NOBODY;
@@ -48,7 +48,7 @@ proptest! {
 
 #[test]
 fn x1_x8_x9_turns_are_served_in_the_order_of_opening_and_an_entity_has_one_holder() {
-    let (mut entities, mut turns) = (Entities::new(10, 8, 1), Turns::default());
+    let (mut entities, mut turns) = (Entities::new(10, 8, 1, &crate::Budget::ALL), Turns::default());
     for (shard, wanted) in [(1, &[1, 1][..]), (2, &[2, 1]), (3, &[2])] {
         let turn = turns.begin(Slot(1), ShardId(shard));
         wanted.iter().for_each(|id| turns.join(turn, &[name(*id)], &mut entities));
@@ -94,7 +94,7 @@ fn x1_x8_x9_turns_are_served_in_the_order_of_opening_and_an_entity_has_one_holde
 
 #[test]
 fn no_new_entity_pays_for_more_than_a_few_old_ones() {
-    let mut entities = Entities::new(1 << 20, 8, 1);
+    let mut entities = Entities::new(1 << 20, 8, 1, &crate::Budget::ALL);
     assert_eq!(entities.index.positions(), 1 << 15);
     for id in 0..70_000 {
         let (positions, used) = (entities.index.positions(), entities.index.used());

@@ -96,7 +96,7 @@ impl Turns {
     /// The next names of the turn's claim. It waits for no entity (X8).
     pub(crate) fn join(&mut self, id: TurnId, names: &[Name], entities: &mut Entities) {
         let mut turn = core::mem::take(&mut self.turns[id.0 as usize]);
-        let first = turn.rows.len();
+        let (first, loads) = (turn.rows.len(), entities.cache.wanted.len());
         // Whether a name is a repeat cannot be predicted, so this takes no branch on it. A new row's link holds the
         // row before it for the moment.
         entities.look_up(names, |entities, record| {
@@ -112,7 +112,7 @@ impl Turns {
         for (row, Row { record, link }) in (first as u32..).zip(&mut turn.rows[first..]) {
             let last = core::mem::replace(link, NOBODY);
             if last == NOBODY || canary::armed(Canary::LendTwice) {
-                entities.acquire(*record, turn.slot);
+                entities.lend(*record, turn.slot);
                 turn.free.push(row);
             } else {
                 let (earlier, earlier_row) = turn_and_row(last);
@@ -120,8 +120,16 @@ impl Turns {
                 turn.late += 1;
             }
         }
+        entities.cache.counts.claimed_loads += (entities.cache.wanted.len() - loads) as u64;
         turn.held = turn.rows.len() as u32;
         self.turns[id.0 as usize] = turn;
+    }
+
+    /// Whether the entities of a turn that is being opened are all here (G10). Its rows below `loaded` are known to be.
+    pub(crate) fn is_loaded(&self, id: TurnId, loaded: &mut usize, entities: &Entities) -> bool {
+        let rows: &[Row] = &self.turns[id.0 as usize].rows;
+        *loaded += rows[*loaded..].iter().take_while(|row| !entities.is_loading(row.record)).count();
+        *loaded == rows.len()
     }
 
     /// The turn has all its rows, and its first grant is due. Says how many they are.

@@ -13,6 +13,15 @@ pub(super) struct Opening {
     claimant: ShardId,
     claim: Claim,
     joined: usize,
+    /// Its rows below this one are known to be in memory.
+    loaded: usize,
+}
+
+impl Opening {
+    /// Whether it has all its rows, and only waits for loads.
+    pub(super) fn is_joined(&self) -> bool {
+        self.joined == self.claim.names().len()
+    }
 }
 
 impl Shard {
@@ -102,23 +111,36 @@ impl Shard {
             return self.buffers.give_claim(claim);
         }
         self.work_of(slot).turns_open += 1;
-        self.opening = Some(Opening { turn: self.turns.begin(slot, claimant), claimant, claim, joined: 0 });
+        self.opening =
+            Some(Opening { turn: self.turns.begin(slot, claimant), claimant, claim, joined: 0, loaded: 0 });
     }
 
     /// Finds the rows of so many names of the turn that is being opened.
     pub(super) fn step_turn(&mut self, names: u32) -> u32 {
-        let Opening { turn, claimant, claim, joined } = self.opening.take().expect("a turn is being opened");
-        let rest = &claim.names()[joined..];
-        let count = rest.len().min(names as usize);
-        self.turns.join(turn, &rest[..count], &mut self.entities);
-        if count < rest.len() {
-            self.opening = Some(Opening { turn, claimant, claim, joined: joined + count });
-        } else {
+        let Opening { turn, claim, joined, .. } = self.opening.as_mut().expect("a turn is being opened");
+        let rest = &claim.names()[*joined..];
+        // A miss costs several times what a hit does.
+        let count =
+            rest.len().min(if self.entities.cache.is_on { names.div_ceil(4) } else { names } as usize);
+        self.turns.join(*turn, &rest[..count], &mut self.entities);
+        *joined += count;
+        self.end_opening();
+        count as u32
+    }
+
+    /// The turn that is being opened gets its first grant, once it has all its rows and those are loaded (G10).
+    pub(super) fn end_opening(&mut self) {
+        let Shard { opening, turns, entities, .. } = self;
+        let is_open = |opening: &mut Opening| {
+            let is_resident: bool = !entities.cache.is_on || canary::armed(Canary::LoadNotAwaited);
+            opening.is_joined()
+                && (is_resident || turns.is_loaded(opening.turn, &mut opening.loaded, entities))
+        };
+        if let Some(Opening { turn, claimant, claim, .. }) = opening.take_if(is_open) {
             let rows = self.turns.opened(turn);
             self.counters.entities_lent += if claimant == self.rules.shard { 0 } else { u64::from(rows) };
             self.buffers.give_claim(claim);
         }
-        count as u32
     }
 
     /// A stripe has had its last use of some entities. Whoever is next has them.

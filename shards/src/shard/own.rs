@@ -2,24 +2,44 @@
 
 use assize_wire::ShardId;
 
+use super::storage::Wait;
 use super::{Shard, Work};
-use crate::arbiter::{Books, Examiner, Plan, homes_in};
+use crate::arbiter::{Books, Examiner, Plan, Rules, homes_in};
 use crate::exchange::{Columns, Exchange};
 use crate::rehearsal::Rehearsal;
+use crate::warden::Preparing;
 
 impl Shard {
-    /// The stripe that is being examined, or else the next one.
+    /// The stripe that is being examined.
     pub(super) fn take_examining(&mut self) -> Plan {
-        self.examining.take().unwrap_or_else(|| {
-            let work = &mut self.slots[self.examined];
-            let (ordered, bytes) = (work.ordered.clone(), work.stripe.take().expect("the slot has a stripe"));
-            self.warden.begin(ordered.manifest.slot, ordered.manifest.time);
-            let mut plan = self.rules.plan(ordered, bytes, self.logic, self.sheets.pop().unwrap_or_default());
-            if !self.is_alone() {
-                plan.sheet.loans.begin(self.rules.routing.shards, plan.mask, &mut self.buffers);
+        self.examining.take().expect("a stripe is prepared")
+    }
+
+    /// One step towards examining the next stripe. True once it may be.
+    pub(super) fn prepare_stripe(&mut self) -> bool {
+        if !self.may_begin() {
+            return false;
+        }
+        let work = &mut self.slots[self.examined];
+        let (manifest, bytes) =
+            (&work.ordered.manifest, work.stripe.as_ref().expect("the slot has a stripe"));
+        let count: u32 = manifest.stripe_of(self.rules.shard).map_or(0, |stripe| stripe.events);
+        let events: &[u8] = Rules::events_of((**bytes).as_ref(), count).0;
+        match self.warden.prepare((manifest.slot, manifest.time), events, count, &mut self.disk) {
+            Preparing::Ready => {}
+            Preparing::Moved => return false,
+            waits => {
+                self.hold_back(if waits == Preparing::WaitsForKeys { Wait::Keys } else { Wait::Other });
+                return false;
             }
-            plan
-        })
+        }
+        let (ordered, bytes) = (work.ordered.clone(), work.stripe.take().expect("it was there above"));
+        let mut plan = self.rules.plan(ordered, bytes, self.logic, self.sheets.pop().unwrap_or_default());
+        if !self.is_alone() {
+            plan.sheet.loans.begin(self.rules.routing.shards, plan.mask, &mut self.buffers);
+        }
+        self.examining = Some(plan);
+        true
     }
 
     pub(super) fn examine(&mut self, plan: &mut Plan, events: u32) {
@@ -88,6 +108,8 @@ impl Shard {
     pub(super) fn hand_over(&mut self, plan: Plan) {
         self.work_of(plan.slot()).turns_open -= 1;
         self.counters.stripes += 1;
+        self.warden.release();
+        self.waits = None;
         self.clerk.handle_own(self.composer.finish(&self.rules, &plan));
         self.sheets.push(plan.into_sheet());
     }

@@ -10,21 +10,27 @@
 //! adds how
 //! the event ended.
 //!
+//! The ring may be smaller than the capacity. Then its oldest keys turn *cold* and stay live on the disk (`cold.rs`),
+//! and each stripe's keys are looked for there before it is examined (`recall.rs`).
+//!
 //! Invariants:
-//! * `first <= live <= next`, and `next - first` is at most the ring's length; after the capacity was raised, entries
-//!   below `first` may be live in an older table (`growth.rs`);
+//! * `first <= next` and `live <= next`, and `next - first` is at most the ring's length;
 //! * entries' times do not fall from `first` to `next`; those at or above `live` are younger than the TTL, and
 //!   the others have been older;
 //! * `next - live <= capacity`: a live entry is never evicted;
 //! * a key has at most one index slot, and it points to the key's newest entry.
 
+mod cold;
 mod entry;
-mod growth;
 mod lifetime;
+mod recall;
+mod records;
 mod saving;
+mod table;
 #[cfg(test)]
 mod tests;
 
+use alloc::collections::VecDeque;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -33,13 +39,19 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::outcome::Status;
 use assize_wire::{EventKey, Slot, StreamTime};
 
+use cold::Cold;
+pub use cold::TablePiece;
 pub use entry::First;
 use entry::{ENTRY_WORDS, Entry, RESPONSE_WORD, TIME_WORD};
-use growth::Growth;
 pub use lifetime::KeyLifetime;
+pub(crate) use recall::Preparing;
+use recall::{Held, Recall};
+pub use records::KeysAt;
+use records::Reader;
 pub(crate) use saving::KeyNumbers;
 pub use saving::{KeysError, SavedKeys};
 
+use crate::budget::{Budget, Grain};
 use crate::index::Index;
 use crate::limits::warden_reserve;
 use crate::prefetch::{AHEAD, prefetch, prefetch_stream};
@@ -51,7 +63,14 @@ pub struct Warden {
     ring: Vec<[u64; ENTRY_WORDS]>,
     index: Index,
     hasher: RandomState,
-    growth: Growth,
+    cold: Cold,
+    recall: Recall,
+    /// Of the stripes that were prepared and have not run, the oldest first.
+    held: VecDeque<Held>,
+    /// Reads cold keys that are to be digested, or written again.
+    reader: Reader,
+    /// Records that were read for the keys of stripes.
+    pub(crate) records_read: u64,
     lifetime: KeyLifetime,
     /// Entries below this number had expired when the TTL last changed.
     expired_before: u64,
@@ -105,10 +124,20 @@ pub enum Refusal {
 }
 
 impl Warden {
-    /// For at most `capacity` live keys. `seed` keys the index's hash; nothing depends on it.
+    /// For at most `capacity` live keys, all in memory. `seed` keys the hashes; no outcome depends on it.
     #[must_use]
     pub fn new(capacity: u32, ttl_ns: u64, seed: u64) -> Warden {
-        Warden::with_ring(capacity, Warden::entries(capacity), ttl_ns, seed)
+        Warden::with_ring(capacity, Warden::entries(capacity), ttl_ns, seed, Grain::USUAL)
+    }
+
+    /// The same within a budget.
+    pub(crate) fn within(budget: &Budget, capacity: u32, ttl_ns: u64, seed: u64) -> Warden {
+        Warden::with_ring(capacity, Warden::entries_within(budget, capacity), ttl_ns, seed, budget.grain)
+    }
+
+    /// The ring never grows, so a small one is made large enough for a capacity that a list may raise (V11).
+    pub(crate) fn entries_within(budget: &Budget, capacity: u32) -> usize {
+        Warden::entries(capacity).max(Budget::KEYS_MIN as usize).min(budget.keys as usize)
     }
 
     /// Entries of the ring for `capacity` live keys.
@@ -116,19 +145,17 @@ impl Warden {
         capacity as usize + warden_reserve(capacity)
     }
 
-    /// Bytes of a ring of so many entries.
-    pub(crate) const fn ring_bytes(entries: usize) -> usize {
-        entries * size_of::<[u64; ENTRY_WORDS]>()
-    }
-
-    /// With a ring of `entries`, at least `capacity`.
-    fn with_ring(capacity: u32, entries: usize, ttl_ns: u64, seed: u64) -> Warden {
+    fn with_ring(capacity: u32, entries: usize, ttl_ns: u64, seed: u64, grain: Grain) -> Warden {
         let positions = u32::try_from(entries).expect("a Warden's ring is counted in 32 bits");
         Warden {
             ring: vec![[0; ENTRY_WORDS]; entries],
             index: Index::new(positions),
             hasher: RandomState::with_seeds(seed, !seed, seed.rotate_left(32), 0x57),
-            growth: Growth::default(),
+            cold: Cold::new(seed, grain),
+            recall: Recall::default(),
+            held: VecDeque::new(),
+            reader: Reader::default(),
+            records_read: 0,
             lifetime: KeyLifetime::of(ttl_ns),
             expired_before: 0,
             capacity: capacity.into(),
@@ -156,7 +183,21 @@ impl Warden {
         self.slot = slot;
         self.now = now;
         self.live = self.first_live(now);
-        self.step_growth();
+    }
+
+    /// From the next stripe on so many keys may be live. A lower number changes nothing (V10). Those that the ring has
+    /// no room for turn cold (V11).
+    pub fn raise_capacity(&mut self, capacity: u32) {
+        self.capacity = self.capacity.max(capacity.into());
+    }
+
+    /// The same before the keys of a checkpoint are taken up: the ring is still empty, and can grow.
+    pub(crate) fn restore_capacity(&mut self, budget: &Budget, capacity: u32) {
+        self.raise_capacity(capacity);
+        let entries: usize = Warden::entries_within(budget, capacity);
+        if entries > self.ring.len() && self.first == self.next {
+            (self.ring, self.index) = (vec![[0; ENTRY_WORDS]; entries], Index::new(entries as u32));
+        }
     }
 
     /// A list of stream time `now` names this TTL. What has expired by then stays expired (V12).
@@ -204,14 +245,17 @@ impl Warden {
     /// What is known under `key`, with the hash of its body (W1, W2).
     #[must_use]
     #[inline]
-    pub fn look(&self, hash: u64, key: EventKey, body: u64) -> Look {
+    pub fn look(&mut self, hash: u64, key: EventKey, body: u64) -> Look {
         let found = self.find(hash, key);
         let number = match found {
             Some(position) => Some(self.number(position)),
-            None if self.growth.older.is_empty() => None,
-            None => self.growth.find(hash, key),
+            None if self.live >= self.first => None,
+            None => self.recalled(key),
         };
         if let Some(number) = number.filter(|number| *number >= self.live) {
+            if let Some(held) = self.held.back_mut().filter(|_| found.is_some()) {
+                held.lowest = held.lowest.min(number);
+            }
             let any_body = canary::armed(Canary::ConflictAsDuplicate);
             return if any_body || self.entry(number).body() == body {
                 Look::Duplicate(Seen(number))
@@ -252,6 +296,7 @@ impl Warden {
             self.index.remove(hash, expired);
         }
         if self.next - self.first == self.ring.len() as u64 {
+            assert!(self.first < self.live, "the ring of {} entries is full of live keys", self.ring.len());
             self.remove_oldest();
         }
         let number = self.next;
@@ -282,7 +327,7 @@ impl Warden {
             entry.is_decided()
                 && matches!(entry.first().response, crate::FirstResponse::Inline { length: 1.., .. })
         };
-        let Some(number) = (self.live..self.next).rev().find(has_one) else { return false };
+        let Some(number) = (self.live.max(self.first)..self.next).rev().find(has_one) else { return false };
         self.words(number)[RESPONSE_WORD] ^= 1;
         true
     }
@@ -323,7 +368,7 @@ impl Warden {
     /// Panics when a promise at the head of this file is broken.
     pub fn check_invariants(&self) {
         let (first, live, next) = (self.first, self.live, self.next);
-        let is_held = first <= live || self.growth.entry(live).is_some();
+        let is_held = first <= live || first <= self.cold.stored && self.cold.records.of(live).is_some();
         assert!(is_held && live <= next, "{first} <= {live} <= {next}");
         assert!(next - first <= self.ring.len() as u64, "{} entries in the ring", next - first);
         assert!(next - live <= self.capacity, "{} live keys of {}", next - live, self.capacity);
@@ -349,8 +394,11 @@ impl Warden {
     }
 
     /// Entries are in time order, so the live ones begin where a binary search says: logarithmic, however far time
-    /// jumped.
+    /// jumped. Cold keys have been seen to before (G8).
     fn first_live(&self, now: StreamTime) -> u64 {
+        if self.live < self.first {
+            return self.live;
+        }
         let (mut low, mut high) = (self.live, self.next);
         // Mostly nothing, or little, expired since the last stripe: look close to the old place first.
         let mut step = 1;
@@ -371,16 +419,19 @@ impl Warden {
     }
 
     fn is_expired(&self, number: u64, now: StreamTime) -> bool {
-        let ttl_ns = self.lifetime.at(now) + u64::from(canary::armed(Canary::TtlOffByOne));
-        now.0 - self.entry(number).time().0 >= ttl_ns
+        now.0 - self.entry(number).time().0 >= self.ttl_at(now)
     }
 
-    #[inline]
+    fn ttl_at(&self, now: StreamTime) -> u64 {
+        self.lifetime.at(now) + u64::from(canary::armed(Canary::TtlOffByOne))
+    }
+
+    #[inline(always)]
     fn remove_oldest(&mut self) {
-        assert!(self.first < self.live, "the ring of {} entries is full of live keys", self.ring.len());
         let position = self.position(self.first);
         if let Some(saving) = &mut self.saving {
-            saving.keep(self.first, Entry::from_words(self.ring[position as usize]), self.written);
+            let entry = Entry::from_words(self.ring[position as usize]);
+            saving.keep(self.first, entry, (self.written, self.cold.stored));
         }
         // A key that came again after its TTL has its slot on the newer entry; that one stays.
         self.index.remove(self.hash(self.key_at(position)), position);
@@ -400,18 +451,19 @@ impl Warden {
     fn entry(&self, number: u64) -> Entry {
         match number >= self.first {
             true => Entry::from_words(self.ring[self.position(number) as usize]),
-            false => self.growth.entry(number).unwrap_or_else(|| panic!("entry {number} is gone")),
+            false => {
+                let recalled = self.held.iter().find_map(|held| held.entries.get(&number));
+                *recalled.unwrap_or_else(|| panic!("entry {number} is gone"))
+            }
         }
     }
 
     #[inline(always)]
     fn words(&mut self, number: u64) -> &mut [u64; ENTRY_WORDS] {
-        if (self.first..self.next).contains(&number) {
-            let position = self.position(number) as usize;
-            return &mut self.ring[position];
-        }
         let (first, next) = (self.first, self.next);
-        self.growth.words(number).unwrap_or_else(|| panic!("entry {number} is not among {first} .. {next}"))
+        assert!((first..next).contains(&number), "entry {number} is not among {first} .. {next}");
+        let position = self.position(number) as usize;
+        &mut self.ring[position]
     }
 
     /// The ring position of an entry in the ring, without a division.

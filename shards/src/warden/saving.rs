@@ -4,8 +4,8 @@
 //! flagged slot before.
 //!
 //! A key that was live at the checkpoint's slot may be removed from the ring by the keys of slots above it before the
-//! checkpoint is done with it; then it is kept aside. Keys are removed, written and digested in the same order, so
-//! those kept are the next ones to be written or digested.
+//! checkpoint is done with it; then it is read from its record (G9), or kept aside if that is not durable. Keys are
+//! removed, written and digested in the same order, so those kept lie right below the ring.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -15,13 +15,14 @@ use assize_wire::checkpoint::{ListDigest, SAVED_KEY_BYTES};
 use assize_wire::{Slot, StreamTime};
 
 use super::entry::{ENTRY_WORDS, Entry};
-use super::{KeyLifetime, Warden};
+use super::{KeyLifetime, KeysAt, Warden};
+use crate::disk::Disk;
 
 /// A checkpoint of a Warden that is being taken.
 ///
 /// Invariants:
 /// * what it wants begins at the lower one of `Warden::written` and `digested`;
-/// * of that, `kept` are the entries that are gone from the ring, the first of them `kept_from`.
+/// * of that, `kept` are the last entries that are gone from the ring, the first of them `kept_from`.
 #[derive(Debug)]
 pub(super) struct Saving {
     /// Number of the next entry to be digested.
@@ -53,9 +54,12 @@ pub struct SavedKeys {
 }
 
 impl Saving {
-    /// An entry leaves the ring, of which those below `written` are written.
-    pub(super) fn keep(&mut self, number: u64, entry: Entry, written: u64) {
-        if (written.min(self.digested)..self.end).contains(&number) {
+    /// An entry leaves the ring, of which those below `written` are written, and those below `stored` durable.
+    #[inline(never)]
+    pub(super) fn keep(&mut self, number: u64, entry: Entry, (written, stored): (u64, u64)) {
+        if (written.min(self.digested)..self.end).contains(&number)
+            && (number >= stored || !self.kept.is_empty())
+        {
             if self.kept.is_empty() {
                 self.kept_from = number;
             }
@@ -109,79 +113,110 @@ impl Warden {
         self.next - self.written.max(self.live)
     }
 
+    /// How many of those are decided. Keys are decided in the order of their numbers.
+    pub(crate) fn writable(&self) -> u64 {
+        let first: u64 = self.written.max(self.live);
+        let (mut low, mut high) = (first.max(self.first), self.next);
+        while low < high {
+            let middle: u64 = low.midpoint(high);
+            (low, high) = if self.entry(middle).is_decided() { (middle + 1, high) } else { (low, middle) };
+        }
+        low - first
+    }
+
     /// Appends the next `count` keys to `out`, although no checkpoint is taken; nothing while there are fewer of which
-    /// it is decided how their events ended.
-    pub(crate) fn write_ahead(&mut self, count: u64, out: &mut Vec<u8>) -> Option<SavedKeys> {
+    /// it is decided how their events ended. Cold keys come a record at a time, once that is read.
+    pub(crate) fn write_ahead(
+        &mut self,
+        count: u64,
+        out: &mut Vec<u8>,
+        disk: &mut Disk,
+    ) -> Option<SavedKeys> {
         if self.wants_keys() {
             return None;
         }
         // Nobody wants what has expired.
         let first = self.written.max(self.live);
         let next = first + count;
-        // Keys are decided in the order of their numbers.
-        if next > self.next || !(first..next).next_back().is_none_or(|last| self.entry(last).is_decided()) {
+        let is_undecided = |last: u64| last >= self.first && !self.entry(last).is_decided();
+        if next > self.next || (first..next).next_back().is_some_and(is_undecided) {
             return None;
         }
-        self.write(first, next, out);
-        Some(SavedKeys { first, next })
+        self.write(first, next, out, disk)
     }
 
-    /// Appends up to `count` of the keys that a checkpoint wants and nobody has written; nothing when there are no
-    /// more. Only once every stripe up to the checkpoint's slot has run.
-    pub(crate) fn write_rest(&mut self, count: u64, out: &mut Vec<u8>) -> Option<SavedKeys> {
+    /// Appends up to `count` of the keys that a checkpoint wants and nobody has written; nothing while they are read.
+    /// Only once every stripe up to the checkpoint's slot has run, and while [`Warden::wants_keys`].
+    pub(crate) fn write_rest(&mut self, count: u64, out: &mut Vec<u8>, disk: &mut Disk) -> Option<SavedKeys> {
         let end = self.saving.as_ref().filter(|_| self.wants_keys())?.end;
-        let first = self.written;
-        let next = end.min(first + count);
-        self.write(first, next, out);
-        Some(SavedKeys { first, next })
+        self.write(self.written, end.min(self.written + count), out, disk)
     }
 
     /// Adds up to `count` keys to the digest of a checkpoint that has all of them written. False when there are no
-    /// more, and the checkpoint has all that it wants.
-    pub(crate) fn digest_next(&mut self, count: u64, digest: &mut ListDigest) -> bool {
-        let Some(Saving { digested, end, .. }) = self.saving else { return false };
+    /// more, and the checkpoint has all that it wants; nothing while they are read.
+    pub(crate) fn digest_next(
+        &mut self,
+        count: u64,
+        digest: &mut ListDigest,
+        disk: &mut Disk,
+    ) -> Option<bool> {
+        let Some(Saving { digested, end, .. }) = self.saving else { return Some(false) };
         assert!(self.written >= end, "keys {} .. {end} are digested and not written", self.written);
         if digested >= end {
-            self.saving = None;
-            return false;
+            self.end_saving(disk);
+            return Some(false);
         }
-        let next = end.min(digested + count);
-        let mut bytes = Vec::with_capacity((next - digested) as usize * SAVED_KEY_BYTES);
-        (digested..next).for_each(|number| bytes.extend_from_slice(&self.wanted(number).to_bytes()));
+        let mut bytes: Vec<u8> = Vec::new();
+        let next: u64 = self.copy(digested, end.min(digested + count), &mut bytes, disk)?;
         digest.add(&bytes);
         if let Some(saving) = &mut self.saving {
             saving.digested = next;
             saving.let_go(next);
         }
-        true
+        Some(true)
+    }
+
+    /// The checkpoint wants nothing more. What it has not written, the next one does.
+    pub(crate) fn end_saving(&mut self, disk: &mut Disk) {
+        self.saving = None;
+        self.reader.close(disk);
     }
 
     /// Whether a checkpoint waits for keys to be written.
-    fn wants_keys(&self) -> bool {
+    pub(crate) fn wants_keys(&self) -> bool {
         self.saving.as_ref().is_some_and(|saving| self.written < saving.end)
     }
 
-    fn write(&mut self, first: u64, next: u64, out: &mut Vec<u8>) {
-        out.reserve((next - first) as usize * SAVED_KEY_BYTES);
-        for number in first..next {
-            let entry = self.wanted(number);
-            assert!(entry.is_decided(), "{} is seen and not decided", entry.key());
-            out.extend_from_slice(&entry.to_bytes());
-        }
+    fn write(&mut self, first: u64, end: u64, out: &mut Vec<u8>, disk: &mut Disk) -> Option<SavedKeys> {
+        let next: u64 = self.copy(first, end, out, disk)?;
         self.written = next;
         if let Some(saving) = &mut self.saving {
             saving.let_go(next.min(saving.digested));
         }
+        Some(SavedKeys { first, next })
     }
 
-    /// An entry that is in the ring, or kept for a checkpoint.
-    fn wanted(&self, number: u64) -> Entry {
-        match &self.saving {
-            Some(saving) if number < self.first && self.growth.entry(number).is_none() => {
-                saving.kept[(number - saving.kept_from) as usize]
-            }
-            _ => self.entry(number),
+    /// Appends the keys from `first` on, up to `end` or the end of their record. Says where they end.
+    fn copy(&mut self, first: u64, end: u64, out: &mut Vec<u8>, disk: &mut Disk) -> Option<u64> {
+        let kept: Option<&Saving> = self.saving.as_ref().filter(|saving| !saving.kept.is_empty());
+        let kept = kept.filter(|saving| first < saving.end);
+        let in_memory: u64 = kept.map_or(self.first, |saving| saving.kept_from);
+        if first < in_memory {
+            let keys: &[u8] = self.reader.keys(first, in_memory, &self.cold.records, disk)?;
+            let count: u64 = (end.min(in_memory) - first).min((keys.len() / SAVED_KEY_BYTES) as u64);
+            out.extend_from_slice(&keys[..count as usize * SAVED_KEY_BYTES]);
+            return Some(first + count);
         }
+        out.reserve((end - first) as usize * SAVED_KEY_BYTES);
+        for number in first..end {
+            let entry: Entry = match kept {
+                Some(saving) if number < self.first => saving.kept[(number - saving.kept_from) as usize],
+                _ => self.entry(number),
+            };
+            assert!(entry.is_decided(), "{} is seen and not decided", entry.key());
+            out.extend_from_slice(&entry.to_bytes());
+        }
+        Some(end)
     }
 
     /// What was written from this number on, since the last active checkpoint, is not to be relied on: it is written
@@ -191,8 +226,14 @@ impl Warden {
         self.written = self.saved.max(from.min(self.written));
     }
 
-    /// The checkpoint that has every key below this number is active: the next one need not write them.
-    pub(crate) fn confirm_saved(&mut self, next: u64) {
+    /// Whether a key is cold that no active checkpoint has compared.
+    pub(crate) fn has_unsaved_cold(&self) -> bool {
+        self.first > self.saved.max(self.live)
+    }
+
+    /// The checkpoint with the keys `from .. next` is active: the next one need not write them.
+    pub(crate) fn confirm_saved(&mut self, from: u64, next: u64) {
+        self.cold.records.forget_below(from);
         self.saved = self.saved.max(next);
         self.written = self.written.max(next);
     }
@@ -210,16 +251,40 @@ impl Warden {
         self.lifetime = lifetime;
     }
 
+    /// Before the keys: a record that has some of them, in order. It counts for those that none before it has.
+    pub(crate) fn restore_record(&mut self, record: KeysAt, keys_next: u64) {
+        self.cold.records.insert(self.cold.stored.max(self.live).max(record.first), record);
+        self.cold.stored = record.next.min(keys_next);
+    }
+
+    /// Whether the keys of a checkpoint, which end below `next`, are too many for the ring. Then all begin as cold.
+    pub(crate) fn restores_cold(&self, next: u64) -> bool {
+        next - self.live > self.ring.len() as u64
+    }
+
     /// Takes up keys of a checkpoint, in order of arrival: those below `next` that are not here yet.
     ///
     /// # Errors
     /// [`KeysError`] when they cannot be what a Warden wrote.
-    pub(crate) fn restore_keys(&mut self, first: u64, next: u64, payload: &[u8]) -> Result<(), KeysError> {
+    pub(crate) fn restore_keys(
+        &mut self,
+        first: u64,
+        next: u64,
+        payload: &[u8],
+        as_cold: bool,
+    ) -> Result<(), KeysError> {
         let keys = payload.chunks_exact(SAVED_KEY_BYTES);
         if !keys.remainder().is_empty() || first > self.next {
             return Err(KeysError::Shape { bytes: payload.len(), first, wanted: self.next });
         }
         let skipped = self.next - first;
+        if as_cold {
+            return self.restore_keys_cold(
+                keys.len().min(next.saturating_sub(first) as usize),
+                skipped,
+                payload,
+            );
+        }
         for (number, bytes) in (first..next).zip(keys).skip(skipped as usize) {
             let entry = Entry::from_bytes(bytes.try_into().expect("the chunks have this size"));
             let sound = entry.is_decided() && entry.time() <= self.now && entry.is_in_order(self.slot);
@@ -241,6 +306,24 @@ impl Warden {
             self.index.insert(hash, position);
         }
         (self.saved, self.written, self.flagged) = (self.next, self.next, self.next);
+        Ok(())
+    }
+
+    /// Of the first `count` keys of a record, those behind the `skipped` ones.
+    fn restore_keys_cold(&mut self, count: usize, skipped: u64, payload: &[u8]) -> Result<(), KeysError> {
+        let keys: &[[u8; SAVED_KEY_BYTES]] =
+            payload.as_chunks().0.get(skipped as usize..count).unwrap_or_default();
+        let is_sound = |entry: Entry| {
+            let is_young = || self.now.0 - entry.time().0 < self.lifetime.at(self.now);
+            entry.is_decided() && entry.is_in_order(self.slot) && entry.time() <= self.now && is_young()
+        };
+        if let Some(at) = keys.iter().position(|key| !is_sound(Entry::from_bytes(key))) {
+            return Err(KeysError::Entry { number: self.next + at as u64 });
+        }
+        if self.live_keys() + keys.len() as u64 > self.capacity {
+            return Err(KeysError::TooMany { capacity: self.capacity });
+        }
+        self.restore_cold(keys);
         Ok(())
     }
 

@@ -10,6 +10,7 @@ use assize_wire::Hash;
 use assize_wire::checkpoint::ListDigest;
 
 use crate::FirstResponse;
+use crate::disk::Disk;
 
 const TTL: u64 = 10;
 
@@ -45,7 +46,7 @@ proptest! {
     // CapacityHolds.
     #[test]
     fn w1_w2_w3_it_does_what_a_map_does(mut capacity in 1u32..9, reserve in 0usize..4, steps in steps()) {
-        let mut warden = Warden::with_ring(capacity, capacity as usize + reserve, TTL, 5);
+        let mut warden = Warden::with_ring(capacity, 8 + reserve, TTL, 5, Grain::USUAL);
         let mut model = Model::default();
         let (mut slot, mut now, mut index) = (1, 100, 0);
         warden.begin(Slot(slot), StreamTime(now));
@@ -59,7 +60,7 @@ proptest! {
                     model.keys.retain(|_, (time, ..)| now - *time < TTL);
                 }
                 Step::Raise(by) => {
-                    capacity += by;
+                    capacity = (capacity + by).min(8);
                     warden.raise_capacity(capacity);
                 }
                 Step::Submit(key, body, deadline) => {
@@ -125,27 +126,6 @@ fn submit(
         },
     };
     model.keys.insert(key, (now, body, first));
-}
-
-#[test]
-fn v11_keys_stay_known_while_a_large_table_is_made_and_the_old_ones_go() {
-    let (mut warden, mut model) = (Warden::new(4, TTL, 5), Model::default());
-    let (mut capacity, mut tables) = (4, Vec::new());
-    for slot in 1..400 {
-        let now = 100 + slot / 8;
-        warden.begin(Slot(slot), StreamTime(now));
-        model.keys.retain(|_, (time, ..)| now - *time < TTL);
-        for (index, key) in (0..).zip([slot, slot / 2, slot.saturating_sub(40)]) {
-            submit(&mut warden, &mut model, capacity, (slot, now, index), (key.into(), 0, now + 1));
-        }
-        if slot == 10 {
-            capacity = 1 << 19;
-            warden.raise_capacity(capacity);
-        }
-        tables.push(warden.growth.older.len());
-    }
-    tables.dedup();
-    assert_eq!(tables, [0, 1, 2, 1, 0]);
 }
 
 #[test]
@@ -222,10 +202,12 @@ fn stripe(warden: &mut Warden, slot: u64, now: u64, keys: core::ops::Range<u128>
 fn save(warden: &mut Warden, together: u64) -> (Vec<(u64, u64, Vec<u8>)>, Hash) {
     let (mut digest, mut records) = (ListDigest::default(), Vec::new());
     let mut payload = Vec::new();
-    while let Some(SavedKeys { first, next }) = warden.write_rest(together, &mut payload) {
+    while let Some(SavedKeys { first, next }) =
+        warden.write_rest(together, &mut payload, &mut Disk::default())
+    {
         records.push((first, next, core::mem::take(&mut payload)));
     }
-    while warden.digest_next(together, &mut digest) {}
+    while warden.digest_next(together, &mut digest, &mut Disk::default()) == Some(true) {}
     (records, digest.hash())
 }
 
@@ -239,13 +221,13 @@ fn digest_of(payload: &[u8]) -> Hash {
 #[test]
 fn w5_keys_that_leave_the_ring_while_a_checkpoint_is_taken_are_in_it() {
     for ahead in 0..=4 {
-        let mut warden = Warden::with_ring(4, 5, TTL, 5);
+        let mut warden = Warden::with_ring(4, 5, TTL, 5, Grain::USUAL);
         stripe(&mut warden, 1, 100, 0..4);
         let firsts: Vec<First> = (0..4).map(|number| warden.first(Seen(number))).collect();
         let mut payload = Vec::new();
         let mut records: Vec<(u64, u64, Vec<u8>)> = Vec::new();
         if ahead > 0 {
-            let saved = warden.write_ahead(ahead, &mut payload).unwrap();
+            let saved = warden.write_ahead(ahead, &mut payload, &mut Disk::default()).unwrap();
             assert_eq!(saved, SavedKeys { first: 0, next: ahead });
             records.push((0, ahead, payload));
         }
@@ -270,15 +252,15 @@ fn w5_keys_that_leave_the_ring_while_a_checkpoint_is_taken_are_in_it() {
             "{ahead} written ahead"
         );
 
-        let mut restored = Warden::with_ring(4, 5, TTL, 6);
+        let mut restored = Warden::with_ring(4, 5, TTL, 6, Grain::USUAL);
         restored.restore(Slot(1), StreamTime(101), 0);
         for (first, next, payload) in &records {
-            restored.restore_keys(*first, *next, payload).unwrap();
+            restored.restore_keys(*first, *next, payload, false).unwrap();
             restored.check_invariants();
         }
         assert_eq!((0..4).map(|number| restored.first(Seen(number))).collect::<Vec<_>>(), firsts);
         // The checkpoint after it writes what is new and live, and not what is written already or gone.
-        restored.confirm_saved(4);
+        restored.confirm_saved(0, 4);
         stripe(&mut restored, 2, 103, 4..4);
         let keys = restored.begin_saving(StreamTime(103));
         assert_eq!(keys, KeyNumbers { live: 0, next: 4, digested_from: 4 });
@@ -295,46 +277,58 @@ fn w5_keys_that_leave_the_ring_while_a_checkpoint_is_taken_are_in_it() {
 // KeyWrittenAhead.
 #[test]
 fn w5_keys_are_written_ahead_once_they_are_decided_and_while_they_live() {
-    let mut warden = Warden::with_ring(9, 12, TTL, 5);
+    let mut warden = Warden::with_ring(9, 12, TTL, 5, Grain::USUAL);
     let mut payload = Vec::new();
     stripe(&mut warden, 1, 100, 0..4);
     let hash = warden.hash(EventKey(9));
     let Look::Absent(vacancy) = warden.look(hash, EventKey(9), 9) else { panic!("it is new") };
     let seen = warden.admit(vacancy, hash, EventKey(9), 9, StreamTime(101), 4).unwrap();
     assert_eq!(warden.unwritten(), 5);
-    assert_eq!(warden.write_ahead(5, &mut payload), None, "the last one runs");
-    assert_eq!(warden.write_ahead(3, &mut payload), Some(SavedKeys { first: 0, next: 3 }));
+    assert_eq!(warden.write_ahead(5, &mut payload, &mut Disk::default()), None, "the last one runs");
+    assert_eq!(
+        warden.write_ahead(3, &mut payload, &mut Disk::default()),
+        Some(SavedKeys { first: 0, next: 3 })
+    );
     warden.decide(seen, Status::Applied, 0, &[], true);
-    assert_eq!(warden.write_ahead(3, &mut payload), None, "there are two");
+    assert_eq!(warden.write_ahead(3, &mut payload, &mut Disk::default()), None, "there are two");
     // A checkpoint gets its own before any that come after it.
     let _ = warden.begin_saving(StreamTime(100));
     stripe(&mut warden, 2, 103, 10..13);
-    assert_eq!(warden.write_ahead(1, &mut payload), None);
-    assert_eq!(warden.write_rest(9, &mut payload), Some(SavedKeys { first: 3, next: 5 }));
-    assert_eq!(warden.write_ahead(2, &mut payload), Some(SavedKeys { first: 5, next: 7 }));
+    assert_eq!(warden.write_ahead(1, &mut payload, &mut Disk::default()), None);
+    assert_eq!(
+        warden.write_rest(9, &mut payload, &mut Disk::default()),
+        Some(SavedKeys { first: 3, next: 5 })
+    );
+    assert_eq!(
+        warden.write_ahead(2, &mut payload, &mut Disk::default()),
+        Some(SavedKeys { first: 5, next: 7 })
+    );
     assert_eq!(save(&mut warden, 9).0, []);
     // What was written is lost, and what has expired is not missed.
     warden.write_again(0);
     assert_eq!(warden.unwritten(), 8);
     stripe(&mut warden, 3, 100 + TTL, 13..14);
     assert_eq!(warden.unwritten(), 4);
-    assert_eq!(warden.write_ahead(4, &mut payload), Some(SavedKeys { first: 5, next: 9 }));
+    assert_eq!(
+        warden.write_ahead(4, &mut payload, &mut Disk::default()),
+        Some(SavedKeys { first: 5, next: 9 })
+    );
 }
 
 /// C7: one replica took the checkpoint at the flagged slot before, another did not; one had keys written ahead.
 #[test]
 fn c7_what_is_digested_follows_from_the_flagged_slots_and_not_from_what_is_written() {
     let digest_after = |taken: bool, ahead: u64| {
-        let mut warden = Warden::with_ring(9, 12, TTL, 5);
+        let mut warden = Warden::with_ring(9, 12, TTL, 5, Grain::USUAL);
         stripe(&mut warden, 1, 100, 0..4);
         if taken {
             let keys = warden.begin_saving(StreamTime(100));
             let _ = save(&mut warden, 9);
-            warden.confirm_saved(keys.next);
+            warden.confirm_saved(0, keys.next);
         }
         warden.note_flagged();
         stripe(&mut warden, 2, 103, 4..7);
-        let _ = warden.write_ahead(ahead, &mut Vec::new());
+        let _ = warden.write_ahead(ahead, &mut Vec::new(), &mut Disk::default());
         let keys = warden.begin_saving(StreamTime(103));
         assert_eq!(keys, KeyNumbers { live: 0, next: 7, digested_from: 4 });
         let (records, digest) = save(&mut warden, 9);
@@ -349,16 +343,16 @@ fn c7_what_is_digested_follows_from_the_flagged_slots_and_not_from_what_is_writt
 
 #[test]
 fn w5_keys_that_no_warden_wrote_are_refused() {
-    let mut warden = Warden::with_ring(4, 5, TTL, 5);
+    let mut warden = Warden::with_ring(4, 5, TTL, 5, Grain::USUAL);
     stripe(&mut warden, 1, 100, 0..2);
     stripe(&mut warden, 2, 104, 2..4);
     let _ = warden.begin_saving(StreamTime(104));
     let (records, _) = save(&mut warden, 9);
     let payload = &records[0].2;
     let take = |at: u64, first: u64, payload: &[u8]| {
-        let mut warden = Warden::with_ring(4, 5, TTL, 6);
+        let mut warden = Warden::with_ring(4, 5, TTL, 6, Grain::USUAL);
         warden.restore(Slot(2), StreamTime(at), 0);
-        warden.restore_keys(first, 4, payload)
+        warden.restore_keys(first, 4, payload, false)
     };
     assert_eq!(take(104, 0, payload), Ok(()));
     assert!(matches!(take(104, 1, payload), Err(KeysError::Shape { first: 1, wanted: 0, .. })));

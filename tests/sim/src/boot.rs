@@ -33,6 +33,7 @@ impl Replica {
             self.shape.remap(&mut self.random);
             self.seen.remapped += 1;
         }
+        self.draw_budget();
         let (recovered, superblock) = loop {
             let device = &mut self.disk.device;
             let copies = [0, 1].map(|copy| device.read_superblock(copy).unwrap());

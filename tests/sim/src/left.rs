@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use assize_node::boot::recover_by;
 use assize_wal::log::check_record;
 use assize_wal::memory::MemoryDevice;
-use assize_wal::recovery::{AcceptRead, Recovered, RecoveredSlot, RecoveryError, recover};
+use assize_wal::recovery::{AcceptRead, Recovered, RecoveredPart, RecoveredSlot, RecoveryError, recover};
 use assize_wal::superblock::{Superblock, find};
 use assize_wal::{
     BLOCK_BYTES, Block, BlockBuffer, OutcomeIndex, RecordHeader, RecordLocation, SegmentReader,
 };
 use assize_wire::accept::Accept;
-use assize_wire::checkpoint::SavedEntity;
+use assize_wire::checkpoint::{ENTITY_HEAD_BYTES, SavedEntity};
 use assize_wire::manifest::Ordered;
 use assize_wire::{LogId, ShardId, Slot, StreamTime};
 
@@ -53,9 +53,8 @@ impl LeftCheckpoint {
         let mut left = LeftCheckpoint { outcomes: recovered.outcomes.clone(), ..LeftCheckpoint::default() };
         let Some(checkpoint) = &recovered.checkpoint else { return left };
         (left.slot, left.time) = (checkpoint.at.slot, checkpoint.at.time);
-        for location in checkpoint.parts.iter().flat_map(|part| &part.entities) {
-            let record = read(shape, device, *location);
-            let mut rest = record.payload();
+        for entities in checkpoint.parts.iter().flat_map(|part| entities_of(shape, device, part)) {
+            let mut rest = &entities[..];
             while !rest.is_empty() {
                 let (entity, _, after) = SavedEntity::parse(rest).unwrap();
                 rest = after;
@@ -129,6 +128,32 @@ pub fn recover_logs(
 ) -> Result<Recovered, RecoveryError> {
     recover_by(replicas, superblock, |peers| recover(reader, superblock, &mut AcceptRead::parse, peers))
 }
+
+/// The entities of a part, in pieces: those of its records, and the newest rows of its runs.
+fn entities_of(shape: &Shape, device: &mut MemoryDevice, part: &RecoveredPart) -> Vec<Vec<u8>> {
+    let mut all: Vec<Vec<u8>> =
+        part.entities.iter().map(|location| read(shape, device, *location).payload().to_vec()).collect();
+    // Pages are read without their summaries, so that a wrong summary hides nothing from the checker.
+    let mut rows: BTreeMap<Vec<u8>, Option<Vec<u8>>> = BTreeMap::new();
+    for location in part.runs.iter().flat_map(|(run, records)| &records[..run.page_records as usize]) {
+        for page in read(shape, device, *location).payload().chunks(BLOCK_BYTES) {
+            let mut rest: &[u8] = &page[2..][..u16::from_le_bytes([page[0], page[1]]).into()];
+            while let Some(length) = rest.get(ENTITY_HEAD_BYTES - 1).copied() {
+                let state_bytes: usize = if length == TOMBSTONE { 0 } else { length.into() };
+                let row: &[u8] = rest.split_off(..ENTITY_HEAD_BYTES + state_bytes).expect("a whole row");
+                rows.insert(
+                    row[..ENTITY_HEAD_BYTES - 1].to_vec(),
+                    (length != TOMBSTONE).then(|| row.to_vec()),
+                );
+            }
+        }
+    }
+    all.extend(rows.into_values().flatten());
+    all
+}
+
+/// In place of a row's length.
+const TOMBSTONE: u8 = 254;
 
 /// Reads a record that is whole.
 pub(crate) fn read(shape: &Shape, device: &mut MemoryDevice, location: RecordLocation) -> BlockBuffer {

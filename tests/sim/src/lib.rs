@@ -14,6 +14,7 @@ pub mod frames;
 mod hand_overs;
 pub mod history;
 pub mod left;
+pub mod memory;
 pub mod model;
 mod model_sources;
 mod model_transactions;

@@ -146,6 +146,16 @@ impl Mix {
         }
     }
 
+    /// Enough accounts and keys to outgrow a small budget.
+    pub(crate) fn beyond_memory(self, random: &mut Random) -> Mix {
+        Mix {
+            accounts: [6, 20, 60, 200][random.below(4) as usize],
+            batch_max: self.batch_max.max(5),
+            hot_percent: self.hot_percent.min(30),
+            ..self
+        }
+    }
+
     pub(crate) fn draw(random: &mut Random) -> Mix {
         let mut some = |percent: [u64; 4]| percent[random.below(4) as usize];
         Mix {

@@ -205,6 +205,9 @@ pub struct Replica {
     /// Time passes for it as a cluster says, and not by itself.
     pub(crate) driven: bool,
     pub(crate) for_peers: ForPeers,
+    /// What its budgets are drawn from, and what its shards did with their disks before this start.
+    pub(crate) budget_seed: u64,
+    pub(crate) stored_before: crate::memory::Stored,
     /// How often it was started.
     pub(crate) starts: u64,
     /// What is wrong on purpose.
@@ -277,6 +280,8 @@ impl Replica {
             wall_gain_ns: 0,
             driven: false,
             for_peers: ForPeers::default(),
+            budget_seed: Random(seed ^ 0xb0d6).next_u64(),
+            stored_before: crate::memory::Stored::default(),
             starts: 0,
             expected: Expected::default(),
             quarantined: None,
@@ -310,6 +315,7 @@ impl Replica {
     pub fn down(&mut self, how: Down) {
         let seed = self.random.next_u64();
         self.disk.down(how, seed);
+        self.stored_before = self.stored();
         self.cores.clear();
         self.deadline.take();
         self.channels.clear();
@@ -506,6 +512,7 @@ impl Replica {
                     self.seen.diverged += 1;
                     panic!("slot {slot} of shard {shard} diverged");
                 }
+                Output::Damaged { shard, damage } => panic!("[outputs] shard {shard}: {damage}"),
                 Output::Checkpoint(end) => self.checkpoint_ended(end),
                 Output::Halted { digests } => {
                     self.halted[core] = true;

@@ -33,6 +33,8 @@ pub struct Summary {
     pub downs: u64,
     /// Bit s: an event ended as the status with number s.
     pub statuses: u64,
+    /// What the shards did with their disks.
+    pub stored: crate::memory::Stored,
 }
 
 /// A run that found something broken.
@@ -91,6 +93,7 @@ impl Summary {
             events: world.checkers[0].model.ended.len() as u64,
             downs: world.downs,
             statuses,
+            stored: replica.stored(),
         }
     }
 
@@ -103,6 +106,7 @@ impl Summary {
             events: self.events + other.events,
             downs: self.downs + other.downs,
             statuses: self.statuses | other.statuses,
+            stored: self.stored.and(other.stored),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! What a run of the simulator does, by name. Everything in it follows from its seed.
 
 use assize_wal::memory::Random;
+use assize_wire::EngineVersion;
 
 use crate::options::{Faults, Options};
 use crate::world::World;
@@ -16,11 +17,14 @@ pub enum Scenario {
     Crash,
     /// The swarm, and a stop in good order in the middle.
     Stop,
+    /// The swarm or the crashes, with another budget of memory at each start.
+    Memory,
 }
 
 impl Scenario {
     /// All of them.
-    pub const ALL: [Scenario; 4] = [Scenario::Swarm, Scenario::Load, Scenario::Crash, Scenario::Stop];
+    pub const ALL: [Scenario; 5] =
+        [Scenario::Swarm, Scenario::Load, Scenario::Crash, Scenario::Stop, Scenario::Memory];
 
     /// As it is named on the command line.
     #[must_use]
@@ -30,6 +34,7 @@ impl Scenario {
             Scenario::Load => "load",
             Scenario::Crash => "crash",
             Scenario::Stop => "stop",
+            Scenario::Memory => "memory",
         }
     }
 
@@ -48,6 +53,15 @@ impl Scenario {
             Scenario::Swarm => {}
             Scenario::Load | Scenario::Stop => options.faults = Faults::NONE,
             Scenario::Crash => options.faults = Faults::crashes(&mut random),
+            Scenario::Memory => {
+                if random.below(3) == 0 {
+                    options.faults = Faults { down_one_in: 700, ..Faults::crashes(&mut random) };
+                }
+                options.shape.draws_budget = true;
+                // Under version 6 only keys leave the memory.
+                options.shape.lock = if random.below(8) == 0 { EngineVersion::V6 } else { EngineVersion::V7 };
+                options.mix = options.mix.beyond_memory(&mut random);
+            }
         }
         options
     }

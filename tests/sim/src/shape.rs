@@ -10,7 +10,7 @@ use assize_node::{
     LogicStart, Program, UsherLimits,
 };
 use assize_node::{FederationConfig, Secret};
-use assize_shards::{PanicGuard, Rehearsal, ShardConfig};
+use assize_shards::{Budget, PanicGuard, Rehearsal, ShardConfig};
 use assize_wal::memory::{MemoryDevice, Random};
 use assize_wal::recovery::Recovered;
 use assize_wal::{LogConfig, LogIdentity, Superblock};
@@ -92,6 +92,10 @@ pub struct Shape {
     pub warden_capacity: u32,
     /// Entities at which a shard takes no new ones.
     pub entity_capacity: u32,
+    /// What its shards hold in memory at this start.
+    pub budget: Budget,
+    /// Whether each start draws that anew (G1).
+    pub draws_budget: bool,
     /// What the disk makes of its promises.
     pub honesty: Honesty,
     /// What it shares with others when it fails; nothing unless this says so (C1).
@@ -153,6 +157,8 @@ impl Shape {
             ttl_ns: TTL_NS,
             warden_capacity: 10_000,
             entity_capacity: 1000,
+            budget: crate::memory::WHOLE,
+            draws_budget: false,
             honesty: Honesty::Honest,
             failure_domain: None,
             rehearsal: None,
@@ -310,6 +316,7 @@ pub fn build_core(
             warden_capacity: shape.warden_capacity,
             entity_capacity: shape.entity_capacity,
             logic: first,
+            budget: shape.budget,
         };
         let (domains, guard) = (Arc::clone(&domains), Arc::new(Guard));
         restore_shard(device, shape.identity(LogId(0)), recovered.checkpoint.as_ref(), config, domains, guard)

@@ -171,7 +171,9 @@ impl Ended {
                 Exit::DataDirectory
             }
             Ended::Backup(error) => error.exit(),
-            Ended::Retrace(RetraceError::Read(_) | RetraceError::Contradicted { .. }) => Exit::DataDirectory,
+            Ended::Retrace(
+                RetraceError::Read(_) | RetraceError::Contradicted { .. } | RetraceError::Damaged { .. },
+            ) => Exit::DataDirectory,
             Ended::Retrace(_) | Ended::Format(_) | Ended::Io(..) | Ended::NobodyReads => Exit::Internal,
         }
     }

@@ -87,6 +87,8 @@ pub struct DeviceOptions {
     pub tracer: Option<Arc<dyn Tracer>>,
     /// Other devices of the replica, which write to the same disk.
     pub others: u32,
+    /// Files that it may keep open beside the usual few.
+    pub more_files: usize,
 }
 
 /// Tells a tracer, if there is one, what `event` gives.

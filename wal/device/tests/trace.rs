@@ -28,7 +28,8 @@ const PLACE: Place = Place::Segment(LogId(1), SEGMENT);
 fn heard(mode: DurabilityMode) -> Vec<DiskEvent> {
     let folder = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).expect("a temporary folder");
     let heard = Arc::new(Heard::default());
-    let options = DeviceOptions { mode, tracer: Some(Arc::clone(&heard) as Arc<_>), others: 0 };
+    let options =
+        DeviceOptions { mode, tracer: Some(Arc::clone(&heard) as Arc<_>), others: 0, more_files: 0 };
     let mut device = RingDevice::with(folder.path(), options).expect("the host has io_uring");
     let group = [1, 2].map(|byte| {
         let mut buffer = BlockBuffer::for_record(5000);

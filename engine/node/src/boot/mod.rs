@@ -80,7 +80,7 @@ impl CoreStart {
             own.for_each(|(id, location)| stripes.recovered(*id, slot.ballot, *location));
         }
         CoreStart {
-            logs: CoreLogs::open(core, identity, tuning, recovered),
+            logs: CoreLogs::open(core, &layout.owned_by(core), identity, tuning, recovered),
             index: recovered.outcomes.clone(),
             stored: stored.map(|shard| (shard, recovered.outcomes.last(shard).unwrap_or_default())).collect(),
             retention,

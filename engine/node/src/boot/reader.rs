@@ -8,7 +8,8 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use assize_domain::DomainRegistry;
-use assize_shards::{PanicGuard, RestoreError, Shard, ShardConfig, ShardRestore, StripeBytes};
+use assize_shards::disk::Place;
+use assize_shards::{KeysAt, PanicGuard, RestoreError, Shard, ShardConfig, ShardRestore, StripeBytes};
 use assize_wal::log::check_record;
 use assize_wal::recovery::{RecoveredCheckpoint, RecoveredSlot};
 use assize_wal::{
@@ -23,6 +24,7 @@ use assize_wire::{Hash, ShardId, Slot};
 use super::ahead::ReadAhead;
 use crate::execution::StripePayload;
 use crate::messages::ReplayedSlot;
+use crate::storage::{location_of, place_of};
 
 /// Reads recovered slots, each with its stripes and the digests under which they were published.
 pub struct SlotReader {
@@ -122,13 +124,35 @@ pub fn restore_shard(
     let part = checkpoint.parts.iter().find(|part| part.head.shard == shard);
     let part = part.ok_or(ReadError::NoPart { slot, shard })?;
     let mut restore = ShardRestore::new(config, domains, guard, part.head, checkpoint.at.time);
+    let place = |location: &RecordLocation| place_of(&identity, *location);
     for location in &part.entities {
-        let buffer = record(reader, identity, *location)?;
-        restore.entities(buffer.payload()).map_err(failed)?;
+        if !restore.leaves(place(location)) {
+            restore.entities(record(reader, identity, *location)?.payload()).map_err(failed)?;
+        }
+    }
+    let mut ahead = ReadAhead::new(identity.segment_bytes);
+    let mut read = |location: RecordLocation| {
+        checked(identity, location, ahead.read(reader, location).map_err(ReadError::Device)?)
+    };
+    for (listed, records) in &part.runs {
+        let piece =
+            |place: Place| read(location_of(&identity, place)).map(|buffer| buffer.payload().to_vec());
+        restore.run(*listed, records.iter().map(place).collect(), piece)?.map_err(failed)?;
     }
     for keys in &part.keys {
-        let buffer = record(reader, identity, keys.location)?;
-        restore.keys(keys.first, keys.next, buffer.payload()).map_err(failed)?;
+        restore.keys_at(KeysAt { first: keys.first, next: keys.next, place: place(&keys.location) });
+    }
+    // A table stands for its keys, so only those behind the last one are read (G20).
+    for table in &part.tables {
+        if (table.first..table.next).contains(&restore.next_key()) {
+            restore.table(table.pieces.len(), |piece| {
+                read(table.pieces[piece]).ok().map(|buffer| buffer.payload().to_vec())
+            });
+        }
+    }
+    let known: u64 = restore.next_key();
+    for keys in part.keys.iter().filter(|keys| keys.next > known) {
+        restore.keys(keys.first, keys.next, read(keys.location)?.payload()).map_err(failed)?;
     }
     restore.finish().map_err(failed)
 }

@@ -9,7 +9,6 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use assize_consensus::LogTip;
-use assize_shards::Shard;
 use assize_wal::log::{FlushPolicy, LogConfig};
 use assize_wal::operation::Device;
 use assize_wal::superblock::CheckpointRef;
@@ -20,6 +19,7 @@ use assize_wire::checkpoint::{PartHead, digest_of};
 use assize_wire::{Ballot, CoreId, Incarnation, ShardId, Slot, StreamTime};
 
 use super::part::{Part, PartFault, Progress};
+use crate::retrace::{Retrace, RetraceError};
 use crate::storage::LogIds;
 
 /// Writes it.
@@ -95,23 +95,19 @@ impl<'a> Founding<'a> {
         Ok(())
     }
 
-    /// The checkpoint of all shards, which have executed through `tip` and nothing above it. `ballot` is the one under
-    /// which its slot was accepted where it was chosen.
+    /// The checkpoint of all shards as they stand. `ballot` is the one under which its slot was accepted where it was
+    /// chosen.
     ///
     /// # Errors
     /// [`FoundingError`]
-    pub fn finish(
-        mut self,
-        shards: &mut [Shard],
-        tip: LogTip,
-        ballot: Ballot,
-    ) -> Result<Founded, FoundingError> {
+    pub fn finish(mut self, states: &mut Retrace, ballot: Ballot) -> Result<Founded, FoundingError> {
         self.settle()?;
-        let mut heads: Vec<PartHead> = Vec::new();
-        for shard in shards {
-            assert!(shard.executed() == tip.slot, "shard {} is not at slot {}", shard.id(), tip.slot);
-            shard.begin_whole_checkpoint(tip.time);
-            heads.push(self.write_part(shard, tip.slot)?);
+        let (mut heads, tip): (Vec<PartHead>, LogTip) = (Vec::new(), states.tip());
+        for seat in 0..states.shards_mut().len() {
+            while !states.shards_mut()[seat].begin_whole_checkpoint(tip.time) {
+                states.serve_disk()?;
+            }
+            heads.push(self.write_part(states, seat)?);
         }
         self.settle()?;
         let digest = digest_of(tip.time, tip.hash, &heads);
@@ -123,14 +119,15 @@ impl<'a> Founding<'a> {
     }
 
     /// A shard's part: written, made durable, read back and compared.
-    fn write_part(&mut self, shard: &mut Shard, slot: Slot) -> Result<PartHead, FoundingError> {
-        let mut part = Part::default();
+    fn write_part(&mut self, states: &mut Retrace, seat: usize) -> Result<PartHead, FoundingError> {
+        let (mut part, slot) = (Part::default(), states.slot());
         loop {
-            match part.step(shard, slot, false, &mut self.parts, &mut self.keys)? {
+            let has_served: bool = states.serve_disk()?;
+            match part.step(&mut states.shards_mut()[seat], slot, false, &mut self.parts, &mut self.keys)? {
                 Progress::Complete => return Ok(part.head()),
                 Progress::Moved => self.turn(&mut part)?,
                 Progress::Waits => {
-                    if !self.turn_moved(&mut part)? {
+                    if !self.turn_moved(&mut part)? && !has_served {
                         self.device.wait();
                     }
                 }
@@ -214,6 +211,12 @@ impl From<PartFault> for FoundingError {
             PartFault::Full(_) => FoundingError::Full,
             fault => FoundingError::ReadBack(fault.failure(false).reason),
         }
+    }
+}
+
+impl From<RetraceError> for FoundingError {
+    fn from(error: RetraceError) -> FoundingError {
+        FoundingError::ReadBack(alloc::format!("{error}"))
     }
 }
 

@@ -3,7 +3,7 @@
 
 use alloc::vec::Vec;
 
-use assize_shards::{PartRecord, SavedKeys, Shard};
+use assize_shards::{PartRecord, SavedKeys, Shard, TablePiece};
 use assize_wal::{BlockBuffer, Entry, Log, LogFull, LogSpace, RecordLocation, RecordSequence};
 use assize_wire::checkpoint::SAVED_KEY_BYTES;
 
@@ -18,9 +18,9 @@ pub(super) struct KeysAhead {
     /// Bytes appended and not durable, and those since a flush was asked for.
     unflushed_bytes: usize,
     unasked_bytes: usize,
-    /// By seat, from which number on the keys are to be written again: some may be missing, or something else may have
-    /// been written beside them.
-    again_from: Vec<Option<u64>>,
+    /// The keys since the last active checkpoint are to be written again: some may be missing, or something else may
+    /// have been written beside them.
+    is_spoilt: bool,
 }
 
 impl KeysAhead {
@@ -28,13 +28,12 @@ impl KeysAhead {
     pub(super) fn new(shards: usize, together: u64, keys: &Log) -> KeysAhead {
         let together = together.min((payload_bytes_max(keys) / SAVED_KEY_BYTES) as u64);
         let records = (0..shards).map(|_| Vec::new()).collect();
-        let again_from = (0..shards).map(|_| None).collect();
-        KeysAhead { together, records, unflushed_bytes: 0, unasked_bytes: 0, again_from }
+        KeysAhead { together, records, unflushed_bytes: 0, unasked_bytes: 0, is_spoilt: false }
     }
 
     /// What was written since the last active checkpoint does not count: the next one has the keys written again.
     pub(super) fn spoil(&mut self) {
-        self.again_from.fill(Some(0));
+        self.is_spoilt = true;
         self.unflushed_bytes = 0;
         self.records.iter_mut().for_each(Vec::clear);
     }
@@ -51,14 +50,9 @@ impl KeysAhead {
     /// The parts are reported, or there was no space for them. Until their checkpoint is active, the next one may need
     /// their keys, too.
     pub(super) fn end_parts(&mut self, parts: Vec<Part>) {
-        for ((records, again), part) in self.records.iter_mut().zip(&mut self.again_from).zip(parts) {
-            let lost_from = part.keys_lost_from();
+        for (records, part) in self.records.iter_mut().zip(parts) {
             let above = core::mem::replace(records, part.into_keys().collect());
             records.extend(above);
-            if let Some(from) = lost_from {
-                records.retain(|written| last(written) <= from);
-                *again = Some(from);
-            }
         }
         let undurable = self.records.iter().flatten().filter(|written| written.location.is_none());
         self.unflushed_bytes = undurable.map(|written| written.bytes).sum();
@@ -69,12 +63,15 @@ impl KeysAhead {
         self.records[seat].retain(|written| last(written) > next);
     }
 
-    pub(super) fn handle_durable(&mut self, sequence: RecordSequence, location: RecordLocation) {
-        let mut records = self.records.iter_mut().flat_map(|records| records.iter_mut().rev());
-        if let Some(written) = records.find(|written| written.sequence == sequence) {
-            written.location = Some(location);
-            self.unflushed_bytes -= written.bytes;
-        }
+    /// True if it is one of its records.
+    pub(super) fn handle_durable(&mut self, sequence: RecordSequence, location: RecordLocation) -> bool {
+        let undurable = self.records.iter_mut().map(|records| records.iter_mut().rev());
+        let mut records =
+            undurable.flat_map(|records| records.take_while(|written| written.sequence >= sequence));
+        let Some(written) = records.find(|written| written.sequence == sequence) else { return false };
+        written.location = Some(location);
+        self.unflushed_bytes -= written.bytes;
+        true
     }
 
     /// Writes whole records of what the shards have. `parts`: those of a checkpoint that is being taken, if there is
@@ -86,15 +83,21 @@ impl KeysAhead {
         for (seat, shard) in shards.iter_mut().enumerate() {
             if parts.is_none_or(|parts| parts[seat].has_keys()) {
                 self.step_shard(seat, shard, keys);
+                write_table(shard, keys);
+            }
+            if shard.keys_awaited().is_some() {
+                keys.request_flush();
             }
         }
     }
 
     /// Somewhat more than comes in the long run. So a start, which leaves many, takes the disk from nobody either.
     fn step_shard(&mut self, seat: usize, shard: &mut Shard, keys: &mut Log) {
-        let records = shard.unwritten_keys() / self.together;
+        // A slot that waits for keys to become durable does not wait for a whole record of them (G5).
+        let together: u64 = shard.keys_awaited().unwrap_or(self.together).clamp(1, self.together);
+        let records = shard.unwritten_keys() / together;
         for _ in 0..records.div_ceil(SHARE_OF_BACKLOG) {
-            let payload_bytes = self.together as usize * SAVED_KEY_BYTES;
+            let payload_bytes = together as usize * SAVED_KEY_BYTES;
             let bytes = BlockBuffer::record_bytes(payload_bytes);
             if self.unflushed_bytes >= UNFLUSHED_BYTES_MAX {
                 return;
@@ -106,7 +109,7 @@ impl KeysAhead {
                 LogSpace::None => return,
             }
             let mut payload = Vec::new();
-            let Some(SavedKeys { first, next }) = shard.write_keys_ahead(self.together, &mut payload) else {
+            let Some(SavedKeys { first, next }) = shard.write_keys_ahead(together, &mut payload) else {
                 return;
             };
             let sequence = match keys.append_packed(Entry::Keys { shard: shard.id(), first, next }, &payload)
@@ -126,13 +129,33 @@ impl KeysAhead {
     }
 
     fn write_again(&mut self, shards: &mut [Shard]) {
-        for (shard, again) in shards.iter_mut().zip(&mut self.again_from) {
-            if let Some(from) = again.take() {
-                shard.write_keys_again(from);
-            }
+        if core::mem::take(&mut self.is_spoilt) {
+            shards.iter_mut().for_each(|shard| shard.write_keys_again(0));
         }
     }
 }
+
+/// Writes the next piece of a table of cold keys, if the log has the space and little else to do (G6).
+fn write_table(shard: &mut Shard, keys: &mut Log) {
+    if !shard.has_table_piece() || keys.unwritten_bytes() >= UNFLUSHED_BYTES_MAX as u64 {
+        return;
+    }
+    if keys.demand_in_all(1, PIECE_RECORD_BYTES as u64, PIECE_RECORD_BYTES) != LogSpace::Prepared {
+        return;
+    }
+    let Some(TablePiece { first, next, piece, pieces, payload }) = shard.poll_table_piece() else { return };
+    let mut buffer = BlockBuffer::for_record(payload.len());
+    buffer.extend_from_slice(&payload);
+    if let Err(full) = keys.append(Entry::Table { shard: shard.id(), first, next, piece, pieces }, buffer) {
+        panic!("no space for {:?}, which was looked for before", full.entry);
+    }
+    // The flush ends in a completion, which brings the next turn.
+    if piece + 1 == pieces || keys.unwritten_bytes() >= FLUSH_BYTES as u64 {
+        keys.request_flush();
+    }
+}
+
+const PIECE_RECORD_BYTES: usize = 64 << 10;
 
 /// Of the records that are due, one in so many is written in a turn, and one at least.
 const SHARE_OF_BACKLOG: u64 = 8;

@@ -9,12 +9,14 @@
 //! | `pace.rs` | how many steps a turn takes |
 //! | `part.rs` | one shard's records: written, durable, read back and compared |
 //! | `send.rs` | the active checkpoint, given to a peer |
+//! | `export.rs` | its runs, merged into records for a peer |
 //! | `incoming.rs` | a peer's, coming in |
 //! | `take_over.rs` | the core's part of both |
 //! | `founding.rs` | one that is no replica's work, written to an empty device for a replica to begin from |
 //!
 //! Nothing waits for a checkpoint, so a turn of the core takes its steps after everything else.
 
+mod export;
 mod founding;
 mod incoming;
 mod keys_ahead;
@@ -29,8 +31,8 @@ pub use founding::{Founded, Founding, FoundingError};
 use alloc::format;
 use alloc::vec::Vec;
 
-use assize_shards::Shard;
 use assize_shards::limits::CHECKPOINT_RECORD_BYTES_MIN;
+use assize_shards::{KeysAt, Shard};
 use assize_wal::recovery::KeysRecord;
 use assize_wal::{Durable, Log, Recovered};
 use assize_wire::canary::{self, Canary};
@@ -40,7 +42,7 @@ use assize_wire::{ReplicaId, ShardId, Slot, StreamTime};
 use crate::messages::{ActiveCheckpoint, CheckpointReport, PartFailure, ToControl};
 use crate::outbox::Outbox;
 use crate::standing::Standing;
-use crate::storage::Storage;
+use crate::storage::{Storage, place_of};
 use incoming::{Incoming, OutcomesTaken};
 use keys_ahead::KeysAhead;
 use pace::{LogUse, Pace};
@@ -128,10 +130,16 @@ impl Taking {
 
 impl Checkpoints {
     /// As recovery left it. `shards` are the core's, and so many keys are written ahead together, to the log of keys.
-    pub(crate) fn new(start: CheckpointsStart, shards: usize, keys_together: u64, keys: &Log) -> Checkpoints {
-        let CheckpointsStart { live, offered, known_keys } = start;
+    pub(crate) fn new(
+        start: CheckpointsStart,
+        shards: &mut [Shard],
+        keys_together: u64,
+        keys: &Log,
+    ) -> Checkpoints {
+        let CheckpointsStart { live, mut offered, known_keys } = start;
+        offered.add_runs(shards);
         Checkpoints {
-            keys_ahead: KeysAhead::new(shards, keys_together, keys),
+            keys_ahead: KeysAhead::new(shards.len(), keys_together, keys),
             live,
             taking: None,
             outcomes_taken: OutcomesTaken::default(),
@@ -157,11 +165,12 @@ impl Checkpoints {
     ) -> bool {
         let before = self.taking.as_ref().filter(|taking| !taking.reported).map(|taking| taking.slot);
         assert!(before.is_none(), "a checkpoint after slot {slot} beside the one after slot {before:?}");
-        let entities = shards.iter().map(|shard| shard.counters().entities).sum();
+        let entities = shards.iter().map(Shard::checkpoint_entities).sum();
         self.pace.begin(entities, LogUse::of(&storage.log));
         // Another log may have given some back since the last time.
         storage.parts.retry_space();
         storage.keys.retry_space();
+        storage.shelves.iter_mut().for_each(|shelf| shelf.log.retry_space());
         let parts = match self.given_up {
             None => self.keys_ahead.begin_parts(shards, &mut storage.keys),
             Some(_) => shards.iter().map(|_| Part::default()).collect(),
@@ -200,24 +209,32 @@ impl Checkpoints {
     }
 
     /// Takes in what became durable and what was read back.
-    pub(crate) fn take_in<T: Copy>(&mut self, storage: &mut Storage<T>) {
+    pub(crate) fn take_in<T: Copy>(&mut self, shards: &mut [Shard], storage: &mut Storage<T>) {
         let Checkpoints { taking, sending, known_keys, keys_ahead, .. } = self;
         let Storage { parts, keys, retention, .. } = storage;
         while let Some(Durable { sequence, location, .. }) = parts.poll_durable() {
             let own = taking.iter_mut().flat_map(|taking| &mut taking.parts);
-            own.for_each(|part| part.handle_durable(false, sequence, location));
+            own.for_each(|part| _ = part.handle_durable(false, sequence, location));
         }
         while let Some(Durable { sequence, entry, location, buffer, .. }) = keys.poll_durable() {
             keys.recycle(buffer);
-            if let assize_wal::Entry::Keys { shard, first, next } = entry {
-                let incarnation = keys.incarnation();
-                let record = KeysRecord { shard, first, next, incarnation, location };
-                retention.note_keys(&record);
-                known_keys.push(record);
+            let assize_wal::Entry::Keys { shard, first, next } = entry else { continue };
+            let record = KeysRecord { shard, first, next, incarnation: keys.incarnation(), location };
+            retention.note_keys(&record);
+            known_keys.push(record);
+            let mut is_own: bool = keys_ahead.handle_durable(sequence, location);
+            if let Some(Taking { parts, incoming, .. }) = taking {
+                parts.iter_mut().for_each(|part| {
+                    is_own |= part.handle_durable(true, sequence, location) && incoming.is_none()
+                });
             }
-            keys_ahead.handle_durable(sequence, location);
-            let own = taking.iter_mut().flat_map(|taking| &mut taking.parts);
-            own.for_each(|part| part.handle_durable(true, sequence, location));
+            // A peer's keys count only with its whole checkpoint.
+            if let Some(shard) = shards.iter_mut().find(|own| is_own && own.id() == shard) {
+                shard.handle_keys_stored(KeysAt { first, next, place: place_of(keys.identity(), location) });
+            }
+        }
+        while let Some((id, blocks)) = parts.poll_blocks() {
+            sending.handle_blocks(id, blocks.ok());
         }
         for log in [parts, keys] {
             while let Some((id, read)) = log.poll_read() {
@@ -225,8 +242,13 @@ impl Checkpoints {
                     continue;
                 }
                 let Some(taking) = taking else { continue };
-                let Some(part) = taking.parts.iter_mut().find(|part| part.is_reading(id)) else { continue };
-                if let Err(fault) = part.handle_read(id, read) {
+                let Some(seat) = taking.parts.iter().position(|part| part.is_reading(id)) else { continue };
+                if let Err(fault) = taking.parts[seat].handle_read(id, read) {
+                    if let Some(location) =
+                        taking.parts[seat].first_keys().filter(|_| taking.incoming.is_none())
+                    {
+                        shards[seat].handle_keys_spoilt(place_of(log.identity(), location));
+                    }
                     taking.failed.get_or_insert(fault.failure(taking.incoming.is_some()));
                 }
             }
@@ -261,7 +283,8 @@ impl Checkpoints {
             return;
         }
         let reads = !shards.iter().any(Shard::is_taking_checkpoint);
-        for _ in 0..self.pace.steps(executed, reads, busy, now) {
+        let urgent: u64 = if shards.iter().any(Shard::waits_for_room) { URGENT_STEPS } else { 0 };
+        for _ in 0..self.pace.steps(executed, reads, busy, now).max(urgent) {
             if !self.step_part(shards, storage) {
                 break;
             }
@@ -288,7 +311,8 @@ impl Checkpoints {
     /// One step of each shard that is not at the end of what was given up.
     fn step_given_up(&mut self, shards: &mut [Shard]) {
         let Some(slot) = self.given_up else { return };
-        for shard in shards.iter_mut().filter(|shard| shard.is_checkpoint_due()) {
+        for shard in shards.iter_mut().filter(|shard| shard.has_reached_checkpoint()) {
+            shard.give_up_checkpoint();
             let _nobody_wants_it = shard.checkpoint_step(CHECKPOINT_RECORD_BYTES_MIN, &mut Vec::new());
         }
         if shards.iter().all(|shard| shard.executed() >= slot && !shard.is_taking_checkpoint()) {
@@ -298,7 +322,7 @@ impl Checkpoints {
 
     /// When the next step is due, unless it waits for the disk.
     fn next_due<T: Copy>(&self, shards: &[Shard], storage: &Storage<T>) -> Option<u64> {
-        if self.given_up.is_some() && shards.iter().any(Shard::is_checkpoint_due) {
+        if self.given_up.is_some() && shards.iter().any(Shard::has_reached_checkpoint) {
             return Some(0);
         }
         let taking = self.taking.as_ref().filter(|taking| taking.incoming.is_none())?;
@@ -309,7 +333,7 @@ impl Checkpoints {
         let failed = taking.failed.is_some();
         parts
             .any(|(part, shard)| part.is_due(shard, failed, &storage.parts, &storage.keys))
-            .then(|| self.pace.next_due())
+            .then(|| if shards.iter().any(Shard::waits_for_room) { 0 } else { self.pace.next_due() })
     }
 }
 
@@ -345,7 +369,7 @@ impl Checkpoints {
         // L6: only when the outcome stream is durable through the slot.
         let outcomes_settled = storage.outcomes.is_settled() || canary::armed(Canary::OutcomesNotAwaited);
         if finished && complete && shards_done && outcomes_settled {
-            let report = self.report(storage, at);
+            let report = self.report(shards, storage, at);
             self.keep_for_offer(storage.outcomes.index());
             self.end();
             out.send_control(at, ToControl::Checkpoint(report));
@@ -376,7 +400,7 @@ impl Checkpoints {
         self.live = active.heads.iter().map(|head| (head.shard, head.keys_from)).collect();
     }
 
-    fn report<T: Copy>(&self, storage: &Storage<T>, at: &Standing) -> CheckpointReport {
+    fn report<T: Copy>(&self, shards: &[Shard], storage: &Storage<T>, at: &Standing) -> CheckpointReport {
         let Checkpoints { live, taking, sending, .. } = self;
         let Storage { log: stripes, outcomes, parts, keys, retention, .. } = storage;
         let Some(taking) = taking else {
@@ -399,19 +423,30 @@ impl Checkpoints {
         };
         let cut = |log: &Log, wanted| {
             let durable = log.durable_segment();
-            let sent = sending.first_of(log.identity().log).unwrap_or(durable);
+            let sent =
+                sending.first_of(log.identity().log).into_iter().chain(sending.first_of_runs(log.identity()));
+            let sent = sent.min().unwrap_or(durable);
             log.cut(durable.min(Option::unwrap_or(wanted, durable)).min(sent))
         };
         // Somebody may read what is old: who was a duplicate before its key ran out.
         let young = retention.first_of_outcomes(slot, oldest.min(at.outcomes_held_after));
         let first_read = young.into_iter().chain(outcomes.first_read()).min();
         let first_of_part = taking.parts.iter().filter_map(Part::first_segment).min();
-        let cuts = Vec::from([
+        let mut cuts = Vec::from([
             cut(stripes, retention.first_of_stripes(taking.log_from, unnamed)),
             cut(&outcomes.log, first_read),
             cut(parts, first_of_part),
             cut(keys, retention.first_of_keys(&live)),
         ]);
+        for ((shelf, shard), part) in storage.shelves.iter().zip(shards).zip(&taking.parts) {
+            let listed = part.runs().and_then(|runs| runs.first_place());
+            let listed = listed.map(|place| shelf.log.identity().segment_of(place.offset));
+            // After a take-over the replica starts again, without its runs.
+            let wanted = listed.into_iter().chain(shelf.first_wanted(shard)).min();
+            let wanted = wanted.filter(|_| !of_peer && !canary::armed(Canary::RunsGivenUp));
+            // No release before version 7 knows this log, and until then nothing is written there.
+            cuts.extend((shelf.log.durable_through() > 0).then(|| cut(&shelf.log, wanted)));
+        }
         CheckpointReport { slot, core, of_peer, part: Ok((heads, cuts)) }
     }
 }
@@ -420,3 +455,6 @@ impl Checkpoints {
 fn oldest(time: StreamTime, ttl_ns: u64) -> StreamTime {
     StreamTime(time.0.saturating_sub(ttl_ns))
 }
+
+/// Steps of one turn while a slot waits for them (G4).
+const URGENT_STEPS: u64 = 4;

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use assize_shards::limits::CHECKPOINT_RECORD_BYTES_MIN;
-use assize_shards::{CheckpointStep, PartRecord, Shard};
+use assize_shards::{CheckpointStep, PartRecord, Shard, Snapshot};
 use assize_wal::limits::SEGMENT_BYTES_MIN;
 use assize_wal::{
     BLOCK_BYTES, BlockBuffer, Entry, Log, LogFull, LogSpace, OperationId, ReadFault, ReadRecord,
@@ -17,7 +17,7 @@ use assize_wal::{
 use assize_wire::ShardId;
 use assize_wire::Slot;
 use assize_wire::canary::{self, Canary};
-use assize_wire::checkpoint::{ListDigest, PartHead, SAVED_KEY_BYTES, SavedEntity, SumDigest};
+use assize_wire::checkpoint::{ListDigest, ListedRun, PartHead, SAVED_KEY_BYTES, SavedEntity, SumDigest};
 use assize_wire::peer::PartItem;
 
 /// The records of a part.
@@ -45,8 +45,10 @@ pub(super) struct Part {
     keys_asked: u64,
     /// The shard has given out all of its keys.
     has_keys: bool,
-    /// The first key that it gave out after this part had failed, and that is written nowhere.
-    keys_lost_from: Option<u64>,
+    /// The runs that its head lists. The shard has had those read back itself (G18).
+    runs: Option<Snapshot>,
+    /// The engine's own entities as they were given out. Beside runs they are all that the records have.
+    of_engine: (u64, SumDigest),
 }
 
 /// A record that is being read back.
@@ -111,9 +113,14 @@ impl Part {
         self.records.into_iter().filter(|written| matches!(written.record, PartRecord::Keys { .. }))
     }
 
-    /// The first key that the shard gave out in vain.
-    pub(super) fn keys_lost_from(&self) -> Option<u64> {
-        self.keys_lost_from
+    /// Where the first of them lies.
+    pub(super) fn first_keys(&self) -> Option<RecordLocation> {
+        self.records.first().filter(|written| matches!(written.record, PartRecord::Keys { .. }))?.location
+    }
+
+    /// The runs that its head lists.
+    pub(super) fn runs(&self) -> Option<&Snapshot> {
+        self.runs.as_ref()
     }
 
     /// Whether keys that are written now are above those of this part.
@@ -132,6 +139,9 @@ impl Part {
         keys: &mut Log,
     ) -> Result<Progress, PartFault> {
         if shard.is_taking_checkpoint() {
+            if failed {
+                shard.give_up_checkpoint();
+            }
             if !failed && self.unflushed_bytes >= UNFLUSHED_BYTES_MAX {
                 return Ok(Progress::Waits);
             }
@@ -154,7 +164,7 @@ impl Part {
                     return Ok(Progress::Waits);
                 }
             }
-            return self.write(shard, slot, failed, parts, keys);
+            return self.write(shard, slot, parts, keys);
         }
         self.read_back(failed, parts, keys)
     }
@@ -193,7 +203,7 @@ impl Part {
             let bytes = BlockBuffer::record_bytes(payload_bytes_max(parts));
             let waits = [parts, keys].iter().any(|log| log.space_for(bytes) == LogSpace::Unprepared);
             let writes = self.unflushed_bytes < UNFLUSHED_BYTES_MAX && !waits;
-            return shard.is_checkpoint_due() && (failed || writes);
+            return if failed { shard.has_reached_checkpoint() } else { shard.is_checkpoint_due() && writes };
         }
         !failed && self.is_read_due()
     }
@@ -208,7 +218,6 @@ impl Part {
         &mut self,
         shard: &mut Shard,
         slot: Slot,
-        failed: bool,
         parts: &mut Log,
         keys: &mut Log,
     ) -> Result<Progress, PartFault> {
@@ -222,18 +231,21 @@ impl Part {
             CheckpointStep::Record(record) => record,
         };
         self.has_keys |= !matches!(record, PartRecord::Keys { .. });
-        if failed {
-            if let PartRecord::Keys { first, .. } = record {
-                self.keys_lost_from.get_or_insert(first);
-            }
-            return Ok(Progress::Moved);
-        }
         let id = shard.id();
         let (log, entry) = match record {
             PartRecord::Keys { first, next } => (&mut *keys, Entry::Keys { shard: id, first, next }),
-            PartRecord::Entities { number } => (&mut *parts, Entry::Entities { slot, shard: id, number }),
+            PartRecord::Entities { number } => {
+                let mut rest: &[u8] = &payload;
+                while let Ok((SavedEntity { domain: assize_wire::version::ENGINE, .. }, own, after)) =
+                    SavedEntity::parse(rest)
+                {
+                    self.of_engine.1.add(own);
+                    (self.of_engine.0, rest) = (self.of_engine.0 + 1, after);
+                }
+                (&mut *parts, Entry::Entities { slot, shard: id, number })
+            }
             PartRecord::Head { head, records } => {
-                self.head = Some(head);
+                (self.head, self.runs) = (Some(head), shard.take_listed_runs());
                 (&mut *parts, Entry::Part { slot, shard: id, records })
             }
         };
@@ -348,13 +360,14 @@ impl Part {
         entities.filter_map(|written| written.location).collect()
     }
 
-    /// A record of the log of keys, or of the other one, is durable.
+    /// A record of the log of keys, or of the other one, is durable. True if it is of this part.
     pub(super) fn handle_durable(
         &mut self,
         of_keys: bool,
         sequence: RecordSequence,
         location: RecordLocation,
-    ) {
+    ) -> bool {
+        let before: usize = self.durable;
         let is_it = |written: &&mut Written| {
             let keys = matches!(written.record, PartRecord::Keys { .. });
             keys == of_keys && written.sequence == sequence && written.location.is_none()
@@ -367,6 +380,7 @@ impl Part {
         while self.records.get(self.durable_below).is_some_and(|written| written.location.is_some()) {
             self.durable_below += 1;
         }
+        self.durable > before
     }
 
     /// Whether this record is read back for this part.
@@ -412,7 +426,9 @@ impl Part {
                     rest = after;
                 }
             }
-            PartRecord::Head { .. } if PartHead::parse(payload) != Ok(head) => return Err(differs),
+            PartRecord::Head { .. } if ListedRun::behind_head(payload).map(|(head, _)| head) != Ok(head) => {
+                return Err(differs);
+            }
             PartRecord::Head { .. } => {}
         }
         self.read += 1;
@@ -420,8 +436,9 @@ impl Part {
         if self.read < self.records.len() {
             return Ok(());
         }
-        let found = (self.entities, self.entities_digest, self.keys_digest.hash());
-        if found != (head.entities, head.entities_digest, head.keys_digest) {
+        let expected =
+            if self.runs.is_some() { self.of_engine } else { (head.entities, head.entities_digest) };
+        if (self.entities, self.entities_digest) != expected || self.keys_digest.hash() != head.keys_digest {
             return Err(differs);
         }
         Ok(())

@@ -52,6 +52,7 @@ impl Checkpoints {
                     self.space_again = Some(now + SHORT_OF_ROOM_NS);
                     storage.parts.retry_space();
                     storage.keys.retry_space();
+                    storage.shelves.iter_mut().for_each(|shelf| shelf.log.retry_space());
                     None
                 }
                 Some(_) => None,
@@ -59,11 +60,11 @@ impl Checkpoints {
             },
         };
         let failed = self.taking.as_ref().is_some_and(|taking| taking.failed.is_some());
-        let is_there = slot.is_none() || shards.iter().all(Shard::is_checkpoint_due);
+        let is_there = slot.is_none() || shards.iter().all(Shard::has_reached_checkpoint);
         let has = match (failed, is_there) {
             (true, _) => false,
             (false, false) => return,
-            (false, true) => match space_for(shards, &mut storage.parts, &mut storage.keys) {
+            (false, true) => match space_for(shards, storage) {
                 LogSpace::Unprepared => return,
                 space => space == LogSpace::Prepared,
             },
@@ -94,7 +95,8 @@ impl Checkpoints {
 }
 
 /// Whether the logs have what the parts of these shards would take now.
-fn space_for(shards: &[Shard], parts: &mut Log, keys: &mut Log) -> LogSpace {
+fn space_for<T: Copy>(shards: &[Shard], storage: &mut Storage<T>) -> LogSpace {
+    let Storage { parts, keys, shelves, .. } = storage;
     let payload_bytes = payload_bytes_max(parts);
     let sizes = shards.iter().map(|shard| shard.part_size(payload_bytes));
     let add = |a: (u64, u64), b: (u64, u64)| (a.0 + b.0, a.1 + b.1);
@@ -106,9 +108,13 @@ fn space_for(shards: &[Shard], parts: &mut Log, keys: &mut Log) -> LogSpace {
         let record_bytes_max = BlockBuffer::record_bytes(payload_bytes);
         log.demand_in_all(records, bytes + records * RECORD_OVERHEAD_BYTES, record_bytes_max)
     };
-    match [seek(parts, all.entities), seek(keys, all.keys)] {
-        [LogSpace::Prepared, LogSpace::Prepared] => LogSpace::Prepared,
-        [LogSpace::None, _] | [_, LogSpace::None] => LogSpace::None,
-        _ => LogSpace::Unprepared,
-    }
+    let with_runs = shelves.iter_mut().zip(shards).filter(|(_, shard)| shard.has_runs());
+    let of_runs = with_runs.map(|(shelf, shard)| shelf.space_for(shard.unwritten_row_bytes()));
+    let worse = |worst: LogSpace, space: LogSpace| {
+        if worst == LogSpace::None || space == LogSpace::Prepared { worst } else { space }
+    };
+    [seek(parts, all.entities), seek(keys, all.keys)]
+        .into_iter()
+        .chain(of_runs)
+        .fold(LogSpace::Prepared, worse)
 }

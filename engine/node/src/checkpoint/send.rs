@@ -7,6 +7,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use assize_shards::{Shard, Snapshot};
 use assize_wal::recovery::{KeysRecord, RecoveredCheckpoint, cover_keys};
 use assize_wal::{
     BlockBuffer, Log, OperationId, OutcomeChunk, OutcomeIndex, ReadFault, ReadRecord, RecordLocation,
@@ -16,6 +17,7 @@ use assize_wire::checkpoint::PartHead;
 use assize_wire::peer::PartItem;
 use assize_wire::{LogId, ReplicaId, ShardId, Slot, StreamTime};
 
+use super::export::Exports;
 use crate::limits::SENDING_IDLE_NS;
 
 /// What a core has of the active checkpoint.
@@ -32,6 +34,8 @@ pub(super) struct OfferedPart {
     pub(super) head: PartHead,
     /// In order.
     pub(super) entities: Vec<RecordLocation>,
+    /// The others, where they lie in runs.
+    pub(super) runs: Option<Snapshot>,
     /// Keys that cover those of the head.
     pub(super) keys: Vec<KeysRecord>,
     /// Outcomes of its slots, those that a duplicate may ask for among them (W2). The index of the outcome stream is no
@@ -53,6 +57,7 @@ pub(super) struct Sending {
     to: Vec<SendingTo>,
     /// Records that are being read for a peer.
     reading: BTreeMap<OperationId, Asked>,
+    exports: Exports,
     ready: Vec<(Asked, PartItem, Option<BlockBuffer>)>,
 }
 
@@ -63,6 +68,7 @@ struct SendingTo {
     shard: ShardId,
     slot: Slot,
     items: Vec<(PartItem, Source)>,
+    runs: Option<Snapshot>,
     /// When it was last asked for.
     asked_at: u64,
 }
@@ -70,6 +76,8 @@ struct SendingTo {
 #[derive(Clone, Debug)]
 enum Source {
     Log(RecordLocation),
+    /// The entities of the runs with these hashes.
+    Range(core::ops::RangeInclusive<u64>),
     Head(PartHead),
 }
 
@@ -94,10 +102,16 @@ impl Offered {
         let parts = parts.map(|part| OfferedPart {
             head: part.head,
             entities: part.entities.clone(),
+            runs: None,
             keys: part.keys.clone(),
             outcomes: outcomes_through(outcomes, part.head.shard, found.at.slot),
         });
         Offered { slot: found.at.slot, time: found.at.time, parts: parts.collect() }
+    }
+
+    /// The shards have taken up the runs of what a start found.
+    pub(super) fn add_runs(&mut self, shards: &mut [Shard]) {
+        self.parts.iter_mut().zip(shards).for_each(|(part, shard)| part.runs = shard.take_listed_runs());
     }
 
     /// One that has become active.
@@ -139,10 +153,10 @@ impl Offered {
             .keys
             .iter()
             .map(|keys| (PartItem::Keys { first: keys.first, next: keys.next }, Source::Log(keys.location)));
-        let entities = part.entities.iter().zip(0..);
-        let entities =
-            entities.map(|(location, number)| (PartItem::Entities { number }, Source::Log(*location)));
-        let records = part.entities.len() as u64;
+        let ranges = part.runs.iter().flat_map(Snapshot::ranges).map(Source::Range);
+        let entities: Vec<Source> = part.entities.iter().copied().map(Source::Log).chain(ranges).collect();
+        let records = entities.len() as u64;
+        let entities = (0..).map(|number| PartItem::Entities { number }).zip(entities);
         let head = (PartItem::Head { records }, Source::Head(part.head));
         Some(young.chain(keys).chain(entities).chain([head]).collect())
     }
@@ -170,7 +184,9 @@ impl Sending {
             && let Some(items) = offered.items(shard, ttl_ns)
         {
             self.to.retain(|to| (to.peer, to.shard) != (peer, shard));
-            self.to.push(SendingTo { peer, shard, slot, items, asked_at: now });
+            let runs =
+                offered.parts.iter().find(|part| part.head.shard == shard).and_then(|part| part.runs.clone());
+            self.to.push(SendingTo { peer, shard, slot, items, runs, asked_at: now });
         }
         let to = self.to.iter_mut().find(|to| known(to));
         let item = to.and_then(|to| {
@@ -184,6 +200,11 @@ impl Sending {
                 buffer.extend_from_slice(&head.encode());
                 self.ready.push((asked, item, Some(buffer)));
             }
+            Some((item, Source::Range(hashes))) => {
+                let runs = self.to.iter().find(|to| known(to)).and_then(|to| to.runs.as_ref());
+                let record = self.exports.begin(asked, runs.expect("ranges are of runs").read(hashes), log);
+                self.ready.extend(record.map(|record| (asked, item, Some(record))));
+            }
             // The peer asks again for what does not come soon; it is read once.
             Some(_) if self.reading.values().any(|reading| *reading == asked) => {}
             Some((_, Source::Log(location))) => {
@@ -195,15 +216,32 @@ impl Sending {
     /// Takes in a record that was read, if it is for a peer.
     pub(super) fn handle_read(&mut self, id: OperationId, read: &Result<ReadRecord, ReadFault>) -> bool {
         let Some(asked) = self.reading.remove(&id) else { return false };
+        self.answer(asked, read.as_ref().ok().map(|record| record.buffer.clone()));
+        true
+    }
+
+    /// Takes in blocks of runs, which only peers want of this log.
+    pub(super) fn handle_blocks(&mut self, id: OperationId, blocks: Option<Vec<assize_wal::Block>>) {
+        if let Some((asked, record)) = self.exports.handle_blocks(id, blocks) {
+            self.answer(asked, record);
+        }
+    }
+
+    /// The first segment of a log of runs that somebody is being sent from.
+    pub(super) fn first_of_runs(&self, log: &assize_wal::LogIdentity) -> Option<SegmentId> {
+        let places = self.to.iter().filter_map(|to| to.runs.as_ref()?.first_place());
+        places.filter(|place| place.log == log.log.0).min().map(|place| log.segment_of(place.offset))
+    }
+
+    fn answer(&mut self, asked: Asked, read: Option<BlockBuffer>) {
         let Asked { peer, shard, slot, index } = asked;
         let to = self.to.iter().find(|to| (to.peer, to.shard, to.slot) == (peer, shard, slot));
         let item = to.and_then(|to| to.items.get(index as usize));
         // Its segment may have been given up, where it is another core's that does not know who reads there.
         match (read, item) {
-            (Ok(record), Some((item, _))) => self.ready.push((asked, *item, Some(record.buffer.clone()))),
+            (Some(record), Some((item, _))) => self.ready.push((asked, *item, Some(record))),
             _ => self.ready.push((asked, PartItem::Gone, None)),
         }
-        true
     }
 
     /// The next record for a peer; none if it is not here any more.
@@ -256,8 +294,13 @@ mod tests {
             keys_digest: Hash::ZERO,
             logic: LogicVersions::NONE,
         };
-        let part =
-            OfferedPart { head, entities: Vec::from([at(segment)]), keys: Vec::new(), outcomes: Vec::new() };
+        let part = OfferedPart {
+            head,
+            entities: Vec::from([at(segment)]),
+            runs: None,
+            keys: Vec::new(),
+            outcomes: Vec::new(),
+        };
         Offered::new(Slot(slot), StreamTime(5), Vec::from([part]))
     }
 

@@ -28,7 +28,7 @@ impl Checkpoints {
         let part = |part: &Part| {
             let (head, entities, keys) = (part.head(), part.entities(), Vec::new());
             let outcomes = outcomes_through(outcomes, head.shard, taking.slot);
-            OfferedPart { head, entities, keys, outcomes }
+            OfferedPart { head, entities, runs: part.runs().cloned(), keys, outcomes }
         };
         self.reported = Some(Offered::new(taking.slot, taking.time, taking.parts.iter().map(part).collect()));
     }
@@ -141,7 +141,7 @@ impl Checkpoints {
         }
         taking.reported = failed || (complete && outcomes.is_settled());
         if taking.reported {
-            out.send_control(at, ToControl::Checkpoint(self.report(storage, at)));
+            out.send_control(at, ToControl::Checkpoint(self.report(shards, storage, at)));
         }
         true
     }

@@ -228,6 +228,11 @@ impl Control {
             }
             ToControl::PartGone { from, slot } => self.coordinator.handle_part_gone(from, slot, now),
             ToControl::ShortOfRoom { disk_full } => self.take_short_of_room(disk_full, at, out),
+            ToControl::CheckpointWanted => {
+                if at.quarantine.is_none() && self.coordinator.handle_wish(at.now.monotonic_ns) {
+                    self.ask_for_checkpoint(at, out);
+                }
+            }
             ToControl::Doubt(quarantine) => self.take_doubt(quarantine, at, out),
             ToControl::WatchRead { slot, core, watch, ballot } => {
                 self.watch_read(slot, core, watch, ballot, self.docket.members().is_alone());

@@ -1,13 +1,14 @@
 //! What this replica is to others: it leads, follows, has other members, or is in doubt.
 
 use assize_shards::Finding;
-use assize_wal::Quarantine;
+use assize_wal::{Quarantine, QuarantineKind};
 use assize_wire::canary::{self, Canary};
 use assize_wire::manifest::ChosenList;
 use assize_wire::{Ballot, ShardId, StripeId};
 
 use super::Core;
 use crate::messages::ToControl;
+use crate::notices::Notice;
 use crate::output::Output;
 use crate::quarantine::doubt;
 
@@ -66,6 +67,28 @@ impl Core {
         if let Some(quarantine) = doubt(finding, shard, &mut self.out) {
             self.doubt(quarantine);
         }
+    }
+
+    /// The shards' chores. Damage that they meet ends a single replica, and quarantines any other (G19).
+    pub(super) fn tend(&mut self) -> bool {
+        let Core { standing: at, out, storage, execution, .. } = self;
+        let any: bool = at.quarantine.is_none() && execution.tend(storage, at, out);
+        let Some((shard, damage)) = execution.poll_damage().filter(|_| at.quarantine.is_none()) else {
+            return any;
+        };
+        if at.is_sole_voter() {
+            out.tell(Output::Damaged { shard, damage });
+            return false;
+        }
+        out.notify(Notice::StateDamaged { shard, damage });
+        let slot = execution.shard(shard).executed();
+        self.doubt(Quarantine {
+            kind: QuarantineKind::Damage,
+            slot,
+            shard: Some(shard),
+            ..Quarantine::REBUILD
+        });
+        true
     }
 
     /// This core found something: it stops at once, and the control core stops the others.

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `mod.rs` | [`Execution`]: from a chosen slot to published outcomes |
 //! | `work.rs` | which shard takes the next step |
+//! | `chores.rs` | the shards' work on their disk |
 //! | `pause.rs` | the pauses around long steps |
 //! | `pending.rs` | chosen slots that the shards were not given yet |
 //! | `digests.rs` | digests of a shard's peers, and questions for those that did not come |
@@ -13,6 +14,7 @@
 //! | `keys_full.rs` | shards that take no new keys |
 //! | `reads.rs` | states of entities that clients read |
 
+mod chores;
 mod digests;
 mod first_difference;
 mod keys_full;
@@ -65,6 +67,7 @@ pub(crate) struct Execution {
     old_digests: Vec<OldDigests>,
     reads: Reads,
     keys_full: KeysFull,
+    chores: chores::Chores,
     rehearsal: Option<Rehearsal>,
     /// Of the shard of this index, the slot of the stripes that ran since the time was last told: they were evaluated
     /// by the next.
@@ -108,6 +111,7 @@ impl Execution {
             shards,
             reads: Reads::after(executed),
             keys_full: KeysFull::default(),
+            chores: chores::Chores::default(),
             rehearsal,
             just_ran: Vec::new(),
             window: limits.window as u64,
@@ -123,6 +127,12 @@ impl Execution {
             Some(seat) => seat,
             None => panic!("shard {shard} is not of this core"),
         }
+    }
+
+    /// A shard that this core owns.
+    pub(crate) fn shard(&mut self, shard: ShardId) -> &mut Shard {
+        let seat: usize = self.seat_of(shard);
+        &mut self.shards[seat]
     }
 
     /// A slot is chosen: its stripes here are to be run.

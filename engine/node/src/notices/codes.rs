@@ -66,6 +66,7 @@ impl Notice {
             Notice::DiskFull(_) => ("disk-full", ALARM),
             Notice::KeysFull { .. } => ("keys-full", ALARM),
             Notice::TimerStuck(_) => ("timer-stuck", ALARM),
+            Notice::StateDamaged { .. } => ("state-damaged", ALARM),
             Notice::RecordDecayed { .. } => ("record-decayed", ALARM),
             Notice::ClocksApart(_) => ("clocks-apart", Level::Alarm(Some(Condition::ClocksApart))),
             Notice::ClocksTogether => ("clocks-together", Level::Over(Condition::ClocksApart)),

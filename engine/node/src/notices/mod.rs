@@ -83,6 +83,13 @@ pub enum Notice {
     DiskFull(LogId),
     /// A timer does not come to its end (T5); told again now and then while that lasts.
     TimerStuck(assize_shards::TimerTrouble),
+    /// Keys or entities are damaged, so the replica goes into quarantine (G19).
+    StateDamaged {
+        /// Whose.
+        shard: ShardId,
+        /// What is wrong.
+        damage: assize_shards::disk::Damage,
+    },
     /// A shard refused new keys, since as many as it may hold are live; told again now and then while that lasts.
     KeysFull {
         /// The shard.

@@ -56,6 +56,11 @@ fn text_of(notice: &Notice) -> String {
              nothing more; free some space, or give it a larger disk"
         ),
         Notice::TimerStuck(trouble) => of_timer(trouble),
+        Notice::StateDamaged { shard, damage } => {
+            format!(
+                "shard {shard} is damaged: {damage}. Check the disk and the memory, then rebuild this replica"
+            )
+        }
         Notice::KeysFull { shard, capacity, ttl_ns } => format!(
             "shard {shard} refuses events with new keys as `full`: {capacity} keys are live, as many as it may hold, and \
              each is for {} s after its event; until some run out let clients send less, or raise the capacity with \

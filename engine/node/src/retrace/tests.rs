@@ -32,6 +32,14 @@ impl PanicGuard for Guard {
     }
 }
 
+fn offline(device: MemoryDevice, identity: LogIdentity) -> OfflineDisk {
+    OfflineDisk {
+        reader: alloc::boxed::Box::new(device),
+        identity,
+        scratch: alloc::boxed::Box::new(Vec::new()),
+    }
+}
+
 /// A cluster that began with the inventory alone, before its first slot.
 fn beginning() -> (Agreed, Retrace) {
     let mut agreed = agreed();
@@ -50,8 +58,14 @@ fn beginning() -> (Agreed, Retrace) {
         segment_bytes: 1 << 20,
     };
     let guard: Arc<dyn PanicGuard> = Arc::new(Guard);
-    let mut device = MemoryDevice::new(0);
-    let states = Retrace::restore(&mut device, identity, &agreed, &recovered, Arc::new(domains), &guard);
+    let states = Retrace::restore(
+        offline(MemoryDevice::new(0), identity),
+        Budget::ALL,
+        &agreed,
+        &recovered,
+        Arc::new(domains),
+        &guard,
+    );
     (agreed, states.expect("an empty state"))
 }
 
@@ -108,7 +122,8 @@ fn d1_transfers_between_shards_come_to_the_states_that_they_name() {
     assert_eq!(published.iter().map(|stripe| stripe.outcomes.count()).sum::<u32>(), 20);
     assert!(published.iter().all(|stripe| stripe.evaluated.pieces().count() > 0), "what changed is kept");
     for item in 0..20 {
-        let state = states.state(&agreed, INVENTORY, item_id(1, item)).expect("it is there");
+        let state =
+            states.state(&agreed, INVENTORY, item_id(1, item)).expect("it reads").expect("it is there");
         let came = if item == 0 { 29 } else { 9 + item };
         assert_eq!(
             ItemState::parse(&state).expect("an item").quantity,
@@ -116,7 +131,7 @@ fn d1_transfers_between_shards_come_to_the_states_that_they_name() {
             "item {item}"
         );
     }
-    assert_eq!(states.state(&agreed, INVENTORY, item_id(1, 99)), None);
+    assert_eq!(states.state(&agreed, INVENTORY, item_id(1, 99)).expect("it reads"), None);
     assert_eq!((states.slot(), states.counts().0), (Slot(2), 20));
 }
 
@@ -155,7 +170,7 @@ fn l6_w2_what_was_evaluated_is_founded_on_an_empty_device() {
     }
     let (digest, tip) = (states.digest(), states.tip());
     let ballot = Ballot::new(3, ReplicaId(1));
-    let founded = founding.finish(states.shards_mut(), tip, ballot).expect("space");
+    let founded = founding.finish(&mut states, ballot).expect("space");
     superblock.incarnation = founded.incarnation;
     (superblock.promised, superblock.checkpoint) = (ballot, Some(founded.checkpoint));
     superblock.cuts = founded.cuts;
@@ -169,7 +184,14 @@ fn l6_w2_what_was_evaluated_is_founded_on_an_empty_device() {
     assert_eq!(stored.count(), outcomes.len());
     let (mut domains, guard) = (DomainRegistry::new(), Arc::new(Guard) as Arc<dyn PanicGuard>);
     domains.register(InventoryDomain).expect("the only one");
-    let restored = Retrace::restore(&mut device, identity, &agreed, &recovered, Arc::new(domains), &guard);
+    let restored = Retrace::restore(
+        offline(device, identity),
+        Budget::ALL,
+        &agreed,
+        &recovered,
+        Arc::new(domains),
+        &guard,
+    );
     let mut restored = restored.expect("a state");
     assert_eq!((restored.digest(), restored.tip(), restored.counts()), (digest, tip, (300, 600)));
     // Keys of both slots are known: nothing is applied twice.
@@ -178,7 +200,7 @@ fn l6_w2_what_was_evaluated_is_founded_on_an_empty_device() {
     let answered = restored.evaluate(again).expect("slot 3");
     let mut statuses = answered.iter().flat_map(|stripe| stripe.outcomes.iter());
     assert!(statuses.all(|outcome| outcome.status == Status::Duplicate));
-    let entity = restored.state(&agreed, INVENTORY, item_id(1, 7)).expect("it is there");
+    let entity = restored.state(&agreed, INVENTORY, item_id(1, 7)).expect("it reads").expect("it is there");
     assert_eq!(ItemState::parse(&entity).expect("an item").quantity, 10);
 }
 

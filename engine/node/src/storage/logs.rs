@@ -12,6 +12,8 @@
 //!
 //! Each shard has a log of its own for its runs of entities, which goes with it from core to core (G16).
 
+use alloc::vec::Vec;
+
 use assize_wal::log::{FlushPolicy, LogConfig};
 use assize_wal::{Log, LogIdentity, OperationId, Recovered};
 use assize_wire::{CoreId, LogId, ShardId};
@@ -90,13 +92,21 @@ pub struct CoreLogs {
     pub parts: Log,
     /// Keys of checkpoints.
     pub keys: Log,
+    /// The runs of each of its shards.
+    pub runs: Vec<Log>,
 }
 
 impl CoreLogs {
     /// Opens the logs of a core. `identity` is that of any log of the replica; `tuning` is for the first two, of which
     /// the outcome stream is written lazily. The others take what space the device has.
     #[must_use]
-    pub fn open(core: CoreId, identity: LogIdentity, tuning: LogConfig, recovered: &Recovered) -> CoreLogs {
+    pub fn open(
+        core: CoreId,
+        shards: &[ShardId],
+        identity: LogIdentity,
+        tuning: LogConfig,
+        recovered: &Recovered,
+    ) -> CoreLogs {
         let open = |log: LogId, config: LogConfig| {
             Log::new(LogIdentity { log, ..identity }, config, recovered.start(log))
         };
@@ -122,6 +132,7 @@ impl CoreLogs {
             outcomes: open(ids.outcomes, lazily),
             parts: open(ids.parts, seldom),
             keys: open(ids.keys, seldom),
+            runs: shards.iter().map(|shard| open(LogIds::of_runs(*shard), seldom)).collect(),
         }
     }
 }

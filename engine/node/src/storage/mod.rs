@@ -3,7 +3,7 @@
 //!
 //! | file | is |
 //! |---|---|
-//! | `mod.rs` | [`Storage`]: four logs, one device |
+//! | `mod.rs` | [`Storage`]: the logs, on one device |
 //! | `logs.rs` | which logs a core has, and which core a log belongs to |
 //! | `stripes.rs` | the stripes that this core holds |
 //! | `missing_stripes.rs` | stripes that it lacks, and whom it asks for them |
@@ -12,6 +12,7 @@
 //! | `read_back.rs` | records of the log of stripes that are read back, and what for |
 //! | `outcome_stream.rs` | the published outcomes |
 //! | `fresh.rs` | the newest of them, for readers |
+//! | `shelf.rs` | each shard's runs of entities, and its reads |
 //! | `space.rs` | how much the logs can still take |
 //! | `disk_full.rs` | what follows when they can take no more |
 //! | `retention.rs` | which segments are still wanted |
@@ -25,6 +26,7 @@ mod outcome_stream;
 mod peers_stripes;
 mod read_back;
 mod retention;
+mod shelf;
 mod space;
 mod stripes;
 
@@ -44,6 +46,8 @@ pub(crate) use outcome_stream::{Found, OutcomeStream, Wanted};
 pub(crate) use read_back::ReadFor;
 use read_back::Reading;
 pub(crate) use retention::Retention;
+pub(crate) use shelf::Shelf;
+pub use shelf::{location_of, place_of};
 pub use space::segments_ahead_min;
 pub(crate) use space::{Promised, Room, stripe_events_max};
 pub(crate) use stripes::Stripes;
@@ -72,6 +76,8 @@ pub(crate) struct Storage<T> {
     pub(crate) parts: Log,
     /// Keys of checkpoints.
     pub(crate) keys: Log,
+    /// By seat.
+    pub(crate) shelves: Vec<Shelf>,
     pub(crate) stripes: Stripes,
     pub(crate) retention: Retention,
     /// What the logs can still take.
@@ -86,12 +92,14 @@ pub(crate) struct Storage<T> {
     short_told: u64,
     /// When the operator was last told that the device has no space.
     disk_full_told: Option<u64>,
+    /// A log of keys or runs for whose next segment a shard waits in vain (G4).
+    pub(crate) holds_slots_back: Option<LogId>,
 }
 
 impl<T: Copy> Storage<T> {
     /// As recovery left it.
     pub(crate) fn new(
-        (log, parts, keys): (Log, Log, Log),
+        (log, parts, keys, runs): (Log, Log, Log, Vec<Log>),
         outcomes: OutcomeStream<T>,
         stripes: Stripes,
         retention: Retention,
@@ -103,6 +111,7 @@ impl<T: Copy> Storage<T> {
             outcomes,
             parts,
             keys,
+            shelves: runs.into_iter().map(Shelf::new).collect(),
             stripes,
             retention,
             room,
@@ -112,16 +121,18 @@ impl<T: Copy> Storage<T> {
             gathering_since: None,
             short_told: 0,
             disk_full_told: None,
+            holds_slots_back: None,
         }
     }
 
-    /// Every log, in the order of their ids.
+    /// The core's own logs, in the order of their ids.
     pub(crate) fn logs(&self) -> [&Log; 4] {
         [&self.log, &self.outcomes.log, &self.parts, &self.keys]
     }
 
-    fn logs_mut(&mut self) -> [&mut Log; 4] {
-        [&mut self.log, &mut self.outcomes.log, &mut self.parts, &mut self.keys]
+    fn logs_mut(&mut self) -> impl Iterator<Item = &mut Log> {
+        let own = [&mut self.log, &mut self.outcomes.log, &mut self.parts, &mut self.keys];
+        own.into_iter().chain(self.shelves.iter_mut().map(|shelf| &mut shelf.log))
     }
 
     /// The device completed an operation of one of the logs.
@@ -130,7 +141,7 @@ impl<T: Copy> Storage<T> {
     /// [`LogFailure`]: the replica must stop at once (L3).
     pub(crate) fn handle_completion(&mut self, completion: Completion) -> Result<(), LogFailure> {
         let of = completion.id.log;
-        let log = self.logs_mut().into_iter().find(|log| log.identity().log == of);
+        let log = self.logs_mut().find(|log| log.identity().log == of);
         log.unwrap_or_else(|| panic!("a completion of log {of}, which is another core's"))
             .handle_completion(completion)
     }
@@ -144,7 +155,7 @@ impl<T: Copy> Storage<T> {
             self.gathering_since = None;
             false
         };
-        self.logs_mut().into_iter().skip(usize::from(gathers)).find_map(Log::poll_operation)
+        self.logs_mut().skip(usize::from(gathers)).find_map(Log::poll_operation)
     }
 
     /// When a stripe that waits for its accept record now has waited long enough.
@@ -154,7 +165,7 @@ impl<T: Copy> Storage<T> {
 
     /// Every record of every log says how far this replica has accepted (L5).
     pub(crate) fn mark(&mut self, mark: Mark) {
-        self.logs_mut().into_iter().for_each(|log| log.handle_mark(mark));
+        self.logs_mut().for_each(|log| log.handle_mark(mark));
     }
 
     /// What became durable in the log of stripes.
@@ -208,12 +219,13 @@ impl<T: Copy> Storage<T> {
     /// A log for which the device had no space when it was last asked.
     fn full_log(&self) -> Option<LogId> {
         let full = [&self.log, &self.outcomes.log].into_iter().find(|log| log.has_no_space());
-        full.map(|log| log.identity().log)
+        full.map(|log| log.identity().log).or(self.holds_slots_back)
     }
 
     /// Panics when a promise of a log, or of the index, is broken.
     pub(crate) fn check_invariants(&self) {
         self.logs().into_iter().for_each(Log::check_invariants);
+        self.shelves.iter().for_each(|shelf| shelf.log.check_invariants());
         self.stripes.check_invariants();
     }
 }

@@ -26,13 +26,13 @@ pub struct FormatArgs {
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = units::duration_ns)]
     pub warden_ttl: u64,
 
-    /// Idempotency keys that one shard remembers: rate per shard times the TTL, such as 10M. `auto` is a quarter of a
-    /// single replica's memory; for several replicas it is 16Mi in all, and at least 2Mi a shard
+    /// Idempotency keys that one shard remembers: rate per shard times the TTL, such as 10M. `auto` is 1Gi over
+    /// all shards, or less on a single replica with little memory
     #[arg(long, value_name = "COUNT", default_value = "auto", value_parser = capacity::<WARDEN_CAPACITY_MAX>)]
     pub warden_capacity: u64,
 
-    /// Entities that one shard is home to. `auto` is an eighth of a single replica's memory; for several replicas it is
-    /// 2Mi in all, and at least 1280Ki a shard
+    /// Entities that one shard is home to. `auto` is 128Mi over all shards, or less on a single replica with little
+    /// memory
     #[arg(long, value_name = "COUNT", default_value = "auto", value_parser = capacity::<ENTITY_CAPACITY_MAX>)]
     pub entity_capacity: u64,
 
@@ -84,6 +84,10 @@ pub struct FormatArgs {
 impl FormatArgs {
     /// A capacity that was not given. [`FormatArgs::agreed`] takes one that is the same on all hosts.
     pub const AUTO: u64 = 0;
+    /// What that is over all shards: more than a day of keys at 10,000 events a second.
+    pub const KEYS: u64 = 1 << 30;
+    /// The same of entities.
+    pub const ENTITIES: u64 = 128 << 20;
 
     /// The agreed parameters that these options ask for. Pure: `entropy` fills what was not given, and
     /// `shards_assigned` is what the replica's `[cores]` section assigns.
@@ -98,8 +102,8 @@ impl FormatArgs {
     ) -> Result<Agreed, AgreedError> {
         domains.sort_by_key(|domain| domain.id);
         let shard_count = self.shards.unwrap_or(shards_assigned);
-        let or_auto = |given: u64, in_all: u64, least: u64| match given {
-            FormatArgs::AUTO => (in_all / u64::from(shard_count.max(1))).max(least),
+        let or_auto = |given: u64, in_all: u64| match given {
+            FormatArgs::AUTO => in_all / u64::from(shard_count.max(1)),
             given => given,
         };
         let agreed = Agreed {
@@ -108,8 +112,8 @@ impl FormatArgs {
             copies: self.copies.unwrap_or_else(|| default_copies(self.replicas)),
             shard_count,
             warden_ttl_ns: self.warden_ttl,
-            warden_capacity: or_auto(self.warden_capacity, 16 << 20, 2 << 20),
-            entity_capacity: or_auto(self.entity_capacity, 2 << 20, 1280 << 10),
+            warden_capacity: or_auto(self.warden_capacity, FormatArgs::KEYS),
+            entity_capacity: or_auto(self.entity_capacity, FormatArgs::ENTITIES),
             // Saturating, so that the bound is refused by name in `check`.
             event_payload_bytes_max: u32::try_from(self.event_payload_bytes_max).unwrap_or(u32::MAX),
             event_entities_max: self.event_entities_max,
@@ -241,10 +245,10 @@ mod tests {
     }
 
     #[test]
-    fn several_replicas_get_larger_tables_than_the_first_releases_gave_them() {
+    fn the_shards_share_the_default_capacities() {
         let of = |shards| parse(&["--replicas", "3"]).unwrap().agreed(shards, Vec::new(), &ENTROPY).unwrap();
-        assert_eq!((of(1).warden_capacity, of(1).entity_capacity), (16 << 20, 2 << 20));
-        assert_eq!((of(64).warden_capacity, of(64).entity_capacity), (2 << 20, 1280 << 10));
+        assert_eq!((of(1).warden_capacity, of(1).entity_capacity), (1 << 30, 128 << 20));
+        assert_eq!((of(64).warden_capacity, of(64).entity_capacity), (16 << 20, 2 << 20));
         assert!(parse(&["--warden-capacity", "0"]).is_err());
     }
 

@@ -13,6 +13,7 @@
 //! | `federation.rs` | the other replicas, and the secret that all share |
 //! | `tls.rs` | certificates, and who may connect without one |
 //! | `kafka.rs` | topics to read and to write |
+//! | `memory.rs` | how much of the state lies in memory |
 //! | `http.rs` | bounds of the HTTP server |
 //! | `address.rs`, `units.rs` | listen addresses, sizes and durations |
 //! | `example.toml` | every key with its default, as `assize config --example` prints it |
@@ -23,6 +24,7 @@ mod federation;
 mod format_args;
 mod http;
 mod kafka;
+mod memory;
 mod tls;
 mod units;
 mod unnamed_cpus;
@@ -38,6 +40,7 @@ pub use kafka::{
     Envelope, Kafka, KafkaInput, KafkaOutput, KafkaSasl, KafkaTls, KeyPlace, LibrarySetting, OutcomeForm,
     RecordFormat,
 };
+pub use memory::Memory;
 pub use tls::{TlsSection, WithoutCertificate};
 pub use units::{UnitError, bytes, count, duration_ns, show_bytes, show_duration_ns};
 
@@ -124,6 +127,8 @@ pub struct Config {
     pub limits: Limits,
     /// The logs.
     pub log: Log,
+    /// How much of the state lies in memory.
+    pub memory: Memory,
     /// What the published outcomes hold.
     pub outcomes: Outcomes,
     /// What is written to standard error.
@@ -173,6 +178,7 @@ impl Default for Config {
             http: HttpSection::default(),
             limits: Limits::default(),
             log: Log::default(),
+            memory: Memory::default(),
             outcomes: Outcomes::default(),
             logging: Logging::default(),
             rehearsal: Rehearsal::default(),

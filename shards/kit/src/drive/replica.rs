@@ -112,6 +112,7 @@ impl Replica {
                 // Nobody else is asked.
                 members: assize_wire::Members::first(if agreed.keeps_pieces { 3 } else { 1 }, 1),
                 logic: agreed.logic,
+                budget: assize_shards::Budget::ALL,
             };
             shard(config, Arc::clone(domains), guard.clone())
         });

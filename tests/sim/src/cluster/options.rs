@@ -200,6 +200,19 @@ impl ClusterOptions {
         self
     }
 
+    /// Each start of a replica draws its memory anew (G1).
+    #[must_use]
+    pub fn with_budgets(mut self, random: &mut Random) -> ClusterOptions {
+        for shape in &mut self.shapes {
+            shape.draws_budget = true;
+            if !shape.changes_members {
+                shape.lock = EngineVersion::V7;
+            }
+        }
+        self.mix = self.mix.beyond_memory(random);
+        self
+    }
+
     fn at_least_three(mut self) -> ClusterOptions {
         if self.replicas < 3 {
             self.replicas = 3;

@@ -6,6 +6,8 @@ use super::options::ClusterOptions;
 use super::scenario;
 use super::world::ClusterWorld;
 use crate::bank::VERSION;
+use crate::memory::Stored;
+use crate::replica::Replica;
 use crate::runner::replay_line;
 use crate::seeds::caught;
 
@@ -30,11 +32,13 @@ pub enum Kind {
     Members,
     /// The same, with transactions and timers.
     Transactions,
+    /// Any of these, with replicas that have another budget of memory at each start.
+    Memory,
 }
 
 impl Kind {
     /// All of them.
-    pub const ALL: [Kind; 9] = [
+    pub const ALL: [Kind; 10] = [
         Kind::Swarm,
         Kind::Load,
         Kind::Checkpoints,
@@ -44,6 +48,7 @@ impl Kind {
         Kind::RejoinCheckpoints,
         Kind::Members,
         Kind::Transactions,
+        Kind::Memory,
     ];
 
     /// As it is named on the command line.
@@ -59,6 +64,7 @@ impl Kind {
             Kind::RejoinCheckpoints => "cluster-rejoin-checkpoints",
             Kind::Members => "cluster-members",
             Kind::Transactions => "cluster-transactions",
+            Kind::Memory => "cluster-memory",
         }
     }
 
@@ -129,6 +135,8 @@ pub struct Summary {
     pub resets: u64,
     /// Bit s: an event ended as the status with number s.
     pub statuses: u64,
+    /// What the shards did with their disks.
+    pub stored: Stored,
     /// Virtual time, in milliseconds.
     pub milliseconds: u64,
 }
@@ -215,6 +223,7 @@ impl Summary {
             partitions: world.faults.partitions,
             resets: world.cluster.network.resets,
             statuses: world.statuses().keys().fold(0, |all, status| all | 1 << status),
+            stored: world.cluster.replicas.iter().map(Replica::stored).fold(Stored::default(), Stored::and),
             milliseconds: world.cluster.now_ns / 1_000_000,
         }
     }
@@ -246,6 +255,7 @@ impl Summary {
             partitions: self.partitions + other.partitions,
             resets: self.resets + other.resets,
             statuses: self.statuses | other.statuses,
+            stored: self.stored.and(other.stored),
             milliseconds: self.milliseconds + other.milliseconds,
         }
     }

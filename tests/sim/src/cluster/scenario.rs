@@ -16,10 +16,17 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
     if kind == Kind::Transactions {
         return options(seed, Kind::Members).with_transactions(&mut Random(seed ^ 0x000a_110d));
     }
+    if kind == Kind::Memory {
+        let mut random = Random(seed ^ 0x00b0_d6e7);
+        let kinds = [Kind::Checkpoints, Kind::RejoinCheckpoints, Kind::Members, Kind::Transactions];
+        let rare = [Kind::Swarm, Kind::Wrong, Kind::Spoiled, Kind::Load];
+        let kind = if random.below(4) == 0 { rare } else { kinds }[random.below(4) as usize];
+        return options(seed, kind).with_budgets(&mut random);
+    }
     let mut random = Random(seed ^ 0xc1b5_7e20);
     let mut options = ClusterOptions::draw(&mut random);
     match kind {
-        Kind::Swarm => {}
+        Kind::Swarm | Kind::Memory => {}
         Kind::Load => (options.faults, options.of_replica) = (FaultHabits::NONE, Faults::NONE),
         Kind::Checkpoints => options = options.with_checkpoints(&mut random),
         Kind::Wrong => options = options.with_a_wrong_replica(&mut random),

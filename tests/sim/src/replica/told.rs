@@ -60,6 +60,14 @@ impl Replica {
             Notice::CopiesMissing { .. } => self.seen.copies_missing += 1,
             Notice::CopiesGone { .. } => self.seen.copies_gone += 1,
             Notice::DiskFull(_) => self.seen.disks_full += 1,
+            Notice::StateDamaged { shard, damage } => {
+                hold!(
+                    "outputs",
+                    self.expected.doubt,
+                    "G19: replica {}, shard {shard}: {damage}",
+                    self.shape.replica
+                );
+            }
             Notice::TimerStuck(trouble) => hold!("timers", !trouble.panicked, "T5: {trouble:?}"),
             Notice::KeysFull { .. } => self.seen.keys_full += 1,
             Notice::RecordDecayed { .. } => self.seen.decayed += 1,

@@ -87,7 +87,7 @@ pub(super) fn write(
         shard.raise_capacities(agreed.warden_capacity as u32, agreed.entity_capacity as u32);
     }
     let lock = states.shards_mut()[0].logic().engine().max(EngineVersion::V6);
-    let founded = founding.finish(states.shards_mut(), tip, ballot).map_err(BackupError::Founding)?;
+    let founded = founding.finish(states, ballot).map_err(BackupError::Founding)?;
     drop(device);
     write_superblock(&directory, who, segment_bytes, founded, lock).map(|()| digest)
 }

@@ -202,9 +202,13 @@ fn raised(mut agreed: Agreed, command: &RestoreCommand, domains: &DomainRegistry
         *capacity = asked.unwrap_or(*capacity);
     }
     agreed.check().map_err(|error| Ended::Usage(error.to_string()))?;
-    assize_setup::check_tables(&agreed, domains.state_bytes_max())
-        .map_err(|error| Ended::Usage(error.to_string()))?;
-    Ok(agreed)
+    // The replica's own `[memory]` is not known here. A start warns of what was not raised.
+    let is_raised: bool = command.entity_capacity.or(command.warden_capacity).is_some();
+    match assize_setup::check_tables(&agreed, &assize_setup::config::Memory::LEAST, domains.state_bytes_max())
+    {
+        Err(tables) if is_raised => Err(Ended::Usage(tables.to_string())),
+        _ => Ok(agreed),
+    }
 }
 
 /// The backup itself, or of a folder of them the last one that reaches the slot.

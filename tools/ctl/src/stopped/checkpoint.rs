@@ -46,6 +46,7 @@ fn described(checkpoint: &RecoveredCheckpoint) -> Value {
         json!({
             "shard": part.head.shard.0, "entities": part.head.entities, "records": part.entities.len(),
             "keys": part.head.keys_next - part.head.keys_from, "keys_records": part.keys.len(),
+            "runs": part.runs.len(),
         })
     });
     json!({

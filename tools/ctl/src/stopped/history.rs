@@ -24,7 +24,7 @@ pub(crate) fn history(
     let replica = Replica::open(&command.at.data)?;
     let recovered = replica.recover()?;
     let mut states = replica.restore(&recovered, Arc::clone(&domains))?;
-    let (from, state) = (states.slot(), states.state(&replica.agreed, domain, id));
+    let (from, state) = (states.slot(), states.state(&replica.agreed, domain, id)?);
     let mut known = entity::state(domain, id, state.as_deref(), &domains);
     let name = entity::name((domain, id), &command.entity, state.as_deref(), &domains);
     let begin = json!({"entity": name, "slot": from.0, "state": known});

@@ -1,5 +1,5 @@
 //! Commands that look into a stopped replica's directory. Nothing there is written: logs are read as a start would read
-//! them, and slots are evaluated again in memory.
+//! them, and slots are evaluated again.
 //!
 //! | file | is |
 //! |---|---|
@@ -9,6 +9,7 @@
 //! | `replay.rs` | `replay`, `digest` |
 //! | `history.rs` | `history` |
 //! | `divergence.rs` | `divergence show` |
+//! | `scratch.rs` | a temporary file for what does not fit the memory |
 //! | `entity.rs` | an entity as the command line names it, and its state in words |
 
 mod checkpoint;
@@ -16,6 +17,7 @@ mod divergence;
 mod entity;
 mod history;
 mod replay;
+mod scratch;
 mod wal;
 
 use std::panic::{self, AssertUnwindSafe, catch_unwind};
@@ -27,7 +29,8 @@ use assize_device::directory::BACKUP_FILE;
 use assize_domain::DomainRegistry;
 use assize_node::agreed::Agreed;
 use assize_node::boot::{SlotReader, peers_of};
-use assize_node::retrace::Retrace;
+use assize_node::retrace::{OfflineDisk, Retrace};
+use assize_setup::config::Memory;
 use assize_shards::{PanicGuard, Published};
 use assize_wal::formatted::{Formatted, formatted};
 use assize_wal::recovery::{
@@ -108,8 +111,13 @@ impl Replica {
     ) -> Result<Retrace, Ended> {
         silence_domains();
         let guard: Arc<dyn PanicGuard> = Arc::new(CatchUnwind);
-        let mut directory = self.directory.clone();
-        Ok(Retrace::restore(&mut directory, self.identity(), &self.agreed, recovered, domains, &guard)?)
+        let (reader, scratch) = (Box::new(self.directory.clone()), Box::new(scratch::ScratchFile::default()));
+        let disk = OfflineDisk { reader, identity: self.identity(), scratch };
+        // A replica may run on the same host, so the shares are small.
+        let share = |of: u64| assize_setup::memory().map(|memory| memory / of);
+        let memory = Memory { keys: share(64), entities: share(16), prewarm: false };
+        let budget = memory.budget(&self.agreed, domains.state_bytes_max());
+        Ok(Retrace::restore(disk, budget, &self.agreed, recovered, domains, &guard)?)
     }
 
     /// Evaluates the slots above the checkpoint again, through `to` or the last that is known to be chosen. `tell` is

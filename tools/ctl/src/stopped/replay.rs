@@ -32,7 +32,7 @@ pub(crate) fn replay(
     let (present, keys) = states.counts();
     let mut found = Map::new();
     for ((domain, id), asked) in entities.into_iter().zip(&command.entity) {
-        let state = states.state(&replica.agreed, domain, id);
+        let state = states.state(&replica.agreed, domain, id)?;
         let name = entity::name((domain, id), asked, state.as_deref(), &domains);
         found.insert(name, entity::state(domain, id, state.as_deref(), &domains));
     }

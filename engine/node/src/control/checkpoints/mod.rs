@@ -34,7 +34,7 @@ pub(crate) use reports::Say;
 pub(crate) use taking_over::TakeOver;
 
 use super::superblock::Change;
-use crate::limits::{CHECKPOINT_ASK_NS, FLAG_DOUBLED_MAX, FLAG_PUT_OFF};
+use crate::limits::{CHECKPOINT_ASK_NS, FLAG_DOUBLED_MAX, FLAG_PUT_OFF, WISH_PUT_OFF_NS};
 use crate::messages::{ActiveCheckpoint, CheckpointReport, PartFailure};
 use crate::notices::{CheckpointEnd, CheckpointFailure};
 use fit::SpaceForAll;
@@ -66,6 +66,8 @@ pub(crate) struct Coordinator {
     flagged_behind: u32,
     /// A core has no room for more events.
     short_of_room: bool,
+    /// Since when a shard asks for a checkpoint.
+    wished_at: Option<u64>,
     space: SpaceForAll,
     /// A slot is flagged and not chosen yet.
     flagged: Option<Slot>,
@@ -148,6 +150,7 @@ impl Coordinator {
             bytes: 0,
             flagged_behind: 0,
             short_of_room: false,
+            wished_at: None,
             space: SpaceForAll::new(cores, active.map_or(Slot::ZERO, |active| active.slot)),
             flagged: None,
             stage: Stage::None,
@@ -213,6 +216,17 @@ impl Coordinator {
         self.short_of_room = true;
     }
 
+    /// A shard asks for a checkpoint (G21). True if one is to be taken. A peer that is behind needs the log that it
+    /// would give up, so that gets some time: twice as much each time.
+    pub(crate) fn handle_wish(&mut self, now_ns: u64) -> bool {
+        let until: u64 = *self.wished_at.get_or_insert(now_ns)
+            + (WISH_PUT_OFF_NS << self.flagged_behind.min(FLAG_DOUBLED_MAX));
+        let is_granted: bool =
+            self.flagged.is_none() && self.has_space() && (now_ns >= until || !self.is_peer_behind());
+        self.short_of_room |= is_granted;
+        is_granted
+    }
+
     /// A slot is accepted here and takes this many bytes of the logs. A flag in it is the next checkpoint's, if it is
     /// chosen: until then no other slot is flagged.
     pub(crate) fn handle_formed(&mut self, slot: Slot, bytes: u64, flagged: bool) {
@@ -221,7 +235,7 @@ impl Coordinator {
             self.flagged_behind = if self.is_peer_behind() { self.flagged_behind + 1 } else { 0 };
             self.flagged = Some(slot);
             self.bytes = 0;
-            self.short_of_room = false;
+            (self.short_of_room, self.wished_at) = (false, None);
         }
     }
 

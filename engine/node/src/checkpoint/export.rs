@@ -1,0 +1,65 @@
+//! A checkpoint's runs on their way to a peer (G22). Each range of hashes is merged into one record of entities, so the
+//! peer gets what it would get of a whole checkpoint, whatever its own budget is.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use assize_shards::RangeRead;
+use assize_wal::{Block, BlockBuffer, Log, OperationId};
+use zerocopy::IntoBytes;
+
+use super::send::Asked;
+use crate::storage::location_of;
+
+/// Ranges that are being read for peers.
+#[derive(Debug, Default)]
+pub(super) struct Exports(Vec<Export>);
+
+#[derive(Debug)]
+struct Export {
+    asked: Asked,
+    range: RangeRead,
+    /// The numbers of its places.
+    reads: BTreeMap<OperationId, usize>,
+}
+
+impl Exports {
+    /// Reads a range through `log`. The record, if nothing has to be read for it.
+    pub(super) fn begin(&mut self, asked: Asked, range: RangeRead, log: &mut Log) -> Option<BlockBuffer> {
+        if range.is_whole() {
+            return Some(record_of(&range));
+        }
+        // The peer asks again for what does not come soon; it is read once.
+        if self.0.iter().all(|export| export.asked != asked) {
+            let reads = range
+                .places()
+                .map(|place| log.read_blocks(location_of(log.identity(), place)))
+                .zip(0..)
+                .collect();
+            self.0.push(Export { asked, range, reads });
+        }
+        None
+    }
+
+    /// Blocks have come, or cannot be read. If that ends a range: who asked, and the record unless it is gone.
+    pub(super) fn handle_blocks(
+        &mut self,
+        id: OperationId,
+        blocks: Option<Vec<Block>>,
+    ) -> Option<(Asked, Option<BlockBuffer>)> {
+        let at: usize = self.0.iter().position(|export| export.reads.contains_key(&id))?;
+        let Export { range, reads, .. } = &mut self.0[at];
+        let is_sound: bool =
+            blocks.is_some_and(|blocks| range.fill(reads[&id], blocks.as_bytes().to_vec()).is_ok());
+        (!is_sound || range.is_whole()).then_some(())?;
+        let Export { asked, range, .. } = self.0.swap_remove(at);
+        Some((asked, is_sound.then(|| record_of(&range))))
+    }
+}
+
+fn record_of(range: &RangeRead) -> BlockBuffer {
+    let entities: Vec<u8> = range.entities();
+    let mut buffer = BlockBuffer::for_record(entities.len());
+    buffer.extend_from_slice(&entities);
+    buffer
+}

@@ -1,0 +1,127 @@
+//! The logs of runs, one for each of the core's shards (G16), and the reads that shards ask for (G3).
+
+use alloc::collections::{BTreeMap, VecDeque};
+
+use assize_shards::Shard;
+use assize_shards::disk::{DiskRead, Place, RunRecord, Ticket};
+use assize_wal::{
+    BLOCK_BYTES, BlockBuffer, Durable, Entry, Log, LogIdentity, LogSpace, OperationId, RecordLocation,
+    SegmentId,
+};
+use zerocopy::IntoBytes;
+
+/// One shard's log of runs, and what is under way there.
+pub(crate) struct Shelf {
+    pub(crate) log: Log,
+    reading: BTreeMap<OperationId, DiskRead>,
+    /// Records that are appended and not durable, in order; then those that are read back (G18).
+    writing: VecDeque<Ticket>,
+    checking: BTreeMap<OperationId, (Ticket, Place)>,
+}
+
+/// Where a record lies, as a shard says it. `identity` is that of any log of the replica.
+#[must_use]
+pub fn place_of(identity: &LogIdentity, location: RecordLocation) -> Place {
+    Place {
+        log: location.log.0,
+        offset: identity.start_of(location.segment) + location.offset,
+        bytes: location.bytes,
+    }
+}
+
+/// The other way.
+#[must_use]
+pub fn location_of(identity: &LogIdentity, place: Place) -> RecordLocation {
+    LogIdentity { log: assize_wire::LogId(place.log), ..*identity }.location(place.offset, place.bytes)
+}
+
+impl Shelf {
+    pub(crate) fn new(log: Log) -> Shelf {
+        Shelf { log, reading: BTreeMap::new(), writing: VecDeque::new(), checking: BTreeMap::new() }
+    }
+
+    /// Brings the shard what the disk has done. True if there was anything.
+    pub(crate) fn bring(&mut self, shard: &mut Shard) -> bool {
+        let mut any: bool = false;
+        while let Some(Durable { entry, location, .. }) = self.log.poll_durable() {
+            if let Some(ticket) = self.writing.pop_front_if(|_| matches!(entry, Entry::Run { .. })) {
+                self.checking
+                    .insert(self.log.read(location), (ticket, place_of(self.log.identity(), location)));
+            }
+        }
+        while let Some((id, blocks)) = self.log.poll_blocks() {
+            let read: DiskRead = self.reading.remove(&id).expect("only the shard reads blocks here");
+            shard.handle_disk_read(&read, blocks.as_deref().ok().map(IntoBytes::as_bytes));
+            any = true;
+        }
+        while let Some((id, record)) = self.log.poll_read() {
+            if let Some(read) = self.reading.remove(&id) {
+                shard.handle_disk_read(&read, record.as_ref().ok().map(|record| record.buffer.payload()));
+            } else if let Some((ticket, place)) = self.checking.remove(&id) {
+                shard.handle_run_written(ticket, record.map(|_| place).map_err(|_| place));
+            }
+            any = true;
+        }
+        any
+    }
+
+    /// Takes what the shard wants read and written. False if changes wait for space that the disk does not have.
+    pub(crate) fn take(&mut self, shard: &mut Shard) -> bool {
+        while let Some(read) = shard.poll_disk_read() {
+            let location: RecordLocation = location_of(self.log.identity(), read.place);
+            let id: OperationId =
+                if read.is_record { self.log.read(location) } else { self.log.read_blocks(location) };
+            self.reading.insert(id, read);
+        }
+        let has_space: bool = self.write(shard, false, 0);
+        // A merge leaves the space that the changes will take (G15).
+        if shard.has_run_record(true) {
+            self.write(shard, true, shard.unwritten_row_bytes());
+        }
+        has_space
+    }
+
+    /// Whether the log surely takes so many bytes of rows, and one record more. It prepares what it lacks.
+    pub(crate) fn space_for(&mut self, row_bytes: u64) -> LogSpace {
+        // Pages are not full, and a summary follows them.
+        let bytes: u64 = row_bytes + row_bytes / 8 + RECORD_BYTES as u64;
+        self.log.demand_in_all(bytes.div_ceil(RECORD_BYTES as u64), bytes, RECORD_BYTES)
+    }
+
+    /// The first segment with a record that the shard wants, or has not heard of yet.
+    pub(crate) fn first_wanted(&self, shard: &Shard) -> Option<SegmentId> {
+        let places = self.checking.values().map(|(_, place)| *place).chain(shard.first_run_place());
+        places.min().map(|place| self.log.identity().segment_of(place.offset))
+    }
+
+    fn write(&mut self, shard: &mut Shard, of_merge: bool, spared: u64) -> bool {
+        while shard.has_run_record(of_merge) {
+            match self.space_for(spared) {
+                LogSpace::Prepared => {}
+                space => return space == LogSpace::Unprepared,
+            }
+            let RunRecord { ticket, run, number, flush, payload } =
+                shard.poll_run_record(of_merge).expect("it has one");
+            let mut buffer = BlockBuffer::for_record(payload.len());
+            buffer.extend_from_slice(&payload);
+            if let Err(full) = self.log.append(Entry::Run { shard: shard.id(), run, number }, buffer) {
+                panic!("no space for {:?}, which was looked for before", full.entry);
+            }
+            self.writing.push_back(ticket);
+            if flush {
+                self.log.request_flush();
+            }
+        }
+        true
+    }
+}
+
+/// The largest record of a run.
+const RECORD_BYTES: usize = 16 * BLOCK_BYTES;
+
+const _: () = assert!(RECORD_BYTES as u64 <= assize_wal::limits::SEGMENT_BYTES_MIN, "it fits every segment");
+const _: () = assert!(
+    assize_shards::disk::BLOCK_BYTES == BLOCK_BYTES
+        && assize_shards::disk::HEADER_BYTES == assize_wal::limits::RECORD_HEADER_BYTES,
+    "a shard lays its pages out for these records"
+);

@@ -1,0 +1,179 @@
+//! What comes before a stripe is examined, where keys may be cold (G5, G7):
+//! 1. The ring gets room for all its keys. So none turns cold until the stripe is examined.
+//! 2. Its keys are looked up in the tables.
+//! 3. The records that may have them are read, and what is found is kept until the stripe has run.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+
+use assize_domain::Event;
+use assize_wire::canary::{self, Canary};
+use assize_wire::checkpoint::SAVED_KEY_BYTES;
+use assize_wire::{EventKey, Slot, StreamTime};
+
+use super::Warden;
+use super::entry::Entry;
+use super::records::KeysAt;
+use crate::disk::{Disk, Ticket};
+
+/// What a stripe that has not run refers to.
+#[derive(Debug, Default)]
+pub(super) struct Held {
+    /// The lowest number in the ring.
+    pub(super) lowest: u64,
+    /// Cold keys that it has, and their entries.
+    pub(super) numbers: BTreeMap<EventKey, u64>,
+    pub(super) entries: BTreeMap<u64, Entry>,
+}
+
+/// The look-ups of one stripe.
+#[derive(Debug, Default)]
+pub(super) struct Recall {
+    /// Bytes of its events that were looked up.
+    probed: usize,
+    /// Which keys each record may have.
+    candidates: BTreeMap<KeysAt, Vec<EventKey>>,
+    reading: VecDeque<(Ticket, KeysAt, Vec<EventKey>)>,
+    found: Held,
+}
+
+/// How far a Warden is with the next stripe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Preparing {
+    /// It may be examined.
+    Ready,
+    /// It took a step.
+    Moved,
+    /// It waits for a read, or for an earlier stripe.
+    Waits,
+    /// It waits for keys to become durable.
+    WaitsForKeys,
+}
+
+impl Warden {
+    /// One step towards the stripe of `slot`, which has `count` events in these bytes. The cold keys have expired as
+    /// far as they do at `now`.
+    pub(crate) fn prepare(
+        &mut self,
+        (slot, now): (Slot, StreamTime),
+        events: &[u8],
+        count: u32,
+        disk: &mut Disk,
+    ) -> Preparing {
+        if self.slot < slot {
+            self.begin(slot, now);
+        }
+        let is_late: bool = canary::armed(Canary::CooledWhileExamined);
+        for makes_room in [!is_late, is_late] {
+            let step: Preparing = if makes_room { self.make_room(count) } else { self.recall(events, disk) };
+            if step != Preparing::Ready {
+                return step;
+            }
+        }
+        let found: Held = core::mem::take(&mut self.recall).found;
+        self.held.push_back(Held { lowest: self.next, ..found });
+        Preparing::Ready
+    }
+
+    /// The oldest stripe that was prepared has run.
+    pub(crate) fn release(&mut self) {
+        self.held.pop_front();
+    }
+
+    /// The number of a cold key of the stripe that is examined.
+    #[cold]
+    pub(super) fn recalled(&self, key: EventKey) -> Option<u64> {
+        self.held.back()?.numbers.get(&key).copied()
+    }
+
+    fn make_room(&mut self, events: u32) -> Preparing {
+        let ring = self.ring.len() as u64;
+        let new: u64 = u64::from(events).min(self.capacity - self.live_keys());
+        assert!(new <= ring, "a stripe of {events} events, and a ring of {ring} keys");
+        let end: u64 = (self.next + new).saturating_sub(ring);
+        let held = self.held.iter().map(|held| held.lowest).filter(|_| !canary::armed(Canary::HeldKeyCooled));
+        let (held, stored) = (held.min().unwrap_or(u64::MAX), self.cold.stored.max(self.live));
+        // What has expired goes one entry at a time, as keys are admitted.
+        if end <= self.first.max(self.live.min(held)) {
+            return Preparing::Ready;
+        }
+        match end.min(held).min(stored).min(self.first + COOLED_TOGETHER) {
+            to if to > self.first => self.cool(to),
+            _ if held <= self.first => return Preparing::Waits,
+            _ => return Preparing::WaitsForKeys,
+        }
+        Preparing::Moved
+    }
+
+    fn recall(&mut self, events: &[u8], disk: &mut Disk) -> Preparing {
+        if self.cold_keys() > 0 && self.recall.probed < events.len() {
+            self.probe(events);
+            if self.recall.probed < events.len() {
+                return Preparing::Moved;
+            }
+        }
+        let Recall { candidates, reading, found, .. } = &mut self.recall;
+        while reading.len() < READ_TOGETHER
+            && let Some((record, keys)) = candidates.pop_first()
+        {
+            reading.push_back((disk.read(record.place, true), record, keys));
+            self.records_read += 1;
+        }
+        let Some((ticket, record, keys)) = reading.front_mut() else { return Preparing::Ready };
+        let payload = disk.take(*ticket).and_then(|payload| disk.unless_damaged(record.checked(payload)));
+        let Some(payload) = payload else { return Preparing::Waits };
+        keys.sort_unstable();
+        for (number, bytes) in (record.first..).zip(payload.as_chunks::<SAVED_KEY_BYTES>().0) {
+            let entry = Entry::from_bytes(bytes);
+            if (self.live..self.first).contains(&number) && keys.binary_search(&entry.key()).is_ok() {
+                found.numbers.insert(entry.key(), number);
+                found.entries.insert(number, entry);
+            }
+        }
+        reading.pop_front();
+        Preparing::Moved
+    }
+
+    /// Looks the next keys up, table by table, so that the misses of the cache overlap.
+    fn probe(&mut self, events: &[u8]) {
+        let mut rest: &[u8] = &events[self.recall.probed..];
+        for _ in 0..PROBED_TOGETHER / BLOCK {
+            let (mut keys, mut count) = ([(EventKey(0), 0); BLOCK], 0);
+            while count < BLOCK && !rest.is_empty() {
+                // Nothing behind an event that cannot be read is examined.
+                let Ok((event, after)) = Event::parse(core::mem::take(&mut rest)) else { break };
+                keys[count] = (event.key(), self.cold.hash(event.key()));
+                (rest, count) = (after, count + usize::from(event.number().is_none()));
+            }
+            let (cold, candidates) = (&self.cold, &mut self.recall.candidates);
+            for (at, table) in cold.tables.iter().enumerate() {
+                let next = cold.tables.get(at + 1);
+                if at == 0 {
+                    keys[..count].iter().for_each(|(_, hash)| table.prefetch(*hash));
+                }
+                for (key, hash) in &keys[..count] {
+                    next.inspect(|next| next.prefetch(*hash));
+                    table.find(*hash, |numbers| {
+                        let mut number: u64 = numbers.start.max(self.live);
+                        while number < numbers.end {
+                            let record: KeysAt = cold.records.of(number).expect("a cold key is in a record");
+                            candidates.entry(record).or_default().push(*key);
+                            number = record.next;
+                        }
+                    });
+                }
+            }
+        }
+        self.recall.probed = events.len() - rest.len();
+    }
+}
+
+/// Keys of one step (X12).
+const COOLED_TOGETHER: u64 = 2048;
+const PROBED_TOGETHER: usize = 1024;
+
+/// Keys whose buckets are asked for at once.
+const BLOCK: usize = 32;
+
+/// Records that one stripe reads at once.
+const READ_TOGETHER: usize = 16;

@@ -1,0 +1,95 @@
+//! How much of its state a replica holds in memory. No checker knows of that, because no outcome depends on it (G1).
+
+use std::fmt;
+
+use assize_shards::{Budget, Grain, StorageCounts};
+use assize_wal::memory::Random;
+
+use crate::replica::Replica;
+
+/// More keys and entities than any run has.
+pub const WHOLE: Budget = Budget { keys: 20_000, ..Budget::ALL };
+
+/// A budget from a few records to everything, in pieces so small that a run reaches spills, merges and cold keys.
+/// `hash_mask` stays the same for a disk.
+pub fn draw(random: &mut Random, hash_mask: u64) -> Budget {
+    let mut among = |all: &[u32]| all[random.below(all.len() as u64) as usize];
+    Budget {
+        // A stripe has at most 53 events.
+        keys: among(&[54, 54, 64, 100, 300, WHOLE.keys]),
+        entities: among(&[2, 3, 4, 8, 16, 40, u32::MAX]),
+        prewarm: among(&[0, 1, 1]) == 1,
+        grain: Grain {
+            page_rows: among(&[1, 2, 5, u32::MAX]),
+            record_pages: among(&[1, 2, 16]),
+            range_pages: among(&[1, 4, 64]),
+            fan_in: among(&[2, 3, 8]),
+            full_merge_bytes: among(&[0, 200_000, u32::MAX]).into(),
+            group_keys: among(&[1, 4, 16]),
+            checkpoint_entities: among(&[100, u32::MAX, u32::MAX]),
+            hash_mask,
+        },
+    }
+}
+
+impl Replica {
+    /// A start may have another budget than the one before. Hashes are cut to a few bits on some disks.
+    pub(crate) fn draw_budget(&mut self) {
+        if self.shape.draws_budget {
+            let hash_mask: u64 = if (self.budget_seed >> 8).is_multiple_of(4) { 0xf << 60 } else { u64::MAX };
+            self.shape.budget = draw(&mut Random(self.budget_seed ^ self.starts << 40), hash_mask);
+            crate::seeds::trace!("replica {} starts with {:?}", self.shape.replica, self.shape.budget);
+        }
+    }
+
+    /// What its shards have done with their disks, over all starts.
+    #[must_use]
+    pub fn stored(&self) -> Stored {
+        let shards = self.cores.iter().flat_map(|core| core.shard_gauges());
+        shards.fold(self.stored_before, |sum, shard| {
+            let StorageCounts { key_reads, page_reads, spills, merges, full_merges, waits, .. } =
+                shard.storage;
+            sum.and(Stored { key_reads, page_reads, spills, merges, full_merges, waits })
+        })
+    }
+}
+
+/// How often shards needed their disks, as [`StorageCounts`] counts it.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Stored {
+    /// Reads for cold keys.
+    pub key_reads: u64,
+    /// Reads for entities.
+    pub page_reads: u64,
+    /// Spills.
+    pub spills: u64,
+    /// Merges.
+    pub merges: u64,
+    /// The full ones of them.
+    pub full_merges: u64,
+    /// Waits for room.
+    pub waits: u64,
+}
+
+impl Stored {
+    /// Both together.
+    #[must_use]
+    pub fn and(self, other: Stored) -> Stored {
+        Stored {
+            key_reads: self.key_reads + other.key_reads,
+            page_reads: self.page_reads + other.page_reads,
+            spills: self.spills + other.spills,
+            merges: self.merges + other.merges,
+            full_merges: self.full_merges + other.full_merges,
+            waits: self.waits + other.waits,
+        }
+    }
+}
+
+impl fmt::Display for Stored {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Stored { key_reads, page_reads, spills, merges, full_merges, waits } = self;
+        write!(f, "{key_reads} reads of keys, {page_reads} of entities, {waits} waits for room, ")?;
+        write!(f, "{spills} spills, {merges} merges, {full_merges} of them full")
+    }
+}
