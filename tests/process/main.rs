@@ -5,6 +5,7 @@
 //! | `crash.rs` | is every answered event there exactly once after a kill at any moment |
 //! | `checkpoints.rs` | the same when it starts from checkpoints, on other cores, and is killed in all of it |
 //! | `bounded.rs` | does the data directory stay within its bounds, whatever comes |
+//! | `memory.rs` | does everything work with many times more state than memory |
 //! | `bad_input.rs`, `bad_manners.rs` | is malformed, slow and half-open input refused, and everyone else served |
 //! | `answers.rs` | what is a client told when there is no room, no time, or another body |
 //! | `applications/` | transactions, timers, changes, and domains that join |
@@ -43,6 +44,7 @@ mod http_limits;
 mod interrupted;
 mod load;
 mod machines;
+mod memory;
 mod metrics;
 mod outcomes;
 mod quarantine;

@@ -350,6 +350,72 @@ pub const METRICS: &[Metric] = &[
         Value::Shard(|shard| shard.entities_capacity),
         "Entities at which a shard takes no new ones",
     ),
+    gauge(
+        "assize_shard_cold_keys",
+        BY_SHARD,
+        Value::Shard(|shard| shard.cold_keys),
+        "Live keys of a shard that lie on the disk only",
+    ),
+    counter(
+        "assize_shard_key_reads_total",
+        BY_SHARD,
+        Value::Shard(|shard| shard.key_reads),
+        "Reads of a shard for keys that lie on the disk",
+    ),
+    gauge(
+        "assize_shard_cached_entities",
+        BY_SHARD,
+        Value::Shard(|shard| shard.cached),
+        "Entities that a shard holds in memory",
+    ),
+    counter(
+        "assize_shard_cache_misses_total",
+        BY_SHARD,
+        Value::Shard(|shard| shard.loads),
+        "Entities that a shard looked for in its runs",
+    ),
+    counter(
+        "assize_shard_page_reads_total",
+        BY_SHARD,
+        Value::Shard(|shard| shard.page_reads),
+        "Pages of runs that a shard read for such entities",
+    ),
+    counter(
+        "assize_shard_memory_waits_total",
+        BY_SHARD,
+        Value::Shard(|shard| shard.waits),
+        "Times that a slot waited until a shard had made room in memory",
+    ),
+    gauge(
+        "assize_shard_runs",
+        BY_SHARD,
+        Value::Shard(|shard| shard.runs),
+        "Sorted runs in which a shard keeps entities",
+    ),
+    counter(
+        "assize_shard_merges_total",
+        BY_SHARD,
+        Value::Shard(|shard| shard.merges),
+        "Merges of runs that a shard has ended",
+    ),
+    in_unit(
+        "bytes",
+        gauge(
+            "assize_shard_run_bytes",
+            BY_SHARD,
+            Value::Shard(|shard| shard.run_bytes),
+            "Bytes of a shard's log of runs",
+        ),
+    ),
+    in_unit(
+        "bytes",
+        gauge(
+            "assize_shard_summary_bytes",
+            BY_SHARD,
+            Value::Shard(|shard| shard.summary_bytes),
+            "Memory with which a shard finds keys and entities on its disk",
+        ),
+    ),
     counter(
         "assize_shard_events_total",
         &["shard", "status"],

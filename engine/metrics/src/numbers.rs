@@ -148,6 +148,26 @@ numbers! {
         entities,
         /// At so many it takes no new ones (D5).
         entities_capacity,
+        /// Live keys that lie on the disk only.
+        cold_keys,
+        /// Reads for keys that lie on the disk.
+        key_reads,
+        /// Entities that it holds in memory.
+        cached,
+        /// Entities that it looked for in its runs.
+        loads,
+        /// Pages of runs that it read for such entities.
+        page_reads,
+        /// Times that a slot waited until it had made room in memory.
+        waits,
+        /// Sorted runs in which it keeps entities.
+        runs,
+        /// Merges of runs that it has ended.
+        merges,
+        /// Bytes of its log of runs.
+        run_bytes,
+        /// Memory with which it finds keys and entities on its disk.
+        summary_bytes,
         /// Events that its domains applied, since this start; the next ones likewise.
         applied,
         /// Events that its domains refused.

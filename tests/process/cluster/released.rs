@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::replicas::{Cluster, REPLICAS, Running};
 use crate::ctl::ctl_document;
 use crate::faces::ask_until;
+use crate::memory::{LEAST, Shop};
 use crate::rng::Rng;
 use crate::site::{Settings, assizectl};
 
@@ -76,8 +77,26 @@ fn v9_what_released_programs_stored_opens_whole() {
         }
         let sensor = ctl_document(&["get", "telemetry", "sensor:7:1", "--http", &http], 0);
         assert_eq!(sensor["state"]["alarm"]["raised"], true, "{sensor}");
-        running.settle();
+        lower_the_memory(running);
     }
+}
+
+/// G2: the cluster raises its capacities, and its replicas start with less memory than those need.
+fn lower_the_memory(mut running: Running<'_>) {
+    let (cluster, http) = (running.cluster, running.engine(0).http());
+    ctl_document(
+        &["members", "set", "--entity-capacity", "1Mi", "--warden-capacity", "1Mi", "--http", &http],
+        0,
+    );
+    running.settle();
+    cluster.sites.iter().for_each(|site| drop(site.more.replace(LEAST.to_owned())));
+    let mut running = Running::start(cluster);
+    let shop = Shop::open(&mut cluster.client(), 20_000);
+    running.restart(0);
+    shop.check(&mut cluster.client());
+    let found = ctl_document(&["get", "inventory", "item:1:4", "--http", &running.engine(1).http()], 0);
+    assert_eq!(found["state"]["quantity"], 4321);
+    running.settle();
 }
 
 /// The three replicas in the archive of this release.

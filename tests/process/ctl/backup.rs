@@ -260,7 +260,7 @@ fn kill_in_the_middle(take: &[&str]) {
     assert!(Path::new(take[2]).join("incomplete").exists(), "there is nothing to begin with");
 }
 
-pub(super) fn folder() -> TempDir {
+pub(crate) fn folder() -> TempDir {
     let folder = tempfile::Builder::new().prefix("backups-").tempdir_in(env!("CARGO_TARGET_TMPDIR"));
     folder.expect("a folder for backups")
 }
@@ -287,6 +287,6 @@ pub(super) fn number(document: &Value, name: &str) -> u64 {
     document[name].as_u64().unwrap_or_else(|| panic!("no {name} in {document}"))
 }
 
-pub(super) fn path(path: &Path) -> &str {
+pub(crate) fn path(path: &Path) -> &str {
     path.to_str().expect("a path in letters")
 }

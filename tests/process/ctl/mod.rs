@@ -17,7 +17,7 @@
 
 mod agreed;
 mod asking;
-mod backup;
+pub(crate) mod backup;
 mod damaged;
 mod import;
 mod members;

@@ -35,7 +35,19 @@ fn every_metric_is_moved_by_something() {
     one_replica_that_is_full(&mut seen);
     one_replica_that_gets_a_learner(&mut seen);
     one_replica_with_a_timer_that_never_ends(&mut seen);
+    one_replica_that_outgrows_its_memory(&mut seen);
     assert_eq!(seen.unmoved(), NOT_MOVED, "never had two values");
+}
+
+fn one_replica_that_outgrows_its_memory(seen: &mut Seen) {
+    let site = crate::memory::small_site(Settings::small());
+    let engine = site.start();
+    seen.scrape(&engine);
+    let mut shop = crate::memory::Shop::open(&mut engine.client(), 140_000);
+    shop.trade(&mut engine.client(), 1000);
+    shop.check(&mut engine.client());
+    seen.until(&engine, "cold keys were read", |it| it.sum("assize_shard_key_reads_total", &[]) > 0.0);
+    engine.kill();
 }
 
 fn one_replica_with_a_timer_that_never_ends(seen: &mut Seen) {

@@ -11,12 +11,11 @@ use crate::replica::Replica;
 pub const WHOLE: Budget = Budget { keys: 20_000, ..Budget::ALL };
 
 /// A budget from a few records to everything, in pieces so small that a run reaches spills, merges and cold keys.
-/// `hash_mask` stays the same for a disk.
-pub fn draw(random: &mut Random, hash_mask: u64) -> Budget {
+/// The ring must take a stripe's events, and `hash_mask` stays the same for a disk.
+pub fn draw(random: &mut Random, stripe_events: u32, hash_mask: u64) -> Budget {
     let mut among = |all: &[u32]| all[random.below(all.len() as u64) as usize];
     Budget {
-        // A stripe has at most 53 events.
-        keys: among(&[54, 54, 64, 100, 300, WHOLE.keys]),
+        keys: stripe_events + among(&[0, 1, 8, 30, 200, WHOLE.keys]),
         entities: among(&[2, 3, 4, 8, 16, 40, u32::MAX]),
         prewarm: among(&[0, 1, 1]) == 1,
         grain: Grain {
@@ -37,7 +36,8 @@ impl Replica {
     pub(crate) fn draw_budget(&mut self) {
         if self.shape.draws_budget {
             let hash_mask: u64 = if (self.budget_seed >> 8).is_multiple_of(4) { 0xf << 60 } else { u64::MAX };
-            self.shape.budget = draw(&mut Random(self.budget_seed ^ self.starts << 40), hash_mask);
+            let mut random = Random(self.budget_seed ^ self.starts << 40);
+            self.shape.budget = draw(&mut random, self.shape.stripe_events, hash_mask);
             crate::seeds::trace!("replica {} starts with {:?}", self.shape.replica, self.shape.budget);
         }
     }

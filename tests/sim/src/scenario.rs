@@ -57,6 +57,8 @@ impl Scenario {
                 if random.below(3) == 0 {
                     options.faults = Faults { down_one_in: 700, ..Faults::crashes(&mut random) };
                 }
+                // A slot that needs the disk to make room waits while that is full, and here it would stay full.
+                (options.faults.segments_left, options.shape.segments_max) = (None, 1000);
                 options.shape.draws_budget = true;
                 // Under version 6 only keys leave the memory.
                 options.shape.lock = if random.below(8) == 0 { EngineVersion::V6 } else { EngineVersion::V7 };

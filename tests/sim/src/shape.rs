@@ -187,7 +187,7 @@ impl Shape {
     pub fn agreed(&self) -> Agreed {
         let Shape { ttl_ns, warden_capacity, entity_capacity, .. } = *self;
         // Its first slot is not one that switches to it. Clusters have that.
-        let engine = if self.is_alone() { EngineVersion::V6 } else { EngineVersion::FIRST };
+        let engine = if self.is_alone() { self.lock } else { EngineVersion::FIRST };
         Agreed { engine, routing: self.routing(), ttl_ns, warden_capacity, entity_capacity }
     }
 

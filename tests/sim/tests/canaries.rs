@@ -49,6 +49,61 @@ const CAUGHT: &[Row] = &[
     (Canary::OutcomesGivenUp, Scenario::Crash, &["checkpoint"]),
     (Canary::KeysGivenUp, Scenario::Crash, &["durability"]),
     (Canary::TurnForgotten, Scenario::Load, &["liveness"]),
+    (
+        Canary::WaitsForRoomInVain,
+        Scenario::Memory,
+        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
+    ),
+    (
+        Canary::HeldKeyCooled,
+        Scenario::Memory,
+        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
+    ),
+    (
+        Canary::CooledWhileExamined,
+        Scenario::Memory,
+        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
+    ),
+    (
+        Canary::ColdExpiresByGroup,
+        Scenario::Memory,
+        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
+    ),
+    (
+        Canary::LoadNotAwaited,
+        Scenario::Memory,
+        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
+    ),
+    (
+        Canary::EvictedUnwritten,
+        Scenario::Memory,
+        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
+    ),
+    (
+        Canary::GivenUpClears,
+        Scenario::Memory,
+        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
+    ),
+    (
+        Canary::SpillInCheckpoint,
+        Scenario::Memory,
+        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
+    ),
+    (
+        Canary::TombstoneDropped,
+        Scenario::Memory,
+        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
+    ),
+    (
+        Canary::RunsGivenUp,
+        Scenario::Memory,
+        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
+    ),
+    (
+        Canary::SumBookedEarly,
+        Scenario::Memory,
+        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
+    ),
 ];
 
 /// The same in a cluster.

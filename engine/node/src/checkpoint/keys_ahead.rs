@@ -1,6 +1,7 @@
 //! Keys are written to their log while events come, and not when a checkpoint is taken (W5): they are a quarter of what
 //! a replica writes, and so much at once would take the disk from the events that come meanwhile.
 
+use alloc::vec;
 use alloc::vec::Vec;
 
 use assize_shards::{PartRecord, SavedKeys, Shard, TablePiece};
@@ -18,9 +19,9 @@ pub(super) struct KeysAhead {
     /// Bytes appended and not durable, and those since a flush was asked for.
     unflushed_bytes: usize,
     unasked_bytes: usize,
-    /// The keys since the last active checkpoint are to be written again: some may be missing, or something else may
-    /// have been written beside them.
-    is_spoilt: bool,
+    /// By seat, whether the keys since the last active checkpoint are to be written again: some may be missing, or
+    /// something else may have been written beside them.
+    is_spoilt: Vec<bool>,
 }
 
 impl KeysAhead {
@@ -28,12 +29,12 @@ impl KeysAhead {
     pub(super) fn new(shards: usize, together: u64, keys: &Log) -> KeysAhead {
         let together = together.min((payload_bytes_max(keys) / SAVED_KEY_BYTES) as u64);
         let records = (0..shards).map(|_| Vec::new()).collect();
-        KeysAhead { together, records, unflushed_bytes: 0, unasked_bytes: 0, is_spoilt: false }
+        KeysAhead { together, records, unflushed_bytes: 0, unasked_bytes: 0, is_spoilt: vec![false; shards] }
     }
 
     /// What was written since the last active checkpoint does not count: the next one has the keys written again.
     pub(super) fn spoil(&mut self) {
-        self.is_spoilt = true;
+        self.is_spoilt.fill(true);
         self.unflushed_bytes = 0;
         self.records.iter_mut().for_each(Vec::clear);
     }
@@ -41,7 +42,7 @@ impl KeysAhead {
     /// The parts of a checkpoint that is about to be taken: they begin with what is written already. None of the shards
     /// is in the middle of another one.
     pub(super) fn begin_parts(&mut self, shards: &mut [Shard], keys: &mut Log) -> Vec<Part> {
-        self.write_again(shards);
+        shards.iter_mut().enumerate().for_each(|(seat, shard)| self.write_again(seat, shard));
         keys.request_flush();
         (self.unflushed_bytes, self.unasked_bytes) = (0, 0);
         self.records.iter_mut().map(|records| Part::after(core::mem::take(records))).collect()
@@ -75,17 +76,34 @@ impl KeysAhead {
     }
 
     /// Writes whole records of what the shards have. `parts`: those of a checkpoint that is being taken, if there is
-    /// one.
-    pub(super) fn step(&mut self, shards: &mut [Shard], parts: Option<&[Part]>, keys: &mut Log) {
-        if parts.is_none() {
-            self.write_again(shards);
-        }
+    /// one. Beside one that `is_failing` only the keys are written that a slot waits for.
+    pub(super) fn step(
+        &mut self,
+        shards: &mut [Shard],
+        mut parts: Option<&mut [Part]>,
+        is_failing: bool,
+        keys: &mut Log,
+    ) {
         for (seat, shard) in shards.iter_mut().enumerate() {
-            if parts.is_none_or(|parts| parts[seat].has_keys()) {
+            let part = parts.as_deref_mut().map(|parts| &mut parts[seat]).filter(|part| !part.has_keys());
+            let is_awaited: bool = shard.keys_awaited().is_some();
+            if part.is_none() && !is_failing {
+                self.write_again(seat, shard);
                 self.step_shard(seat, shard, keys);
                 write_table(shard, keys);
+            } else if is_awaited && !shard.is_taking_checkpoint() {
+                // The shard cannot reach the checkpoint's slot without them, so they are that checkpoint's.
+                self.write_again(seat, shard);
+                let before: usize = self.records[seat].len();
+                self.step_shard(seat, shard, keys);
+                if let Some(part) = part {
+                    for written in self.records[seat].drain(before..) {
+                        self.unflushed_bytes -= written.bytes;
+                        part.add_keys(written);
+                    }
+                }
             }
-            if shard.keys_awaited().is_some() {
+            if is_awaited {
                 keys.request_flush();
             }
         }
@@ -128,9 +146,9 @@ impl KeysAhead {
         }
     }
 
-    fn write_again(&mut self, shards: &mut [Shard]) {
-        if core::mem::take(&mut self.is_spoilt) {
-            shards.iter_mut().for_each(|shard| shard.write_keys_again(0));
+    fn write_again(&mut self, seat: usize, shard: &mut Shard) {
+        if core::mem::take(&mut self.is_spoilt[seat]) {
+            shard.write_keys_again(0);
         }
     }
 }

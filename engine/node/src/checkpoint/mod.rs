@@ -258,10 +258,13 @@ impl Checkpoints {
     /// Writes keys for the next checkpoint, unless one that is being taken, or was given up, comes first.
     fn write_keys_ahead(&mut self, shards: &mut [Shard], keys: &mut Log) {
         let Checkpoints { taking, keys_ahead, given_up, .. } = self;
-        let failed = taking.as_ref().is_some_and(|taking| taking.failed.is_some());
-        if !failed && given_up.is_none() {
-            keys_ahead.step(shards, taking.as_ref().map(|taking| &*taking.parts), keys);
+        if taking.as_ref().is_some_and(|taking| taking.incoming.is_some()) {
+            return;
         }
+        let is_failing = given_up.is_some() || taking.as_ref().is_some_and(|taking| taking.failed.is_some());
+        // The parts of a checkpoint that follows one that was given up have no keys.
+        let parts = taking.as_mut().filter(|_| given_up.is_none()).map(|taking| &mut *taking.parts);
+        keys_ahead.step(shards, parts, is_failing, keys);
     }
 
     /// What was taken was reported.

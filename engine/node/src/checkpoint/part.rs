@@ -108,6 +108,12 @@ impl Part {
         }
     }
 
+    /// One more such record, which is not durable yet.
+    pub(super) fn add_keys(&mut self, written: Written) {
+        self.unflushed_bytes += written.bytes;
+        self.records.push(written);
+    }
+
     /// Its records of keys.
     pub(super) fn into_keys(self) -> impl Iterator<Item = Written> {
         self.records.into_iter().filter(|written| matches!(written.record, PartRecord::Keys { .. }))

@@ -13,7 +13,9 @@ pub(super) fn spoil_parts(bytes: &[u8], random: &mut Random) -> Vec<u8> {
         let parsed = parse(rest);
         let PeerParsed::Whole { frame, bytes } = parsed else { panic!("a replica sends whole frames") };
         match PeerMessage::parse(&frame) {
-            Ok(PeerMessage::Shard(ShardMessage::Part(record))) if is_digested(record.item) => {
+            Ok(PeerMessage::Shard(ShardMessage::Part(record)))
+                if is_digested(record.item) && !record.bytes.is_empty() =>
+            {
                 let mut wrong = record.bytes.to_vec();
                 let bit = random.below(8 * wrong.len() as u64) as usize;
                 wrong[bit / 8] ^= 1 << (bit % 8);

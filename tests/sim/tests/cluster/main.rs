@@ -6,6 +6,7 @@ mod health;
 mod leases;
 mod liveness;
 mod members;
+mod memory;
 mod quarantine;
 mod skeleton;
 mod swarm;

@@ -7,6 +7,7 @@ mod crash;
 mod duplicates;
 mod flips;
 mod load;
+mod memory;
 mod one_request;
 mod room;
 mod stop;

@@ -1,0 +1,202 @@
+//! State that outgrows memory (G1 to G21): replicas with the least memory that they can be given, and many times as
+//! much state.
+
+use assize_client::{AnswerOwned, Client, NewEvent};
+use assize_inventory::InventoryEvent;
+use assize_wire::EventKey;
+use assize_wire::outcome::Status;
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, Running};
+use crate::ctl::backup::{folder, path};
+use crate::ctl::{ctl, ctl_document, ctl_json};
+use crate::engine::Engine;
+use crate::faces::{ask, ask_until, post};
+use crate::load::{WAREHOUSE, adjust, inventory, item_of, quantities_of};
+use crate::site::{Settings, Site, text};
+
+/// Each shard then holds 4,096 entities and 131,072 keys.
+pub(crate) const LEAST: &str = "[memory]\nkeys = 0\nentities = 0\n";
+const CACHED: u64 = 4096;
+const RING: u64 = 128 << 10;
+
+/// A site with the default capacities, and the least memory.
+pub(crate) fn small_site(settings: Settings) -> Site {
+    let site = Site::new(settings);
+    site.more.replace(LEAST.to_owned());
+    site.format(&[]);
+    site
+}
+
+/// What was submitted and answered, and the stock that a plain loop has.
+pub(crate) struct Shop {
+    stock: Vec<u64>,
+    sent: Vec<(NewEvent, AnswerOwned)>,
+}
+
+impl Shop {
+    /// Brings so many items into being.
+    pub(crate) fn open(client: &mut Client, items: u64) -> Shop {
+        let mut shop = Shop { stock: (0..items).map(|item| 1000 + item % 7).collect(), sent: Vec::new() };
+        shop.send(client, (0..items).map(|item| adjust(item, 1000 + item as i64 % 7)).collect());
+        shop
+    }
+
+    /// So many transfers between items all over the shop.
+    pub(crate) fn trade(&mut self, client: &mut Client, count: u64) {
+        let (items, before) = (self.stock.len() as u64, self.sent.len() as u64);
+        let transfer = |number: u64| {
+            let from = number * 7919 % items;
+            let to = (from + 1 + number * 104_729 % (items - 1)) % items;
+            self.stock[from as usize] -= 1;
+            self.stock[to as usize] += 1;
+            inventory(&InventoryEvent::Transfer { from: item_of(from), to: item_of(to), quantity: 1 })
+        };
+        let events = (before..before + count).map(transfer).collect();
+        self.send(client, events);
+    }
+
+    fn send(&mut self, client: &mut Client, mut events: Vec<NewEvent>) {
+        for (at, event) in events.iter_mut().enumerate() {
+            event.key = Some(EventKey(1 + (self.sent.len() + at) as u128));
+        }
+        for events in events.chunks(8000) {
+            let answers = client.submit_in_any_order(events).expect("they are answered");
+            assert_eq!(answers.iter().find(|answer| !answer.took_effect()), None);
+            self.sent.extend(events.iter().cloned().zip(answers));
+        }
+    }
+
+    /// Keys of every age get their first answers, and every item holds what the loop has.
+    pub(crate) fn check(&self, client: &mut Client) {
+        let (events, first): (Vec<NewEvent>, Vec<AnswerOwned>) =
+            self.sent.iter().step_by(499).cloned().unzip();
+        for (again, first) in
+            client.submit_in_any_order(&events).expect("they are answered").iter().zip(first)
+        {
+            assert_eq!((again.status, again.first_status), (Status::Duplicate, Status::Applied));
+            assert_eq!((again.position, &again.response), (first.position, &first.response));
+        }
+        let items: Vec<u64> = (0..self.stock.len() as u64).collect();
+        let found: Vec<u64> = items.chunks(1000).flat_map(|items| quantities_of(client, items)).collect();
+        assert_eq!(found.iter().zip(&self.stock).position(|(found, expected)| found != expected), None);
+    }
+}
+
+/// The sum of a metric over all shards.
+fn metric(engine: &Engine, name: &str) -> u64 {
+    let page = ask_until(engine, "/metrics", |answer| answer.status == 200).body;
+    let of_shards = page.lines().filter(|line| line.starts_with(&format!("assize_shard_{name}{{")));
+    of_shards.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+}
+
+fn wait_until_in_force(engine: &Engine) {
+    ask_until(engine, "/v1/status", |status| status.json()["engine"]["in_force"] == 7);
+}
+
+#[test]
+fn g1_state_beyond_memory_survives_kills_other_cores_and_other_budgets() {
+    const ITEMS: u64 = 20 * CACHED;
+    let maps = Settings::on_each_core_map();
+    let mut site = small_site(Settings { checkpoint_bytes: "4MiB", ..maps[0].clone() });
+    let engine = site.start();
+    let mut shop = Shop::open(&mut engine.client(), ITEMS);
+    shop.trade(&mut engine.client(), 2 * RING - ITEMS + 20_000);
+    shop.check(&mut engine.client());
+    assert!(metric(&engine, "cold_keys") > 0 && metric(&engine, "key_reads_total") > 0);
+    assert!(metric(&engine, "merges_total") > 0 && metric(&engine, "page_reads_total") > ITEMS / 2);
+    assert!(metric(&engine, "cached_entities") < 4 * CACHED, "the caches hold about their budget");
+    engine.kill();
+
+    for (map, memory) in maps[1..].iter().zip([LEAST, "", LEAST]) {
+        (site.settings.cores, site.settings.control_apart) = (map.cores.clone(), map.control_apart);
+        site.more.replace(memory.to_owned());
+        let engine = site.start();
+        shop.trade(&mut engine.client(), 5000);
+        shop.check(&mut engine.client());
+        engine.kill();
+    }
+
+    // The offline commands come to the state that the replica had.
+    let engine = site.start();
+    engine.terminate();
+    let (slot, digest) = engine.wait_for_digest();
+    let found = ctl_document(&["digest", "--data", path(&site.data())], 0);
+    assert_eq!((&found["slot"], &found["digest"]), (&json!(slot), &json!(digest)));
+    ctl(&["wal", "verify", "--data", path(&site.data())], 0);
+}
+
+#[test]
+fn g18_a_backup_of_state_beyond_memory_is_restored() {
+    let (site, backups) = (small_site(Settings::with_checkpoints(vec![vec![0]])), folder());
+    let engine = site.start();
+    let mut shop = Shop::open(&mut engine.client(), 10 * CACHED);
+    shop.trade(&mut engine.client(), RING - 8 * CACHED);
+    assert!(metric(&engine, "cold_keys") > 0);
+    engine.stop();
+    ctl(&["backup", "take", path(backups.path()), "--data", path(&site.data())], 0);
+    std::fs::remove_dir_all(site.data()).unwrap();
+    ctl(&["restore", path(backups.path()), "--data", path(&site.data()), "--replica", "0"], 0);
+    let engine = site.start();
+    shop.check(&mut engine.client());
+    assert!(metric(&engine, "cached_entities") < 2 * CACHED && metric(&engine, "cold_keys") > 0);
+}
+
+#[test]
+fn g10_a_list_under_load_has_each_entity_once_and_a_cold_hold_expires() {
+    const ITEMS: u64 = 10 * CACHED;
+    let site = small_site(Settings::with_checkpoints(vec![vec![0]]));
+    let engine = site.start();
+    ask_until(&engine, "/v1/status", |status| status.json()["domains"][0]["version"] == 3);
+    let event = |event: Value| post(&engine, None, &json!({"domain": "inventory", "event": event})).status;
+    assert_eq!(event(json!({"count": {"item": "item:1:1", "quantity": 5}})), 200);
+    let mut shop = Shop::open(&mut engine.client(), ITEMS);
+    let listed = std::thread::scope(|scope| {
+        scope.spawn(|| shop.trade(&mut crate::engine::client_of(&site.address()), 30_000));
+        ctl_json(&["list", "inventory", "--http", &engine.http()], 0)
+    });
+    let mut names: Vec<&str> = listed.iter().map(|found| found["entity"].as_str().unwrap()).collect();
+    names.retain(|name| name.starts_with(&format!("item:{WAREHOUSE}:")));
+    let all = names.len() as u64;
+    names.sort_unstable();
+    names.dedup();
+    assert_eq!((all, names.len() as u64), (ITEMS, ITEMS));
+
+    let hold = json!({"item": "item:1:1", "reservation": "hold:a", "quantity": 2, "expires_in_s": 4});
+    assert_eq!(event(json!({"reserve": hold})), 200);
+    let item = "/v1/entities/inventory/item:1:1";
+    assert_eq!(ask(&engine, "GET", item).json()["state"]["reserved"], 2);
+    // The hold lies in a run that a checkpoint lists, and the start must find its timer there.
+    ctl(&["checkpoint", "--http", &engine.http()], 0);
+    engine.kill();
+    let engine = site.start();
+    ask_until(&engine, item, |read| read.status == 200 && read.json()["state"]["reserved"] == 0);
+}
+
+#[test]
+fn g22_replicas_with_other_budgets_agree_and_take_cold_state_over() {
+    let cores: [(&[&[u16]], bool); 3] = [(&[&[0]], false); 3];
+    let cluster = Cluster::placed(&Settings::small(), cores, |_, _| {});
+    for (site, memory) in cluster.sites.iter().zip([LEAST, LEAST, ""]) {
+        site.more.replace(memory.to_owned());
+        site.format(&["--cluster", "c1", "--routing-seed", "5", "--body-seed", "6", "--replicas", "3"]);
+    }
+    let mut running = Running::start(&cluster);
+    wait_until_in_force(running.engine(0));
+    let mut shop = Shop::open(&mut cluster.client(), 10 * CACHED);
+    shop.trade(&mut cluster.client(), RING - 8 * CACHED);
+    // A small replica is rebuilt from a small one and a whole one.
+    running.engines[1].take().expect("it runs").stop();
+    let rebuild = cluster.sites[1].run("rebuild", &[]);
+    assert!(rebuild.status.success(), "{}", text(&rebuild));
+    running.spawn(1);
+    running.engine(1).wait_until_said("starting again from the checkpoint that was taken over", 1);
+    // Nothing is answered without it now.
+    running.kill(2);
+    shop.trade(&mut cluster.client(), 1000);
+    shop.check(&mut cluster.client());
+    assert!(metric(running.engine(1), "cached_entities") < 2 * CACHED);
+    running.spawn(2);
+    running.wait_until_serving();
+    running.settle();
+}
