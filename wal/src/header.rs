@@ -26,6 +26,7 @@
 //! | 120..128 | last | accept: ballot. outcomes: last slot. entities: its number. keys: the next key. part: records |
 //!
 //! A table has `first` and `last` as keys do. A run has its id as `first`, and the record's number as `last`.
+//! Kind 11 is a segment's contents, with that segment as `first`.
 
 use core::fmt;
 
@@ -121,6 +122,11 @@ pub enum Entry {
         /// How many there are.
         pieces: u32,
     },
+    /// The payload lists the records of an earlier segment of the same log (G20).
+    Contents {
+        /// That segment.
+        segment: SegmentId,
+    },
 }
 
 /// The kind alone.
@@ -146,6 +152,8 @@ pub enum RecordKind {
     Run,
     /// A table of cold keys.
     Table,
+    /// The contents of a segment.
+    Contents,
 }
 
 /// Accepted-through: every slot up to `slot` is accepted here, the last under `ballot`. Compared in that order.
@@ -230,6 +238,7 @@ impl Entry {
             Entry::Part { .. } => RecordKind::Part,
             Entry::Run { .. } => RecordKind::Run,
             Entry::Table { .. } => RecordKind::Table,
+            Entry::Contents { .. } => RecordKind::Contents,
         }
     }
 
@@ -256,6 +265,7 @@ impl fmt::Display for RecordKind {
             RecordKind::Part => "checkpoint's head",
             RecordKind::Run => "run of entities",
             RecordKind::Table => "table of cold keys",
+            RecordKind::Contents => "segment's contents",
         })
     }
 }
@@ -376,6 +386,11 @@ impl RecordHeader {
         }
     }
 
+    /// As it lies on the device.
+    pub(crate) fn encode(&self, identity: &LogIdentity) -> [u8; RECORD_HEADER_BYTES] {
+        zerocopy::transmute!(RawHeader { checksum: self.checksum.into(), ..self.to_raw(identity) })
+    }
+
     fn to_raw(self, identity: &LogIdentity) -> RawHeader {
         let (hash, shard, first, last) = match self.entry {
             Entry::Stripe(stripe) => (stripe.hash, stripe.shard, 0, 0),
@@ -388,6 +403,7 @@ impl RecordHeader {
             Entry::Table { shard, first, next, piece, pieces } => {
                 (word_hash(u64::from(pieces) << 32 | u64::from(piece)), shard, first, next)
             }
+            Entry::Contents { segment } => (Hash::ZERO, ShardId(0), segment.0, 0),
             Entry::Idle | Entry::Start => (Hash::ZERO, ShardId(0), 0, 0),
         };
         RawHeader {
@@ -436,6 +452,7 @@ impl RawHeader {
                 let (piece, pieces) = (word as u32, (word >> 32) as u32);
                 Entry::Table { shard, first: first.0, next: self.last.get(), piece, pieces }
             }
+            11 => Entry::Contents { segment: SegmentId(first.0) },
             _ => return None,
         })
     }
@@ -597,6 +614,7 @@ fn kind_code(kind: RecordKind) -> u8 {
         RecordKind::Part => 8,
         RecordKind::Run => 9,
         RecordKind::Table => 10,
+        RecordKind::Contents => 11,
     }
 }
 

@@ -10,6 +10,7 @@
 //! | [`header`] | the 128 bytes before every record, and the checks a record must pass |
 //! | [`operation`] | what a device is asked, what it answers, the device and reader interfaces |
 //! | [`log`] | group commit: records in, operations out, durable records out in append order |
+//! | [`contents`] | the list of a segment's records, which a start reads instead of the segment (G20) |
 //! | [`recovery`] | scan of every log, the decision tables, what a start resumes from |
 //! | [`superblock`] | its bytes, its two-copy table and its update |
 //! | [`mod@formatted`] | whether a device holds a replica |
@@ -29,6 +30,7 @@ extern crate std;
 
 pub mod block;
 pub mod conformance;
+pub mod contents;
 pub mod follow;
 pub mod formatted;
 pub mod header;

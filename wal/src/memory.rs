@@ -360,7 +360,11 @@ impl SegmentReader for MemoryDevice {
     }
 
     fn flush(&mut self, log: LogId) -> Result<(), DeviceError> {
-        self.segments.iter_mut().filter(|((of, _), _)| *of == log).for_each(|(_, file)| file.flush());
+        self.flush_from(log, SegmentId(0))
+    }
+
+    fn flush_from(&mut self, log: LogId, first: SegmentId) -> Result<(), DeviceError> {
+        self.segments.range_mut((log, first)..=(log, SegmentId(u64::MAX))).for_each(|(_, file)| file.flush());
         Ok(())
     }
 

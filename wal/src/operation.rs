@@ -267,6 +267,11 @@ pub trait SegmentReader {
     /// Makes everything that can be read of a log durable (L5: recovery flushes before it reports).
     fn flush(&mut self, log: LogId) -> Result<(), DeviceError>;
 
+    /// The same where the segments below `first` are known to be durable: a device may leave them alone.
+    fn flush_from(&mut self, log: LogId, _first: SegmentId) -> Result<(), DeviceError> {
+        self.flush(log)
+    }
+
     /// One copy of the superblock, `None` if it was never written. What is read is durable: a process that was killed
     /// may have written it and not flushed it.
     fn read_superblock(&mut self, copy: u8) -> Result<Option<Vec<Block>>, DeviceError>;

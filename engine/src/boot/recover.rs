@@ -4,8 +4,9 @@ use std::panic::resume_unwind;
 use std::thread;
 
 use assize_device::DataDirectory;
+use assize_node::boot::scan_at_start;
 use assize_wal::Superblock;
-use assize_wal::recovery::{AcceptRead, Peers, Recovered, RecoveryError, flush_logs, judge, scan_log};
+use assize_wal::recovery::{AcceptRead, Peers, Recovered, RecoveryError, flush_logs, judge};
 
 /// What a start may rely on.
 ///
@@ -18,7 +19,7 @@ pub(super) fn recover(
 ) -> Result<Recovered, RecoveryError> {
     let logs = flush_logs(&mut directory.clone(), superblock)?;
     let scans = thread::scope(|scope| {
-        let scan = |log| move || scan_log(&mut directory.clone(), superblock, log, peers);
+        let scan = |log| move || scan_at_start(&mut directory.clone(), superblock, log, peers);
         let threads: Vec<_> = logs.into_iter().map(|log| scope.spawn(scan(log))).collect();
         let scans =
             threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)));

@@ -272,7 +272,8 @@ pub fn start_on(
     let logic = Logic { in_force, wanted };
     logic::tell_of_others(&logic, &recovered, &domains);
     for log in recovered.logs.iter().filter(|log| log.records > 0) {
-        tracing::info!(log = log.log.0, records = log.records, end = log.end.offset, decision = ?log.decision, "log read");
+        let (records, end, segments_skipped) = (log.records, log.end.offset, log.segments_skipped);
+        tracing::info!(log = log.log.0, records, end, decision = ?log.decision, segments_skipped, "log read");
     }
     warn_of_damage(&recovered, &found.superblock);
     if let Some(checkpoint) = &recovered.checkpoint {

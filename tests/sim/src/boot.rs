@@ -10,7 +10,7 @@ use assize_wal::{DeviceError, SegmentReader};
 use assize_wire::{CoreId, LogId};
 
 use crate::disk::Down;
-use crate::left::{LeftCheckpoint, recover_logs};
+use crate::left::{LeftCheckpoint, recover_at_start};
 use crate::power::ShortPower;
 use crate::replica::Replica;
 use crate::shape::build_core;
@@ -39,7 +39,7 @@ impl Replica {
             let found = find(copies).unwrap();
             let lasts = self.random.below(100) >= self.faults.in_recovery_percent;
             let mut power = ShortPower::new(device, (!lasts).then(|| self.random.below(60)));
-            let recovered = recover_logs(&mut power, &found.superblock, self.shape.replicas);
+            let recovered = recover_at_start(&mut power, &found.superblock, self.shape.replicas);
             if power.failed() {
                 // Whatever it made of what it could read: nobody is there to go on.
                 let seed = self.random.next_u64();

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use assize_node::boot::recover_by;
+use assize_node::boot::{recover_by, scan_at_start};
 use assize_wal::log::check_record;
 use assize_wal::memory::MemoryDevice;
-use assize_wal::recovery::{AcceptRead, Recovered, RecoveredSlot, RecoveryError, recover};
+use assize_wal::recovery::{AcceptRead, Recovered, RecoveredSlot, RecoveryError, flush_logs, judge, recover};
 use assize_wal::superblock::{Superblock, find};
 use assize_wal::{
     BLOCK_BYTES, Block, BlockBuffer, OutcomeIndex, RecordHeader, RecordLocation, SegmentReader,
@@ -128,6 +128,22 @@ pub fn recover_logs(
     replicas: u8,
 ) -> Result<Recovered, RecoveryError> {
     recover_by(replicas, superblock, |peers| recover(reader, superblock, &mut AcceptRead::parse, peers))
+}
+
+/// The same as a start does it, which reads only the contents of old segments (G20).
+///
+/// # Errors
+/// As [`recover`].
+pub fn recover_at_start(
+    reader: &mut dyn SegmentReader,
+    superblock: &Superblock,
+    replicas: u8,
+) -> Result<Recovered, RecoveryError> {
+    recover_by(replicas, superblock, |peers| {
+        let logs = flush_logs(reader, superblock)?;
+        let scans = logs.into_iter().map(|log| scan_at_start(reader, superblock, log, peers));
+        judge(scans.collect::<Result<_, _>>()?, superblock, &mut AcceptRead::parse, peers)
+    })
 }
 
 /// Reads a record that is whole.

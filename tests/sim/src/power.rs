@@ -57,6 +57,11 @@ impl SegmentReader for ShortPower<'_> {
         self.device.flush(log)
     }
 
+    fn flush_from(&mut self, log: LogId, first: SegmentId) -> Result<(), DeviceError> {
+        self.spend()?;
+        self.device.flush_from(log, first)
+    }
+
     fn read_superblock(&mut self, copy: u8) -> Result<Option<Vec<Block>>, DeviceError> {
         self.spend()?;
         self.device.read_superblock(copy)

@@ -151,7 +151,11 @@ impl SegmentReader for DataDirectory {
     }
 
     fn flush(&mut self, log: LogId) -> Result<(), DeviceError> {
-        for (segment, _) in self.segments(log)? {
+        self.flush_from(log, SegmentId(0))
+    }
+
+    fn flush_from(&mut self, log: LogId, first: SegmentId) -> Result<(), DeviceError> {
+        for (segment, _) in self.segments(log)?.into_iter().filter(|(segment, _)| *segment >= first) {
             let (place, id) = (Place::Segment(log, segment), self.operation());
             let path = place.path(&self.root);
             let flush = || {

@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 
 use assize_wire::Incarnation;
 
+use crate::contents::Contents;
 use crate::header::Mark;
 use crate::limits::GROUP_BYTES_MAX;
 use crate::operation::SegmentId;
@@ -30,6 +31,8 @@ pub struct LogConfig {
     pub reserve_bytes: u64,
     /// When writes are flushed.
     pub flush: FlushPolicy,
+    /// Whether it lists the records of each segment, for [`crate::Log::append_contents`].
+    pub lists_contents: bool,
 }
 
 /// When a log's writes are flushed.
@@ -52,6 +55,7 @@ impl Default for LogConfig {
             segments_max: 256,
             reserve_bytes: 1 << 20,
             flush: FlushPolicy::EachGroup,
+            lists_contents: false,
         }
     }
 }
@@ -91,6 +95,8 @@ pub struct LogStart {
     pub free: Vec<SegmentId>,
     /// For each kept segment with records the checksum of the record before its first one.
     pub previous: Vec<(SegmentId, u32)>,
+    /// The contents of the segments that have none in the log, ascending.
+    pub unlisted: Vec<Contents>,
     /// Accepted-through as recovered.
     pub mark: Mark,
 }
@@ -106,6 +112,7 @@ impl LogStart {
             prepared_end: SegmentId(0),
             free: Vec::new(),
             previous: Vec::new(),
+            unlisted: Vec::new(),
             mark: Mark::default(),
         }
     }

@@ -93,8 +93,15 @@ impl<'a> Evidence<'a> {
             ballot_max: superblock.promised,
             top: Slot::ZERO,
         };
-        for record in scans.iter().flat_map(|scan| scan.records.iter().chain(&scan.beyond)) {
-            evidence.take_mark(record.header.mark, Some(record.location));
+        let mut records = scans.iter().flat_map(|scan| scan.records.iter().chain(&scan.beyond)).peekable();
+        while let Some(record) = records.next() {
+            // A day has millions of marks below the checkpoint. Nearly each says less than the next one.
+            let (mark, base): (Mark, Slot) = (record.header.mark, evidence.base.0);
+            let covers =
+                |next: Mark| next.ballot == mark.ballot && mark.slot < next.slot && next.slot <= base;
+            if !records.peek().is_some_and(|next| covers(next.header.mark)) {
+                evidence.take_mark(mark, Some(record.location));
+            }
         }
         superblock.certain.iter().for_each(|mark| evidence.take_mark(mark, None));
         if *view == View::Everything {

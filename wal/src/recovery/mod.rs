@@ -31,6 +31,7 @@ mod evidence;
 mod gap;
 mod report;
 mod scan;
+mod skim;
 mod slots;
 mod window;
 
@@ -48,6 +49,7 @@ pub use report::{Loss, RecoveryError};
 pub use scan::{LogScan, ScannedRecord};
 pub use slots::{Damage, DamagedSlot, RecoveredSlot};
 
+use crate::contents::Contents;
 use crate::header::{LogIdentity, Mark, RecordLocation};
 use crate::log::{LogEnd, LogStart};
 use crate::operation::{SegmentId, SegmentReader};
@@ -194,7 +196,11 @@ pub struct RecoveredLog {
     pub free: Vec<SegmentId>,
     /// For each kept segment with records the checksum of the record before its first one.
     pub previous: Vec<(SegmentId, u32)>,
-    /// Whole records read.
+    /// The contents of the segments that have none in the log, ascending. Only after [`skim_log`].
+    pub unlisted: Vec<Contents>,
+    /// Segments of which only the contents were read.
+    pub segments_skipped: u64,
+    /// Whole records read, or listed in those contents.
     pub records: u64,
     /// Accepts of which one copy is damaged, read from the other.
     pub twins_damaged: u64,
@@ -232,6 +238,7 @@ impl Recovered {
             prepared_end: found.prepared_end,
             free: found.free.clone(),
             previous: found.previous.clone(),
+            unlisted: found.unlisted.clone(),
             mark: self.mark,
         })
     }
@@ -347,7 +354,9 @@ pub fn flush_logs(
 ) -> Result<BTreeSet<LogId>, RecoveryError> {
     let mut logs: BTreeSet<LogId> = reader.logs()?.into_iter().collect();
     for log in logs.iter().filter(|_| !canary::armed(Canary::SkipRecoveryFlush)) {
-        reader.flush(*log)?;
+        // What lies below a cut was durable before the cut was written.
+        let durable: u64 = superblock.cut(*log).map_or(0, |cut| cut.offset / superblock.segment_bytes);
+        reader.flush_from(*log, SegmentId(durable))?;
     }
     logs.extend(superblock.cuts.iter().map(|cut| cut.log));
     Ok(logs)
@@ -363,6 +372,30 @@ pub fn scan_log(
     log: LogId,
     peers: Peers,
 ) -> Result<LogScan, RecoveryError> {
+    read_log(reader, superblock, log, peers, false)
+}
+
+/// The same for a start, of a log without stripes and accepts. Below the cut it reads the contents of segments instead
+/// of their records, so it does not find what has decayed there (G20).
+///
+/// # Errors
+/// The device failed.
+pub fn skim_log(
+    reader: &mut dyn SegmentReader,
+    superblock: &Superblock,
+    log: LogId,
+    peers: Peers,
+) -> Result<LogScan, RecoveryError> {
+    read_log(reader, superblock, log, peers, true)
+}
+
+fn read_log(
+    reader: &mut dyn SegmentReader,
+    superblock: &Superblock,
+    log: LogId,
+    peers: Peers,
+    may_skim: bool,
+) -> Result<LogScan, RecoveryError> {
     let identity = LogIdentity {
         cluster: superblock.cluster,
         record_key: superblock.record_key,
@@ -371,5 +404,11 @@ pub fn scan_log(
         segment_bytes: superblock.segment_bytes,
     };
     let goes_on_behind_gaps = peers.rebuild(superblock) || peers.repair(log);
-    Ok(scan::scan(reader, identity, superblock.cut(log), goes_on_behind_gaps)?)
+    Ok(scan::scan(
+        reader,
+        identity,
+        superblock.cut(log),
+        goes_on_behind_gaps,
+        may_skim && !goes_on_behind_gaps,
+    )?)
 }

@@ -55,6 +55,10 @@ pub struct LogScan {
     pub found: Vec<SegmentId>,
     /// Accepts of which one copy is damaged.
     pub twins_damaged: u64,
+    /// It was read as a start reads it: by contents, where it has them (G20).
+    pub skims: bool,
+    /// The segments of which only the contents were read, ascending.
+    pub skipped: Vec<SegmentId>,
 }
 
 /// A whole record.
@@ -116,6 +120,8 @@ impl LogScan {
             prepared_end: self.prepared_end,
             free: self.found.iter().copied().filter(|found| *found < self.first_segment).collect(),
             previous: self.previous(),
+            unlisted: self.unlisted(),
+            segments_skipped: self.skipped.len() as u64,
             records: self.records.len() as u64,
             twins_damaged: self.twins_damaged,
         }
@@ -135,6 +141,7 @@ impl LogScan {
             prepared_end: first,
             free: self.found.clone(),
             previous: Vec::new(),
+            unlisted: Vec::new(),
             ..self.summary()
         }
     }
@@ -150,13 +157,16 @@ impl LogScan {
 }
 
 /// Scans one log; with `peers` to its very end, whatever is missing.
+/// If it `skims`, it reads contents instead of segments.
 pub(super) fn scan(
     reader: &mut dyn SegmentReader,
     identity: LogIdentity,
     cut: Option<LogCut>,
     peers: bool,
+    skims: bool,
 ) -> Result<LogScan, DeviceError> {
-    let found: Vec<SegmentId> = reader.segments(identity.log)?.into_iter().map(|(id, _)| id).collect();
+    let sizes: Vec<(SegmentId, u64)> = reader.segments(identity.log)?;
+    let found: Vec<SegmentId> = sizes.iter().map(|(id, _)| *id).collect();
     let first_segment = match cut {
         Some(cut) => cut.first_segment,
         None => found.first().copied().unwrap_or_default(),
@@ -185,7 +195,12 @@ pub(super) fn scan(
         prepared_end,
         found,
         twins_damaged: 0,
+        skims,
+        skipped: Vec::new(),
     };
+    if skims {
+        scanner.skim(&mut scan, &sizes);
+    }
     scan.resume_at = scan.end.offset;
     scanner.follow_chain(&mut scan);
     if !peers {
@@ -195,16 +210,21 @@ pub(super) fn scan(
     Ok(scan)
 }
 
-struct Scanner<'a> {
-    reader: &'a mut dyn SegmentReader,
-    window: Window,
+/// Whether a scan keeps the payload of such a record.
+pub(super) fn keeps_payload(entry: &Entry) -> bool {
+    matches!(entry, Entry::Accept { .. } | Entry::Part { .. })
+}
+
+pub(super) struct Scanner<'a> {
+    pub(super) reader: &'a mut dyn SegmentReader,
+    pub(super) window: Window,
     segments: Vec<SegmentId>,
     cut: Option<LogCut>,
 }
 
 impl Scanner<'_> {
     fn follow_chain(&mut self, scan: &mut LogScan) {
-        let mut incarnation = Incarnation(0);
+        let mut incarnation = scan.records.last().map_or(Incarnation(0), |record| record.header.incarnation);
         // The second copy that must stand at the end of the chain: its checksum follows from the first copy.
         let mut twin: Option<(u64, u32)> = None;
         loop {
@@ -346,7 +366,7 @@ impl Scanner<'_> {
         Ok(record)
     }
 
-    fn whole_record(&mut self, offset: u64) -> Result<ScannedRecord, RecordFault> {
+    pub(super) fn whole_record(&mut self, offset: u64) -> Result<ScannedRecord, RecordFault> {
         let identity = self.window.identity;
         if self.segments.binary_search(&identity.segment_of(offset)).is_err() {
             return Err(RecordFault::NoSegment);
@@ -357,11 +377,7 @@ impl Scanner<'_> {
         let record = self.window.get(self.reader, offset, bytes)?;
         header.check(&identity, record)?;
         let payload = &record[RECORD_HEADER_BYTES..RECORD_HEADER_BYTES + header.payload_bytes as usize];
-        let payload = if matches!(header.entry, Entry::Accept { .. } | Entry::Part { .. }) {
-            Box::from(payload)
-        } else {
-            Box::default()
-        };
+        let payload = if keeps_payload(&header.entry) { Box::from(payload) } else { Box::default() };
         Ok(ScannedRecord { header, location: identity.location(offset, bytes as u32), payload })
     }
 
@@ -439,6 +455,9 @@ impl Scanner<'_> {
 
     /// Every whole record behind the end, block by block, to the end of the last segment: they may prove that what is
     /// missing was durable.
+    ///
+    /// A skim passes over a later segment whose first block was never written, unless it has found a record by then. It
+    /// may so take a long hole above the cut for the log's end. That loses nothing: a replay writes all of it again.
     fn look_beyond(&mut self, scan: &mut LogScan) {
         let identity = self.window.identity;
         let Some(last) = self.segments.last() else { return };
@@ -457,7 +476,11 @@ impl Scanner<'_> {
                 Err(RecordFault::NoSegment) => {
                     offset = identity.start_of(identity.segment_of(offset).next());
                 }
-                Err(_) => offset += BLOCK_BYTES as u64,
+                Err(fault) => {
+                    let is_unused: bool = offset.is_multiple_of(identity.segment_bytes) && unwritten(&fault);
+                    let passes: bool = is_unused && scan.skims && scan.beyond.is_empty();
+                    offset += if passes { identity.segment_bytes } else { BLOCK_BYTES as u64 };
+                }
             }
         }
     }

@@ -3,11 +3,13 @@
 mod acceptor;
 mod checkpoint;
 mod common;
+mod contents;
 mod crash;
 mod damaged;
 mod flips;
 mod follow;
 mod format;
+mod lazy_log;
 mod peers;
 mod rules;
 mod segments;

@@ -16,8 +16,8 @@ use alloc::vec::Vec;
 
 use assize_consensus::{DocketStart, LogTip};
 use assize_wal::log::LogConfig;
-use assize_wal::recovery::Peers;
-use assize_wal::{LogIdentity, Mark, OutcomeIndex, RecordLocation, Recovered, Superblock};
+use assize_wal::recovery::{LogScan, Peers, RecoveryError, scan_log, skim_log};
+use assize_wal::{LogIdentity, Mark, OutcomeIndex, RecordLocation, Recovered, SegmentReader, Superblock};
 use assize_wire::accept::Accept;
 use assize_wire::manifest::Ordered;
 use assize_wire::{CoreId, EngineVersion, LogId, LogicVersions, ShardId, Slot};
@@ -134,6 +134,20 @@ pub fn peers_of(replicas: u8, superblock: &Superblock) -> Peers {
         true => Peers::Some { repairable: LogIds::are_stripes },
         false => Peers::None,
     }
+}
+
+/// Reads a log as a start does: one of stripes whole, and any other by the contents of its old segments (G20).
+///
+/// # Errors
+/// The device failed.
+pub fn scan_at_start(
+    reader: &mut dyn SegmentReader,
+    superblock: &Superblock,
+    log: LogId,
+    peers: Peers,
+) -> Result<LogScan, RecoveryError> {
+    let read = if LogIds::are_stripes(log) { scan_log } else { skim_log };
+    read(reader, superblock, log, peers)
 }
 
 /// Recovers by `recover`. The log of a replica that has had peers may have gaps that they repaired. If it is alone by

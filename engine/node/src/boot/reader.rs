@@ -160,7 +160,7 @@ fn checked(
 pub enum ReadError {
     /// The device failed.
     Device(DeviceError),
-    /// A record was whole when recovery read it and is another one now.
+    /// A record that recovery has read, or found in its segment's contents, is not whole.
     Changed(RecordLocation),
     /// The checkpoint has no part of a shard: it was formatted with fewer.
     NoPart {
@@ -187,7 +187,8 @@ impl fmt::Display for ReadError {
             ReadError::Changed(location) => {
                 write!(
                     f,
-                    "the record at {location} changed since recovery read it: check the disk (dmesg, SMART)"
+                    "the record at {location} is damaged: check the disk (dmesg, SMART). Then rebuild this replica with \
+                     `assize rebuild`, or restore a backup if it has no peers"
                 )
             }
             ReadError::NoPart { slot, shard } => {

@@ -106,6 +106,7 @@ impl CoreLogs {
         let lazily = LogConfig {
             flush: FlushPolicy::OnRequest,
             zeros_ahead: false,
+            lists_contents: true,
             group_bytes_max: LAZY_GROUP_BYTES,
             ..tuning
         };

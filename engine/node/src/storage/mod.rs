@@ -33,9 +33,10 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use assize_wal::{BlockBuffer, Completion, Durable, Entry, Log, LogFailure, Mark, Operation, RecordLocation};
-use assize_wire::{Ballot, LogId, ReplicaId, Slot, StripeId};
+use assize_wire::{Ballot, EngineVersion, LogId, ReplicaId, Slot, StripeId};
 
 use crate::messages::ActiveCheckpoint;
+use crate::standing::Standing;
 
 use accept_records::AcceptRecords;
 pub use fresh::Fresh;
@@ -176,6 +177,23 @@ impl<T: Copy> Storage<T> {
             }
         }
         None
+    }
+
+    /// Appends the contents of finished segments (G20), where that takes no room that is promised.
+    pub(crate) fn append_contents(&mut self, engine: EngineVersion, at: &Standing) {
+        // An older program would take them for a torn tail (V4).
+        if engine < EngineVersion::V7 {
+            return;
+        }
+        // What a single replica replays was promised its room by an earlier start.
+        let spare_bytes: u64 = match at.members.is_alone() && !at.told_serving {
+            true => 0,
+            false => self.room.outcomes_spare(&self.outcomes.log, self.outcomes.open_bytes()),
+        };
+        let outcomes: LogId = self.outcomes.log.identity().log;
+        for log in self.logs_mut() {
+            log.append_contents(if log.identity().log == outcomes { spare_bytes } else { u64::MAX });
+        }
     }
 
     /// The logs as they are after what was appended.

@@ -55,6 +55,9 @@ pub(crate) struct Room {
     accept_record_bytes: u64,
     /// Record bytes that the outcome stream surely still takes.
     outcomes: u64,
+    /// What the outcome stream was last found to take, for all that is admitted and for all that runs.
+    promised_to_admitted: u64,
+    promised_to_running: u64,
     /// Bytes of the outcome stream that may wait to be durable (B20).
     backlog_bytes_max: u64,
     /// Whether the Docket's log takes the accept records of more stripes.
@@ -106,6 +109,8 @@ impl Room {
             log_in_all: 0,
             accept_record_bytes: accept_record_bytes(all_shards),
             outcomes: 0,
+            promised_to_admitted: 0,
+            promised_to_running: 0,
             backlog_bytes_max: 0,
             docket_open: false,
             log_at_limit: false,
@@ -151,6 +156,12 @@ impl Room {
         let in_memory = self.backlog_bytes_max.saturating_sub(outcomes.unwritten_bytes() + open_bytes);
         self.outcomes = in_log.min(in_memory);
         self.outcomes_at_limit = outcomes.is_at_limit() && in_log <= in_memory;
+    }
+
+    /// Bytes of the outcome stream's log that are promised to nobody.
+    pub(crate) fn outcomes_spare(&self, outcomes: &Log, open_bytes: u64) -> u64 {
+        let promised: u64 = open_bytes + self.promised_to_admitted + self.promised_to_running;
+        outcomes.room_bytes_in_all(self.chunk_record_bytes).saturating_sub(promised)
     }
 
     /// On the Docket's core: whether its log takes the accept records of all that may be under way, beside what is
@@ -234,6 +245,7 @@ impl Room {
     /// Nothing is under way, so no transaction is.
     pub(crate) fn narrow(&mut self) {
         (self.stripe_record_bytes, self.chunk_record_bytes) = self.usual_record_bytes;
+        self.promised_to_admitted = 0;
     }
 
     /// Whether a transaction waits for the next measure.
@@ -247,7 +259,11 @@ impl Room {
         self.wanted |= log_short && self.log_at_limit || outcomes_short && self.outcomes_at_limit;
         self.unready |= log_short && !self.log_at_limit;
         self.outcomes_missed |= outcomes_short;
-        self.docket_open && !log_short && !outcomes_short
+        let has: bool = self.docket_open && !log_short && !outcomes_short;
+        if has {
+            self.promised_to_admitted = outcomes;
+        }
+        has
     }
 
     /// What a stripe of so many events may take in the outcome stream. A leader with other limits may seal a larger one
@@ -259,10 +275,12 @@ impl Room {
 
     /// Whether the outcome stream surely takes stripes that are to run, of so many events and bytes of names each.
     pub(crate) fn takes_outcomes(&mut self, stripes: impl Iterator<Item = (u32, usize)>) -> bool {
-        let takes = stripes
-            .map(|(events, names)| self.outcome_bytes(events, names) + RECORD_OVERHEAD_BYTES)
-            .sum::<u64>()
-            <= self.outcomes;
+        let bytes: u64 =
+            stripes.map(|(events, names)| self.outcome_bytes(events, names) + RECORD_OVERHEAD_BYTES).sum();
+        let takes: bool = bytes <= self.outcomes;
+        if takes {
+            self.promised_to_running = bytes;
+        }
         self.wanted |= !takes && self.outcomes_at_limit;
         self.outcomes_missed |= !takes;
         takes

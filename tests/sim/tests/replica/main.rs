@@ -3,6 +3,7 @@
 
 mod boundaries;
 mod checkpoint;
+mod contents;
 mod crash;
 mod duplicates;
 mod flips;

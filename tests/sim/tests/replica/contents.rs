@@ -1,0 +1,49 @@
+//! Starts that read the contents of old segments (G20).
+
+use assize_sim::left::{recover_at_start, recover_logs};
+use assize_sim::replica::Replica;
+use assize_sim::seeds::{all_seeds, each_seed};
+use assize_sim::shape::Shape;
+use assize_sim::world::World;
+use assize_wal::SegmentReader;
+use assize_wal::memory::Random;
+use assize_wal::recovery::Recovered;
+use assize_wal::superblock::find;
+use assize_wire::EngineVersion;
+
+/// V4: no contents under version 6. Under 7 the old segments get theirs, too.
+#[test]
+fn g20_under_version_7_a_start_skips_old_segments_and_finds_the_same() {
+    let mut skipped: u64 = 0;
+    each_seed("g20_under_version_7", 0..10, |seed| {
+        let mut random = Random(seed ^ 0xc0de);
+        let shape = Shape { segment_bytes: 64 << 10, checkpoint_bytes: 100 << 10, ..Shape::smallest() };
+        let mut world = World::serving(Shape { shards: 2, cores: 1 + seed as u16 % 2, ..shape }, seed);
+        world.run(2_000);
+        assert_eq!(restart(&mut world), 0, "an older program must be able to read all of it");
+        world.replicas[0].order_version(EngineVersion::V7);
+        for _ in 0..4 {
+            world.run(300 + random.below(1_000));
+            skipped += restart(&mut world);
+        }
+        world.finish();
+        world.check();
+    });
+    assert!(skipped > 20 || !all_seeds(), "{skipped} segments were skipped");
+}
+
+/// Returns how many segments the start skips.
+fn restart(world: &mut World) -> u64 {
+    world.crash();
+    let mut device = world.replicas[0].disk.device.clone();
+    let superblock = find([0, 1].map(|copy| device.read_superblock(copy).unwrap())).unwrap().superblock;
+    let whole: Recovered = recover_logs(&mut device, &superblock, 1).unwrap();
+    let skimmed: Recovered = recover_at_start(&mut device, &superblock, 1).unwrap();
+    let told =
+        |found: &Recovered| format!("{:?}", (&found.checkpoint, &found.keys, &found.accepted, found.mark));
+    assert_eq!((told(&skimmed), skimmed.cuts(&[])), (told(&whole), whole.cuts(&[])));
+    assert!(skimmed.outcomes.iter().eq(whole.outcomes.iter()));
+    world.replicas[0].start().unwrap();
+    world.replicas[0].run_until("it serves again", Replica::is_serving);
+    skimmed.logs.iter().map(|log| log.segments_skipped).sum()
+}

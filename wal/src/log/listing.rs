@@ -1,0 +1,77 @@
+//! A log lists the records of each segment, and appends that list when the segment is finished (G20).
+//!
+//! Nobody waits for contents, and no space is promised for them. A start scans a segment that has none, and hands the
+//! list to the log again.
+
+use alloc::collections::VecDeque;
+
+use super::group::Pending;
+use super::{Log, LogSpace};
+use crate::block::BlockBuffer;
+use crate::contents::Contents;
+use crate::header::{Entry, LogIdentity, RecordHeader};
+use crate::limits::PAYLOAD_BYTES_MAX;
+use crate::operation::SegmentId;
+
+/// The contents that a log has not appended yet.
+#[derive(Debug)]
+pub(super) struct Listing {
+    /// Ascending by segment. The last one may still grow.
+    unwritten: VecDeque<Contents>,
+    /// One record of contents is not durable yet. The next waits, so that many of them do not take the disk at once.
+    pub(super) is_under_way: bool,
+}
+
+impl Listing {
+    pub(super) fn new(unwritten: impl IntoIterator<Item = Contents>) -> Listing {
+        Listing { unwritten: unwritten.into_iter().collect(), is_under_way: false }
+    }
+
+    /// A record was formed. A segment whose beginning is not listed stays without contents.
+    pub(super) fn note(&mut self, identity: &LogIdentity, header: &RecordHeader) {
+        if header.offset == identity.start_of(header.segment) {
+            self.unwritten.push_back(Contents::new(header.segment));
+        }
+        if let Some(open) = self.unwritten.back_mut().filter(|open| open.segment() == header.segment) {
+            open.push(identity, header);
+        }
+    }
+
+    /// The segments below `first` are given up.
+    pub(super) fn release(&mut self, first: SegmentId) {
+        while self.unwritten.pop_front_if(|contents| contents.segment() < first).is_some() {}
+    }
+}
+
+impl Log {
+    /// Appends the contents of a finished segment, if some are due and take at most `spare_bytes` of the prepared
+    /// space. Call it in every turn, once no program that lacks this kind of record can open the log.
+    ///
+    /// The record is flushed at once. It has no sequence, and [`Log::poll_durable`] does not return it.
+    pub fn append_contents(&mut self, spare_bytes: u64) {
+        let Some(listing) = self.listing.as_ref().filter(|listing| !listing.is_under_way) else { return };
+        let is_finished =
+            |due: &&Contents| self.durable_through > self.identity.start_of(due.segment().next());
+        let Some(due) = listing.unwritten.front().filter(is_finished) else { return };
+        let (segment, payload): (SegmentId, &[u8]) = (due.segment(), due.payload());
+        let fits_record: bool = payload.len() <= PAYLOAD_BYTES_MAX;
+        if fits_record {
+            let bytes: usize = BlockBuffer::record_bytes(payload.len());
+            let offset: u64 = self.place(bytes as u64);
+            let end: u64 = offset + bytes as u64;
+            if self.space_for(bytes) != LogSpace::Prepared || end - self.planned_through > spare_bytes {
+                return;
+            }
+            let mut buffer: BlockBuffer = BlockBuffer::for_record(payload.len());
+            buffer.extend_from_slice(payload);
+            let (sequence, entry) = (self.last_sequence, Entry::Contents { segment });
+            self.queue.push_back(Pending { sequence, entry, copy: 0, packed: false, buffer, offset });
+            self.planned_through = end;
+            self.request_flush();
+        }
+        if let Some(listing) = &mut self.listing {
+            listing.unwritten.pop_front();
+            listing.is_under_way = fits_record;
+        }
+    }
+}
