@@ -68,7 +68,8 @@ impl KeyAlarm {
     }
 }
 
-fn span(seconds: u64) -> String {
+/// A time in words.
+pub(crate) fn span(seconds: u64) -> String {
     match seconds {
         0..120 => format!("{seconds} s"),
         120..7200 => format!("{} minutes", seconds / 60),

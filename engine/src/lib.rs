@@ -23,6 +23,7 @@ pub mod boot;
 mod certificates;
 pub mod cli;
 mod demo;
+mod disk_alarm;
 pub mod doctor;
 mod entity_alarm;
 pub mod exit;

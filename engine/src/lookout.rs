@@ -5,6 +5,7 @@ use assize_wire::EngineVersion;
 
 use crate::boot::Replica;
 use crate::config::Config;
+use crate::disk_alarm::DiskAlarm;
 use crate::entity_alarm::EntityAlarm;
 use crate::gate_watch::GateWatch;
 use crate::key_alarm::KeyAlarm;
@@ -16,6 +17,7 @@ pub(crate) struct Lookout {
     gate: GateWatch,
     entities: EntityAlarm,
     keys: KeyAlarm,
+    disk: DiskAlarm,
     bad_certificate: bool,
     stuck: bool,
 }
@@ -27,6 +29,7 @@ impl Lookout {
             gate: GateWatch::default(),
             entities: EntityAlarm::default(),
             keys: KeyAlarm::new(replica.ttl_ns()),
+            disk: DiskAlarm::new(config.data_directory.clone()),
             bad_certificate: false,
             stuck: false,
         }
@@ -60,6 +63,7 @@ impl Lookout {
         }
         self.entities.look(&replica.board, bulletin);
         self.keys.look(&readings, bulletin);
+        self.disk.look(&readings, replica.ttl_ns(), bulletin);
         if let Some(kafka) = bulletin.read().kafka {
             replica.release_outcomes(assize_wire::StreamTime(kafka.written_ns));
         }

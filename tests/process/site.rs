@@ -37,6 +37,8 @@ pub(crate) struct Settings {
     pub allow_faults: bool,
     /// Lines of its section of that name.
     pub http: String,
+    /// Further lines of `[log]`.
+    pub log: &'static str,
 }
 
 /// A replica's place among others.
@@ -69,6 +71,7 @@ impl Settings {
             peers: None,
             allow_faults: false,
             http: String::new(),
+            log: "",
         }
     }
 
@@ -210,6 +213,7 @@ impl Site {
             network: _,
             peers,
             allow_faults,
+            log,
             http,
         } = &self.settings;
         let assignments: Vec<String> = cores
@@ -235,7 +239,7 @@ impl Site {
              [limits]\nstripe_bytes = \"128KiB\"\nstripe_events = 512\nwindow = 4\n\
              connections_max = {connections_max}\ncredit_events = {credit_events}\n\
              [log]\nsegment_bytes = {segment_bytes:?}\nbytes_max = {bytes_max:?}\nsegments_ahead = {segments_ahead}\n\
-             checkpoint_bytes = {checkpoint_bytes:?}\n\
+             checkpoint_bytes = {checkpoint_bytes:?}\n{log}\n\
              [rehearsal]\nallow_faults = {allow_faults}\n{logic}[http]\n{http}\n{more}",
             more = self.more.borrow(),
             data = self.data(),

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | 0..4 | magic | `ASZR` |
 //! | 4..6 | version | 1, or 2 where the payload is packed (`packing.rs`) |
-//! | 6 | kind | 1 stripe, 2 accept, 3 idle, 4 outcomes, 5 start, 6 entities, 7 keys, 8 part, 9 run, 10 table |
+//! | 6 | kind | 1 stripe, 2 accept, 3 idle, 4 outcomes, 5 start, 6 entities, 7 keys, 8 part; more below |
 //! | 7 | copy | 0, or 1 for the second copy of an accept |
 //! | 8..12 | checksum | crc32c over cluster id and record key, then the record's whole blocks with this field zero |
 //! | 12..16 | previous | checksum of the record before it in this log, 0 for the first |
@@ -25,8 +25,8 @@
 //! | 112..120 | first | accept, entities, part: slot. outcomes: first slot. keys: number of the first key |
 //! | 120..128 | last | accept: ballot. outcomes: last slot. entities: its number. keys: the next key. part: records |
 //!
-//! A table has `first` and `last` as keys do. A run has its id as `first`, and the record's number as `last`.
-//! Kind 11 is a segment's contents, with that segment as `first`.
+//! Kind 9 is a run, with its id as `first` and the record's number as `last`. Kind 10 is a table, with `first` and
+//! `last` as keys have them. Kind 11 is a segment's contents, with that segment as `first`.
 
 use core::fmt;
 

@@ -29,6 +29,9 @@ pub const SEGMENT_BYTES_MIN: u64 = 16 * BLOCK_BYTES as u64;
 /// Recovery reads the device in pieces of this size.
 pub const SCAN_CHUNK_BYTES: usize = 1 << 20;
 
+/// A scrubber reads so much at once, unless a record is larger: clients wait behind it for the disk and the core.
+pub const SCRUB_READ_BYTES: usize = 256 << 10;
+
 /// The agreed parameters in a superblock.
 pub const PARAMETERS_BYTES_MAX: usize = 8 << 10;
 

@@ -1,18 +1,21 @@
 //! Where the published outcomes of (shard, slot) lie, so that a subscriber can resume from any retained position (L9).
 
+mod chunks;
+
 use alloc::collections::BTreeMap;
 
 use assize_wire::{LogId, ShardId, Slot, StreamTime};
 
 use crate::header::{Entry, RecordLocation};
 use crate::operation::SegmentId;
+use chunks::{Chunk, Chunks};
 
-/// A sparse index: one entry per outcomes record, rebuilt by the scan at start.
+/// A sparse index: 40 bytes for each record of outcomes, rebuilt at each start. A clone shares them, so it is cheap.
 #[derive(Clone, Debug, Default)]
 pub struct OutcomeIndex {
     /// By shard and first slot. A later record for the same slots (after a restart published them again) takes the
     /// earlier one's place; none lies within another one.
-    chunks: BTreeMap<(ShardId, Slot), Chunk>,
+    shards: BTreeMap<ShardId, Chunks>,
     /// Which of them no longer count. A day has millions, too many to look through when some are forgotten: each new
     /// record sweeps a few instead.
     forgotten: Forgotten,
@@ -32,14 +35,11 @@ struct Forgotten {
 
 impl Forgotten {
     fn has(&self, chunk: &Chunk) -> bool {
-        let RecordLocation { log, segment, .. } = chunk.location;
+        let RecordLocation { log, segment, .. } = chunk.location();
         let is_old = |(own, slot, oldest)| log != own && chunk.last <= slot && chunk.time <= oldest;
         self.below.get(&log).is_some_and(|first| segment < *first) || self.elsewhere.is_some_and(is_old)
     }
 }
-
-/// Records that one new record sweeps.
-const SWEPT: usize = 256;
 
 impl OutcomeIndex {
     /// Takes in a record's entry; only outcomes count.
@@ -49,64 +49,61 @@ impl OutcomeIndex {
             // What was taken over from a peer is cut elsewhere. Nothing that covers more may hide behind what covers
             // less.
             self.sweep();
-            if self.spanning(shard, first).is_some_and(|(_, chunk)| chunk.last > last) {
+            if self.spanning(shard, first).is_some_and(|chunk| chunk.last > last) {
                 return;
             }
-            let covered =
-                |(_, begin): &(ShardId, Slot), chunk: &mut Chunk| *begin > first && chunk.last <= last;
-            let range = (shard, first)..=(shard, last);
-            let covered: alloc::vec::Vec<_> = self.chunks.extract_if(range, covered).collect();
-            drop(covered);
-            self.chunks.insert((shard, first), Chunk { last, time, location });
+            let chunks: &mut Chunks = self.shards.entry(shard).or_default();
+            chunks.remove(first, last, |chunk| {
+                chunk.first == first || chunk.first > first && chunk.last <= last
+            });
+            chunks.insert(Chunk::new(first, last, time, location));
         }
     }
 
     /// The record that holds a shard's outcomes of a slot.
     #[must_use]
     pub fn locate(&self, shard: ShardId, slot: Slot) -> Option<RecordLocation> {
-        self.spanning(shard, slot).map(|(_, chunk)| chunk.location)
+        self.spanning(shard, slot).map(Chunk::location)
     }
 
-    fn spanning(&self, shard: ShardId, slot: Slot) -> Option<(&(ShardId, Slot), &Chunk)> {
-        let below = self.chunks.range((shard, Slot::ZERO)..=(shard, slot)).rev();
-        below.take_while(|(_, chunk)| slot <= chunk.last).find(|(_, chunk)| !self.forgotten.has(chunk))
+    fn spanning(&self, shard: ShardId, slot: Slot) -> Option<&Chunk> {
+        let below = self.shards.get(&shard)?.below(Slot(slot.0.saturating_add(1)));
+        below.take_while(|chunk| slot <= chunk.last).find(|chunk| !self.forgotten.has(chunk))
     }
 
-    fn kept_from(
-        &self,
-        shard: ShardId,
-        slot: Slot,
-    ) -> impl DoubleEndedIterator<Item = (&(ShardId, Slot), &Chunk)> {
-        self.chunks
-            .range((shard, slot)..=(shard, Slot(u64::MAX)))
-            .filter(|(_, chunk)| !self.forgotten.has(chunk))
+    fn kept_from(&self, shard: ShardId, slot: Slot) -> impl DoubleEndedIterator<Item = &Chunk> {
+        let chunks = self.shards.get(&shard).into_iter().flat_map(move |chunks| chunks.from(slot));
+        chunks.filter(|chunk| !self.forgotten.has(chunk))
     }
 
+    /// Sweeps one page.
     fn sweep(&mut self) {
         let again = || core::mem::take(&mut self.sweep_again).then_some((ShardId(0), Slot::ZERO));
-        let Some(from) = self.sweep_from.or_else(again) else { return };
-        self.sweep_from = self.chunks.range(from..).nth(SWEPT).map(|(key, _)| *key);
-        let end = self.sweep_from.unwrap_or((ShardId(u16::MAX), Slot::ZERO));
-        self.chunks.extract_if(from..end, |_, chunk| self.forgotten.has(chunk)).for_each(drop);
+        let Some((from, slot)) = self.sweep_from.take().or_else(again) else { return };
+        let Some((shard, chunks)) = self.shards.range_mut(from..).next() else { return };
+        let next: Option<Slot> = chunks.sweep_page(slot, |chunk| self.forgotten.has(chunk));
+        self.sweep_from = Some(next.map_or((ShardId(shard.0 + 1), Slot::ZERO), |next| (*shard, next)));
     }
 
     /// The first record of a shard that ends at or after a slot, with the slots it holds: where a subscriber resumes.
     #[must_use]
     pub fn resume(&self, shard: ShardId, slot: Slot) -> Option<(Slot, Slot, RecordLocation)> {
         let found = self.spanning(shard, slot).or_else(|| self.kept_from(shard, slot).next());
-        found.map(|((_, first), chunk)| (*first, chunk.last, chunk.location))
+        found.map(|chunk| (chunk.first, chunk.last, chunk.location()))
     }
 
     /// Forgets the records of a log that lie below a segment: they were given up.
     pub fn forget(&mut self, log: LogId, below: SegmentId) {
-        let first = self.forgotten.below.entry(log).or_insert(below);
+        let first: &mut SegmentId = self.forgotten.below.entry(log).or_default();
+        self.sweep_again |= below > *first;
         *first = below.max(*first);
-        self.sweep_again = true;
     }
 
     /// Forgets the records that end below a slot.
     pub fn forget_before(&mut self, slot: Slot) {
-        self.chunks.retain(|_, chunk| chunk.last >= slot);
+        self.shards
+            .values_mut()
+            .for_each(|chunks| chunks.remove(Slot::ZERO, slot, |chunk| chunk.last < slot));
     }
 
     /// Forgets the records of logs other than this one that end at or below a slot and are no younger than a time:
@@ -118,27 +115,30 @@ impl OutcomeIndex {
 
     /// Every record, by shard and slot.
     pub fn iter(&self) -> impl Iterator<Item = OutcomeChunk> {
-        let chunks = self.chunks.iter().filter(|(_, chunk)| !self.forgotten.has(chunk));
-        chunks.map(|((shard, first), chunk)| OutcomeChunk {
-            shard: *shard,
-            first: *first,
+        self.shards.keys().flat_map(|shard| self.of_shard(*shard))
+    }
+
+    /// Every record of a shard, by slot.
+    pub fn of_shard(&self, shard: ShardId) -> impl Iterator<Item = OutcomeChunk> {
+        self.kept_from(shard, Slot::ZERO).map(move |chunk| OutcomeChunk {
+            shard,
+            first: chunk.first,
             last: chunk.last,
             time: chunk.time,
-            location: chunk.location,
+            location: chunk.location(),
         })
     }
 
     /// The last slot of the last record of a shard that begins below a slot.
     #[must_use]
     pub fn before(&self, shard: ShardId, slot: Slot) -> Option<Slot> {
-        let below = self.chunks.range((shard, Slot::ZERO)..(shard, slot));
-        below.map(|(_, chunk)| chunk).rfind(|chunk| !self.forgotten.has(chunk)).map(|chunk| chunk.last)
+        self.shards.get(&shard)?.below(slot).find(|chunk| !self.forgotten.has(chunk)).map(|chunk| chunk.last)
     }
 
     /// The last slot of a shard that has outcomes here.
     #[must_use]
     pub fn last(&self, shard: ShardId) -> Option<Slot> {
-        self.kept_from(shard, Slot::ZERO).next_back().map(|(_, chunk)| chunk.last)
+        self.kept_from(shard, Slot::ZERO).next_back().map(|chunk| chunk.last)
     }
 }
 
@@ -157,16 +157,63 @@ pub struct OutcomeChunk {
     pub location: RecordLocation,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct Chunk {
-    last: Slot,
-    time: StreamTime,
-    location: RecordLocation,
-}
-
 #[cfg(test)]
 mod tests {
+    use alloc::vec::Vec;
+
     use super::*;
+    use crate::memory::Random;
+
+    fn insert(index: &mut OutcomeIndex, first: u64, last: u64) {
+        let entry = Entry::Outcomes {
+            shard: ShardId(0),
+            first: Slot(first),
+            last: Slot(last),
+            time: StreamTime(last),
+        };
+        index.insert(
+            &entry,
+            RecordLocation { log: LogId(1), segment: SegmentId(first), offset: 0, bytes: 4096 },
+        );
+    }
+
+    #[test]
+    fn g20_a_clone_shares_its_pages_and_keeps_what_it_had() {
+        let mut index = OutcomeIndex::default();
+        (1..10_000).for_each(|slot| insert(&mut index, slot, slot));
+        let clone: OutcomeIndex = index.clone();
+        index.forget(LogId(1), SegmentId(300));
+        (10_000..10_100).for_each(|slot| insert(&mut index, slot, slot));
+        assert_eq!(index.shards[&ShardId(0)].pages_apart(&clone.shards[&ShardId(0)]), 2);
+        assert_eq!((clone.iter().count(), index.iter().count()), (9_999, 9_800));
+    }
+
+    #[test]
+    fn l9_pages_hold_what_a_plain_list_holds() {
+        let (mut index, mut random) = (OutcomeIndex::default(), Random(1));
+        let mut plain: Vec<(u64, u64)> = Vec::new();
+        for _ in 0..4_000 {
+            let (first, longest): (u64, u64) =
+                (random.below(20_000), if random.below(900) == 0 { 3_000 } else { 6 });
+            let last: u64 = first + random.below(longest);
+            insert(&mut index, first, last);
+            if !plain
+                .iter()
+                .any(|known| known.0 <= first && last < known.1 || known.0 < first && last == known.1)
+            {
+                plain.retain(|known| known.0 < first || last < known.1);
+                plain.push((first, last));
+            }
+        }
+        index.forget_before(Slot(5_000));
+        for slot in 5_000..24_000 {
+            let is_held: bool = plain.iter().any(|(first, last)| (*first..=*last).contains(&slot));
+            assert_eq!(index.locate(ShardId(0), Slot(slot)).is_some(), is_held, "slot {slot}");
+        }
+        let chunks: Vec<OutcomeChunk> = index.iter().collect();
+        assert!(chunks.len() > 1_000 && chunks[0].last >= Slot(5_000), "{} chunks", chunks.len());
+        assert!(chunks.is_sorted_by(|one, next| one.first < next.first && one.last <= next.last));
+    }
 
     /// W2: after a checkpoint was taken over its outcomes lie beside one's own, cut into other chunks.
     #[test]
@@ -236,7 +283,7 @@ mod tests {
         let insert = |index: &mut OutcomeIndex, at| {
             let entry = Entry::Outcomes { shard, first: Slot(at), last: Slot(at), time: StreamTime(at) };
             index.insert(&entry, RecordLocation { log, segment: SegmentId(at), offset: 0, bytes: 4096 });
-            index.chunks.len()
+            index.shards[&shard].from(Slot::ZERO).count()
         };
         assert_eq!((0..1000).map(|at| insert(&mut index, at)).max(), Some(1000));
         index.forget(log, SegmentId(600));

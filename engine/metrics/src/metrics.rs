@@ -302,8 +302,23 @@ pub const METRICS: &[Metric] = &[
             "assize_log_max_bytes",
             BY_LOG,
             Value::Log(|log| log.bytes_max),
-            "What a log may keep by [log] bytes_max; events are refused as busy before it is reached",
+            "What a log may keep by [log] bytes_max or outcome_bytes_max; events are refused as busy before it is reached",
         ),
+    ),
+    in_unit(
+        "seconds",
+        gauge(
+            "assize_scrub_finished_time_seconds",
+            BY_CORE,
+            Value::Core(|core| core.scrubbed_at_s),
+            "When a core last finished checking all that its logs keep, since 1970; 0 before the first time",
+        ),
+    ),
+    counter(
+        "assize_scrub_bad_blocks_total",
+        BY_CORE,
+        Value::Core(|core| core.bad_blocks),
+        "Damaged places that those checks found; each check counts them again",
     ),
     gauge(
         "assize_shard_executed_slot",

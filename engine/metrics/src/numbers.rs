@@ -108,6 +108,10 @@ numbers! {
         stream_time_ns,
         /// Results found to differ that ought to be the same, of this replica or of another, since this start (C5).
         divergences,
+        /// When its scrubber last finished a pass, in seconds since 1970; 0 before the first one (G19).
+        scrubbed_at_s,
+        /// Damaged places that its scrubber has found since this start.
+        bad_blocks,
     }
 }
 

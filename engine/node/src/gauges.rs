@@ -39,6 +39,10 @@ pub struct CoreGauges {
     pub stream_time: StreamTime,
     /// Results found to differ that ought to be the same, of this replica or of another, since this start (C5).
     pub divergences: u64,
+    /// Wall time at which its scrubber last finished a pass; 0 before the first one (G19).
+    pub scrubbed_wall_ns: u64,
+    /// Damaged places that its scrubber has found since this start.
+    pub bad_blocks: u64,
 }
 
 /// What the control core knows of the replica.
@@ -137,6 +141,8 @@ impl Core {
             outcomes_durable: self.storage.outcomes.log.durable_through(),
             stream_time: self.standing.stream_time,
             divergences: self.out.tally.divergences,
+            scrubbed_wall_ns: self.storage.scrubber.finished_wall_ns,
+            bad_blocks: self.storage.scrubber.bad_blocks,
         }
     }
 

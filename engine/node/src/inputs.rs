@@ -30,6 +30,12 @@ impl Core {
         }
     }
 
+    /// From now on it checks all that its logs keep once in so many nanoseconds (G19).
+    pub fn scrub_every(&mut self, period_ns: u64) {
+        assert!(period_ns > 0, "a pass takes time");
+        self.storage.scrubber.period_ns = Some(period_ns);
+    }
+
     /// A client connected. One too many is told so and closed.
     pub fn handle_opened(&mut self, caller: Caller) -> ConnectionId {
         self.clients.open(caller, self.standing.now.monotonic_ns)
@@ -171,7 +177,12 @@ impl Core {
         let work = execution.due(at).map(|_| at.now.monotonic_ns);
         let others = [work, execution.copies_due(at), control, gathered, self.health.next_due(at)];
         let timers: Option<u64> = crate::timers::Firing::next_due(&execution.shards, admission, at);
-        own.into_iter().chain(of_peers).chain(others).chain([timers]).flatten().min()
+        own.into_iter()
+            .chain(of_peers)
+            .chain(others)
+            .chain([timers, storage.scrubber.next_due()])
+            .flatten()
+            .min()
     }
 
     /// Panics when a promise of a part of this core is broken.

@@ -74,10 +74,12 @@ impl CoreThread {
             let _stack = crate::last_event::SignalStack::widen();
             let others = peers.len() as u32 - 1;
             let device = DirectDevice::new(&data, DISK_TAG, DeviceOptions { others, ..device }, waker);
-            let core = match plan.build() {
+            let scrub_every_ns: u64 = plan.config.log.scrub_every_ns;
+            let mut core = match plan.build() {
                 Ok(core) => core,
                 Err(error) => return drop(notices.send(Notice::Failed(id, Failure::Read(error)))),
             };
+            core.scrub_every(scrub_every_ns);
             let idle = IdlePolicy { spin };
             reactor::run(ReactorParts {
                 core,
@@ -178,7 +180,8 @@ impl CorePlan {
             })
         });
         let control = control.transpose()?;
-        let start = CoreStart::new(id, &layout, identity, log_tuning(&config), &recovered);
+        let mut start = CoreStart::new(id, &layout, identity, log_tuning(&config), &recovered);
+        start.limit_outcomes(config.log.outcome_bytes_max() / config.log.segment_bytes);
         let limits = UsherLimits {
             inside_events_min: assize_node::INSIDE_EVENTS_MIN,
             event_payload_bytes_max: agreed.event_payload_bytes_max as usize,

@@ -29,6 +29,7 @@ pub use judge::{FILES_OWN, Finding, Needs, Verdict, fatal_findings, judge};
 pub(crate) use report::run_for;
 pub use report::{json, run, table};
 pub use suggest::{cores_section, suggest_cores};
+pub(crate) use syscalls::free_bytes;
 
 use io_uring::opcode;
 

@@ -25,7 +25,7 @@ pub(super) fn direct_alignment(path: &Path) -> Option<u32> {
 }
 
 /// Bytes that this user may still write on the filesystem of `path`.
-pub(super) fn free_bytes(path: &Path) -> Option<u64> {
+pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
     let path = CString::new(path.as_os_str().as_bytes()).ok()?;
     let mut statvfs = MaybeUninit::<libc::statvfs>::zeroed();
     // SAFETY: `path` is NUL-terminated and outlives the call; `statvfs` is writable memory of the struct's size.

@@ -51,6 +51,8 @@ impl Numbers {
                 outcomes_durable: gauges.outcomes_durable,
                 stream_time_ns: gauges.stream_time.0,
                 divergences: gauges.divergences,
+                scrubbed_at_s: gauges.scrubbed_wall_ns / 1_000_000_000,
+                bad_blocks: gauges.bad_blocks,
             },
         );
         if let Some(control) = core.control_gauges() {

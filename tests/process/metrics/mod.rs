@@ -35,6 +35,7 @@ fn every_metric_is_moved_by_something() {
     one_replica_that_is_full(&mut seen);
     one_replica_that_gets_a_learner(&mut seen);
     one_replica_with_a_timer_that_never_ends(&mut seen);
+    one_replica_with_a_bad_block(&mut seen);
     assert_eq!(seen.unmoved(), NOT_MOVED, "never had two values");
 }
 
@@ -48,6 +49,19 @@ fn one_replica_with_a_timer_that_never_ends(seen: &mut Seen) {
     seen.until(&engine, "a timer is overdue", |it| {
         it.sum("assize_shard_timers", &[]) == 1.0 && it.sum("assize_shard_timers_overdue_seconds", &[]) > 0.0
     });
+    engine.kill();
+}
+
+fn one_replica_with_a_bad_block(seen: &mut Seen) {
+    let site = Site::formatted(Settings { log: "scrub_every = \"1s\"", ..Settings::small() });
+    let engine = site.start();
+    submit(&mut engine.client(), 1);
+    seen.until(&engine, "outcomes are stored and checked", |it| {
+        it.sum("assize_log_flushes_total", &[("log", "outcomes")]) > 0.0
+            && it.sum("assize_scrub_finished_time_seconds", &[]) > 0.0
+    });
+    crate::disk_alarms::spoil_first_outcomes(&site);
+    seen.until(&engine, "it is found", |it| it.sum("assize_scrub_bad_blocks_total", &[]) > 0.0);
     engine.kill();
 }
 

@@ -85,6 +85,9 @@ impl Replica {
         let device = &mut self.disk.device;
         let build = |core| build_core(&self.shape, core, &recovered, &superblock, device);
         self.cores = (0..cores).map(build).collect();
+        if let Some(period_ns) = self.shape.scrub_every_ns {
+            self.cores.iter_mut().for_each(|core| core.scrub_every(period_ns));
+        }
         self.channels = (0..=cores).map(|_| (0..cores).map(|_| VecDeque::new()).collect()).collect();
         self.listening = vec![false; cores];
         self.paused = vec![false; cores];

@@ -6,7 +6,8 @@ use std::collections::{BTreeSet, VecDeque};
 use assize_node::LogIds;
 use assize_wal::memory::{MemoryDevice, Random};
 use assize_wal::{
-    BLOCK_BYTES, Completion, Device, Done, Operation, OperationId, SegmentId, SegmentReader, Zeros,
+    BLOCK_BYTES, Completion, Device, Done, Operation, OperationId, RecordLocation, SegmentId, SegmentReader,
+    Zeros,
 };
 use assize_wire::LogId;
 
@@ -72,6 +73,8 @@ pub struct Disk {
     pub hung: bool,
     /// No operation of this log begins any more, until it goes down.
     pub stuck_log: Option<LogId>,
+    /// The first blocks of the records that were damaged for a scrubber to find.
+    pub(crate) spoiled: Vec<RecordLocation>,
     honesty: Honesty,
     random: Random,
     /// Operations of the slow log that have not begun.
@@ -99,6 +102,7 @@ impl Disk {
             habits,
             hung: false,
             stuck_log: None,
+            spoiled: Vec::new(),
             honesty,
             random: Random(seed ^ 0xd15c),
             held: Vec::new(),
@@ -216,6 +220,12 @@ impl Disk {
                 self.damage(log, segment, byte, (byte % 8) as u8);
             }
         }
+    }
+
+    /// A bit of this record turns over, where only a scrubber is to find it.
+    pub fn spoil(&mut self, record: RecordLocation) {
+        self.device.flip_bit(record.log, record.segment, record.offset + u64::from(record.bytes) - 1, 0);
+        self.spoiled.push(RecordLocation { bytes: BLOCK_BYTES as u32, ..record });
     }
 
     /// A bit turns over.

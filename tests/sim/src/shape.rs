@@ -100,6 +100,8 @@ pub struct Shape {
     pub rehearsal: Option<Rehearsal>,
     /// Its program has the next version of the bank's logic, too, and its operator wants it (R5).
     pub has_next_logic: bool,
+    /// The period of its scrubber, if that runs (G19).
+    pub scrub_every_ns: Option<u64>,
     /// Whether its bank has timers.
     pub has_timers: bool,
     /// The versions of the engine that its program has (V1).
@@ -157,6 +159,7 @@ impl Shape {
             failure_domain: None,
             rehearsal: None,
             has_next_logic: false,
+            scrub_every_ns: None,
             has_timers: false,
             speaks: Speaks::THIS,
         }

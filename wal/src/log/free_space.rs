@@ -52,7 +52,12 @@ impl Log {
 
     /// From now on the log may have as many segments as the device has space for.
     pub fn lift_limit(&mut self) {
-        self.config.segments_max = u32::MAX.into();
+        self.set_limit(u32::MAX.into());
+    }
+
+    /// From now on the log may have so many segments. It keeps those that are prepared.
+    pub fn set_limit(&mut self, segments_max: u64) {
+        self.config.segments_max = segments_max;
     }
 
     /// Whether the device had no space for another segment when it was last asked.

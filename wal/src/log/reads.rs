@@ -21,7 +21,14 @@ pub(super) struct Reads {
 #[derive(Clone, Copy, Debug)]
 struct Read {
     location: RecordLocation,
-    is_record: bool,
+    purpose: Purpose,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Purpose {
+    Record,
+    Blocks,
+    Scrub,
 }
 
 impl Reads {
@@ -30,33 +37,6 @@ impl Reads {
         let (number, read) = self.queued.pop_front()?;
         self.under_way.insert(number, read);
         Some((number, read.location))
-    }
-
-    /// Takes in the completion of a read, and gives any other one back.
-    pub(super) fn handle_completion(
-        &mut self,
-        of: &LogIdentity,
-        completion: Completion,
-    ) -> Option<Completion> {
-        let Some(Read { location, is_record }) = self.under_way.remove(&completion.id.number) else {
-            return Some(completion);
-        };
-        let blocks: Result<Vec<Block>, ReadFault> = match completion.result {
-            Ok(Done::Read(blocks)) => Ok(blocks),
-            Ok(Done::Complete) => unreachable!("a read completes with its blocks"),
-            Err(error) => Err(ReadFault::Device { location, error }),
-        };
-        if is_record {
-            let identity = LogIdentity { log: location.log, ..*of };
-            let offset: u64 = identity.start_of(location.segment) + location.offset;
-            let check = |blocks| {
-                check_record(&identity, offset, blocks).map_err(|fault| ReadFault::Record { location, fault })
-            };
-            self.records.push_back((completion.id, blocks.and_then(check)));
-        } else {
-            self.blocks.push_back((completion.id, blocks));
-        }
-        None
     }
 
     pub(super) fn has_queued(&self) -> bool {
@@ -72,13 +52,13 @@ impl Log {
     /// Asks for a record to be read back while running, of this log or of another one of the replica: what a shard
     /// stored before it moved to this core lies there. The answer comes from [`Log::poll_read`].
     pub fn read(&mut self, location: RecordLocation) -> OperationId {
-        self.ask(Read { location, is_record: true })
+        self.ask(Read { location, purpose: Purpose::Record })
     }
 
     /// The same for some blocks of a record. Whoever asks has checksums of them. The answer comes from
     /// [`Log::poll_blocks`].
     pub fn read_blocks(&mut self, location: RecordLocation) -> OperationId {
-        self.ask(Read { location, is_record: false })
+        self.ask(Read { location, purpose: Purpose::Blocks })
     }
 
     /// The next answer to [`Log::read`].
@@ -89,6 +69,36 @@ impl Log {
     /// The next answer to [`Log::read_blocks`].
     pub fn poll_blocks(&mut self) -> Option<(OperationId, Result<Vec<Block>, ReadFault>)> {
         self.reads.blocks.pop_front()
+    }
+
+    pub(super) fn read_for_scrub(&mut self, location: RecordLocation) {
+        self.ask(Read { location, purpose: Purpose::Scrub });
+    }
+
+    /// Takes in the completion of a read, and gives any other one back.
+    pub(super) fn handle_read(&mut self, completion: Completion) -> Option<Completion> {
+        let Some(Read { location, purpose }) = self.reads.under_way.remove(&completion.id.number) else {
+            return Some(completion);
+        };
+        let blocks: Result<Vec<Block>, ReadFault> = match completion.result {
+            Ok(Done::Read(blocks)) => Ok(blocks),
+            Ok(Done::Complete) => unreachable!("a read completes with its blocks"),
+            Err(error) => Err(ReadFault::Device { location, error }),
+        };
+        match purpose {
+            Purpose::Record => {
+                let identity = LogIdentity { log: location.log, ..self.identity };
+                let offset: u64 = identity.start_of(location.segment) + location.offset;
+                let check = |blocks| {
+                    check_record(&identity, offset, blocks)
+                        .map_err(|fault| ReadFault::Record { location, fault })
+                };
+                self.reads.records.push_back((completion.id, blocks.and_then(check)));
+            }
+            Purpose::Blocks => self.reads.blocks.push_back((completion.id, blocks)),
+            Purpose::Scrub => self.handle_scrubbed(location, blocks),
+        }
+        None
     }
 
     fn ask(&mut self, read: Read) -> OperationId {

@@ -90,7 +90,7 @@ impl LazyLog {
     pub(crate) fn checkpoint(&mut self, first: SegmentId) {
         self.superblock.cuts = vec![self.log.cut(first)];
         self.log.release(&self.superblock.cuts[0]);
-        self.durable.retain(|(_, location)| location.segment >= first);
+        self.durable.retain(|(_, location)| location.segment >= self.log.first_segment());
     }
 
     /// Reads every record.

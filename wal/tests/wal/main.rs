@@ -12,4 +12,5 @@ mod format;
 mod lazy_log;
 mod peers;
 mod rules;
+mod scrub;
 mod segments;

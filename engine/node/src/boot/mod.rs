@@ -91,6 +91,11 @@ impl CoreStart {
             mark: recovered.mark,
         }
     }
+
+    /// The outcome stream may have so many segments, whatever the log of stripes may.
+    pub fn limit_outcomes(&mut self, segments_max: u64) {
+        self.logs.outcomes.set_limit(segments_max);
+    }
 }
 
 /// What the Docket starts with.

@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use assize_wal::{Entry, Log, LogSpace};
 use assize_wire::peer::PartItem;
@@ -9,6 +10,7 @@ use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{ReplicaId, ShardId, Slot};
 
 use super::part::{Part, PartFault, Progress};
+use super::skipping::{Held, Skipping};
 use crate::federation::PartReceived;
 use crate::limits::PART_ASK_AGAIN_NS;
 
@@ -31,6 +33,22 @@ struct IncomingPart {
     /// It has come and is not taken up yet.
     came: Option<PartReceived>,
     complete: bool,
+    /// While it searches for the end of what is here already.
+    skipping: Option<Skipping>,
+    /// Whether a record of keys has come.
+    has_met_keys: bool,
+}
+
+/// Which keys of a shard this replica has.
+pub(super) type KeysHeld<'a> = &'a dyn Fn(ShardId) -> Option<Range<u64>>;
+
+impl IncomingPart {
+    /// The wanted record is dealt with. The next one follows it, unless a search says otherwise.
+    fn go_on(&mut self) {
+        self.next = self.skipping.map_or(self.next + 1, |skipping| skipping.wanted());
+        self.skipping = self.skipping.filter(|skipping| !skipping.is_over());
+        (self.came, self.asked_at) = (None, None);
+    }
 }
 
 impl Incoming {
@@ -54,7 +72,10 @@ impl Incoming {
         if from != self.from || received.index != incoming.next || incoming.complete {
             return;
         }
-        if received.item == PartItem::Gone {
+        if let Some(skipping) = &mut incoming.skipping {
+            skipping.handle_item(received.item);
+            incoming.go_on();
+        } else if received.item == PartItem::Gone {
             self.gone = true;
         } else {
             incoming.came = Some(received);
@@ -84,20 +105,32 @@ impl Incoming {
         slot: Slot,
         shards: impl Iterator<Item = ShardId>,
         parts: &mut [Part],
-        known: &mut OutcomesTaken,
+        (known, keys_held): (&mut OutcomesTaken, KeysHeld<'_>),
         [outcomes, of_parts, keys]: [&mut Log; 3],
     ) -> Result<bool, PartFault> {
         let mut any = false;
         for ((incoming, part), shard) in self.parts.iter_mut().zip(parts).zip(shards) {
             let Some(came) = &incoming.came else { continue };
+            let held: Option<Held> = match came.item {
+                PartItem::Outcomes { first, .. } => {
+                    known.around(shard, first, incoming.next == 0).map(|(_, through)| Held::Outcomes(through))
+                }
+                PartItem::Keys { .. } if !core::mem::replace(&mut incoming.has_met_keys, true) => {
+                    part.keys_held = keys_held(shard);
+                    part.keys_held.as_ref().map(|held| Held::Keys(held.end))
+                }
+                _ => None,
+            };
+            let held: Option<Held> = held.filter(|held| held.has(came.item));
+            incoming.skipping = held.map(|held| Skipping::after(incoming.next, held));
             let progress = match came.item {
+                _ if held.is_some() => Progress::Moved,
                 PartItem::Outcomes { .. } => known.take(shard, came, incoming.next == 0, outcomes)?,
                 item => part.receive(slot, shard, (item, &came.bytes), of_parts, keys)?,
             };
             if progress == Progress::Moved {
                 incoming.complete = matches!(came.item, PartItem::Head { .. });
-                incoming.next += 1;
-                (incoming.came, incoming.asked_at) = (None, None);
+                incoming.go_on();
                 any = true;
             }
         }
@@ -118,6 +151,14 @@ impl OutcomesTaken {
         if through > Slot::ZERO {
             self.0.entry(shard).or_insert((Slot::ZERO, through));
         }
+    }
+
+    /// The slots that are here, if a chunk that begins at `first` lies in them or continues them.
+    fn around(&self, shard: ShardId, first: Slot, is_first: bool) -> Option<(Slot, Slot)> {
+        // Between two chunks of one peer there is nothing; between what another one sent and the first chunk there may
+        // be.
+        let known = self.0.get(&shard).copied();
+        known.filter(|(from, through)| *from <= first && (!is_first || first <= through.next()))
     }
 
     /// Takes up a chunk of the outcome stream, perhaps the first that this peer sends.
@@ -147,10 +188,7 @@ impl OutcomesTaken {
         if bytes as u64 > log.identity().segment_bytes {
             return Err(PartFault::Foreign(shard));
         }
-        // Between two chunks of one peer there is nothing; between what another one sent and the first chunk there may
-        // be.
-        let known = self.0.get(&shard).copied();
-        let known = known.filter(|(from, through)| *from <= first && (!is_first || first <= through.next()));
+        let known = self.around(shard, first, is_first);
         if known.is_some_and(|(_, through)| last <= through) {
             return Ok(Progress::Moved);
         }
@@ -175,6 +213,7 @@ impl OutcomesTaken {
 mod tests {
     use assize_wal::operation::{Completion, Done};
     use assize_wal::{BlockBuffer, LogConfig, LogIdentity, LogStart};
+    use assize_wire::checkpoint::SAVED_KEY_BYTES;
     use assize_wire::{ClusterId, Hash, Incarnation, LogId, StreamTime};
 
     use super::*;
@@ -212,6 +251,40 @@ mod tests {
         let mut buffer = BlockBuffer::for_record(bytes.len());
         buffer.extend_from_slice(&bytes);
         PartReceived { slot: last, index: 0, item: PartItem::Outcomes { first, last, time }, bytes: buffer }
+    }
+
+    /// The peer has 5,000 chunks of one slot and 5,000 records of one key. The replica lacks the last few of each.
+    #[test]
+    fn g22_a_take_over_asks_for_little_more_than_it_lacks() {
+        let peer = ReplicaId(1);
+        let record = |index: u64| {
+            let mut bytes = BlockBuffer::for_record(SAVED_KEY_BYTES);
+            bytes.extend_zeroed(SAVED_KEY_BYTES);
+            let item: PartItem = match index {
+                0..5_000 => return PartReceived { index, ..chunk(&[index + 1]) },
+                5_000..10_000 => PartItem::Keys { first: index - 5_000, next: index - 4_999 },
+                _ => PartItem::Gone,
+            };
+            PartReceived { slot: Slot(5_000), index, item, bytes }
+        };
+        for lacking in 0..8 {
+            let (mut incoming, mut parts, mut taken) =
+                (Incoming::new(peer, 1), [Part::default()], OutcomesTaken::default());
+            let mut logs: [Log; 3] = [log(), log(), log()];
+            taken.know(SHARD, Slot(5_000 - lacking));
+            let mut asked: u64 = 0;
+            while let Some((seat, index)) = incoming.poll_wanted(0) {
+                asked += 1;
+                incoming.handle_part(peer, seat, record(index));
+                let held = (&mut taken, &(|_| Some(0..5_000 - lacking)) as KeysHeld<'_>);
+                incoming
+                    .take_up(Slot(5_000), [SHARD].into_iter(), &mut parts, held, logs.each_mut())
+                    .unwrap();
+            }
+            assert_eq!((incoming.gone, incoming.parts[0].next), (true, 10_000));
+            assert_eq!(logs.map(|log| log.last_sequence().0), [lacking, 0, lacking]);
+            assert!(asked <= 2 * lacking + 56, "{asked} records were asked for");
+        }
     }
 
     /// A replica that was away for seconds has nearly all of it.

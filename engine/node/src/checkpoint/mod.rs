@@ -10,6 +10,7 @@
 //! | `part.rs` | one shard's records: written, durable, read back and compared |
 //! | `send.rs` | the active checkpoint, given to a peer |
 //! | `incoming.rs` | a peer's, coming in |
+//! | `skipping.rs` | what of it is here already |
 //! | `take_over.rs` | the core's part of both |
 //! | `founding.rs` | one that is no replica's work, written to an empty device for a replica to begin from |
 //!
@@ -22,10 +23,12 @@ mod pace;
 mod part;
 mod reservation;
 mod send;
+mod skipping;
 mod take_over;
 
 pub use founding::{Founded, Founding, FoundingError};
 
+use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::vec::Vec;
 
@@ -64,7 +67,7 @@ pub(crate) struct Checkpoints {
     reported: Option<Offered>,
     sending: Sending,
     /// Every record of keys of this core's shards that may be live.
-    known_keys: Vec<KeysRecord>,
+    known_keys: VecDeque<KeysRecord>,
     keys_ahead: KeysAhead,
     pace: Pace,
     /// The last one did not fit. When the device is asked for space again.
@@ -76,17 +79,23 @@ pub(crate) struct CheckpointsStart {
     /// By shard, the number of the oldest key that was live at the checkpoint.
     pub(crate) live: Vec<(ShardId, u64)>,
     offered: Offered,
-    known_keys: Vec<KeysRecord>,
+    known_keys: VecDeque<KeysRecord>,
 }
 
 impl CheckpointsStart {
     pub(crate) fn new(owned: &[ShardId], recovered: &Recovered) -> CheckpointsStart {
         let parts = recovered.checkpoint.iter().flat_map(|checkpoint| &checkpoint.parts);
         let keys = recovered.keys.iter().filter(|keys| owned.contains(&keys.shard));
+        let known_keys: VecDeque<KeysRecord> = keys.copied().collect();
         CheckpointsStart {
             live: parts.map(|part| (part.head.shard, part.head.keys_from)).collect(),
-            offered: Offered::recovered(recovered.checkpoint.as_ref(), owned, &recovered.outcomes),
-            known_keys: keys.copied().collect(),
+            offered: Offered::recovered(
+                recovered.checkpoint.as_ref(),
+                owned,
+                &recovered.outcomes,
+                known_keys.len(),
+            ),
+            known_keys,
         }
     }
 }
@@ -213,7 +222,7 @@ impl Checkpoints {
                 let incarnation = keys.incarnation();
                 let record = KeysRecord { shard, first, next, incarnation, location };
                 retention.note_keys(&record);
-                known_keys.push(record);
+                known_keys.push_back(record);
             }
             keys_ahead.handle_durable(sequence, location);
             let own = taking.iter_mut().flat_map(|taking| &mut taking.parts);

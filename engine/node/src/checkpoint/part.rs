@@ -6,6 +6,7 @@ use alloc::format;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::fmt;
+use core::ops::Range;
 
 use assize_shards::limits::CHECKPOINT_RECORD_BYTES_MIN;
 use assize_shards::{CheckpointStep, PartRecord, Shard};
@@ -47,6 +48,8 @@ pub(super) struct Part {
     has_keys: bool,
     /// The first key that it gave out after this part had failed, and that is written nowhere.
     keys_lost_from: Option<u64>,
+    /// Keys of a peer's part that were not asked for, since this replica has them (G22).
+    pub(super) keys_held: Option<Range<u64>>,
 }
 
 /// A record that is being read back.
@@ -315,18 +318,16 @@ impl Part {
         records.filter(|written| matches!(written.record, PartRecord::Entities { .. })).count() as u64
     }
 
-    /// Whether the keys that came are all that this head needs.
+    /// Whether the keys that are held and those that came are all that this head needs.
     fn covers_keys(&self, head: &PartHead) -> bool {
         let ranges = self.records.iter().filter_map(|written| match written.record {
             PartRecord::Keys { first, next } => Some((first, next)),
             _ => None,
         });
-        let covered = ranges.fold(
-            head.keys_from,
-            |covered, (first, next)| {
-                if first <= covered { covered.max(next) } else { covered }
-            },
-        );
+        let held = self.keys_held.iter().map(|held| (held.start, held.end));
+        let covered = held.chain(ranges).fold(head.keys_from, |covered, (first, next)| {
+            if first <= covered { covered.max(next) } else { covered }
+        });
         covered >= head.keys_next
     }
 

@@ -4,13 +4,13 @@
 //! What is being sent is kept, if a newer checkpoint becomes active meanwhile, until the peer has all of it or asks for
 //! nothing more for a while: else a transfer that takes longer than the time between two checkpoints would never end.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use assize_wal::recovery::{KeysRecord, RecoveredCheckpoint, cover_keys};
 use assize_wal::{
-    BlockBuffer, Log, OperationId, OutcomeChunk, OutcomeIndex, ReadFault, ReadRecord, RecordLocation,
-    SegmentId,
+    BlockBuffer, Log, OperationId, OutcomeIndex, ReadFault, ReadRecord, RecordLocation, SegmentId,
 };
 use assize_wire::checkpoint::PartHead;
 use assize_wire::peer::PartItem;
@@ -18,12 +18,15 @@ use assize_wire::{LogId, ReplicaId, ShardId, Slot, StreamTime};
 
 use crate::limits::SENDING_IDLE_NS;
 
-/// What a core has of the active checkpoint.
+/// What a core has of the active checkpoint. Its records of keys and outcomes are millions, so they are listed only
+/// when a peer asks.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Offered {
     slot: Slot,
     pub(super) time: StreamTime,
     parts: Vec<OfferedPart>,
+    /// So many of the core's records of keys were known when it became active. Later ones may come to nothing.
+    pub(super) keys_known: usize,
 }
 
 /// A shard's part of it.
@@ -32,10 +35,8 @@ pub(super) struct OfferedPart {
     pub(super) head: PartHead,
     /// In order.
     pub(super) entities: Vec<RecordLocation>,
-    /// Keys that cover those of the head.
-    pub(super) keys: Vec<KeysRecord>,
-    /// Outcomes of its slots, those that a duplicate may ask for among them (W2). The index of the outcome stream is no
-    /// place to look for them later:
+    /// Outcomes of its slots, those that a duplicate may ask for among them (W2). This is a clone of the stream's
+    /// index, which itself is no place to look for them later:
     ///
     /// 1. Core 1 owns the shard today, and the outcomes of slot 45 lie in the log of core 0, which owned it before the
     ///    last start. The checkpoint after slot 45 is active.
@@ -44,7 +45,7 @@ pub(super) struct OfferedPart {
     /// 3. It does not become active: too few replicas are there. A peer asks for the one after slot 45.
     ///
     /// A segment that is gone all the same when a peer asks for what lies there is told as gone.
-    pub(super) outcomes: Vec<OutcomeChunk>,
+    pub(super) outcomes: OutcomeIndex,
 }
 
 /// What a core sends to peers.
@@ -63,6 +64,8 @@ struct SendingTo {
     shard: ShardId,
     slot: Slot,
     items: Vec<(PartItem, Source)>,
+    /// The first segment of each log in which one of them lies.
+    first_segments: BTreeMap<LogId, SegmentId>,
     /// When it was last asked for.
     asked_at: u64,
 }
@@ -70,7 +73,7 @@ struct SendingTo {
 #[derive(Clone, Debug)]
 enum Source {
     Log(RecordLocation),
-    Head(PartHead),
+    Head(Box<PartHead>),
 }
 
 /// A record that a peer asked for.
@@ -88,77 +91,67 @@ impl Offered {
         found: Option<&RecoveredCheckpoint>,
         owned: &[ShardId],
         outcomes: &OutcomeIndex,
+        keys_known: usize,
     ) -> Offered {
         let Some(found) = found else { return Offered::default() };
         let parts = found.parts.iter().filter(|part| owned.contains(&part.head.shard));
         let parts = parts.map(|part| OfferedPart {
             head: part.head,
             entities: part.entities.clone(),
-            keys: part.keys.clone(),
-            outcomes: outcomes_through(outcomes, part.head.shard, found.at.slot),
+            outcomes: outcomes.clone(),
         });
-        Offered { slot: found.at.slot, time: found.at.time, parts: parts.collect() }
+        Offered { slot: found.at.slot, time: found.at.time, parts: parts.collect(), keys_known }
     }
 
     /// One that has become active.
     pub(super) fn new(slot: Slot, time: StreamTime, parts: Vec<OfferedPart>) -> Offered {
-        Offered { slot, time, parts }
+        Offered { slot, time, parts, keys_known: 0 }
     }
 
     pub(super) fn slot(&self) -> Slot {
         self.slot
     }
 
-    /// Finds for each part the records that cover its keys, in order. They may overlap, and reach beyond.
-    pub(super) fn cover_keys(&mut self, known: &[KeysRecord]) {
-        for part in &mut self.parts {
-            let head = &part.head;
-            match cover_keys(known, head.shard, head.keys_from, head.keys_next) {
-                Ok(keys) => part.keys = keys,
-                Err(number) => {
-                    panic!(
-                        "key {number} of shard {} is in no record, and the checkpoint is active",
-                        head.shard
-                    )
-                }
-            }
-        }
+    /// The head of a shard's part.
+    pub(super) fn head(&self, shard: ShardId) -> Option<&PartHead> {
+        self.parts.iter().map(|part| &part.head).find(|head| head.shard == shard)
     }
 
     /// The records of a shard's part in the order in which they are sent, and first the outcomes that a duplicate may
     /// ask for (W2): those younger than the TTL.
-    fn items(&self, shard: ShardId, ttl_ns: u64) -> Option<Vec<(PartItem, Source)>> {
+    fn items(&self, shard: ShardId, keys: &[KeysRecord], ttl_ns: u64) -> Option<Vec<(PartItem, Source)>> {
         let part = self.parts.iter().find(|part| part.head.shard == shard)?;
         let oldest = StreamTime(self.time.0.saturating_sub(ttl_ns));
-        let young = part.outcomes.iter().filter(|chunk| chunk.time > oldest);
+        let young =
+            part.outcomes.of_shard(shard).filter(|chunk| chunk.time > oldest && chunk.first <= self.slot);
         let young = young.map(|chunk| {
             let (first, last, time) = (chunk.first, chunk.last, chunk.time);
             (PartItem::Outcomes { first, last, time }, Source::Log(chunk.location))
         });
-        let keys = part
-            .keys
+        let keys: Vec<KeysRecord> =
+            cover_keys(&keys[..self.keys_known], shard, part.head.keys_from, part.head.keys_next)
+                .unwrap_or_else(|number| {
+                    panic!("key {number} of shard {shard} is in no record, and the checkpoint is active")
+                });
+        let keys = keys
             .iter()
             .map(|keys| (PartItem::Keys { first: keys.first, next: keys.next }, Source::Log(keys.location)));
         let entities = part.entities.iter().zip(0..);
         let entities =
             entities.map(|(location, number)| (PartItem::Entities { number }, Source::Log(*location)));
         let records = part.entities.len() as u64;
-        let head = (PartItem::Head { records }, Source::Head(part.head));
+        let head = (PartItem::Head { records }, Source::Head(Box::new(part.head)));
         Some(young.chain(keys).chain(entities).chain([head]).collect())
     }
 }
 
-/// A shard's outcomes through a slot, as far as they are durable and kept.
-pub(super) fn outcomes_through(outcomes: &OutcomeIndex, shard: ShardId, slot: Slot) -> Vec<OutcomeChunk> {
-    outcomes.iter().filter(|chunk| chunk.shard == shard && chunk.first <= slot).collect()
-}
-
 impl Sending {
-    /// A peer asks for a record. It is read through `log`, wherever it lies.
+    /// A peer asks for a record. It is read through `log`, wherever it lies. `keys` are the core's records of keys.
     pub(super) fn handle_wanted(
         &mut self,
         asked: Asked,
         offered: &Offered,
+        keys: &[KeysRecord],
         ttl_ns: u64,
         log: &mut Log,
         now: u64,
@@ -167,10 +160,17 @@ impl Sending {
         let known = |to: &SendingTo| (to.peer, to.shard, to.slot) == (peer, shard, slot);
         if !self.to.iter().any(known)
             && offered.slot == slot
-            && let Some(items) = offered.items(shard, ttl_ns)
+            && let Some(items) = offered.items(shard, keys, ttl_ns)
         {
             self.to.retain(|to| (to.peer, to.shard) != (peer, shard));
-            self.to.push(SendingTo { peer, shard, slot, items, asked_at: now });
+            let mut first_segments: BTreeMap<LogId, SegmentId> = BTreeMap::new();
+            for (_, source) in &items {
+                if let Source::Log(RecordLocation { log, segment, .. }) = *source {
+                    let first: &mut SegmentId = first_segments.entry(log).or_insert(segment);
+                    *first = segment.min(*first);
+                }
+            }
+            self.to.push(SendingTo { peer, shard, slot, items, first_segments, asked_at: now });
         }
         let to = self.to.iter_mut().find(|to| known(to));
         let item = to.and_then(|to| {
@@ -213,12 +213,7 @@ impl Sending {
 
     /// The first segment of a log that somebody is being sent from.
     pub(super) fn first_of(&self, log: LogId) -> Option<SegmentId> {
-        let sources = self.to.iter().flat_map(|to| &to.items);
-        let locations = sources.filter_map(|(_, source)| match source {
-            Source::Log(location) if location.log == log => Some(location.segment),
-            _ => None,
-        });
-        locations.min()
+        self.to.iter().filter_map(|to| to.first_segments.get(&log).copied()).min()
     }
 
     /// Whoever asks for nothing more has all of it, or is gone.
@@ -250,14 +245,14 @@ mod tests {
             rooms: 0,
             entities: 1,
             keys_from: 2,
-            keys_next: 9,
+            keys_next: 2,
             keys_digested_from: 2,
             entities_digest: SumDigest::EMPTY,
             keys_digest: Hash::ZERO,
             logic: LogicVersions::NONE,
         };
         let part =
-            OfferedPart { head, entities: Vec::from([at(segment)]), keys: Vec::new(), outcomes: Vec::new() };
+            OfferedPart { head, entities: Vec::from([at(segment)]), outcomes: OutcomeIndex::default() };
         Offered::new(Slot(slot), StreamTime(5), Vec::from([part]))
     }
 
@@ -288,13 +283,13 @@ mod tests {
         outcomes.insert(&chunk(6, 7, 300), location);
         let mut offered = offered(4, 3);
         offered.time = StreamTime(200);
-        offered.parts[0].outcomes = outcomes_through(&outcomes, SHARD, Slot(4));
+        offered.parts[0].outcomes = outcomes.clone();
         // Slot 7's is taken; it is not active.
         outcomes.forget_elsewhere(PARTS, Slot(7), StreamTime(250));
         assert!(outcomes.locate(SHARD, Slot(4)).is_none());
         let (mut log, mut sending) = (log(), Sending::default());
         let asked = Asked { peer: ReplicaId(1), shard: SHARD, slot: Slot(4), index: 0 };
-        sending.handle_wanted(asked, &offered, 100, &mut log, 10);
+        sending.handle_wanted(asked, &offered, &[], 100, &mut log, 10);
         let items: Vec<_> = sending.to[0].items.iter().map(|(item, _)| *item).collect();
         let young = PartItem::Outcomes { first: Slot(3), last: Slot(5), time: StreamTime(200) };
         assert_eq!(items, [young, PartItem::Entities { number: 0 }, PartItem::Head { records: 1 }]);
@@ -306,18 +301,18 @@ mod tests {
     fn l6_what_is_sent_is_kept_while_it_is_asked_for() {
         let (mut log, mut sending) = (log(), Sending::default());
         let asked = |slot, index| Asked { peer: ReplicaId(1), shard: SHARD, slot: Slot(slot), index };
-        sending.handle_wanted(asked(4, 0), &offered(4, 3), 100, &mut log, 10);
+        sending.handle_wanted(asked(4, 0), &offered(4, 3), &[], 100, &mut log, 10);
         assert_eq!(sending.first_of(PARTS), Some(SegmentId(3)));
         assert!(sending.poll_ready().is_none(), "it is read first");
         // Slot 8's is active now.
-        sending.handle_wanted(asked(4, 1), &offered(8, 5), 100, &mut log, 20);
+        sending.handle_wanted(asked(4, 1), &offered(8, 5), &[], 100, &mut log, 20);
         let (_, item, buffer) = sending.poll_ready().expect("the head needs no reading");
         assert_eq!((item, buffer.is_some()), (PartItem::Head { records: 1 }, true));
         sending.handle_time(19 + SENDING_IDLE_NS);
         assert_eq!(sending.first_of(PARTS), Some(SegmentId(3)));
         sending.handle_time(20 + SENDING_IDLE_NS);
         assert_eq!(sending.first_of(PARTS), None);
-        sending.handle_wanted(asked(4, 1), &offered(8, 5), 100, &mut log, 30 + SENDING_IDLE_NS);
+        sending.handle_wanted(asked(4, 1), &offered(8, 5), &[], 100, &mut log, 30 + SENDING_IDLE_NS);
         assert_eq!(sending.poll_ready().map(|(_, item, _)| item), Some(PartItem::Gone));
     }
 
@@ -325,9 +320,16 @@ mod tests {
     fn w5_the_keys_of_a_part_are_covered_by_as_few_records_as_there_are() {
         let incarnation = Incarnation(1);
         let keys = |first, next| KeysRecord { shard: SHARD, first, next, incarnation, location: at(first) };
-        let mut offered = offered(4, 3);
-        offered.cover_keys(&[keys(0, 3), keys(3, 5), keys(0, 4), keys(3, 7), keys(7, 9), keys(9, 12)]);
-        let covered: Vec<_> = offered.parts[0].keys.iter().map(|keys| (keys.first, keys.next)).collect();
+        let mut offered = Offered { keys_known: 6, ..offered(4, 3) };
+        offered.parts[0].head.keys_next = 9;
+        // The last one was written after the checkpoint became active, and nobody has read it back.
+        let known = [keys(0, 3), keys(3, 5), keys(0, 4), keys(3, 7), keys(7, 9), keys(9, 12), keys(1, 9)];
+        let of_keys = |(item, _): (PartItem, Source)| match item {
+            PartItem::Keys { first, next } => Some((first, next)),
+            _ => None,
+        };
+        let covered: Vec<_> =
+            offered.items(SHARD, &known, 100).unwrap().into_iter().filter_map(of_keys).collect();
         assert_eq!(covered, [(0, 4), (3, 7), (7, 9)]);
     }
 }

@@ -5,15 +5,17 @@
 //! It starts again, instead of putting the state into running shards, because a start knows how to begin from a
 //! checkpoint, and nothing else has to. What this replica promised and accepted is in its logs as before (R3).
 
-use alloc::vec::Vec;
+use alloc::collections::VecDeque;
+use core::ops::Range;
 
 use assize_shards::Shard;
+use assize_wal::recovery::KeysRecord;
 use assize_wal::{BlockBuffer, Log, OutcomeIndex};
 use assize_wire::peer::{PartItem, ShardMessage};
 use assize_wire::{ReplicaId, ShardId, Slot, StreamTime};
 
 use super::part::Part;
-use super::send::{Asked, Offered, OfferedPart, outcomes_through};
+use super::send::{Asked, Offered, OfferedPart};
 use super::{Checkpoints, Taking};
 use crate::federation::PartReceived;
 use crate::messages::{ActiveCheckpoint, ToControl};
@@ -25,10 +27,10 @@ impl Checkpoints {
     /// Remembers where the parts lie that are about to be reported, and the outcomes, which are durable.
     pub(super) fn keep_for_offer(&mut self, outcomes: &OutcomeIndex) {
         let Some(taking) = self.taking.as_ref().filter(|taking| taking.failed.is_none()) else { return };
-        let part = |part: &Part| {
-            let (head, entities, keys) = (part.head(), part.entities(), Vec::new());
-            let outcomes = outcomes_through(outcomes, head.shard, taking.slot);
-            OfferedPart { head, entities, keys, outcomes }
+        let part = |part: &Part| OfferedPart {
+            head: part.head(),
+            entities: part.entities(),
+            outcomes: outcomes.clone(),
         };
         self.reported = Some(Offered::new(taking.slot, taking.time, taking.parts.iter().map(part).collect()));
     }
@@ -38,8 +40,9 @@ impl Checkpoints {
         if let Some(mut offered) = self.reported.take_if(|reported| reported.slot() == active.slot) {
             let live = |shard: ShardId| active.heads.iter().find(|head| head.shard == shard);
             let from = |shard| live(shard).map_or(0, |head| head.keys_from);
-            self.known_keys.retain(|keys| keys.next > from(keys.shard));
-            offered.cover_keys(&self.known_keys);
+            // Keys expire in about the order of their records. One that stays behind a live one does no harm.
+            while self.known_keys.pop_front_if(|keys| keys.next <= from(keys.shard)).is_some() {}
+            offered.keys_known = self.known_keys.len();
             self.offered = offered;
         }
     }
@@ -51,7 +54,8 @@ impl Checkpoints {
             self.offered = Offered::default();
         }
         let ttl_ns = at.lifetimes.at(self.offered.time);
-        self.sending.handle_wanted(asked, &self.offered, ttl_ns, parts, at.now.monotonic_ns);
+        let keys: &[KeysRecord] = self.known_keys.make_contiguous();
+        self.sending.handle_wanted(asked, &self.offered, keys, ttl_ns, parts, at.now.monotonic_ns);
     }
 
     /// The next record that was read for a peer. What does not go out is asked for again.
@@ -114,7 +118,7 @@ impl Checkpoints {
         at: &Standing,
         out: &mut Outbox,
     ) -> bool {
-        let Checkpoints { taking, outcomes_taken, .. } = self;
+        let Checkpoints { taking, outcomes_taken, offered, known_keys, .. } = self;
         let Some(taking) = taking.as_mut().filter(|taking| taking.incoming.is_some()) else { return false };
         let (slot, Some(incoming)) = (taking.slot, &mut taking.incoming) else { return false };
         if taking.reported {
@@ -123,7 +127,10 @@ impl Checkpoints {
         let Storage { outcomes, parts: of_parts, keys, .. } = storage;
         let logs = [&mut outcomes.log, &mut *of_parts, &mut *keys];
         let ids = shards.iter().map(Shard::id);
-        let mut taken = incoming.take_up(slot, ids, &mut taking.parts, outcomes_taken, logs).map(drop);
+        let trusts_own: bool = at.quarantine.is_none() && offered.slot() < slot;
+        let keys_held = |shard| trusts_own.then(|| keys_held(offered, known_keys, shard)).flatten();
+        let mut taken =
+            incoming.take_up(slot, ids, &mut taking.parts, (outcomes_taken, &keys_held), logs).map(drop);
         for part in &mut taking.parts {
             taken = taken.and_then(|()| part.read_back(false, of_parts, keys).map(drop));
         }
@@ -153,4 +160,15 @@ impl Checkpoints {
         let reads = taking.parts.iter().any(Part::is_read_due).then_some(at.now.monotonic_ns);
         reads.or(incoming.next_due())
     }
+}
+
+/// The keys of a shard in this replica's own checkpoint. A later one digests none of them, so no peer need send them
+/// (G22).
+///
+/// None if a record reaches across their end. An earlier take-over that failed may have left it, and a start would
+/// prefer its keys to those that come now.
+fn keys_held(own: &Offered, known: &VecDeque<KeysRecord>, shard: ShardId) -> Option<Range<u64>> {
+    let held: Range<u64> = own.head(shard).map(|head| head.keys_from..head.keys_next)?;
+    let crosses = |keys: &KeysRecord| keys.shard == shard && keys.first < held.end && held.end < keys.next;
+    (!known.iter().any(crosses)).then_some(held)
 }

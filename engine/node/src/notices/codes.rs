@@ -67,6 +67,7 @@ impl Notice {
             Notice::KeysFull { .. } => ("keys-full", ALARM),
             Notice::TimerStuck(_) => ("timer-stuck", ALARM),
             Notice::RecordDecayed { .. } => ("record-decayed", ALARM),
+            Notice::BadBlock { .. } => ("bad-block", ALARM),
             Notice::ClocksApart(_) => ("clocks-apart", Level::Alarm(Some(Condition::ClocksApart))),
             Notice::ClocksTogether => ("clocks-together", Level::Over(Condition::ClocksApart)),
             Notice::StreamTimeAhead { .. } => {

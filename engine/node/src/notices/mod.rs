@@ -17,6 +17,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use assize_consensus::Alarm;
+use assize_wal::RecordLocation;
 use assize_wire::{Ballot, Hash, LogId, ReplicaId, ShardId, Slot};
 
 pub use ailment::Ailment;
@@ -106,6 +107,17 @@ pub enum Notice {
         log: LogId,
         /// What stands there, and where.
         fault: String,
+    },
+    /// The scrubber found a record damaged that nothing has needed yet (G19).
+    BadBlock {
+        /// Where it begins.
+        location: RecordLocation,
+        /// What that log holds, in a word.
+        holds: &'static str,
+        /// What is wrong with it.
+        fault: String,
+        /// Whether other replicas have the same data.
+        has_peers: bool,
     },
     /// The control core: every peer has said what it shares with others when it fails, and with one failure domain
     /// lost, or even without, too few are left to publish anything (C1).

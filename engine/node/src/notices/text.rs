@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use assize_shards::TimerTrouble;
+use assize_wal::RecordLocation;
 
 use super::{ClockAhead, Notice};
 
@@ -13,6 +14,18 @@ impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&text_of(self))
     }
+}
+
+fn of_bad_block(location: &RecordLocation, holds: &str, fault: &str, has_peers: bool) -> String {
+    let RecordLocation { log, segment, offset, .. } = location;
+    let cure: &str = match has_peers {
+        true => "stop this replica, run `assize rebuild` and start it",
+        false => "restore a backup with `assizectl restore`: this replica has no peers",
+    };
+    format!(
+        "the scrubber found a bad block in log {log} ({holds}), segment {segment}, offset {offset}: {fault}. The replica \
+         serves until it needs that record. Check the disk (dmesg, SMART), then {cure}"
+    )
 }
 
 fn of_timer(TimerTrouble { domain, entity, panicked }: &TimerTrouble) -> String {
@@ -67,6 +80,9 @@ fn text_of(notice: &Notice) -> String {
                 "a record of log {log} has decayed and is repaired from the peers: {fault}. Check the disk (dmesg, \
                  SMART)"
             )
+        }
+        Notice::BadBlock { location, holds, fault, has_peers } => {
+            of_bad_block(location, holds, fault, *has_peers)
         }
         Notice::CheckpointNeeded { from, chosen } => {
             format!(

@@ -14,6 +14,7 @@
 //! | `fresh.rs` | the newest of them, for readers |
 //! | `space.rs` | how much the logs can still take |
 //! | `disk_full.rs` | what follows when they can take no more |
+//! | `scrubber.rs` | the search for damage where nobody reads |
 //! | `retention.rs` | which segments are still wanted |
 
 mod accept_records;
@@ -25,6 +26,7 @@ mod outcome_stream;
 mod peers_stripes;
 mod read_back;
 mod retention;
+mod scrubber;
 mod space;
 mod stripes;
 
@@ -45,6 +47,7 @@ pub(crate) use outcome_stream::{Found, OutcomeStream, Wanted};
 pub(crate) use read_back::ReadFor;
 use read_back::Reading;
 pub(crate) use retention::Retention;
+use scrubber::Scrubber;
 pub use space::segments_ahead_min;
 pub(crate) use space::{Promised, Room, stripe_events_max};
 pub(crate) use stripes::Stripes;
@@ -77,6 +80,7 @@ pub(crate) struct Storage<T> {
     pub(crate) retention: Retention,
     /// What the logs can still take.
     pub(crate) room: Room,
+    pub(crate) scrubber: Scrubber,
     accepts: AcceptRecords,
     reading: Reading,
     /// When the log last had something appended, until it was given its idle mark.
@@ -108,6 +112,7 @@ impl<T: Copy> Storage<T> {
             retention,
             room,
             accepts: AcceptRecords::new(accepts),
+            scrubber: Scrubber::default(),
             reading: Reading::default(),
             log_busy_since: None,
             gathering_since: None,

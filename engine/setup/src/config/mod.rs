@@ -348,6 +348,9 @@ pub struct Log {
     /// Size of one log. A full log answers `busy` until a checkpoint has made room.
     #[serde(deserialize_with = "units::deserialize_bytes")]
     pub bytes_max: u64,
+    /// Size of one core's outcome stream; `bytes_max` where the file does not say.
+    #[serde(deserialize_with = "units::deserialize_some_bytes")]
+    pub outcome_bytes_max: Option<u64>,
     /// Segments prepared ahead of the one being written.
     pub segments_ahead: u32,
     /// Writes of one log that may be under way together.
@@ -355,9 +358,22 @@ pub struct Log {
     /// Log bytes, of all cores together, after which the leader flags a checkpoint: at most a quarter of `bytes_max`.
     #[serde(deserialize_with = "units::deserialize_bytes")]
     pub checkpoint_bytes: u64,
+    /// Each core checks all that its logs keep once in so many nanoseconds.
+    #[serde(rename = "scrub_every")]
+    #[serde(
+        deserialize_with = "units::deserialize_duration_ns",
+        serialize_with = "units::serialize_duration_ns"
+    )]
+    pub scrub_every_ns: u64,
 }
 
 impl Log {
+    /// What one core's outcome stream may keep.
+    #[must_use]
+    pub fn outcome_bytes_max(&self) -> u64 {
+        self.outcome_bytes_max.unwrap_or(self.bytes_max)
+    }
+
     /// Kept free at a log's end for accept records and marks of what is under way.
     #[must_use]
     pub fn reserve_bytes(&self) -> u64 {
@@ -370,9 +386,11 @@ impl Default for Log {
         Log {
             segment_bytes: 64 << 20,
             bytes_max: 8 << 30,
+            outcome_bytes_max: None,
             segments_ahead: 2,
             writes_in_flight: 4,
             checkpoint_bytes: 1 << 30,
+            scrub_every_ns: 86_400_000_000_000,
         }
     }
 }

@@ -35,6 +35,8 @@ fn the_example_holds_the_defaults() {
     // This key tells a new configuration from one of the first release.
     defaults.listen.without_certificate = Some(WithoutCertificate::Auto);
     defaults.outcomes.changes = true;
+    assert_eq!(defaults.log.outcome_bytes_max(), defaults.log.bytes_max, "an older file keeps its limit");
+    defaults.log.outcome_bytes_max = Some(128 << 30);
     assert_eq!(example.config, defaults);
     assert_eq!(example.validate(&host(1), Some(&agreed(1))), Ok(()));
     assert_eq!(ConfigFile::parse("", "empty.toml").unwrap().config, Config::default());
@@ -43,7 +45,8 @@ fn the_example_holds_the_defaults() {
 #[test]
 fn the_example_names_every_key() {
     let listen = Listen { without_certificate: Some(WithoutCertificate::Auto), ..Listen::default() };
-    let defaults = toml::Table::try_from(Config { listen, ..Config::default() }).unwrap();
+    let log = Log { outcome_bytes_max: Some(1), ..Log::default() };
+    let defaults = toml::Table::try_from(Config { listen, log, ..Config::default() }).unwrap();
     let example: toml::Table = EXAMPLE.parse().unwrap();
     let keys = |table: &toml::Table| -> BTreeSet<String> {
         let inner = |name: &String, value: &toml::Value| match value.as_table() {
@@ -150,6 +153,7 @@ fn values_that_contradict_each_other_are_refused() {
         ("[log]\nsegment_bytes = 1048577", "log.segment_bytes"),
         ("[log]\nsegment_bytes = \"1MiB\"", "log.segment_bytes"),
         ("[log]\nbytes_max = \"64MiB\"", "log.bytes_max"),
+        ("[log]\noutcome_bytes_max = \"64MiB\"", "log.outcome_bytes_max"),
         ("[log]\ncheckpoint_bytes = \"9GiB\"", "log.checkpoint_bytes"),
         ("[log]\ncheckpoint_bytes = \"2049MiB\"", "log.checkpoint_bytes"),
         ("[log]\nwrites_in_flight = 0", "log.writes_in_flight"),

@@ -145,6 +145,11 @@ pub(super) fn deserialize_bytes<'de, D: Deserializer<'de>>(from: D) -> Result<u6
     from.deserialize_any(Bytes)
 }
 
+/// The same for a key that may be missing.
+pub(super) fn deserialize_some_bytes<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
+    deserialize_bytes(from).map(Some)
+}
+
 /// For `#[serde(deserialize_with)]`: a duration as text with a unit, in nanoseconds.
 pub(super) fn deserialize_duration_ns<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
     let text = String::deserialize(from)?;

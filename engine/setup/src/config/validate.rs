@@ -13,6 +13,9 @@ const BLOCK_BYTES: u64 = 4096;
 const SEGMENT_BYTES_MIN: u64 = 1 << 20;
 const SEGMENT_BYTES_MAX: u64 = 4 << 30;
 const SEGMENTS_AHEAD_MAX: u64 = 64;
+
+/// From a second to a year.
+const SCRUB_EVERY_NS: std::ops::RangeInclusive<u64> = 1_000_000_000..=365 * 86_400_000_000_000;
 /// A log has room for what comes between so many checkpoints.
 const CHECKPOINTS_IN_LOG: u64 = 4;
 
@@ -245,12 +248,18 @@ impl ConfigFile {
         self.within("log.writes_in_flight", u64::from(log.writes_in_flight), 1, 64)?;
         self.check_segments_ahead()?;
         let least = segment.saturating_mul((u64::from(log.segments_ahead) + 1).max(CHECKPOINTS_IN_LOG));
-        if log.bytes_max < least {
+        let limits = [("log.bytes_max", log.bytes_max), ("log.outcome_bytes_max", log.outcome_bytes_max())];
+        if let Some((key, bytes)) = limits.into_iter().find(|(_, bytes)| *bytes < least) {
             let accepted = format!(
                 "at least {}: the segment in use and those prepared ahead, and {CHECKPOINTS_IN_LOG} in all",
                 show_bytes(least)
             );
-            return Err(self.source.refuse("log.bytes_max", show_bytes(log.bytes_max), accepted));
+            return Err(self.source.refuse(key, show_bytes(bytes), accepted));
+        }
+        if !SCRUB_EVERY_NS.contains(&log.scrub_every_ns) {
+            let [found, least, most] = [log.scrub_every_ns, *SCRUB_EVERY_NS.start(), *SCRUB_EVERY_NS.end()]
+                .map(super::show_duration_ns);
+            return Err(self.source.refuse("log.scrub_every", found, format!("{least} to {most}")));
         }
         // A log grows while a checkpoint is taken, and keeps what one that failed did not make superfluous.
         let most = log.bytes_max / CHECKPOINTS_IN_LOG;

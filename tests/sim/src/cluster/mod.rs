@@ -237,7 +237,7 @@ impl Cluster {
 fn machine(options: &ClusterOptions, shape: Shape, seed: u64) -> Replica {
     let at = usize::from(shape.replica.0);
     let of_one = Options {
-        shape,
+        shape: Shape { scrub_every_ns: (seed % 8 == 5).then_some(500_000_000), ..shape },
         schedule: options.schedules[at % options::REPLICAS_MAX],
         disk: options.disks[at % options::REPLICAS_MAX],
         clock: options.clock,

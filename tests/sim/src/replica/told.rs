@@ -63,6 +63,15 @@ impl Replica {
             Notice::TimerStuck(trouble) => hold!("timers", !trouble.panicked, "T5: {trouble:?}"),
             Notice::KeysFull { .. } => self.seen.keys_full += 1,
             Notice::RecordDecayed { .. } => self.seen.decayed += 1,
+            Notice::BadBlock { location, fault, .. } => {
+                let is_spoiled: bool = self.disk.spoiled.contains(&location);
+                hold!(
+                    "durability",
+                    is_spoiled,
+                    "G19: nothing is damaged at {location}, but it finds {fault}"
+                );
+                self.seen.bad_blocks += 1;
+            }
             Notice::CheckpointNeeded { .. } => self.seen.checkpoints_needed += 1,
             Notice::PeerDiverged { slot, shard, replica, .. } => {
                 hold!(

@@ -1,4 +1,4 @@
-//! Starts that read the contents of old segments (G20).
+//! Starts that read the contents of old segments (G20), and the scrubber that reads the rest (G19).
 
 use assize_sim::left::{recover_at_start, recover_logs};
 use assize_sim::replica::Replica;
@@ -30,6 +30,32 @@ fn g20_under_version_7_a_start_skips_old_segments_and_finds_the_same() {
         world.check();
     });
     assert!(skipped > 20 || !all_seeds(), "{skipped} segments were skipped");
+}
+
+/// The simulator fails a run in which the scrubber reports anything else.
+#[test]
+fn g19_the_scrubber_finds_what_a_start_skips_and_the_replica_goes_on() {
+    let shape = Shape { segment_bytes: 64 << 10, checkpoint_bytes: 100 << 10, ..Shape::smallest() };
+    let mut world = World::serving(Shape { ttl_ns: 1_000_000_000_000, ..shape }, 1);
+    world.replicas[0].order_version(EngineVersion::V7);
+    let oldest =
+        |world: &World| world.replicas[0].left_after_crash(0).checkpoint.outcomes.iter().next().unwrap();
+    for round in 0.. {
+        assert!(round < 50, "no segment gets contents");
+        world.run(1_000);
+        world.finish();
+        if restart(&mut world) > 3 {
+            break;
+        }
+    }
+    let location = oldest(&world).location;
+    world.crash();
+    let replica: &mut Replica = &mut world.replicas[0];
+    replica.disk.spoil(location);
+    replica.shape.scrub_every_ns = Some(1_000_000_000);
+    replica.start().unwrap();
+    replica.run_until("two passes find it", |replica| replica.seen.bad_blocks == 2);
+    assert!(replica.is_serving());
 }
 
 /// Returns how many segments the start skips.

@@ -1,0 +1,109 @@
+//! The scrubber (G19): reads all that the logs of outcomes, parts, keys and runs keep, slowly, once in each period.
+//!
+//! A pass begins with the oldest segments, which a start does not read (G20). The log of stripes is left out: each
+//! start reads all of it, and each checkpoint gives it up.
+
+use alloc::string::ToString;
+use alloc::vec::Vec;
+
+use assize_wal::{Log, ReadFault, RecordLocation, SegmentId};
+use assize_wire::LogId;
+
+use super::{LogIds, Storage};
+use crate::notices::Notice;
+use crate::outbox::Outbox;
+use crate::standing::Standing;
+
+/// The scrubber of one core.
+#[derive(Debug, Default)]
+pub(crate) struct Scrubber {
+    /// From the beginning of one pass to that of the next. Without it nothing is scrubbed.
+    pub(crate) period_ns: Option<u64>,
+    /// When the next pass begins, or the next read of this one.
+    due: Option<u64>,
+    pass: Option<Pass>,
+    is_reading: bool,
+    /// Wall time at the end of the last pass, 0 before that.
+    pub(crate) finished_wall_ns: u64,
+    /// Places that passes found damaged since this start.
+    pub(crate) bad_blocks: u64,
+}
+
+#[derive(Debug)]
+struct Pass {
+    began: u64,
+    bytes_per_second: u64,
+    /// The segment that the last alarm named. One alarm a segment is enough.
+    told: Option<(LogId, SegmentId)>,
+}
+
+impl<T: Copy> Storage<T> {
+    /// Tells what the last read has found, and asks for the next one if that is due.
+    pub(crate) fn scrub(&mut self, at: &Standing, out: &mut Outbox) {
+        let Some(period_ns) = self.scrubber.period_ns else { return };
+        let now: u64 = at.now.monotonic_ns;
+        let due: u64 = *self.scrubber.due.get_or_insert(now + period_ns.min(FIRST_PASS_AFTER_NS));
+        if now < due && !self.scrubber.is_reading {
+            return;
+        }
+        let mut scrubber: Scrubber = core::mem::take(&mut self.scrubber);
+        let mut logs: Vec<&mut Log> =
+            self.logs_mut().into_iter().filter(|log| !LogIds::are_stripes(log.identity().log)).collect();
+        while let Some(fault) = logs.iter_mut().find_map(|log| log.poll_decayed()) {
+            scrubber.tell(&fault, at, out);
+        }
+        scrubber.is_reading = logs.iter().any(|log| log.is_scrubbing());
+        if now >= due && !scrubber.is_reading {
+            scrubber.read_on(&mut logs, period_ns, at);
+        }
+        self.scrubber = scrubber;
+    }
+}
+
+impl Scrubber {
+    /// When [`Storage::scrub`] has something to do, unless it waits for the disk.
+    pub(crate) fn next_due(&self) -> Option<u64> {
+        self.due.filter(|_| !self.is_reading)
+    }
+
+    fn read_on(&mut self, logs: &mut [&mut Log], period_ns: u64, at: &Standing) {
+        let now: u64 = at.now.monotonic_ns;
+        let pass: &Pass = self.pass.get_or_insert_with(|| {
+            logs.iter_mut().for_each(|log| log.begin_scrub());
+            let bytes: u64 = logs.iter().map(|log| log.bytes_used()).sum();
+            // Half of the period, so that a pass ends in time on a busy disk, too.
+            let needed: u128 = 2 * u128::from(bytes) * u128::from(SECOND_NS) / u128::from(period_ns);
+            let bytes_per_second: u64 = u64::try_from(needed).unwrap_or(u64::MAX).max(BYTES_PER_SECOND_MIN);
+            Pass { began: now, bytes_per_second, told: None }
+        });
+        // Runs and keys first: a start cannot do without them.
+        if let Some(bytes) = logs.iter_mut().rev().find_map(|log| log.scrub()) {
+            (self.due, self.is_reading) =
+                (Some(now + u64::from(bytes) * SECOND_NS / pass.bytes_per_second), true);
+        } else {
+            self.due = Some((pass.began + period_ns).max(now + period_ns / 4));
+            (self.pass, self.finished_wall_ns) = (None, at.now.wall_ns);
+        }
+    }
+
+    fn tell(&mut self, fault: &ReadFault, at: &Standing, out: &mut Outbox) {
+        self.bad_blocks += 1;
+        let (location, fault): (RecordLocation, _) = match fault {
+            ReadFault::Device { location, error } => (*location, error.to_string()),
+            ReadFault::Record { location, fault } => (*location, fault.to_string()),
+        };
+        let place: (LogId, SegmentId) = (location.log, location.segment);
+        if self.pass.as_mut().is_none_or(|pass| pass.told.replace(place) != Some(place)) {
+            let holds: &'static str = LogIds::purpose(location.log);
+            out.notify(Notice::BadBlock { location, holds, fault, has_peers: !at.members.is_alone() });
+        }
+    }
+}
+
+const SECOND_NS: u64 = 1_000_000_000;
+
+/// A start has the disk to itself for so long.
+const FIRST_PASS_AFTER_NS: u64 = 30 * SECOND_NS;
+
+/// Any disk can spare so much, and a replica that is restarted each hour still has 14 GiB checked.
+const BYTES_PER_SECOND_MIN: u64 = 4 << 20;
