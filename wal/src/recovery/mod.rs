@@ -2,7 +2,8 @@
 //!
 //! Order of a start, after which a replica is a voter (R1):
 //! 1. [`crate::superblock::find`] the superblock.
-//! 2. [`recover`]: every log is flushed, then scanned; the tables decide; a loss refuses the start.
+//! 2. [`recover`]: every log is flushed, then scanned; the tables decide; a loss refuses the start. A start scans only
+//!    the logs of stripes whole, and the others by [`skim_log`].
 //! 3. The new incarnation and [`Recovered::cuts`] go into the superblock by one update. Only then
 //! 4. logs are opened with their [`Recovered::start`] and may append.
 //!

@@ -444,6 +444,24 @@ mod tests {
         assert!(!room.admits(nothing, 64, 4096) && !room.take_wanted() && !room.take_unready());
     }
 
+    /// G20: contents get only what is left.
+    #[test]
+    fn g20_room_that_is_promised_is_not_spare() {
+        let (cluster, replica, segment_bytes) = (ClusterId(1), ReplicaId(0), 1 << 20);
+        let identity = LogIdentity { cluster, record_key: 0, replica, log: LogId(1), segment_bytes };
+        let start = LogStart { prepared_end: SegmentId(4), ..LogStart::fresh(Incarnation(1)) };
+        let log = Log::new(identity, LogConfig { reserve_bytes: 0, ..LogConfig::default() }, start);
+        let mut room: Room = room(0, 0);
+        room.measure(&log, &log, 0);
+        let all: u64 = room.outcomes_spare(&log, 0);
+        assert_eq!((all, room.outcomes_spare(&log, 100)), (room.outcomes, all - 100));
+        assert!(room.has(0, all - 10) && !room.has(0, all + 1));
+        assert_eq!(room.outcomes_spare(&log, 0), 10);
+        room.narrow();
+        assert!(room.takes_outcomes([(64, 0)].into_iter()));
+        assert!(room.outcomes_spare(&log, 0) < all - room.outcome_bytes(64, 0));
+    }
+
     /// With so many segments ahead a stripe is admitted wherever the logs stand; with one fewer there is a place where
     /// it never is.
     #[test]
