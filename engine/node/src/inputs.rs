@@ -30,6 +30,12 @@ impl Core {
         }
     }
 
+    /// From now on it checks all that its logs keep once in so many nanoseconds (G19).
+    pub fn scrub_every(&mut self, period_ns: u64) {
+        assert!(period_ns > 0, "a pass takes time");
+        self.storage.scrubber.period_ns = Some(period_ns);
+    }
+
     /// A client connected. One too many is told so and closed.
     pub fn handle_opened(&mut self, caller: Caller) -> ConnectionId {
         self.clients.open(caller, self.standing.now.monotonic_ns)
@@ -174,7 +180,7 @@ impl Core {
         own.into_iter()
             .chain(of_peers)
             .chain(others)
-            .chain([timers, execution.chores_due(at)])
+            .chain([timers, execution.chores_due(at), storage.scrubber.next_due()])
             .flatten()
             .min()
     }

@@ -129,7 +129,7 @@ pub fn carried(agreed: &Agreed, config: &Config, state_bytes_max: usize) -> Stri
         about(keys * (KEY_DISK_BYTES + OUTCOME_BYTES) + 2 * config.log.checkpoint_bytes),
         about(ENTITY_DISK_BYTES * 1_000_000),
     );
-    let outcomes: u64 = config.log.bytes_max.saturating_mul(cores) / OUTCOME_BYTES;
+    let outcomes: u64 = config.log.outcome_bytes_max().saturating_mul(cores) / OUTCOME_BYTES;
     if outcomes < keys {
         let needed = show_bytes((keys * OUTCOME_BYTES / cores).next_multiple_of(1 << 30));
         text += &format!(

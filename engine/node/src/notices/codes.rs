@@ -68,6 +68,7 @@ impl Notice {
             Notice::TimerStuck(_) => ("timer-stuck", ALARM),
             Notice::StateDamaged { .. } => ("state-damaged", ALARM),
             Notice::RecordDecayed { .. } => ("record-decayed", ALARM),
+            Notice::BadBlock { .. } => ("bad-block", ALARM),
             Notice::ClocksApart(_) => ("clocks-apart", Level::Alarm(Some(Condition::ClocksApart))),
             Notice::ClocksTogether => ("clocks-together", Level::Over(Condition::ClocksApart)),
             Notice::StreamTimeAhead { .. } => {

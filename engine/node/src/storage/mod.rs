@@ -15,6 +15,7 @@
 //! | `shelf.rs` | each shard's runs of entities, and its reads |
 //! | `space.rs` | how much the logs can still take |
 //! | `disk_full.rs` | what follows when they can take no more |
+//! | `scrubber.rs` | the search for damage where nobody reads |
 //! | `retention.rs` | which segments are still wanted |
 
 mod accept_records;
@@ -26,6 +27,7 @@ mod outcome_stream;
 mod peers_stripes;
 mod read_back;
 mod retention;
+mod scrubber;
 mod shelf;
 mod space;
 mod stripes;
@@ -35,9 +37,10 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use assize_wal::{BlockBuffer, Completion, Durable, Entry, Log, LogFailure, Mark, Operation, RecordLocation};
-use assize_wire::{Ballot, LogId, ReplicaId, Slot, StripeId};
+use assize_wire::{Ballot, EngineVersion, LogId, ReplicaId, Slot, StripeId};
 
 use crate::messages::ActiveCheckpoint;
+use crate::standing::Standing;
 
 use accept_records::AcceptRecords;
 pub use fresh::Fresh;
@@ -46,6 +49,7 @@ pub(crate) use outcome_stream::{Found, OutcomeStream, Wanted};
 pub(crate) use read_back::ReadFor;
 use read_back::Reading;
 pub(crate) use retention::Retention;
+use scrubber::Scrubber;
 pub(crate) use shelf::Shelf;
 pub use shelf::{location_of, place_of};
 pub use space::segments_ahead_min;
@@ -82,6 +86,7 @@ pub(crate) struct Storage<T> {
     pub(crate) retention: Retention,
     /// What the logs can still take.
     pub(crate) room: Room,
+    pub(crate) scrubber: Scrubber,
     accepts: AcceptRecords,
     reading: Reading,
     /// When the log last had something appended, until it was given its idle mark.
@@ -116,6 +121,7 @@ impl<T: Copy> Storage<T> {
             retention,
             room,
             accepts: AcceptRecords::new(accepts),
+            scrubber: Scrubber::default(),
             reading: Reading::default(),
             log_busy_since: None,
             gathering_since: None,
@@ -187,6 +193,23 @@ impl<T: Copy> Storage<T> {
             }
         }
         None
+    }
+
+    /// Appends the contents of finished segments (G20), where that takes no room that is promised.
+    pub(crate) fn append_contents(&mut self, engine: EngineVersion, at: &Standing) {
+        // An older program would take them for a torn tail (V4).
+        if engine < EngineVersion::V7 {
+            return;
+        }
+        // What a single replica replays was promised its room by an earlier start.
+        let spare_bytes: u64 = match at.members.is_alone() && !at.told_serving {
+            true => 0,
+            false => self.room.outcomes_spare(&self.outcomes.log, self.outcomes.open_bytes()),
+        };
+        let outcomes: LogId = self.outcomes.log.identity().log;
+        for log in self.logs_mut() {
+            log.append_contents(if log.identity().log == outcomes { spare_bytes } else { u64::MAX });
+        }
     }
 
     /// The logs as they are after what was appended.
