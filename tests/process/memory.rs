@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::cluster::{Cluster, Running};
 use crate::ctl::backup::{folder, path};
 use crate::ctl::{ctl, ctl_document, ctl_json};
-use crate::engine::Engine;
+use crate::engine::{Engine, client_of};
 use crate::faces::{ask, ask_until, post};
 use crate::load::{WAREHOUSE, adjust, inventory, item_of, quantities_of};
 use crate::site::{Settings, Site, text};
@@ -50,7 +50,11 @@ impl Shop {
             let to = (from + 1 + number * 104_729 % (items - 1)) % items;
             self.stock[from as usize] -= 1;
             self.stock[to as usize] += 1;
-            inventory(&InventoryEvent::Transfer { from: item_of(from), to: item_of(to), quantity: 1 })
+            inventory(&InventoryEvent::Transfer {
+                source: item_of(from),
+                destination: item_of(to),
+                quantity: 1,
+            })
         };
         let events = (before..before + count).map(transfer).collect();
         self.send(client, events);
@@ -151,8 +155,9 @@ fn g10_a_list_under_load_has_each_entity_once_and_a_cold_hold_expires() {
     let event = |event: Value| post(&engine, None, &json!({"domain": "inventory", "event": event})).status;
     assert_eq!(event(json!({"count": {"item": "item:1:1", "quantity": 5}})), 200);
     let mut shop = Shop::open(&mut engine.client(), ITEMS);
+    let address = site.address();
     let listed = std::thread::scope(|scope| {
-        scope.spawn(|| shop.trade(&mut crate::engine::client_of(&site.address()), 30_000));
+        scope.spawn(|| shop.trade(&mut client_of(&address), 30_000));
         ctl_json(&["list", "inventory", "--http", &engine.http()], 0)
     });
     let mut names: Vec<&str> = listed.iter().map(|found| found["entity"].as_str().unwrap()).collect();

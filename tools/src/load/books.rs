@@ -46,9 +46,9 @@ pub struct WrongItem {
 }
 
 impl Books {
-    /// Compares, item by item.
+    /// Compares, item by item. Both lists have one item in `every`.
     pub(super) fn close(
-        warehouse: u64,
+        (warehouse, every): (u64, usize),
         expected: &[i64],
         found: &[Option<i64>],
         contradictions: u64,
@@ -56,7 +56,7 @@ impl Books {
         let wrong = |item: &usize| found[*item] != Some(expected[*item]);
         let wrong_entities = (0..expected.len()).filter(wrong).count() as u64;
         let first_wrong = (0..expected.len()).find(wrong).map(|item| WrongItem {
-            entity: item_id(warehouse, item as u64).to_string(),
+            entity: item_id(warehouse, (item * every) as u64).to_string(),
             expected: expected[item],
             found: found[item],
         });
@@ -123,14 +123,16 @@ impl fmt::Display for Books {
     }
 }
 
-/// Reads every item's quantity; nothing where it is absent or its bytes are not an item's. A quantity that no `i64`
-/// holds comes out negative, which is how a stock below zero would look.
+/// Reads the quantity of one item in `every`; nothing where it is absent or its bytes are not an item's. A quantity
+/// that no `i64` holds comes out negative, which is how a stock below zero would look.
 pub(super) fn read_quantities(
     client: &mut Client,
     plan: &LoadPlan,
     warehouse: u64,
+    every: usize,
 ) -> Result<Vec<Option<i64>>, LoadError> {
-    let ids: Vec<EntityId> = (0..plan.accounts as u64).map(|sku| item_id(warehouse, sku)).collect();
+    let ids: Vec<EntityId> =
+        (0..plan.accounts as u64).step_by(every).map(|sku| item_id(warehouse, sku)).collect();
     let states = client
         .read(INVENTORY, &ids)
         .map_err(|source| LoadError::Client { doing: "reading the items", source })?;
@@ -148,12 +150,12 @@ mod tests {
 
     #[test]
     fn one_missing_unit_is_seen_even_where_the_totals_agree() {
-        assert!(Books::close(1, &[5, 7], &[Some(5), Some(7)], 0).ok);
-        let moved = Books::close(1, &[5, 7], &[Some(6), Some(6)], 0);
+        assert!(Books::close((1, 1), &[5, 7], &[Some(5), Some(7)], 0).ok);
+        let moved = Books::close((1, 1), &[5, 7], &[Some(6), Some(6)], 0);
         assert!(!moved.ok && moved.expected_total == moved.found_total && moved.wrong_entities == 2);
-        assert!(!Books::close(1, &[5, 7], &[Some(5), None], 0).ok);
-        assert!(!Books::close(1, &[5, 0], &[Some(5), None], 0).ok);
-        assert_eq!(Books::close(1, &[5], &[Some(-1)], 0).negative_entities, 1);
-        assert!(!Books::close(1, &[5], &[Some(5)], 1).ok);
+        assert!(!Books::close((1, 1), &[5, 7], &[Some(5), None], 0).ok);
+        assert!(!Books::close((1, 1), &[5, 0], &[Some(5), None], 0).ok);
+        assert_eq!(Books::close((1, 1), &[5], &[Some(-1)], 0).negative_entities, 1);
+        assert!(!Books::close((1, 1), &[5], &[Some(5)], 1).ok);
     }
 }

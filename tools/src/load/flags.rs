@@ -44,6 +44,9 @@ pub struct LoadFlags {
     /// Initial stock of each item
     #[arg(long, default_value_t = 1_000_000, value_name = "UNITS")]
     pub stock: u64,
+    /// Check the books of one item in so many. If all of those exist, it takes the others to exist, too
+    #[arg(long, default_value_t = 1, value_name = "N")]
+    pub books_every: usize,
     /// Which items events touch: `uniform`, or the theta of a Zipf distribution, as 0.99
     #[arg(long, default_value = "uniform", value_name = "THETA|uniform", value_parser = parse_skew)]
     pub skew: Skew,
@@ -117,6 +120,7 @@ impl LoadFlags {
         plan.workload = self.workload.into();
         plan.accounts = self.accounts;
         plan.stock = self.stock;
+        plan.books_every = self.books_every;
         plan.skew = self.skew;
         plan.mix = match self.mix {
             MixFlag::Transfer => Mix::Transfer,

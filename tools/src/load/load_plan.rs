@@ -37,6 +37,8 @@ pub struct LoadPlan {
     pub accounts: usize,
     /// What every item that does not exist yet is given.
     pub stock: u64,
+    /// The books are kept of one item in so many.
+    pub books_every: usize,
     /// Which items the events touch.
     pub skew: Skew,
     /// What the inventory's events are.
@@ -120,6 +122,7 @@ impl LoadPlan {
             drawn: None,
             accounts: 10_000,
             stock: 1_000_000,
+            books_every: 1,
             skew: Skew::Uniform,
             mix: Mix::Transfer,
             duplicates: 0.0,
@@ -161,6 +164,9 @@ impl LoadPlan {
         }
         if self.stock == 0 || self.stock > STOCK_MAX {
             return refuse("stock", self.stock.to_string(), "1 to 1000000000");
+        }
+        if self.books_every == 0 {
+            return refuse("books-every", "0".into(), "1 or more");
         }
         if !(0.0..=95.0).contains(&self.duplicates) {
             return refuse("duplicates", self.duplicates.to_string(), "0 to 95 percent");

@@ -55,6 +55,15 @@ fn a_closed_loop_balances_and_fills_the_report() {
 }
 
 #[test]
+fn books_of_some_items_balance_from_run_to_run() {
+    let model = Model::start(1, Faults::default());
+    let sampled = || LoadPlan { books_every: 7, warehouse: Some(3), ..plan(&model) };
+    let [first, second] = [sampled(), sampled()].map(|plan| balanced(plan).books.found_total);
+    // 29 of 200 items, each with about a million.
+    assert_eq!([first, second].map(|total| (total + 500_000) / 1_000_000), [29, 29]);
+}
+
+#[test]
 fn the_json_object_has_exactly_the_promised_fields() {
     let model = Model::start(1, Faults::default());
     let report = balanced(plan(&model));

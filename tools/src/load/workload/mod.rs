@@ -129,7 +129,7 @@ impl Scene {
         contradictions: u64,
     ) -> Result<Books, LoadError> {
         let found = match self.workload.has_inventory() {
-            true => read_quantities(client, plan, self.warehouse)?,
+            true => read_quantities(client, plan, self.warehouse, plan.books_every)?,
             false => Vec::new(),
         };
         let telemetry = match self.workload.has_telemetry() {
@@ -140,7 +140,9 @@ impl Scene {
             )),
             false => None,
         };
-        Ok(Books::close(self.warehouse, &told.deltas, &found, contradictions).with(telemetry))
+        let expected: Vec<i64> = told.deltas.iter().step_by(plan.books_every).copied().collect();
+        Ok(Books::close((self.warehouse, plan.books_every), &expected, &found, contradictions)
+            .with(telemetry))
     }
 }
 
