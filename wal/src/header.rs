@@ -17,7 +17,7 @@
 //! | 44..48 | payload | payload bytes after the header; zeros follow to the end of the block |
 //! | 48..56 | mark ballot | accepted-through mark when the record was formed (L5) |
 //! | 56..64 | mark slot | |
-//! | 64..96 | hash | stripe: blake3 of its bytes. accept: the manifest's hash. outcomes: stream time. table: piece, pieces |
+//! | 64..96 | hash | stripe: blake3 of its bytes. accept: the manifest's hash. outcomes: time. table: piece, pieces |
 //! | 96..98 | shard | of the kinds that belong to a shard: the shard |
 //! | 98..100 | | 0 |
 //! | 100..104 | group blocks | blocks from the first record of its group commit to this record |
