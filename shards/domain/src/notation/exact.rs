@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
+use serde_json::map::Entry;
 use serde_json::{Map, Value};
 
 /// JSON as it came, in which no object has a member twice. A [`Value`] would keep the last one and drop the others
@@ -75,10 +76,12 @@ impl<'de> Visitor<'de> for ExactVisitor {
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Value, A::Error> {
         let mut object = Map::new();
         while let Some((name, ExactJson(value))) = members.next_entry::<String, ExactJson>()? {
-            if object.contains_key(&name) {
-                return Err(A::Error::custom(format!("the member '{name}' is there twice")));
-            }
-            object.insert(name, value);
+            match object.entry(name) {
+                Entry::Vacant(place) => place.insert(value),
+                Entry::Occupied(twice) => {
+                    return Err(A::Error::custom(format!("the member '{}' is there twice", twice.key())));
+                }
+            };
         }
         Ok(Value::Object(object))
     }

@@ -364,7 +364,9 @@ fn digits<T: WholeNumber>(text: &str) -> Option<T> {
     if !digits.starts_with(|first: char| first.is_ascii_hexdigit()) {
         return None;
     }
-    T::of(u128::from_str_radix(digits, radix).ok()?, negative)
+    // Nearly every number fits 64 bits, and those are read faster.
+    let short: Option<u64> = if radix == 10 { digits.parse().ok() } else { None };
+    T::of(short.map(u128::from).or_else(|| u128::from_str_radix(digits, radix).ok())?, negative)
 }
 
 fn not_a_number<T: WholeNumber>(found: &str) -> NotationError {

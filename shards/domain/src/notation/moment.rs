@@ -1,13 +1,18 @@
 //! Points in time as texts (RFC 3339, in UTC, to the nanosecond). The same in nanoseconds is more than a double holds,
 //! and many programs read every number of JSON as one.
 
-use alloc::format;
 use alloc::string::String;
-use alloc::vec::Vec;
 
 /// Nanoseconds since the Unix epoch, as a text of one length.
 #[must_use]
 pub fn to_text(ns: u64) -> String {
+    let mut text = String::new();
+    push_text(ns, &mut text);
+    text
+}
+
+/// The same at the end of `text`, for those who write many.
+pub fn push_text(ns: u64, text: &mut String) {
     let (seconds, fraction) = (ns / NS, ns % NS);
     let (days, second) = (seconds / DAY, seconds % DAY);
     // Years begin in March here, so that a leap day is the last of one; 400 of them have as many days as any other 400.
@@ -18,39 +23,57 @@ pub fn to_text(ns: u64) -> String {
     let month = (5 * day + 2) / 153;
     let day = day - (153 * month + 2) / 5 + 1;
     let (month, year) = if month < 10 { (month + 3, year) } else { (month - 9, year + 1) };
-    let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
-    format!("{:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{fraction:09}Z", era * 400 + year)
+    let mut bytes: [u8; 30] = *b"0000-00-00T00:00:00.000000000Z";
+    write_digits(era * 400 + year, &mut bytes[..4]);
+    write_digits(month, &mut bytes[5..7]);
+    write_digits(day, &mut bytes[8..10]);
+    write_digits(second / 3600, &mut bytes[11..13]);
+    write_digits(second / 60 % 60, &mut bytes[14..16]);
+    write_digits(second % 60, &mut bytes[17..19]);
+    write_digits(fraction, &mut bytes[20..29]);
+    text.push_str(str::from_utf8(&bytes).unwrap_or_default());
 }
 
 /// The same back. Nothing if it is no such text, or the day is none.
 #[must_use]
 pub fn from_text(text: &str) -> Option<u64> {
-    let (date, time) = text.strip_suffix('Z')?.split_once('T')?;
-    let [year, month, day] = numbers(date, '-')?;
-    let (time, fraction) = time.split_once('.').unwrap_or((time, "0"));
-    let [hour, minute, second] = numbers(time, ':')?;
-    if fraction.len() > 9 || !(1..=12).contains(&month) {
+    let (whole, fraction) = text.as_bytes().strip_suffix(b"Z")?.split_first_chunk::<19>()?;
+    let fraction: &[u8] = if fraction.is_empty() { &[] } else { fraction.strip_prefix(b".")? };
+    if [whole[4], whole[7], whole[10], whole[13], whole[16]] != *b"--T::" || fraction.len() > 9 {
         return None;
     }
-    let fraction: u64 = format!("{fraction:0<9}").parse().ok()?;
+    let (year, month, day) = (number(&whole[..4])?, number(&whole[5..7])?, number(&whole[8..10])?);
+    let (hour, minute, second) = (number(&whole[11..13])?, number(&whole[14..16])?, number(&whole[17..])?);
+    let is_leap: bool = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
+    let days_of_month: u64 = match month {
+        1 | 3 | 5 | 7 | 8 | 10 | 12 => 31,
+        4 | 6 | 9 | 11 => 30,
+        2 => 28 + u64::from(is_leap),
+        _ => return None,
+    };
+    if !(1..=days_of_month).contains(&day) || hour > 23 || minute > 59 || second > 59 {
+        return None;
+    }
+    let fraction: u64 = (fraction.len()..9).fold(number(fraction)?, |ns, _| ns * 10);
     let (march, year) = if month > 2 { (month - 3, year) } else { (month + 9, year.checked_sub(1)?) };
     let days = 365 * year + year / 4 - year / 100 + year / 400 + (153 * march + 2) / 5 + day;
     let days = days.checked_sub(DAYS_TO_EPOCH + 1)?;
-    let seconds = days * DAY + hour * 3600 + minute * 60 + second;
-    let ns = seconds.checked_mul(NS)?.checked_add(fraction)?;
-    // The 30th of February is another day.
-    to_text(ns).starts_with(&text[..19]).then_some(ns)
+    (days * DAY + hour * 3600 + minute * 60 + second).checked_mul(NS)?.checked_add(fraction)
 }
 
-fn numbers(text: &str, separator: char) -> Option<[u64; 3]> {
-    let parts: Vec<&str> = text.split(separator).collect();
-    let [first, second, third] = parts[..] else { return None };
-    let number = |text: &str, digits: usize| {
-        let plain = text.len() == digits && text.bytes().all(|byte| byte.is_ascii_digit());
-        text.parse().ok().filter(|_| plain)
-    };
-    let first_digits = if separator == '-' { 4 } else { 2 };
-    Some([number(first, first_digits)?, number(second, 2)?, number(third, 2)?])
+#[inline]
+fn write_digits(mut number: u64, digits: &mut [u8]) {
+    for digit in digits.iter_mut().rev() {
+        *digit = b'0' + (number % 10) as u8;
+        number /= 10;
+    }
+}
+
+#[inline]
+fn number(digits: &[u8]) -> Option<u64> {
+    digits
+        .iter()
+        .try_fold(0, |number, digit| digit.is_ascii_digit().then(|| number * 10 + u64::from(digit - b'0')))
 }
 
 const NS: u64 = 1_000_000_000;
@@ -91,6 +114,13 @@ mod tests {
             "2026-11-27",
             "2026-11-27T13:34:46",
             "2026-02-30T00:00:00Z",
+            "2100-02-29T00:00:00Z",
+            "2026-04-31T00:00:00Z",
+            "2026-04-00T00:00:00Z",
+            "2026-11-27T13:60:00Z",
+            "2026-11-27T13:34:60Z",
+            "2026-11-27 13:34:46Z",
+            "2026-11-27T13:34:46,5Z",
             "2026-13-01T00:00:00Z",
             "2026-11-27T24:00:00Z",
             "1969-12-31T23:59:59Z",
