@@ -1,5 +1,6 @@
-//! What a client over HTTP needs to send an event again without doubt.
+//! What a client needs to send an event again without doubt.
 
+use assize_client::ClientError;
 use assize_domain::notation::moment;
 use serde_json::{Value, json};
 
@@ -42,6 +43,19 @@ fn an_applied_event_is_never_called_expired_and_never_applies_twice() {
     ask_until(&engine, "/v1/whoami", |answer| time_of(answer) > since + 6 * SECOND);
     assert_eq!(post(&engine, None, &event).json()[0]["status"], "unknown");
     assert_eq!(ask(&engine, "GET", "/v1/entities/inventory/item:1:1").json()["state"]["quantity"], 1);
+    engine.stop();
+}
+
+/// N3
+#[test]
+fn a_prepared_event_of_the_rust_client_is_never_called_expired_once_it_is_applied() {
+    let (_site, engine) = replica("4s");
+    let mut client = engine.client();
+    let prepared = [client.prepare(crate::load::adjust(1, 1)).unwrap()];
+    assert!(client.submit_prepared(&prepared).unwrap()[0].took_effect());
+    ask_until(&engine, "/v1/whoami", |answer| time_of(answer) > prepared[0].since.0 + 6 * SECOND);
+    let again = engine.client().submit_prepared(&prepared);
+    assert!(matches!(again, Err(ClientError::OutcomeUnknown { unknown: 1, .. })), "{again:?}");
     engine.stop();
 }
 

@@ -17,6 +17,7 @@ use crate::error::{ClientError, SessionError};
 use crate::event::{AnswerOwned, Completion, EntityRead, NewEvent, Outcome, Ticket};
 use crate::finder::{FinderCounts, SiteId};
 use crate::options::Options;
+use crate::prepared::PreparedEvent;
 use crate::roster::Roster;
 use crate::shell::{Shell, Waker};
 use crate::sites::Sites;
@@ -175,6 +176,37 @@ impl Client {
     pub fn submit(&mut self, events: &[NewEvent]) -> Result<Vec<AnswerOwned>, ClientError> {
         let tickets = self.enqueue_in_order(events)?;
         self.await_answers(&tickets)
+    }
+
+    /// Fixes the key, `since` and the deadline of an event, and sends nothing. Store the result before you submit it.
+    ///
+    /// # Errors
+    /// [`ClientError::Random`]
+    ///
+    /// # Panics
+    /// As [`Client::welcome`].
+    pub fn prepare(&mut self, event: NewEvent) -> Result<PreparedEvent, ClientError> {
+        let key: EventKey = event.key.map_or_else(|| self.keys.draw(), Ok)?;
+        let prepared: PreparedEvent = event.with_key(key).with_since(self.stream_time());
+        Ok(prepared.dated(self.welcome().warden_ttl_ns).with_since(prepared.since))
+    }
+
+    /// As [`Client::submit`], for events that may have been sent before.
+    ///
+    /// # Errors
+    /// As [`Client::submit`].
+    pub fn submit_prepared(&mut self, events: &[PreparedEvent]) -> Result<Vec<AnswerOwned>, ClientError> {
+        let tickets = self.enqueue_prepared(events)?;
+        self.await_answers(&tickets)
+    }
+
+    /// The same without waiting, as [`Client::enqueue_in_order`].
+    ///
+    /// # Errors
+    /// As [`Client::enqueue_in_order`].
+    pub fn enqueue_prepared(&mut self, events: &[PreparedEvent]) -> Result<Vec<Ticket>, ClientError> {
+        let Client { core, shell, keys, domains, .. } = self;
+        core.enqueue_prepared(events, domains, shell.now(), || keys.draw())
     }
 
     /// Submits one transaction of [`NewEvent::all`], or one event, and waits for its answer.

@@ -221,6 +221,7 @@ impl Core {
             copies: 0,
             renewed: false,
             first_sent: FirstSent::default(),
+            since: None,
             after: Tickets::new(),
             followers: Tickets::new(),
             parked: false,

@@ -48,7 +48,8 @@ impl NewEvent {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnswerOwned {
     /// How it ended; never `busy` or `not leader`, after which a client tries again. `duplicate` only if the key was
-    /// submitted before, not if the client sent the event again by itself. `expired` only if it never takes effect.
+    /// submitted before, not if the client sent the event again by itself. `expired` only if no copy that this
+    /// client sent takes effect; [`NewEvent::with_since`] extends that to all copies.
     pub status: Status,
     /// For a duplicate how the first submission ended; else equal to `status`.
     pub first_status: Status,

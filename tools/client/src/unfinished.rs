@@ -49,6 +49,8 @@ pub(super) struct PendingEvent {
     pub renewed: bool,
     /// What was known when it was first sent.
     pub first_sent: FirstSent,
+    /// The caller says that copies may have left from this time on, which this client has not counted.
+    pub since: Option<StreamTime>,
     /// Earlier events of its request that are not decided and after which it must come.
     pub after: Tickets,
     /// Later ones that must come after it.
@@ -87,7 +89,11 @@ impl PendingEvent {
     pub(super) fn after_expired(&self, time: StreamTime, ttl_ns: u64) -> Expired {
         let remembered_until = self.first_sent.time.0.saturating_add(ttl_ns - ttl_ns / FORGOTTEN_PART);
         let proven = time >= self.deadline && time.0 < remembered_until;
-        if self.copies == 1 || proven { Expired::ForGood } else { Expired::Open }
+        let is_sure = match self.since {
+            Some(since) => proven && time.0 < since.0.saturating_add(ttl_ns - ttl_ns / SINCE_AHEAD_PART),
+            None => proven || self.copies == 1,
+        };
+        if is_sure { Expired::ForGood } else { Expired::Open }
     }
 
     /// Whether a duplicate of what stands in this slot is one of the event itself, sent again.
@@ -103,6 +109,9 @@ impl PendingEvent {
 
 /// The client's clock may be wrong by this part of the TTL when it judges whether a key is remembered.
 const FORGOTTEN_PART: u64 = 16;
+
+/// The clock that gave `since` may have been ahead by this part of the TTL. Nobody can correct that afterwards.
+const SINCE_AHEAD_PART: u64 = 4;
 
 /// What a client knows when it first sends an event.
 #[derive(Clone, Copy, Debug, Default)]

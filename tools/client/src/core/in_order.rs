@@ -12,6 +12,7 @@ use crate::clock::Tick;
 use crate::dependencies::Sequence;
 use crate::error::ClientError;
 use crate::event::{NewEvent, Ticket};
+use crate::prepared::PreparedEvent;
 
 impl Core {
     /// Takes the events of one request in. Those that share an entity, as `domains` say, or a key take effect in their
@@ -49,6 +50,29 @@ impl Core {
     ) -> Result<Vec<Ticket>, ClientError> {
         sequence.number = sequence.number.or_else(|| NonZeroU64::new(self.draw_id()));
         self.enqueue_ordered(sequence, events, domains, now, draw)
+    }
+
+    /// As [`Core::enqueue_in_order`], for events that may have been sent before.
+    ///
+    /// # Errors
+    /// As [`Core::enqueue_in_order`].
+    ///
+    /// # Panics
+    /// Before the first welcome.
+    pub fn enqueue_prepared(
+        &mut self,
+        events: &[PreparedEvent],
+        domains: &DomainRegistry,
+        now: Tick,
+        draw: impl FnMut() -> Result<EventKey, ClientError>,
+    ) -> Result<Vec<Ticket>, ClientError> {
+        let ttl_ns: u64 = self.welcome.as_ref().expect("an event before the first welcome").warden_ttl_ns;
+        let dated: Vec<NewEvent> = events.iter().map(|event| event.dated(ttl_ns)).collect();
+        let tickets: Vec<Ticket> = self.enqueue_in_order(&dated, domains, now, draw)?;
+        for (Ticket(ticket), prepared) in tickets.iter().zip(events) {
+            self.pending.events.get_mut(*ticket).expect("it was just taken in").since = Some(prepared.since);
+        }
+        Ok(tickets)
     }
 
     fn enqueue_ordered(

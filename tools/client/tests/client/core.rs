@@ -180,6 +180,24 @@ fn busy_goes_again_after_the_hint_with_the_same_bytes_and_later_each_time() {
     assert_eq!((pair.core.unanswered(), pair.turn(1000)), (0, Vec::new()));
 }
 
+/// OnlyTheLogSaysNever. Keys live for 80 s here.
+#[test]
+fn n3_an_event_with_since_expires_only_while_its_key_would_be_remembered() {
+    for (ago_ms, is_sure) in
+        [(41_000, true), (59_000, true), (60_000, false), (500_000, false), (-90_000, false)]
+    {
+        let mut pair = Pair::open(Options::default());
+        let since = StreamTime(pair.time(0).0.saturating_add_signed(-ago_ms * MS as i64));
+        let event = NewEvent::new(DomainId(1), 1, vec![0; 40]).with_key(EventKey(1)).with_since(since);
+        let domains = assize_domain::DomainRegistry::new();
+        let tickets = pair.core.enqueue_prepared(&[event], &domains, Tick(0), || unreachable!()).unwrap();
+        assert_eq!(pair.core.pending(tickets[0]), Some((EventKey(1), StreamTime(since.0 + 40_000 * MS))));
+        let sent = pair.turn(0);
+        pair.answer(sent[0].1, &[Status::Expired], 0, 1);
+        assert_eq!(pair.outcomes(), [(1, is_sure)], "first sent {ago_ms} ms ago");
+    }
+}
+
 /// SendWithinCredit, CreditIsNeverExceeded
 #[test]
 fn events_beyond_the_credit_wait_for_answers() {
