@@ -7,7 +7,7 @@ use std::net::TcpStream;
 use std::time::Instant;
 
 use assize_client::{AnswerOwned, Client, NewEvent};
-use assize_inventory::InventoryEvent;
+use assize_inventory::{INVENTORY, InventoryEvent};
 use assize_wire::EventKey;
 use assize_wire::outcome::Status;
 use base64::Engine as _;
@@ -17,7 +17,7 @@ use socket2::{Domain, Socket, Type};
 
 use crate::cluster::{Cluster, Running};
 use crate::engine::{DEADLINE, Engine};
-use crate::faces::{ask, ask_until};
+use crate::faces::{ask, ask_until, read_answer};
 use crate::load::{adjust, inventory, item_of};
 use crate::site::{Settings, Site};
 
@@ -209,7 +209,7 @@ impl Sent {
     /// and all is in order.
     fn check(&self, rows: &[Row]) {
         assert!(rows.windows(2).all(|two| two[0].place < two[1].place), "they are not in order");
-        let (mut found, mut duplicates) = (0, 0);
+        let (mut found, mut duplicates, domains) = (0, 0, assize_client::bundled_domains());
         for row in rows {
             let value = row.json();
             let key =
@@ -232,6 +232,9 @@ impl Sent {
                 "{}",
                 row.text
             );
+            let name =
+                (answer.reason > 0).then(|| domains.reason_name(INVENTORY, answer.reason).expect("a name"));
+            assert_eq!(value["reason_name"].as_str(), name.as_deref(), "{}", row.text);
             assert_eq!(value["domain"].as_str(), Some("inventory"), "{}", row.text);
             let bytes = STANDARD.encode(&answer.response);
             assert_eq!(value["response_bytes"].as_str(), Some(bytes.as_str()), "{}", row.text);
@@ -394,6 +397,32 @@ fn first_segment(site: &Site, log: u32) -> u64 {
     let names = names.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
     let numbers = names.filter_map(|name| u64::from_str_radix(name.strip_prefix("segment-")?, 16).ok());
     numbers.min().expect("a segment")
+}
+
+/// PositionAhead
+#[test]
+fn a_position_far_ahead_is_refused_unless_only_this_replica_lacks_it() {
+    let cluster = Cluster::formatted();
+    let mut running = Running::start(&cluster);
+    let (mut client, follower) = (cluster.client(), (cluster.leader() + 1) % 3);
+    let path = |slot: u64| format!("/v1/outcomes?follow=false&from={slot}.0.0");
+    for replica in 0..3 {
+        let answer = ask_until(running.engine(replica), &path(5_000), |answer| answer.status != 503);
+        assert_eq!((answer.status, answer.json()["title"].as_str()), (409, Some("Position ahead")));
+    }
+    running.engine(follower).signal("STOP");
+    let mut slot = 0;
+    while slot < 1_500 {
+        slot = client.transact(&adjust(1, 1)).expect("an answer").position.slot.0;
+    }
+    // The request waits for the follower, which so reads it before it has caught up.
+    let mut early = TcpStream::connect(running.engine(follower).http()).expect("connecting");
+    early.set_read_timeout(Some(DEADLINE)).expect("a time limit");
+    write!(early, "GET {} HTTP/1.0\r\nhost: assize\r\n\r\n", path(slot)).expect("asking");
+    running.engine(follower).signal("CONT");
+    let answer = read_answer(&mut early);
+    assert!([200, 503].contains(&answer.status), "{}", answer.body);
+    ask_until(running.engine(follower), &path(slot), |answer| answer.status == 200);
 }
 
 /// OutcomeGiven: every replica gives the same, so a subscriber goes on at another one.

@@ -1,114 +1,91 @@
 //! What became of an event or a transaction, as JSON.
 
+use assize_api::{EventAnswer, Refusal};
 use assize_client::{AnswerOwned, NewEvent};
 use assize_domain::DomainRegistry;
 use assize_domain::notation::moment;
 use assize_wire::outcome::Status;
-use serde::Serialize;
-use serde_json::Value;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 
 use crate::Problem;
 use crate::gateway::{Accepted, Submitted};
-use crate::notation::base64;
+use crate::notation::{base64, push_key, status_name};
 
-/// What became of an event.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct EventAnswer {
-    /// The key as the engine has it, in hexadecimal: of a text, the first half of its blake3.
+/// The texts that one answer after the other borrows.
+#[derive(Default)]
+pub(crate) struct Texts {
     key: String,
-    /// The deadline that it went with.
-    deadline_ns: u64,
-    /// The same as a text, to the nanosecond.
     deadline: String,
-    /// How it ended; `unknown` if its deadline passed without an answer: it may have taken effect, and it may
-    /// still.
-    status: String,
-    /// Whether it was there before: then all else is of the first submission.
-    duplicate: bool,
-    /// Of a transaction: the event that ended it, counted from 0. The reason and the response are that event's.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    failed: Option<usize>,
-    /// Why it was rejected, or is invalid: the domain's number for it, or the engine's.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason: Option<u16>,
-    /// The same in words.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason_text: Option<&'static str>,
-    /// The same for programs.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason_name: Option<String>,
-    /// Where the log has it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    slot: Option<u64>,
-    /// What the domain returned, in its own words; `null` if it returned nothing, or has no form in JSON.
-    response: Value,
-    /// The same in bytes, in base64.
     response_bytes: String,
-    /// Of a transaction that was applied: both for each of its events.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    responses: Option<Vec<Value>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    responses_bytes: Option<Vec<String>>,
 }
 
-impl EventAnswer {
-    pub(crate) fn of(domains: &DomainRegistry, event: &NewEvent, submitted: &Submitted) -> EventAnswer {
+impl Texts {
+    pub(crate) fn answer(
+        &mut self,
+        domains: &DomainRegistry,
+        event: &NewEvent,
+        submitted: &Submitted,
+    ) -> EventAnswer<'_> {
         let Submitted { accepted: Accepted { key, deadline }, answer } = submitted;
-        let unknown = EventAnswer {
-            key: format!("{:032x}", key.0),
-            deadline_ns: deadline.0,
-            deadline: moment::to_text(deadline.0),
-            status: "unknown".to_owned(),
-            duplicate: false,
-            failed: None,
-            reason: None,
-            reason_text: None,
-            reason_name: None,
-            slot: None,
-            response: Value::Null,
-            response_bytes: String::new(),
-            responses: None,
-            responses_bytes: None,
+        [&mut self.key, &mut self.deadline, &mut self.response_bytes].into_iter().for_each(String::clear);
+        push_key(*key, &mut self.key);
+        moment::push_text(deadline.0, &mut self.deadline);
+        let (key, deadline_ns, deadline) =
+            (self.key.as_str().into(), deadline.0, self.deadline.as_str().into());
+        let Some(answer) = answer else {
+            return EventAnswer {
+                key,
+                deadline_ns,
+                deadline,
+                status: "unknown".into(),
+                ..EventAnswer::default()
+            };
         };
-        let Some(answer) = answer else { return unknown };
         let (telling, has_all) = (event.telling(answer), event.is_transaction() && answer.took_effect());
+        STANDARD.encode_string(telling.response, &mut self.response_bytes);
         EventAnswer {
-            status: answer.first_status.to_string(),
+            key,
+            deadline_ns,
+            deadline,
+            status: status_name(answer.first_status),
             duplicate: answer.status == Status::Duplicate,
             failed: telling.failed,
             reason: (answer.reason > 0).then_some(answer.reason),
-            reason_text: telling.reason_text(domains),
+            reason_text: telling.reason_text(domains).map(Into::into),
             reason_name: telling.reason_name(domains),
             slot: (answer.position.slot.0 > 0).then_some(answer.position.slot.0),
             response: telling.response_json(domains).unwrap_or_default(),
-            response_bytes: base64(telling.response),
+            response_bytes: self.response_bytes.as_str().into(),
             responses: has_all.then(|| {
                 event.tellings(answer).map(|each| each.response_json(domains).unwrap_or_default()).collect()
             }),
             responses_bytes: has_all
                 .then(|| answer.members().map(|each: AnswerOwned| base64(&each.response)).collect()),
-            ..unknown
         }
     }
 }
 
-/// An event of an array that was not submitted.
-#[derive(Serialize)]
-struct Refusal<'a> {
-    status: &'static str,
-    detail: &'a str,
-}
-
 /// The answers with the refusals in their places. One after the other: of many, the text is all that there is at once.
-pub(crate) fn array(mut answers: impl Iterator<Item = EventAnswer>, refused: &[(usize, Problem)]) -> Vec<u8> {
-    let (mut text, mut refused) = (Vec::from(*b"["), refused.iter().peekable());
+pub(crate) fn array(
+    domains: &DomainRegistry,
+    events: &[NewEvent],
+    submitted: &[Submitted],
+    refused: &[(usize, Problem)],
+) -> Vec<u8> {
+    let (mut text, mut texts) = (Vec::with_capacity(ANSWER_BYTES * (events.len() + 1)), Texts::default());
+    let (mut answered, mut refused) = (events.iter().zip(submitted), refused.iter().peekable());
+    text.push(b'[');
     for place in 0.. {
         let written = if let Some((_, problem)) = refused.next_if(|(at, _)| *at == place) {
             let status: &str = if problem.status == 403 { "denied" } else { "malformed" };
-            serde_json::to_writer(&mut text, &Refusal { status, detail: &problem.detail })
+            serde_json::to_writer(
+                &mut text,
+                &Refusal { status: status.into(), detail: problem.detail.as_str().into() },
+            )
         } else {
-            let Some(answer) = answers.next() else { break };
-            serde_json::to_writer(&mut text, &answer)
+            let Some((event, one)) = answered.next() else { break };
+            serde_json::to_writer(&mut text, &texts.answer(domains, event, one))
         };
         written.unwrap_or_else(|error| panic!("an answer cannot be written into memory: {error}"));
         text.push(b',');
@@ -117,3 +94,6 @@ pub(crate) fn array(mut answers: impl Iterator<Item = EventAnswer>, refused: &[(
     text.push(b']');
     text
 }
+
+/// Most answers are shorter, so the text seldom has to move.
+const ANSWER_BYTES: usize = 320;

@@ -10,7 +10,6 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use assize_metrics::{Readings, State};
 use assize_wire::manifest::ChosenList;
 use assize_wire::peer::PeerPorts;
-use serde::Serialize;
 
 use crate::{KafkaNews, Problem};
 
@@ -51,20 +50,17 @@ pub struct Place {
 }
 
 /// What an operator was told.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alarm {
     /// When, in milliseconds since the Unix epoch.
     pub at_ms: u64,
     /// In words.
     pub text: String,
     /// When it ended, in milliseconds since the Unix epoch, if it did and anybody can tell.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub ended_at_ms: Option<u64>,
     /// It holds now, and will say when it is over.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub standing: bool,
     /// What it is about, if that may end.
-    #[serde(skip)]
     pub about: Option<Passing>,
 }
 
@@ -205,14 +201,14 @@ impl News {
     pub fn why_not_ready(&self, readings: &Readings) -> Option<String> {
         Some(match (readings.state(), readings.stuck_core, &self.not_ready) {
             _ if readings.is_ready() => return None,
-            (State::Quarantined, ..) => Problem::not_ready(true).detail,
+            (State::Quarantined, ..) => Problem::not_ready(true).detail.clone(),
             (State::Stopping, ..) => "this replica is stopping; ask another one".to_owned(),
             (_, Some(core), _) => format!(
                 "this replica is not ready: the thread of core {core} hangs. Check the device of `data_directory` (dmesg, \
                  iostat), and whether the thread gets CPU time"
             ),
             (.., Some(why)) => why.clone(),
-            _ => Problem::not_ready(false).detail,
+            _ => Problem::not_ready(false).detail.clone(),
         })
     }
 }

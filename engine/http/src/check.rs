@@ -1,5 +1,6 @@
 //! `POST /v1/events/check`: says whether events could be submitted, and submits nothing.
 
+use assize_api::{CheckAnswer, CheckDetails, ClientPort, Encoded};
 use assize_client::NewEvent;
 use assize_domain::{Domain, DomainId, LogicVersion};
 use assize_metrics::Readings;
@@ -8,7 +9,7 @@ use axum::body::Bytes;
 use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::HeaderMap;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use crate::events::{Errors, allowed};
 use crate::guard::Acting;
@@ -19,44 +20,6 @@ use crate::{Faces, Problem};
 pub(crate) struct CheckQuery {
     #[serde(default)]
     details: bool,
-}
-
-/// Events that could be submitted.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct CheckAnswer {
-    /// How many they are.
-    events: usize,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    details: Option<Details>,
-}
-
-/// What a sender of many events needs in order to send them by the wire protocol, or under keys of one shard.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-struct Details {
-    cluster: String,
-    shards: u16,
-    /// In hexadecimal.
-    routing_seed: String,
-    /// Where the replicas take clients, as far as this one knows.
-    replicas: Vec<ClientPort>,
-    encoded: Vec<Encoded>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-struct ClientPort {
-    host: String,
-    port: u16,
-}
-
-/// An event as this replica would submit it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-struct Encoded {
-    domain: u16,
-    version: u16,
-    payload: String,
-    /// The line of `[logic]` without which it would be invalid.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    needs_logic: Option<String>,
 }
 
 pub(crate) async fn check(
@@ -70,7 +33,7 @@ pub(crate) async fn check(
     Ok(Json(CheckAnswer { events: events.len(), details: query.details.then(|| details(&faces, &events)) }))
 }
 
-fn details(faces: &Faces, events: &[NewEvent]) -> Details {
+fn details(faces: &Faces, events: &[NewEvent]) -> CheckDetails {
     let (readings, places) = (faces.board.read(), faces.bulletin.read().places);
     let replicas = places
         .into_values()
@@ -85,7 +48,7 @@ fn details(faces: &Faces, events: &[NewEvent]) -> Details {
             .find_map(|layout| needed(faces, &readings, layout))
             .map(|logic| format!("{} = {}", logic.name(), logic.version())),
     });
-    Details {
+    CheckDetails {
         cluster: faces.about.cluster.clone(),
         shards: faces.about.routing.shards,
         routing_seed: format!("{:016x}", faces.about.routing.seed),

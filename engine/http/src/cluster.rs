@@ -6,6 +6,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use assize_api::{ClusterStatus, ReplicaSeen, Role};
 use assize_gate::Gate;
 use assize_node::access::Caller;
 use assize_wire::ReplicaId;
@@ -15,45 +16,15 @@ use hyper::body::Bytes;
 use hyper::client::conn::http1;
 use hyper::{Request, StatusCode, header};
 use hyper_util::rt::TokioIo;
-use serde::Serialize;
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use crate::Faces;
 use crate::guard::Acting;
-use crate::status::withhold;
-use crate::{Faces, Status};
-
-/// All replicas, as one of them sees them.
-#[derive(Clone, Debug, Serialize)]
-pub struct ClusterStatus {
-    /// Which one.
-    seen_by: u8,
-    /// The members, ascending by id.
-    replicas: Vec<ReplicaSeen>,
-}
-
-/// A replica, as another sees it.
-#[derive(Clone, Debug, Serialize)]
-pub struct ReplicaSeen {
-    /// Its number.
-    replica: u8,
-    /// `voter` or `learner`, by the list of the replica that looks.
-    role: &'static str,
-    /// Where it is asked by HTTP: `host:port`; none if it is not known, or not asked.
-    http: Option<String>,
-    /// Where its clients connect, if that is known.
-    client: Option<String>,
-    /// Whether it answered.
-    reached: bool,
-    /// How long ago it said `status`, in milliseconds; none if it never did.
-    age_ms: Option<u64>,
-    /// Why it was not reached.
-    problem: Option<String>,
-    /// As `/v1/status` of it; none if it never answered.
-    status: Option<Value>,
-}
+use crate::sorted::sorted;
+use crate::status::{status_for, withhold};
 
 /// What is known of the others.
 #[derive(Clone, Debug, Default)]
@@ -74,7 +45,8 @@ struct LastSeen {
     status: Option<(Instant, Value)>,
 }
 
-pub(crate) async fn cluster(Acting(faces, caller): Acting) -> Json<ClusterStatus> {
+/// The status of another replica stays JSON: it may be of another release, with other members.
+pub(crate) async fn cluster(Acting(faces, caller): Acting) -> Json<ClusterStatus<Value>> {
     let (own, list) = (faces.about.replica, faces.bulletin.read().list);
     let mut seen = faces.neighbours.0.lock().await;
     let has_changed: bool = !seen.last.keys().eq(faces.bulletin.read().places.keys());
@@ -83,10 +55,9 @@ pub(crate) async fn cluster(Acting(faces, caller): Acting) -> Json<ClusterStatus
     }
     let replicas = seen.last.iter().map(|(&replica, last)| {
         let is_learner = list.as_ref().is_some_and(|list| !list.summary().voters.has(ReplicaId(replica)));
-        let role = if is_learner { "learner" } else { "voter" };
+        let role = if is_learner { Role::Learner } else { Role::Voter };
         if replica == own {
-            let status = serde_json::to_value(Status::of(&faces).shown_to(&caller));
-            let status = status.unwrap_or_else(|error| panic!("a status is no JSON: {error}"));
+            let Json(status) = sorted(&status_for(&faces, &caller));
             return ReplicaSeen {
                 replica,
                 role,

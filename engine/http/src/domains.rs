@@ -1,13 +1,15 @@
 //! `GET /v1/domains/{domain}`: what a domain's events, states, responses and reasons look like.
 
+use assize_api::DomainAnswer;
 use assize_domain::notation::DomainName;
 use assize_domain::{Domain, DomainId, DomainRegistry};
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::notation::{domain_name, domain_of};
+use crate::sorted::sorted;
 use crate::{Faces, Problem};
 
 pub(crate) async fn describe(
@@ -18,9 +20,12 @@ pub(crate) async fn describe(
     let domains: &DomainRegistry = &faces.domains;
     let id: DomainId = domain_of(domains, &DomainName::Name(name))?;
     let versions: Vec<u16> = domains.iter().filter(|known| known.id() == id).map(Domain::version).collect();
-    Ok(Json(
-        json!({"name": domain_name(domains, id), "id": id.0, "versions": versions, "schema": schema(domains, id)}),
-    ))
+    Ok(sorted(&DomainAnswer {
+        name: domain_name(domains, id),
+        id: id.0,
+        versions,
+        schema: schema(domains, id),
+    }))
 }
 
 /// That of the newest version, whichever is in force.

@@ -1,5 +1,6 @@
 //! `GET /v1/entities/{domain}/{entity}`: an entity's state, and at which slot it holds (C8).
 
+use assize_api::{EntityAnswer, ReadConsistency};
 use assize_client::{EntityRead, NewEvent};
 use assize_domain::notation::DomainName;
 use assize_domain::{DomainRegistry, Mention, Payload};
@@ -8,8 +9,7 @@ use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query};
 use axum::response::{IntoResponse, Response};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde::Deserialize;
 use tokio::time::timeout;
 
 use crate::gateway::Order;
@@ -27,52 +27,19 @@ pub struct ReadQuery {
     consistency: ReadConsistency,
 }
 
-/// How fresh it is to be, and how sure.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum ReadConsistency {
-    /// Every event that was answered before is seen. Asks the leader.
-    #[default]
-    Linearizable,
-    /// As of a slot that this replica has published, whichever that is.
-    Local,
-    /// As linearizable, and more than that: an event in the log, whose outcome enough replicas computed alike before it
-    /// was told. Costs what an event costs.
-    Verified,
-}
-
-/// An entity that exists.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct EntityAnswer {
-    /// Its name.
-    domain: String,
-    /// Its name, or its id in hexadecimal.
-    entity: String,
-    consistency: ReadConsistency,
-    /// A published slot at which this holds: the last one in which the entity's shard had a part, so that later changes
-    /// are found after it. Slots of entities at home in different shards do not compare; of a verified read, its own.
-    slot: u64,
-    /// The state, in its domain's own words; `null` if that has no form in JSON.
-    state: Value,
-    /// The same in bytes, in base64.
-    state_bytes: String,
-}
-
-impl EntityAnswer {
-    pub(crate) fn new(
-        domains: &DomainRegistry,
-        (domain, entity): (DomainId, EntityId),
-        (consistency, slot): (ReadConsistency, Slot),
-        state: &[u8],
-    ) -> EntityAnswer {
-        EntityAnswer {
-            domain: domain_name(domains, domain),
-            entity: entity_name(domains, domain, entity, [Mention::State(state)]),
-            consistency,
-            slot: slot.0,
-            state: state_shown(domains, domain, entity, state).unwrap_or_default(),
-            state_bytes: base64(state),
-        }
+pub(crate) fn entity_answer(
+    domains: &DomainRegistry,
+    (domain, entity): (DomainId, EntityId),
+    (consistency, slot): (ReadConsistency, Slot),
+    state: &[u8],
+) -> EntityAnswer {
+    EntityAnswer {
+        domain: domain_name(domains, domain),
+        entity: entity_name(domains, domain, entity, [Mention::State(state)]),
+        consistency,
+        slot: slot.0,
+        state: state_shown(domains, domain, entity, state).unwrap_or_default(),
+        state_bytes: base64(state),
     }
 }
 
@@ -130,7 +97,7 @@ async fn answer(
         let name = entity_name(domains, domain, entity, [Mention::Text(&asked)]);
         return Err(Problem::no_such_entity(&domain_name(domains, domain), &name, slot));
     };
-    Ok(EntityAnswer::new(domains, (domain, entity), (consistency, slot), &bytes))
+    Ok(entity_answer(domains, (domain, entity), (consistency, slot), &bytes))
 }
 
 /// Submits an event that reads (C8).
@@ -140,7 +107,7 @@ async fn verified(faces: &Faces, domain: DomainId, entity: EntityId) -> Result<E
     };
     let within = faces.limits.request_timeout;
     let submitted =
-        timeout(within, faces.gateway.submit(Vec::from([NewEvent::new(domain, version, bytes)]), Order::Any))
+        timeout(within, faces.gateway.submit(vec![NewEvent::new(domain, version, bytes)].into(), Order::Any))
             .await;
     let submitted =
         submitted.map_err(|_| Problem::undecided(within).with_cause(faces))?.map_err(Problem::of_gateway)?;

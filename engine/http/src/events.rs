@@ -5,13 +5,15 @@
 //! from its member `key`. Whoever sends the same key with the same event again gets the first outcome, and the event
 //! takes effect once.
 
-use assize_domain::notation::moment;
-use assize_node::access::{Caller, Right, is_inspection};
+use std::borrow::Cow;
 use std::fmt;
+use std::sync::Arc;
 
+use assize_api::AcceptedAnswer;
 use assize_client::{NewEvent, TransactionError};
-use assize_domain::notation::{DomainName, ExactJson};
+use assize_domain::notation::{DomainName, ExactJson, moment};
 use assize_domain::{DomainRegistry, Payload};
+use assize_node::access::{Caller, Right, is_inspection};
 use assize_wire::event::EventError;
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 use assize_wire::outcome::Status;
@@ -24,13 +26,14 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use serde::Deserialize;
 use serde::de::value::MapAccessDeserializer;
-use serde::de::{Deserializer, Error, MapAccess, SeqAccess, Visitor};
-use serde::{Deserialize, Serialize};
+use serde::de::{Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde_json::Value;
 use serde_json::value::RawValue;
 use tokio::time::timeout;
 
-use crate::answer::{EventAnswer, array};
+use crate::answer::{Texts, array};
 use crate::expiry::Ttl;
 use crate::gateway::{Accepted, Order};
 use crate::guard::{Acting, require};
@@ -41,17 +44,20 @@ use crate::{Faces, Problem, stamps};
 /// An event as it comes: `event`, or `version` and `payload`. A transaction has `all`.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct EventBody {
+struct EventBody<'a> {
     /// Of one of several: its idempotency key, any text. Drawn at random if it is not given, here and in the header.
-    key: Option<String>,
+    #[serde(borrow)]
+    key: Option<Text<'a>>,
     /// Until when, in nanoseconds of stream time, it may be evaluated. Whoever sends a key again after longer than keys
     /// live gives the first deadline again (W1), which the answer has.
     #[serde(default, deserialize_with = "perhaps_number")]
     deadline_ns: Option<u64>,
     /// The same as a text (RFC 3339).
-    deadline: Option<String>,
+    #[serde(borrow)]
+    deadline: Option<Text<'a>>,
     /// When it was first sent, by the leader's clock (RFC 3339).
-    since: Option<String>,
+    #[serde(borrow)]
+    since: Option<Text<'a>>,
     /// The domain.
     domain: Option<DomainName>,
     /// The event, in its domain's own words.
@@ -60,12 +66,19 @@ pub struct EventBody {
     #[serde(default, deserialize_with = "perhaps_number")]
     version: Option<u16>,
     /// The domain's bytes, in base64.
-    payload: Option<String>,
+    #[serde(borrow)]
+    payload: Option<Text<'a>>,
     /// The events of a transaction.
-    all: Option<Vec<Whole<EventBody>>>,
+    #[serde(borrow)]
+    all: Option<Vec<Whole<EventBody<'a>>>>,
 }
 
-impl Named for EventBody {
+/// It is copied out of the body only if it has an escape. A `Cow` within an `Option` would always be.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(transparent)]
+struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+
+impl Named for EventBody<'_> {
     const NAME: &'static str = "an event";
 }
 
@@ -104,17 +117,6 @@ pub enum Wait {
     Accepted,
 }
 
-/// An event that was taken in, and is not decided yet.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct AcceptedAnswer {
-    /// The key as the engine has it, in hexadecimal.
-    key: String,
-    /// The deadline that it goes with.
-    deadline_ns: u64,
-    /// The same as a text, to the nanosecond.
-    deadline: String,
-}
-
 /// What a body holds, read to its end.
 #[derive(Debug, Default)]
 pub(crate) struct Taken {
@@ -144,6 +146,7 @@ pub(crate) fn allowed(
         key: key_of(headers)?,
         most: faces.limits.waiting_max,
         each: (errors == Errors::Each).then_some(&may_submit),
+        is_careful: false,
         weight: 0,
         taken: Taken::default(),
         problem: None,
@@ -194,6 +197,7 @@ pub(crate) async fn submit(
     for (event, since) in events.iter_mut().zip(&since) {
         event.deadline = event.deadline.or_else(|| Some(ttl?.deadline((*since)?)));
     }
+    let events: Arc<Vec<NewEvent>> = Arc::new(events);
     if wait == Wait::Accepted {
         return match timeout(within, faces.gateway.accept(events, order)).await {
             Ok(Ok(accepted)) => accepted_as(&accepted, alone),
@@ -201,7 +205,7 @@ pub(crate) async fn submit(
             Err(_) => Problem::undecided(within).with_cause(&faces).into_response(),
         };
     }
-    let mut submitted = match timeout(within, faces.gateway.submit(events.clone(), order)).await {
+    let mut submitted = match timeout(within, faces.gateway.submit(Arc::clone(&events), order)).await {
         Ok(Ok(submitted)) => submitted,
         Ok(Err(error)) => return Problem::of_gateway(error).into_response(),
         Err(_) => return Problem::undecided(within).with_cause(&faces).into_response(),
@@ -220,12 +224,11 @@ pub(crate) async fn submit(
             (Some(problem), Some(failed)) => problem.within(&format!("all[{failed}]")).into_response(),
             (Some(problem), None) if since[0].is_some() => problem.of_all_copies().into_response(),
             (Some(problem), None) => problem.into_response(),
-            (None, _) => Json(EventAnswer::of(&faces.domains, event, one)).into_response(),
+            (None, _) => Json(Texts::default().answer(&faces.domains, event, one)).into_response(),
         };
     }
-    let answers =
-        events.iter().zip(&submitted).map(|(event, one)| EventAnswer::of(&faces.domains, event, one));
-    ([(header::CONTENT_TYPE, "application/json")], array(answers, &refused)).into_response()
+    let answers: Vec<u8> = array(&faces.domains, &events, &submitted, &refused);
+    ([(header::CONTENT_TYPE, "application/json")], answers).into_response()
 }
 
 fn ttl_of(faces: &Faces) -> Ttl {
@@ -243,6 +246,9 @@ struct Reader<'a> {
     most: usize,
     /// With `errors=each`: whether the caller may submit an event.
     each: Option<MaySubmit<'a>>,
+    /// With `errors=each`, after one event had the wrong shape: each event is cut out first, and then read. That takes
+    /// twice as long, and the reading goes on behind an error.
+    is_careful: bool,
     /// Events so far, those of transactions included.
     weight: usize,
     taken: Taken,
@@ -254,8 +260,16 @@ type MaySubmit<'a> = &'a dyn Fn(&NewEvent) -> Result<(), Problem>;
 
 impl Reader<'_> {
     fn read(mut self, body: &[u8]) -> Result<Taken, Problem> {
-        let mut from = serde_json::Deserializer::from_slice(body);
-        let read = from.deserialize_any(&mut self).and_then(|()| from.end());
+        // One check of the whole body is faster than one of each text in it.
+        let Ok(body) = str::from_utf8(body) else {
+            let error = serde_json::from_slice::<Value>(body).err();
+            return Err(Problem::malformed(error.map(|error| error.to_string()).unwrap_or_default()));
+        };
+        let mut read = self.pass(body);
+        if read.is_err() && self.problem.is_none() && self.each.is_some() && !self.taken.alone {
+            self.is_careful = true;
+            read = self.pass(body);
+        }
         match (self.problem, read) {
             (Some(problem), _) => Err(problem),
             (None, Ok(())) => Ok(self.taken),
@@ -266,6 +280,12 @@ impl Reader<'_> {
                 Err(if is_in_an_event { problem.within(&format!("event {at}")) } else { problem })
             }
         }
+    }
+
+    /// Reads the events that are not taken yet.
+    fn pass(&mut self, body: &str) -> serde_json::Result<()> {
+        let mut from = serde_json::Deserializer::from_str(body);
+        from.deserialize_any(self).and_then(|()| from.end())
     }
 
     fn take<E: Error>(&mut self, body: &EventBody) -> Result<(), E> {
@@ -279,9 +299,8 @@ impl Reader<'_> {
     }
 
     /// With `errors=each`.
-    fn take_alone(&mut self, json: &RawValue, may_submit: MaySubmit<'_>) {
-        let body = serde_json::from_str(json.get()).map_err(|error| Problem::malformed(error.to_string()));
-        let event = body.and_then(|Whole::<EventBody>(body)| event_since(self.domains, &body));
+    fn take_alone(&mut self, body: Result<&EventBody, Problem>, may_submit: MaySubmit<'_>) {
+        let event = body.and_then(|body| event_since(self.domains, body));
         match event.and_then(|event| may_submit(&event.0).map(|()| event)) {
             Ok(event) => self.push(event),
             Err(problem) => {
@@ -318,13 +337,23 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
             self.problem = Some(Problem::malformed(detail.to_owned()));
             return self.ended();
         }
+        // A second pass goes on where the first one ended.
+        for _ in 0..self.taken.events.len() + self.taken.refused.len() {
+            list.next_element::<IgnoredAny>()?;
+        }
         loop {
-            if let Some(may_submit) = self.each {
+            if let Some(may_submit) = self.each.filter(|_| self.is_careful) {
                 let Some(json) = list.next_element::<&RawValue>()? else { return Ok(()) };
-                self.take_alone(json, may_submit);
+                match serde_json::from_str(json.get()) {
+                    Ok(Whole(body)) => self.take_alone(Ok(&body), may_submit),
+                    Err(error) => self.take_alone(Err(Problem::malformed(error.to_string())), may_submit),
+                }
             } else {
-                let Some(Whole(body)) = list.next_element::<Whole<EventBody>>()? else { return Ok(()) };
-                self.take(&body)?;
+                let Some(Whole(body)) = list.next_element()? else { return Ok(()) };
+                match self.each {
+                    Some(may_submit) => self.take_alone(Ok(&body), may_submit),
+                    None => self.take(&body)?,
+                }
             }
             if self.weight > self.most && self.taken.events.len() + self.taken.refused.len() > 1 {
                 self.problem = Some(Problem::too_many_events(self.most));
@@ -337,12 +366,12 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
         self.taken.alone = true;
         let mut body = EventBody::deserialize(MapAccessDeserializer::new(members))?;
         match (self.key.take(), &body.key) {
-            (Some(header), Some(member)) if header != *member => {
+            (Some(header), Some(Text(member))) if header != *member => {
                 let detail = "the header Idempotency-Key and the member `key` name different keys: one event has one key";
                 self.problem = Some(Problem::malformed(detail.to_owned()));
                 return self.ended();
             }
-            (Some(header), _) => body.key = Some(header),
+            (Some(header), _) => body.key = Some(Text(header.into())),
             (None, _) => {}
         }
         self.take(&body)
@@ -372,23 +401,24 @@ fn event_since(
     domains: &DomainRegistry,
     body: &EventBody,
 ) -> Result<(NewEvent, Option<StreamTime>), Problem> {
-    let read = |text: &str| {
+    let read = |Text(text): &Text<'_>| {
         let problem = || {
             Problem::malformed(format!("since is {text:?}; expected a time as the header Assize-Time has it"))
         };
         moment::from_text(text).map(StreamTime).ok_or_else(problem)
     };
-    Ok((event(domains, body)?, body.since.as_deref().map(read).transpose()?))
+    Ok((event(domains, body)?, body.since.as_ref().map(read).transpose()?))
 }
 
 fn event(domains: &DomainRegistry, body: &EventBody) -> Result<NewEvent, Problem> {
-    if body.key.as_deref() == Some("") {
+    let key: Option<&str> = body.key.as_ref().map(|Text(key)| &**key);
+    if key == Some("") {
         // Two callers that forgot to fill theirs in would share it, and the second hear of the first one's event.
         let detail =
             "the idempotency key is empty: give one of its own to each event, or none to have it drawn";
         return Err(Problem::malformed(detail.to_owned()));
     }
-    let key: Option<EventKey> = body.key.as_deref().map(EventKey::of_text);
+    let key: Option<EventKey> = key.map(EventKey::of_text);
     let domain = match (&body.all, &body.domain) {
         (Some(members), None) if (&body.event, body.version, &body.payload) == (&None, None, &None) => {
             return Ok(NewEvent { key, deadline: deadline_of(body)?, ..transaction(domains, members)? });
@@ -403,7 +433,7 @@ fn event(domains: &DomainRegistry, body: &EventBody) -> Result<NewEvent, Problem
     };
     let Payload { version, bytes } = match (&body.event, body.version, &body.payload) {
         (Some(ExactJson(event)), None, None) => event_of(domains, domain, event)?,
-        (None, Some(version), Some(payload)) => match STANDARD.decode(payload) {
+        (None, Some(version), Some(Text(payload))) => match STANDARD.decode(&**payload) {
             Ok(bytes) => Payload { version, bytes },
             Err(error) => return Err(Problem::malformed(format!("the payload is not base64: {error}"))),
         },
@@ -434,7 +464,7 @@ fn transaction(domains: &DomainRegistry, members: &[Whole<EventBody>]) -> Result
 }
 
 fn deadline_of(body: &EventBody) -> Result<Option<StreamTime>, Problem> {
-    let Some(text) = &body.deadline else { return Ok(body.deadline_ns.map(StreamTime)) };
+    let Some(Text(text)) = &body.deadline else { return Ok(body.deadline_ns.map(StreamTime)) };
     let accepted =
         "expected a time in UTC such as 2026-11-27T13:34:46.506360621Z, and no other `deadline_ns`";
     let deadline = moment::from_text(text).filter(|ns| body.deadline_ns.is_none_or(|other| other == *ns));
@@ -520,6 +550,7 @@ mod tests {
         let key = key.map(str::to_owned);
         let reader = Reader {
             each: None,
+            is_careful: false,
             weight: 0,
             domains: &domains,
             key,
@@ -527,7 +558,7 @@ mod tests {
             taken: Taken::default(),
             problem: None,
         };
-        reader.read(body.as_bytes()).map_err(|problem| problem.detail)
+        reader.read(body.as_bytes()).map_err(|problem| problem.detail.clone())
     }
 
     #[test]
@@ -554,6 +585,37 @@ mod tests {
         ] {
             let said = read(&body, None).expect_err("refused");
             assert!(said.contains(words), "{body}: {said}");
+        }
+    }
+
+    #[test]
+    fn the_events_before_one_of_the_wrong_shape_are_taken_once() {
+        let mut domains = DomainRegistry::new();
+        domains.register(assize_inventory::InventoryDomain).expect("the first of its name");
+        let read = |body: &[u8]| {
+            let (each, taken) = (Some((&|_: &NewEvent| Ok(())) as MaySubmit<'_>), Taken::default());
+            Reader {
+                each,
+                is_careful: false,
+                weight: 0,
+                domains: &domains,
+                key: None,
+                most: 9,
+                taken,
+                problem: None,
+            }
+            .read(body)
+        };
+        let one = |key: &str| format!(r#"{{"domain":1,"version":1,"payload":"AA==","key":"{key}"}}"#);
+        let body = format!(r#"[{},{{"domain":7}},{{"evnet":1}},{},7]"#, one("a"), one(r"b\n"));
+        let Taken { events, refused, .. } = read(body.as_bytes()).expect("two events");
+        assert!(
+            events.iter().map(|event| event.key).eq(["a", "b\n"].map(|key| Some(EventKey::of_text(key))))
+        );
+        assert!(refused.iter().map(|(at, _)| *at).eq([1, 2, 4]));
+        for (body, words) in [(&body.as_bytes()[..body.len() - 1], "EOF"), (b"[\"\xff\"]", "invalid unicode")]
+        {
+            assert!(read(body).is_err_and(|problem| problem.detail.contains(words)), "{words}");
         }
     }
 

@@ -67,7 +67,7 @@ enum Request {
 
 #[derive(Debug)]
 struct Submission {
-    events: Vec<NewEvent>,
+    events: Arc<Vec<NewEvent>>,
     order: Order,
     /// If nobody waits for the outcomes: told as soon as the events have keys and deadlines.
     accepted: oneshot::Sender<Vec<Accepted>>,
@@ -175,7 +175,11 @@ impl Gateway {
     ///
     /// # Errors
     /// [`GatewayError`]
-    pub async fn submit(&self, events: Vec<NewEvent>, order: Order) -> Result<Vec<Submitted>, GatewayError> {
+    pub async fn submit(
+        &self,
+        events: Arc<Vec<NewEvent>>,
+        order: Order,
+    ) -> Result<Vec<Submitted>, GatewayError> {
         let (decided, outcomes) = oneshot::channel();
         let accepted = self.take(events, order, Some(decided))?;
         // The thread says so much before it says what became of them.
@@ -187,7 +191,11 @@ impl Gateway {
     ///
     /// # Errors
     /// [`GatewayError`]
-    pub async fn accept(&self, events: Vec<NewEvent>, order: Order) -> Result<Vec<Accepted>, GatewayError> {
+    pub async fn accept(
+        &self,
+        events: Arc<Vec<NewEvent>>,
+        order: Order,
+    ) -> Result<Vec<Accepted>, GatewayError> {
         let accepted = self.take(events, order, None)?;
         Ok(accepted.await.unwrap_or_else(|_| panic!("the gateway's thread has ended")))
     }
@@ -223,7 +231,7 @@ impl Gateway {
 
     fn take(
         &self,
-        events: Vec<NewEvent>,
+        events: Arc<Vec<NewEvent>>,
         order: Order,
         decided: Option<oneshot::Sender<Vec<Submitted>>>,
     ) -> Result<oneshot::Receiver<Vec<Accepted>>, GatewayError> {

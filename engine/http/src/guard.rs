@@ -15,10 +15,12 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use http_body_util::BodyExt;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 
+use crate::sorted::sorted;
+use crate::status::leader_of;
 use crate::{Faces, Problem, ROUTES};
 
 /// What a route asks of its caller.
@@ -223,11 +225,15 @@ pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
     }
     let may: Vec<String> = caller.may.iter().map(|right| right.name(&faces.domains)).collect();
     let (about, readings) = (faces.about_now(), faces.board.read());
-    Json(json!({
-        "identity": caller.by.name(), "may": may, "cluster": about.cluster, "replica": about.replica,
-        "keys_live_ms": about.keys_live.as_millis() as u64, "ready": readings.is_ready(),
-        "leader": readings.control.leader.checked_sub(1),
-    }))
+    sorted(&assize_api::Caller {
+        identity: caller.by.name().map(str::to_owned),
+        may,
+        cluster: Some(about.cluster),
+        replica: about.replica,
+        keys_live_ms: Some(about.keys_live.as_millis() as u64),
+        ready: Some(readings.is_ready()),
+        leader: leader_of(&readings.control),
+    })
 }
 
 const CLOCK_WITHIN: Duration = Duration::from_millis(500);

@@ -2,11 +2,12 @@
 
 use std::time::Instant;
 
+use assize_api::{KafkaStatus, KafkaTask};
 use assize_gate::{Entry, Happened, Port};
 use assize_metrics::{Extra, Kind};
 use axum::Json;
 use axum::extract::rejection::JsonRejection;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::Problem;
@@ -18,7 +19,7 @@ use crate::whole::{Named, Whole, read};
 pub struct KafkaNews {
     /// Kafka has all outcomes through this stream time (K22).
     pub written_ns: u64,
-    tasks: Vec<Task>,
+    tasks: Vec<KafkaTask>,
     reported: Instant,
 }
 
@@ -26,21 +27,9 @@ pub struct KafkaNews {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Report {
     /// From the program beside this replica.
-    tasks: Option<Vec<Task>>,
+    tasks: Option<Vec<KafkaTask>>,
     /// From the writer, wherever it runs.
     written_ns: Option<u64>,
-}
-
-/// The reader of a partition, the writer, or the member of the group.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-struct Task {
-    name: String,
-    records: u64,
-    bad: u64,
-    rate: u64,
-    lag: u64,
-    stopped: bool,
-    last_error: Option<String>,
 }
 
 impl Named for Report {
@@ -72,17 +61,17 @@ impl KafkaNews {
     }
 
     /// The tasks of a silent program have gone to another one.
-    fn tasks(&self) -> Option<&[Task]> {
+    fn tasks(&self) -> Option<&[KafkaTask]> {
         (self.reported.elapsed().as_secs() < SILENT_AFTER_S).then_some(&self.tasks)
     }
 
-    pub(crate) fn status(&self) -> Value {
-        json!({"silent": self.tasks().is_none(), "tasks": self.tasks().unwrap_or_default()})
+    pub(crate) fn status(&self) -> KafkaStatus {
+        KafkaStatus { silent: self.tasks().is_none(), tasks: self.tasks().unwrap_or_default().to_vec() }
     }
 
     pub(crate) fn metrics(&self) -> Vec<Extra> {
         let tasks = || self.tasks().into_iter().flatten();
-        let by_task = |name, kind, help, value: fn(&Task) -> u64| Extra {
+        let by_task = |name, kind, help, value: fn(&KafkaTask) -> u64| Extra {
             name,
             kind,
             help,

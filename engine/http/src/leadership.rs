@@ -1,10 +1,11 @@
 //! `POST /v1/leadership`: has the replica that leads hand over to another one.
 
+use assize_api::LeadershipAnswer;
 use axum::Json;
 use axum::extract::State;
 use axum::extract::rejection::JsonRejection;
 use axum::response::{IntoResponse, Response};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use tokio::time::timeout;
 
 use crate::asking::Asking;
@@ -22,15 +23,6 @@ pub struct LeadershipBody {
 
 impl Named for LeadershipBody {
     const NAME: &'static str = "an object, such as {\"to\": 1}";
-}
-
-/// Leadership was handed over.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct LeadershipAnswer {
-    /// Who led.
-    led_before: u8,
-    /// Who leads.
-    leader: u8,
 }
 
 /// Where the control core is asked to hand over, to one replica or to any that could, and says who leads.

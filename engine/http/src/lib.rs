@@ -3,6 +3,7 @@
 //! | file | is |
 //! |---|---|
 //! | `routes.rs` | which path is what |
+//! | `../api/` | the types of the answers, which the tools share |
 //! | `events.rs` | `POST /v1/events`, `POST /v1/events/check` |
 //! | `entities.rs` | `GET /v1/entities/{domain}/{entity}` |
 //! | `listing.rs` | `GET /v1/entities/{domain}` |
@@ -65,6 +66,7 @@ mod process;
 mod routes;
 mod server;
 mod silence;
+mod sorted;
 mod sources;
 mod stamps;
 mod status;
@@ -78,29 +80,26 @@ use assize_domain::DomainRegistry;
 use assize_metrics::Board;
 use assize_wire::manifest::ChosenList;
 
-pub use answer::EventAnswer;
 pub use assize_domain::notation::DomainName;
 pub use bulletin::{ALARMS_MAX, Alarm, Bulletin, News, Passing, Place};
-pub use check::CheckAnswer;
-pub use cluster::{ClusterStatus, Neighbours, ReplicaSeen};
-pub use entities::{EntityAnswer, ReadConsistency, ReadQuery};
-pub use events::{AcceptedAnswer, EventBody, SubmitQuery, Wait};
+pub use cluster::Neighbours;
+pub use entities::ReadQuery;
+pub use events::{SubmitQuery, Wait};
 pub use gateway::{Accepted, Gateway, GatewayError, Submitted};
 pub use guard::Needs;
 pub use hosts::Hosts;
 pub use kafka::KafkaNews;
-pub use leadership::{Leadership, LeadershipAnswer, LeadershipBody, LeadershipProblem};
+pub use leadership::{Leadership, LeadershipBody, LeadershipProblem};
 pub use limits::HttpLimits;
 pub use listing::Walk;
 pub use local::{LocalError, LocalReader};
 pub use members::{Changing, MembersProblem, Wanted};
-pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, OutcomeLine, Outcomes, OutcomesStart, Tap};
+pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, Outcomes, OutcomesStart, Tap};
 pub use problem::Problem;
 pub use process::connections_within_files;
 pub use routes::ROUTES;
 pub use server::{Bound, Serving};
-pub use status::Status;
-pub use upgrade::{Upgrade, UpgradeAnswer, UpgradeBody, UpgradeProblem};
+pub use upgrade::{Upgrade, UpgradeBody, UpgradeProblem};
 
 /// What is served.
 #[derive(Clone)]

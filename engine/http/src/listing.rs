@@ -6,6 +6,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use assize_api::{EntityAnswer, EntityPage, ReadConsistency};
 use assize_domain::notation::{DomainName, Schema};
 use assize_domain::{DomainRegistry, Notation};
 use assize_wire::{DomainId, EntityId, ShardId};
@@ -13,13 +14,14 @@ use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query};
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
-use crate::entities::{EntityAnswer, ReadConsistency};
+use crate::entities::entity_answer;
 use crate::guard::Acting;
 use crate::notation::{domain_of, entity_of};
+use crate::sorted::sorted;
 use crate::{Faces, Problem};
 
 /// One step of a walk over a shard, from a place on: entities with their states where they are at rest, and the next
@@ -55,7 +57,7 @@ pub(crate) async fn list(
     timeout(within, page(&faces, domain, (owner, kind.as_deref()), from))
         .await
         .map_err(|_| Problem::unanswered(within))?
-        .map(Json)
+        .map(|page| sorted(&page))
 }
 
 /// A misspelt kind would give an empty list, which looks like an answer.
@@ -74,7 +76,7 @@ async fn page(
     domain: DomainId,
     (owner, kind): (Option<EntityId>, Option<&str>),
     (mut shard, mut from): (u16, u32),
-) -> Result<Value, Problem> {
+) -> Result<EntityPage<EntityAnswer>, Problem> {
     let readings = faces.board.read();
     if !readings.is_readable() {
         return Err(Problem::not_ready_at(faces, &readings));
@@ -93,7 +95,7 @@ async fn page(
     while usize::from(shard) < readings.shards.len() {
         if entities.len() >= PAGE_ENTITIES || steps == PAGE_STEPS {
             let next = format!("{}.{shard}.{from}", start_name(faces.about.began));
-            return Ok(json!({"entities": entities, "next": next}));
+            return Ok(EntityPage { entities, next: Some(next) });
         }
         let (mut candidates, next) = step(faces, ShardId(shard), domain, from).await?;
         candidates.retain(|(id, _)| kind.is_none() || notation.and_then(|of| of.kind_of(*id)) == kind);
@@ -104,13 +106,13 @@ async fn page(
         for (id, read) in ids.into_iter().zip(reads) {
             if let Some(state) = read.state.filter(|state| is_wanted(id, state)) {
                 let at = (ReadConsistency::Linearizable, read.slot);
-                entities.push(EntityAnswer::new(&faces.domains, (domain, id), at, &state));
+                entities.push(entity_answer(&faces.domains, (domain, id), at, &state));
             }
         }
         (shard, from) = next.map_or((shard + 1, 0), |next| (shard, next));
         steps += 1;
     }
-    Ok(json!({"entities": entities, "next": null}))
+    Ok(EntityPage { entities, next: None })
 }
 
 /// One step of [`Walk`], off the thread that serves.

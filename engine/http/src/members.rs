@@ -1,6 +1,7 @@
 //! `/v1/members`: the list of members, and orders to change it. An order records a wish, and whoever leads works
 //! towards that.
 
+use assize_api::{Members, Role};
 use assize_domain::notation::moment;
 use assize_node::{ListChange, ParameterChange, survives};
 use assize_wire::limits::HOST_BYTES_MAX;
@@ -11,10 +12,12 @@ use axum::Json;
 use axum::extract::State;
 use axum::extract::rejection::JsonRejection;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::asking::Asking;
+use crate::sorted::sorted;
+use crate::status::leader_of;
 use crate::whole::{Named, Whole, number, perhaps_number, read};
 use crate::{Faces, Problem};
 
@@ -167,7 +170,7 @@ fn address(text: &str) -> Result<Address, String> {
 }
 
 pub(crate) async fn list(State(faces): State<Faces>) -> Json<Value> {
-    Json(shown(&faces))
+    sorted(&shown(&faces))
 }
 
 pub(crate) async fn change(
@@ -179,7 +182,7 @@ pub(crate) async fn change(
         || Problem::members(MembersProblem::Refused, assize_node::ListRefused::UnderWay.to_string());
     let answer = faces.changing.ask(wanted).ok_or_else(under_way)?;
     match timeout(faces.limits.request_timeout, answer).await {
-        Ok(Ok(answer)) => answer.map(|()| Json(shown(&faces))),
+        Ok(Ok(answer)) => answer.map(|()| sorted(&shown(&faces))),
         Ok(Err(_)) | Err(_) => {
             let detail = "the replica does not say how it ended: order it again";
             Err(Problem::members(MembersProblem::Undecided, detail.to_owned()))
@@ -188,37 +191,37 @@ pub(crate) async fn change(
 }
 
 /// This replica's newest list.
-fn shown(faces: &Faces) -> Value {
+fn shown(faces: &Faces) -> Members {
     let (news, control) = (faces.bulletin.read(), faces.board.read().control);
     let list: &List = news.list.as_deref().unwrap_or(&faces.first_list);
     let (members, parameters) = (list.summary(), list.parameters);
-    json!({
-        "cluster": faces.about.cluster,
-        "seen_by": faces.about.replica,
-        "leader": control.leader.checked_sub(1),
-        "list": list.number,
-        "members": list.members.iter().map(member).collect::<Vec<Value>>(),
-        "copies": members.copies,
-        "copies_follow_voters": parameters.copies.is_none(),
-        "survives": survives(members.voters.count(), members.copies),
-        "keys_live_ms": parameters.ttl_ns / 1_000_000,
-        "warden_capacity": parameters.warden_capacity,
-        "entity_capacity": parameters.entity_capacity,
-        "waits": news.waits,
-        "manifest": news.list.as_ref().map(ChosenList::to_hex),
-    })
+    Members {
+        cluster: faces.about.cluster.clone(),
+        seen_by: faces.about.replica,
+        leader: leader_of(&control),
+        list: list.number,
+        members: list.members.iter().map(member).collect(),
+        copies: members.copies,
+        copies_follow_voters: parameters.copies.is_none(),
+        survives: survives(members.voters.count(), members.copies),
+        keys_live_ms: parameters.ttl_ns / 1_000_000,
+        warden_capacity: parameters.warden_capacity,
+        entity_capacity: parameters.entity_capacity,
+        manifest: news.list.as_ref().map(ChosenList::to_hex),
+        waits: news.waits,
+    }
 }
 
-fn member(member: &Member) -> Value {
-    json!({
-        "id": member.id.0,
-        "address": member.address.to_string(),
-        "role": if member.votes { "voter" } else { "learner" },
-        "wish": match member.wish {
-            Wish::Vote => "vote",
-            Wish::Learn => "learn",
-            Wish::Go => "go",
+fn member(member: &Member) -> assize_api::Member {
+    assize_api::Member {
+        id: member.id.0,
+        address: member.address.to_string(),
+        role: if member.votes { Role::Voter } else { Role::Learner },
+        wish: match member.wish {
+            Wish::Vote => assize_api::Wish::Vote,
+            Wish::Learn => assize_api::Wish::Learn,
+            Wish::Go => assize_api::Wish::Go,
         },
-        "joined": (member.joined.0 > 0).then(|| moment::to_text(member.joined.0)),
-    })
+        joined: (member.joined.0 > 0).then(|| moment::to_text(member.joined.0)),
+    }
 }

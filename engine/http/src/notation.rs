@@ -5,9 +5,12 @@
 //! event writes it: newer ones read that, too, so it does not matter which is in force. What is shown is read by
 //! whichever of them can, the newest first.
 
+use std::borrow::Cow;
+
 use assize_domain::notation::DomainName;
 use assize_domain::{Domain, DomainRegistry, Mention, Notation, Payload};
-use assize_wire::{DomainId, EntityId};
+use assize_wire::outcome::Status;
+use assize_wire::{DomainId, EntityId, EventKey};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
@@ -96,6 +99,24 @@ pub(crate) fn inspected(
 /// Bytes as they stand in JSON.
 pub(crate) fn base64(bytes: &[u8]) -> String {
     STANDARD.encode(bytes)
+}
+
+/// Adds a key in hexadecimal. `format!` takes several times as long.
+pub(crate) fn push_key(key: EventKey, text: &mut String) {
+    let mut digits: [[u8; 2]; 16] = [[0; 2]; 16];
+    for (pair, byte) in digits.iter_mut().zip(key.0.to_be_bytes()) {
+        *pair = [byte >> 4, byte & 15].map(|digit| if digit < 10 { b'0' + digit } else { b'a' - 10 + digit });
+    }
+    text.push_str(str::from_utf8(digits.as_flattened()).unwrap_or_default());
+}
+
+/// The usual ones cost no allocation.
+pub(crate) fn status_name(status: Status) -> Cow<'static, str> {
+    match status {
+        Status::Applied => "applied".into(),
+        Status::Rejected => "rejected".into(),
+        other => other.to_string().into(),
+    }
 }
 
 fn oldest(domains: &DomainRegistry, domain: DomainId) -> Option<&dyn Notation> {

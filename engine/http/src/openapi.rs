@@ -1,5 +1,7 @@
-//! `GET /v1/openapi.json`: what is served here, for programs (OpenAPI 3.1). The document is written by hand;
-//! `tests/openapi/run` holds it against what a replica answers.
+//! `GET /v1/openapi.json`: what is served here, for programs (OpenAPI 3.1). The paths and the requests are
+//! written by hand. The schemas of the answers, at the document's end, are derived from `assize-api`:
+//! `ASSIZE_REWRITE=1 cargo test --workspace --lib openapi` writes them anew. `tests/openapi/run` holds the document
+//! against what a replica answers.
 
 use axum::Json;
 use axum::extract::State;
@@ -44,6 +46,55 @@ mod tests {
 
     fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
         value.as_object().unwrap_or_else(|| panic!("{value} is no object")).iter()
+    }
+
+    /// One line for each member of an object, so that a change shows as such.
+    fn schema_text(name: &str, mut schema: Value) -> String {
+        let properties: Option<Value> = schema.as_object_mut().and_then(|schema| schema.remove("properties"));
+        let lines = |object: &Value, indent: usize| -> Vec<String> {
+            members(object).map(|(name, value)| format!("{:indent$}\"{name}\": {value}", "")).collect()
+        };
+        let mut all: Vec<String> = lines(&schema, 8);
+        all.extend(
+            properties
+                .map(|of| format!("        \"properties\": {{\n{}\n        }}", lines(&of, 10).join(",\n"))),
+        );
+        format!("      \"{name}\": {{\n{}\n      }}", all.join(",\n"))
+    }
+
+    #[test]
+    fn its_answers_are_derived_from_their_types() {
+        let (by_hand, _) =
+            DOCUMENT.split_once("      \"AcceptedAnswer\": ").expect("the first derived schema");
+        let derived: Vec<String> =
+            assize_api::schemas().into_iter().map(|(name, schema)| schema_text(&name, schema)).collect();
+        let document = format!("{by_hand}{}\n    }}\n  }}\n}}\n", derived.join(",\n"));
+        if std::env::var_os("ASSIZE_REWRITE").is_some() {
+            return std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json"), document)
+                .expect("writing");
+        }
+        assert!(
+            document == DOCUMENT,
+            "the types have changed: ASSIZE_REWRITE=1 cargo test --workspace --lib openapi"
+        );
+    }
+
+    #[test]
+    fn every_operation_names_the_cluster_and_the_time() {
+        let document = read();
+        for (path, operations) in members(&document["paths"]) {
+            for (method, operation) in members(operations) {
+                let (answers, mut parameters) =
+                    (&operation["responses"], operation["parameters"].as_array().into_iter().flatten());
+                let has_headers =
+                    ["Assize-Time", "Assize-Cluster"].map(|name| answers["200"]["headers"][name].is_object());
+                assert!(has_headers == [true; 2] && answers["409"].is_object(), "{method} {path}");
+                assert!(
+                    parameters.any(|it| it["$ref"] == "#/components/parameters/Cluster"),
+                    "{method} {path}"
+                );
+            }
+        }
     }
 
     #[test]
@@ -112,6 +163,11 @@ mod tests {
         let document = read();
         let stages = &document["components"]["schemas"]["StageStatus"]["properties"]["stage"]["enum"];
         assert_eq!(*stages, serde_json::json!(STAGES));
+        let states = &document["components"]["schemas"]["Status"]["properties"]["state"]["enum"];
+        let is_described = |state: assize_metrics::State| {
+            states.as_array().is_some_and(|states| states.contains(&state.name().into()))
+        };
+        assert!(assize_metrics::State::ALL.into_iter().all(is_described), "{states}");
         let metrics = &document["paths"]["/metrics"]["get"]["responses"]["200"]["content"];
         assert!(members(metrics).map(|(kind, _)| kind).eq([CONTENT_TYPE, PLAIN_CONTENT_TYPE]), "{metrics}");
     }

@@ -1,5 +1,6 @@
 //! Errors as problem documents (RFC 9457): what happened, and what to do.
 
+use std::ops::Deref;
 use std::time::Duration;
 
 use assize_wire::Slot;
@@ -13,35 +14,36 @@ use crate::gateway::{GatewayError, Submitted};
 use crate::leadership::LeadershipProblem;
 use crate::local::LocalError;
 use crate::members::MembersProblem;
+use crate::outcomes::After;
 use crate::upgrade::UpgradeProblem;
 
 /// A problem document.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Problem {
-    /// What kind of problem it is, for programs: it follows from the title, and stays when the words change.
-    #[serde(rename = "type")]
-    pub kind: String,
-    /// The status of the answer.
-    pub status: u16,
-    /// What kind of problem it is.
-    pub title: &'static str,
-    /// What it is about here, and what to do.
-    pub detail: String,
-    /// Of an entity that was read: a published slot at which this holds. Of undone outcomes: the slot of the restore.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub slot: Option<u64>,
-    /// Of what only the leader does: who leads, if anybody is known to.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub leader: Option<u8>,
-    /// Where outcomes are gone: the position from which on all are there.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub oldest: Option<String>,
+pub struct Problem(Box<assize_api::Problem>);
+
+impl Deref for Problem {
+    type Target = assize_api::Problem;
+
+    fn deref(&self) -> &assize_api::Problem {
+        &self.0
+    }
 }
 
 impl Problem {
     fn new(status: u16, title: &'static str, detail: String) -> Problem {
         let kind = format!("urn:problem-type:assize:{}", title.to_lowercase().replace(' ', "-"));
-        Problem { kind, status, title, detail, slot: None, leader: None, oldest: None }
+        Problem(Box::new(assize_api::Problem {
+            kind,
+            status,
+            title: title.into(),
+            detail,
+            ..Default::default()
+        }))
+    }
+
+    fn with(mut self, change: impl FnOnce(&mut assize_api::Problem)) -> Problem {
+        change(&mut self.0);
+        self
     }
 
     /// The caller has proved no identity.
@@ -80,13 +82,16 @@ impl Problem {
     /// The same with the cause, as far as the replica knows it.
     pub(crate) fn not_ready_at(faces: &crate::Faces, readings: &assize_metrics::Readings) -> Problem {
         let plain = Problem::not_ready(readings.is_quarantined());
-        Problem { detail: faces.bulletin.read().why_not_ready(readings).unwrap_or(plain.detail), ..plain }
+        match faces.bulletin.read().why_not_ready(readings) {
+            Some(why) => plain.with(|problem| problem.detail = why),
+            None => plain,
+        }
     }
 
     /// Adds why the replica is not ready, if it is not: that is most likely why nothing came.
     pub(crate) fn with_cause(self, faces: &crate::Faces) -> Problem {
         match faces.bulletin.read().why_not_ready(&faces.board.read()) {
-            Some(why) => Problem { detail: format!("{}; {why}", self.detail), ..self },
+            Some(why) => self.with(|problem| problem.detail += &format!("; {why}")),
             None => self,
         }
     }
@@ -170,7 +175,7 @@ impl Problem {
     #[must_use]
     pub(crate) fn no_such_entity(domain: &str, entity: &str, slot: Slot) -> Problem {
         let detail = format!("{domain} has no {entity} at slot {slot}");
-        Problem { slot: Some(slot.0), ..Problem::new(404, "No such entity", detail) }
+        Problem::new(404, "No such entity", detail).with(|problem| problem.slot = Some(slot.0))
     }
 
     /// There are as many connections as the configuration allows.
@@ -209,7 +214,7 @@ impl Problem {
             "outcomes behind this position are not kept any more: ask from={oldest}, or from=oldest, and take what lies \
              between from elsewhere"
         );
-        Problem { oldest: Some(oldest), ..Problem::new(410, "Outcomes gone", detail) }
+        Problem::new(410, "Outcomes gone", detail).with(|problem| problem.oldest = Some(oldest))
     }
 
     /// A reader has outcomes that a restore to this slot has undone.
@@ -218,7 +223,25 @@ impl Problem {
             "this cluster was restored to slot {slot}, and this position is of the history that was given up: take back \
              what you made of the outcomes after slot {slot}, then ask from={slot}"
         );
-        Problem { slot: Some(slot), ..Problem::new(409, "Outcomes undone", detail) }
+        Problem::new(409, "Outcomes undone", detail).with(|problem| problem.slot = Some(slot))
+    }
+
+    /// No replica can have given this position. It has no member `slot`: readers take a 409 with that for a restore.
+    pub(crate) fn position_ahead(position: After, reached: u64) -> Problem {
+        let detail = format!(
+            "position {position} is not of this cluster: its leader has reached only slot {reached}. Check where the \
+             position is from, or ask from=oldest"
+        );
+        Problem::new(409, "Position ahead", detail)
+    }
+
+    /// Only the leader could tell whether the cluster has this position, and none answers.
+    pub(crate) fn position_unconfirmed(position: After, published: u64) -> Problem {
+        let detail = format!(
+            "this replica has published only slot {published}, and no leader says whether the cluster has reached \
+             position {position}: ask another one, or wait"
+        );
+        Problem::new(503, "Not ready", detail)
     }
 
     /// The stored outcomes cannot be read.
@@ -240,27 +263,27 @@ impl Problem {
     #[must_use]
     pub fn leadership(kind: LeadershipProblem, detail: String) -> Problem {
         let (status, title, leader) = kind.parts();
-        Problem { leader, ..Problem::new(status, title, detail) }
+        Problem::new(status, title, detail).with(|problem| problem.leader = leader)
     }
 
     /// The cluster did not switch to the version that was ordered.
     #[must_use]
     pub fn upgrade(kind: UpgradeProblem, detail: String) -> Problem {
         let (status, title, leader) = kind.parts();
-        Problem { leader, ..Problem::new(status, title, detail) }
+        Problem::new(status, title, detail).with(|problem| problem.leader = leader)
     }
 
     /// The list was not changed as it was ordered.
     #[must_use]
     pub fn members(kind: MembersProblem, detail: String) -> Problem {
         let (status, title, leader) = kind.parts();
-        Problem { leader, ..Problem::new(status, title, detail) }
+        Problem::new(status, title, detail).with(|problem| problem.leader = leader)
     }
 
     /// The same, of a part of what came.
     #[must_use]
     pub fn within(mut self, part: &str) -> Problem {
-        self.detail = format!("{part}: {}", self.detail);
+        self.0.detail = format!("{part}: {}", self.detail);
         self
     }
 
@@ -268,7 +291,7 @@ impl Problem {
     pub(crate) fn of_all_copies(mut self) -> Problem {
         if self.title == DEADLINE_PASSED {
             "the deadline has passed: no copy of the event took effect, and none will"
-                .clone_into(&mut self.detail);
+                .clone_into(&mut self.0.detail);
         }
         self
     }

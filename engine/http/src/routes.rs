@@ -2,6 +2,7 @@
 
 use std::time::SystemTime;
 
+use assize_api::Status;
 use assize_metrics::{CONTENT_TYPE, Identity, PLAIN_CONTENT_TYPE, Scrape, exposition, plain, with_extras};
 use assize_node::access::Right;
 use axum::extract::{DefaultBodyLimit, State};
@@ -16,8 +17,8 @@ use crate::guard::{Acting, Needs, audited, guard, whoami};
 use crate::hosts::meant;
 use crate::negotiation::prefers;
 use crate::{
-    About, Faces, Problem, Status, cluster, dashboard, entities, events, leadership, listing, members,
-    openapi, outcomes, process, upgrade,
+    About, Faces, Problem, cluster, dashboard, entities, events, leadership, listing, members, openapi,
+    outcomes, process, upgrade,
 };
 
 /// Every path that is served, with a method that it takes and what it needs. Each event needs its domain's right, too.
@@ -116,5 +117,5 @@ async fn metrics(State(faces): State<Faces>, headers: HeaderMap) -> Response {
 }
 
 async fn status(Acting(faces, caller): Acting) -> Json<Status> {
-    Json(Status::of(&faces).shown_to(&caller))
+    Json(crate::status::status_for(&faces, &caller))
 }

@@ -1,12 +1,14 @@
 //! `GET /v1/sources`: the ordered sources, as this replica's shards have them.
 
+use assize_api::{Source, Sources};
 use assize_wire::ShardId;
 use assize_wire::source::words;
 use assize_wire::version::ENGINE;
 use axum::Json;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::guard::Acting;
+use crate::sorted::sorted;
 use crate::{Problem, listing};
 
 pub(crate) async fn list(Acting(faces, _): Acting) -> Result<Json<Value>, Problem> {
@@ -20,8 +22,12 @@ pub(crate) async fn list(Acting(faces, _): Acting) -> Result<Json<Value>, Proble
         let (found, _) = listing::step(&faces, ShardId(shard), ENGINE, 0).await?;
         sources.extend(found.iter().filter_map(|(_, state)| {
             let ([_, taken, _, origin, _], name) = words(state.as_ref()?)?;
-            Some(json!({"name": String::from_utf8_lossy(name), "taken": taken, "origin": format!("{origin:016x}")}))
+            Some(Source {
+                name: String::from_utf8_lossy(name).into_owned(),
+                taken,
+                origin: format!("{origin:016x}"),
+            })
         }));
     }
-    Ok(Json(json!({"slot": readings.control.published, "sources": sources})))
+    Ok(sorted(&Sources { slot: readings.control.published, sources }))
 }

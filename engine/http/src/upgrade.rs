@@ -1,10 +1,11 @@
 //! `POST /v1/engine`: has the cluster switch to another version of the engine.
 
+use assize_api::UpgradeAnswer;
 use axum::Json;
 use axum::extract::State;
 use axum::extract::rejection::JsonRejection;
 use axum::response::{IntoResponse, Response};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use tokio::time::timeout;
 
 use crate::asking::Asking;
@@ -22,13 +23,6 @@ pub struct UpgradeBody {
 
 impl Named for UpgradeBody {
     const NAME: &'static str = "an object, such as {\"to\": 6}";
-}
-
-/// The switch is over.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct UpgradeAnswer {
-    /// The version that is in force.
-    in_force: u16,
 }
 
 /// Where the control core is asked: for a version, and answers with the one that is in force.

@@ -2,7 +2,7 @@
 
 use assize_shards::Rehearsal;
 
-use super::status::Status;
+use assize_api::Status;
 
 /// A line that says whether the replica that committed the fault was found out. The last one commits it.
 pub(super) fn tell_fault(fault: Rehearsal, replicas: &[Option<Status>]) -> String {
@@ -35,11 +35,15 @@ pub(super) fn tell_fault(fault: Rehearsal, replicas: &[Option<Status>]) -> Strin
 mod tests {
     use assize_wire::Slot;
 
-    use super::super::status::Slots;
     use super::*;
+    use assize_api::Slots;
 
     fn status(chosen: u64, published: u64, quarantine: Option<&str>) -> Option<Status> {
-        Some(Status { slots: Slots { chosen, published }, quarantine: quarantine.map(str::to_owned) })
+        Some(Status {
+            slots: Slots { chosen, published, ..Slots::default() },
+            quarantine: quarantine.map(str::to_owned),
+            ..Status::default()
+        })
     }
 
     #[test]

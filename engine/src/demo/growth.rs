@@ -4,6 +4,7 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use assize_api::{Members, Role, Wish};
 use assize_tools::load::Gap;
 use assize_tools::web::Web;
 use assize_wire::ReplicaId;
@@ -30,9 +31,8 @@ impl Growth {
     /// Takes the next step, if the last one is done. `began` is when the load did.
     pub(super) fn advance(&mut self, replicas: &mut Replicas, began: Instant) -> Result<(), Ended> {
         if let Some((_, _, ended @ None)) = self.changes.last_mut() {
-            let list: Value = ask_leader(replicas, None)?;
-            let is_voter = |member: &Value| member["role"] == "voter" && member["wish"] == "vote";
-            if !list["members"].as_array().is_some_and(|members| members.iter().all(is_voter)) {
+            let list: Members = ask_leader(replicas, None)?;
+            if !list.members.iter().all(|member| (member.role, member.wish) == (Role::Voter, Wish::Vote)) {
                 return Ok(());
             }
             *ended = Some(began.elapsed().as_secs_f64());
@@ -51,9 +51,10 @@ impl Growth {
             }
             _ => return Ok(()),
         };
-        let answer: Value = ask_leader(replicas, Some(&order))?;
-        let list: ChosenList = answer["manifest"]
-            .as_str()
+        let answer: Members = ask_leader(replicas, Some(&order))?;
+        let list: ChosenList = answer
+            .manifest
+            .as_deref()
             .and_then(ChosenList::from_hex)
             .ok_or_else(|| ("the leader has answered with no list".to_owned(), Exit::Internal))?;
         (0..newcomers).try_for_each(|_| replicas.join(&list))?;
@@ -89,13 +90,13 @@ impl Growth {
 }
 
 /// The leader's list, after this order if there is one.
-fn ask_leader(replicas: &Replicas, order: Option<&Value>) -> Result<Value, Ended> {
+fn ask_leader(replicas: &Replicas, order: Option<&Value>) -> Result<Members, Ended> {
     let failed = |why: String| (format!("changing the members: {why}"), Exit::Internal);
     let (web, until) = (Web::plain(DONE_WITHIN), Instant::now() + DONE_WITHIN);
     loop {
         let leader: String = replicas.http()[usize::from(replicas.leader()?.0)].to_string();
         match web.document(&leader, "/v1/members", order) {
-            Ok(list) => return Ok(list),
+            Ok(list) => return serde_json::from_value(list).map_err(|error| failed(error.to_string())),
             Err(why) if Instant::now() >= until => return Err(failed(why)),
             // Another replica may have come to lead, and an order may be repeated.
             Err(_) => thread::sleep(ASKED_EVERY),

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use assize_api::Status;
 use assize_client::{Client, Identity, Options};
 use assize_domain::DomainRegistry;
 use assize_shards::Rehearsal;
@@ -13,7 +14,7 @@ use assize_wire::manifest::ChosenList;
 use super::Ended;
 use super::child::{Child, StateDigest, state_digests};
 use super::sizing::Sizing;
-use super::status::{Status, ask_all, wait_until_caught_up};
+use super::status::{ask_all, wait_until_caught_up};
 use crate::boot;
 use crate::config::{self, Address, Agreed, Config, ConfigFile, Entropy, FormatArgs, create_secret};
 use crate::exit::Exit;

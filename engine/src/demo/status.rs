@@ -3,25 +3,11 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use serde::Deserialize;
+use assize_api::{Slots, Status};
+
 use ureq::Agent;
 
 use crate::config::Address;
-
-/// What of a status counts here.
-#[derive(Clone, Debug, Deserialize)]
-pub(super) struct Status {
-    pub slots: Slots,
-    /// Why it is quarantined, if it is.
-    pub quarantine: Option<String>,
-}
-
-/// Watermarks of a replica.
-#[derive(Clone, Copy, Debug, Deserialize)]
-pub(super) struct Slots {
-    pub chosen: u64,
-    pub published: u64,
-}
 
 /// Asks all replicas over HTTP until the slowest has published what any of them knows to be chosen, or `within` is
 /// over: whoever wants their states compared sees then how far each came.
@@ -67,7 +53,7 @@ mod tests {
 
     #[test]
     fn they_are_level_once_the_slowest_has_published_what_any_knows_chosen() {
-        let slots = |chosen, published| Slots { chosen, published };
+        let slots = |chosen, published| Slots { chosen, published, ..Slots::default() };
         assert!(is_level(&[slots(7, 7), slots(5, 7)]));
         assert!(!is_level(&[slots(7, 7), slots(5, 5)]), "it does not know of it yet");
         assert!(!is_level(&[slots(7, 6)]));

@@ -31,7 +31,7 @@ use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{Incarnation, LogId, ShardId, Slot, StreamTime};
 
 use super::merge::{Merge, Step};
-use super::outcome_line::{Form, OutcomeLine};
+use super::outcome_line::{Form, line_of};
 use super::recent::Recent;
 use super::{After, BATCH_BYTES, CHUNKS_CACHED_BYTES, Ended, RECENT_BYTES};
 
@@ -214,14 +214,8 @@ impl Archive {
                     let mut time = None;
                     let given = found.outcomes(after, |stripe, position, outcome, touched, by| {
                         let time = time.get_or_insert_with(|| moment::to_text(stripe.time.0));
-                        let line = OutcomeLine::new(
-                            &self.domains,
-                            (stripe.time, time),
-                            position,
-                            outcome,
-                            touched,
-                            &by,
-                        );
+                        let line =
+                            line_of(&self.domains, (stripe.time, time), position, outcome, touched, &by);
                         form.outcome(&line, &mut batch.bytes);
                         batch.outcomes += 1;
                         batch.after = After::Outcome(position);

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `mod.rs` | what a request may say, and what it is answered |
 //! | `after.rs` | positions as text |
+//! | `ahead.rs` | refuses a position that the cluster cannot have given |
 //! | `outcome_line.rs` | an outcome as JSON, on a line or as a server-sent event |
 //! | `keeper.rs` | the thread that reads for all subscribers |
 //! | `archive.rs` | where the chunks lie, how far the stream is complete, from where on it is kept |
@@ -17,6 +18,7 @@
 //! each outcome exactly once.
 
 mod after;
+mod ahead;
 mod archive;
 mod keeper;
 mod merge;
@@ -40,7 +42,6 @@ use tokio::sync::OwnedSemaphorePermit;
 pub use after::{After, NoPosition};
 pub use archive::OutcomesStart;
 pub use keeper::{Outcomes, Tap};
-pub use outcome_line::OutcomeLine;
 
 use crate::{Faces, Problem};
 use keeper::{Begin, Wanted};
@@ -126,7 +127,15 @@ pub(crate) async fn follow(
     query: Result<Query<OutcomesQuery>, QueryRejection>,
     headers: HeaderMap,
 ) -> Response {
-    match subscribe(faces.outcomes.as_ref(), &faces.board, query, &headers).await {
+    let subscribed = async {
+        if let Ok(Query(query)) = &query
+            && let Ok(Begin::After(position)) = from(query, &headers)
+        {
+            ahead::check(&faces, position).await?;
+        }
+        subscribe(faces.outcomes.as_ref(), &faces.board, query, &headers).await
+    };
+    match subscribed.await {
         Ok(response) => response,
         Err(problem) if problem.status == 503 && is_event_source(&headers) => come_back(&problem),
         Err(problem) => problem.into_response(),

@@ -4,15 +4,16 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use assize_api::{ClusterStatus, Members, ReplicaSeen, Status};
 use assize_node::agreed::Agreed;
 use assize_tools::aside;
 use assize_wire::manifest::ChosenList;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::cli::Where;
 use crate::exit::{Ended, Exit};
 use crate::print::Printer;
-use crate::remote::{Cluster, shown};
+use crate::remote::Cluster;
 
 /// Those that the command line names.
 pub(super) struct Others {
@@ -44,8 +45,9 @@ impl Others {
     /// The newest list of each that has one. A replica of an earlier release has none.
     pub(super) fn lists(&self) -> impl Iterator<Item = ChosenList> {
         self.each.iter().filter_map(|(_, other)| {
-            let told = other.document("/v1/members").ok().filter(|told| told["cluster"] == self.cluster)?;
-            ChosenList::from_hex(told["manifest"].as_str()?)
+            let told =
+                other.read::<Members>("/v1/members").ok().filter(|told| told.cluster == self.cluster)?;
+            ChosenList::from_hex(&told.manifest?)
         })
     }
 
@@ -83,7 +85,7 @@ impl Others {
         let mut said = Vec::new();
         let mut any = false;
         for (address, other) in &self.each {
-            match other.document("/v1/status") {
+            match other.read("/v1/status") {
                 Ok(status) => {
                     self.check(address, &status)?;
                     any = true;
@@ -98,24 +100,22 @@ impl Others {
         }
     }
 
-    fn check(&self, address: &str, status: &Value) -> Result<(), NotGone> {
+    fn check(&self, address: &str, status: &Status) -> Result<(), NotGone> {
         let Others { replica, cluster, .. } = self;
-        let other = shown(&status["replica"]);
-        if status["cluster"].as_str() != Some(cluster) {
-            let theirs = shown(&status["cluster"]);
+        let Status { replica: other, cluster: theirs, connected, .. } = status;
+        if theirs != cluster {
             return Err(NotGone::from(Ended::No(format!(
                 "replica {other} at {address} is of cluster {theirs}, and what is agreed here is of cluster {cluster}: nothing \
                  was formatted. After a restore, save agreed.json anew"
             ))));
         }
-        if status["replica"] == json!(replica) {
+        if other == replica {
             return Err(NotGone::from(Ended::No(format!(
                 "replica {replica} runs, and answers at {address}: nothing was formatted. One that is wrong but has its disk is \
                  rebuilt (assize rebuild); one whose disk is lost is stopped first"
             ))));
         }
-        let connected = status["connected"].as_array().into_iter().flatten();
-        if connected.into_iter().any(|connected| *connected == json!(replica)) {
+        if connected.contains(replica) {
             let why = format!("replica {replica} runs: replica {other} at {address} is connected to it");
             return Err(NotGone::Connected(why));
         }
@@ -126,7 +126,7 @@ impl Others {
     pub(super) fn watch(&self, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
         let (mut before, began): (Option<Stage>, _) = (None, Instant::now());
         loop {
-            let seen = self.each.iter().find_map(|(_, other)| other.document("/v1/cluster").ok());
+            let seen = self.each.iter().find_map(|(_, other)| other.read("/v1/cluster").ok());
             let stage = match seen {
                 Some(seen) if is_of_old_disk(self.replica, &seen, began.elapsed()) => Stage::NotReached,
                 Some(seen) => Stage::of(self.replica, &seen).after(before.as_ref()),
@@ -149,14 +149,10 @@ impl Others {
 
 /// Whether what the others say of a replica is of a process that began before its disk was formatted, so long ago. They
 /// keep a status for a moment.
-fn is_of_old_disk(replica: u8, seen: &Value, formatted_ago: Duration) -> bool {
-    let own = seen["replicas"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .find(|of| of["replica"] == json!(replica) && of["reached"] == true);
-    own.and_then(|own| own["status"]["uptime_s"].as_f64())
-        .is_some_and(|uptime| uptime > formatted_ago.as_secs_f64() + 0.5)
+fn is_of_old_disk(replica: u8, seen: &ClusterStatus, formatted_ago: Duration) -> bool {
+    seen.replica(replica)
+        .and_then(ReplicaSeen::current)
+        .is_some_and(|own| own.uptime_s > formatted_ago.as_secs_f64() + 0.5)
 }
 
 /// Why a replica's disk is not formatted.
@@ -198,22 +194,23 @@ enum Stage {
 }
 
 impl Stage {
-    fn of(replica: u8, seen: &Value) -> Stage {
-        let replicas = || seen["replicas"].as_array().into_iter().flatten();
-        let slot = |of: &Value, name: &str| of["status"]["slots"][name].as_u64().unwrap_or_default();
-        let Some(own) = replicas().find(|of| of["replica"] == json!(replica) && of["reached"] == true) else {
+    fn of(replica: u8, seen: &ClusterStatus) -> Stage {
+        let Some(own) = seen.replica(replica).and_then(ReplicaSeen::current) else {
             return Stage::NotReached;
         };
-        let of = replicas().map(|of| slot(of, "chosen")).max().unwrap_or_default();
-        match own["status"]["state"].as_str() {
-            Some("quarantined") => Stage::Quarantined(shown(&own["status"]["quarantine"])),
-            Some("rejoining") => match slot(own, "chosen") {
-                0 => Stage::TakesOver,
-                chosen => Stage::Rejoins { chosen, of },
-            },
-            Some("recovering") => Stage::Starts,
-            Some("leading" | "following") if own["status"]["ready"] == true => Stage::Back,
-            _ => Stage::CatchesUp { published: slot(own, "published"), of },
+        let of = seen
+            .replicas
+            .iter()
+            .filter_map(|of| Some(of.status.as_ref()?.slots.chosen))
+            .max()
+            .unwrap_or_default();
+        match own.state.as_str() {
+            "quarantined" => Stage::Quarantined(own.quarantine.as_deref().unwrap_or("-").to_owned()),
+            "rejoining" if own.slots.chosen == 0 => Stage::TakesOver,
+            "rejoining" => Stage::Rejoins { chosen: own.slots.chosen, of },
+            "recovering" => Stage::Starts,
+            "leading" | "following" if own.ready => Stage::Back,
+            _ => Stage::CatchesUp { published: own.slots.published, of },
         }
     }
 
@@ -290,12 +287,15 @@ const LOOKED_EVERY: Duration = Duration::from_millis(500);
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
 
-    fn seen(own: Value) -> Value {
-        json!({"replicas": [
+    fn seen(own: Value) -> ClusterStatus {
+        let seen = json!({"seen_by": 0, "replicas": [
             {"replica": 0, "reached": true, "status": {"state": "leading", "ready": true, "slots": {"chosen": 90}}}, own,
-        ]})
+        ]});
+        serde_json::from_value(seen).expect("a cluster")
     }
 
     /// ReplicaBack, and what comes before it.
@@ -341,9 +341,11 @@ mod tests {
     fn who_is_connected_is_not_gone() {
         let others = Others { each: Vec::new(), replica: 1, cluster: "c1".to_owned() };
         let check = |status: Value| {
-            others.check("a:1", &status).map_err(|not_gone| match not_gone {
-                NotGone::Connected(why) => (true, why),
-                NotGone::Ended(ended) => (ended.exit() != Exit::No, ended.to_string()),
+            others.check("a:1", &serde_json::from_value(status).expect("a status")).map_err(|not_gone| {
+                match not_gone {
+                    NotGone::Connected(why) => (true, why),
+                    NotGone::Ended(ended) => (ended.exit() != Exit::No, ended.to_string()),
+                }
             })
         };
         let of = |replica: u8, connected: &[u8]| json!({"cluster": "c1", "replica": replica, "connected": connected});

@@ -1,15 +1,13 @@
 //! What an operator was told by a replica, on lines that a terminal takes.
 
-use serde_json::Value;
+use assize_api::Alarm;
 
 use crate::print::utc;
 
 /// An alarm: when, and what, in lines.
-pub(super) fn shown(alarm: &Value) -> String {
-    let at = alarm["at_ms"].as_u64().map_or_else(|| "?".to_owned(), utc);
-    let text = alarm["text"].as_str().unwrap_or_default();
-    let ended = alarm["ended_at_ms"].as_u64().map(|ended| format!(" (over since {})", utc(ended)));
-    format!("{at}  {}", wrapped(&(with_difference(text) + &ended.unwrap_or_default())))
+pub(super) fn shown(alarm: &Alarm) -> String {
+    let ended = alarm.ended_at_ms.map(|ended| format!(" (over since {})", utc(ended)));
+    format!("{}  {}", utc(alarm.at_ms), wrapped(&(with_difference(&alarm.text) + &ended.unwrap_or_default())))
 }
 
 /// `found` and what was `expected`, with only those members that differ.
@@ -56,8 +54,6 @@ const LINE_CHARS: usize = 100;
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
@@ -65,11 +61,15 @@ mod tests {
         let text = "replica 2 differs from replica 0 first in slot 7, shard 0 (core 0 here), event 3: key 9, its outcome: expected \
             applied (applied, reason 0, first at slot 7 index 3, response 0x64), found applied (applied, reason 1, first at slot 7 \
             index 3, response 0x64)";
-        let shown = shown(&json!({"at_ms": 0, "text": text}));
+        let shown = shown(&Alarm { text: text.to_owned(), ..Alarm::default() });
         let expected = "1970-01-01T00:00:00Z  replica 2 differs from replica 0 first in slot 7, shard 0 (core 0 here), event 3: key \
             9, its outcome:\n    expected reason 0, found reason 1";
         assert_eq!(shown.replace("\n    ", " "), expected.replace("\n    ", " "));
-        let over = super::shown(&json!({"at_ms": 0, "text": "it differs", "ended_at_ms": 1000}));
+        let over = super::shown(&Alarm {
+            text: "it differs".to_owned(),
+            ended_at_ms: Some(1000),
+            ..Alarm::default()
+        });
         assert_eq!(over, "1970-01-01T00:00:00Z  it differs (over since 1970-01-01T00:00:01Z)");
         assert!(shown.lines().all(|line| line.len() <= LINE_CHARS + 24), "{shown}");
         for other in ["a: expected 0x01, found absent", "expected", "x: expected a (b), found a (b, c)"] {

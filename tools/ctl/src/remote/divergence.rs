@@ -1,5 +1,6 @@
 //! `assizectl divergence show`, of a running cluster: which replicas differ from the others, and what was told of it.
 
+use assize_api::{Alarm, ClusterStatus, ReplicaSeen};
 use serde_json::{Value, json};
 
 use super::{Cluster, alarms};
@@ -9,19 +10,16 @@ use crate::print::Printer;
 
 /// One that differs ends it with [`Exit::No`]; that none does is known only of those that are reached.
 pub(crate) fn divergence(at: &Where, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
-    let seen = Cluster::at(at)?.document("/v1/cluster")?;
-    let replicas = seen["replicas"].as_array().into_iter().flatten();
-    let found: Vec<Value> = replicas.map(of_replica).collect();
-    printer.answer(&found, || {
+    let ClusterStatus { replicas: found, .. } = Cluster::at(at)?.read("/v1/cluster")?;
+    printer.answer(&found.iter().map(for_programs).collect::<Vec<Value>>(), || {
         let lines = found.iter().map(text).chain(odd(&found)).chain(unknown(&found));
         lines.collect::<Vec<_>>().join("\n")
     })?;
     Ok(exit(&found))
 }
 
-fn exit(found: &[Value]) -> Exit {
-    let differs =
-        |replica: &Value| replica["divergences"].as_u64() > Some(0) || replica["quarantine"].is_string();
+fn exit(found: &[ReplicaSeen]) -> Exit {
+    let differs = |replica: &ReplicaSeen| divergences(replica) > Some(0) || quarantine(replica).is_some();
     if found.iter().any(differs) {
         Exit::No
     } else if unknown(found).is_some() {
@@ -31,45 +29,54 @@ fn exit(found: &[Value]) -> Exit {
     }
 }
 
-fn of_replica(replica: &Value) -> Value {
-    let status = &replica["status"];
+fn divergences(replica: &ReplicaSeen) -> Option<u64> {
+    Some(replica.status.as_ref()?.divergences)
+}
+
+fn quarantine(replica: &ReplicaSeen) -> Option<&str> {
+    replica.status.as_ref()?.quarantine.as_deref()
+}
+
+fn told(replica: &ReplicaSeen) -> Option<&[Alarm]> {
+    Some(&replica.status.as_ref()?.alarms)
+}
+
+fn for_programs(replica: &ReplicaSeen) -> Value {
     json!({
-        "replica": replica["replica"], "reached": replica["reached"], "divergences": status["divergences"],
-        "quarantine": status["quarantine"], "alarms": status["alarms"],
+        "replica": replica.replica, "reached": replica.reached, "divergences": divergences(replica),
+        "quarantine": quarantine(replica), "alarms": told(replica),
     })
 }
 
-fn text(replica: &Value) -> String {
-    let mut text = format!("replica {}: ", replica["replica"]);
-    text.push_str(&match (replica["divergences"].as_u64(), replica["quarantine"].as_str()) {
+fn text(replica: &ReplicaSeen) -> String {
+    let mut text = format!("replica {}: ", replica.replica);
+    text.push_str(&match (divergences(replica), quarantine(replica)) {
         (_, Some(reason)) => format!("QUARANTINED: {reason}"),
         (Some(0), None) => "no result differed since its start".to_owned(),
         (Some(count), None) => format!("{count} results differed since its start, its own or another one's"),
         (None, None) => "it has not said anything yet".to_owned(),
     });
-    if replica["reached"] == false {
-        let has_said = replica["divergences"].is_u64() || replica["quarantine"].is_string();
+    if !replica.reached {
+        let has_said: bool = replica.status.is_some();
         text.push_str(if has_said { " (not reached: what it said last)" } else { " (not reached)" });
     }
-    for alarm in replica["alarms"].as_array().into_iter().flatten() {
+    for alarm in told(replica).unwrap_or_default() {
         text.push_str(&format!("\n  {}", alarms::shown(alarm)));
     }
     text
 }
 
 /// Who is to be doubted: whoever is quarantined, or was named by another one as differing.
-fn odd(found: &[Value]) -> Vec<String> {
-    let of = |replica: &Value| -> Option<String> {
-        let number = replica["replica"].as_u64()?;
+fn odd(found: &[ReplicaSeen]) -> Vec<String> {
+    let of = |replica: &ReplicaSeen| -> Option<String> {
+        let number = replica.replica;
         let named = [format!("replica {number} has computed "), format!("replica {number} differs from ")];
-        let names = |other: &&Value| {
-            let alarms = other["alarms"].as_array().into_iter().flatten();
-            let mut texts = alarms.filter_map(|alarm| alarm["text"].as_str());
-            other["replica"] != replica["replica"]
-                && texts.any(|text| named.iter().any(|named| text.starts_with(named)))
+        let names = |other: &&ReplicaSeen| {
+            let is_named = |alarm: &Alarm| named.iter().any(|named| alarm.text.starts_with(named));
+            other.replica != number && told(other).unwrap_or_default().iter().any(is_named)
         };
-        let by: Vec<String> = found.iter().filter(names).map(|other| other["replica"].to_string()).collect();
-        let why = match (replica["quarantine"].is_string(), &by[..]) {
+        let by: Vec<String> = found.iter().filter(names).map(|other| other.replica.to_string()).collect();
+        let why = match (quarantine(replica).is_some(), &by[..]) {
             (false, []) => return None,
             (true, []) => "it is quarantined".to_owned(),
             (true, by) => {
@@ -92,9 +99,9 @@ fn tellers(numbers: &[String]) -> String {
 }
 
 /// Of whom it is not known whether they differ.
-fn unknown(found: &[Value]) -> Option<String> {
-    let silent = found.iter().filter(|replica| replica["reached"] == false);
-    let silent: Vec<String> = silent.map(|replica| replica["replica"].to_string()).collect();
+fn unknown(found: &[ReplicaSeen]) -> Option<String> {
+    let silent = found.iter().filter(|replica| !replica.reached);
+    let silent: Vec<String> = silent.map(|replica| replica.replica.to_string()).collect();
     let (all, not) = (found.len(), silent.len());
     (not > 0).then(|| {
         format!(
@@ -107,6 +114,10 @@ fn unknown(found: &[Value]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn of_replica(replica: &Value) -> ReplicaSeen {
+        serde::Deserialize::deserialize(replica).expect("a replica")
+    }
 
     #[test]
     fn each_replica_says_whether_it_differs() {
@@ -131,8 +142,8 @@ mod tests {
     #[test]
     fn the_odd_one_is_named_and_silence_is_no_agreement() {
         let replica = |number: u8, reached: bool, divergences: u64, quarantine: Value, alarm: &str| {
-            json!({"replica": number, "reached": reached, "divergences": divergences, "quarantine": quarantine,
-                "alarms": [{"at_ms": 1, "text": alarm}]})
+            let status = json!({"divergences": divergences, "quarantine": quarantine, "alarms": [{"at_ms": 1, "text": alarm}]});
+            of_replica(&json!({"replica": number, "reached": reached, "status": status}))
         };
         let well = |number: u8, reached: bool| replica(number, reached, 0, Value::Null, "");
         assert_eq!(exit(&[well(0, true), well(1, true)]), Exit::Success);

@@ -1,5 +1,6 @@
 //! `assizectl get` and `list`: the states of entities.
 
+use assize_api::{EntityAnswer, EntityPage, Received};
 use assize_domain::DomainRegistry;
 use serde_json::Value;
 
@@ -35,6 +36,7 @@ pub(crate) fn get(
             verified => verified?,
         },
     };
+    let state: Received<EntityAnswer> = cluster.typed(&state)?;
     printer.answer(&state, || text(&state))?;
     Ok(Exit::Success)
 }
@@ -53,26 +55,22 @@ pub(crate) fn list(
     let first = format!("/v1/entities/{}?{query}", in_path(&command.domain));
     let mut next = Some(first.clone());
     while let Some(path) = next {
-        let page = cluster.document_in_time(&path)?;
-        for entity in page["entities"].as_array().into_iter().flatten() {
-            let state = if entity["state"].is_null() { "state_bytes" } else { "state" };
+        let page: EntityPage<Received<EntityAnswer>> = cluster.typed(&cluster.document_in_time(&path)?)?;
+        for entity in &page.entities {
             printer.answer(entity, || {
-                format!("{}  {}", on_one_line(&shown(&entity["entity"])), shown(&entity[state]))
+                let state =
+                    if entity.state.is_null() { entity.state_bytes.clone() } else { shown(&entity.state) };
+                format!("{}  {state}", on_one_line(&entity.entity))
             })?;
         }
-        next = page["next"].as_str().map(|from| format!("{first}&from={}", in_path(from)));
+        next = page.next.map(|from| format!("{first}&from={}", in_path(&from)));
     }
     Ok(Exit::Success)
 }
 
-fn text(state: &Value) -> String {
-    let head = format!(
-        "{} {}, after slot {}",
-        shown(&state["domain"]),
-        on_one_line(&shown(&state["entity"])),
-        shown(&state["slot"])
-    );
-    match state["state"].as_object() {
+fn text(EntityAnswer { domain, entity, slot, state, state_bytes, .. }: &EntityAnswer) -> String {
+    let head = format!("{domain} {}, after slot {slot}", on_one_line(entity));
+    match state.as_object() {
         Some(members) => {
             let widest = members.keys().map(String::len).max().unwrap_or_default();
             let member = |(name, value): (&String, &Value)| {
@@ -80,6 +78,6 @@ fn text(state: &Value) -> String {
             };
             head + &members.iter().map(member).collect::<String>()
         }
-        None => format!("{head}\n  {}", shown(&state["state_bytes"])),
+        None => format!("{head}\n  {state_bytes}"),
     }
 }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use assize_api::{ClusterStatus, ReplicaSeen};
 use assize_tools::load::{NotWritable, Reserved, write_hgrm};
 use hdrhistogram::Histogram;
 use serde_json::{Value, json};
@@ -71,29 +72,23 @@ fn path_of(folder: &Path, stage: &str) -> PathBuf {
     folder.join(format!("{}.hgrm", stage.replace(' ', "-")))
 }
 
-fn stages_of_leader(cluster: &Cluster) -> Result<(u64, Vec<(String, Counts)>), Ended> {
+fn stages_of_leader(cluster: &Cluster) -> Result<(u8, Vec<(String, Counts)>), Ended> {
     let until = Instant::now() + LEADS_WITHIN;
     let leader = loop {
-        let seen = cluster.document("/v1/cluster")?;
-        let mut replicas = seen["replicas"].as_array().into_iter().flatten();
-        let leads = |replica: &&Value| replica["reached"] == true && replica["status"]["leads"] == true;
-        match replicas.find(leads) {
+        let seen: ClusterStatus = cluster.read("/v1/cluster")?;
+        let leads = |replica: &ReplicaSeen| replica.current().is_some_and(|status| status.leads);
+        match seen.replicas.into_iter().find(leads) {
             // One is being elected.
             None if Instant::now() < until => thread::sleep(ASKED_EVERY),
-            leader => break leader.cloned(),
+            leader => break leader,
         }
     };
     let Some(leader) = leader else {
         let text = "no replica that is reached by HTTP leads: only who leads measures all stages".to_owned();
         return Err(Ended::Problem { status: 503, text, document: Value::Null });
     };
-    let counts = |stage: &Value| -> Counts {
-        let counts = stage["counts"].as_array().into_iter().flatten();
-        counts.filter_map(|pair| Some((pair[0].as_u64()?, pair[1].as_u64()?))).collect()
-    };
-    let stages = leader["status"]["stages"].as_array().into_iter().flatten();
-    let stages = stages.map(|stage| (shown(&stage["stage"]), counts(stage))).collect();
-    Ok((leader["replica"].as_u64().unwrap_or_default(), stages))
+    let stages = leader.status.into_iter().flat_map(|status| status.stages);
+    Ok((leader.replica, stages.map(|stage| (stage.stage, stage.counts)).collect()))
 }
 
 /// What came between two readings of one histogram.
@@ -123,7 +118,7 @@ fn row(stage: &str, counts: &Counts) -> Value {
         "p999_us": us(0.999), "max_us": us(1.0)})
 }
 
-fn text(replica: u64, rows: &[Value]) -> String {
+fn text(replica: u8, rows: &[Value]) -> String {
     let columns = ["stage", "events", "p50_us", "p90_us", "p99_us", "p999_us", "max_us"];
     let mut table = Table::new(&columns);
     rows.iter().for_each(|row| table.row(columns.iter().map(|column| shown(&row[*column])).collect()));

@@ -3,9 +3,10 @@
 use std::thread;
 use std::time::Duration;
 
+use assize_api::ClusterStatus;
 use serde_json::Value;
 
-use super::{Cluster, Failure};
+use super::{Cluster, Failure, problem_in};
 use crate::exit::Ended;
 
 /// What a replica that was asked said.
@@ -60,7 +61,7 @@ fn ask_leader(
             return Ok(Ok(answer));
         }
     }
-    if let Ok(seen) = cluster.document("/v1/cluster")
+    if let Ok(seen) = cluster.read("/v1/cluster")
         && let Some(address) = address_of_leader(&seen)
         && !cluster.addresses.iter().any(|asked| asked == address)
     {
@@ -97,19 +98,17 @@ fn ask(
         Err(Failure::Final(words)) => return Err(Ended::Unanswered(vec![(address.to_owned(), words)])),
         Err(Failure::NotNow(ended) | Failure::Ended(ended)) => *ended,
     };
-    let Ended::Problem { status, document, .. } = &ended else { return Err(ended) };
-    match (status, document["title"].as_str()) {
-        (409, Some("Not leading")) => Ok(Said::NotLeading(ended.to_string())),
-        _ => judge(ended).map(Said::Answer),
+    match problem_in(&ended) {
+        None => Err(ended),
+        Some(problem) if problem.title == "Not leading" => Ok(Said::NotLeading(ended.to_string())),
+        Some(_) => judge(ended).map(Said::Answer),
     }
 }
 
 /// Where the leader is asked, as the replica that answers sees it.
-pub(super) fn address_of_leader(seen: &Value) -> Option<&str> {
-    let replicas = seen["replicas"].as_array()?;
-    let by = replicas.iter().find(|replica| replica["replica"] == seen["seen_by"])?;
-    let leader = replicas.iter().find(|replica| replica["replica"] == by["status"]["leader"])?;
-    leader["http"].as_str()
+pub(super) fn address_of_leader(seen: &ClusterStatus) -> Option<&str> {
+    let leader: u8 = seen.replica(seen.seen_by)?.status.as_ref()?.leader?;
+    seen.replica(leader)?.http.as_deref()
 }
 
 /// So often somebody is looked for who leads.
@@ -127,9 +126,12 @@ mod tests {
     #[test]
     fn the_leader_is_asked_where_the_one_that_answers_sees_it() {
         let replica = |number: u8, leader: Value| json!({"replica": number, "http": format!("{number}:1"), "status": {"leader": leader}});
-        let seen = |by: u8, leader: Value| json!({"seen_by": by, "replicas": [replica(0, json!(0)), replica(1, leader)]});
+        let seen = |by: u8, leader: Value| -> ClusterStatus {
+            let seen = json!({"seen_by": by, "replicas": [replica(0, json!(0)), replica(1, leader)]});
+            serde_json::from_value(seen).expect("a cluster")
+        };
         assert_eq!(address_of_leader(&seen(1, json!(0))), Some("0:1"));
         assert_eq!(address_of_leader(&seen(1, Value::Null)), None, "it hears nobody");
-        assert_eq!(address_of_leader(&json!({})), None);
+        assert_eq!(address_of_leader(&ClusterStatus::default()), None);
     }
 }

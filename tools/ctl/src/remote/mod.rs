@@ -30,10 +30,14 @@ mod upgrade;
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
+use std::fmt::Display;
 use std::time::Duration;
 
+use assize_api::{Caller, Problem};
 use assize_tools::shown::shortened;
 use assize_tools::web::{Web, in_words};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use ureq::Body;
 use ureq::http::{Response, StatusCode};
@@ -150,6 +154,21 @@ impl Cluster {
         self.ask(|address| self.document_of(address, path, self.within))
     }
 
+    /// The same as its type.
+    pub(crate) fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T, Ended> {
+        self.typed(&self.document(path)?)
+    }
+
+    /// What the last answer says.
+    fn typed<'a, T: Deserialize<'a>>(&self, answer: &'a Value) -> Result<T, Ended> {
+        T::deserialize(answer).map_err(|error| {
+            Ended::Unanswered(vec![(
+                self.answered().to_owned(),
+                format!("its answer cannot be read: {error}"),
+            )])
+        })
+    }
+
     /// The JSON document at a path, of what others may have to be asked for first. Only who shows that it answers is
     /// given so much time.
     fn document_in_time(&self, path: &str) -> Result<Value, Ended> {
@@ -167,15 +186,13 @@ impl Cluster {
     /// Whether a replica is there, and of the same cluster as those before it: behind a published port another one may
     /// listen where a replica says that its leader is.
     fn check_that_it_answers(&self, address: &str) -> Result<(), Failure> {
-        let status = self.document_of(address, self.about(), self.within)?;
-        if !status["replica"].is_u64() {
+        let Ok(about) = Caller::deserialize(self.document_of(address, self.about(), self.within)?) else {
             return Err(Failure::PassedOver("it answers HTTP, but is no Assize replica".to_owned()));
-        }
-        if self.choosy.get() && (status["ready"] == false || status.get("leader").is_some_and(Value::is_null))
-        {
+        };
+        if self.choosy.get() && about.ails() {
             return Err(Failure::Ailing);
         }
-        let (mut known, of) = (self.known.borrow_mut(), status["cluster"].as_str());
+        let (mut known, of) = (self.known.borrow_mut(), about.cluster.as_deref());
         match (known.as_deref(), of) {
             (Some(known), Some(of)) if known != of => {
                 Err(Failure::PassedOver(format!("it is a replica of another cluster: {of}, and not {known}")))
@@ -260,12 +277,21 @@ fn media_type(response: &Response<Body>) -> &str {
 
 /// RFC 9457: what it is, and what to do.
 fn problem_of(status: u16, problem: Value) -> Ended {
-    let member = |name: &str| problem[name].as_str().unwrap_or_default().to_owned();
-    let mut text = format!("{}: {}", member("title"), member("detail"));
-    if !problem["oldest"].is_null() {
-        text.push_str(&format!(" (oldest {})", shown(&problem["oldest"])));
-    }
+    let Problem { title, detail, oldest, .. } = Problem::deserialize(&problem).unwrap_or_default();
+    let oldest: String = oldest.map(|oldest| format!(" (oldest {oldest})")).unwrap_or_default();
+    let text = format!("{title}: {detail}{oldest}");
     Ended::Problem { status, text: shortened(&text), document: problem }
+}
+
+/// The problem that a replica answered with, if that is what ends the command.
+fn problem_in(ended: &Ended) -> Option<Problem> {
+    let Ended::Problem { document, .. } = ended else { return None };
+    Problem::deserialize(document).ok()
+}
+
+/// A cell of a table, or `-`.
+fn or_dash(value: Option<impl Display>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
 /// A value as people read it: a text without quotes.

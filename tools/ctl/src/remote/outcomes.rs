@@ -3,14 +3,16 @@
 use std::collections::HashMap;
 use std::io::{BufRead, BufReader, ErrorKind};
 
+use assize_api::{Caller, Outcome, Problem, Status, TransactionPart};
 use assize_domain::DomainRegistry;
 use assize_tools::aside;
 use assize_tools::events::{EventFile, Mentions, Run};
 use assize_wire::EventKey;
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::submit::{file_of, malformed};
-use super::{Cluster, HEARD_WITHIN, in_path, problem_of, shown};
+use super::{Cluster, HEARD_WITHIN, in_path, or_dash, problem_of};
 use crate::cli::TailCommand;
 use crate::exit::{Ended, Exit};
 use crate::print::Printer;
@@ -26,13 +28,8 @@ pub(crate) fn tail(
         None => Given::default(),
     };
     let cluster = Cluster::at(&command.at)?;
-    let mut status = cluster.document(cluster.about())?;
-    if status["may"].as_array().is_some_and(|may| may.contains(&"watch".into())) {
-        status = cluster.document("/v1/status")?;
-    }
-    if let Some(ahead) = ahead(&command.from, &status, command.no_follow) {
-        aside::say(format_args!("assizectl: {ahead}"));
-    }
+    let mut ahead =
+        published(&cluster)?.and_then(|published| ahead(&command.from, published, command.no_follow));
     let (mut from, mut left) = (command.from.clone(), command.limit);
     loop {
         if left == Some(0) {
@@ -42,6 +39,10 @@ pub(crate) fn tail(
         let follow = !command.no_follow;
         let path = format!("/v1/outcomes?from={}&follow={follow}{limit}", in_path(&from));
         let mut lines = BufReader::new(cluster.stream(&path)?.into_body().into_reader());
+        // Not before: a replica refuses a position that is far ahead.
+        if let Some(ahead) = ahead.take() {
+            aside::say(format_args!("assizectl: {ahead}"));
+        }
         let (mut reader, mut line) = (Reader::default(), String::new());
         let broken = loop {
             line.clear();
@@ -54,14 +55,17 @@ pub(crate) fn tail(
                     Err(ended) => return Err(ended),
                     Ok(Came::Nothing) => {}
                     Ok(Came::Place(at)) => from = at,
-                    Ok(Came::Outcome(mut outcome)) => {
-                        given.name(&mut outcome);
-                        printer.answer(&outcome, || text(&outcome))?;
+                    Ok(Came::Outcome(mut json)) => {
+                        let outcome: Outcome<'_> = cluster.typed(&json)?;
+                        let known: Option<&Known> = given.0.get(&outcome.key);
+                        if let Some((key, entities)) = known {
+                            (json["key_text"], json["entities"]) =
+                                (key.as_str().into(), entities.clone().into());
+                        }
+                        printer.answer(&json, || text(&outcome, known))?;
                         // Whoever follows wants to see it now.
                         printer.finish()?;
-                        if let Some(at) = outcome["position"].as_str() {
-                            from = at.to_owned();
-                        }
+                        from = outcome.position;
                         left = left.map(|left| left - 1);
                     }
                 },
@@ -80,9 +84,22 @@ pub(crate) fn tail(
     }
 }
 
+/// The last published slot, if the caller may know it.
+fn published(cluster: &Cluster) -> Result<Option<u64>, Ended> {
+    if cluster.web.identity().is_some()
+        && !cluster.read::<Caller>(cluster.about())?.may.iter().any(|may| may == "watch")
+    {
+        return Ok(None);
+    }
+    Ok(Some(cluster.read::<Status>("/v1/status")?.slots.published))
+}
+
 /// What whoever submitted events knows of them, and the published outcomes do not say: by key, as these have it.
 #[derive(Default)]
-struct Given(HashMap<String, (String, Vec<String>)>);
+struct Given(HashMap<String, Known>);
+
+/// An event's key as it was given, and the names of its entities.
+type Known = (String, Vec<String>);
 
 impl Given {
     fn read(file: &EventFile, run: Option<&Run>, domains: &DomainRegistry) -> Result<Given, Ended> {
@@ -98,14 +115,6 @@ impl Given {
         }
         Ok(Given(given))
     }
-
-    fn name(&self, outcome: &mut Value) {
-        let known = outcome["key"].as_str().and_then(|key| self.0.get(key));
-        if let Some((key, entities)) = known {
-            outcome["key_text"] = key.as_str().into();
-            outcome["entities"] = entities.clone().into();
-        }
-    }
 }
 
 /// Which replica is left and why, and which one is asked next, in words.
@@ -115,11 +124,10 @@ fn left_for(left: &str, why: &str, next: &str, from: &str) -> String {
 }
 
 /// That there is nothing behind this place yet, in words, if it is so.
-fn ahead(from: &str, status: &Value, no_follow: bool) -> Option<String> {
+fn ahead(from: &str, published: u64, no_follow: bool) -> Option<String> {
     let slot: u64 = from.split('.').next()?.parse().ok()?;
-    let published = status["slots"]["published"].as_u64().filter(|published| slot > *published)?;
     let then = if no_follow { "there is nothing behind it" } else { "waiting" };
-    Some(format!("slot {slot} is not published yet, the last is {published}; {then}"))
+    (slot > published).then(|| format!("slot {slot} is not published yet, the last is {published}; {then}"))
 }
 
 /// What a line of the stream comes to.
@@ -146,7 +154,10 @@ impl Reader {
             Some(("data", json)) => {
                 let value: Value = serde_json::from_str(json).map_err(|error| no_outcome(&error, json))?;
                 if self.is_problem {
-                    let status = value["status"].as_u64().and_then(|status| status.try_into().ok());
+                    let status = Problem::deserialize(&value)
+                        .ok()
+                        .map(|problem| problem.status)
+                        .filter(|status| *status > 0);
                     return Err(problem_of(status.unwrap_or(410), value));
                 }
                 return Ok(Came::Outcome(value));
@@ -164,34 +175,33 @@ fn no_outcome(error: &serde_json::Error, line: &str) -> Ended {
     Ended::Problem { status: 502, text, document: Value::Null }
 }
 
-fn text(outcome: &Value) -> String {
-    let key = if outcome["key_text"].is_null() { "key" } else { "key_text" };
-    let [position, key, domain, status] = ["position", key, "domain", "status"].map(|of| shown(&outcome[of]));
-    let entities = outcome["entities"].as_array().into_iter().flatten().map(shown);
-    let key = [key].into_iter().chain(entities).collect::<Vec<_>>().join("  ");
-    let mut text = format!("{position}  {key}  {domain}  {status}");
-    let part: &Value = &outcome["transaction"];
-    if let (None, Some(of)) = (part["event"].as_u64(), part["of"].as_u64()) {
+fn text(outcome: &Outcome<'_>, known: Option<&Known>) -> String {
+    let Outcome { position, status, .. } = outcome;
+    let key: String = match known {
+        Some((key, entities)) => entities.iter().fold(key.clone(), |text, entity| text + "  " + entity),
+        None => outcome.key.clone(),
+    };
+    if let Some(TransactionPart { event: None, of, .. }) = outcome.transaction {
         return format!("{position}  {key}  transaction of {of}  {status}");
     }
-    if let Some(original) = outcome.get("original") {
-        text.push_str(&format!(" of {} ({})", shown(original), shown(&outcome["first_status"])));
+    let mut text = format!("{position}  {key}  {}  {status}", or_dash(outcome.domain.as_ref()));
+    if let Some(original) = &outcome.original {
+        text.push_str(&format!(" of {original} ({})", or_dash(outcome.first_status.as_ref())));
     }
-    match (outcome.get("reason"), outcome.get("reason_text")) {
-        (Some(reason), Some(words)) => text.push_str(&format!(", {} (reason {reason})", shown(words))),
+    match (outcome.reason, &outcome.reason_text) {
+        (Some(reason), Some(words)) => text.push_str(&format!(", {words} (reason {reason})")),
         (Some(reason), None) => text.push_str(&format!(", reason {reason}")),
         (None, _) => {}
     }
-    if let Some(by) = outcome["by"].as_str() {
+    if let Some(by) = &outcome.by {
         text.push_str(&format!(", by {by}"));
     }
-    let response = Some(&outcome["response"]).filter(|response| !response.is_null());
-    // Where its domain has no notation, the bytes are shown.
-    let bytes = outcome["response_bytes"].as_str().filter(|bytes| !bytes.is_empty());
-    if let Some(response) = response.map(Value::to_string).or_else(|| bytes.map(str::to_owned)) {
-        text.push_str(&format!("  {response}"));
+    match (&outcome.response, outcome.response_bytes.as_str()) {
+        (Value::Null, "") => text,
+        // Where its domain has no notation, the bytes are shown.
+        (Value::Null, bytes) => format!("{text}  {bytes}"),
+        (response, _) => format!("{text}  {response}"),
     }
-    text
 }
 
 #[cfg(test)]
@@ -202,6 +212,7 @@ mod tests {
 
     #[test]
     fn an_outcome_is_a_line_and_a_problem_ends_it() {
+        let text = |json: &Value| text(&Outcome::deserialize(json).expect("an outcome"), None);
         let mut reader = Reader::default();
         let mut take = |line: &str| reader.take(line);
         // Where it begins, and that nothing is new.
@@ -242,10 +253,8 @@ mod tests {
         let given = Given::read(&file, Some(&run), &domains).expect("events");
         let told = |key: &str| {
             let key = EventKey::of_text(key).to_string();
-            let mut outcome =
-                json!({"position": "2.0.0", "key": key, "domain": "inventory", "status": "applied"});
-            given.name(&mut outcome);
-            super::text(&outcome)
+            let json = json!({"position": "2.0.0", "key": key, "domain": "inventory", "status": "applied"});
+            super::text(&Outcome::deserialize(json).expect("an outcome"), given.0.get(&key))
         };
         assert_eq!(told("order-1"), "2.0.0  order-1  item:1:7  inventory  applied");
         assert_eq!(told("monday/2"), "2.0.0  monday/2  item:1:7  inventory  applied");
@@ -263,12 +272,11 @@ mod tests {
 
     #[test]
     fn a_place_that_is_not_there_yet_is_told_of() {
-        let status = json!({"slots": {"published": 7}});
         let waiting = "slot 8 is not published yet, the last is 7; waiting";
-        assert_eq!(ahead("8", &status, false).as_deref(), Some(waiting));
-        assert!(ahead("8.0.1", &status, true).is_some_and(|told| told.ends_with("nothing behind it")));
+        assert_eq!(ahead("8", 7, false).as_deref(), Some(waiting));
+        assert!(ahead("8.0.1", 7, true).is_some_and(|told| told.ends_with("nothing behind it")));
         for from in ["7", "7.0.3", "oldest", "now", "x"] {
-            assert_eq!(ahead(from, &status, false), None, "{from}");
+            assert_eq!(ahead(from, 7, false), None, "{from}");
         }
     }
 }

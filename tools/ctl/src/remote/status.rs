@@ -3,11 +3,11 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use assize_api::{ClusterStatus, KafkaTask, Received, ReplicaSeen, Role, ShardStatus, Status};
 use assize_tools::aside;
-use serde_json::Value;
 
 use super::upgrade::{Versions, versions_of};
-use super::{Cluster, alarms, shown};
+use super::{Cluster, alarms, or_dash};
 use crate::cli::StatusCommand;
 use crate::exit::{Ended, Exit};
 use crate::print::{Printer, Table};
@@ -17,7 +17,7 @@ pub(crate) fn status(command: &StatusCommand, printer: &mut Printer<'_>) -> Resu
     let cluster = Cluster::at(&command.at)?;
     let mut before: Option<(Instant, u64)> = None;
     loop {
-        let seen = match cluster.document("/v1/cluster") {
+        let seen: Received<ClusterStatus> = match cluster.read("/v1/cluster") {
             Ok(seen) => seen,
             // Whoever watches wants to see it come back.
             Err(error @ Ended::Unanswered(_)) => {
@@ -42,27 +42,24 @@ pub(crate) fn status(command: &StatusCommand, printer: &mut Printer<'_>) -> Resu
     }
 }
 
-fn replicas(seen: &Value) -> impl Iterator<Item = &Value> {
-    seen["replicas"].as_array().into_iter().flatten()
-}
-
-fn is_well(seen: &Value) -> bool {
-    replicas(seen).all(|replica| {
-        let ready = replica["reached"] == true && replica["status"]["ready"] == true;
-        ready && replica["status"]["unreached"].is_null() && lacks_of_room(&replica["status"]).is_empty()
-    })
+fn is_well(seen: &ClusterStatus) -> bool {
+    let is_well =
+        |status: &Status| status.ready && status.unreached.is_empty() && lacks_of_room(status).is_empty();
+    seen.replicas.iter().all(|replica| replica.current().is_some_and(is_well))
 }
 
 /// Shards that refuse new keys or entities, or are about to refuse keys, in words.
-fn lacks_of_room(status: &Value) -> Vec<String> {
+fn lacks_of_room(status: &Status) -> Vec<String> {
     let mut lacks = Vec::new();
-    for shard in status["shards"].as_array().into_iter().flatten() {
-        let names = ["shard", "live_keys", "keys_capacity", "entities", "entities_capacity"];
-        let [Some(shard), Some(keys), Some(keys_max), Some(entities), Some(entities_max)] =
-            names.map(|name| shard[name].as_u64())
-        else {
-            continue;
-        };
+    for &ShardStatus {
+        shard,
+        live_keys: keys,
+        keys_capacity: keys_max,
+        entities,
+        entities_capacity: entities_max,
+        ..
+    } in &status.shards
+    {
         // A replica that has only just started has not said its capacities yet.
         if keys_max > 0 && keys >= keys_max {
             lacks.push(format!("shard {shard} is FULL: {keys_max} keys are live, and events with new keys are refused until some run out"));
@@ -79,12 +76,16 @@ fn lacks_of_room(status: &Value) -> Vec<String> {
 }
 
 /// Events that the replica which is furthest has evaluated.
-fn events_of(seen: &Value) -> u64 {
-    let of = |replica: &Value| -> u64 {
-        let shards = replica["status"]["shards"].as_array();
-        shards.into_iter().flatten().filter_map(|shard| shard["events"].as_u64()).sum()
-    };
-    replicas(seen).map(of).max().unwrap_or_default()
+fn events_of(seen: &ClusterStatus) -> u64 {
+    statuses(seen)
+        .map(|status| status.shards.iter().map(|shard| shard.events).sum())
+        .max()
+        .unwrap_or_default()
+}
+
+/// Also the last ones of those that are not reached now.
+fn statuses(seen: &ClusterStatus) -> impl Iterator<Item = &Status> {
+    seen.replicas.iter().filter_map(|replica| replica.status.as_ref())
 }
 
 fn rate(over: Duration, events: u64) -> f64 {
@@ -92,7 +93,7 @@ fn rate(over: Duration, events: u64) -> f64 {
 }
 
 /// `at` is where it was asked: whoever answers knows of itself only where it listens, which may be any address.
-fn text(seen: &Value, rate: Option<f64>, at: &str) -> String {
+fn text(seen: &ClusterStatus, rate: Option<f64>, at: &str) -> String {
     let mut table = Table::new(&[
         "replica",
         "state",
@@ -107,42 +108,28 @@ fn text(seen: &Value, rate: Option<f64>, at: &str) -> String {
         "http",
     ]);
     let versions = Versions::of(seen);
-    let (mut cluster, mut notes) = (None, Vec::from_iter(versions.note()));
-    for replica in replicas(seen) {
-        let (number, status) = (shown(&replica["replica"]), &replica["status"]);
-        let reached = replica["reached"] == true;
-        if status.is_object() {
-            cluster.get_or_insert_with(|| heading(status, seen));
-        }
-        let state = match (reached, status["ready"] == true) {
-            (false, _) => "not reached".to_owned(),
-            (true, true) => shown(&status["state"]),
-            (true, false) => format!("{}, not ready", shown(&status["state"])),
-        };
-        let state = if reached && status["role"] == "learner" { format!("learner, {state}") } else { state };
-        let of = |name: &str| if reached { shown(&status["slots"][name]) } else { "-".to_owned() };
-        let sum = |rows: &str, name: &str| match reached {
-            true => {
-                let rows = status[rows].as_array().into_iter().flatten();
-                rows.filter_map(|row| row[name].as_u64()).sum::<u64>().to_string()
-            }
-            false => "-".to_owned(),
+    let mut notes = Vec::from_iter(versions.note());
+    for replica in &seen.replicas {
+        let of = |number: fn(&Status) -> u64| or_dash(replica.current().map(number));
+        let sum = |number: fn(&ShardStatus) -> u64| {
+            or_dash(replica.current().map(|status| status.shards.iter().map(number).sum::<u64>()))
         };
         table.row(vec![
-            number.clone(),
-            state,
-            of("chosen"),
-            of("published"),
-            of("checkpoint"),
-            format!("{}/{}", sum("shards", "live_keys"), sum("shards", "keys_capacity")),
-            format!("{}/{}", sum("shards", "entities"), sum("shards", "entities_capacity")),
-            sum("cores", "connections"),
-            if reached { shown(&status["divergences"]) } else { "-".to_owned() },
-            if reached { versions_of(&status["engine"]) } else { "-".to_owned() },
-            if replica["replica"] == seen["seen_by"] { at.to_owned() } else { shown(&replica["http"]) },
+            replica.replica.to_string(),
+            replica.current().map_or_else(|| "not reached".to_owned(), state),
+            of(|status| status.slots.chosen),
+            of(|status| status.slots.published),
+            of(|status| status.slots.checkpoint),
+            format!("{}/{}", sum(|shard| shard.live_keys), sum(|shard| shard.keys_capacity)),
+            format!("{}/{}", sum(|shard| shard.entities), sum(|shard| shard.entities_capacity)),
+            of(|status| status.cores.iter().map(|core| core.connections).sum()),
+            of(|status| status.divergences),
+            or_dash(replica.current().and_then(|status| status.engine).map(versions_of)),
+            if replica.replica == seen.seen_by { at.to_owned() } else { or_dash(replica.http.as_ref()) },
         ]);
-        notes.extend(notes_of(&number, replica));
+        notes.extend(notes_of(replica));
     }
+    let cluster: Option<String> = statuses(seen).next().map(|status| heading(status, seen));
     let version =
         versions.in_force().map_or(String::new(), |version| format!(", version {version} in force"));
     let rate = rate.map_or(String::new(), |rate| format!(", {rate:.0} events/s"));
@@ -152,44 +139,44 @@ fn text(seen: &Value, rate: Option<f64>, at: &str) -> String {
     text
 }
 
+fn state(status: &Status) -> String {
+    let role: &str = if status.role == Role::Learner { "learner, " } else { "" };
+    format!("{role}{}{}", status.state, if status.ready { "" } else { ", not ready" })
+}
+
 /// Replicas that are cut off know of no leader, or of an old one. The highest ballot tells who is right.
-fn heading(status: &Value, seen: &Value) -> String {
-    let reached =
-        replicas(seen).filter(|replica| replica["reached"] == true).map(|replica| &replica["status"]);
-    let led = reached.filter(|status| status["leader"].is_u64());
+fn heading(status: &Status, seen: &ClusterStatus) -> String {
+    let led = seen.replicas.iter().filter_map(ReplicaSeen::current).filter(|status| status.leader.is_some());
     let leader = led
-        .max_by_key(|status| status["ballot_round"].as_u64())
-        .and_then(|status| status["leader"].as_u64())
+        .max_by_key(|status| status.ballot_round)
+        .and_then(|status| status.leader)
         .map_or("nobody leads".to_owned(), |leader| format!("replica {leader} leads"));
-    format!("cluster {}, copies {}, {leader}", shown(&status["cluster"]), shown(&status["copies"]))
+    format!("cluster {}, copies {}, {leader}", status.cluster, status.copies)
 }
 
 /// What an operator has to know of a replica beside the numbers.
-fn notes_of(number: &str, replica: &Value) -> Vec<String> {
-    let mut notes = Vec::new();
-    if let Some(problem) = replica["problem"].as_str() {
+fn notes_of(replica: &ReplicaSeen) -> Vec<String> {
+    let (number, mut notes) = (replica.replica, Vec::new());
+    if let Some(problem) = &replica.problem {
         notes.push(format!("replica {number} is not reached: {problem}"));
     }
-    if let Some(reason) = replica["status"]["quarantine"].as_str() {
+    let Some(last) = &replica.status else { return notes };
+    if let Some(reason) = &last.quarantine {
         notes.push(format!("replica {number} is QUARANTINED: {reason}"));
     }
-    if replica["reached"] == true {
-        let lacks = lacks_of_room(&replica["status"]);
-        notes.extend(lacks.iter().map(|lack| format!("replica {number}: {lack}")));
+    let lacks = replica.current().into_iter().flat_map(lacks_of_room);
+    notes.extend(lacks.map(|lack| format!("replica {number}: {lack}")));
+    if let Some(kafka) = replica.current().and_then(|status| status.kafka.as_ref()) {
+        if kafka.silent {
+            notes.push(format!("replica {number}: assize-kafka does not report"));
+        }
+        for KafkaTask { name, rate, lag, bad, stopped, last_error, .. } in &kafka.tasks {
+            let state = if *stopped { "STOPPED" } else { "last error" };
+            let error = last_error.as_ref().map(|error| format!("; {state}: {error}")).unwrap_or_default();
+            notes.push(format!("replica {number}: kafka {name}: {rate}/s, lag {lag}, {bad} bad{error}"));
+        }
     }
-    let kafka = if replica["reached"] == true { &replica["status"]["kafka"] } else { &Value::Null };
-    if kafka["silent"] == true {
-        notes.push(format!("replica {number}: assize-kafka does not report"));
-    }
-    for task in kafka["tasks"].as_array().into_iter().flatten() {
-        let [name, rate, lag, bad] = ["name", "rate", "lag", "bad"].map(|member| shown(&task[member]));
-        let state = if task["stopped"] == true { "STOPPED" } else { "last error" };
-        let error =
-            task["last_error"].as_str().map(|error| format!("; {state}: {error}")).unwrap_or_default();
-        notes.push(format!("replica {number}: kafka {name}: {rate}/s, lag {lag}, {bad} bad{error}"));
-    }
-    let told = replica["status"]["alarms"].as_array();
-    for alarm in told.into_iter().flatten().rev().take(ALARMS_SHOWN) {
+    for alarm in last.alarms.iter().rev().take(ALARMS_SHOWN) {
         notes.push(format!("replica {number} told: {}", alarms::shown(alarm)));
     }
     notes
@@ -200,9 +187,14 @@ const ALARMS_SHOWN: usize = 3;
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde::Deserialize;
+    use serde_json::{Value, json};
 
     use super::*;
+
+    fn read(seen: &Value) -> ClusterStatus {
+        ClusterStatus::deserialize(seen).expect("a cluster")
+    }
 
     fn seen() -> Value {
         let status = json!({
@@ -223,7 +215,7 @@ mod tests {
 
     #[test]
     fn a_table_has_a_row_for_each_replica_and_no_numbers_of_one_that_is_not_reached() {
-        let text = text(&seen(), Some(12.4), "a:9");
+        let text = text(&read(&seen()), Some(12.4), "a:9");
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines[0], "cluster c1, copies 2, replica 0 leads, version 6 in force, 12 events/s");
         let cells = |line: &str| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>().join(" ");
@@ -235,22 +227,22 @@ mod tests {
     #[test]
     fn it_is_well_only_if_all_are_reached_and_ready() {
         let mut seen = seen();
-        assert!(!is_well(&seen));
+        assert!(!is_well(&read(&seen)));
         seen["replicas"][1]["reached"] = json!(true);
-        assert!(is_well(&seen));
+        assert!(is_well(&read(&seen)));
         seen["replicas"][1]["status"]["ready"] = json!(false);
-        assert!(!is_well(&seen));
-        assert_eq!(events_of(&seen), 11);
+        assert!(!is_well(&read(&seen)));
+        assert_eq!(events_of(&read(&seen)), 11);
     }
 
     #[test]
     fn a_shard_that_takes_no_new_key_cannot_be_overlooked() {
         let mut seen = seen();
         seen["replicas"][1]["reached"] = json!(true);
-        assert!(is_well(&seen));
+        assert!(is_well(&read(&seen)));
         seen["replicas"][0]["status"]["shards"][1]["live_keys"] = json!(8);
-        assert!(!is_well(&seen));
-        assert!(text(&seen, None, "a:9").contains("replica 0: shard 1 is FULL: 8 keys are live"));
+        assert!(!is_well(&read(&seen)));
+        assert!(text(&read(&seen), None, "a:9").contains("replica 0: shard 1 is FULL: 8 keys are live"));
     }
 
     #[test]
@@ -262,12 +254,15 @@ mod tests {
         ] {
             let mut seen = seen();
             seen["replicas"][1]["reached"] = json!(true);
-            seen["replicas"][0]["status"]["unreached"] = Value::Null;
+            seen["replicas"][0]["status"]["unreached"] = json!([]);
             *seen["replicas"][0]["status"].pointer_mut(path).expect("a member") = value;
-            assert!(!is_well(&seen), "{path}");
+            assert!(!is_well(&read(&seen)), "{path}");
         }
         let nearly = json!({"shards": [{"shard": 0, "live_keys": 95, "keys_capacity": 100, "entities": 0, "entities_capacity": 9}]});
-        assert_eq!(lacks_of_room(&nearly), ["shard 0 is NEARLY FULL: 95 of 100 keys are live"]);
+        assert_eq!(
+            lacks_of_room(&Status::deserialize(nearly).expect("a status")),
+            ["shard 0 is NEARLY FULL: 95 of 100 keys are live"]
+        );
     }
 
     #[test]
@@ -276,13 +271,13 @@ mod tests {
         seen["replicas"][0]["status"]["leader"] = Value::Null;
         seen["replicas"][1]["reached"] = json!(true);
         seen["replicas"][1]["status"]["leader"] = json!(1);
-        assert!(text(&seen, None, "a:9").starts_with("cluster c1, copies 2, replica 1 leads"));
+        assert!(text(&read(&seen), None, "a:9").starts_with("cluster c1, copies 2, replica 1 leads"));
     }
 
     #[test]
     fn a_quarantine_cannot_be_overlooked() {
         let mut seen = seen();
         seen["replicas"][0]["status"]["quarantine"] = json!("slot 7 differs");
-        assert!(text(&seen, None, "a:9").contains("replica 0 is QUARANTINED: slot 7 differs"));
+        assert!(text(&read(&seen), None, "a:9").contains("replica 0 is QUARANTINED: slot 7 differs"));
     }
 }

@@ -1,10 +1,11 @@
 //! `assizectl upgrade`: has the cluster switch to another version of the engine, once every replica has a program with
 //! it; and what `status` says of that.
 
-use serde_json::{Value, json};
+use assize_api::{ClusterStatus, EngineStatus, Received, ReplicaSeen, UpgradeAnswer};
+use serde_json::json;
 
+use super::Cluster;
 use super::leader::have_leader_do;
-use super::{Cluster, shown};
 use crate::cli::UpgradeCommand;
 use crate::exit::{Ended, Exit};
 use crate::print::Printer;
@@ -15,7 +16,7 @@ pub(crate) fn upgrade(command: &UpgradeCommand, printer: &mut Printer<'_>) -> Re
     let to = match command.to {
         Some(to) => u64::from(to),
         None => {
-            let versions = Versions::of(&cluster.document("/v1/cluster")?);
+            let versions = Versions::of(&cluster.read("/v1/cluster")?);
             match versions.newest_of_any() {
                 Some(newest) => newest,
                 None => return Err(Ended::No("no replica says which versions it has".to_owned())),
@@ -26,35 +27,31 @@ pub(crate) fn upgrade(command: &UpgradeCommand, printer: &mut Printer<'_>) -> Re
         Ended::Problem { status: 409 | 503 | 504, .. } => Err(Ended::No(ended.to_string())),
         _ => Err(ended),
     })?;
-    printer.answer(&answer, || format!("version {} is in force", shown(&answer["in_force"])))?;
+    let answer: Received<UpgradeAnswer> = cluster.typed(&answer)?;
+    printer.answer(&answer, || format!("version {} is in force", answer.in_force))?;
     Ok(Exit::Success)
 }
 
 /// The versions that a replica's program has.
-pub(super) fn versions_of(engine: &Value) -> String {
-    let [lowest, highest] = ["lowest", "highest"].map(|which| shown(&engine[which]));
-    if lowest == highest { lowest } else { format!("{lowest}-{highest}") }
+pub(super) fn versions_of(EngineStatus { lowest, highest, .. }: EngineStatus) -> String {
+    if lowest == highest { lowest.to_string() } else { format!("{lowest}-{highest}") }
 }
 
 /// What the replicas say of the versions of the engine.
 pub(super) struct Versions {
     in_force: Option<u64>,
     /// Of each replica the highest that its program has; none if it is not reached.
-    highest: Vec<(String, Option<u64>)>,
+    highest: Vec<(u8, Option<u64>)>,
 }
 
 impl Versions {
     /// As a replica sees the cluster.
-    pub(super) fn of(seen: &Value) -> Versions {
-        let replicas = || seen["replicas"].as_array().into_iter().flatten();
-        let engine = |replica: &Value, what: &str| replica["status"]["engine"][what].as_u64();
-        let highest = |replica: &Value| {
-            let reached = replica["reached"] == true;
-            (shown(&replica["replica"]), engine(replica, "highest").filter(|_| reached))
-        };
+    pub(super) fn of(seen: &ClusterStatus) -> Versions {
+        let in_force = |replica: &ReplicaSeen| Some(replica.status.as_ref()?.engine?.in_force);
+        let highest = |replica: &ReplicaSeen| Some(u64::from(replica.current()?.engine?.highest));
         Versions {
-            in_force: replicas().filter_map(|replica| engine(replica, "in_force")).max(),
-            highest: replicas().map(highest).collect(),
+            in_force: seen.replicas.iter().filter_map(in_force).max(),
+            highest: seen.replicas.iter().map(|replica| (replica.replica, highest(replica))).collect(),
         }
     }
 
@@ -92,12 +89,13 @@ impl Versions {
 mod tests {
     use super::*;
 
-    fn seen(highest: [Option<u64>; 3]) -> Value {
+    fn seen(highest: [Option<u64>; 3]) -> ClusterStatus {
         let replica = |(number, highest): (usize, Option<u64>)| {
             json!({"replica": number, "reached": highest.is_some(),
-                "status": {"engine": {"in_force": 6, "lowest": 6, "highest": highest}}})
+                "status": {"engine": {"in_force": 6, "lowest": 6, "highest": highest.unwrap_or(6)}}})
         };
-        json!({"replicas": highest.into_iter().enumerate().map(replica).collect::<Vec<Value>>()})
+        let replicas: Vec<_> = highest.into_iter().enumerate().map(replica).collect();
+        serde_json::from_value(json!({"seen_by": 0, "replicas": replicas})).expect("a cluster")
     }
 
     #[test]
@@ -107,7 +105,7 @@ mod tests {
         let said = note([Some(7), Some(6), None]).expect("one has it");
         assert_eq!(said, "in the way of version 7: replica 1 has version 6, replica 2 is not reached");
         assert!(note([Some(7); 3]).is_some_and(|said| said.starts_with("every replica has version 7")));
-        assert_eq!(Versions::of(&json!({})).note(), None);
-        assert_eq!(versions_of(&json!({"in_force": 6, "lowest": 6, "highest": 7})), "6-7");
+        assert_eq!(Versions::of(&ClusterStatus::default()).note(), None);
+        assert_eq!(versions_of(EngineStatus { in_force: 6, lowest: 6, highest: 7 }), "6-7");
     }
 }

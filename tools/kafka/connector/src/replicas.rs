@@ -7,12 +7,13 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use assize_api::{Caller, ClusterStatus, Outcome, Problem, ShardStatus, Source, Sources, Status};
 use assize_client::{Client, Options};
 use assize_setup::config::WithoutCertificate::{Everybody, Loopback};
 use assize_setup::config::{Address, Config};
 use assize_tools::web::Web;
 use assize_wire::ClusterId;
-use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::Failure;
@@ -29,7 +30,7 @@ pub(crate) struct Replicas {
 struct Known {
     cluster: Option<String>,
     /// By replica: its addresses for HTTP and for clients.
-    places: BTreeMap<u64, [Option<String>; 2]>,
+    places: BTreeMap<u8, [Option<String>; 2]>,
     /// The number of the list of members that `places` follows.
     list: u64,
     seen: Option<Instant>,
@@ -41,29 +42,6 @@ pub(crate) enum Refusal {
     Gone(String),
     /// A restore has kept only the slots through this one.
     Undone(u64),
-}
-
-/// A shard's table of entities.
-#[derive(Deserialize)]
-pub(crate) struct Table {
-    pub(crate) executed_slot: u64,
-    entities: u64,
-    entities_capacity: u64,
-}
-
-/// An ordered source.
-#[derive(Deserialize)]
-pub(crate) struct SourceSeen {
-    pub(crate) name: String,
-    pub(crate) taken: u64,
-    /// In hexadecimal.
-    pub(crate) origin: String,
-}
-
-impl Table {
-    pub(crate) fn free(&self) -> u64 {
-        self.entities_capacity.saturating_sub(self.entities)
-    }
 }
 
 impl fmt::Display for Refusal {
@@ -108,6 +86,10 @@ impl Replicas {
         [self.own.clone()].into_iter().chain(others).collect()
     }
 
+    fn read<T: DeserializeOwned>(&self, address: &str, path: &str) -> Result<T, Failure> {
+        Ok(serde_json::from_value(self.web.document(address, path, None)?).map_err(|_| NO_REPLICA)?)
+    }
+
     /// The first answer that any replica gives.
     fn ask_any<T>(&self, ask: impl Fn(&str) -> Result<T, Failure>) -> Result<T, Failure> {
         let mut first = None;
@@ -126,34 +108,28 @@ impl Replicas {
     }
 
     fn look_at(&self, address: &str) -> Result<u64, Failure> {
-        let seen = self.web.document(address, "/v1/cluster", None)?;
-        let (by, replicas) =
-            (seen["seen_by"].as_u64(), seen["replicas"].as_array().ok_or("it is no replica")?);
-        let cluster = replicas
-            .iter()
-            .find(|of| of["replica"].as_u64() == by)
-            .and_then(|of| of["status"]["cluster"].as_str());
-        let (cluster, mut known) = (cluster.ok_or("it is no replica")?, self.known());
-        if known.cluster.get_or_insert_with(|| cluster.to_owned()) != cluster {
+        let seen: ClusterStatus = self.read(address, "/v1/cluster")?;
+        let own: &Status =
+            seen.replica(seen.seen_by).and_then(|own| own.status.as_ref()).ok_or(NO_REPLICA)?;
+        let mut known = self.known();
+        if *known.cluster.get_or_insert_with(|| own.cluster.clone()) != own.cluster {
             return Err("it belongs to another cluster now: restart assize-kafka".into());
         }
         known.seen = Some(Instant::now());
         // A replica that was away may know fewer members than this program does.
-        let own = replicas.iter().find(|of| of["replica"].as_u64() == by);
-        let list: u64 = own.and_then(|own| own["status"]["list"].as_u64()).unwrap_or_default();
-        if list >= known.list {
-            known.list = list;
-            known.places.retain(|id, _| replicas.iter().any(|of| of["replica"] == *id));
-            for (id, replica) in replicas.iter().filter_map(|of| Some((of["replica"].as_u64()?, of))) {
-                let [http, client] = ["http", "client"].map(|port| replica[port].as_str().map(str::to_owned));
+        if own.list >= known.list {
+            known.list = own.list;
+            known.places.retain(|id, _| seen.replica(*id).is_some());
+            for replica in &seen.replicas {
                 // A replica may call itself by a loopback address, which is right only on its host.
-                let is_itself: bool = Some(id) == by;
-                if client.is_some() && (address == self.own || !is_itself) {
-                    known.places.insert(id, [if is_itself { Some(self.own.clone()) } else { http }, client]);
+                let is_itself: bool = replica.replica == seen.seen_by;
+                if replica.client.is_some() && (address == self.own || !is_itself) {
+                    let http = if is_itself { Some(self.own.clone()) } else { replica.http.clone() };
+                    known.places.insert(replica.replica, [http, replica.client.clone()]);
                 }
             }
         }
-        Ok(replicas.iter().filter_map(|of| of["status"]["slots"]["published"].as_u64()).max().unwrap_or(0))
+        Ok(seen.replicas.iter().filter_map(|of| Some(of.status.as_ref()?.slots.published)).max().unwrap_or(0))
     }
 
     pub(crate) fn unseen_for(&self) -> Duration {
@@ -187,15 +163,14 @@ impl Replicas {
 
     /// What this program's identity may do, as the access list spells it.
     pub(crate) fn rights(&self) -> Result<Vec<String>, Failure> {
-        let caller = self.ask_any(|address| Ok(self.web.document(address, "/v1/whoami", None)?))?;
-        Ok(Vec::deserialize(&caller["may"]).unwrap_or_default())
+        Ok(self.ask_any(|address| self.read::<Caller>(address, "/v1/whoami"))?.may)
     }
 
     /// By shard, as the first replica that answers has them, or the one that is furthest.
-    pub(crate) fn tables(&self, furthest: bool) -> Result<Vec<Table>, Failure> {
-        let ask = |address: &str| -> Result<Vec<Table>, Failure> {
-            let status = self.web.document(address, "/v1/status", None)?;
-            Ok(Vec::deserialize(&status["shards"]).map_err(|_| "it is no replica")?)
+    pub(crate) fn tables(&self, furthest: bool) -> Result<Vec<ShardStatus>, Failure> {
+        let ask = |address: &str| -> Result<Vec<ShardStatus>, Failure> {
+            let Status { shards, .. } = self.read(address, "/v1/status")?;
+            if shards.is_empty() { Err(NO_REPLICA.into()) } else { Ok(shards) }
         };
         let all = self.addresses().into_iter().filter(|_| furthest).filter_map(|address| ask(&address).ok());
         all.max_by_key(|tables| tables.iter().map(|table| table.executed_slot).min())
@@ -203,23 +178,23 @@ impl Replicas {
     }
 
     /// The ordered sources, at this slot or later. None if the replica is of release 0.1.1, which does not list them.
-    pub(crate) fn sources(&self, slot: u64) -> Result<Vec<SourceSeen>, Failure> {
+    pub(crate) fn sources(&self, slot: u64) -> Result<Vec<Source>, Failure> {
         let ask = |address: &str| {
             let asked = self.web.get(address, "/v1/sources").config().timeout_global(Some(WITHIN)).build();
             let (head, body) = asked.call().map_err(|error| self.web.in_words(&error))?.into_parts();
             if head.status == 404 {
                 return Ok(Vec::new());
             }
-            let listed: Value =
-                serde_json::from_reader(BufReader::new(body.into_reader())).unwrap_or_default();
-            let sources =
-                Vec::deserialize(&listed["sources"]).ok().filter(|_| listed["slot"].as_u64() >= Some(slot));
-            sources.ok_or_else(|| {
-                listed["detail"]
-                    .as_str()
-                    .map_or(format!("it has not reached slot {slot}"), str::to_owned)
-                    .into()
-            })
+            let body = BufReader::new(body.into_reader());
+            if !head.status.is_success() {
+                return Err(serde_json::from_reader::<_, Problem>(body)
+                    .map_err(|_| NO_REPLICA)?
+                    .detail
+                    .into());
+            }
+            let listed: Option<Sources> = serde_json::from_reader(body).ok();
+            let listed = listed.filter(|listed| listed.slot >= slot);
+            Ok(listed.ok_or_else(|| format!("it has not reached slot {slot}"))?.sources)
         };
         // A replica tells how far it is a moment after it has published.
         self.ask_any(ask).or_else(|_| {
@@ -248,7 +223,7 @@ impl Replicas {
     }
 
     /// The first outcome after a position, if one is published and kept.
-    pub(crate) fn outcome_after(&self, position: &str) -> Result<Option<Value>, Failure> {
+    pub(crate) fn outcome_after(&self, position: &str) -> Result<Option<Outcome<'static>>, Failure> {
         self.ask_any(|address| {
             let Ok((mut lines, _)) =
                 self.stream(address, &format!("{position}&limit=1&follow=false"), LINES)?
@@ -262,13 +237,13 @@ impl Replicas {
     }
 
     /// The outcome at a place, if there is one.
-    pub(crate) fn outcome_at(&self, place: Place) -> Result<Option<Value>, Failure> {
+    pub(crate) fn outcome_at(&self, place: Place) -> Result<Option<Outcome<'static>>, Failure> {
         let before = match place {
             [slot, 0, 0, _] => slot.saturating_sub(1).to_string(),
             [slot, shard, 0, _] => format!("{slot}.{}.{}", shard - 1, u32::MAX),
             [slot, shard, index, _] => format!("{slot}.{shard}.{}", index - 1),
         };
-        Ok(self.outcome_after(&before)?.filter(|line| line["position"] == position_of(place)))
+        Ok(self.outcome_after(&before)?.filter(|line| line.position == position_of(place)))
     }
 
     /// A replica's outcomes until it falls silent, and whether they are stripes. Release 0.1.1 sends lines in any case.
@@ -297,13 +272,13 @@ impl Replicas {
                 head.headers.get("content-type").is_some_and(|kind| kind == STRIPES),
             )));
         }
-        let problem: Value = serde_json::from_reader(body.into_reader()).unwrap_or_default();
-        let undone = problem["slot"].as_u64().filter(|_| head.status == 409).map(Refusal::Undone);
-        let refusal = undone.or(problem["oldest"].as_str().map(|oldest| Refusal::Gone(oldest.to_owned())));
-        Ok(Err(refusal.ok_or(problem["detail"].as_str().unwrap_or("it is no replica"))?))
+        let problem: Problem = serde_json::from_reader(body.into_reader()).map_err(|_| NO_REPLICA)?;
+        let undone = problem.slot.filter(|_| head.status == 409).map(Refusal::Undone);
+        Ok(Err(undone.or(problem.oldest.map(Refusal::Gone)).ok_or(problem.detail)?))
     }
 }
 
+const NO_REPLICA: &str = "it is no replica";
 const LINES: &str = "application/x-ndjson";
 const STRIPES: &str = "application/vnd.assize.stripes-1";
 const WITHIN: Duration = Duration::from_secs(3);

@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
+use assize_api::KafkaTask;
 use assize_domain::notation::moment;
 use assize_tools::aside;
-use serde::Serialize;
 
 use crate::Failure;
 
@@ -19,7 +19,7 @@ pub(crate) struct Task {
 }
 
 /// What the replica is told of a task.
-#[derive(Clone, Default, Serialize)]
+#[derive(Default)]
 pub(crate) struct Figures {
     name: String,
     pub(crate) records: u64,
@@ -29,12 +29,9 @@ pub(crate) struct Figures {
     pub(crate) stopped: bool,
     pub(crate) last_error: Option<String>,
     /// A reader's next offset, or the slot that the writer has reached.
-    #[serde(skip)]
     pub(crate) reached: Option<u64>,
     /// The writer has written all outcomes through this stream time.
-    #[serde(skip)]
     pub(crate) written_ns: Option<u64>,
-    #[serde(skip)]
     reported: Option<(Instant, u64)>,
 }
 
@@ -99,13 +96,22 @@ impl Task {
     }
 
     /// Its figures, with the rate since the last call.
-    pub(crate) fn report(&self) -> Figures {
+    pub(crate) fn report(&self) -> KafkaTask {
         let mut figures = self.figures();
         let records = figures.records;
         if let Some((then, before)) = figures.reported.replace((Instant::now(), records)) {
             figures.rate = ((records - before) as f64 / then.elapsed().as_secs_f64()) as u64;
         }
-        figures.clone()
+        let Figures { bad, rate, lag, stopped, .. } = *figures;
+        KafkaTask {
+            name: figures.name.clone(),
+            records,
+            bad,
+            rate,
+            lag,
+            stopped,
+            last_error: figures.last_error.clone(),
+        }
     }
 }
 

@@ -11,6 +11,7 @@ mod view;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use assize_api::{Member, Members, Received};
 use serde_json::{Value, json};
 
 use options::Change;
@@ -18,7 +19,7 @@ pub use options::MembersCommand;
 use view::{View, Viewer};
 
 use super::leader::have_leader_do;
-use super::shown;
+use super::problem_in;
 use crate::cli::Where;
 use crate::exit::{Ended, Exit};
 use crate::print::Printer;
@@ -60,18 +61,24 @@ pub(crate) fn watch_member(at: &Where, member: u8, printer: &mut Printer<'_>) ->
 
 /// Has the leader record it, and returns the list that has it. An order that a list has already changes nothing, so it
 /// is repeated whenever its end is not known.
-fn order(viewer: &mut Viewer, change: &Change, confirmed: bool, mut seen: Value) -> Result<Value, Ended> {
+fn order(
+    viewer: &mut Viewer,
+    change: &Change,
+    confirmed: bool,
+    mut seen: Received<Members>,
+) -> Result<Received<Members>, Ended> {
     let (mut order, until): (Value, Instant) = (change.order(), Instant::now() + ORDERED_WITHIN);
     order["confirmed"] = confirmed.into();
     loop {
-        order["seen"] = seen["list"].clone();
+        order["seen"] = seen.list.into();
         let ended: Ended = match have_leader_do(viewer.cluster(), "/v1/members", &order, Err) {
-            Ok(list) => return Ok(list),
+            Ok(list) => return viewer.cluster().typed(&list),
             Err(ended) => ended,
         };
-        let title: &str = match &ended {
-            Ended::Problem { document, .. } => document["title"].as_str().unwrap_or_default(),
-            Ended::Unanswered(_) | Ended::No(_) => "Not decided",
+        let problem = problem_in(&ended);
+        let title: &str = match (&problem, &ended) {
+            (Some(problem), _) => &problem.title,
+            (_, Ended::Unanswered(_) | Ended::No(_)) => "Not decided",
             _ => return Err(ended),
         };
         match title {
@@ -86,7 +93,7 @@ fn order(viewer: &mut Viewer, change: &Change, confirmed: bool, mut seen: Value)
         thread::sleep(LOOKED_EVERY);
         let Ok(View { list, .. }) = viewer.look() else { continue };
         // The steps towards earlier wishes make new lists, too. Only another operator's wish is a reason to stop.
-        if view::wishes(&list) == view::wishes(&seen) {
+        if view::has_same_wishes(&list, &seen) {
             seen = list;
         } else if title == "List changed" {
             return Err(Ended::No(ended.to_string()));
@@ -103,8 +110,7 @@ fn watch(
     let mut told = String::new();
     wait(viewer, view, None, is_done, &mut |view| {
         if std::mem::replace(&mut told, view.waits()) != told {
-            printer
-                .answer(&json!({"list": view.list["list"], "waits": told}), || format!("waiting: {told}"))?;
+            printer.answer(&json!({"list": view.number(), "waits": told}), || format!("waiting: {told}"))?;
         }
         printer.finish()
     })
@@ -132,13 +138,11 @@ fn wait(
 
 /// What the operator does on each machine that is not running yet.
 fn next_steps(change: &Change, view: &View) -> Vec<String> {
-    let is_new = |member: &&Value| {
-        let address: String = shown(&member["address"]);
-        change.newcomers().iter().any(|new| new.eq_ignore_ascii_case(&address))
+    let is_new = |member: &&Member| {
+        change.newcomers().iter().any(|new| new.eq_ignore_ascii_case(&member.address))
             && view.status_of(member).is_none()
     };
-    let step = |member: &Value| {
-        let (id, address) = (&member["id"], shown(&member["address"]));
+    let step = |Member { id, address, .. }: &Member| {
         let host: &str = address.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']']);
         format!(
             "\nmember {id} needs `replica = {id}` and a listen.federation at {address} in its configuration, the \

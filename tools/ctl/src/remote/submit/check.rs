@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use assize_api::{CheckAnswer, CheckDetails, ClientPort};
 use assize_tools::events::{EventFile, FileError};
 use assize_wire::ClusterId;
 use assize_wire::routing::Routing;
@@ -33,29 +34,6 @@ pub(super) struct Checked {
 pub(super) struct Wire {
     pub(super) cluster: ClusterId,
     pub(super) addresses: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct Details {
-    cluster: String,
-    shards: u16,
-    routing_seed: String,
-    replicas: Vec<ClientPort>,
-    encoded: Vec<Encoded>,
-}
-
-#[derive(Deserialize)]
-struct ClientPort {
-    host: String,
-    port: u16,
-}
-
-#[derive(Deserialize)]
-struct Encoded {
-    domain: u16,
-    version: u16,
-    payload: String,
-    needs_logic: Option<String>,
 }
 
 /// Ends with an error if the cluster cannot take one of the events.
@@ -104,10 +82,10 @@ fn details_of_samples(
     file: &EventFile,
     survey: &Survey,
     cluster: &Cluster,
-) -> Result<Option<Details>, Ended> {
-    let mut all: Option<Details> = None;
+) -> Result<Option<CheckDetails>, Ended> {
+    let mut all: Option<CheckDetails> = None;
     let mut gather = |_: &Piece, answers: Vec<Value>| {
-        for details in answers.iter().filter_map(|answer| Details::deserialize(&answer["details"]).ok()) {
+        for details in answers.iter().filter_map(|answer| CheckAnswer::deserialize(answer).ok()?.details) {
             match &mut all {
                 Some(all) => all.encoded.extend(details.encoded),
                 None => all = Some(details),
@@ -124,7 +102,7 @@ fn details_of_samples(
     Ok(all)
 }
 
-fn is_encoded_alike(survey: &Survey, details: &Details) -> bool {
+fn is_encoded_alike(survey: &Survey, details: &CheckDetails) -> bool {
     survey.samples.len() == details.encoded.len()
         && survey.samples.iter().zip(&details.encoded).all(|((_, ours), theirs)| {
             ours.as_ref().is_some_and(|(domain, payload)| {

@@ -22,6 +22,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use assize_api::Caller;
 use assize_domain::DomainRegistry;
 use assize_tools::aside;
 use assize_tools::events::{Encoder, EventFile, FileError, Mentions, Run, TableFlags};
@@ -156,7 +157,7 @@ fn run_of(
 /// A run that is sent again must not be older than its keys live: they would be new ones.
 fn not_outlived(run: &Run, cluster: &Cluster, advice: &str) -> Result<Run, Ended> {
     let Some(age) = run.age(SystemTime::now()) else { return Ok(run.clone()) };
-    let live = cluster.document(cluster.about())?["keys_live_ms"].as_u64().map(Duration::from_millis);
+    let live = cluster.read::<Caller>(cluster.about())?.keys_live_ms.map(Duration::from_millis);
     match live {
         Some(live) if age >= live => Err(Ended::Usage(format!(
             "{} began {} s ago, and keys live for {} s: its events may be forgotten, and would take effect again. See \

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::report::Asked;
 use crate::exit::Ended;
-use crate::remote::Cluster;
+use crate::remote::{Cluster, problem_in};
 
 /// Events that go in one request.
 #[derive(Clone, Debug, Default)]
@@ -126,8 +126,7 @@ impl<'a> Pieces<'a> {
 fn is_too_much(ended: &Ended) -> bool {
     match ended {
         Ended::Problem { status: 413, .. } => true,
-        Ended::Problem { document, .. } => document["title"] == "Too much under way",
-        _ => false,
+        _ => problem_in(ended).is_some_and(|problem| problem.title == "Too much under way"),
     }
 }
 

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
+use assize_api::EventAnswer;
 use assize_tools::aside;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::pieces::Piece;
@@ -53,16 +54,17 @@ pub(super) struct Answer<'a> {
 }
 
 impl<'a> Answer<'a> {
-    fn of(json: &'a Value) -> Answer<'a> {
+    /// An `AcceptedAnswer` reads as one without a status.
+    fn of(answer: &'a EventAnswer<'_>) -> Answer<'a> {
         Answer {
-            status: json["status"].as_str(),
-            duplicate: json["duplicate"] == true,
-            slot: json["slot"].as_u64(),
-            failed: json["failed"].as_u64().map(|failed| failed as usize),
-            reason: json["reason"].as_u64(),
-            reason_text: json["reason_text"].as_str(),
-            response: &json["response"],
-            deadline_ns: json["deadline_ns"].as_u64(),
+            status: Some(&*answer.status).filter(|status| !status.is_empty()),
+            duplicate: answer.duplicate,
+            slot: answer.slot,
+            failed: answer.failed,
+            reason: answer.reason.map(u64::from),
+            reason_text: answer.reason_text.as_deref(),
+            response: &answer.response,
+            deadline_ns: Some(answer.deadline_ns),
         }
     }
 
@@ -113,6 +115,10 @@ impl<'a> Answer<'a> {
             (Some(expect), Some(reason)) => write!(out, "  expected was {expect} (reason {reason})"),
         }
     }
+}
+
+fn read(json: &Value) -> Result<EventAnswer<'_>, Ended> {
+    EventAnswer::deserialize(json).map_err(|error| Ended::Io("reading an answer".to_owned(), error.into()))
 }
 
 fn push_number(out: &mut String, before: &str, number: u64) {
@@ -199,7 +205,8 @@ impl<'a, 'p> Report<'a, 'p> {
     ) -> Result<(), Ended> {
         let mut undecided = None;
         for (sent, mut json) in piece.events.iter().zip(answers) {
-            let (asked, answer) = (sent.asked(), Answer::of(&json));
+            let whole: EventAnswer<'_> = read(&json)?;
+            let (asked, answer) = (sent.asked(), Answer::of(&whole));
             let why = match answer.status {
                 _ if answer.is_as_expected(&asked) => None,
                 Some("full") => Some("the cluster's table of keys is full"),
@@ -214,9 +221,10 @@ impl<'a, 'p> Report<'a, 'p> {
             if let (true, None, Some(members)) = (only_accepted, why, json.as_object_mut()) {
                 members.retain(|member, _| ["key", "deadline", "deadline_ns"].contains(&member.as_str()));
             }
-            self.tell(&asked, &Answer::of(&json), || {
+            let told: EventAnswer<'_> = read(&json)?;
+            self.tell(&asked, &Answer::of(&told), || {
                 let mut document = json.clone();
-                document["line"] = asked.line_of(&Answer::of(&json)).into();
+                document["line"] = asked.line_of(&Answer::of(&told)).into();
                 document["key_text"] = asked.key.into();
                 document["entities"] = asked.entities().collect();
                 document
@@ -351,7 +359,7 @@ mod tests {
 
     fn text_of(answer: &Value, asked: &Asked<'_>) -> String {
         let mut text = String::new();
-        Answer::of(answer).write(asked, &mut text).expect("a string takes it");
+        Answer::of(&read(answer).expect("an answer")).write(asked, &mut text).expect("a string takes it");
         text
     }
 
@@ -386,8 +394,14 @@ mod tests {
             (Some("duplicate"), None, true),
         ] {
             let asked = Asked { expect, reason, ..Asked::default() };
-            assert_eq!(Answer::of(&rejected).is_as_expected(&asked), is, "{expect:?}");
+            assert_eq!(
+                Answer::of(&read(&rejected).expect("an answer")).is_as_expected(&asked),
+                is,
+                "{expect:?}"
+            );
         }
-        assert!(Answer::of(&json!({"key": "k"})).is_as_expected(&Asked::default()));
+        assert!(
+            Answer::of(&read(&json!({"key": "k"})).expect("an answer")).is_as_expected(&Asked::default())
+        );
     }
 }

@@ -3,12 +3,12 @@
 use std::collections::{HashSet, VecDeque};
 use std::time::{Duration, Instant};
 
+use assize_api::ShardStatus;
 use assize_client::{AnswerOwned, Client};
 use assize_domain::{DomainId, EntityId};
 use assize_wire::routing::Routing;
 
 use super::partition::{Item, Partition, What};
-use crate::replicas::Table;
 use crate::{Bridge, Failure};
 
 /// What one reader knows of the tables of entities.
@@ -60,14 +60,14 @@ impl Room {
     }
 
     /// Asks until the budget is enough, or the figures include all that this reader has sent.
-    fn look(&mut self, bridge: &Bridge, wanted: u64) -> Result<Vec<Table>, Failure> {
+    fn look(&mut self, bridge: &Bridge, wanted: u64) -> Result<Vec<ShardStatus>, Failure> {
         let began = Instant::now();
         loop {
             // The own replica may be cut off from the others.
             let tables = bridge.replicas.tables(began.elapsed() > Duration::from_millis(100))?;
             let executed = tables.iter().map(|table| table.executed_slot).min().unwrap_or(0);
             self.sent.retain(|(slot, _)| *slot > executed);
-            let least = tables.iter().map(|table| table.free() / SHARES).min().unwrap_or(0);
+            let least = tables.iter().map(|table| free(table) / SHARES).min().unwrap_or(0);
             (self.budget, self.looked) =
                 (least.saturating_sub(self.sent.iter().map(|sent| sent.1).sum()), Instant::now());
             if self.budget >= wanted || self.sent.is_empty() {
@@ -85,13 +85,13 @@ impl Room {
     fn ration(
         &self,
         client: &mut Client,
-        tables: &[Table],
+        tables: &[ShardStatus],
         busy: &mut [&mut Partition<'_>],
     ) -> Result<(), Failure> {
         let routing = Routing { seed: client.welcome().routing_seed, shards: tables.len() as u16 };
         let (mut absent, mut shares) = (
             self.absent(client, busy)?,
-            tables.iter().map(|of| of.free().div_ceil(SHARES)).collect::<Vec<_>>(),
+            tables.iter().map(|of| free(of).div_ceil(SHARES)).collect::<Vec<_>>(),
         );
         for partition in busy {
             let Some(open) = &mut partition.open else { continue };
@@ -100,7 +100,7 @@ impl Room {
                 let new = entities(item).iter().filter(|id| absent.contains(&(domain, **id)));
                 let homes: Vec<usize> = new.map(|id| routing.home_of(domain, *id).0.into()).collect();
                 if homes.iter().any(|home| shares[*home] == 0) {
-                    full_at = (at == 0 && homes.iter().any(|home| tables[*home].free() == 0))
+                    full_at = (at == 0 && homes.iter().any(|home| free(&tables[*home]) == 0))
                         .then_some(item.next - 1);
                     open.allowed = at;
                     break;
@@ -146,6 +146,10 @@ impl Room {
         }
         Ok(absent)
     }
+}
+
+fn free(table: &ShardStatus) -> u64 {
+    table.entities_capacity.saturating_sub(table.entities)
 }
 
 fn entities(item: &Item) -> &[EntityId] {

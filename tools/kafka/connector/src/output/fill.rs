@@ -4,8 +4,8 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
+use assize_api::EntityPage;
 use assize_tools::aside;
-use serde::Deserialize;
 
 use super::handover::{Found, Holder};
 use super::outcome::State;
@@ -26,13 +26,6 @@ pub(super) struct Fill {
     ahead: HashMap<(usize, String), u64>,
 }
 
-#[derive(Deserialize)]
-struct Page<'a> {
-    #[serde(borrow)]
-    entities: Vec<State<'a>>,
-    next: Option<String>,
-}
-
 impl Fill {
     /// Sends the next page in the open transaction. After the last one the position says that `states` is whole.
     pub(super) fn step(&mut self, bridge: &Bridge, holder: &mut Holder<'_>) -> Result<(), Failure> {
@@ -49,7 +42,7 @@ impl Fill {
             .replicas
             .entities(domain, self.from.as_deref())
             .map_err(|failure| format!("filling `states`: {failure}"))?;
-        let page: Page<'_> =
+        let page: EntityPage<State<'_>> =
             serde_json::from_str(&text).map_err(|_| "the replica's list of entities cannot be read")?;
         let (output, mut piece) = (Output::new(bridge, bridge.out()?), Piece::default());
         for state in &page.entities {

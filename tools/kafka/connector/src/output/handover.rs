@@ -175,13 +175,14 @@ impl<'a> Holder<'a> {
         let value: serde_json::Value =
             serde_json::from_slice(record.value().unwrap_or(b"null")).unwrap_or_default();
         Ok(match place[3].checked_sub(1) {
-            None => value["time_ns"] == line["time_ns"],
+            None => value["time_ns"] == line.time_ns,
             Some(at) => {
-                let change = &line["changes"][at as usize];
+                let change = line.changes.as_ref().and_then(|changes| changes.get(at as usize));
                 let is_named =
                     |entity: &str| record.key().is_some_and(|key| key.ends_with(entity.as_bytes()));
-                change["entity"].as_str().is_some_and(is_named)
-                    && change["state_bytes"] == value["state_bytes"]
+                change.is_some_and(|change| {
+                    is_named(&change.entity) && change.state_bytes.as_deref() == value["state_bytes"].as_str()
+                })
             }
         })
     }

@@ -79,7 +79,7 @@ impl Position {
             Err(Refusal::Gone(_)) => Standing::Unproven,
             // No two clusters give a slot the same nanosecond.
             Ok(_) => match bridge.replicas.outcome_at(place)? {
-                Some(line) if line["time_ns"] == self.time_ns => Standing::Inherited,
+                Some(line) if line.time_ns == self.time_ns => Standing::Inherited,
                 _ => Standing::Foreign,
             },
         })

@@ -1,0 +1,64 @@
+//! The answers of `/v1/entities` and `/v1/domains`.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// An entity that exists.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct EntityAnswer {
+    /// The name of its domain.
+    pub domain: String,
+    /// Its name, or its id in hexadecimal.
+    pub entity: String,
+    /// How it was read.
+    pub consistency: ReadConsistency,
+    /// A published slot at which this holds: the last one in which the entity's shard had a part, or a verified read's
+    /// own. Later changes are found after it.
+    pub slot: u64,
+    /// The state, in its domain's own words; `null` if that has no form in JSON.
+    pub state: Value,
+    /// The same in bytes, in base64.
+    #[cfg_attr(feature = "schemas", schemars(pattern(crate::schemas::BASE64)))]
+    pub state_bytes: String,
+}
+
+/// How fresh a read is, and how sure.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "lowercase")]
+pub enum ReadConsistency {
+    /// It sees every event that was answered before. The leader answers it.
+    #[default]
+    Linearizable,
+    /// It holds at some slot that this replica has published.
+    Local,
+    /// It is an event in the log, whose outcome enough replicas computed alike. It costs what an event costs.
+    Verified,
+}
+
+/// One page of a list of entities.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct EntityPage<E> {
+    /// They are in no order, and may be none.
+    pub entities: Vec<E>,
+    /// Where the list goes on; `null` at its end.
+    pub next: Option<String>,
+}
+
+/// A domain of the replica's program.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct DomainAnswer {
+    /// Its name.
+    pub name: String,
+    /// Its number.
+    pub id: u16,
+    /// The versions of its logic that the program has.
+    pub versions: Vec<u16>,
+    /// The JSON Schemas of the newest, under `event`, `states`, `response` and `reason`; `null` if it has none.
+    pub schema: Option<Value>,
+}

@@ -1,0 +1,36 @@
+//! The answers of the HTTP interface, as types. The server writes them, the tools read them, and the schemas in
+//! `engine/http/openapi.json` are derived from them. This crate does no I/O, and knows nothing of the engine.
+//!
+//! A tool may meet a replica of another release. So a reader ignores an unknown member, and a missing member gets its
+//! default. Where a default would mislead, the member is an `Option`.
+//!
+//! The comments of the types and their members are the descriptions in the schemas.
+//!
+//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+#![forbid(unsafe_code)]
+
+mod cluster;
+mod entities;
+mod events;
+mod outcomes;
+mod problem;
+mod received;
+#[cfg(feature = "schemas")]
+mod schemas;
+mod status;
+
+pub use cluster::{
+    Caller, ClusterStatus, LeadershipAnswer, Member, Members, ReplicaSeen, Role, Source, Sources,
+    UpgradeAnswer, Wish,
+};
+pub use entities::{DomainAnswer, EntityAnswer, EntityPage, ReadConsistency};
+pub use events::{AcceptedAnswer, CheckAnswer, CheckDetails, ClientPort, Encoded, EventAnswer, Refusal};
+pub use outcomes::{Change, Outcome, TransactionPart};
+pub use problem::Problem;
+pub use received::Received;
+#[cfg(feature = "schemas")]
+pub use schemas::schemas;
+pub use status::{
+    Alarm, Checkpoints, CoreStatus, DomainStatus, EngineStatus, KafkaStatus, KafkaTask, LogStatus,
+    ShardStatus, Slots, StageStatus, Status,
+};
