@@ -85,7 +85,7 @@ pub(crate) fn array(
             )
         } else {
             let Some((event, one)) = answered.next() else { break };
-            serde_json::to_writer(&mut text, &texts.answer(domains, event, one))
+            write(&texts.answer(domains, event, one), &mut text)
         };
         written.unwrap_or_else(|error| panic!("an answer cannot be written into memory: {error}"));
         text.push(b',');
@@ -95,5 +95,69 @@ pub(crate) fn array(
     text
 }
 
+/// The same bytes as serde writes. The usual answer takes a short way, because its texts are digits, letters and
+/// punctuation: looking for escapes in them and in the names took a tenth of an event's time.
+fn write(answer: &EventAnswer<'_>, text: &mut Vec<u8>) -> serde_json::Result<()> {
+    let EventAnswer {
+        key,
+        deadline_ns,
+        deadline,
+        status,
+        duplicate: false,
+        failed: None,
+        reason: None,
+        reason_text: None,
+        reason_name: None,
+        slot: Some(slot),
+        response,
+        response_bytes,
+        responses: None,
+        responses_bytes: None,
+    } = answer
+    else {
+        return serde_json::to_writer(text, answer);
+    };
+    let mut digits = itoa::Buffer::new();
+    let mut member = |before: &str, value: &str| {
+        text.extend_from_slice(before.as_bytes());
+        text.extend_from_slice(value.as_bytes());
+    };
+    member(r#"{"key":""#, key);
+    member(r#"","deadline_ns":"#, digits.format(*deadline_ns));
+    member(r#","deadline":""#, deadline);
+    member(r#"","status":""#, status);
+    member(r#"","duplicate":false,"slot":"#, digits.format(*slot));
+    text.extend_from_slice(br#","response":"#);
+    serde_json::to_writer(&mut *text, response)?;
+    text.extend_from_slice(br#","response_bytes":""#);
+    text.extend_from_slice(response_bytes.as_bytes());
+    text.extend_from_slice(br#""}"#);
+    Ok(())
+}
+
 /// Most answers are shorter, so the text seldom has to move.
 const ANSWER_BYTES: usize = 320;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_short_way_writes_what_serde_does() {
+        let usual = EventAnswer {
+            key: "0f".into(),
+            deadline_ns: u64::MAX,
+            deadline: moment::to_text(7).into(),
+            status: "applied".into(),
+            slot: Some(3),
+            response: serde_json::json!({"name": "a \"b\""}),
+            response_bytes: "+/8=".into(),
+            ..EventAnswer::default()
+        };
+        for answer in [EventAnswer { duplicate: true, ..usual.clone() }, usual] {
+            let mut text = Vec::new();
+            write(&answer, &mut text).expect("memory");
+            assert_eq!(String::from_utf8(text).ok(), serde_json::to_string(&answer).ok());
+        }
+    }
+}

@@ -6,6 +6,7 @@
 //! takes effect once.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::fmt;
 use std::sync::Arc;
 
@@ -61,7 +62,7 @@ struct EventBody<'a> {
     /// The domain.
     domain: Option<DomainName>,
     /// The event, in its domain's own words.
-    event: Option<ExactJson>,
+    event: Option<EventJson>,
     /// The version of the domain's layouts.
     #[serde(default, deserialize_with = "perhaps_number")]
     version: Option<u16>,
@@ -77,6 +78,26 @@ struct EventBody<'a> {
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(transparent)]
 struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+
+/// It takes over the memory of the last one. Most events of a list have the same members, and so cost no allocation.
+#[derive(Clone, Debug, PartialEq)]
+struct EventJson(Value);
+
+thread_local! {
+    static SPARE_JSON: Cell<Value> = const { Cell::new(Value::Null) };
+}
+
+impl<'de> Deserialize<'de> for EventJson {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<EventJson, D::Error> {
+        ExactJson::reusing(SPARE_JSON.take(), from).map(|ExactJson(json)| EventJson(json))
+    }
+}
+
+impl Drop for EventJson {
+    fn drop(&mut self) {
+        SPARE_JSON.set(self.0.take());
+    }
+}
 
 impl Named for EventBody<'_> {
     const NAME: &'static str = "an event";
@@ -270,6 +291,8 @@ impl Reader<'_> {
             self.is_careful = true;
             read = self.pass(body);
         }
+        // One caller's JSON, which may be huge, does not outlive its request.
+        SPARE_JSON.take();
         match (self.problem, read) {
             (Some(problem), _) => Err(problem),
             (None, Ok(())) => Ok(self.taken),
@@ -432,7 +455,7 @@ fn event(domains: &DomainRegistry, body: &EventBody) -> Result<NewEvent, Problem
         (None, None) => return Err(Problem::malformed("missing field `domain`".to_owned())),
     };
     let Payload { version, bytes } = match (&body.event, body.version, &body.payload) {
-        (Some(ExactJson(event)), None, None) => event_of(domains, domain, event)?,
+        (Some(EventJson(event)), None, None) => event_of(domains, domain, event)?,
         (None, Some(version), Some(Text(payload))) => match STANDARD.decode(&**payload) {
             Ok(bytes) => Payload { version, bytes },
             Err(error) => return Err(Problem::malformed(format!("the payload is not base64: {error}"))),

@@ -12,13 +12,13 @@ use serde_json::Value;
 pub struct EventAnswer<'a> {
     /// The key as the engine has it, in hexadecimal: of a text, the first half of its blake3.
     #[serde(borrow)]
-    #[cfg_attr(feature = "schemas", schemars(pattern(crate::schemas::KEY)))]
+    #[cfg_attr(feature = "schemas", schemars(with = "crate::schemas::Key"))]
     pub key: Cow<'a, str>,
     /// The deadline that it went with.
     pub deadline_ns: u64,
     /// The same as a text, to the nanosecond.
     #[serde(borrow)]
-    #[cfg_attr(feature = "schemas", schemars(pattern(crate::schemas::MOMENT)))]
+    #[cfg_attr(feature = "schemas", schemars(with = "crate::schemas::Moment"))]
     pub deadline: Cow<'a, str>,
     /// How it ended. An `unknown` event may have taken effect, and may still. One event by itself is only `applied` or
     /// `rejected`: else the answer is a problem.
@@ -88,12 +88,12 @@ pub struct Refusal<'a> {
 #[serde(default)]
 pub struct AcceptedAnswer {
     /// The key as the engine has it, in hexadecimal.
-    #[cfg_attr(feature = "schemas", schemars(pattern(crate::schemas::KEY)))]
+    #[cfg_attr(feature = "schemas", schemars(with = "crate::schemas::Key"))]
     pub key: String,
     /// The deadline that it goes with.
     pub deadline_ns: u64,
     /// The same as a text, to the nanosecond.
-    #[cfg_attr(feature = "schemas", schemars(pattern(crate::schemas::MOMENT)))]
+    #[cfg_attr(feature = "schemas", schemars(with = "crate::schemas::Moment"))]
     pub deadline: String,
 }
 

@@ -21,10 +21,10 @@ pub struct Outcome<'a> {
     /// Stream time of its slot, in nanoseconds.
     pub time_ns: u64,
     /// The same as a text, to the nanosecond.
-    #[cfg_attr(feature = "schemas", schemars(pattern(crate::schemas::MOMENT)))]
+    #[cfg_attr(feature = "schemas", schemars(with = "crate::schemas::Moment"))]
     pub time: Cow<'a, str>,
     /// The event's key, in hexadecimal.
-    #[cfg_attr(feature = "schemas", schemars(pattern(crate::schemas::KEY)))]
+    #[cfg_attr(feature = "schemas", schemars(with = "crate::schemas::Key"))]
     pub key: String,
     /// The event's domain: its name, or its number if the program lacks it. An event that cannot be read has none.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -1,8 +1,8 @@
 //! The JSON Schemas of the answers.
 
-use schemars::Schema;
 use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
+use schemars::{JsonSchema, Schema};
 use serde_json::{Map, Value};
 
 use crate::{
@@ -52,6 +52,15 @@ fn tidy(schema: &mut Schema) {
     }
 }
 
-pub(crate) const KEY: &str = "^[0-9a-f]{32}$";
+/// An idempotency key as the engine has it, in hexadecimal.
+#[derive(JsonSchema)]
+#[expect(dead_code, reason = "only its schema is used")]
+pub(crate) struct Key(#[schemars(pattern("^[0-9a-f]{32}$"))] String);
+
+/// A point in time, to the nanosecond, for programs that read every number as a double.
+#[derive(JsonSchema)]
+#[expect(dead_code, reason = "only its schema is used")]
+pub(crate) struct Moment(#[schemars(pattern(MOMENT))] String);
+
+const MOMENT: &str = r"^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}\.[0-9]{9}Z$";
 pub(crate) const BASE64: &str = "^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$";
-pub(crate) const MOMENT: &str = r"^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}\.[0-9]{9}Z$";

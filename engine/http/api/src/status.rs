@@ -56,7 +56,7 @@ pub struct Status {
     /// The highest published stream time.
     pub stream_time_ns: u64,
     /// The same as a text, to the nanosecond.
-    #[cfg_attr(feature = "schemas", schemars(pattern(crate::schemas::MOMENT)))]
+    #[cfg_attr(feature = "schemas", schemars(with = "crate::schemas::Moment"))]
     pub stream_time: String,
     /// Results found to differ that ought to be the same, of this replica or of another.
     pub divergences: u64,
