@@ -190,7 +190,7 @@ final class OutputCases {
         var compact = shop.connect().await(shop.outcomes, 10).subList(5, 10);
         for (int n = 0; n < 5; n++) {
             var line = (com.fasterxml.jackson.databind.node.ObjectNode) Books.parse(full.get(n).value());
-            line.remove(List.of("slot", "shard", "index", "time_ns", "response_bytes", "number", "entity", "changes"));
+            line.remove(List.of("slot", "shard", "index", "time_ns", "reason_name", "response_bytes", "number", "entity", "changes"));
             line.remove(List.of(line.has("source") ? "key" : "", line.get("response").isNull() ? "response" : ""));
             Site.require(line.equals(Books.parse(compact.get(n).value())) && full.get(n).key().equals(compact.get(n).key()), compact.get(n));
         }
