@@ -8,6 +8,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 use crate::exit;
+pub use crate::generate::{GenerateCommand, Language};
 pub use crate::remote::members::MembersCommand;
 
 /// Queries and operates a running cluster, and inspects a stopped replica.
@@ -67,6 +68,8 @@ pub enum Command {
     Backup(BackupCommand),
     /// Make a replica of a new cluster from a backup
     Restore(RestoreCommand),
+    /// Print a domain's types for the client in Python, TypeScript, Java or Go
+    Generate(GenerateCommand),
     /// Print completions for a shell
     Completions(CompletionsCommand),
 }

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | [`cli`] | the command line |
 //! | [`exit`] | how it ends: errors and exit codes |
+//! | `generate` | a domain's types for the clients of other languages |
 //! | `ids` | entities by their ids |
 //! | `agreed` | what a cluster agreed on, from any replica's directory |
 //! | `print` | the same answer for people and for programs |
@@ -25,6 +26,7 @@ mod agreed;
 mod backup;
 pub mod cli;
 pub mod exit;
+mod generate;
 mod ids;
 mod print;
 mod rejoin;
@@ -138,6 +140,7 @@ fn carry_out(
             cli::Backup::List(command) => backup::list(&command, printer),
         },
         Command::Restore(command) => backup::restore(&command, domains, printer),
+        Command::Generate(command) => generate::generate(&command, printer),
         Command::Completions(command) => {
             clap_complete::generate(command.shell, &mut Cli::command(), "assizectl", &mut io::stdout());
             Ok(Exit::Success)

@@ -278,7 +278,7 @@ pub(crate) fn shown(value: &Value) -> String {
 }
 
 /// A text as part of a path.
-fn in_path(text: &str) -> String {
+pub(crate) fn in_path(text: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b':' | b'~');
     text.bytes()
         .map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
