@@ -20,7 +20,25 @@ from . import processes
 from .checks import PATIENCE_S, Failure, Json, require, wait_until
 
 HOST = "127.0.0.1"
-RIGHTS = {"teller": ["submit bank", "read", "follow"]}
+RIGHTS = {"teller": ["submit bank", "submit post", "read", "follow"]}
+SMALL = """\
+[http]
+waiting_max = 65536
+[limits]
+stripe_bytes = "256KiB"
+stripe_events = 1024
+window = 4
+connections_max = 64
+[log]
+segment_bytes = "4MiB"
+segments_ahead = 5
+bytes_max = "1GiB"
+checkpoint_bytes = "64MiB"
+[outcomes]
+changes = true
+"""
+# An identity with a certificate, for the examples of the pages.
+SHOP = '[shop]\ncertificates = ["shop.client.assize"]\nmay = ["submit bank", "read", "follow"]'
 
 
 @dataclass(frozen=True)
@@ -30,16 +48,27 @@ class Shape:
     ttl_s: int = 3600
     tls: bool = False
     replicas: int = 3
+    spares: int = 0
+    """Machines that join later."""
     shards: int = 2
     keys: int = 100_000
+    small: bool = True
+    """Small buffers and files let a replica start quickly. A benchmark takes the defaults."""
 
 
-def server_program(folder: Path) -> Path:
-    """The server that has the domain `bank` beside the bundled ones."""
-    for program in [folder / "more_domains", folder / "examples/more_domains"]:
-        if program.is_file():
-            return program
-    raise Failure(f"{folder} has no more_domains: run `cargo build --bins --example more_domains`, or set ASSIZE_BIN")
+@dataclass(frozen=True)
+class Programs:
+    """`more_domains` is the server with the typed domains `bank` and `post`. Plain `assize` has only the bundled ones."""
+
+    server: Path
+    ctl: Path
+
+    @staticmethod
+    def of(folder: Path, server: str) -> "Programs":
+        found = [path for path in (folder / server, folder / "examples" / server) if path.is_file()]
+        if not found or not (folder / "assizectl").is_file():
+            raise Failure(f"{folder} lacks {server} or assizectl: run `cargo build --bins --example more_domains`, or set ASSIZE_BIN")
+        return Programs(found[0], folder / "assizectl")
 
 
 def reserve_port() -> tuple[int, socket.socket]:
@@ -56,12 +85,18 @@ def reserve_port() -> tuple[int, socket.socket]:
 
 
 class Cluster:
-    def __init__(self, program: Path, shape: Shape, folder: Path) -> None:
-        self.program, self.shape, self.folder = program, shape, folder
+    def __init__(self, programs: Programs, shape: Shape, folder: Path) -> None:
+        self.programs, self.program, self.ctl, self.shape, self.folder = programs, programs.server, programs.ctl, shape, folder
+        self.has_bank = self.program.name == "more_domains"
+        self._members = list(range(shape.replicas))
+        machines = shape.replicas + shape.spares
         self.id = "1" + os.urandom(16).hex()[1:]
         self.tokens: dict[str, str] = {}
-        self._reserved = [reserve_port() for _ in range(2 * shape.replicas)]
-        self.ports = [port for port, _ in self._reserved[: shape.replicas]]
+        self._reserved = [reserve_port() for _ in range(3 * machines)]
+        ports = [port for port, _ in self._reserved]
+        self.ports = ports[:machines]
+        self.wires = [f"{HOST}:{port}" for port in ports[machines : 2 * machines]]
+        self._peers = [f"{HOST}:{port}" for port in ports[2 * machines :]]
         self.urls = [f"{'https' if shape.tls else 'http'}://{HOST}:{port}" for port in self.ports]
         self._running: dict[int, processes.Process] = {}
         self._frozen: set[int] = set()
@@ -74,29 +109,51 @@ class Cluster:
         return log.read_text()
 
     def format(self) -> None:
-        shape, peers = self.shape, [f"{HOST}:{port}" for port, _ in self._reserved[self.shape.replicas :]]
+        shape, peers = self.shape, self._peers
         self.command("secret", "assize-secret")
         if shape.tls:
             self._make_identities()
         agreed = f"--replicas {shape.replicas} --cluster {self.id} --routing-seed 5 --body-seed 6 --warden-ttl {shape.ttl_s}s"
-        agreed += f" --warden-capacity {shape.keys} --entity-capacity 40000 --stripe-bytes-max 256KiB"
+        agreed += f" --warden-capacity {shape.keys} --entity-capacity 40000" + (" --stripe-bytes-max 256KiB" if shape.small else "")
         for at, port in enumerate(self.ports):
             (self.folder / f"{at}.toml").write_text(
                 f'replica = {at}\ndata_directory = "data-{at}"\n'
                 f"[cores]\nassignments = [{{ cpu = 0, shards = {list(range(shape.shards))} }}]\npin = false\n"
-                f'[listen]\nclient = "{HOST}:0"\nfederation = "{peers[at]}"\nhttp = "{HOST}:{port}"\n'
-                f"[federation]\nreplicas = {json.dumps(peers if shape.replicas > 1 else [])}\n"
-                "[http]\nwaiting_max = 65536\n"
-                '[limits]\nstripe_bytes = "256KiB"\nstripe_events = 1024\nwindow = 4\nconnections_max = 64\n'
-                '[log]\nsegment_bytes = "4MiB"\nsegments_ahead = 5\nbytes_max = "1GiB"\ncheckpoint_bytes = "64MiB"\n'
-                "[outcomes]\nchanges = true\n[logic]\ninventory = 3\nbank = 1\n"
+                f'[listen]\nclient = "{self.wires[at]}"\nfederation = "{peers[at]}"\nhttp = "{HOST}:{port}"\n'
+                f"[federation]\nreplicas = {json.dumps(peers[: shape.replicas] if shape.replicas > 1 else [])}\n"
+                + (SMALL if shape.small else "")
+                + "[logic]\ninventory = 3\n"
+                + ("bank = 1\npost = 1\n" if self.has_bank else "")
                 + (f'[tls]\nidentity = "tls/replica-{at}.pem"\naccess = "tls/access.toml"\n' if shape.tls else "")
             )
+        for at in self._members:
             self.command("format", "--config", f"{at}.toml", *agreed.split())
+
+    def add_spares(self) -> None:
+        """Returns when they vote."""
+        spares, http = range(self.shape.replicas, len(self.ports)), ["--http", self.urls[0]]
+        (self.folder / "agreed.json").write_text(self.command("ctl", "agreed", "--data", "data-0", "--json"))
+        self.command("ctl", "members", "add", *(self._peers[at] for at in spares), *http)
+        for at in spares:
+            self.command("ctl", "join", "--config", f"{at}.toml", "--agreed", "agreed.json", *http)
+        self._members += spares
+        self.heal()
+        wait_until("the new members vote", lambda: all(member["role"] == "voter" for member in self.ask("/v1/members")["members"]))
+
+    def remove(self, *replicas: int) -> None:
+        """Returns when they are no members any more, and have stopped."""
+        self.command("ctl", "members", "remove", *map(str, replicas), "--confirm", "--http", self.urls[0])
+        self._members = [at for at in self._members if at not in replicas]
+        leaving = [self._running.pop(at) for at in replicas]
+        wait_until("the members are gone", lambda: [member["id"] for member in self.ask("/v1/members")["members"]] == self._members)
+        for process in leaving:
+            processes.end(process)
 
     def _make_identities(self) -> None:
         self.command("certificates", "tls", "--replicas", ",".join([HOST] * self.shape.replicas))
+        self.command("certificates", "tls", "--client", "shop")
         with open(self.folder / "tls/access.toml", "a", encoding="utf-8") as access:
+            print(f"\n{SHOP}", file=access)
             for name, rights in RIGHTS.items():
                 printed = self.command("token")
                 self.tokens[name] = re.findall(r"^assize_\w+", printed, re.MULTILINE)[0]
@@ -105,7 +162,7 @@ class Cluster:
 
     def heal(self) -> None:
         """Thaws and starts all replicas, and waits until each of them serves."""
-        for at in range(self.shape.replicas):
+        for at in self._members:
             if at in self._frozen:
                 self._running[at].send_signal(signal.SIGCONT)
             elif at not in self._running:
@@ -210,17 +267,22 @@ class Cluster:
         """Waits until so many are published."""
         return [json.loads(line) for line in self._ask_any(f"/v1/outcomes?from={after}&limit={limit}").splitlines()]
 
+    def outcomes_now(self, after: str) -> list[Json]:
+        return [json.loads(line) for line in self._ask_any(f"/v1/outcomes?from={after}&follow=false").splitlines()]
+
 
 @contextmanager
-def running(program: Path, shape: Shape, folder: Path) -> Iterator[Cluster]:
+def running(programs: Programs, shape: Shape, folder: Path) -> Iterator[Cluster]:
     folder.mkdir()
-    cluster = Cluster(program, shape, folder)
+    cluster = Cluster(programs, shape, folder)
     try:
         cluster.format()
         cluster.heal()
         # The leader switches the domains' logic on a moment after the start.
         probes = [{"domain": "bank", "event": {"deposit": {"account": "nobody", "amount": 1}}}]
-        wait_until("the bank takes events", lambda: cluster.ask("/v1/events", probes)[0]["status"] == "rejected")
+        probes += [{"domain": "post", "event": {"scan": {"parcels": [0], "times": 1}}}]
+        if cluster.has_bank:
+            wait_until("the domains take events", lambda: all(each["status"] == "rejected" for each in cluster.ask("/v1/events", probes)))
         yield cluster
     finally:
         cluster.stop()

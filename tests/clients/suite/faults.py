@@ -7,11 +7,29 @@ import threading
 from .checks import PATIENCE_S, require
 from .proxy import Exchange, Reply, Rule
 
+STRANGER = Reply(404, {"content-type": "text/html"}, b"<h1>Not Found</h1>")
+
 
 def on_events(*rules: Rule, then: Rule = Exchange.relay) -> Rule:
     """Each rule takes one request with events, and `then` takes the later ones. All other requests pass."""
     turns = itertools.chain(rules, itertools.repeat(then))
     return lambda exchange: (next(turns) if exchange.submits else Exchange.relay)(exchange)
+
+
+def at_door(door: int, rule: Rule) -> Rule:
+    return lambda exchange: (rule if exchange.door == door else Exchange.relay)(exchange)
+
+
+def at_first_door(rule: Rule) -> Rule:
+    """The address that gets the first event or read has the fault from then on."""
+    doors: list[int] = []
+
+    def choose(exchange: Exchange) -> None:
+        if exchange.submits or exchange.path.startswith("/v1/entities/"):
+            doors.append(exchange.door)
+        (rule if doors[:1] == [exchange.door] else Exchange.relay)(exchange)
+
+    return choose
 
 
 def problem(status: int, title: str, **members: object) -> Reply:

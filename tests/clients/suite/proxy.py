@@ -84,7 +84,7 @@ class Exchange:
         # A client that learned the replicas' own addresses would get around the faults.
         cluster = reply.json()
         for member in cluster["replicas"]:
-            member["http"] = f"{HOST}:{self._proxy.ports[member['replica']]}"
+            member["http"] = member["http"] and f"{HOST}:{self._proxy.ports[member['replica']]}"
         return reply.with_json(cluster)
 
     def forward_until(self, pattern: bytes) -> tuple[Reply, bytes]:

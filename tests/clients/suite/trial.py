@@ -4,21 +4,34 @@ import os
 import threading
 import traceback
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from .checks import PATIENCE_S, Failure, Json, equal, has, require
-from .cluster import Cluster, Shape
+from .cluster import Cluster, Shape, running
 from .driver import Driver
 from .proxy import Proxy
+
+TOP = Path(__file__).resolve().parents[3]
+INSTALL_LIMIT_S = 900
 
 
 @dataclass(frozen=True)
 class Client:
-    """A language, and the folder into which it is installed."""
+    """A language, and the folder into which it is installed. `python-sync` is the package `python` with `driver-sync`."""
 
     language: str
     folder: Path
+    has_programs: threading.Event = field(default_factory=threading.Event)
+
+    @property
+    def script(self) -> Path:
+        return TOP / "tools/clients" / self.language / "run"
+
+    @property
+    def driver(self) -> Path:
+        return self.folder / ("driver-sync" if self.language == "python-sync" else "driver")
 
 
 @dataclass(frozen=True)
@@ -29,6 +42,7 @@ class Case:
     shape: Shape = field(default_factory=Shape)
     alone: bool = False
     fresh: bool = False
+    languages: tuple[str, ...] | None = None
 
     @property
     def name(self) -> str:
@@ -74,6 +88,7 @@ class Trial:
     def __init__(self, client: Client, other: Client, cluster: Cluster, meeting: Meeting) -> None:
         self.client, self.other, self.cluster, self._meeting = client, other, cluster, meeting
         self.proxy = Proxy(cluster)
+        self._proxies = [self.proxy]
         self.note = ""
         self._drivers: list[Driver] = []
 
@@ -81,8 +96,16 @@ class Trial:
         """Waits for the other languages, and runs the action once. Whatever harms the cluster goes through here."""
         self._meeting.meet(action)
 
+    def second_proxy(self) -> Proxy:
+        """Keeps the requests of another driver apart."""
+        self._proxies.append(Proxy(self.cluster))
+        return self._proxies[-1]
+
+    def own_replica(self, *, tls: bool) -> AbstractContextManager[Cluster]:
+        return running(self.cluster.programs, Shape(replicas=1, shards=1, tls=tls), self.cluster.folder / self.name())
+
     def start(self, client: Client) -> Driver:
-        self._drivers.append(Driver(client.folder / "driver", self.log()))
+        self._drivers.append(Driver(client.driver, self.log()))
         return self._drivers[-1]
 
     def dismiss(self, driver: Driver) -> None:
@@ -139,7 +162,7 @@ class Trial:
             case.body(self)
             for driver in self._drivers:
                 driver.finish()
-            equal("requests that the proxy could not handle", self.proxy.errors[:1], [])
+            equal("requests that the proxy could not handle", [error for proxy in self._proxies for error in proxy.errors][:1], [])
             return ""
         except Failure as failure:
             return "\n".join([str(failure), *self.proxy.errors[:1]])
@@ -149,4 +172,5 @@ class Trial:
             self._meeting.leave()
             for driver in self._drivers:
                 driver.kill()
-            self.proxy.close()
+            for proxy in self._proxies:
+                proxy.close()

@@ -23,7 +23,7 @@ type addresses struct {
 	all     []string
 	given   int
 	current string
-	// unfit holds the addresses whose last answer showed that they do not lead to this cluster.
+	// unfit has each address that failed since the last answer, and tells whether it does not lead to this cluster.
 	unfit map[string]bool
 	// failure is the last failure since the last answer.
 	failure error
@@ -81,8 +81,8 @@ func (a *addresses) pick() (address string, count int) {
 	return a.current, len(a.all)
 }
 
-// failed moves on to the next address, unless another call has done so. It reports whether to give up: this address
-// and all the given ones are unfit.
+// failed moves on to the next address, unless another call has done so. It reports whether to give up: each address
+// has failed, and all the given ones are unfit.
 func (a *addresses) failed(address string, err error) (hopeless bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -93,20 +93,27 @@ func (a *addresses) failed(address string, err error) (hopeless bool) {
 	// The members may have changed, so the next answer shall prompt a look at them.
 	a.learnAt = time.Time{}
 	a.unfit[address] = isUnfit(err)
-	return a.unfit[address] && !slices.ContainsFunc(a.all[:a.given], func(given string) bool { return !a.unfit[given] })
+	isUntried := func(other string) bool { _, tried := a.unfit[other]; return !tried }
+	return !slices.ContainsFunc(a.all, isUntried) && !slices.ContainsFunc(a.all[:a.given], func(given string) bool { return !a.unfit[given] })
 }
 
 // answered reports whether it is time to ask for the members.
-func (a *addresses) answered(address string) (learn bool) {
+func (a *addresses) answered() (learn bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.failure = nil
-	delete(a.unfit, address)
+	clear(a.unfit)
 	if now := time.Now(); now.After(a.learnAt) {
-		a.learnAt = now.Add(quietMax)
+		a.learnAt = now.Add(membersEvery)
 		return true
 	}
 	return false
+}
+
+func (a *addresses) postponeLearning() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.learnAt = time.Now().Add(membersEveryDenied)
 }
 
 func (a *addresses) lastFailure() error {
@@ -143,7 +150,10 @@ func (c *Client) learnMembers(address string) {
 			HTTP string `json:"http"`
 		} `json:"replicas"`
 	}
-	if c.exchange(ctx, request{address: address, path: "/v1/cluster", silence: silenceFirst}, &cluster) != nil {
+	if err := c.exchange(ctx, request{address: address, path: "/v1/cluster", silence: silenceFirst}, &cluster); err != nil {
+		if errors.Is(err, ErrDenied) {
+			c.addresses.postponeLearning()
+		}
 		return
 	}
 	var members []string

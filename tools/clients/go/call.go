@@ -97,13 +97,11 @@ func (c *call) hear(v *verdict, clock *clock) {
 		c.fail(v.Status, v.cause())
 	case statusFull:
 		c.land(true)
-	case statusUnknown:
+	default:
+		// A status from a later version proves as little as `unknown`.
 		if c.land(true); clock.hasPassed(c.prepared.Deadline) {
 			c.fail(v.Status, errors.New("its deadline has passed, and the cluster cannot tell what became of it"))
 		}
-	default:
-		c.land(true)
-		c.fail(v.Status, fmt.Errorf("this client does not know the status %q", v.Status))
 	}
 }
 
@@ -125,7 +123,7 @@ func (c *call) abort(cause error) {
 		c.fail(StatusDenied, cause)
 	case status == http.StatusBadRequest || status == http.StatusRequestEntityTooLarge:
 		c.fail(StatusMalformed, cause)
-	case status != 0:
+	case status != 0 || isUnfit(cause):
 		c.fail(StatusRefused, cause)
 	default:
 		c.fail(StatusNotSent, cause)

@@ -34,7 +34,7 @@ func (f *failover) judge(ctx context.Context, address string, err error) (retry 
 	c := f.client
 	switch {
 	case err == nil || isRefusal(err) && !isUnfit(err):
-		if c.addresses.answered(address) && !errors.Is(err, ErrDenied) {
+		if c.addresses.answered() && !errors.Is(err, ErrDenied) {
 			c.spawn(func() { c.learnMembers(address) })
 		}
 		return false
@@ -87,6 +87,6 @@ func isUnfit(err error) bool {
 	var network *net.OpError
 	// The package tls reports an alert of the peer, such as a refused identity, only in this form.
 	isAlert := errors.As(err, &network) && network.Op == "remote error"
-	return isAlert || errors.As(err, &certificate) || errors.As(err, &plain) ||
+	return isAlert || errors.As(err, &certificate) || errors.As(err, &plain) || errors.Is(err, errStranger) ||
 		errors.Is(err, ErrAnotherCluster) || httpStatus(err) == http.StatusMisdirectedRequest
 }

@@ -15,6 +15,8 @@ type sender struct {
 	path string
 	// limit is how many events the next array may have. It falls at a refusal, and recovers slowly up to limitMax.
 	limit, limitMax int
+	// refused says that the cluster has refused a request for another reason than its body.
+	refused bool
 }
 
 func (c *Client) newSender(order string, limit int) *sender {
@@ -43,17 +45,20 @@ func (s *sender) send(ctx context.Context, calls []*call) (open []*call, pause b
 			call.land(!isRefusal(err))
 		}
 	}
-	switch status := httpStatus(err); {
+	isBadBody := httpStatus(err) == http.StatusRequestEntityTooLarge || httpStatus(err) == http.StatusBadRequest
+	switch {
 	case err == nil:
 		s.limit = min(s.limit+s.limit/16+1, s.limitMax)
 		s.deliver(f.aboard, verdicts)
 	case retry:
-	case len(calls) > 1 && (status == http.StatusRequestEntityTooLarge || status == http.StatusBadRequest):
+	case len(calls) > 1 && isBadBody:
 		// At 400, one event may hold JSON that only the server finds invalid. Halving spares the others.
 		s.limit = len(calls) / 2
 		s.reset()
 		return openCalls(calls), false
 	default:
+		// The size of the array was not at fault.
+		s.limit, s.refused = s.limitMax, !isBadBody
 		for _, call := range calls {
 			call.abort(err)
 		}

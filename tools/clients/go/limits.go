@@ -15,8 +15,12 @@ const (
 	pauseFirst = 20 * time.Millisecond
 	pauseMax   = 500 * time.Millisecond
 
-	// quietMax is how long the client trusts its estimate of the leader's clock, and its list of members.
+	// quietMax is how long the client trusts its estimate of the leader's clock.
 	quietMax = time.Minute
+
+	// A client at work asks for the members this often. Without the right `watch` it rarely does.
+	membersEvery       = 5 * time.Second
+	membersEveryDenied = 10 * time.Minute
 
 	// readingAgeMax is how long events share one reading of the clock. An early `since` never weakens a proof.
 	readingAgeMax = time.Millisecond

@@ -1,6 +1,7 @@
 package assize
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -59,6 +60,7 @@ func WithCAFile(path string) Option {
 }
 
 // WithIdentityFile identifies the client by a PEM file that holds its private key and its chain of certificates.
+// Without [WithCAFile], the client trusts the authorities in this file, or the system's if it has none.
 func WithIdentityFile(path string) Option {
 	return func(c *config) error {
 		identity, err := tls.LoadX509KeyPair(path, path)
@@ -66,8 +68,21 @@ func WithIdentityFile(path string) Option {
 			return fmt.Errorf("read the identity file %s: %w", path, err)
 		}
 		c.secure().Certificates = []tls.Certificate{identity}
+		if c.tls.RootCAs == nil {
+			c.tls.RootCAs = authoritiesIn(identity)
+		}
 		return nil
 	}
+}
+
+func authoritiesIn(identity tls.Certificate) (roots *x509.CertPool) {
+	for _, der := range identity.Certificate {
+		if certificate, err := x509.ParseCertificate(der); err == nil && certificate.IsCA {
+			roots = cmp.Or(roots, x509.NewCertPool())
+			roots.AddCert(certificate)
+		}
+	}
+	return roots
 }
 
 // WithTLSConfig uses a copy of base for TLS. Put it before [WithCAFile] and [WithIdentityFile], which add to it.

@@ -167,6 +167,8 @@ func (s *stream) listen(ctx context.Context, r request) error {
 		if !first || s.position != began {
 			s.heard = time.Now()
 			s.reset()
+			// A client that only follows must learn of new members, too.
+			s.judge(ctx, r.address, nil)
 		}
 		first = false
 	}

@@ -76,14 +76,22 @@ func (c *Client) admit(body *watchedBody) error {
 	status := body.response.StatusCode
 	foreign := c.clock.observe(body.response.Header)
 	if status == http.StatusOK {
+		if body.response.Header.Get(clusterHeader) == "" {
+			return errStranger
+		}
 		return foreign
 	}
 	var document problemDocument
-	if body.decode(&document) != nil || document.Title == "" {
+	isProblem := body.decode(&document) == nil && document.Title != ""
+	if !isProblem {
 		// A proxy answers in its own form.
 		document = problemDocument{Problem: Problem{Title: http.StatusText(status)}}
 	}
 	document.StatusCode = status
+	if status/100 == 3 || status == http.StatusNotFound && !isProblem {
+		// A removed member's address may serve something else by now.
+		foreign = errStranger
+	}
 	if foreign != nil {
 		return fmt.Errorf("%w (%w)", foreign, &document.Problem)
 	}
@@ -162,7 +170,10 @@ func (b *watchedBody) decode(target any) error {
 	return nil
 }
 
-var errSilent = errors.New("the replica stayed silent")
+var (
+	errSilent   = errors.New("the replica stayed silent")
+	errStranger = errors.New("the address does not answer as a replica; check it and its version")
+)
 
 const (
 	clusterHeader = "Assize-Cluster"

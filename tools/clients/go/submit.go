@@ -113,7 +113,8 @@ func ProgressTimeout(timeout time.Duration) SubmitAllOption {
 // a result for each submission, and the first error among them.
 //
 // It is no transaction, and goes on after an event that is rejected or not applied. It stops when an outcome stays
-// unknown, because later events could overtake that one. The events that it has not sent end with [StatusNotSent].
+// unknown, because later events could overtake that one, and when the cluster refuses a whole request. The events that
+// it has not sent end with [StatusNotSent].
 func (c *Client) SubmitAll(ctx context.Context, submissions []Submission, options ...SubmitAllOption) ([]Result, error) {
 	o := submitAllOptions{timeout: c.timeout}
 	for _, option := range options {
@@ -170,6 +171,9 @@ func (s *sender) advance(ctx context.Context, calls []*call, timeout time.Durati
 		if ended++; calls[ended-1].isUnknown() {
 			return ended, errors.New("the outcome of an earlier event is unknown")
 		}
+	}
+	if s.refused {
+		return ended, errors.New("the cluster refused an earlier request")
 	}
 	return ended, nil
 }

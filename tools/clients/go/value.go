@@ -67,6 +67,10 @@ func unquoteIntegers(tree any, target reflect.Type) any {
 	for target.Kind() == reflect.Pointer {
 		target = target.Elem()
 	}
+	if reflect.PointerTo(target).Implements(reflect.TypeFor[json.Unmarshaler]()) {
+		// Its fields say nothing of its JSON.
+		return tree
+	}
 	kind := target.Kind()
 	switch node := tree.(type) {
 	case string:

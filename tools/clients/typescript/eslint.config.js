@@ -16,5 +16,7 @@ export default defineConfig(
             "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
         },
     },
+    // It imports generated files, so only `run programs` can check its types.
+    { files: ["conformance/typed.ts"], extends: [ts.configs.disableTypeChecked] },
     { files: ["test/*.js"], languageOptions: { globals: { AbortController: "readonly", AbortSignal: "readonly", URL: "readonly" } } },
 );

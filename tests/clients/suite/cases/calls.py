@@ -1,16 +1,12 @@
 """What each call gives while no answer is lost."""
 
-from .. import processes
-from ..checks import PATIENCE_S, Json, applied, brief, equal, has, require
+import random
+
+from ..checks import Json, applied, brief, equal, has, require
 from ..proxy import Exchange, Reply
 from ..trial import Trial, bank, deposit, transfer
 
 OTHER_CLUSTER = "f" * 32
-
-
-def examples(trial: Trial) -> None:
-    processes.run([trial.client.folder / "examples", trial.cluster.urls[0]], trial.log(), PATIENCE_S)
-    require(trial.cluster.states("bank"), "the examples opened no account")
 
 
 def answers(trial: Trial) -> None:
@@ -99,6 +95,9 @@ def exact_values(trial: Trial) -> None:
     account = trial.account()
     applied("a prepared large number", driver.call("submit", prepared=driver.prepare(deposit(account, 2**64 - 3))))
     trial.require_balance("a prepared large number", account, 2**64 - 3)
+    digits = str(random.randrange(10**18, 10**19))
+    applied("an id of digits", driver.submit(bank("open", account=digits)))
+    equal("a text of digits", driver.call("get", domain="bank", entity=f"account:{digits}"), {"state": {"balance": 0, "id": digits}})
     for odd in ["/a/../b", " \"q\" 'r' \\", "😀é中", "?a=1&b#c", "%2F+ ;<>"]:
         name = trial.name() + odd
         applied(f"the id and key {name}", driver.submit(bank("open", account=name), key=name))

@@ -1,10 +1,11 @@
 """Replicas die or stand still, and the client goes on at another one."""
 
+import json
 import threading
 
-from ..checks import PATIENCE_S, applied, equal, require, wait_until
-from ..faults import Gate, lose_answer, lose_request, on_events
-from ..proxy import Exchange
+from ..checks import PATIENCE_S, applied, equal, has, require, wait_until
+from ..faults import STRANGER, Gate, at_first_door, lose_answer, lose_request, on_events, refuse
+from ..proxy import Exchange, Reply, Rule
 from ..trial import Trial, deposit
 
 
@@ -71,11 +72,36 @@ def order(trial: Trial) -> None:
     require(not free, "submit_all sends with order=any")
 
 
-def members(trial: Trial) -> None:
-    """The client gets one address, and must learn the others."""
-    driver, account = trial.connect(urls=trial.proxy.urls[:1]), trial.account()
+def wrong_address(trial: Trial) -> None:
+    """One of the given addresses leads to something else. The client believes nothing of it, and takes the next."""
+
+    def claim_success(exchange: Exchange) -> None:
+        answer = [{"status": "applied"} for _ in exchange.events] if exchange.submits else {"entity": "", "state": {"balance": 9}}
+        exchange.answer(Reply(200, {"content-type": "application/json"}, json.dumps(answer).encode()))
+
+    faults: dict[str, Rule] = {
+        "200 without Assize-Cluster": claim_success,
+        "404 in HTML": lambda exchange: exchange.answer(STRANGER),
+        "307": lambda exchange: exchange.answer(Reply(307, {"location": f"{trial.proxy.urls[0]}/elsewhere"}, b"")),
+        "409": refuse(409, "Another cluster"),
+        "421": refuse(421, "Another host"),
+    }
+    driver = trial.connect()
+    for what, fault in faults.items():
+        account = trial.account()
+        trial.proxy.rule = at_first_door(fault)
+        applied(what, driver.submit(deposit(account)))
+        trial.require_balance(what, account, 1)
+        trial.proxy.rule = at_first_door(fault)
+        equal(f"get, {what}", driver.call("get", domain="bank", entity=f"account:{account}"), {"state": {"balance": 1, "id": account}})
+    require(all(exchange.path != "/elsewhere" for exchange in trial.proxy.seen), "the client followed a redirect")
+    trial.proxy.rule = faults["404 in HTML"]
+    has("a read when no address is a replica", driver.call("get", domain="bank", entity="account:a"), error="other")
+
+
+def impatient(trial: Trial) -> None:
+    """Calls that give up before the 2 s of silence are over must still leave a frozen replica."""
+    driver, account = trial.connect(), trial.account()
     applied("a deposit before", driver.submit(deposit(account)))
-    wait_until("the client asks /v1/cluster", lambda: any(each.path == "/v1/cluster" and each.answered for each in trial.proxy.seen))
-    trial.proxy.rule = lambda exchange: lose_request(exchange) if exchange.door == 0 else exchange.relay()
-    applied("a deposit without the given address", driver.submit(deposit(account)))
-    trial.require_balance("two deposits", account, 2)
+    trial.proxy.rule = at_first_door(Exchange.stay_silent)
+    wait_until("a short read succeeds", lambda: "state" in driver.call("get", domain="bank", entity=f"account:{account}", timeout_ms=700))

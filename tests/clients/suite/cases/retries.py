@@ -44,6 +44,7 @@ def refusals(trial: Trial) -> None:
         "408": refuse(408, "Request timeout"),
         "503": refuse(503, "Not admitted"),
         "the status full": end_each_as("full"),
+        "a status of a later version": end_each_as("postponed"),
     }
     _survive(trial, faults)
 
@@ -63,15 +64,35 @@ def too_large(trial: Trial) -> None:
         applied("a concurrent call", driver.result(call))
     trial.require_balance("submit_all", account, 30)
     trial.require_balance("concurrent calls", other, 100)
+    trial.proxy.rule = on_events(then=end_each_as("applied"))
+    before = len(trial.proxy.submissions())
+    driver.call("submit_all", events=[deposit(account)] * 3000)
+    equal("the largest array after the limit has gone", max(len(each.events) for each in trial.proxy.submissions()[before:]), 100)
     trial.proxy.rule = on_events(then=refuse(413, "Body too long"))
     trial.require_refused("an event that is too large by itself", driver.submit(deposit(other)))
 
 
-def redirect(trial: Trial) -> None:
-    """A client that follows one takes its token elsewhere."""
+def bad_body(trial: Trial) -> None:
+    """One event makes the server refuse the JSON of a whole array. It ends alone, and later arrays are large again."""
+    driver, account, poison = trial.connect(), trial.account(), trial.name()
+    refusal = refuse(400, "Malformed request")
+    trial.proxy.rule = lambda exchange: (refusal if poison.encode() in exchange.body else Exchange.relay)(exchange)
+    events = [deposit(poison if at == 11 else account) for at in range(40)]
+    ordered = driver.call("submit_all", events=events)["endings"]
+    concurrent = [driver.result(call) for call in driver.begin_all("submit", events)]
+    for ending in (ordered.pop(11), concurrent.pop(11)):
+        has("the bad event", ending, ending="not_applied", status="malformed")
+    equal("submit_all", [ending.get("response") for ending in ordered], [{"balance": at + 1} for at in range(39)])
+    trial.require_balance("the other events", account, 78)
+    before = len(trial.proxy.submissions())
+    driver.call("submit_all", events=[deposit(poison), *[deposit(account)] * 300])
+    require(len(trial.proxy.submissions()) - before <= 20, "the arrays stay small after the bad event has ended")
+
+
+def sequence(trial: Trial) -> None:
+    """submit_all sends 100 events at a time, and stops when the cluster refuses a request."""
     driver, account = trial.connect(), trial.account()
-    elsewhere = Reply(307, {"location": f"{trial.proxy.urls[0]}/elsewhere"}, b"")
-    trial.proxy.rule = on_events(lambda exchange: exchange.answer(elsewhere))
-    ending = driver.submit(deposit(account))
-    require(all(exchange.path != "/elsewhere" for exchange in trial.proxy.seen), "the client followed a redirect")
-    trial.require_balance(f"after {ending}", account, int(ending.get("ending") == "answer"))
+    trial.proxy.rule = on_events(end_each_as("applied"), end_each_as("applied"), refuse(403, "Missing right"))
+    endings = driver.call("submit_all", events=[deposit(account)] * 500)["endings"]
+    equal("the statuses", [ending.get("status") for ending in endings], [None] * 200 + ["denied"] * 100 + ["not_sent"] * 200)
+    trial.require_balance("events behind a refused request", account, 0)

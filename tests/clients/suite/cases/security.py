@@ -18,7 +18,8 @@ def tls(trial: Trial) -> None:
     equal("outcomes with a token", len(teller.call("outcomes", after="oldest", limit=1).get("outcomes", [])), 1)
     item = {"domain": "inventory", "event": {"adjust": {"item": "item:1:1", "delta": 1, "reason": 0}}}
     has("an event without the right", teller.submit(item), ending="not_applied", status="denied")
-    certified = trial.connect(**trusting, identity_file=str(cluster.folder / "tls/client.pem"))
+    # The identity's file holds the authority.
+    certified = trial.connect(urls=cluster.urls, identity_file=str(cluster.folder / "tls/client.pem"))
     applied("a deposit with a certificate", certified.submit(deposit(account)))
     equal("get", certified.call("get", domain="bank", entity=f"account:{account}"), {"state": {"balance": 2, "id": account}})
     has("outcomes without the right", certified.call("outcomes", after="oldest", limit=1), error="denied")
@@ -35,6 +36,13 @@ def _try_deposit(trial: Trial, account: str, **members: object) -> Json:
         result = driver.submit(deposit(account))
     trial.dismiss(driver)
     return result
+
+
+def plain_token(trial: Trial) -> None:
+    """A client connects at its first call, and the case makes none. So nothing is sent to that name."""
+    driver = trial.start(trial.client)
+    has("a token without TLS", driver.call("connect", urls=["http://replica.invalid:7600"], token="secret"), error="other")
+    trial.dismiss(driver)
 
 
 def untrusted(trial: Trial) -> None:
@@ -58,5 +66,7 @@ def untrusted(trial: Trial) -> None:
         ending = _try_deposit(trial, account, urls=urls, ca_file=ca_file, token=cluster.tokens["teller"], timeout_ms=2000)
         plain.shutdown(socket.SHUT_RDWR)
     require("error" in ending or ending.get("ending") == "not_applied", f"a call that trusts no replica ended as {ending}")
+    ending = _try_deposit(trial, account, urls=cluster.urls, ca_file=ca_file, token=cluster.tokens["teller"], timeout_ms=600_000)
+    has("a call that need not wait to find that it trusts no replica", ending, ending="not_applied", status="refused")
     require(set(first_bytes) <= {b"\x16", b""}, "the client sent something that is no TLS handshake")
     trial.require_balance("a call that trusts no replica", account, 0)

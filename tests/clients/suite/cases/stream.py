@@ -2,9 +2,10 @@
 
 import json
 import re
+import time
 from collections import deque
 
-from ..checks import Json, equal, has, require, wait_until
+from ..checks import Json, applied, equal, has, require, wait_until
 from ..faults import problem, refuse
 from ..proxy import Exchange, Reply, Rule
 from ..trial import Trial, bank, deposit
@@ -131,3 +132,33 @@ def stream_errors(trial: Trial) -> None:
     _require_outcomes(trial, "410 within the stream", follow(one_and_then(gone)), expected[:1], "outcomes_gone")
     _require_outcomes(trial, "503 within the stream", follow(one_and_then(problem(503, "Not ready"))), expected)
     has("403", follow(refuse(403, "Missing right")), error="denied")
+    has("409 after a restore", follow(refuse(409, "Outcomes undone")), error="other")
+
+
+def stream_timeout(trial: Trial) -> None:
+    """The timeout ends a stream that never gets further than its first heartbeat, and no stream that is only idle."""
+    driver, start = trial.connect(), _begin(trial)
+    applied("a deposit", driver.submit(deposit(trial.account())))
+    trial.together(trial.cluster.await_followers)
+    heartbeat, expected = f": idle\nid: {start}\n\n".encode(), trial.cluster.outcomes(start, 1)
+
+    def fail_after_a_heartbeat(exchange: Exchange) -> None:
+        exchange.begin_stream(_fetch(exchange, 1)[0])
+        exchange.write(heartbeat + b"event: problem\ndata: %s\n\n" % problem(500, "Outcomes unreadable").body)
+        exchange.end_stream()
+
+    def idle(exchange: Exchange) -> None:
+        reply, events = _fetch(exchange, 1)
+        exchange.begin_stream(reply)
+        exchange.write(heartbeat)
+        # A replica's heartbeats are further apart than the call's timeout.
+        time.sleep(1)
+        exchange.write(events[0])
+        exchange.stay_silent()
+
+    def follow(rule: Rule) -> Json:
+        trial.proxy.rule = lambda exchange: rule(exchange) if exchange.follows else exchange.relay()
+        return driver.call("outcomes", after=f"{trial.cluster.id}/{start}", limit=1, duplicates=True, timeout_ms=800)
+
+    _require_outcomes(trial, "an idle stream", follow(idle), expected)
+    _require_outcomes(trial, "replicas that cannot read their outcomes", follow(fail_after_a_heartbeat), [], "timeout")

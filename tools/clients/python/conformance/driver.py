@@ -1,4 +1,7 @@
-"""The driver of the conformance suite: reads calls as JSON lines, runs them concurrently, and prints their endings."""
+"""The driver of the conformance suite: reads calls as JSON lines, runs them concurrently, and prints their endings.
+
+With --sync it uses the blocking client, on a thread for each call.
+"""
 
 import asyncio
 import contextlib
@@ -6,9 +9,11 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Awaitable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
+from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
-from typing import Any
+from functools import partial
+from typing import Any, cast
 
 import msgspec
 
@@ -19,6 +24,7 @@ Json = dict[str, Any]
 decode = msgspec.json.Decoder(float_hook=Decimal).decode
 encode = msgspec.json.Encoder(decimal_format="number").encode
 
+THREADS_MAX = 1000
 ERRORS = {
     assize.OutcomesGone: "outcomes_gone",
     assize.AnotherCluster: "another_cluster",
@@ -26,6 +32,31 @@ ERRORS = {
     assize.ClientClosed: "closed",
     assize.TimedOut: "timeout",
 }
+
+
+class Threaded:
+    """Gives a `Client` the methods of an `AsyncClient`, so that one driver serves both."""
+
+    def __init__(self, client: assize.Client) -> None:
+        self._client = client
+        self._threads = ThreadPoolExecutor(THREADS_MAX)
+
+    def __getattr__(self, name: str) -> Callable[..., Any]:
+        return partial(self._iterate if name in ("list", "outcomes") else self._call, getattr(self._client, name))
+
+    async def close(self) -> None:
+        # The other threads may all be busy.
+        await asyncio.to_thread(self._client.close)
+
+    async def _call(self, method: Callable[..., Any], *arguments: object, **options: object) -> Any:
+        return await asyncio.wrap_future(self._threads.submit(method, *arguments, **options))
+
+    async def _iterate(
+        self, method: Callable[..., Generator[Any, None, None]], *arguments: object, **options: object
+    ) -> AsyncGenerator[Any, None]:
+        with contextlib.closing(method(*arguments, **options)) as items:
+            while (item := await self._call(next, items, None)) is not None:
+                yield item
 
 
 class Driver:
@@ -41,7 +72,10 @@ class Driver:
 
     async def connect(self, call: Json) -> Json:
         options = {name: call.get(name) for name in ("token", "ca_file", "identity_file")}
-        self.client = assize.AsyncClient(call["urls"], timeout=timeout_of(call) or 30, **options)
+        if "--sync" in sys.argv:
+            self.client = cast(assize.AsyncClient, Threaded(assize.Client(call["urls"], timeout=timeout_of(call) or 30, **options)))
+        else:
+            self.client = assize.AsyncClient(call["urls"], timeout=timeout_of(call) or 30, **options)
         return {"ok": True}
 
     async def submit(self, call: Json) -> Json:

@@ -6,7 +6,7 @@ import {
     AnotherCluster, Client, Closed, type DomainEvent, type Ending, NotApplied, OutcomesGone, OutcomeUnknown, Prepared, type PreparedJson,
     Refused, type Submission, TimedOut,
 } from "@assize/client";
-import { isInteger, isSafeNumber, parse } from "lossless-json";
+import { isInteger, isSafeNumber, parse, stringify } from "lossless-json";
 
 interface Item extends DomainEvent {
     all?: DomainEvent[];
@@ -134,17 +134,16 @@ function kindOf(error: unknown): string {
     return error instanceof TimedOut ? "timeout" : "other";
 }
 
-/** Writes numbers as the server does. */
-function exactly(_: string, value: unknown): unknown {
-    if (typeof value !== "bigint") return value;
-    return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);
+/** Writes a `bigint` as a bare number, so that the suite can tell it from a text. */
+function show(result: object): string {
+    return stringify(result) ?? "";
 }
 
 async function answer(text: string): Promise<void> {
     const json = parse(text, null, (digits) => (isInteger(digits) && !isSafeNumber(digits) ? BigInt(digits) : Number(digits)));
     const line = Object.fromEntries(Object.entries(json as object).filter(([, value]) => value !== null)) as unknown as Line;
     const result = await run(line).catch(showError);
-    process.stdout.write(`${JSON.stringify({ id: line.id, ...result }, exactly)}\n`);
+    process.stdout.write(`${show({ id: line.id, ...result })}\n`);
 }
 
 createInterface({ input: process.stdin })

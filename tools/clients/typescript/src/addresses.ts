@@ -4,15 +4,16 @@ import { randomInt } from "node:crypto";
 export class Addresses {
     readonly given: readonly string[];
     readonly secure: boolean;
-    readonly loopback: boolean;
+    readonly #loopbackOnly: boolean;
     #all: readonly string[];
     #current: string;
 
-    constructor(urls: Iterable<string | URL>) {
+    constructor(urls: Iterable<string | URL>, hasToken: boolean) {
         const parsed = Array.from(urls, parseAddress);
         this.given = this.#all = [...new Set(parsed.map((url) => url.origin))];
         this.secure = parsed.some((url) => url.protocol === "https:");
-        this.loopback = parsed.every((url) => /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname));
+        this.#loopbackOnly = hasToken && !this.secure;
+        if (!parsed.every((url) => this.#hidesToken(url))) throw new TypeError("a token needs https://, or the network could read it");
         if (parsed.length === 0) throw new TypeError("give the address of at least one replica");
         if (this.secure && parsed.some((url) => url.protocol === "http:")) throw new TypeError("do not mix http:// and https:// addresses");
         this.#current = this.#at(randomInt(this.#all.length));
@@ -35,7 +36,11 @@ export class Addresses {
     learn(members: readonly string[]): void {
         const urls = members.map((member) => `${this.secure ? "https" : "http"}://${member}`).filter((url) => URL.canParse(url));
         const reachable = urls.map((url) => new URL(url)).filter(({ hostname }) => hostname !== "0.0.0.0" && hostname !== "[::]");
-        this.#all = [...new Set([...this.given, ...reachable.map((url) => url.origin)])];
+        this.#all = [...new Set([...this.given, ...reachable.filter((url) => this.#hidesToken(url)).map((url) => url.origin)])];
+    }
+
+    #hidesToken({ hostname }: URL): boolean {
+        return !this.#loopbackOnly || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
     }
 
     #at(index: number): string {

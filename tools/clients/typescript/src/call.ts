@@ -2,7 +2,8 @@ import type { Clock, Stamp } from "./clock.js";
 import { isDenial } from "./cluster.js";
 import { AnotherCluster, Closed, type Ending, NotApplied, type NotAppliedStatus, OutcomeUnknown, Refused, TimedOut } from "./errors.js";
 import { revive } from "./json.js";
-import { type Draft, Prepared } from "./prepared.js";
+import { type Draft, Prepared, type Reader } from "./prepared.js";
+import type { Value } from "./types.js";
 
 /** What the server says of one event in an array. */
 export interface Reply {
@@ -68,6 +69,7 @@ export class Call {
     /** Ends the call, unless the reply asks for another copy. */
     hear(reply: Reply, clock: Clock): void {
         const { status } = reply;
+        const { read } = this.#draft;
         switch (status) {
             case "applied":
             case "rejected":
@@ -76,8 +78,8 @@ export class Call {
                     reason: reply.reason,
                     reasonName: reply.reason_name,
                     reasonText: reply.reason_text,
-                    response: revive(reply.response),
-                    responses: reply.responses?.map(revive),
+                    response: typed(Array.isArray(read) ? read[reply.failed ?? -1] : read, reply.response),
+                    responses: reply.responses?.map((each, index) => typed(Array.isArray(read) ? read[index] : undefined, each)),
                     failed: reply.failed,
                 });
                 break;
@@ -131,6 +133,16 @@ const DETAILS = {
     malformed: "the server cannot read it",
     denied: "the identity may not submit it",
 };
+
+function typed(read: Reader, json: unknown): Value {
+    const plain = revive(json);
+    try {
+        return read ? (read(plain) as Value) : plain;
+    } catch {
+        // The domain is newer than the generated file. The caller must still hear that the event took effect.
+        return plain;
+    }
+}
 
 export function describe(cause: unknown): string {
     return cause instanceof Error ? cause.message : String(cause);

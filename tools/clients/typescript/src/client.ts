@@ -9,6 +9,7 @@ import { type Limits, retry } from "./failover.js";
 import { followOutcomes } from "./outcomes.js";
 import { type Draft, draft, Prepared, type PreparedJson } from "./prepared.js";
 import { submitInOrder } from "./sequence.js";
+import type { Kind, Name, ResponseOf } from "./typed.js";
 import type {
     Answer, CallOptions, ClientOptions, Entity, ListOptions, Outcome, OutcomesOptions, Submission, SubmitOptions, Value,
 } from "./types.js";
@@ -35,6 +36,7 @@ export class Client implements Disposable {
      * @throws {NotApplied} The event did not take effect, and never will.
      * @throws {OutcomeUnknown} A copy may have left before a timeout, an abort, `close` or a refusal.
      */
+    submit<Event extends Submission | Prepared>(event: Event, options?: SubmitOptions): Promise<Answer<ResponseOf<Event>>>;
     submit(event: Submission | Prepared, options: SubmitOptions = {}): Promise<Answer> {
         // An `async` method would add a promise to each event.
         try {
@@ -48,8 +50,10 @@ export class Client implements Disposable {
 
     /**
      * Submits events so that those which share an entity take effect in their order. It is not a transaction.
-     * It returns one ending for each event. It sends no more after an `OutcomeUnknown`, a timeout or an abort.
+     * It returns one ending for each event. It sends no more after an `OutcomeUnknown`, a refused request, a
+     * timeout or an abort.
      */
+    submitAll<Event extends Submission | Prepared>(events: Iterable<Event>, options?: CallOptions): Promise<Ending<ResponseOf<Event>>[]>;
     async submitAll(events: Iterable<Submission | Prepared>, options: CallOptions = {}): Promise<Ending[]> {
         return submitInOrder(this.#cluster, Array.from(events, (event) => fix(event)), this.#limits(options));
     }
@@ -69,13 +73,22 @@ export class Client implements Disposable {
     }
 
     /** Reads an entity's state, or `undefined` if it does not exist. The read sees every event that was answered. */
-    async get(domain: string, entity: string, options: CallOptions = {}): Promise<Value | undefined> {
-        return getEntity(this.#cluster, domain, entity, this.#limits(options));
+    get<State>(name: Name<State>, options?: CallOptions): Promise<State | undefined>;
+    get(domain: string, entity: string, options?: CallOptions): Promise<Value | undefined>;
+    async get(what: string | Name<unknown>, second?: string | CallOptions, options: CallOptions = {}): Promise<unknown> {
+        if (typeof what === "string") return getEntity(this.#cluster, what, second as string, this.#limits(options));
+        const state = await this.get(what.domain, what.entity, second as CallOptions | undefined);
+        return state === undefined ? undefined : what.read(state);
     }
 
     /** Yields a domain's entities once each, in no order. The list is not a snapshot. */
-    list(domain: string, options: ListOptions = {}): AsyncGenerator<Entity, void> {
-        return listEntities(this.#cluster, domain, this.#limits(options));
+    list<State>(kind: Kind<never, State>, options?: Omit<ListOptions, "kind">): AsyncGenerator<Entity<State>, void>;
+    list(domain: string, options?: ListOptions): AsyncGenerator<Entity, void>;
+    async *list(what: string | Kind<never, unknown>, options: ListOptions = {}): AsyncGenerator<Entity<unknown>, void> {
+        if (typeof what === "string") return yield* listEntities(this.#cluster, what, this.#limits(options));
+        for await (const { entity, state } of this.list(what.domain, { ...options, kind: what.kind })) {
+            yield { entity, state: what.read(state) };
+        }
     }
 
     /**

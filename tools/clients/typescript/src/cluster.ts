@@ -27,10 +27,10 @@ export class Cluster {
     #membersDueMs = 0;
 
     constructor(urls: Iterable<string | URL>, options: ClientOptions) {
-        this.addresses = new Addresses(urls);
-        const { secure, loopback } = this.addresses;
-        if (!secure && (options.ca !== undefined || options.identity !== undefined || (options.token !== undefined && !loopback))) {
-            throw new TypeError("a token, an identity or an authority needs https:// addresses");
+        this.addresses = new Addresses(urls, options.token !== undefined);
+        const { secure } = this.addresses;
+        if (!secure && (options.ca !== undefined || options.identity !== undefined)) {
+            throw new TypeError("an identity or an authority needs https:// addresses");
         }
         this.#transport = new Transport(secure, options);
     }
@@ -108,6 +108,9 @@ export class Cluster {
     }
 }
 
+/** A 404 without a problem document. A removed member's address may serve something else by now. */
+export class Stranger extends Refused {}
+
 /** Reads a problem document. A proxy may send HTML instead. */
 export function refusal(status: number, text: string): Refused {
     let problem: unknown;
@@ -117,6 +120,7 @@ export function refusal(status: number, text: string): Refused {
         problem = undefined;
     }
     const { title, detail } = isObject(problem) ? problem : {};
+    if (status === 404 && typeof title !== "string") return new Stranger(status, "Not Found", "another server has this address");
     const Kind = status === 410 ? OutcomesGone : Refused;
     return new Kind(status, typeof title === "string" ? title : (STATUS_CODES[status] ?? ""), typeof detail === "string" ? detail : "");
 }

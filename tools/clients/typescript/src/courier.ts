@@ -39,8 +39,11 @@ export class Courier {
         return calls;
     }
 
-    /** Makes one attempt, and pauses if it fails. Calls that are still open afterwards need another one. */
-    async deliver(calls: readonly Call[]): Promise<void> {
+    /**
+     * Makes one attempt, and pauses if it fails. Calls that are still open afterwards need another one.
+     * Returns `false` if the cluster refuses the request for another reason than its body.
+     */
+    async deliver(calls: readonly Call[]): Promise<boolean> {
         const trip = new Trip(calls);
         const attempt = this.#failover.attempt(trip.signal);
         try {
@@ -50,17 +53,21 @@ export class Courier {
         } catch (failure) {
             if (isBadBody(failure) && calls.length > 1) {
                 this.#room = Math.ceil(calls.length / 2);
-                return;
+                return true;
             }
             // If one event alone was at fault, the size of the array was not.
             if (isBadBody(failure)) this.#room = this.#eventsMax;
-            await this.#failover.failed(attempt, failure).catch((final: unknown) => {
+            try {
+                await this.#failover.failed(attempt, failure);
+            } catch (final) {
                 for (const call of calls) call.fail(final);
                 this.#failover.succeeded();
-            });
+                return isBadBody(final);
+            }
         } finally {
             for (const call of calls) call.carrier = undefined;
         }
+        return true;
     }
 
     async #post(attempt: Attempt, calls: readonly Call[], trip: Trip): Promise<void> {

@@ -1,8 +1,8 @@
 import type { Prepared } from "./prepared.js";
-import type { Answer } from "./types.js";
+import type { Answer, Value } from "./types.js";
 
 /** The three ways in which a submission ends. */
-export type Ending = Answer | NotApplied | OutcomeUnknown;
+export type Ending<Response = Value> = Answer<Response> | NotApplied | OutcomeUnknown;
 
 export type NotAppliedStatus =
     | "malformed" | "denied" | "invalid" | "conflict" | "expired" | "fault"

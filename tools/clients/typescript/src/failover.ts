@@ -1,4 +1,4 @@
-import type { Cluster } from "./cluster.js";
+import { type Cluster, Stranger } from "./cluster.js";
 import { AnotherCluster, type AssizeError, Refused, TimedOut } from "./errors.js";
 import { type Attempt, Unusable } from "./transport.js";
 import type { CallOptions } from "./types.js";
@@ -41,7 +41,8 @@ export class Failover {
         if (signal.aborted) return;
         if (failure instanceof Error) this.#cluster.lastFailure = failure;
         if (unusable) this.#unusable.add(origin);
-        if (addresses.given.every((given) => this.#unusable.has(given))) throw failure;
+        // The learned addresses get their turn first.
+        if (this.#failures + 1 >= addresses.count && addresses.given.every((given) => this.#unusable.has(given))) throw failure;
         await pause(Math.min(PAUSE_MS * this.#growth, PAUSE_MS_MAX) * (0.5 + Math.random() / 2), signal);
         this.#failures++;
     }
@@ -114,6 +115,6 @@ export function isRefusal(failure: unknown): failure is AssizeError {
 
 /** Whether the fault lies with the address. Another address may still serve. */
 function isUnusable(failure: unknown): boolean {
-    if (failure instanceof Refused) return failure.status < 400 || failure.status === 421;
+    if (failure instanceof Refused) return failure.status < 400 || failure.status === 421 || failure instanceof Stranger;
     return failure instanceof Unusable || failure instanceof AnotherCluster;
 }

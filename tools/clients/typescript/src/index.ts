@@ -3,4 +3,6 @@ export { AnotherCluster, AssizeError, Closed, NotApplied, OutcomesGone, OutcomeU
 export type { Ending, NotAppliedStatus } from "./errors.js";
 export { Prepared } from "./prepared.js";
 export type { PreparedJson } from "./prepared.js";
+export { kind } from "./typed.js";
+export type { Kind, Name, ResponseOf, TypedEvent } from "./typed.js";
 export type * from "./types.js";

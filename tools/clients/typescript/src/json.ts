@@ -4,8 +4,6 @@ import { isInteger, parse } from "lossless-json";
 import type { Value } from "./types.js";
 
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
-/** 2^53 has 16 digits, and 2^128 has 39. */
-const LONG_NUMBER = /^-?[1-9]\d{15,38}$/;
 
 /**
  * Returns a copy that `JSON.stringify` can write, and throws a `RangeError` for a `number` that may have lost digits.
@@ -24,10 +22,9 @@ export function exact(value: unknown): unknown {
     return copy;
 }
 
-/** Turns the whole numbers in freshly parsed JSON into `bigint`, in place. */
+/** Turns the whole numbers in freshly parsed JSON into `bigint`, in place. A text stays: it may be a name. */
 export function revive(json: unknown): Value {
     if (typeof json === "number") return Number.isInteger(json) ? BigInt(json) : json;
-    if (typeof json === "string") return LONG_NUMBER.test(json) && !isSafe(BigInt(json)) ? BigInt(json) : json;
     if (Array.isArray(json)) return json.map(revive);
     if (isObject(json)) for (const member of Object.keys(json)) json[member] = revive(json[member]);
     return (json ?? null) as Value;

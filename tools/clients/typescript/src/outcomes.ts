@@ -20,7 +20,8 @@ interface OutcomeJson extends Reply, Pick<Outcome, "position" | "time" | "key" |
 export async function* followOutcomes(cluster: Cluster, options: OutcomesOptions & Limits): AsyncGenerator<Outcome, void> {
     const start = parseCursor(options.after ?? "now");
     let { position } = start;
-    const scope = new Scope(cluster, options);
+    // A short timeout must not end a healthy stream between two heartbeats.
+    const scope = new Scope(cluster, { ...options, timeout: options.timeout + 2 * HEARTBEAT_MS });
     const failover = new Failover(cluster);
     try {
         for (;;) {
@@ -32,11 +33,14 @@ export async function* followOutcomes(cluster: Cluster, options: OutcomesOptions
                 const path = `/v1/outcomes?from=${position}&heartbeat_ms=${HEARTBEAT_MS}`;
                 const response = await cluster.open(attempt, { path, headers: HEADERS }, expected);
                 const parser = new MessageParser();
+                let messages = 0;
                 for await (const chunk of response.chunks) {
                     for (const message of parser.feed(chunk)) {
                         scope.signal.throwIfAborted();
                         const json = outcomeIn(message);
                         position = json?.position ?? message.id ?? position;
+                        // A replica that cannot read its outcomes still sends the first heartbeat.
+                        if (messages++ === 0 && !json) continue;
                         failover.succeeded();
                         // The time that the caller takes is not the cluster's silence.
                         scope.stopTimer();

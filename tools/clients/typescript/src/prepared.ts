@@ -1,7 +1,7 @@
 import { parseTime, type Stamp } from "./clock.js";
 import { exact, isObject, parseExactly } from "./json.js";
 import { drawKey } from "./keys.js";
-import type { DomainEvent, Submission } from "./types.js";
+import type { DomainEvent, Submission, Value } from "./types.js";
 
 /** The stored form of a prepared event. The clients of all languages read it. */
 export type PreparedJson = Submission & {
@@ -52,13 +52,21 @@ export interface Draft {
     readonly key: string;
     /** An object with `key`, and with `domain` and `event` or with `all`. */
     readonly json: string;
+    /** What reads the response, or each response of a transaction. */
+    readonly read?: Reader | Reader[];
 }
+
+export type Reader = ((json: Value) => unknown) | undefined;
 
 export function draft(submission: Submission, key: string = submission.key ?? drawKey()): Draft {
     if (typeof key !== "string" || key === "") throw new TypeError("the key must be a text that is not empty");
     if (submission.key !== undefined && submission.key !== key) throw new TypeError("the event and the options name different keys");
-    if ("all" in submission) return { key, json: JSON.stringify({ key, all: submission.all.map((each) => eventJson(each)) }) };
-    return { key, json: JSON.stringify(eventJson(submission, key)) };
+    if (!("all" in submission)) return { key, json: JSON.stringify(eventJson(submission, key)), read: readerOf(submission) };
+    return { key, json: JSON.stringify({ key, all: submission.all.map((each) => eventJson(each)) }), read: submission.all.map(readerOf) };
+}
+
+function readerOf({ read }: DomainEvent & { read?: Reader }): Reader {
+    return read;
 }
 
 function eventJson({ domain, event }: Partial<DomainEvent>, key?: string): object {

@@ -37,7 +37,7 @@ export async function submitInOrder(cluster: Cluster, events: readonly (Draft | 
     try {
         await cluster.gate.run(scope.signal, async () => {
             while (current.length > 0 && !scope.signal.aborted) {
-                await courier.deliver(current);
+                if (!(await courier.deliver(current))) break;
                 // An unknown event may still take effect, and a later one must not overtake it.
                 if (current.some((call) => call.ending instanceof OutcomeUnknown)) break;
                 if (current.some((call) => call.ending)) scope.restartTimer();

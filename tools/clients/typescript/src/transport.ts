@@ -1,5 +1,6 @@
 // One HTTP exchange with one replica. `node:http` follows no redirect, and resolves the name for each connection.
 
+import { X509Certificate } from "node:crypto";
 import http from "node:http";
 import https from "node:https";
 import type { Socket } from "node:net";
@@ -43,7 +44,8 @@ export class Transport {
     constructor(secure: boolean, { token, ca, identity }: ClientOptions) {
         const pool = { keepAlive: true, noDelay: true };
         if (secure) {
-            const secureContext = createSecureContext({ ca: pem(ca), key: pem(identity), cert: pem(identity) });
+            const own = pem(identity);
+            const secureContext = createSecureContext({ ca: pem(ca) ?? authoritiesIn(own), key: own, cert: own });
             this.#agent = new https.Agent({ ...pool, secureContext, rejectUnauthorized: true });
         } else {
             this.#agent = new http.Agent(pool);
@@ -116,6 +118,13 @@ function explain(origin: string, cause: NodeJS.ErrnoException, socket: Socket | 
         return new Unusable(`TLS with ${origin} failed (${cause.code ?? cause.message}); check the scheme and the certificates`, { cause });
     }
     return new AssizeError(`the connection to ${origin} failed (${cause.code ?? cause.message})`, { cause });
+}
+
+/** Without any, Node trusts its own list. */
+function authoritiesIn(identity: Buffer | undefined): string[] | undefined {
+    const certificates = identity?.toString().match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
+    const authorities = certificates.filter((certificate) => new X509Certificate(certificate).ca);
+    return authorities.length > 0 ? authorities : undefined;
 }
 
 function pem(content: string | Uint8Array | undefined): Buffer | undefined {

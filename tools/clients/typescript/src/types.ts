@@ -1,8 +1,8 @@
 /**
- * JSON from a domain. Every whole number is a `bigint`.
+ * Plain JSON from a domain. Every whole number is a `bigint`, and every text is a `string`.
  *
- * The server writes a number above 2^53 - 1 as a text of digits, so such a text arrives as a `bigint`, too.
- * If your domain means it as a text, `String(value)` restores it.
+ * The server writes a number above 2^53 - 1 as a text of digits. Only generated types can tell it from a name, so
+ * without them read a wide field with `BigInt(value)`.
  */
 export type Value = null | boolean | number | bigint | string | Value[] | { [member: string]: Value };
 
@@ -22,25 +22,26 @@ export interface Transaction {
 export type Submission = (DomainEvent | Transaction) & { readonly key?: string | undefined };
 
 /** What the domain decided. A retry or a duplicate gets the answer of the first submission. */
-export interface Answer {
+export interface Answer<Response = Value> {
     /** `false` if the domain rejected the event. */
     readonly applied: boolean;
     /** Why the domain rejected it: its number, a name such as `insufficient_stock`, and a sentence. */
     readonly reason: number | undefined;
     readonly reasonName: string | undefined;
     readonly reasonText: string | undefined;
-    readonly response: Value;
+    /** That of a generated event has its generated type, unless that is too old. */
+    readonly response: Response;
     /** Of an applied transaction: the response to each event. */
-    readonly responses: Value[] | undefined;
+    readonly responses: Response[] | undefined;
     /** Of a rejected transaction: the event that ended it, from 0. */
     readonly failed: number | undefined;
 }
 
-export interface Entity {
+export interface Entity<State = Value> {
     /** Its name, such as `account:alice`. */
     readonly entity: string;
     /** `null` if the state has no form in JSON. In a change, `null` also means that the entity is gone. */
-    readonly state: Value;
+    readonly state: State;
 }
 
 /** One entry of the log. */
@@ -73,7 +74,7 @@ export interface Outcome {
 export interface ClientOptions {
     /** A bearer token. */
     readonly token?: string | undefined;
-    /** The authorities to trust, as PEM. The default is Node's list. */
+    /** The authorities to trust, as PEM. The default is the authority in `identity`, or else Node's list. */
     readonly ca?: string | Uint8Array | undefined;
     /** The identity's key and certificate chain, as PEM. */
     readonly identity?: string | Uint8Array | undefined;

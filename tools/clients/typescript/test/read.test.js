@@ -8,7 +8,7 @@ const sse = (position, status = "applied") => `id: ${position}\ndata: ${JSON.str
 test("get escapes the name, and tells an absent entity from another 404", async (t) => {
     const { client, requests } = await connect(t, ({ response, count }) =>
         count === 1 ? { state: { balance: "18446744073709551615" } } : problem(response, 404, count === 2 ? "No such entity" : "No path"));
-    assert.deepEqual(await client.get("bank", "a/b?"), { balance: 2n ** 64n - 1n });
+    assert.deepEqual(await client.get("bank", "a/b?"), { balance: "18446744073709551615" });
     assert.equal(requests[0].url.pathname, "/v1/entities/bank/a%2Fb%3F");
     assert.equal(await client.get("bank", "a"), undefined);
     await assert.rejects(client.get("bank", "a"), { name: "Refused", status: 404 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Addresses } from "../dist/addresses.js";
 import { Client, Prepared } from "../dist/index.js";
 import { exact, revive } from "../dist/json.js";
 import { MessageParser } from "../dist/sse.js";
@@ -7,10 +8,11 @@ import { CLUSTER, TIME } from "./replica.js";
 
 const encode = (value) => JSON.stringify(exact(value));
 
-test("whole numbers survive the way out and back", () => {
+test("whole numbers survive the way out and back, and a text stays a text", () => {
     const numbers = [0n, 2n ** 53n - 1n, 2n ** 53n, 2n ** 64n - 1n, -(2n ** 63n)];
-    const value = { numbers, texts: ["12", "9007199254740991", "0".repeat(20)] };
-    assert.deepEqual(revive(JSON.parse(encode(value))), value);
+    const texts = ["12", "9007199254740993", "0".repeat(20)];
+    const back = revive(JSON.parse(encode({ numbers, texts })));
+    assert.deepEqual({ numbers: back.numbers.map(BigInt), texts: back.texts }, { numbers, texts });
 });
 
 test("an inexact number is refused", () => {
@@ -39,6 +41,12 @@ test("the parser gives the same events wherever a chunk ends", () => {
         const messages = [...parser.feed(text.slice(0, at)), ...parser.feed(text.slice(at))];
         assert.deepEqual(messages, [{ id: "1" }, { id: "2", event: "problem", data: "a\nb" }]);
     }
+});
+
+test("a token without TLS goes to no learned address beyond loopback", () => {
+    const addresses = new Addresses(["http://localhost:1"], true);
+    addresses.learn(["a.invalid:7600", "127.0.0.1:2"]);
+    assert.equal(addresses.count, 2);
 });
 
 test("the client refuses addresses that would weaken TLS", () => {

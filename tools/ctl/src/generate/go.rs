@@ -180,7 +180,12 @@ fn structure(name: &str, rows: &[Row]) -> String {
     }
 }
 
+/// For `gofmt`, each comment begins new columns.
 fn aligned(rows: &[Row]) -> String {
+    rows.chunk_by(|_, (about, _)| about.is_empty()).map(in_columns).collect()
+}
+
+fn in_columns(rows: &[Row]) -> String {
     let width = |column: usize| rows.iter().map(|(_, cells)| cells[column].len()).max().unwrap_or(0);
     let line = |(about, cells): &Row| {
         let padded = cells.iter().enumerate().map(|(column, cell)| format!("{cell:<0$}", width(column)));

@@ -19,6 +19,7 @@ from ._errors import (
 )
 from ._events import Event, Prepared, Submission, Transaction, TypedEvent
 from ._results import Answer, Change, Entity, Outcome, TransactionPart
+from ._typed import Kind, Name
 
 __all__ = [
     "AnotherCluster",
@@ -32,6 +33,8 @@ __all__ = [
     "Ending",
     "Entity",
     "Event",
+    "Kind",
+    "Name",
     "NotApplied",
     "Outcome",
     "OutcomeUnknown",

@@ -9,11 +9,13 @@ from typing import Any, Self, TypeVar, overload
 from . import _fork
 from ._call import Call, Ending
 from ._core import Core
+from ._entities import name_of, selection_of
 from ._errors import ClientClosed
-from ._events import Prepared, Submission, encode
+from ._events import Prepared, Submission, TypedEvent, encode
 from ._results import Answer, Entity, Outcome
 from ._settings import FilePath, Settings
 from ._stream import Stream
+from ._typed import Kind, Name
 
 T = TypeVar("T")
 
@@ -41,15 +43,17 @@ class AsyncClient:
     @overload
     async def submit(self, domain: str, event: object, /, *, key: str | None = None, timeout: float | None = None) -> Answer: ...
     @overload
+    async def submit(self, event: TypedEvent[T], /, *, key: str | None = None, timeout: float | None = None) -> Answer[T]: ...
+    @overload
     async def submit(self, event: Submission, /, *, key: str | None = None, timeout: float | None = None) -> Answer: ...
     async def submit(
         self, what: str | Submission, event: object = None, /, *, key: str | None = None, timeout: float | None = None
     ) -> Answer:
         """Returns the answer, or raises `NotApplied` or `OutcomeUnknown`. See `Client.submit`."""
         core = self._start()
-        body, stamp = encode(what, event, key)
+        draft = encode(what, event, key)
         future: asyncio.Future[Ending] = core.loop.create_future()
-        core.batcher.add(Call(body, stamp, future), self._settings.seconds(timeout))
+        core.batcher.add(Call(draft, future), self._settings.seconds(timeout))
         ending = await future
         if isinstance(ending, Answer):
             return ending
@@ -67,17 +71,27 @@ class AsyncClient:
         self, what: str | Submission, event: object = None, /, *, key: str | None = None, timeout: float | None = None
     ) -> Prepared:
         """Fixes an event's key and deadline, and submits nothing. See `Client.prepare`."""
-        return await self._start().prepare(*encode(what, event, key), self._settings.seconds(timeout))
+        return await self._start().prepare(encode(what, event, key), self._settings.seconds(timeout))
 
-    async def get(self, domain: str, entity: str, /, *, timeout: float | None = None) -> Any:
+    @overload
+    async def get(self, domain: str, entity: str, /, *, timeout: float | None = None) -> Any: ...
+    @overload
+    async def get(self, name: Name[T], /, *, timeout: float | None = None) -> T | None: ...
+    async def get(self, what: str | Name[Any], entity: str | None = None, /, *, timeout: float | None = None) -> Any:
         """Returns an entity's state, or `None` if it does not exist. See `Client.get`."""
-        return await self._start().entities.get(domain, entity, self._settings.seconds(timeout))
+        return await self._start().entities.get(name_of(what, entity), self._settings.seconds(timeout))
 
+    @overload
     def list(
         self, domain: str, /, *, kind: str | None = None, of: str | None = None, timeout: float | None = None
+    ) -> AsyncGenerator[Entity, None]: ...
+    @overload
+    def list(self, kind: Kind[Any, T], /, *, of: str | None = None, timeout: float | None = None) -> AsyncGenerator[Entity[T], None]: ...
+    def list(
+        self, what: str | Kind[Any, Any], /, *, kind: str | None = None, of: str | None = None, timeout: float | None = None
     ) -> AsyncGenerator[Entity, None]:
         """Yields a domain's entities once each, in no order. See `Client.list`."""
-        return _flatten(self._start().entities.pages(domain, kind, of, self._settings.seconds(timeout)))
+        return _flatten(self._start().entities.pages(*selection_of(what, kind), of, self._settings.seconds(timeout)))
 
     def outcomes(self, *, after: str, duplicates: bool = False, timeout: float | None = None) -> AsyncGenerator[Outcome, None]:
         """Yields the outcomes in their order, and waits for new ones. See `Client.outcomes`."""

@@ -7,9 +7,9 @@ from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
 from typing import Any, TypeVar
 
 from ._call import Call, Ending
-from ._clock import Stamp
 from ._core import Core
 from ._errors import ClientClosed
+from ._events import Draft
 from ._settings import Settings
 
 T = TypeVar("T")
@@ -56,9 +56,9 @@ class Background:
         self._thread = threading.Thread(target=self._serve, name="assize", daemon=True)
         self._thread.start()
 
-    def submit(self, body: bytes, stamp: Stamp | None, seconds: float) -> Ending:
+    def submit(self, draft: Draft, seconds: float) -> Ending:
         latch = _Latch()
-        entry = (Call(body, stamp, latch), seconds)
+        entry = (Call(draft, latch), seconds)
         with self._lock:
             if self._stopped:
                 raise ClientClosed

@@ -1,10 +1,11 @@
 """One submission on its way, and the rules by which it ends."""
 
-from typing import Protocol, TypeAlias
+from typing import Any, Protocol, TypeAlias
 
-from ._clock import Stamp
+import msgspec
+
 from ._errors import AnotherCluster, Denied, NotApplied, OutcomeUnknown, Refused
-from ._events import Prepared
+from ._events import Draft, Prepared, Reader
 from ._results import Answer
 
 Ending: TypeAlias = Answer | NotApplied | OutcomeUnknown
@@ -27,19 +28,26 @@ class Call:
         due: When the caller stops waiting, by the event loop's clock.
     """
 
-    __slots__ = ("body", "due", "in_doubt", "stamp", "waiter")
+    __slots__ = ("body", "due", "in_doubt", "read", "stamp", "waiter")
 
-    def __init__(self, body: bytes, stamp: Stamp | None, waiter: Waiter) -> None:
-        self.body = body
-        self.stamp = stamp
+    def __init__(self, draft: Draft, waiter: Waiter) -> None:
+        self.body, self.stamp, self.read = draft
         self.waiter = waiter
         # Another process may have sent a prepared event already.
-        self.in_doubt = stamp is not None
+        self.in_doubt = self.stamp is not None
         self.due = 0.0
 
     def end(self, ending: Ending) -> None:
         if not self.waiter.done():
             self.waiter.set_result(ending)
+
+    def answer(self, answer: Answer) -> None:
+        self.in_doubt, read = False, self.read
+        if isinstance(read, list):
+            if answer.responses is not None:
+                answer = msgspec.structs.replace(answer, responses=list(map(_typed, read, answer.responses)))
+            read = None if answer.failed is None else read[answer.failed]
+        self.end(answer if read is None else msgspec.structs.replace(answer, response=_typed(read, answer.response)))
 
     def give_up(self, status: str, detail: str) -> None:
         """Ends the call without a word from the log, so any doubt stays."""
@@ -57,3 +65,11 @@ class Call:
         else:
             status = "malformed" if refusal.http_status in (400, 413) else "refused"
         self.give_up(status, refusal.detail)
+
+
+def _typed(read: Reader, response: Any) -> Any:
+    try:
+        return response if read is None else read(response)
+    except Exception:
+        # The domain is newer than the generated file. The caller must still hear that the event took effect.
+        return response

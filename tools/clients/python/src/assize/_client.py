@@ -9,11 +9,13 @@ from typing import Any, Self, TypeVar, overload
 from . import _fork
 from ._background import Background
 from ._call import Ending
+from ._entities import name_of, selection_of
 from ._errors import ClientClosed
-from ._events import Prepared, Submission, encode
+from ._events import Prepared, Submission, TypedEvent, encode
 from ._results import Answer, Entity, Outcome
 from ._settings import FilePath, Settings
 from ._stream import Stream
+from ._typed import Kind, Name
 
 T = TypeVar("T")
 
@@ -26,7 +28,8 @@ class Client:
     Args:
         urls: The replicas, as a list or with commas between them.
         token: A bearer token.
-        ca_file: The PEM file of the authority that signed the replicas' certificates. The default is the system's.
+        ca_file: The PEM file of the authority that signed the replicas' certificates. The default is the
+            authority in `identity_file`, or else the system's.
         identity_file: A PEM file with the caller's key and certificate chain.
         timeout: The seconds after which a call ends, unless it has its own `timeout`. `math.inf` sets no limit.
     """
@@ -49,6 +52,8 @@ class Client:
     @overload
     def submit(self, domain: str, event: object, /, *, key: str | None = None, timeout: float | None = None) -> Answer: ...
     @overload
+    def submit(self, event: TypedEvent[T], /, *, key: str | None = None, timeout: float | None = None) -> Answer[T]: ...
+    @overload
     def submit(self, event: Submission, /, *, key: str | None = None, timeout: float | None = None) -> Answer: ...
     def submit(self, what: str | Submission, event: object = None, /, *, key: str | None = None, timeout: float | None = None) -> Answer:
         """Submits an event, a transaction or a prepared event, and returns the answer: applied or rejected.
@@ -60,8 +65,8 @@ class Client:
             OutcomeUnknown: It may have taken effect. Submit the error's `prepared` to find out.
             ClientClosed: The client was closed before this call.
         """
-        body, stamp = encode(what, event, key)
-        ending = self._start().submit(body, stamp, self._settings.seconds(timeout))
+        draft = encode(what, event, key)
+        ending = self._start().submit(draft, self._settings.seconds(timeout))
         if isinstance(ending, Answer):
             return ending
         raise ending
@@ -86,17 +91,27 @@ class Client:
 
         The deadline lies half a TTL ahead, and at most an hour.
         """
-        (body, stamp), seconds = encode(what, event, key), self._settings.seconds(timeout)
+        draft, seconds = encode(what, event, key), self._settings.seconds(timeout)
         background = self._start()
-        return background.run(lambda: background.core.prepare(body, stamp, seconds))
+        return background.run(lambda: background.core.prepare(draft, seconds))
 
-    def get(self, domain: str, entity: str, /, *, timeout: float | None = None) -> Any:
+    @overload
+    def get(self, domain: str, entity: str, /, *, timeout: float | None = None) -> Any: ...
+    @overload
+    def get(self, name: Name[T], /, *, timeout: float | None = None) -> T | None: ...
+    def get(self, what: str | Name[Any], entity: str | None = None, /, *, timeout: float | None = None) -> Any:
         """Returns an entity's state, or `None` if it does not exist. The read sees each event that was answered."""
         background, seconds = self._start(), self._settings.seconds(timeout)
-        return background.run(lambda: background.core.entities.get(domain, entity, seconds))
+        return background.run(lambda: background.core.entities.get(name_of(what, entity), seconds))
 
+    @overload
     def list(
         self, domain: str, /, *, kind: str | None = None, of: str | None = None, timeout: float | None = None
+    ) -> Generator[Entity, None, None]: ...
+    @overload
+    def list(self, kind: Kind[Any, T], /, *, of: str | None = None, timeout: float | None = None) -> Generator[Entity[T], None, None]: ...
+    def list(
+        self, what: str | Kind[Any, Any], /, *, kind: str | None = None, of: str | None = None, timeout: float | None = None
     ) -> Generator[Entity, None, None]:
         """Yields a domain's entities once each, in no order. The list is not a snapshot.
 
@@ -106,7 +121,7 @@ class Client:
             timeout: The seconds for each page.
         """
         background = self._start()
-        return self._iterate(background, background.core.entities.pages(domain, kind, of, self._settings.seconds(timeout)))
+        return self._iterate(background, background.core.entities.pages(*selection_of(what, kind), of, self._settings.seconds(timeout)))
 
     def outcomes(self, *, after: str, duplicates: bool = False, timeout: float | None = None) -> Generator[Outcome, None, None]:
         """Yields the outcomes in their order, without a gap or a repeat, and waits for new ones.

@@ -4,9 +4,8 @@ import asyncio
 
 from ._batcher import Batcher
 from ._call import Ending
-from ._clock import Stamp
 from ._entities import Entities
-from ._events import Prepared
+from ._events import Draft, Prepared
 from ._ordered import submit_in_order
 from ._sender import Sender
 from ._settings import Settings
@@ -21,10 +20,11 @@ class Core:
         self._sender = Sender(self.transport)
         self.batcher = Batcher(loop, self.transport, self._sender)
 
-    async def prepare(self, body: bytes, stamp: Stamp | None, seconds: float) -> Prepared:
+    async def prepare(self, draft: Draft, seconds: float) -> Prepared:
+        body, stamp, _ = draft
         return Prepared(stamp or await self.transport.persist(self.transport.stamp, seconds), body)
 
-    async def submit_all(self, events: list[tuple[bytes, Stamp | None]], seconds: float) -> list[Ending]:
+    async def submit_all(self, events: list[Draft], seconds: float) -> list[Ending]:
         return await submit_in_order(self.transport, self._sender, events, seconds)
 
     async def close(self) -> None:

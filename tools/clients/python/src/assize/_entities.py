@@ -10,9 +10,11 @@ from urllib.parse import quote, urlencode
 import msgspec
 
 from ._errors import Refused, TimedOut
+from ._events import Reader
 from ._failover import Retry
 from ._results import Entity
 from ._transport import Decoder, Transport
+from ._typed import Kind, Name
 
 # Each read takes a connection, and a replica has a limited number for all its callers.
 _READS_MAX = 32
@@ -26,26 +28,40 @@ class _Page(msgspec.Struct):
 _read_entity, _read_page = Decoder(Entity), Decoder(_Page)
 
 
+def name_of(what: str | Name[Any], entity: str | None) -> Name[Any]:
+    if isinstance(what, Name) and entity is None:
+        return what
+    if isinstance(what, str) and isinstance(entity, str):
+        return Name(what, entity, lambda state: state)
+    raise TypeError("give a domain and an entity's name, or only a generated name")
+
+
+def selection_of(what: str | Kind[Any, Any], kind: str | None) -> tuple[str, str | None, Reader]:
+    return (what.domain, what.name, what.read) if isinstance(what, Kind) else (what, kind, None)
+
+
 class Entities:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._turns = asyncio.Semaphore(_READS_MAX)
 
-    async def get(self, domain: str, entity: str, seconds: float) -> Any:
-        path = f"/v1/entities/{quote(domain, safe='')}/{quote(entity, safe='')}"
+    async def get(self, name: Name[Any], seconds: float) -> Any:
+        path = f"/v1/entities/{quote(name.domain, safe='')}/{quote(name.entity, safe='')}"
 
         async def attempt(retry: Retry) -> Any:
             async with self._turns:
                 return _read_entity(await self._transport.request(retry, path)).state
 
         try:
-            return await self._transport.persist(attempt, seconds)
+            return name.read(await self._transport.persist(attempt, seconds))
         except Refused as refusal:
             if refusal.title == "No such entity":
                 return None
             raise
 
-    async def pages(self, domain: str, kind: str | None, of: str | None, seconds: float) -> AsyncGenerator[list[Entity], None]:
+    async def pages(
+        self, domain: str, kind: str | None, read: Reader, of: str | None, seconds: float
+    ) -> AsyncGenerator[list[Entity], None]:
         """A page's `next` holds at one replica only. After a failover the walk begins again, and skips what it gave."""
         path, seen = f"/v1/entities/{quote(domain, safe='')}", set[str]()
         query = {name: value for name, value in (("kind", kind), ("of", of)) if value is not None}
@@ -59,7 +75,7 @@ class Entities:
             depth = depth + 1 if resumed else 1
             if fresh := [entity for entity in page.entities if entity.name not in seen]:
                 seen.update(entity.name for entity in fresh)
-                yield fresh
+                yield fresh if read is None else [Entity(name=entity.name, state=read(entity.state)) for entity in fresh]
             if page.next is None:
                 return
             place = (address, page.next)

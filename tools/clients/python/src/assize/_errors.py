@@ -61,7 +61,7 @@ class AnotherCluster(Refused):
 
 
 class OutcomesGone(Refused):
-    """The outcomes after the cursor are no longer kept, or a restore undid them. Rebuild your copy with `list`."""
+    """The outcomes after the cursor are no longer kept. Rebuild your copy with `list`."""
 
 
 class TimedOut(AssizeError, TimeoutError):

@@ -3,14 +3,15 @@
 import math
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from decimal import Decimal
-from typing import Any, Protocol, Self, TypeAlias
+from typing import Any, Generic, Protocol, Self, TypeAlias
 
 import msgspec
 
 from ._clock import Stamp
+from ._typed import Response
 
 CLUSTER_ID = re.compile(r"[0-9a-f]{32}")
 
@@ -18,27 +19,29 @@ _encode = msgspec.json.Encoder(decimal_format="number").encode
 
 
 @dataclass(slots=True)
-class Event:
+class Event(Generic[Response]):
     """An event of a domain.
 
     Attributes:
         domain: The domain's name.
         body: The event as plain JSON values. `int` and `Decimal` stay exact.
         key: The idempotency key. The client draws one if there is none.
+        read: Makes the typed response of the plain one. Generated events bring it.
     """
 
     domain: str
     body: object
     key: str | None = field(default=None, kw_only=True)
+    read: Callable[[Any], Response] | None = field(default=None, kw_only=True, repr=False, compare=False)
 
-    def to_event(self) -> "Event":
+    def to_event(self) -> "Event[Response]":
         return self
 
 
-class TypedEvent(Protocol):
+class TypedEvent(Protocol[Response]):
     """Any object that can give its domain and its JSON may stand for an event."""
 
-    def to_event(self) -> Event: ...
+    def to_event(self) -> Event[Response]: ...
 
 
 @dataclass(slots=True)
@@ -98,6 +101,9 @@ class Prepared:
 
 
 Submission: TypeAlias = TypedEvent | Transaction | Prepared
+Reader: TypeAlias = Callable[[Any], Any] | None
+Draft: TypeAlias = tuple[bytes, Stamp | None, Reader | list[Reader]]
+"""The JSON with the key, the stamp of a prepared event, and what reads each response."""
 
 
 class _Head(msgspec.Struct):
@@ -115,9 +121,10 @@ class _Body(msgspec.Struct, omit_defaults=True):
     all: msgspec.Raw = msgspec.Raw()
 
 
-def encode(what: str | Submission, body: object, key: str | None) -> tuple[bytes, Stamp | None]:
+def encode(what: str | Submission, body: object, key: str | None) -> Draft:
     """Fixes the key and the JSON. Only a prepared event has its stamp already."""
     members: dict[str, Any]
+    read: Reader | list[Reader] = None
     if isinstance(what, str):
         if body is None:
             raise TypeError(f"the domain {what!r} needs an event as the second argument")
@@ -127,12 +134,13 @@ def encode(what: str | Submission, body: object, key: str | None) -> tuple[bytes
     elif isinstance(what, Prepared):
         if key is not None and key != what.key:
             raise ValueError("a prepared event keeps its key")
-        return what._body, what._stamp
+        return what._body, what._stamp, None
     elif isinstance(what, Transaction):
-        members = {"key": _one_key(key, what.key), "all": [_member(event) for event in what.events]}
+        events = [_event(each) for each in what.events]
+        members, read = {"key": _one_key(key, what.key), "all": [_member(each) for each in events]}, [each.read for each in events]
     else:
         event = _event(what)
-        members = {"key": _one_key(key, event.key), "domain": event.domain, "event": event.body}
+        members, read = {"key": _one_key(key, event.key), "domain": event.domain, "event": event.body}, event.read
     if members["key"] is None:
         # A generator inside the process would repeat its keys in a forked child or a cloned machine.
         members["key"] = os.urandom(16).hex()
@@ -144,7 +152,7 @@ def encode(what: str | Submission, body: object, key: str | None) -> tuple[bytes
     # The encoder writes a NaN or an infinity as null, which a domain may accept as "not set".
     if b"null" in encoded:
         _require_finite(members)
-    return encoded, None
+    return encoded, None, read
 
 
 def _one_key(given: str | None, own: str | None) -> str | None:
@@ -159,8 +167,7 @@ def _event(what: TypedEvent) -> Event:
     return what.to_event()
 
 
-def _member(what: TypedEvent) -> dict[str, object]:
-    event = _event(what)
+def _member(event: Event) -> dict[str, object]:
     if event.key is not None:
         raise ValueError("an event in a transaction has no key of its own: give the key to the transaction")
     return {"domain": event.domain, "event": event.body}

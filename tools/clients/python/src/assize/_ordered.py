@@ -1,18 +1,16 @@
 """`submit_all`: events that keep their order, in requests of their own, one after the other."""
 
 import asyncio
-import time
 
 from ._call import Call, Ending
-from ._clock import Stamp
 from ._errors import ClientClosed, OutcomeUnknown, Refused, TimedOut
+from ._events import Draft
 from ._failover import Broken, Retry, jitter
-from ._sender import EVENTS_MAX, RETRY_PAUSE_S, Sender
+from ._sender import RETRY_PAUSE_S, Sender
 from ._transport import Transport
 
 # Events that share an entity may each cost the cluster a round trip, so a long array may never fit into one try.
-_EVENTS_AT_FIRST = 100
-_QUICK_S = 0.5
+_EVENTS_MAX = 100
 
 
 class _Place:
@@ -28,26 +26,25 @@ class _Place:
         self.ending = ending
 
 
-async def submit_in_order(transport: Transport, sender: Sender, events: list[tuple[bytes, Stamp | None]], seconds: float) -> list[Ending]:
+async def submit_in_order(transport: Transport, sender: Sender, events: list[Draft], seconds: float) -> list[Ending]:
     places = [_Place() for _ in events]
-    calls = [Call(body, stamp, place) for (body, stamp), place in zip(events, places, strict=True)]
+    calls = [Call(draft, place) for draft, place in zip(events, places, strict=True)]
     retry = Retry(transport.addresses)
-    start, count, cause = 0, _EVENTS_AT_FIRST, "the outcome of an earlier event is unknown"
+    start, end, cause = 0, 0, "the outcome of an earlier event is unknown"
     try:
         while start < len(calls):
-            began = time.monotonic()
-            end = start + sender.count_fitting(calls[start : start + count])
-            async with transport.within(seconds):
+            end = start + sender.count_fitting(calls[start : start + _EVENTS_MAX])
+            async with transport.attempting(retry, seconds):
                 await _advance(transport, sender, calls[start:end], retry)
             if any(isinstance(place.ending, OutcomeUnknown) for place in places[start:end]):
                 break
             while start < len(calls) and places[start].done():
                 start += 1
-            count = min(2 * count, EVENTS_MAX) if time.monotonic() - began < _QUICK_S else _EVENTS_AT_FIRST
     except (TimedOut, ClientClosed) as error:
         cause = str(error)
     except Refused as refusal:
-        for call in calls[start:]:
+        cause = "the cluster refused an earlier request"
+        for call in calls[start:end]:
             call.refuse(refusal)
     for call in calls[start:]:
         call.give_up("not_sent", cause)

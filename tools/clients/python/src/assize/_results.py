@@ -1,20 +1,22 @@
 """What the cluster tells. Members that a newer server adds are ignored.
 
-In a `response` or `state`, a whole number above 2**53 - 1 is a text of digits, and a fraction is a `Decimal`.
+In a plain `response` or `state`, a whole number above 2**53 - 1 is a text of digits, and a fraction is a `Decimal`.
 """
 
-from typing import Any
+from typing import Any, Generic
 
 import msgspec
 
+from ._typed import Response, State
 
-class Answer(msgspec.Struct, frozen=True, kw_only=True, repr_omit_defaults=True):
+
+class Answer(msgspec.Struct, Generic[Response], frozen=True, kw_only=True, repr_omit_defaults=True):
     """The domain's decision on an event or a transaction.
 
     Attributes:
         status: `applied` or `rejected`.
         reason: The number of the reason for a rejection. `reason_name` and `reason_text` give it in words.
-        response: What the domain returned.
+        response: What the domain returned. That of a generated event has its generated type, unless that is too old.
         responses: Of an applied transaction: the response to each event.
         failed: Of a rejected transaction: the index of the event that ended it.
         key: The key as the outcomes show it, in hexadecimal.
@@ -26,7 +28,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True, repr_omit_defaults=True)
     reason: int | None = None
     reason_name: str | None = None
     reason_text: str | None = None
-    response: Any = None
+    response: Response = None  # type: ignore[assignment]
     responses: list[Any] | None = None
     failed: int | None = None
     key: str | None = None
@@ -39,11 +41,11 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True, repr_omit_defaults=True)
         return self.status == "applied"
 
 
-class Entity(msgspec.Struct, frozen=True, kw_only=True):
+class Entity(msgspec.Struct, Generic[State], frozen=True, kw_only=True):
     """An entity's name, such as `account:alice`, and its state."""
 
     name: str = msgspec.field(name="entity")
-    state: Any = None
+    state: State = None  # type: ignore[assignment]
 
 
 class Change(msgspec.Struct, frozen=True, kw_only=True):

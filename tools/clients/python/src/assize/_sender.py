@@ -11,9 +11,9 @@ from ._failover import Broken, Retry
 from ._results import Answer
 from ._transport import Decoder, Transport
 
-EVENTS_MAX = 1000
 RETRY_PAUSE_S = 0.1
 
+_EVENTS_MAX = 1000
 _BYTES_MAX = 1 << 20
 _STAMP_BYTES = len('"since":"2026-11-27T13:34:46.506360621Z","deadline":"2026-11-27T13:34:46.506360621Z",,')
 
@@ -50,13 +50,16 @@ class Sender:
         count, room = 0, self._bytes_max - 1
         for call in calls:
             room -= len(call.body) + _STAMP_BYTES
-            if count == EVENTS_MAX or (room < 0 and count > 0):
+            if count == _EVENTS_MAX or (room < 0 and count > 0):
                 break
             count += 1
         return count
 
     async def send(self, calls: list[Call], stamp: Stamp, retry: Retry, *, ordered: bool) -> None:
-        """Leaves the calls open that need another try. Raises `Broken` if the replica failed."""
+        """Leaves the calls open that need another try. Raises `Broken` if the replica failed.
+
+        If the cluster refuses an ordered request for another reason than its body, this raises `Refused`.
+        """
         parts, leaving = [], []
         for call in calls:
             if call.waiter.done():
@@ -76,7 +79,10 @@ class Sender:
         try:
             await self._exchange(leaving, body, retry, ordered=ordered)
         except Refused as refusal:
-            if len(leaving) == 1 or refusal.http_status not in (400, 413):
+            is_bad_body = refusal.http_status in (400, 413)
+            if ordered and not is_bad_body:
+                raise
+            if len(leaving) == 1 or not is_bad_body:
                 for call in leaving:
                     call.refuse(refusal)
                 return
@@ -105,11 +111,12 @@ class Sender:
         if len(answers) != len(calls):
             raise Broken(f"{len(answers)} answers came for {len(calls)} events")
         retry.succeed()
+        # The refusal may have come from one replica or proxy only, so the limit grows back.
+        self._bytes_max = min(_BYTES_MAX, self._bytes_max + self._bytes_max // 8 + 1)
         details: list[_Detail] = []
         for index, (call, answer) in enumerate(zip(calls, answers, strict=True)):
             if answer.status in ("applied", "rejected"):
-                call.in_doubt = False
-                call.end(answer)
+                call.answer(answer)
             else:
                 details = details or _read_details(document)
                 self._judge(call, answer.status, details[index].detail or answer.reason_text, had_doubt=doubts[index])

@@ -30,7 +30,9 @@ class Settings:
             raise ValueError("a token is one line of ASCII: strip the line break if you read it from a file")
         tls = None
         if all(url.scheme == "https" for url in parsed):
-            tls = ssl.create_default_context(cafile=ca_file)
+            tls = ssl.create_default_context(cafile=ca_file or identity_file)
+            if ca_file is None and identity_file is not None and not tls.get_ca_certs():
+                tls = ssl.create_default_context()
             if identity_file is not None:
                 tls.load_cert_chain(identity_file)
         elif ca_file is not None or identity_file is not None or any(url.scheme == "https" for url in parsed):

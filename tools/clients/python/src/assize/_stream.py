@@ -30,7 +30,7 @@ class Stream:
             raise ValueError(f"`after` is {after!r}: give an outcome's cursor, 'oldest' or 'now'")
         self._duplicates = duplicates
         # A short timeout must not end a healthy stream between two heartbeats.
-        self._seconds = seconds + _HEARTBEAT_S
+        self._seconds = seconds + 2 * _HEARTBEAT_S
         self._response: aiohttp.ClientResponse | None = None
         self._unfinished = b""
 
@@ -56,6 +56,7 @@ class Stream:
                 outcomes = self._take(await self._read_events(transport, retry))
                 if outcomes or not is_first:
                     retry.succeed()
+                    transport.follow_members()
                     return outcomes
             except Broken as broken:
                 self._disconnect()

@@ -21,8 +21,9 @@ from ._settings import Settings
 
 T = TypeVar("T")
 
-_SURVEY_EVERY_S = 60.0
-_SURVEY_AFTER_FAILOVER_S = 2.0
+_MEMBERS_EVERY_S = 5.0
+_MEMBERS_DENIED_S = 600.0
+_TTL_EVERY_S = 60.0
 
 
 class Decoder(Generic[T]):
@@ -73,8 +74,7 @@ class Transport:
         self._timers: set[asyncio.Timeout] = set()
         self._asking_time = asyncio.Lock()
         self._survey: asyncio.Task[None] | None = None
-        self._surveyed_at = -math.inf
-        self._surveyed_address = ""
+        self._members_due = self._ttl_due = -math.inf
 
     async def close(self) -> None:
         if self.closed:
@@ -105,6 +105,16 @@ class Transport:
         finally:
             self._timers.discard(timer)
 
+    @contextlib.asynccontextmanager
+    async def attempting(self, retry: Retry, seconds: float) -> AsyncIterator[None]:
+        """As `within`, and a timeout moves on. Else calls with a short one would never leave a frozen replica."""
+        try:
+            async with self.within(seconds):
+                yield
+        except TimedOut:
+            self.addresses.leave(retry.address)
+            raise
+
     def explain_timeout(self) -> str:
         failure = self.addresses.last_failure
         return "no replica answered in time" + (f" (last failure: {failure})" if failure else "")
@@ -112,7 +122,7 @@ class Transport:
     async def persist(self, attempt: Callable[[Retry], Awaitable[T]], seconds: float) -> T:
         """Repeats an attempt that has no effect until it succeeds."""
         retry = Retry(self.addresses)
-        async with self.within(seconds):
+        async with self.attempting(retry, seconds):
             while True:
                 try:
                     return await attempt(retry)
@@ -157,9 +167,10 @@ class Transport:
             raise error
         if not is_ours:
             response.close()
-            raise Broken("the answer does not come from this cluster")
+            stranger = Refused(f"{retry.address} does not answer as a replica of this cluster; check the address and its version")
+            raise Broken(stranger.detail, refusal=stranger)
         self.addresses.last_failure = ""
-        self._survey_if_due()
+        self.follow_members()
         return response
 
     @contextlib.asynccontextmanager
@@ -179,6 +190,15 @@ class Transport:
             raise Broken("no connection", sent=False) from error
         except (aiohttp.ClientError, aiohttp.http.HttpProcessingError, OSError) as error:
             raise Broken("the connection broke") from error
+
+    def follow_members(self) -> None:
+        """Asks for the members and the TTL in the background, when that is due."""
+        is_due = time.monotonic() >= self._members_due or self._is_ttl_due()
+        if is_due and (self._survey is None or self._survey.done()):
+            self._survey = asyncio.create_task(self._take_survey())
+
+    def _is_ttl_due(self) -> bool:
+        return self.clock.keys_live_ms > 0 and time.monotonic() >= self._ttl_due
 
     async def _read(self, retry: Retry, response: aiohttp.ClientResponse) -> bytes:
         async with response, self.patiently(retry):
@@ -202,8 +222,7 @@ class Transport:
         """Returns whether a 200 is of this client's cluster. The first one decides which cluster that is."""
         cluster = response.headers.get("Assize-Cluster", "")
         if not CLUSTER_ID.fullmatch(cluster):
-            # The request named the cluster, so a replica of another one would have refused it.
-            return bool(self.cluster)
+            return False
         if not self.cluster and response.status == 200:
             self.cluster = cluster
         if cluster == self.cluster:
@@ -213,22 +232,23 @@ class Transport:
 
     async def _ask_whoami(self, retry: Retry) -> None:
         self.clock.keys_live_ms = _read_whoami(await self.request(retry, "/v1/whoami")).keys_live_ms
+        self._ttl_due = time.monotonic() + _TTL_EVERY_S
 
-    def _survey_if_due(self) -> None:
-        moved = self.addresses.current != self._surveyed_address
-        is_due = time.monotonic() - self._surveyed_at > (_SURVEY_AFTER_FAILOVER_S if moved else _SURVEY_EVERY_S)
-        if is_due and (self._survey is None or self._survey.done()):
-            is_first = self._survey is None
-            self._surveyed_at, self._surveyed_address = time.monotonic(), self.addresses.current
-            self._survey = asyncio.create_task(self._take_survey(ask_ttl=not is_first))
-
-    async def _take_survey(self, *, ask_ttl: bool) -> None:
+    async def _take_survey(self) -> None:
         """Follows changes of the TTL and of the members. A caller without the right `watch` keeps its addresses."""
         retry = Retry(self.addresses)
         with contextlib.suppress(Broken, Refused, ClientClosed, ValueError):
-            if ask_ttl:
+            if self._is_ttl_due():
+                self._ttl_due = time.monotonic() + _MEMBERS_EVERY_S
                 await self._ask_whoami(retry)
-            members = _read_members(await self.request(retry, "/v1/cluster")).replicas
+            if time.monotonic() < self._members_due:
+                return
+            self._members_due = time.monotonic() + _MEMBERS_EVERY_S
+            try:
+                members = _read_members(await self.request(retry, "/v1/cluster")).replicas
+            except Denied:
+                self._members_due = time.monotonic() + _MEMBERS_DENIED_S
+                return
             scheme = "http" if self._settings.tls is None else "https"
             urls = [URL(f"{scheme}://{member.http}") for member in members if member.http]
             learned = [str(url.origin()) for url in urls if url.host not in ("0.0.0.0", "::")]
@@ -254,4 +274,4 @@ def error_of(document: bytes, http_status: int | None = None) -> Broken | Refuse
         return Broken(facts[0], sent=False, refusal=Refused(*facts))
     if status in (401, 403):
         return Denied(*facts)
-    return OutcomesGone(*facts) if status == 410 or problem.title == "Outcomes undone" else Refused(*facts)
+    return OutcomesGone(*facts) if status == 410 else Refused(*facts)

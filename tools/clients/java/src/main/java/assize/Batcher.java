@@ -145,6 +145,10 @@ final class Batcher {
                 }
                 batch.forEach(call -> call.eventsMax = (batch.size() + 1) / 2);
             } catch (Unavailable failure) {
+                if (failure.hopeless != null) {
+                    events.forEach(pending -> pending.abandon(failure.hopeless));
+                    return batch;
+                }
                 lastFailure = failure;
                 cluster.pause(retry, deadline);
             } catch (RequestException refusal) {

@@ -3,7 +3,9 @@ package assize;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -94,8 +96,8 @@ public final class Client implements AutoCloseable {
 
     /**
      * Submits in order: submissions that share an entity take effect as listed. Returns an ending for each. If one
-     * stays unknown, those that have not left end as not applied, with the status {@code not_sent}. The timeout
-     * starts again whenever one of them ends.
+     * stays unknown or the cluster refuses a whole request, those that have not left end as not applied, with the
+     * status {@code not_sent}. The timeout starts again whenever one of them ends.
      */
     public List<Ending> submitAll(List<? extends Submission> submissions) {
         return new Sequence(cluster, submissions, timeout).run();
@@ -141,6 +143,16 @@ public final class Client implements AutoCloseable {
         return get(domain, entity).map(state -> Json.convert(state, type));
     }
 
+    /** Does {@link #get(String, String)} for a generated name. */
+    public <T> Optional<T> get(Name<T> name) {
+        return get(name.kind().domain(), name.entity()).map(name.kind().reader());
+    }
+
+    /** Starts {@link #get(Name)}. */
+    public <T> CompletableFuture<Optional<T>> getAsync(Name<T> name) {
+        return readAsync(deadline -> reads.get(name.kind().domain(), name.entity(), deadline).map(name.kind().reader()));
+    }
+
     /** Starts {@link #get(String, String)}. */
     public CompletableFuture<Optional<JsonNode>> getAsync(String domain, String entity) {
         return readAsync(deadline -> reads.get(domain, entity, deadline));
@@ -163,6 +175,18 @@ public final class Client implements AutoCloseable {
      */
     public List<Entity> list(String domain, Filter filter) {
         return reads.list(domain, filter, timeout);
+    }
+
+    /** Does {@link #list(Kind, Filter)} for all entities of a generated kind. */
+    public <T> Map<String, T> list(Kind<T> kind) {
+        return list(kind, Filter.all());
+    }
+
+    /** Does {@link #list(String, Filter)} for a generated kind, and returns the states by their entities' names. */
+    public <T> Map<String, T> list(Kind<T> kind, Filter filter) {
+        var states = new LinkedHashMap<String, T>();
+        list(kind.domain(), filter.kind(kind.name())).forEach(entity -> states.put(entity.name(), kind.reader().apply(entity.state())));
+        return states;
     }
 
     /** Starts {@link #list(String, Filter)}. */
@@ -251,7 +275,7 @@ public final class Client implements AutoCloseable {
             return this;
         }
 
-        /** Identifies the caller by a bearer token. */
+        /** Identifies the caller by a bearer token. It needs https, unless the address is a loopback address. */
         public Builder token(String secret) {
             token = secret.strip();
             return this;
@@ -279,7 +303,7 @@ public final class Client implements AutoCloseable {
          * @throws java.io.UncheckedIOException if a PEM file cannot be read
          */
         public Client connect() {
-            var addresses = new Addresses(urls);
+            var addresses = new Addresses(urls, token != null);
             boolean hasFiles = authority != null || identity != null;
             if (hasFiles && !addresses.secure()) {
                 throw new IllegalArgumentException("certificates need URLs that begin with https://");

@@ -12,7 +12,8 @@ import okhttp3.HttpUrl;
 
 /** What the client knows of its cluster: the id, the members and the time. It decides when to fail over. */
 final class Cluster {
-    private static final Duration MEMBERS_INTERVAL = Duration.ofSeconds(10);
+    private static final Duration MEMBERS_INTERVAL = Duration.ofSeconds(5);
+    private static final Duration MEMBERS_INTERVAL_DENIED = Duration.ofMinutes(10);
 
     final Addresses addresses;
     final LeaderClock clock = new LeaderClock(System::nanoTime, System::currentTimeMillis);
@@ -43,6 +44,9 @@ final class Cluster {
             try {
                 return attempt.run(addresses.current(), retry);
             } catch (Unavailable failure) {
+                if (failure.hopeless != null) {
+                    throw failure.hopeless;
+                }
                 last = failure;
                 pause(retry, deadline);
             }
@@ -115,16 +119,15 @@ final class Cluster {
         return transport.exchange(url, "text/event-stream", wanted == null ? known : wanted, null, patienceMs);
     }
 
-    /** Learns the cluster's id from the first success, and refuses a later one that names another. */
+    /** Learns the cluster's id from the first success, and refuses one that names another or none. */
     void identify(HttpUrl address, Exchange exchange) throws Unavailable {
         String found = exchange.cluster();
         id.compareAndSet(null, found);
-        if (id() == null) {
-            throw fail(address, "its answer names no cluster", true, null);
+        if (found == null || !found.equals(id())) {
+            throw unfit(address, new RequestException(RequestException.Kind.REFUSED,
+                address + " does not answer as a replica of this cluster; check the address and its version"), true);
         }
-        if (found != null && !found.equals(id())) {
-            throw fail(address, "it belongs to cluster " + found, true, null);
-        }
+        addresses.answered();
     }
 
     /** Returns the reply if it is final, and fails over if another replica may answer better. */
@@ -132,14 +135,18 @@ final class Cluster {
         if (reply.isTransient()) {
             throw fail(address, reply.detail(), true, null);
         }
-        // A learned address may be stale, or a name that its replica does not serve. That is not the caller's fault.
-        if (!addresses.isGiven(address) && (reply.status() == 421 || reply.isProblem("another-cluster"))) {
-            throw fail(address, reply.detail(), false, null);
+        if (reply.isOfStranger()) {
+            // Only a 4xx proves that nothing was done. A proxy may redirect after it has passed the request on.
+            throw unfit(address, reply.refusal(), reply.status() < 400);
         }
         return reply;
     }
 
     Unavailable broken(HttpUrl address, Exchange exchange, Retry retry, IOException cause) {
+        if (Transport.isDistrust(cause)) {
+            String message = "the certificate of " + address + " is not trusted; check the URL and the authority";
+            return unfit(address, new RequestException(RequestException.Kind.REFUSED, message, cause), exchange.connected());
+        }
         if (Transport.isSilence(cause)) {
             retry.silence(address);
             return fail(address, "it did not answer", exchange.connected(), cause);
@@ -148,8 +155,12 @@ final class Cluster {
     }
 
     Unavailable fail(HttpUrl address, String what, boolean mayHaveLeft, Throwable cause) {
-        addresses.failed(address);
-        return new Unavailable(address + ": " + what, mayHaveLeft, cause);
+        addresses.failed(address, false);
+        return new Unavailable(address + ": " + what, mayHaveLeft, cause, null);
+    }
+
+    private Unavailable unfit(HttpUrl address, RequestException why, boolean mayHaveLeft) {
+        return new Unavailable(address + ": " + why.getMessage(), mayHaveLeft, why, addresses.failed(address, true) ? why : null);
     }
 
     /** From time to time, asks a replica that has just answered for the members. No call waits for that. */
@@ -178,7 +189,10 @@ final class Cluster {
         try (Exchange exchange = transport.exchange(url, "application/json", id(), null, new Retry().patienceMs())) {
             exchange.limit(Deadline.after(MEMBERS_INTERVAL));
             // A caller without the right `watch` gets 403, and keeps the given addresses.
-            if (exchange.send() == 200) {
+            int status = exchange.send();
+            if (status == 401 || status == 403) {
+                membersDue.set(Deadline.after(MEMBERS_INTERVAL_DENIED));
+            } else if (status == 200 && id().equals(exchange.cluster())) {
                 addresses.learn(exchange.reply().json().path("replicas").valueStream()
                     .map(replica -> replica.path("http").textValue()).filter(Objects::nonNull).toList());
             }

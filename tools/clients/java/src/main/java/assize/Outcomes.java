@@ -33,6 +33,7 @@ public final class Outcomes implements Iterable<Outcome>, AutoCloseable {
     private volatile Exchange exchange;
     private volatile Cursor cursor;
     private HttpUrl replica;
+    private boolean opened;
     /** The outcome that the stream has read and the caller has not yet taken. */
     private Outcome ahead;
 
@@ -139,6 +140,8 @@ public final class Outcomes implements Iterable<Outcome>, AutoCloseable {
 
     private Void attempt(HttpUrl address, Retry retry) throws Unavailable {
         try {
+            // A replica that cannot read its outcomes still sends the first heartbeat, so that one proves nothing.
+            boolean resumes = exchange == null && opened;
             if (exchange == null && !closed) {
                 connect(address, retry);
             }
@@ -146,7 +149,10 @@ public final class Outcomes implements Iterable<Outcome>, AutoCloseable {
             boolean progress = false;
             while (!closed && !progress) {
                 progress = accept(Frame.read(exchange.body())) || cursor != null || start == Start.End.OLDEST;
+                progress &= !resumes || ahead != null;
+                resumes = false;
             }
+            opened = true;
         } catch (IOException e) {
             if (!closed) {
                 Unavailable failure = cluster.broken(replica, exchange, retry, e);

@@ -14,6 +14,11 @@ record Reply(int status, JsonNode json, Instant time) {
         return status >= 500 || status == 408 || status == 429;
     }
 
+    /** Tells whether the fault lies with the address: that of a removed member may serve something else by now. */
+    boolean isOfStranger() {
+        return status < 400 || status == 421 || status == 404 && !json.has("type") || isProblem("another-cluster");
+    }
+
     /** Tells whether the server could not read the request, or found it too large. */
     boolean isMalformed() {
         return status == 400 || status == 413;

@@ -85,10 +85,7 @@ final class Sender {
     }
 
     private static boolean refused(List<Pending> sent, Reply reply) {
-        // Only a 4xx proves that nothing was done. A proxy may redirect after it has passed the request on.
-        if (reply.status() >= 400) {
-            sent.forEach(Pending::bounce);
-        }
+        sent.forEach(Pending::bounce);
         if (!reply.isMalformed()) {
             throw reply.refusal();
         }
@@ -109,7 +106,10 @@ final class Sender {
                 pending.bounce();
                 pending.abandon(status, detail(status, answer), null);
             }
-            // `full`, `unknown`, and whatever a later server adds: retry while the event can still take effect.
+            case "full" -> {
+                // It stays open. Once its deadline has passed, the cluster says what became of it.
+            }
+            // `unknown`, and whatever a later server adds: retry while the event can still take effect.
             default -> {
                 if (cluster.clock.now().isAfter(pending.prepared().deadline())) {
                     pending.abandon(status, "its deadline has passed, and the cluster cannot tell what became of it", null);

@@ -61,7 +61,7 @@ final class Sequence {
                 if (!sender.send(batch, retry, deadline)) {
                     eventsMax = (batch.size() + 1) / 2;
                 } else if (batch.stream().allMatch(Pending::isOpen)) {
-                    throw new Unavailable(address + ": the cluster decided no event", true, null);
+                    throw new Unavailable(address + ": the cluster decided no event", true, null, null);
                 }
                 return null;
             });

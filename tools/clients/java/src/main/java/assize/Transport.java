@@ -4,12 +4,14 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.MissingNode;
 import java.io.IOException;
 import java.io.InterruptedIOException;
+import java.security.cert.CertificateException;
 import java.time.Instant;
 import java.time.format.DateTimeParseException;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import javax.net.ssl.SSLPeerUnverifiedException;
 import okhttp3.Call;
 import okhttp3.ConnectionPool;
 import okhttp3.ConnectionSpec;
@@ -151,6 +153,10 @@ final class Transport {
                 throw new IOException("the header Assize-Time has no time", e);
             }
         }
+    }
+
+    static boolean isDistrust(IOException failure) {
+        return failure instanceof SSLPeerUnverifiedException || failure.getCause() instanceof CertificateException;
     }
 
     static boolean isSilence(IOException failure) {

@@ -6,9 +6,12 @@ final class Unavailable extends Exception {
 
     /** Whether the request may have had an effect. */
     final boolean mayHaveLeft;
+    /** What ends the call because no address will serve it, or null. */
+    final RequestException hopeless;
 
-    Unavailable(String message, boolean mayHaveLeft, Throwable cause) {
+    Unavailable(String message, boolean mayHaveLeft, Throwable cause, RequestException hopeless) {
         super(message, cause);
         this.mayHaveLeft = mayHaveLeft;
+        this.hopeless = hopeless;
     }
 }

@@ -20,14 +20,21 @@ class FailoverTest {
 
     @Test
     void twoFailuresAtOneAddressMoveOnOnce() {
-        var addresses = new Addresses(List.of(A.toString()));
+        var addresses = new Addresses(List.of(A.toString()), false);
         addresses.learn(List.of("b.invalid:2", "0.0.0.0:3"));
-        addresses.failed(A);
-        addresses.failed(A);
+        addresses.failed(A, false);
+        addresses.failed(A, false);
         assertEquals(B, addresses.current());
         assertEquals(2, addresses.size());
         addresses.learn(List.of());
         assertEquals(A, addresses.current());
+    }
+
+    @Test
+    void aTokenWithoutTlsGoesToNoLearnedAddressBeyondLoopback() {
+        var addresses = new Addresses(List.of("http://localhost:1"), true);
+        addresses.learn(List.of("a.invalid:7600", "127.0.0.1:2"));
+        assertEquals(2, addresses.size());
     }
 
     @Test

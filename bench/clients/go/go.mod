@@ -1,0 +1,13 @@
+module callers
+
+go 1.24
+
+require assize.example/assize v0.0.0
+
+require (
+	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	github.com/dgryski/go-rendezvous v0.0.0-20200823014737-9f7001d12a5f // indirect
+	github.com/redis/go-redis/v9 v9.14.0
+)
+
+replace assize.example/assize => ../../../tools/clients/go

@@ -1,0 +1,34 @@
+// What the files of `assizectl generate` build on.
+
+import type { DomainEvent, Value } from "./types.js";
+
+/** An event that knows the type of its response. */
+export interface TypedEvent<Response> extends DomainEvent {
+    readonly read: (json: Value) => Response;
+}
+
+/** The type of the response to an event, or to any event of a transaction. */
+export type ResponseOf<Event> = Event extends { readonly all: readonly (infer Each)[] }
+    ? ResponseOf<Each>
+    : Event extends TypedEvent<infer Response> ? Response : Value;
+
+/** An entity's name, for `get`. */
+export interface Name<State> {
+    readonly domain: string;
+    readonly entity: string;
+    readonly read: (json: Value) => State;
+}
+
+/** A kind of entity, for `list`. Call it with an id, as events hold it, to get that entity's name. */
+export interface Kind<Id, State> {
+    (id: Id): Name<State>;
+    readonly domain: string;
+    readonly kind: string;
+    /** Makes the typed state of a plain one, such as that of a change. */
+    readonly read: (json: Value) => State;
+}
+
+/** Generated files call this. An entity's name is `prefix` and its id. */
+export function kind<Id, State>(domain: string, kind: string, prefix: string, read: (json: Value) => State): Kind<Id, State> {
+    return Object.assign((id: Id): Name<State> => ({ domain, entity: prefix + String(id), read }), { domain, kind, read });
+}
