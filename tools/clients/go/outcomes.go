@@ -73,14 +73,19 @@ type OutcomesOption func(*stream)
 // IncludeDuplicates also yields the outcomes of repeated submissions, which have [StatusDuplicate].
 func IncludeDuplicates() OutcomesOption { return func(s *stream) { s.duplicates = true } }
 
+// StreamTimeout sets how long Outcomes goes on while no replica works. The default is the client's timeout.
+func StreamTimeout(timeout time.Duration) OutcomesOption {
+	return func(s *stream) { s.timeout = timeout }
+}
+
 // Outcomes yields the outcomes after a cursor in their total order, and then new ones as they come. When a replica
 // fails, it goes on at another without a gap or a repeat.
 //
 // An error ends the sequence. It is [*OutcomesGone] if the cluster no longer keeps the next outcome. It matches
-// [context.DeadlineExceeded] if no replica was heard for the client's timeout. An idle cluster is no error.
+// [context.DeadlineExceeded] if no replica was heard for [StreamTimeout]. An idle cluster is no error.
 func (c *Client) Outcomes(ctx context.Context, after Cursor, options ...OutcomesOption) iter.Seq2[Outcome, error] {
 	return func(yield func(Outcome, error) bool) {
-		s := stream{failover: failover{client: c}, yield: yield}
+		s := stream{failover: failover{client: c}, yield: yield, timeout: c.timeout}
 		for _, option := range options {
 			option(&s)
 		}
@@ -94,6 +99,7 @@ type stream struct {
 	failover
 	yield      func(Outcome, error) bool
 	duplicates bool
+	timeout    time.Duration
 	cluster    string
 	// position is that of the last whole event or heartbeat.
 	position string
@@ -108,7 +114,7 @@ func (s *stream) follow(ctx context.Context, after Cursor) error {
 	for {
 		r := s.next("/v1/outcomes?heartbeat_ms=1000&from=" + url.QueryEscape(s.position))
 		r.accept = "text/event-stream"
-		r.silence = min(r.silence, max(s.client.silence, s.client.timeout-time.Since(s.heard)))
+		r.silence = min(r.silence, max(s.client.silence, s.timeout-time.Since(s.heard)))
 		err := s.listen(ctx, r)
 		if errors.Is(err, errLoopLeft) || !s.judge(ctx, r.address, err) {
 			return err
@@ -117,7 +123,7 @@ func (s *stream) follow(ctx context.Context, after Cursor) error {
 		if err := s.client.interrupted(ctx); err != nil {
 			return err
 		}
-		if time.Since(s.heard) > s.client.timeout {
+		if time.Since(s.heard) > s.timeout {
 			return fmt.Errorf("%w (last failure: %s: %v)", context.DeadlineExceeded, r.address, err)
 		}
 	}
@@ -128,7 +134,7 @@ func (s *stream) begin(ctx context.Context, after Cursor) error {
 	if !isStored && after != Oldest && after != Now || isStored && (cluster == "" || position == "") {
 		return fmt.Errorf("the cursor is %q; expected CLUSTER/POSITION, %q or %q", after, Oldest, Now)
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.client.timeout)
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	now, err := s.client.now(ctx)
 	switch {

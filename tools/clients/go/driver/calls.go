@@ -35,7 +35,7 @@ func run(client *assize.Client, c *call) object {
 	if c.CancelAfterMS != nil {
 		defer time.AfterFunc(milliseconds(*c.CancelAfterMS), cancel).Stop()
 	}
-	if c.TimeoutMS > 0 && c.Call != "submit_all" {
+	if c.TimeoutMS > 0 && c.Call != "submit_all" && c.Call != "outcomes" {
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, milliseconds(c.TimeoutMS))
 		defer stop()
@@ -109,6 +109,9 @@ func outcomes(ctx context.Context, client *assize.Client, c *call) object {
 	var options []assize.OutcomesOption
 	if c.Duplicates {
 		options = append(options, assize.IncludeDuplicates())
+	}
+	if c.TimeoutMS > 0 {
+		options = append(options, assize.StreamTimeout(milliseconds(c.TimeoutMS)))
 	}
 	result, came := object{}, []assize.Outcome{}
 	for outcome, err := range client.Outcomes(ctx, c.After, options...) {
