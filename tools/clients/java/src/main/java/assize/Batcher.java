@@ -17,6 +17,7 @@ final class Batcher {
     static final int REQUESTS_MAX = 2;
     static final int EVENTS_MAX = 1_000;
     static final int QUEUED_MAX = 10_000;
+    private static final Duration SWEEP_GAP = Duration.ofMillis(20);
 
     private final Cluster cluster;
     private final Sender sender;
@@ -25,6 +26,9 @@ final class Batcher {
     private final Deque<Call> queue = new ArrayDeque<>();
     /** The senders that run. There is one whenever the queue has a call. */
     private int requests;
+    /** When the timer next looks for calls that are out of time, or null. A timer for each call would cost far more. */
+    private volatile Deadline sweepAt;
+    private Future<?> sweep;
     /** Tells a call that times out what the trouble was. It is null after a success. */
     private volatile Unavailable lastFailure;
 
@@ -35,11 +39,11 @@ final class Batcher {
     }
 
     CompletableFuture<Answer> submitAsync(Submission submission, Duration timeout) {
-        return start(submission, timeout);
+        return start(submission, timeout, false);
     }
 
     Answer submit(Submission submission, Duration timeout) {
-        Call call = start(submission, timeout);
+        Call call = start(submission, timeout, true);
         try {
             return call.get();
         } catch (InterruptedException e) {
@@ -64,20 +68,57 @@ final class Batcher {
         calls.forEach(Call::deliver);
     }
 
-    private Call start(Submission submission, Duration timeout) {
-        var call = new Call(new Pending(submission), Deadline.after(timeout));
+    private Call start(Submission submission, Duration timeout, boolean blocks) {
+        var call = new Call(new Pending(submission), Deadline.after(timeout), blocks);
         open.add(call);
-        call.alarm = threads.timer.schedule(call::expire, call.deadline.remainingNanos(), TimeUnit.NANOSECONDS);
+        if (isBeforeSweep(call.deadline)) {
+            planSweep(call.deadline);
+        }
         try {
-            enqueue(call);
-            startSender();
+            if (enqueue(call)) {
+                threads.senders.execute(this::runSender);
+            }
         } catch (RequestException e) {
             call.abandon(e);
         }
         return call;
     }
 
-    private synchronized void enqueue(Call call) {
+    private boolean isBeforeSweep(Deadline deadline) {
+        Deadline planned = sweepAt;
+        return planned == null || deadline.isBefore(planned);
+    }
+
+    private synchronized void planSweep(Deadline at) {
+        if (isBeforeSweep(at)) {
+            if (sweep != null) {
+                sweep.cancel(false);
+            }
+            sweepAt = at;
+            sweep = threads.timer.schedule(this::sweep, at.remainingNanos(), TimeUnit.NANOSECONDS);
+        }
+    }
+
+    /** A call that the walk misses finds no plan afterwards, and makes its own. */
+    private void sweep() {
+        synchronized (this) {
+            sweepAt = null;
+        }
+        Deadline earliest = null;
+        for (Call call : open) {
+            if (call.deadline.passed()) {
+                call.expire();
+            } else if (earliest == null || call.deadline.isBefore(earliest)) {
+                earliest = call.deadline;
+            }
+        }
+        if (earliest != null) {
+            planSweep(earliest.orLater(Deadline.after(SWEEP_GAP)));
+        }
+    }
+
+    /** Tells whether the caller must start a sender. */
+    private synchronized boolean enqueue(Call call) {
         cluster.check(call.deadline, lastFailure);
         while (queue.size() >= QUEUED_MAX) {
             try {
@@ -88,6 +129,7 @@ final class Batcher {
             cluster.check(call.deadline, lastFailure);
         }
         queue.add(call);
+        return claimSender();
     }
 
     private synchronized void requeue(List<Call> calls) {
@@ -96,14 +138,18 @@ final class Batcher {
         }
     }
 
-    private void startSender() {
-        synchronized (this) {
-            if (queue.isEmpty() || requests == REQUESTS_MAX || cluster.isClosed()) {
-                return;
-            }
-            requests++;
+    private synchronized boolean claimSender() {
+        if (queue.isEmpty() || requests == REQUESTS_MAX || cluster.isClosed()) {
+            return false;
         }
-        threads.senders.execute(this::runSender);
+        requests++;
+        return true;
+    }
+
+    private void startSender() {
+        if (claimSender()) {
+            threads.senders.execute(this::runSender);
+        }
     }
 
     /** Gives up its place before it runs the callers' callbacks, because these may block or submit. */
@@ -111,6 +157,8 @@ final class Batcher {
         List<Call> batch;
         try {
             batch = sendOne();
+            // Threads that wake call again at once. With a free sender, each few of them would get a request.
+            batch.stream().filter(call -> call.blocks && !call.pending.isOpen()).forEach(Call::deliver);
         } finally {
             synchronized (this) {
                 requests--;
@@ -121,7 +169,7 @@ final class Batcher {
         var ended = new ArrayList<Call>(batch.size());
         batch.forEach(call -> (call.pending.isOpen() ? undecided : ended).add(call));
         retryLater(undecided);
-        ended.forEach(Call::deliver);
+        ended.stream().filter(call -> !call.isDone()).forEach(Call::deliver);
     }
 
     /** Fails over until one array has an answer, and returns that array. New calls join at each attempt. */
@@ -200,11 +248,13 @@ final class Batcher {
     private final class Call extends CompletableFuture<Answer> {
         private final Pending pending;
         private final Deadline deadline;
-        private volatile Future<?> alarm;
+        /** A thread waits for it, so it has no callback. */
+        private final boolean blocks;
         private int eventsMax = EVENTS_MAX;
         private int rounds;
 
-        Call(Pending pending, Deadline deadline) {
+        Call(Pending pending, Deadline deadline, boolean blocks) {
+            this.blocks = blocks;
             this.pending = pending;
             this.deadline = deadline;
         }
@@ -229,9 +279,6 @@ final class Batcher {
 
         void deliver() {
             open.remove(this);
-            if (alarm != null) {
-                alarm.cancel(false);
-            }
             if (pending.ending() instanceof Answer answer) {
                 complete(answer);
             } else {

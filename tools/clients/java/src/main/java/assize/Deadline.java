@@ -19,7 +19,11 @@ record Deadline(long nanos) {
         return remainingNanos() <= 0;
     }
 
+    boolean isBefore(Deadline other) {
+        return other.nanos - nanos > 0;
+    }
+
     Deadline orLater(Deadline other) {
-        return other.nanos - nanos > 0 ? other : this;
+        return isBefore(other) ? other : this;
     }
 }
