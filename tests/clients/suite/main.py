@@ -23,7 +23,8 @@ from .trial import INSTALL_LIMIT_S, TOP, Case, Client, Meeting, Trial
 LANGUAGES = ["python", "typescript", "java", "go"]
 CONTROL = "new-keys-fail"
 
-Item, Result = TypeVar("Item"), TypeVar("Result")
+Item = TypeVar("Item")
+Result = TypeVar("Result")
 
 
 def side_by_side(work: Callable[[Item], Result], items: list[Item]) -> list[Result]:

@@ -22,7 +22,7 @@ func TestEndings(t *testing.T) {
 	}{
 		{[]any{"applied"}, "applied"},
 		{[]any{"rejected"}, "rejected"},
-		{[]any{"cut", 502, 408, 429, 307, "full", "unknown", "applied"}, "applied"},
+		{[]any{"cut", 502, 408, 429, "full", "unknown", "applied"}, "applied"},
 		{[]any{"conflict"}, "not applied: conflict"},
 		{[]any{"invalid"}, "not applied: invalid"},
 		{[]any{"denied"}, "not applied: denied"},
@@ -34,7 +34,8 @@ func TestEndings(t *testing.T) {
 		{[]any{"cut", 403}, "unknown"},
 		{[]any{502, "malformed"}, "unknown"},
 		{[]any{"unknown", "conflict"}, "unknown"},
-		{[]any{"a status of the future"}, "unknown"},
+		{[]any{"a status of the future", "applied"}, "applied"},
+		{[]any{307}, "unknown"},
 	} {
 		t.Run(fmt.Sprint(test.steps), func(t *testing.T) {
 			t.Parallel()
