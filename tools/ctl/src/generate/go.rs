@@ -35,7 +35,8 @@ pub(super) fn write(document: &Value, package: Option<&str>) -> Result<Generated
         let (name, of) = (response.name, file.name(&response.of));
         parts.push(format!(
             "// Read{name} reads the response of an answer or of an outcome. It is nil if there is none.\n\
-             func Read{name}(value assize.Value) (response {of}, err error) {{\n\terr = value.Decode(&response)\n\treturn response, err\n}}\n"
+             func Read{name}(value assize.Value) (response {of}, err error) {{\n\
+             \terr = value.Decode(&response)\n\treturn response, err\n}}\n"
         ));
     }
     for definition in &domain.definitions {
