@@ -64,6 +64,8 @@ func run(client *assize.Client, c *call) object {
 		return object{"cpu_us": cpu().Microseconds()}
 	case "bench":
 		return bench(client, c)
+	case "latency":
+		return latency(ctx, client, c)
 	}
 	return failure(fmt.Errorf("there is no call %q", c.Call))
 }
@@ -142,6 +144,18 @@ func bench(client *assize.Client, c *call) object {
 	}
 	callers.Wait()
 	return object{"applied": applied.Load(), "cpu_us": (cpu() - cpuBefore).Microseconds(), "wall_us": time.Since(began).Microseconds()}
+}
+
+func latency(ctx context.Context, client *assize.Client, c *call) object {
+	times := make([]int64, c.Count)
+	for i := range times {
+		began := time.Now()
+		if _, err := client.Submit(ctx, c.event()); err != nil {
+			return failure(err)
+		}
+		times[i] = time.Since(began).Microseconds()
+	}
+	return object{"times_us": times}
 }
 
 func (s *submission) event() assize.Event {

@@ -81,6 +81,7 @@ public final class Driver {
                 case "close" -> CompletableFuture.completedFuture(close());
                 case "cpu" -> CompletableFuture.completedFuture(object().put("cpu_us", cpuMicros()));
                 case "bench" -> bench(call);
+                case "latency" -> CompletableFuture.completedFuture(latency(call));
                 default -> throw new IllegalArgumentException("no such call: " + call.path("call"));
             };
         } catch (RuntimeException e) {
@@ -166,6 +167,17 @@ public final class Driver {
         }
         return CompletableFuture.allOf(callers).thenApply(nothing -> object().put("applied", bench.applied().get())
             .put("cpu_us", cpuMicros() - cpu).put("wall_us", TimeUnit.NANOSECONDS.toMicros(System.nanoTime() - wall)));
+    }
+
+    private ObjectNode latency(JsonNode call) {
+        ArrayNode times = JSON.createArrayNode();
+        Event event = event(call);
+        while (times.size() < call.get("count").asInt()) {
+            long began = System.nanoTime();
+            client.submit(event);
+            times.add(TimeUnit.NANOSECONDS.toMicros(System.nanoTime() - began));
+        }
+        return object().set("times_us", times);
     }
 
     private static Submission submission(JsonNode json) {

@@ -44,6 +44,15 @@ class Threaded:
     def __getattr__(self, name: str) -> Callable[..., Any]:
         return partial(self._iterate if name in ("list", "outcomes") else self._call, getattr(self._client, name))
 
+    def latency(self, call: Json) -> Json:
+        """Runs on one thread, so the times hold nothing of this class."""
+        times_us = []
+        for _ in range(call["count"]):
+            began = time.monotonic_ns()
+            self._client.submit(call["domain"], call["event"])
+            times_us.append((time.monotonic_ns() - began) // 1000)
+        return {"times_us": times_us}
+
     async def close(self) -> None:
         # The other threads may all be busy.
         await asyncio.to_thread(self._client.close)
@@ -121,6 +130,16 @@ class Driver:
 
     async def cpu(self, _: Json) -> Json:
         return {"cpu_us": time.process_time_ns() // 1000}
+
+    async def latency(self, call: Json) -> Json:
+        if isinstance(client := cast(object, self.client), Threaded):
+            return await asyncio.to_thread(client.latency, call)
+        times_us = []
+        for _ in range(call["count"]):
+            began = time.monotonic_ns()
+            await self.client.submit(call["domain"], call["event"])
+            times_us.append((time.monotonic_ns() - began) // 1000)
+        return {"times_us": times_us}
 
     async def bench(self, call: Json) -> Json:
         turns, domain, event = iter(range(call["count"])), call["domain"], call["event"]

@@ -67,6 +67,8 @@ async function run(line: Line): Promise<object> {
             return outcomes(client, line);
         case "bench":
             return bench(client, line);
+        case "latency":
+            return latency(client, line);
         case "close":
             client.close();
             return { ok: true };
@@ -95,6 +97,16 @@ async function bench(client: Client, { domain, event, count, callers }: Line): P
     };
     await Promise.all(Array.from({ length: callers }, caller));
     return { applied, cpu_us: cpuUs() - cpuBefore, wall_us: Math.round((performance.now() - wallBefore) * 1000) };
+}
+
+async function latency(client: Client, { domain, event, count }: Line): Promise<object> {
+    const times: number[] = [];
+    while (times.length < count) {
+        const began = performance.now();
+        await client.submit({ domain, event });
+        times.push(Math.round((performance.now() - began) * 1000));
+    }
+    return { times_us: times };
 }
 
 function cpuUs(): number {
