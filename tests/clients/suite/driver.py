@@ -78,6 +78,10 @@ class Driver:
         prepared: Json = result["prepared"]
         return prepared
 
+    def errors(self) -> str:
+        """The end of its standard error."""
+        return processes.tail(self._log)
+
     def finish(self) -> None:
         """A client must leave nothing behind that keeps its process alive."""
         self._input.put(b"")

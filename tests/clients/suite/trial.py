@@ -165,7 +165,8 @@ class Trial:
             equal("requests that the proxy could not handle", [error for proxy in self._proxies for error in proxy.errors][:1], [])
             return ""
         except Failure as failure:
-            return "\n".join([str(failure), *self.proxy.errors[:1]])
+            said = [line for driver in self._drivers for line in driver.errors().splitlines() if line not in str(failure)]
+            return "\n".join([str(failure), *self.proxy.errors[:1], *said])
         except (LookupError, TypeError, ValueError):
             return f"a result has an unexpected form\n{traceback.format_exc(limit=-2)}"
         finally:

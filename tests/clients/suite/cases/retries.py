@@ -86,7 +86,8 @@ def bad_body(trial: Trial) -> None:
     trial.require_balance("the other events", account, 78)
     before = len(trial.proxy.submissions())
     driver.call("submit_all", events=[deposit(poison), *[deposit(account)] * 300])
-    require(len(trial.proxy.submissions()) - before <= 20, "the arrays stay small after the bad event has ended")
+    sizes = [len(each.events) for each in trial.proxy.submissions()[before:] if poison.encode() not in each.body]
+    equal("the largest array after the bad event has ended", max(sizes), 100)
 
 
 def sequence(trial: Trial) -> None:

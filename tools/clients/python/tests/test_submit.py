@@ -4,6 +4,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 
+import aiohttp
 import pytest
 
 import assize
@@ -138,3 +139,16 @@ def test_a_prepared_event_never_goes_to_another_cluster(replica, client):
     with pytest.raises(assize.OutcomeUnknown, match="prepared for cluster"):
         client.submit(assize.Prepared.from_json(text))
     assert replica.arrays == []
+
+
+def test_an_unexpected_error_of_the_http_library_loses_no_batch(replica, client, monkeypatch):
+    request, errors = aiohttp.ClientSession.request, [RuntimeError("unexpected")]
+
+    def fail_once(session, method, *arguments, **options):
+        if method == "POST" and errors:
+            raise errors.pop()
+        return request(session, method, *arguments, **options)
+
+    monkeypatch.setattr(aiohttp.ClientSession, "request", fail_once)
+    assert client.submit("bank", {}).applied
+    assert (errors, len(replica.arrays)) == ([], 1)

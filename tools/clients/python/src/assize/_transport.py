@@ -188,7 +188,10 @@ class Transport:
             raise Broken(refusal.detail, sent=False, refusal=refusal) from error
         except aiohttp.ClientConnectorError as error:
             raise Broken("no connection", sent=False) from error
-        except (aiohttp.ClientError, aiohttp.http.HttpProcessingError, OSError) as error:
+        except ClientClosed:
+            raise
+        except Exception as error:
+            # Whatever else the library raises must not end the task that holds a batch: nobody would send it again.
             raise Broken("the connection broke") from error
 
     def follow_members(self) -> None:
