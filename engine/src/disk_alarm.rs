@@ -39,7 +39,8 @@ impl DiskAlarm {
 
     /// What others keep on the filesystem counts only as space that the logs cannot have.
     fn of_disk(&mut self, readings: &Readings, free: u64, ttl_s: u64) -> Option<String> {
-        let used: u64 = readings.logs.iter().flatten().map(|log| log.bytes_used).sum();
+        let runs = readings.shards.iter().map(|shard| shard.run_bytes);
+        let used: u64 = readings.logs.iter().flatten().map(|log| log.bytes_used).chain(runs).sum();
         let (percent, left) = self.disk.look(used, free, ttl_s)?;
         Some(format!(
             "the disk fills up: the logs take {percent} % of the space that they can have, and {} is free in {}{left}. On a \

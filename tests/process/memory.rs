@@ -150,6 +150,7 @@ fn g18_a_backup_of_state_beyond_memory_is_restored() {
 fn g10_a_list_under_load_has_each_entity_once_and_a_cold_hold_expires() {
     const ITEMS: u64 = 10 * CACHED;
     let site = small_site(Settings::with_checkpoints(vec![vec![0]]));
+    site.more.replace(format!("{LEAST}[logic]\ninventory = 3\n"));
     let engine = site.start();
     ask_until(&engine, "/v1/status", |status| status.json()["domains"][0]["version"] == 3);
     let event = |event: Value| post(&engine, None, &json!({"domain": "inventory", "event": event})).status;

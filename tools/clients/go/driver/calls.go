@@ -35,7 +35,7 @@ func run(client *assize.Client, c *call) object {
 	if c.CancelAfterMS != nil {
 		defer time.AfterFunc(milliseconds(*c.CancelAfterMS), cancel).Stop()
 	}
-	if c.TimeoutMS > 0 && c.Call != "submit_all" {
+	if c.TimeoutMS > 0 && c.Call != "submit_all" && c.Call != "outcomes" {
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, milliseconds(c.TimeoutMS))
 		defer stop()
@@ -64,6 +64,8 @@ func run(client *assize.Client, c *call) object {
 		return object{"cpu_us": cpu().Microseconds()}
 	case "bench":
 		return bench(client, c)
+	case "latency":
+		return latency(ctx, client, c)
 	}
 	return failure(fmt.Errorf("there is no call %q", c.Call))
 }
@@ -110,6 +112,9 @@ func outcomes(ctx context.Context, client *assize.Client, c *call) object {
 	if c.Duplicates {
 		options = append(options, assize.IncludeDuplicates())
 	}
+	if c.TimeoutMS > 0 {
+		options = append(options, assize.StreamTimeout(milliseconds(c.TimeoutMS)))
+	}
 	result, came := object{}, []assize.Outcome{}
 	for outcome, err := range client.Outcomes(ctx, c.After, options...) {
 		if err != nil {
@@ -139,6 +144,18 @@ func bench(client *assize.Client, c *call) object {
 	}
 	callers.Wait()
 	return object{"applied": applied.Load(), "cpu_us": (cpu() - cpuBefore).Microseconds(), "wall_us": time.Since(began).Microseconds()}
+}
+
+func latency(ctx context.Context, client *assize.Client, c *call) object {
+	times := make([]int64, c.Count)
+	for i := range times {
+		began := time.Now()
+		if _, err := client.Submit(ctx, c.event()); err != nil {
+			return failure(err)
+		}
+		times[i] = time.Since(began).Microseconds()
+	}
+	return object{"times_us": times}
 }
 
 func (s *submission) event() assize.Event {
