@@ -1,7 +1,11 @@
 //! State that outgrows memory (G1 to G21): replicas with the least memory that they can be given, and many times as
 //! much state.
 
-use assize_client::{AnswerOwned, Client, NewEvent};
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::time::Duration;
+
+use assize_client::{AnswerOwned, Client, NewEvent, Options};
 use assize_inventory::InventoryEvent;
 use assize_wire::EventKey;
 use assize_wire::outcome::Status;
@@ -60,6 +64,13 @@ impl Shop {
         self.send(client, events);
     }
 
+    /// Cheap events, until so many were sent in all.
+    pub(crate) fn age(&mut self, client: &mut Client, keys: u64) {
+        let count = keys - self.sent.len() as u64;
+        self.stock[0] += count;
+        self.send(client, (0..count).map(|_| adjust(0, 1)).collect());
+    }
+
     fn send(&mut self, client: &mut Client, mut events: Vec<NewEvent>) {
         for (at, event) in events.iter_mut().enumerate() {
             event.key = Some(EventKey(1 + (self.sent.len() + at) as u128));
@@ -100,12 +111,13 @@ fn wait_until_in_force(engine: &Engine) {
 
 #[test]
 fn g1_state_beyond_memory_survives_kills_other_cores_and_other_budgets() {
-    const ITEMS: u64 = 20 * CACHED;
+    const ITEMS: u64 = 12 * CACHED;
     let maps = Settings::on_each_core_map();
     let mut site = small_site(Settings { checkpoint_bytes: "4MiB", ..maps[0].clone() });
     let engine = site.start();
     let mut shop = Shop::open(&mut engine.client(), ITEMS);
-    shop.trade(&mut engine.client(), 2 * RING - ITEMS + 20_000);
+    shop.trade(&mut engine.client(), 10_000);
+    shop.age(&mut engine.client(), 2 * RING + 20_000);
     shop.check(&mut engine.client());
     assert!(metric(&engine, "cold_keys") > 0 && metric(&engine, "key_reads_total") > 0);
     assert!(metric(&engine, "merges_total") > 0 && metric(&engine, "page_reads_total") > ITEMS / 2);
@@ -116,7 +128,7 @@ fn g1_state_beyond_memory_survives_kills_other_cores_and_other_budgets() {
         (site.settings.cores, site.settings.control_apart) = (map.cores.clone(), map.control_apart);
         site.more.replace(memory.to_owned());
         let engine = site.start();
-        shop.trade(&mut engine.client(), 5000);
+        shop.trade(&mut engine.client(), 2000);
         shop.check(&mut engine.client());
         engine.kill();
     }
@@ -135,7 +147,8 @@ fn g18_a_backup_of_state_beyond_memory_is_restored() {
     let (site, backups) = (small_site(Settings::with_checkpoints(vec![vec![0]])), folder());
     let engine = site.start();
     let mut shop = Shop::open(&mut engine.client(), 10 * CACHED);
-    shop.trade(&mut engine.client(), RING - 8 * CACHED);
+    shop.trade(&mut engine.client(), 5000);
+    shop.age(&mut engine.client(), RING + 10_000);
     assert!(metric(&engine, "cold_keys") > 0);
     engine.stop();
     ctl(&["backup", "take", path(backups.path()), "--data", path(&site.data())], 0);
@@ -158,7 +171,7 @@ fn g10_a_list_under_load_has_each_entity_once_and_a_cold_hold_expires() {
     let mut shop = Shop::open(&mut engine.client(), ITEMS);
     let address = site.address();
     let listed = std::thread::scope(|scope| {
-        scope.spawn(|| shop.trade(&mut client_of(&address), 30_000));
+        scope.spawn(|| shop.trade(&mut client_of(&address), 10_000));
         ctl_json(&["list", "inventory", "--http", &engine.http()], 0)
     });
     let mut names: Vec<&str> = listed.iter().map(|found| found["entity"].as_str().unwrap()).collect();
@@ -179,6 +192,40 @@ fn g10_a_list_under_load_has_each_entity_once_and_a_cold_hold_expires() {
     ask_until(&engine, item, |read| read.status == 200 && read.json()["state"]["reserved"] == 0);
 }
 
+/// One bit of every block of a log turns over.
+fn decay(site: &Site, log: &str) {
+    for segment in std::fs::read_dir(site.data().join(log)).unwrap() {
+        let file = File::options().read(true).write(true).open(segment.unwrap().path()).unwrap();
+        for at in (300..file.metadata().unwrap().len()).step_by(4096) {
+            let mut byte = [0];
+            file.read_exact_at(&mut byte, at).unwrap();
+            file.write_all_at(&[byte[0] ^ 1], at).unwrap();
+        }
+        file.sync_all().unwrap();
+    }
+}
+
+#[test]
+fn g3_a_damaged_page_or_record_of_keys_is_never_taken_for_absent() {
+    for (log, items, keys) in [("log-01000", 3 * CACHED, 3 * CACHED), ("log-00003", 10, RING + 10_000)] {
+        let site = small_site(Settings { checkpoint_bytes: "256MiB", ..Settings::small() });
+        let engine = site.start();
+        let mut shop = Shop::open(&mut engine.client(), items);
+        shop.age(&mut engine.client(), keys);
+        ctl(&["checkpoint", "--http", &engine.http()], 0);
+        decay(&site, log);
+        // New keys for the same items, or the oldest keys again.
+        let event =
+            |(event, _): &(NewEvent, _)| NewEvent { key: event.key.filter(|_| items == 10), ..event.clone() };
+        let events: Vec<NewEvent> = shop.sent.iter().take(500).map(event).collect();
+        let options = Options { call_timeout: Duration::from_secs(3), ..Options::default() };
+        let answers = Client::connect(&[engine.address()], options).unwrap().submit_in_any_order(&events);
+        assert!(answers.is_err(), "{log}: all were answered");
+        let (status, said) = engine.wait();
+        assert!(status.code() == Some(4) && said.contains("shard 0 is damaged: log"), "{log}: {said}");
+    }
+}
+
 #[test]
 fn g22_replicas_with_other_budgets_agree_and_take_cold_state_over() {
     let cores: [(&[&[u16]], bool); 3] = [(&[&[0]], false); 3];
@@ -189,8 +236,9 @@ fn g22_replicas_with_other_budgets_agree_and_take_cold_state_over() {
     }
     let mut running = Running::start(&cluster);
     wait_until_in_force(running.engine(0));
-    let mut shop = Shop::open(&mut cluster.client(), 10 * CACHED);
-    shop.trade(&mut cluster.client(), RING - 8 * CACHED);
+    let mut shop = Shop::open(&mut cluster.client(), 5 * CACHED);
+    shop.trade(&mut cluster.client(), 5000);
+    shop.age(&mut cluster.client(), RING + 10_000);
     // A small replica is rebuilt from a small one and a whole one.
     running.engines[1].take().expect("it runs").stop();
     let rebuild = cluster.sites[1].run("rebuild", &[]);

@@ -81,7 +81,7 @@ fn v9_what_released_programs_stored_opens_whole() {
     }
 }
 
-/// G2: the cluster raises its capacities, and its replicas start with less memory than those need.
+/// G2, V11: the cluster raises its capacities, and its replicas start with less memory than those need.
 fn lower_the_memory(mut running: Running<'_>) {
     let (cluster, http) = (running.cluster, running.engine(0).http());
     ctl_document(

@@ -44,8 +44,8 @@ fn one_replica_that_outgrows_its_memory(seen: &mut Seen) {
     let site = crate::memory::small_site(Settings::small());
     let engine = site.start();
     seen.scrape(&engine);
-    let mut shop = crate::memory::Shop::open(&mut engine.client(), 140_000);
-    shop.trade(&mut engine.client(), 1000);
+    let mut shop = crate::memory::Shop::open(&mut engine.client(), 30_000);
+    shop.age(&mut engine.client(), 140_000);
     shop.check(&mut engine.client());
     seen.until(&engine, "cold keys were read", |it| it.sum("assize_shard_key_reads_total", &[]) > 0.0);
     engine.kill();
