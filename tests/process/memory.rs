@@ -164,7 +164,7 @@ fn g10_a_list_under_load_has_each_entity_once_and_a_cold_hold_expires() {
     const ITEMS: u64 = 10 * CACHED;
     let site = small_site(Settings::with_checkpoints(vec![vec![0]]));
     site.more.replace(format!("{LEAST}[logic]\ninventory = 3\n"));
-    let engine = site.start();
+    let mut engine = site.start();
     ask_until(&engine, "/v1/status", |status| status.json()["domains"][0]["version"] == 3);
     let event = |event: Value| post(&engine, None, &json!({"domain": "inventory", "event": event})).status;
     assert_eq!(event(json!({"count": {"item": "item:1:1", "quantity": 5}})), 200);
@@ -181,12 +181,14 @@ fn g10_a_list_under_load_has_each_entity_once_and_a_cold_hold_expires() {
     names.dedup();
     assert_eq!((all, names.len() as u64), (ITEMS, ITEMS));
 
-    let hold = json!({"item": "item:1:1", "reservation": "hold:a", "quantity": 2, "expires_in_s": 4});
+    let hold = json!({"item": "item:1:1", "reservation": "hold:a", "quantity": 2, "expires_in_s": 10});
     assert_eq!(event(json!({"reserve": hold})), 200);
     let item = "/v1/entities/inventory/item:1:1";
     assert_eq!(ask(&engine, "GET", item).json()["state"]["reserved"], 2);
     // The hold lies in a run that a checkpoint lists, and the start must find its timer there.
-    ctl(&["checkpoint", "--http", &engine.http()], 0);
+    let active = engine.said().matches("a checkpoint is active").count();
+    shop.age(&mut engine.client(), ITEMS + 50_000);
+    engine.wait_until_said("a checkpoint is active", active + 2);
     engine.kill();
     let engine = site.start();
     ask_until(&engine, item, |read| read.status == 200 && read.json()["state"]["reserved"] == 0);
@@ -212,15 +214,14 @@ fn g3_a_damaged_page_or_record_of_keys_is_never_taken_for_absent() {
         let engine = site.start();
         let mut shop = Shop::open(&mut engine.client(), items);
         shop.age(&mut engine.client(), keys);
-        ctl(&["checkpoint", "--http", &engine.http()], 0);
+        let options = Options { call_timeout: Duration::from_secs(3), ..Options::default() };
+        let mut client = Client::connect(&[engine.address()], options).unwrap();
         decay(&site, log);
         // New keys for the same items, or the oldest keys again.
         let event =
             |(event, _): &(NewEvent, _)| NewEvent { key: event.key.filter(|_| items == 10), ..event.clone() };
         let events: Vec<NewEvent> = shop.sent.iter().take(500).map(event).collect();
-        let options = Options { call_timeout: Duration::from_secs(3), ..Options::default() };
-        let answers = Client::connect(&[engine.address()], options).unwrap().submit_in_any_order(&events);
-        assert!(answers.is_err(), "{log}: all were answered");
+        assert!(client.submit_in_any_order(&events).is_err(), "{log}: all were answered");
         let (status, said) = engine.wait();
         assert!(status.code() == Some(4) && said.contains("shard 0 is damaged: log"), "{log}: {said}");
     }

@@ -350,7 +350,7 @@ pub(crate) fn files_own(config: &Config) -> u64 {
 }
 
 /// Segments that each core may keep open beside the usual few: loads read all over a log of runs.
-fn more_files_kept(config: &Config) -> usize {
+pub(crate) fn more_files_kept(config: &Config) -> usize {
     let limit: u64 = doctor::open_files().soft.unwrap_or(u64::MAX);
     ((limit / 64).min(4096) as usize / core_count(config)).saturating_sub(16)
 }

@@ -280,7 +280,8 @@ mod tests {
         };
         // Each has one core, and two lanes twice over to each of four peers.
         let of_http = u64::from(assize_http::connections_within_files(4096) - 256);
-        let own = 2 * (doctor::FILES_OWN + 1 + 16 + of_http);
+        let of_runs = boot::more_files_kept(&ring("a", "").1.config) as u64;
+        let own = 2 * (doctor::FILES_OWN + 1 + 16 + of_http + of_runs);
         assert_eq!(
             [own - 1, own, own + 40, own + 999].map(divided),
             [None, Some([0, 0]), Some([10, 30]), Some([100, 300])]

@@ -60,10 +60,10 @@ fn rings_divide_the_open_files() {
 
 #[test]
 fn the_tables_of_all_rings_are_compared_with_the_memory() {
-    // The default capacities take about a third of the host's memory, or of 64 GiB.
+    // The default capacities take more than 5 GiB when they are full.
     let status = fs::read_to_string("/proc/meminfo").expect("the host's memory");
     let kib: u64 = status.split_whitespace().nth(1).and_then(|kib| kib.parse().ok()).expect("a number");
-    let sites: Vec<Site> = (0..4 * kib.div_ceil(64 << 20)).map(|_| Site::new(Settings::small())).collect();
+    let sites: Vec<Site> = (0..=kib / (5 << 20)).map(|_| Site::new(Settings::small())).collect();
     sites.iter().for_each(|site| site.format(&[]));
     let mut engine = Engine::spawn(with_files("$(ulimit -Hn)", &serve(&sites.iter().collect::<Vec<_>>())));
     engine.wait_until_said("the memory runs out before the tables of all rings are full", 1);

@@ -10,6 +10,9 @@ use crate::replica::Replica;
 /// More keys and entities than any run has.
 pub const WHOLE: Budget = Budget { keys: 20_000, ..Budget::ALL };
 
+/// The library's longest transaction, with its head.
+const TRANSACTION_RECORDS_MAX: u32 = 53;
+
 /// A budget from a few records to everything, in pieces so small that a run reaches spills, merges and cold keys.
 /// The ring must take a stripe's events, and `hash_mask` stays the same for a disk.
 pub fn draw(random: &mut Random, stripe_events: u32, hash_mask: u64) -> Budget {
@@ -37,7 +40,9 @@ impl Replica {
         if self.shape.draws_budget {
             let hash_mask: u64 = if (self.budget_seed >> 8).is_multiple_of(4) { 0xf << 60 } else { u64::MAX };
             let mut random = Random(self.budget_seed ^ self.starts << 40);
-            self.shape.budget = draw(&mut random, self.shape.stripe_events, hash_mask);
+            // A transaction has a stripe to itself if it is longer than a stripe.
+            let longest: u32 = if self.shape.changes_members { TRANSACTION_RECORDS_MAX } else { 0 };
+            self.shape.budget = draw(&mut random, self.shape.stripe_events + longest, hash_mask);
             crate::seeds::trace!("replica {} starts with {:?}", self.shape.replica, self.shape.budget);
         }
     }

@@ -265,6 +265,8 @@ fn full(seed: u64) -> (World, Load) {
         segments_max: 20,
         checkpoint_bytes: u64::MAX,
         warden_capacity: 200_000,
+        // A start that must make room in its ring waits for the disk.
+        budget: assize_shards::Budget::ALL,
         entity_capacity: 200_000,
         ttl_ns: LONG_TTL_NS,
         ..Shape::smallest()
