@@ -17,7 +17,7 @@ pub struct TablesTooLarge {
     shards: u16,
     bytes: u64,
     memory: u64,
-    /// What `[memory]` asks for is too much by itself. Otherwise a replica runs until its tables have filled the memory.
+    /// What `[memory]` asks for is too much by itself. Otherwise a replica runs until its tables fill the memory.
     pub at_once: bool,
     /// They are what `format` takes on every host unless it is told others.
     pub are_default: bool,

@@ -6,7 +6,9 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use assize_shards::TimerTrouble;
+use assize_shards::disk::Damage;
 use assize_wal::RecordLocation;
+use assize_wire::ShardId;
 
 use super::{ClockAhead, Notice};
 
@@ -26,6 +28,10 @@ fn of_bad_block(location: &RecordLocation, holds: &str, fault: &str, has_peers: 
         "the scrubber found a bad block in log {log} ({holds}), segment {segment}, offset {offset}: {fault}. The replica \
          serves until it needs that record. Check the disk (dmesg, SMART), then {cure}"
     )
+}
+
+fn of_damage(shard: ShardId, damage: &Damage) -> String {
+    format!("shard {shard} is damaged: {damage}. Check the disk and the memory, then rebuild this replica")
 }
 
 fn of_timer(TimerTrouble { domain, entity, panicked }: &TimerTrouble) -> String {
@@ -69,11 +75,7 @@ fn text_of(notice: &Notice) -> String {
              nothing more; free some space, or give it a larger disk"
         ),
         Notice::TimerStuck(trouble) => of_timer(trouble),
-        Notice::StateDamaged { shard, damage } => {
-            format!(
-                "shard {shard} is damaged: {damage}. Check the disk and the memory, then rebuild this replica"
-            )
-        }
+        Notice::StateDamaged { shard, damage } => of_damage(*shard, damage),
         Notice::KeysFull { shard, capacity, ttl_ns } => format!(
             "shard {shard} refuses events with new keys as `full`: {capacity} keys are live, as many as it may hold, and \
              each is for {} s after its event; until some run out let clients send less, or raise the capacity with \
