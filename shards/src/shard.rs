@@ -375,8 +375,9 @@ impl Shard {
     #[must_use]
     pub fn due(&self) -> Option<Work> {
         let composes = self.own.front().is_some_and(|plan| plan.sheet.has_run().is_some());
+        let has_room: bool = !(canary::armed(Canary::WaitsForRoomInVain) && self.entities.is_full());
         let others = [
-            (self.opening.as_ref().is_some_and(|opening| !opening.is_joined()), Work::Turn),
+            (has_room && self.opening.as_ref().is_some_and(|opening| !opening.is_joined()), Work::Turn),
             (composes, Work::Compose),
             (self.examines() && self.waits.is_none(), Work::Examine),
         ];

@@ -263,7 +263,7 @@ impl Entities {
         !self.cache.is_on || !self.must_wait(true)
     }
 
-    fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.records() >= self.cache.limit.saturating_add(self.cache.timed)
     }
 
@@ -276,8 +276,7 @@ impl Entities {
                 || self.is_spill_due()
                 || may_evict && self.is_eviction_due()
         };
-        self.is_full() && (makes_room() || canary::armed(Canary::WaitsForRoomInVain))
-            || self.runs.are_too_many()
+        self.is_full() && makes_room() || self.runs.are_too_many()
     }
 
     /// Turns have ended or rows are written, so the hands may find something again.

@@ -144,7 +144,7 @@ impl Runs {
             return true;
         }
         let run: Run = match writer.finish(disk) {
-            Finishing::Done(run) => run,
+            Finishing::Done(run) => *run,
             Finishing::Moved => return true,
             Finishing::Waits => return false,
         };
@@ -171,7 +171,7 @@ impl Runs {
                     let first: usize =
                         self.all().iter().position(|run| merge.reads(run)).expect("inputs stay");
                     self.merged = [self.merged[0] + 1, self.merged[1] + u64::from(merge.is_full())];
-                    self.replace(first..first + merge.inputs.runs.len(), run);
+                    self.replace(first..first + merge.inputs.runs.len(), *run);
                 }
             }
             return true;

@@ -1,5 +1,6 @@
 //! A run on its way to the disk: rows into pages, pages into records, and then the summary.
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -29,7 +30,7 @@ pub(super) struct Writer {
 pub(super) enum Finishing {
     Waits,
     Moved,
-    Done(Run),
+    Done(Box<Run>),
 }
 
 impl Writer {
@@ -103,7 +104,7 @@ impl Writer {
             return Finishing::Moved;
         }
         if self.under_way.is_empty() {
-            Finishing::Done(core::mem::take(&mut self.run))
+            Finishing::Done(Box::new(core::mem::take(&mut self.run)))
         } else {
             Finishing::Waits
         }

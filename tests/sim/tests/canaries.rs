@@ -13,6 +13,7 @@ use assize_sim::options::Options;
 use assize_sim::runner::{Run, caught_by};
 use assize_sim::scenario::Scenario;
 use assize_sim::seeds::caught;
+use assize_wal::memory::Random;
 use assize_wire::canary::{Canary, arm};
 
 #[global_allocator]
@@ -43,67 +44,22 @@ const CAUGHT: &[Row] = &[
     (Canary::NoPreImage, Scenario::Crash, &["assertion", "checkpoint"]),
     (Canary::RoomNotRestored, Scenario::Crash, &["assertion", "outputs"]),
     (Canary::PartGarbled, Scenario::Load, &["assertion"]),
-    (Canary::ActivateUnflushed, Scenario::Crash, &["assertion"]),
+    (Canary::ActivateUnflushed, Scenario::Crash, &["assertion", "durability"]),
     (Canary::OutcomesNotAwaited, Scenario::Crash, &["checkpoint"]),
     (Canary::StripesGivenUp, Scenario::Crash, &["durability"]),
     (Canary::OutcomesGivenUp, Scenario::Crash, &["checkpoint"]),
     (Canary::KeysGivenUp, Scenario::Crash, &["durability"]),
     (Canary::TurnForgotten, Scenario::Load, &["liveness"]),
-    (
-        Canary::WaitsForRoomInVain,
-        Scenario::Memory,
-        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
-    ),
-    (
-        Canary::HeldKeyCooled,
-        Scenario::Memory,
-        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
-    ),
-    (
-        Canary::CooledWhileExamined,
-        Scenario::Memory,
-        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
-    ),
-    (
-        Canary::ColdExpiresByGroup,
-        Scenario::Memory,
-        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
-    ),
-    (
-        Canary::LoadNotAwaited,
-        Scenario::Memory,
-        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
-    ),
-    (
-        Canary::EvictedUnwritten,
-        Scenario::Memory,
-        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
-    ),
-    (
-        Canary::GivenUpClears,
-        Scenario::Memory,
-        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
-    ),
-    (
-        Canary::SpillInCheckpoint,
-        Scenario::Memory,
-        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
-    ),
-    (
-        Canary::TombstoneDropped,
-        Scenario::Memory,
-        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
-    ),
-    (
-        Canary::RunsGivenUp,
-        Scenario::Memory,
-        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
-    ),
-    (
-        Canary::SumBookedEarly,
-        Scenario::Memory,
-        &["outputs", "checkpoint", "assertion", "durability", "reads", "liveness"],
-    ),
+    (Canary::WaitsForRoomInVain, Scenario::Memory, &["liveness"]),
+    (Canary::HeldKeyCooled, Scenario::Memory, &["assertion"]),
+    (Canary::CooledWhileExamined, Scenario::Memory, &["assertion", "outputs"]),
+    (Canary::ColdExpiresByGroup, Scenario::Memory, &["assertion", "outputs", "checkpoint"]),
+    (Canary::LoadNotAwaited, Scenario::Memory, &["assertion"]),
+    (Canary::EvictedUnwritten, Scenario::Memory, &["outputs", "checkpoint"]),
+    (Canary::SpillInCheckpoint, Scenario::Memory, &["outputs", "checkpoint"]),
+    (Canary::TombstoneDropped, Scenario::Memory, &["outputs", "checkpoint"]),
+    (Canary::RunsGivenUp, Scenario::Memory, &["durability"]),
+    (Canary::SumBookedEarly, Scenario::Memory, &["outputs", "checkpoint"]),
 ];
 
 /// The same in a cluster.
@@ -138,6 +94,7 @@ const CAUGHT_IN_A_CLUSTER: &[(Canary, &[&str])] = &[
     (Canary::RepairedByAccept, &["agreement", "assertion"]),
     (Canary::VoteAfterEmptyDisk, &["agreement", "assertion", "durability", "reads"]),
     (Canary::KeysByWallClock, &["copies", "outputs", "assertion", "liveness"]),
+    (Canary::GivenUpClears, &["outputs", "checkpoint", "copies", "assertion"]),
 ];
 
 /// The same while the members change. `engine/RULES.md` names each beside its rule.
@@ -208,9 +165,10 @@ fn each_canary_of_clusters_is_found_out() {
     let all = CAUGHT_IN_A_CLUSTER.iter().chain(CAUGHT_AMID_CHANGES).chain(CAUGHT_IN_TRANSACTIONS);
     for (canary, checkers) in all.filter(|(canary, _)| is_wanted(*canary)) {
         let kind = match canary {
-            Canary::ActivateUncompared | Canary::LogicNotRestored | Canary::TakenNotRestored => {
-                cluster::Kind::Checkpoints
-            }
+            Canary::ActivateUncompared
+            | Canary::LogicNotRestored
+            | Canary::TakenNotRestored
+            | Canary::GivenUpClears => cluster::Kind::Checkpoints,
             Canary::VoteAfterEmptyDisk => cluster::Kind::Rejoin,
             _ if CAUGHT_AMID_CHANGES.iter().any(|(other, _)| other == canary) => cluster::Kind::Members,
             _ if CAUGHT_IN_TRANSACTIONS.iter().any(|(other, _)| other == canary) => {
@@ -303,6 +261,10 @@ fn provoke(canary: Canary, mut options: ClusterOptions) -> ClusterOptions {
     if canary == Canary::DamageHidden {
         options.faults.damage_percent = 100;
         options.faults.down_one_in = 500;
+    }
+    if canary == Canary::GivenUpClears {
+        options = options.with_budgets(&mut Random(0));
+        options.faults.full_disk_one_in = 300;
     }
     if canary == Canary::OwnClock {
         (options.faults.skew_one_in, options.faults.skew_ns) = (300, 5_000_000_000);
