@@ -121,7 +121,7 @@ impl fmt::Display for BootError {
             BootError::Tables(error) => {
                 write!(
                     f,
-                    "{error}: a capacity cannot fall, so give the host more memory, or move the replica"
+                    "{error}: a capacity cannot fall, so give the host more memory, lower [memory], or move the replica"
                 )
             }
             BootError::OpenFiles { needed, limit } => write!(
