@@ -73,11 +73,7 @@ pub(crate) fn check(bridge: &Bridge) -> Result<(), Failure> {
     }
     if usable {
         let (group, topics) = (bridge.group().unwrap_or_else(|_| "assize".to_owned()), topics(bridge));
-        let mut one = TopicPartitionList::new();
-        one.add_partition(&topics[0].0, 0);
-        let committed = bridge.brokers.consumer(&[("group.id", &group)])?.committed_offsets(one, PATIENCE);
-        report
-            .tell(&format!("group {group}"), committed.map(|_| "answers".to_owned()).map_err(Failure::from));
+        report.tell(&format!("group {group}"), check_group(bridge, &group, &topics[0].0));
         let (tails, admin, mut may_write) = (Tails::new(bridge)?, Admin::new(&bridge.brokers)?, true);
         for (topic, role) in topics {
             let is_fine =
@@ -92,6 +88,22 @@ pub(crate) fn check(bridge: &Bridge) -> Result<(), Failure> {
         }
     }
     if report.wrong == 0 { Ok(()) } else { Err(format!("{} wrong", report.wrong).into()) }
+}
+
+/// A broker that has just started, or has never had a group, needs a moment until it is the group's coordinator.
+fn check_group(bridge: &Bridge, group: &str, topic: &str) -> Result<String, Failure> {
+    let (consumer, until) = (bridge.brokers.consumer(&[("group.id", group)])?, Instant::now() + PATIENCE);
+    let passing = [Code::NotCoordinator, Code::CoordinatorNotAvailable, Code::CoordinatorLoadInProgress];
+    loop {
+        let mut one = TopicPartitionList::new();
+        one.add_partition(topic, 0);
+        let Err(error) = consumer.committed_offsets(one, PATIENCE) else { return Ok("answers".to_owned()) };
+        if Instant::now() >= until || !error.rdkafka_error_code().is_some_and(|code| passing.contains(&code))
+        {
+            return Err(error.into());
+        }
+        std::thread::sleep(PATIENCE / 100);
+    }
 }
 
 fn check_rights(bridge: &Bridge) -> Result<String, Failure> {
