@@ -71,6 +71,8 @@ pub struct Checkers {
     marks: Vec<Watermarks>,
     /// By replica: what it computes is made wrong on purpose, so only what leaves the cluster may not be.
     wrong: Vec<bool>,
+    /// By replica: its memory is made wrong on purpose, so its own checkpoint may differ. None may become active.
+    rehearses: Vec<bool>,
     /// It never has a peer.
     alone: bool,
 }
@@ -94,6 +96,7 @@ impl Checkers {
             compared: Compared::new(),
             marks: vec![Watermarks::default(); IDS_MAX],
             wrong: vec![false; IDS_MAX],
+            rehearses: vec![false; IDS_MAX],
         }
     }
 
@@ -101,6 +104,13 @@ impl Checkers {
     #[must_use]
     pub fn with_skew(mut self, clock_skew_ns: u64) -> Checkers {
         self.clock.skew_ns = Some(clock_skew_ns);
+        self
+    }
+
+    /// These are the first replicas, of which some may rehearse a fault.
+    #[must_use]
+    pub fn among(mut self, shapes: &[Shape]) -> Checkers {
+        self.rehearses.iter_mut().zip(shapes).for_each(|(is, shape)| *is = shape.rehearsal.is_some());
         self
     }
 
@@ -159,7 +169,9 @@ impl Checkers {
     /// What a replica says of a checkpoint: it is whole and has this digest, or it is relied upon from now on.
     pub fn checkpoint(&mut self, replica: usize, slot: Slot, digest: Option<Hash>) {
         match digest {
-            Some(digest) => self.compared.reported(replica, slot, digest, self.wrong[replica]),
+            Some(digest) => {
+                self.compared.reported(replica, slot, digest, self.wrong[replica] || self.rehearses[replica])
+            }
             None => self.compared.active(replica, slot, &self.agreement.lists),
         }
     }

@@ -40,7 +40,7 @@ impl ClusterWorld {
         let ClusterOptions { clients, mix, patience_ns, replicas, .. } = *options;
         ClusterWorld {
             cluster: Cluster::format(options, seed),
-            checkers: Checkers::new(shape).with_skew(shape.clock_skew_ns),
+            checkers: Checkers::new(shape).with_skew(shape.clock_skew_ns).among(&options.shapes),
             clients: Clients::new(
                 clients,
                 mix,

@@ -21,8 +21,11 @@ impl Replica {
                 trace!("replica {}, checkpoint {}: {reason}", self.shape.replica, end.slot);
                 // Where too many peers have no space this one does not begin either.
                 let of_peers = reason.to_string().contains("or at too many peers");
+                // A bit that was turned on purpose differs from what was written before.
+                let is_found_out =
+                    self.expected.doubt && reason.to_string().contains("was read back and is not");
                 assert!(
-                    self.has_been_full || of_peers,
+                    self.has_been_full || of_peers || is_found_out,
                     "a checkpoint after slot {} failed: {reason}",
                     end.slot
                 );
