@@ -124,14 +124,19 @@ impl Entities {
         self.load(at).mark == LOADING
     }
 
-    /// Begins as many loads as may be under way.
-    pub(crate) fn begin_loads(&mut self, disk: &mut Disk) {
+    /// Begins as many loads as may be under way. True if one has ended at once: a merge has replaced the runs whose
+    /// filters matched.
+    pub(crate) fn begin_loads(&mut self, disk: &mut Disk) -> bool {
+        let mut has_ended: bool = false;
         while self.cache.loading.len() < LOADS_MAX
             && let Some(at) = self.cache.wanted.pop_front()
         {
             self.cache.counts.loads += 1;
+            let under_way: usize = self.cache.loading.len();
             self.go_on_loading(at, Search::new(self.runs.now(), *self.name(at)), disk);
+            has_ended |= self.cache.loading.len() == under_way;
         }
+        has_ended
     }
 
     /// Takes in a page, if a load has asked for it.

@@ -55,8 +55,19 @@ pub struct StorageCounts {
 impl Shard {
     /// The next thing to be read.
     pub fn poll_disk_read(&mut self) -> Option<DiskRead> {
-        self.entities.begin_loads(&mut self.disk);
+        if self.begin_loads() {
+            self.wake();
+        }
         self.disk.reads.pop_front()
+    }
+
+    /// True if a load has ended without a read, which a turn may have waited for.
+    fn begin_loads(&mut self) -> bool {
+        let has_ended: bool = self.entities.begin_loads(&mut self.disk);
+        if has_ended {
+            self.end_opening();
+        }
+        has_ended
     }
 
     /// What a read has brought: a record's payload, or blocks. Nothing if it has failed.
@@ -155,6 +166,9 @@ impl Shard {
             entities.look_again();
             any = true;
         }
+        any |= self.begin_loads();
+        // A loan that came back may have removed an entity. That makes room without any chore.
+        any |= self.waits == Some(Wait::Room) && !self.entities.must_wait(self.timers.has_seen_all());
         if any {
             self.wake();
         }
