@@ -5,6 +5,7 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::SAVED_KEY_BYTES;
@@ -31,6 +32,8 @@ pub(super) struct Cold {
     pub(super) records: Records,
     /// Every live key below this number is in a durable record.
     pub(super) stored: u64,
+    /// The keys of the newest durable records, without a gap.
+    written: Range<u64>,
     /// Reads the group in which the live keys begin.
     oldest: Reader,
 }
@@ -53,7 +56,7 @@ pub struct TablePiece {
 impl Cold {
     pub(super) fn new(seed: u64, grain: Grain) -> Cold {
         let (tables, records, oldest) = Default::default();
-        Cold { seed, grain, tables, spare: None, records, stored: 0, oldest }
+        Cold { seed, grain, tables, spare: None, records, stored: 0, written: 0..0, oldest }
     }
 
     /// Unlike the ring's hash it is the same in every program, because tables are stored.
@@ -67,8 +70,17 @@ impl Warden {
     /// A record of keys is durable. Records become so in the order in which they were given out.
     pub(crate) fn handle_stored(&mut self, record: KeysAt) {
         self.cold.records.insert(record.first, record);
-        if record.first <= self.cold.stored.max(self.live) {
-            self.cold.stored = self.cold.stored.max(record.next);
+        let Range { start, end } = self.cold.written;
+        let joins: bool = (start..=end).contains(&record.first);
+        self.cold.written = if joins { start..end.max(record.next) } else { record.first..record.next };
+        self.note_stored();
+    }
+
+    /// Moves `stored` over the records that now join the live keys. A checkpoint leaves out what has expired by its
+    /// slot, so a record may begin above `live`, which only a stripe moves.
+    pub(super) fn note_stored(&mut self) {
+        if self.cold.written.start <= self.cold.stored.max(self.live) {
+            self.cold.stored = self.cold.stored.max(self.cold.written.end);
         }
     }
 

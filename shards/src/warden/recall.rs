@@ -92,11 +92,13 @@ impl Warden {
         assert!(new <= ring, "a stripe of {events} events, and a ring of {ring} keys");
         let end: u64 = (self.next + new).saturating_sub(ring);
         let held = self.held.iter().map(|held| held.lowest).filter(|_| !canary::armed(Canary::HeldKeyCooled));
-        let (held, stored) = (held.min().unwrap_or(u64::MAX), self.cold.stored.max(self.live));
+        let held: u64 = held.min().unwrap_or(u64::MAX);
         // What has expired goes one entry at a time, as keys are admitted.
         if end <= self.first.max(self.live.min(held)) {
             return Preparing::Ready;
         }
+        self.note_stored();
+        let stored: u64 = self.cold.stored.max(self.live);
         match end.min(held).min(stored).min(self.first + COOLED_TOGETHER) {
             to if to > self.first => self.cool(to),
             _ if held <= self.first => return Preparing::Waits,
