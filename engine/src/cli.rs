@@ -228,6 +228,10 @@ pub struct DemoCommand {
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
 
+    /// Give each replica journals in this directory, which lies in persistent memory
+    #[arg(long, value_name = "DIR")]
+    pub journals: Option<PathBuf>,
+
     /// Keep the data directories afterwards
     #[arg(long)]
     pub keep: bool,

@@ -398,7 +398,9 @@ fn fail(core: u16, failure: &Failure) -> Exit {
     let exit = match failure {
         Failure::Read(ReadError::NoPart { .. } | ReadError::Restore { .. }) => Exit::DataDirectory,
         Failure::Log(failure) if failure.error.lacks_thread() => Exit::Host,
-        Failure::Log(_) | Failure::Read(_) | Failure::OutcomesFull { .. } => Exit::Device,
+        Failure::Log(_) | Failure::Behind(_) | Failure::Read(_) | Failure::OutcomesFull { .. } => {
+            Exit::Device
+        }
         Failure::Diverged { .. } | Failure::Damaged(..) => Exit::DataDirectory,
         Failure::Io(_) => Exit::Host,
     };

@@ -6,6 +6,7 @@
 //! | `checkpoints.rs` | the same when it starts from checkpoints, on other cores, and is killed in all of it |
 //! | `bounded.rs` | does the data directory stay within its bounds, whatever comes |
 //! | `memory.rs` | does everything work with many times more state than memory |
+//! | `journal.rs` | do starts, backups and offline commands see what only a journal holds; is a lost one refused |
 //! | `bad_input.rs`, `bad_manners.rs` | is malformed, slow and half-open input refused, and everyone else served |
 //! | `answers.rs` | what is a client told when there is no room, no time, or another body |
 //! | `applications/` | transactions, timers, changes, and domains that join |
@@ -44,6 +45,7 @@ mod faces;
 mod federation;
 mod http_limits;
 mod interrupted;
+mod journal;
 mod load;
 mod machines;
 mod memory;

@@ -35,6 +35,8 @@ pub(crate) struct Settings {
     pub peers: Option<Peers>,
     /// Whether it may be wrong on purpose.
     pub allow_faults: bool,
+    /// Whether its journals may lie on the disk.
+    pub volatile_journals: bool,
     /// Lines of its section of that name.
     pub http: String,
     /// Further lines of `[log]`.
@@ -70,6 +72,7 @@ impl Settings {
             network: None,
             peers: None,
             allow_faults: false,
+            volatile_journals: false,
             http: String::new(),
             log: "",
         }
@@ -213,6 +216,7 @@ impl Site {
             network: _,
             peers,
             allow_faults,
+            volatile_journals,
             log,
             http,
         } = &self.settings;
@@ -222,6 +226,8 @@ impl Site {
             .map(|(cpu, shards)| format!("{{ cpu = {cpu}, shards = {shards:?} }}"))
             .collect();
         let control = if *control_apart { "control = 99\n" } else { "" };
+        // Released programs read some of these files, and know no such key.
+        let volatile = if *volatile_journals { "volatile_journals = true\n" } else { "" };
         let logic = if self.next_logic.get() { "[logic]\ninventory = 4\n" } else { "" };
         let replica =
             peers.as_ref().map_or_else(String::new, |peers| format!("replica = {}\n", peers.replica));
@@ -240,7 +246,7 @@ impl Site {
              connections_max = {connections_max}\ncredit_events = {credit_events}\n\
              [log]\nsegment_bytes = {segment_bytes:?}\nbytes_max = {bytes_max:?}\nsegments_ahead = {segments_ahead}\n\
              checkpoint_bytes = {checkpoint_bytes:?}\n{log}\n\
-             [rehearsal]\nallow_faults = {allow_faults}\n{logic}[http]\n{http}\n{more}",
+             [rehearsal]\nallow_faults = {allow_faults}\n{volatile}{logic}[http]\n{http}\n{more}",
             more = self.more.borrow(),
             data = self.data(),
             assignments = assignments.join(", "),

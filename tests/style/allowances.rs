@@ -16,6 +16,7 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     "engine/src/signals.rs",
     // What the wrapper of librdkafka lacks.
     "tools/kafka/connector/src/native.rs",
+    "wal/device/src/dax.rs",
     "wal/device/src/preparer.rs",
     "wal/device/src/quickest.rs",
     "wal/device/src/ring.rs",

@@ -12,6 +12,7 @@
 //! | [`log`] | group commit: records in, operations out, durable records out in append order |
 //! | [`contents`] | the list of a segment's records, which a start reads instead of the segment (G20) |
 //! | [`recovery`] | scan of every log, the decision tables, what a start resumes from |
+//! | [`journal`] | persistent memory in front of a log of stripes |
 //! | [`superblock`] | its bytes, its two-copy table and its update |
 //! | [`mod@formatted`] | whether a device holds a replica |
 //! | [`follow`] | a log read while somebody else writes it |
@@ -34,6 +35,7 @@ pub mod contents;
 pub mod follow;
 pub mod formatted;
 pub mod header;
+pub mod journal;
 pub mod limits;
 pub mod log;
 pub mod memory;

@@ -186,6 +186,11 @@ pub enum DeviceError {
         /// What was being done to what.
         place: String,
     },
+    /// The journal in front of the log cannot be read.
+    Journal {
+        /// In words.
+        why: String,
+    },
 }
 
 impl DeviceError {
@@ -219,6 +224,7 @@ impl fmt::Display for DeviceError {
                     "I/O error {code} while {place}: check the disk (dmesg, SMART) before starting again"
                 )
             }
+            DeviceError::Journal { why } => f.write_str(why),
             DeviceError::Short { asked, done, place } => {
                 write!(f, "only {done} of {asked} bytes while {place}: check the file's size and the disk")
             }

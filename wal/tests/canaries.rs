@@ -6,6 +6,8 @@
 mod acceptor;
 #[path = "wal/common/mod.rs"]
 mod common;
+#[path = "wal/common/journaled.rs"]
+mod journaled;
 
 use std::panic::catch_unwind;
 
@@ -14,9 +16,14 @@ use assize_wal::memory::Random;
 use assize_wire::canary::{self, Canary};
 use common::{LOGS, Replica, SEGMENT_BYTES};
 
-/// The faults, each with the histories of which some find it out.
-const FAULTS: [(Canary, History); 2] =
-    [(Canary::MarkWithoutBallot, history), (Canary::ZerosAfterHandOver, growth)];
+/// The faults, each with the histories of which some find it out, and how many of them must pass without it.
+const FAULTS: [(Canary, History, u64); 5] = [
+    (Canary::MarkWithoutBallot, history, 300),
+    (Canary::ZerosAfterHandOver, growth, 300),
+    (Canary::SelectedBeforeFence, |seed| catch_unwind(|| journaled::crash_at_every_store(seed)), 3),
+    (Canary::DurableBeforeFence, |seed| catch_unwind(|| journaled::crash_at_every_store(seed)), 3),
+    (Canary::HeadMovesBeforeFlush, |seed| catch_unwind(|| _ = journaled::power_cut(seed)), 30),
+];
 
 type History = fn(u64) -> std::thread::Result<()>;
 
@@ -28,9 +35,9 @@ fn every_fault_is_found_and_nothing_is_found_without_one() {
     std::panic::set_hook(Box::new(|_| {}));
     canary::arm(None);
     let mut missed = Vec::new();
-    for (fault, history) in FAULTS {
+    for (fault, history, clean) in FAULTS {
         canary::arm(None);
-        assert_eq!((0..300).find(|seed| history(*seed).is_err()), None, "a seed fails with nothing armed");
+        assert_eq!((0..clean).find(|seed| history(*seed).is_err()), None, "a seed fails with nothing armed");
         canary::arm(Some(fault));
         match (0..SEEDS).find(|seed| history(*seed).is_err()) {
             Some(seed) => println!("{fault:?}: seed {seed}"),

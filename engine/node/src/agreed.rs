@@ -6,7 +6,7 @@
 //! | bytes | field |
 //! |---|---|
 //! | 4 | magic `AGRE` |
-//! | 2 | layout version: 1, or 2 as stored |
+//! | 2 | layout version: 1; as stored 2, or 3 with [`Journals`] |
 //! | 2 | shard count |
 //! | 1, 1 | replicas, copies |
 //! | 2 | number of domain versions |
@@ -22,6 +22,7 @@
 //! hashed is layout 1, and says nothing of programs.
 
 mod changing;
+mod journals;
 
 use alloc::borrow::ToOwned;
 use alloc::format;
@@ -38,10 +39,12 @@ use assize_wire::{
 };
 
 pub use changing::{lock_of, raise_lock};
+pub use journals::Journals;
 
 const MAGIC: [u8; 4] = *b"AGRE";
 const LAYOUT_VERSION: u16 = 1;
 const LOCKED_LAYOUT_VERSION: u16 = 2;
+const JOURNALED_LAYOUT_VERSION: u16 = 3;
 
 /// Voting replicas that a cluster may have.
 const REPLICAS_ACCEPTED: [u8; 3] = [1, 3, 5];
@@ -119,7 +122,7 @@ pub enum AgreedError {
     },
     /// Written by another program version.
     LayoutVersion {
-        /// The version found; this program reads 1 and 2.
+        /// The version found; this program reads 1 to 3.
         found: u16,
     },
     /// The cluster has switched to a version of the engine that this program does not have.
@@ -159,8 +162,8 @@ impl fmt::Display for AgreedError {
             }
             AgreedError::LayoutVersion { found } => write!(
                 f,
-                "the agreed parameters have layout version {found}, this program reads {LAYOUT_VERSION} and \
-                 {LOCKED_LAYOUT_VERSION}"
+                "the agreed parameters have layout version {found}, this program reads {LAYOUT_VERSION} to \
+                 {JOURNALED_LAYOUT_VERSION}"
             ),
             AgreedError::Newer { needs, has } => write!(
                 f,
@@ -257,13 +260,15 @@ impl Agreed {
     /// # Errors
     /// As [`Agreed::decode`].
     pub fn decode_for(has: Speaks, bytes: &[u8]) -> Result<Agreed, AgreedError> {
+        let (bytes, has_journals) =
+            journals::split(bytes).map_or((bytes, false), |(agreed, _)| (agreed, true));
         let mut from = Reader { bytes, at: 0 };
         let magic = from.array::<4>()?;
         if magic != MAGIC {
             return Err(AgreedError::Magic { found: magic });
         }
         let layout = from.u16()?;
-        if !matches!(layout, LAYOUT_VERSION | LOCKED_LAYOUT_VERSION) {
+        if !matches!(layout, LAYOUT_VERSION | LOCKED_LAYOUT_VERSION) && !has_journals {
             return Err(AgreedError::LayoutVersion { found: layout });
         }
         let shard_count = from.u16()?;

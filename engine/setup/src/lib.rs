@@ -8,6 +8,7 @@
 //! | `agreed_file.rs` | what was agreed, as a file |
 //! | `format.rs` | a data directory for both |
 //! | `tables.rs` | whether this host has the memory for what was agreed |
+//! | `journals.rs` | which journals a data directory relies on |
 //! | `cpus.rs` | which CPUs there are |
 //!
 //! It never starts anything, and changes nothing but what it formats.
@@ -21,10 +22,12 @@ mod agreed_options;
 pub mod config;
 mod cpus;
 mod format;
+mod journals;
 mod tables;
 
 pub use agreed_file::{AgreedFile, AgreedFileError};
 pub use agreed_options::format_options;
 pub use cpus::{allowed_cpus, cpu_list};
 pub use format::{FormatError, NewDisk, format};
+pub use journals::journals_of;
 pub use tables::{TablesTooLarge, capacities_for, carried, check_tables, full_bytes, memory};

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use assize_consensus::DocketConfig;
+use assize_device::dax::Mapping;
 use assize_device::{DataDirectory, DeviceOptions, DirectDevice};
 use assize_domain::DomainRegistry;
 use assize_gate::crew::{self, Worker};
@@ -17,6 +18,7 @@ use assize_node::{
     Layout, LeaseUse, LogicStart, Program, UsherLimits,
 };
 use assize_shards::{Rehearsal, Shard};
+use assize_wal::journal::Journaled;
 use assize_wal::recovery::Recovered;
 use assize_wal::{LogConfig, LogIdentity, Superblock};
 use assize_wire::{CoreId, LogId, ShardId};
@@ -36,6 +38,8 @@ pub(super) struct CoreThread {
     pub(super) data: PathBuf,
     /// How its files are written.
     pub(super) device: DeviceOptions,
+    /// In front of its log of stripes.
+    pub(super) journal: Option<Journaled<Mapping>>,
     /// Messages for it.
     pub(super) inbox: Receiver<CoreMessage>,
     /// Where it sleeps.
@@ -57,7 +61,20 @@ pub(super) struct CoreThread {
 impl CoreThread {
     /// Starts it.
     pub(super) fn start(self, plan: CorePlan) -> io::Result<Worker> {
-        let CoreThread { cpu, data, device, inbox, parker, peers, notices, board, hold, tap, network } = self;
+        let CoreThread {
+            cpu,
+            data,
+            device,
+            journal,
+            inbox,
+            parker,
+            peers,
+            notices,
+            board,
+            hold,
+            tap,
+            network,
+        } = self;
         let id = plan.id;
         let cores = &plan.config.cores;
         let spin = match cores.idle {
@@ -73,7 +90,8 @@ impl CoreThread {
             }
             let _stack = crate::last_event::SignalStack::widen();
             let others = peers.len() as u32 - 1;
-            let device = DirectDevice::new(&data, DISK_TAG, DeviceOptions { others, ..device }, waker);
+            let device = DirectDevice::new(&data, DISK_TAG, DeviceOptions { others, ..device }, waker)
+                .with_journal(journal);
             let scrub_every_ns: u64 = plan.config.log.scrub_every_ns;
             let mut core = match plan.build() {
                 Ok(core) => core,

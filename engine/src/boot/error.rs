@@ -4,8 +4,8 @@ use std::fmt;
 use std::io;
 use std::path::PathBuf;
 
-use assize_device::DirectoryError;
 use assize_device::owner::Foreign;
+use assize_device::{DirectoryError, JournalError};
 use assize_setup::{FormatError, TablesTooLarge};
 use assize_wal::DeviceError;
 use assize_wal::recovery::RecoveryError;
@@ -63,6 +63,8 @@ pub enum BootError {
     Recovery(RecoveryError),
     /// A read or write failed.
     Device(DeviceError),
+    /// A journal cannot be used.
+    Journal(JournalError),
     /// An address cannot be listened on.
     Listen {
         /// Which one, as the configuration names it.
@@ -94,6 +96,7 @@ impl BootError {
             | BootError::Tables(_)
             | BootError::OpenFiles { .. }
             | BootError::Io(..)
+            | BootError::Journal(JournalError::Host { .. })
             | BootError::Format(FormatError::Tables(_) | FormatError::Io(..)) => Exit::Host,
             BootError::Directory(_)
             | BootError::Format(FormatError::Directory(_) | FormatError::AlreadyFormatted(_))
@@ -103,9 +106,12 @@ impl BootError {
             | BootError::Evaluated(_)
             | BootError::TooManyDeclared
             | BootError::Superblock(..)
+            | BootError::Journal(JournalError::Lost { .. } | JournalError::InUse(_))
             | BootError::Domains { .. }
             | BootError::Recovery(_) => Exit::DataDirectory,
-            BootError::Device(_) | BootError::Format(FormatError::Device(_)) => Exit::Device,
+            BootError::Device(_)
+            | BootError::Journal(JournalError::Disk(_))
+            | BootError::Format(FormatError::Device(_)) => Exit::Device,
         }
     }
 }
@@ -188,6 +194,7 @@ impl fmt::Display for BootError {
             ),
             BootError::Recovery(error) => error.fmt(f),
             BootError::Device(error) => error.fmt(f),
+            BootError::Journal(error) => error.fmt(f),
             BootError::Listen { key, address, error } => {
                 write!(f, "cannot listen on {address}: {error}; choose another {key}, or end what uses it")
             }
@@ -201,6 +208,12 @@ impl std::error::Error for BootError {}
 impl From<DeviceError> for BootError {
     fn from(error: DeviceError) -> BootError {
         BootError::Device(error)
+    }
+}
+
+impl From<JournalError> for BootError {
+    fn from(error: JournalError) -> BootError {
+        BootError::Journal(error)
     }
 }
 

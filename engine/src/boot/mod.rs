@@ -17,6 +17,7 @@ mod core_thread;
 mod error;
 mod format;
 mod guard;
+pub(crate) mod journals;
 mod listen;
 mod logic;
 mod peers;

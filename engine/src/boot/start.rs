@@ -3,6 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use assize_device::dax::Mapping;
+use assize_device::journals::Drained;
 use assize_device::{DataDirectory, DeviceOptions, quickest};
 use assize_domain::DomainRegistry;
 use assize_gate::crew::Worker;
@@ -16,6 +18,7 @@ use assize_setup::check_tables;
 use assize_shards::Rehearsal;
 use assize_wal::LogIdentity;
 use assize_wal::formatted::{Formatted, formatted};
+use assize_wal::journal::Journaled;
 use assize_wal::recovery::{GapIn, Recovered};
 use assize_wal::superblock::{FoundSuperblock, Superblock, SuperblockError, SuperblockStore};
 use assize_wire::manifest::ChosenList;
@@ -26,6 +29,7 @@ use crossbeam_channel::{Receiver, Sender, unbounded};
 
 use super::BootError;
 use super::core_thread::{CorePlan, CoreThread, Leash, log_identity};
+use super::journals;
 use super::logic::{self, Logic};
 use super::peers::{Peers, identity};
 use super::ports::{Ports, ToPeers, check_exposed};
@@ -208,7 +212,8 @@ pub fn start_on(
     let (config, domains) = (&file.config, domains.into());
     file.check_cpus(&doctor::allowed_cpus())?;
     let host = doctor::collect(&config.data_directory, false);
-    let fatal = doctor::fatal_findings(&host, &doctor::Needs::of(config));
+    let mut fatal = doctor::fatal_findings(&host, &doctor::Needs::of(config));
+    fatal.extend(doctor::journals(config).filter(|finding| finding.verdict == doctor::Verdict::Fatal));
     if !fatal.is_empty() {
         return Err(BootError::Host(doctor::table(&fatal)));
     }
@@ -257,6 +262,7 @@ pub fn start_on(
         gate.ask_for_proofs();
     }
     give_up_pins(&directory);
+    let drained: Vec<Drained> = journals::drain(&directory, &found.superblock)?;
 
     let read = |peers| recover(&directory, &found.superblock, peers);
     let recovered = recover_by(agreed.replicas, &found.superblock, read).map_err(BootError::Recovery)?;
@@ -278,10 +284,10 @@ pub fn start_on(
     }
     // Nothing was written yet, and what is from now on an older program may misread (V4).
     let locked = agreed.locked(needs.max(has.lowest).max(lock_of(&found.superblock.parameters)));
-    let superblock = begin(&directory, found, &recovered, config, locked)?;
+    let begun = begin(&directory, found, &recovered, config, locked, drained)?;
     let mut config = config.clone();
     config.limits.connections_max = connections_max(&config, host.open_files.soft);
-    run(&config, agreed, gate, domains, directory, recovered, superblock, device, rehearsal, logic)
+    run(&config, agreed, gate, domains, directory, recovered, begun, device, rehearsal, logic)
 }
 
 /// A backup that was killed leaves segments pinned, which take space for as long as nobody takes another one.
@@ -379,15 +385,18 @@ fn begin(
     recovered: &Recovered,
     config: &Config,
     locked: Vec<u8>,
-) -> Result<Superblock, BootError> {
+    mut drained: Vec<Drained>,
+) -> Result<(Superblock, Vec<Journaled<Mapping>>), BootError> {
+    let mut next: Superblock = found.superblock.clone();
     let mut store = SuperblockStore::new(found);
     let cores = (0..core_count(config)).map(|index| CoreId(index as u16));
-    store.handle_update(|superblock| {
-        begin_incarnation(superblock, recovered, cores);
-        superblock.parameters = locked;
-    });
+    begin_incarnation(&mut next, recovered, cores);
+    next.parameters = journals::named(config, locked);
+    let journals: Vec<Journaled<Mapping>> = journals::begin(config, &next, &mut drained)?;
+    store.handle_update(|superblock| *superblock = next);
     store.drive(|copy, blocks| directory.write_superblock(copy, blocks))?;
-    Ok(store.current().clone())
+    drained.into_iter().for_each(Drained::remove);
+    Ok((store.current().clone(), journals))
 }
 
 /// Threads of this replica: one for each assignment, and one more if the control thread is on a CPU of its own.
@@ -417,7 +426,7 @@ fn run(
     domains: Arc<DomainRegistry>,
     directory: DataDirectory,
     recovered: Recovered,
-    superblock: Superblock,
+    (superblock, journals): (Superblock, Vec<Journaled<Mapping>>),
     device: &DeviceOptions,
     rehearsal: Option<Rehearsal>,
     logic: Logic,
@@ -434,7 +443,9 @@ fn run(
     let Ports { networks, addresses, http, to_peers } =
         Ports::bind(config, superblock.list.as_deref(), &gate, &mailboxes)?;
     let peers = Peers::draw(gate.secret())?;
-    let durable = !doctor::filesystem(&config.data_directory).is_memory;
+    let is_volatile: bool = config.rehearsal.volatile_journals && !journals.is_empty();
+    let durable = !doctor::filesystem(&config.data_directory).is_memory && !is_volatile;
+    let mut journals = journals.into_iter();
     let greeting = greeting(config, &agreed, &layout, &addresses, durable);
     let ports = PeerPorts { client: addresses[0].port(), http: http.as_ref().map_or(0, Bound::port) };
     let identity = identity(&agreed, &superblock, config, &domains, ports);
@@ -464,6 +475,7 @@ fn run(
             cpu: config.cores.pin.then(|| cpus[index]),
             data: directory.root().to_owned(),
             device: DeviceOptions { more_files: more_files_kept(config), ..device.clone() },
+            journal: journals.next(),
             inbox: receiver,
             parker,
             peers: mailboxes.clone(),

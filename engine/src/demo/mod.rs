@@ -93,10 +93,14 @@ pub(crate) fn demo(command: &DemoCommand, domains: &DomainRegistry) -> Exit {
         Ok(exit) => exit,
         Err((error, exit)) => complain(&error, exit),
     };
-    if command.keep {
-        println!("kept: {}", sizing.directory.display());
-    } else if let Err(error) = fs::remove_dir_all(&sizing.directory) {
-        aside::say(format_args!("assize: {} could not be removed: {error}", sizing.directory.display()));
+    let journals =
+        sizing.configs[0].log.journal_directory().filter(|own| own.exists() && *own != sizing.directory);
+    for directory in journals.into_iter().chain([sizing.directory.as_path()]) {
+        if command.keep {
+            println!("kept: {}", directory.display());
+        } else if let Err(error) = fs::remove_dir_all(directory) {
+            aside::say(format_args!("assize: {} could not be removed: {error}", directory.display()));
+        }
     }
     exit
 }

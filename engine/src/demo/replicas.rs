@@ -227,7 +227,8 @@ fn format(
     }
     for config in &sizing.configs {
         let path = sizing.directory.join(format!("replica-{}.toml", config.replica));
-        let config = &Config { rehearsal: config::Rehearsal { allow_faults }, ..config.clone() };
+        let config =
+            &Config { rehearsal: config::Rehearsal { allow_faults, ..config.rehearsal }, ..config.clone() };
         let text = toml::to_string(config).map_err(|error| (error.to_string(), Exit::Internal))?;
         fs::write(&path, &text).map_err(|error| (format!("{}: {error}", path.display()), Exit::Host))?;
         let file = ConfigFile::parse(&text, &path.display().to_string());

@@ -98,6 +98,7 @@ impl Sizing {
             log: Log {
                 bytes_max,
                 checkpoint_bytes: Log::default().checkpoint_bytes.min(bytes_max / 4),
+                journal_directory: journals(command.journals.as_deref(), &directory)?,
                 ..Log::default()
             },
             // Replicas warn of each other when one is killed, and when all are stopped.
@@ -131,6 +132,15 @@ impl Sizing {
     pub(super) fn secret_file(&self) -> PathBuf {
         secret_file(&self.directory)
     }
+}
+
+/// A directory of this run's own, named like the one on the disk. Empty without `--journals`.
+fn journals(below: Option<&Path>, directory: &Path) -> Result<PathBuf, (String, Exit)> {
+    let Some(below) = below else { return Ok(PathBuf::new()) };
+    let refuse = |error: std::io::Error| (format!("--journals {}: {error}", below.display()), Exit::Host);
+    let below: PathBuf = std::path::absolute(below).map_err(refuse)?;
+    assize_device::journals::probe(&below, assize_device::dax::Medium::Dax).map_err(refuse)?;
+    Ok(below.join(directory.file_name().unwrap_or_default()))
 }
 
 fn secret_file(directory: &Path) -> PathBuf {

@@ -15,6 +15,7 @@
 mod collect;
 mod disk;
 mod facts;
+mod journals;
 mod judge;
 mod report;
 mod suggest;
@@ -25,6 +26,7 @@ pub use collect::collect;
 pub(crate) use collect::open_files;
 pub use disk::filesystem;
 pub use facts::{CpuFacts, DirectIo, DiskFacts, Filesystem, HostFacts, IoUringFacts, Latency, Limit};
+pub(crate) use journals::journals;
 pub use judge::{FILES_OWN, Finding, Needs, Verdict, fatal_findings, judge};
 pub(crate) use report::run_for;
 pub use report::{json, run, table};

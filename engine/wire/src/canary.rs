@@ -196,6 +196,12 @@ pub enum Canary {
     RunsGivenUp,
     /// G17: a change of a later slot leaves the checkpoint's sum, too.
     SumBookedEarly,
+    /// J2: the selector is stored without a fence behind the entries and the cell.
+    SelectedBeforeFence,
+    /// J2: an append completes without a fence behind the selector.
+    DurableBeforeFence,
+    /// J4: the journal's head moves when the disk gets the write.
+    HeadMovesBeforeFlush,
 }
 
 impl Canary {
@@ -295,6 +301,9 @@ impl Canary {
         Canary::TombstoneDropped,
         Canary::RunsGivenUp,
         Canary::SumBookedEarly,
+        Canary::SelectedBeforeFence,
+        Canary::DurableBeforeFence,
+        Canary::HeadMovesBeforeFlush,
     ];
 }
 

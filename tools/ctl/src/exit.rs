@@ -112,6 +112,8 @@ pub enum Ended {
     },
     /// A record that was whole cannot be read any more.
     Unreadable(String),
+    /// A journal of the data directory cannot be read.
+    Journal(assize_device::JournalError),
     /// No backup, or nothing that came of one.
     Backup(BackupError),
     /// A replica's configuration is refused.
@@ -166,6 +168,7 @@ impl Ended {
             | Ended::Superblock(..)
             | Ended::Agreed(_)
             | Ended::Unreadable(_)
+            | Ended::Journal(_)
             | Ended::Recovery(_)
             | Ended::Format(FormatError::Directory(_) | FormatError::AlreadyFormatted(_)) => {
                 Exit::DataDirectory
@@ -179,6 +182,12 @@ impl Ended {
     }
 }
 
+impl From<assize_device::JournalError> for Ended {
+    fn from(error: assize_device::JournalError) -> Ended {
+        Ended::Journal(error)
+    }
+}
+
 impl fmt::Display for Ended {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -188,6 +197,7 @@ impl fmt::Display for Ended {
                 said.iter().try_for_each(|(address, why)| write!(f, "\n  {address}: {why}"))
             }
             Ended::Problem { text, .. } => f.write_str(text),
+            Ended::Journal(error) => error.fmt(f),
             Ended::Partly { done, why } => write!(f, "{why}\n{done}"),
             Ended::Directory(DirectoryError::InUse { root }) => write!(
                 f,

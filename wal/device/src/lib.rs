@@ -10,6 +10,8 @@
 //! | [`ring`] | the same with a ring of its own |
 //! | [`quickest`](mod@quickest) | which way to make a write durable suits the disk |
 //! | [`preparer`] | the thread that preallocates and pre-writes segments |
+//! | [`journals`] | the files of the journals: at a start, and for whoever reads them |
+//! | [`dax`] | such a file, mapped |
 //! | [`trace`] | what happened to the files, for tests that cut the power |
 //!
 //! ```text
@@ -23,8 +25,10 @@
 //! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
 #![warn(missing_docs)]
 
+pub mod dax;
 pub mod direct;
 pub mod directory;
+pub mod journals;
 pub mod owner;
 pub mod preparer;
 pub mod quickest;
@@ -34,6 +38,7 @@ pub mod trace;
 
 pub use direct::{DirectDevice, DurabilityMode};
 pub use directory::{DataDirectory, DirectoryError, Place};
+pub use journals::{JournalError, JournalFile};
 pub use preparer::{Preparer, Wake};
 pub use quickest::quickest;
 pub use read_only::{ReadOnlyDirectory, read_superblocks};

@@ -12,6 +12,7 @@ use assize_wire::LogId;
 use crate::directory::{
     DirectoryError, device_error, logs_in, read_segment, read_superblock_copy, segment_path, segments_in,
 };
+use crate::journals::{JournalError, JournalFile};
 
 /// A data directory that is read. Any thread may read from a clone.
 ///
@@ -23,6 +24,7 @@ pub struct ReadOnlyDirectory {
     /// Of a replica that does not run, until the last clone is dropped. Shared: a replica that starts meanwhile is told
     /// that the directory is in use.
     lock: Option<Arc<File>>,
+    journals: Vec<JournalFile>,
 }
 
 impl ReadOnlyDirectory {
@@ -34,7 +36,11 @@ impl ReadOnlyDirectory {
         let failed = |doing| move |error| DirectoryError::Io { doing, root: root.to_owned(), error };
         let lock = File::open(root.join("lock")).map_err(failed("opening the lock of"))?;
         match lock.try_lock_shared() {
-            Ok(()) => Ok(ReadOnlyDirectory { root: root.to_owned(), lock: Some(Arc::new(lock)) }),
+            Ok(()) => Ok(ReadOnlyDirectory {
+                root: root.to_owned(),
+                lock: Some(Arc::new(lock)),
+                journals: Vec::new(),
+            }),
             Err(TryLockError::WouldBlock) => Err(DirectoryError::InUse { root: root.to_owned() }),
             Err(TryLockError::Error(error)) => Err(failed("locking")(error)),
         }
@@ -43,7 +49,16 @@ impl ReadOnlyDirectory {
     /// Of a replica that may be running, or of whatever is laid out like one's.
     #[must_use]
     pub fn unlocked(root: &Path) -> ReadOnlyDirectory {
-        ReadOnlyDirectory { root: root.to_owned(), lock: None }
+        ReadOnlyDirectory { root: root.to_owned(), lock: None, journals: Vec::new() }
+    }
+
+    /// The same with what these journals hold laid over its segments (J10).
+    ///
+    /// # Errors
+    /// One of them is lost.
+    pub fn with_journals(self, journals: Vec<JournalFile>) -> Result<ReadOnlyDirectory, JournalError> {
+        journals.iter().try_for_each(|journal| journal.read(self.lock.is_none()).map(drop))?;
+        Ok(ReadOnlyDirectory { journals, ..self })
     }
 
     /// Where it is.
@@ -69,7 +84,13 @@ impl SegmentReader for ReadOnlyDirectory {
         offset: u64,
         into: &mut [Block],
     ) -> Result<(), DeviceError> {
-        read_segment(&self.root, log, segment, offset, into)
+        // The journal first: what has left it by then is on the disk.
+        let journal: Option<&JournalFile> = self.journals.iter().find(|journal| journal.log == log);
+        let contents = journal.map(|journal| journal.read(self.lock.is_none())).transpose();
+        let contents = contents.map_err(|error| DeviceError::Journal { why: error.to_string() })?;
+        read_segment(&self.root, log, segment, offset, into)?;
+        contents.inspect(|contents| contents.lay_over(segment, offset, into));
+        Ok(())
     }
 
     /// Nothing is promised on the strength of what is read, so nothing is flushed: only the last writes of a process

@@ -9,6 +9,9 @@ mod damaged;
 mod flips;
 mod follow;
 mod format;
+mod journal;
+#[path = "common/journaled.rs"]
+mod journaled;
 mod lazy_log;
 mod peers;
 mod rules;

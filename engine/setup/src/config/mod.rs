@@ -371,9 +371,20 @@ pub struct Log {
         serialize_with = "units::serialize_duration_ns"
     )]
     pub scrub_every_ns: u64,
+    /// A directory in persistent memory for the cores' journals. Empty: there are none.
+    pub journal_directory: PathBuf,
+    /// Size of one journal.
+    #[serde(deserialize_with = "units::deserialize_bytes")]
+    pub journal_bytes: u64,
 }
 
 impl Log {
+    /// Where the journals are, if there are any.
+    #[must_use]
+    pub fn journal_directory(&self) -> Option<&Path> {
+        Some(self.journal_directory.as_path()).filter(|directory| !directory.as_os_str().is_empty())
+    }
+
     /// What one core's outcome stream may keep.
     #[must_use]
     pub fn outcome_bytes_max(&self) -> u64 {
@@ -397,6 +408,8 @@ impl Default for Log {
             writes_in_flight: 4,
             checkpoint_bytes: 1 << 30,
             scrub_every_ns: 86_400_000_000_000,
+            journal_directory: PathBuf::new(),
+            journal_bytes: 64 << 20,
         }
     }
 }
@@ -407,6 +420,8 @@ impl Default for Log {
 pub struct Rehearsal {
     /// Whether `assize serve --fault` may commit one.
     pub allow_faults: bool,
+    /// Whether the journals may lie on any filesystem, where a power cut loses them.
+    pub volatile_journals: bool,
 }
 
 /// `[outcomes]`: what the published outcomes hold.

@@ -224,6 +224,22 @@ impl ConfigFile {
         self.within("limits.credit_events", u64::from(limits.credit_events), 1, 1 << 24)
     }
 
+    /// The superblock stores the path, and programs in other working directories follow it.
+    fn check_journals(&self) -> Result<(), ConfigError> {
+        let log: &Log = &self.config.log;
+        if log.journal_directory().is_some_and(|path| !path.is_absolute() || path.as_os_str().len() > 1024) {
+            let (found, accepted) =
+                (log.journal_directory.display(), "an absolute path of at most 1024 bytes");
+            return Err(self.source.refuse("log.journal_directory", found.to_string(), accepted.to_owned()));
+        }
+        self.within("log.journal_bytes", log.journal_bytes, assize_wal::journal::JOURNAL_BYTES_MIN, 1 << 30)?;
+        if !log.journal_bytes.is_multiple_of(BLOCK_BYTES) {
+            let accepted: String = format!("a multiple of {BLOCK_BYTES}");
+            return Err(self.source.refuse("log.journal_bytes", log.journal_bytes.to_string(), accepted));
+        }
+        Ok(())
+    }
+
     /// `with_peers` is what it has agreed with them, if it has any.
     fn check_log(&self, with_peers: Option<&Agreed>) -> Result<(), ConfigError> {
         let log = &self.config.log;
@@ -247,6 +263,7 @@ impl ConfigFile {
         self.within("log.segments_ahead", u64::from(log.segments_ahead), 1, SEGMENTS_AHEAD_MAX)?;
         self.within("log.writes_in_flight", u64::from(log.writes_in_flight), 1, 64)?;
         self.check_segments_ahead()?;
+        self.check_journals()?;
         let least = segment.saturating_mul((u64::from(log.segments_ahead) + 1).max(CHECKPOINTS_IN_LOG));
         let limits = [("log.bytes_max", log.bytes_max), ("log.outcome_bytes_max", log.outcome_bytes_max())];
         if let Some((key, bytes)) = limits.into_iter().find(|(_, bytes)| *bytes < least) {

@@ -113,8 +113,11 @@ pub(super) fn copy(
         // replica that starts again must not find it held.
         let runs = ReadOnlyDirectory::stopped(from.root()).is_err();
         let mut pins = if runs { Some(Pins::new(from)?) } else { None };
-        copier.copy_from(pins.as_ref().map_or_else(|| from.clone(), Pins::directory));
-        let before = superblock_in(from.root())?;
+        let mut before = superblock_in(from.root())?;
+        let segments: ReadOnlyDirectory = pins.as_ref().map_or_else(|| from.clone(), Pins::directory);
+        copier.copy_from(segments.with_journals(assize_setup::journals_of(&before))?);
+        // The copy gets what the journals hold (J10), so it relies on none.
+        assize_node::agreed::Journals::remove_from(&mut before.parameters);
         if let Some(quarantine) = before.quarantine.filter(|quarantine| !quarantine.keeps_disk()) {
             return Err(BackupError::Quarantined(quarantine).into());
         }

@@ -67,6 +67,7 @@ impl Replica {
             Formatted::Corrupt(error) => return Err(Ended::Superblock(path.to_owned(), error)),
         };
         let agreed = Agreed::decode(&superblock.parameters)?;
+        let directory: ReadOnlyDirectory = directory.with_journals(assize_setup::journals_of(&superblock))?;
         Ok(Replica { directory, superblock, agreed })
     }
 

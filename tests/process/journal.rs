@@ -1,0 +1,167 @@
+//! Journals (J7 to J11) in the page cache, which outlives a process as persistent memory does. `tests/lab/` has DAX.
+
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
+
+use assize_device::{JournalFile, Place, read_superblocks};
+use assize_wal::Superblock;
+use assize_wal::superblock::find;
+
+use crate::ctl::backup::{folder, path};
+use crate::ctl::{ctl, ctl_document};
+use crate::load::{Load, adjust, check_journal, quantities_of};
+use crate::rng::Rng;
+use crate::site::{Settings, Site, text};
+
+fn superblock(site: &Site) -> Superblock {
+    find(read_superblocks(&site.data()).unwrap()).unwrap().superblock
+}
+
+fn journals(site: &Site) -> Vec<JournalFile> {
+    assize_setup::journals_of(&superblock(site))
+}
+
+/// Has the next start keep journals of this size in a directory beside the data.
+fn keep_journals(site: &mut Site, name: &str, bytes: &str) -> PathBuf {
+    let directory = site.data().with_file_name(name);
+    site.settings.log = format!("journal_directory = {directory:?}\njournal_bytes = {bytes:?}\n").leak();
+    site.settings.volatile_journals = true;
+    directory
+}
+
+fn site_with_journals(settings: Settings) -> Site {
+    let mut site = Site::formatted(settings);
+    keep_journals(&mut site, "journals", "1MiB");
+    site
+}
+
+/// Kills the replica while an answered event is in a journal, and takes from the disk all that the journals hold.
+/// Returns the stock of item 1.
+fn kill_ahead_of_the_disk(site: &Site) -> u64 {
+    for _ in 0..100 {
+        let engine = site.start();
+        let mut client = engine.client();
+        let stock = quantities_of(&mut client, &[1])[0] + 1;
+        assert!(client.submit_in_any_order(&[adjust(1, 1)]).unwrap()[0].took_effect());
+        engine.kill();
+        let mut held = 0;
+        for journal in journals(site) {
+            for record in journal.read(false).unwrap().records {
+                let segment = Place::Segment(journal.log, record.segment).path(&site.data());
+                let segment = File::options().write(true).open(segment).unwrap();
+                segment.lock().unwrap();
+                segment.write_all_at(&vec![0; record.bytes.len()], record.offset).unwrap();
+                segment.sync_all().unwrap();
+                held += 1;
+            }
+        }
+        // The stripe, and both copies of its accept.
+        if held >= 3 {
+            return stock;
+        }
+    }
+    panic!("the disk always had the event before the kill");
+}
+
+fn stock_at_a_start(site: &Site) -> u64 {
+    let engine = site.start();
+    let stock = quantities_of(&mut engine.client(), &[1])[0];
+    engine.stop();
+    stock
+}
+
+#[test]
+fn j7_j10_a_start_a_backup_and_the_offline_commands_see_what_only_the_journal_has() {
+    let (site, backups) = (site_with_journals(Settings::small()), folder());
+    let stock = kill_ahead_of_the_disk(&site);
+    let offline = ctl_document(&["digest", "--data", path(&site.data())], 0);
+    let taken = ctl_document(&["backup", "take", path(backups.path()), "--data", path(&site.data())], 0);
+    assert_eq!(taken["digest"], offline["digest"]);
+    assert_eq!(stock_at_a_start(&site), stock);
+
+    fs::remove_dir_all(site.data().with_file_name("journals")).unwrap();
+    fs::remove_dir_all(site.data()).unwrap();
+    ctl(&["restore", path(backups.path()), "--data", path(&site.data()), "--replica", "0"], 0);
+    assert_eq!(stock_at_a_start(&site), stock);
+}
+
+#[test]
+fn j8_a_journal_that_is_missing_damaged_or_old_is_a_lost_disk() {
+    let mut site = site_with_journals(Settings::small());
+    stock_at_a_start(&site);
+    let file = journals(&site)[0].path.clone();
+    let old = fs::read(&file).unwrap();
+    let stock = kill_ahead_of_the_disk(&site);
+    let whole = fs::read(&file).unwrap();
+    let damaged: Vec<u8> =
+        whole[..4096].iter().copied().chain(whole[4096..].iter().map(|byte| byte ^ 1)).collect();
+    // Taking the key out of the configuration must not be a way round it.
+    site.settings.log = "";
+    for (bytes, words) in
+        [(None, "is missing"), (Some(old), "is older than"), (Some(damaged), "has a damaged entry")]
+    {
+        bytes.map_or_else(|| fs::remove_file(&file), |bytes| fs::write(&file, bytes)).unwrap();
+        let (status, said) = site.spawn().wait();
+        assert!(status.code() == Some(4) && said.contains(words) && said.contains("lost disk"), "{said}");
+        assert!(text(&ctl(&["wal", "verify", "--data", path(&site.data())], 4)).contains(words));
+    }
+    fs::write(&file, whole).unwrap();
+    assert_eq!(stock_at_a_start(&site), stock, "the refusals changed nothing");
+}
+
+#[test]
+fn j9_a_start_moves_resizes_and_gives_up_journals_that_are_not_empty() {
+    let maps = Settings::on_each_core_map();
+    let mut site = site_with_journals(maps[0].clone());
+    let count = |directory: &PathBuf| fs::read_dir(directory).unwrap().count();
+    kill_ahead_of_the_disk(&site);
+    let first = keep_journals(&mut site, "journals", "2MiB");
+    let stock = kill_ahead_of_the_disk(&site);
+    assert_eq!((count(&first), fs::metadata(&journals(&site)[1].path).unwrap().len()), (2, 2 << 20));
+
+    site.settings.cores = maps[1].cores.clone();
+    let second = keep_journals(&mut site, "else/where", "1MiB");
+    assert_eq!((stock_at_a_start(&site), count(&first), count(&second)), (stock, 0, 1));
+    let stock = kill_ahead_of_the_disk(&site);
+    assert_eq!(superblock(&site).parameters[4], 3);
+
+    site.settings.log = "";
+    assert_eq!((stock_at_a_start(&site), count(&second), superblock(&site).parameters[4]), (stock, 0, 2));
+}
+
+#[test]
+fn j6_j10_load_goes_on_through_checkpoints_kills_and_backups() {
+    let (site, mut rng) =
+        (site_with_journals(Settings::with_checkpoints(vec![vec![0], vec![1]])), Rng::announced("journals"));
+    let (mut engine, backups) = (site.start(), folder());
+    let load = Load::start(&site.address(), 3, &mut rng);
+    for _ in 0..3 {
+        load.wait_for_answers(3000);
+        ctl(&["backup", "take", path(backups.path()), "--data", path(&site.data())], 0);
+        engine.kill();
+        engine = site.start();
+        load.check_some(&mut rng);
+    }
+    check_journal(&mut engine.client(), &load.finish().journal);
+    engine.stop();
+    assert!(superblock(&site).checkpoint.is_some());
+    assert!(journals(&site).iter().all(|journal| journal.read(false).unwrap().records.is_empty()));
+}
+
+#[test]
+fn j11_a_host_without_persistent_memory_is_told_so() {
+    let mut site = site_with_journals(Settings::small());
+    site.settings.volatile_journals = false;
+    for command in ["serve", "doctor"] {
+        let output = site.run(command, &[]);
+        assert!(
+            output.status.code() == Some(3) && text(&output).contains("not persistent memory"),
+            "{}",
+            text(&output)
+        );
+    }
+    assert!(journals(&site).is_empty() && !site.data().with_file_name("journals").exists());
+    site.settings.log = "journal_directory = \"pmem\"\n";
+    assert!(text(&site.run("serve", &[])).contains("an absolute path"));
+}
