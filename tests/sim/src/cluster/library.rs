@@ -86,6 +86,11 @@ impl Library {
         self.core.unanswered()
     }
 
+    /// Its next timer, while it has events under way.
+    pub(super) fn due(&self, cluster: &Cluster) -> Option<u64> {
+        (self.unanswered() > 0).then(|| self.core.next_timeout(tick(cluster)).0)
+    }
+
     /// Perhaps submits a request.
     pub(super) fn act(&mut self, mix: &Mix, cluster: &Cluster) {
         if self.core.welcome().is_none() || self.random.below(ACT_ONE_IN) > 0 {

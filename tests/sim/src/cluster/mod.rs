@@ -57,6 +57,8 @@ pub struct Cluster {
     pub(crate) network: Network,
     /// True time, in nanoseconds since the run began.
     pub now_ns: u64,
+    /// When a client that waits wants to act.
+    client_due: Option<u64>,
     /// Steps so far.
     pub steps: u64,
     step_ns_max: u64,
@@ -103,6 +105,7 @@ impl Cluster {
             weights,
             replicas,
             now_ns: 0,
+            client_due: None,
             steps: 0,
             step_ns_max: options.step_ns_max,
             random,
@@ -126,7 +129,10 @@ impl Cluster {
         let all: u64 = choices.iter().map(|(weight, _)| weight).sum();
         if all == 0 {
             // Nothing is under way: until something is due.
-            self.now_ns = self.now_ns.max(self.next_due()?);
+            let due: u64 = self.next_due()?;
+            // A late timer is a fault that clients must stand. But a scrubber's is minutes away.
+            let is_far: bool = due > self.now_ns + LEAP_NS_MAX;
+            self.now_ns = self.now_ns.max(self.client_due.filter(|_| is_far).map_or(due, |at| at.min(due)));
             return None;
         }
         let mut drawn = self.random.below(all);
@@ -232,6 +238,9 @@ impl Cluster {
         timers.chain(frozen).chain(self.network.next_due(self.now_ns)).min()
     }
 }
+
+/// The longest leap of time that passes over a client's timer.
+const LEAP_NS_MAX: u64 = 2_000_000_000;
 
 /// A formatted replica of this shape.
 fn machine(options: &ClusterOptions, shape: Shape, seed: u64) -> Replica {

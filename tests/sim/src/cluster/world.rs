@@ -104,6 +104,7 @@ impl ClusterWorld {
         if !self.faults.keep_down {
             self.restart_due();
         }
+        self.cluster.client_due = self.library.due(&self.cluster);
         let touched = self.cluster.step();
         self.checkers.time(EPOCH_NS + self.cluster.now_ns);
         touched.into_iter().for_each(|at| self.observe(at));
@@ -229,7 +230,7 @@ impl ClusterWorld {
         let mut budget = Budget::new("every event ends, and every replica has published all", FINISH_STEPS);
         let mut ended = self.ended();
         // If every copy is needed, no event can end while a replica replays the log. That is work with an end, too.
-        let (to_replay, mut replayed) = (self.checkers.log().len() as u64, 0);
+        let (mut to_replay, mut replayed) = (self.checkers.log().len() as u64, 0);
         loop {
             let under_way = self.clients.unanswered() + self.library.unanswered();
             // A sender's last events may still be on their way, and would change the books while they are counted.
@@ -266,6 +267,10 @@ impl ClusterWorld {
             }
             budget.spend(|| self.state());
             self.step();
+            // So is a slow replica's way through the slots of the events that have ended since.
+            if self.ended() > ended {
+                to_replay = self.checkers.log().len() as u64;
+            }
             let published =
                 self.cluster.replicas.iter().map(|of| of.watermarks().published.0.min(to_replay)).sum();
             if self.ended() > ended || published > replayed {
