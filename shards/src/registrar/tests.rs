@@ -1,5 +1,7 @@
 //! The records against a map, and the queues.
 
+mod stored;
+
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;

@@ -140,3 +140,24 @@ impl Run {
         is_whole.then_some(()).ok_or(Damage::Disk(place))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn g19_every_flipped_bit_of_a_summary_is_found() {
+        let mut run =
+            Run { firsts: vec![1, 9], checks: vec![7, 8], filter: Filter::for_rows(5), ..Run::default() };
+        run.filter.add(9);
+        run.filter.finish();
+        let whole: Vec<u8> = run.piece(0);
+        run.piece_checks.push(pieces::check_of(&whole));
+        assert!(run.pieces() == 1 && run.is_intact(0));
+        for bit in 0..8 * whole.len() {
+            let mut flipped: Vec<u8> = whole.clone();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            assert!(run.scatter(0, &flipped) && !run.is_intact(0), "bit {bit}");
+        }
+    }
+}
