@@ -9,7 +9,7 @@ use assize_wal::Superblock;
 use assize_wal::superblock::find;
 
 use crate::ctl::backup::{folder, path};
-use crate::ctl::{ctl, ctl_document};
+use crate::ctl::{ctl, ctl_document, ctl_json};
 use crate::load::{Load, adjust, check_journal, quantities_of};
 use crate::rng::Rng;
 use crate::site::{Settings, Site, text};
@@ -42,6 +42,7 @@ fn kill_ahead_of_the_disk(site: &Site) -> u64 {
     for _ in 0..100 {
         let engine = site.start();
         let mut client = engine.client();
+        assert!(client.submit_in_any_order(&[adjust(1, 1)]).unwrap()[0].took_effect());
         let stock = quantities_of(&mut client, &[1])[0] + 1;
         assert!(client.submit_in_any_order(&[adjust(1, 1)]).unwrap()[0].took_effect());
         engine.kill();
@@ -76,7 +77,8 @@ fn j7_j10_a_start_a_backup_and_the_offline_commands_see_what_only_the_journal_ha
     let (site, backups) = (site_with_journals(Settings::small()), folder());
     let stock = kill_ahead_of_the_disk(&site);
     let offline = ctl_document(&["digest", "--data", path(&site.data())], 0);
-    let taken = ctl_document(&["backup", "take", path(backups.path()), "--data", path(&site.data())], 0);
+    let taken =
+        ctl_json(&["backup", "take", path(backups.path()), "--data", path(&site.data())], 0).pop().unwrap();
     assert_eq!(taken["digest"], offline["digest"]);
     assert_eq!(stock_at_a_start(&site), stock);
 
@@ -89,7 +91,7 @@ fn j7_j10_a_start_a_backup_and_the_offline_commands_see_what_only_the_journal_ha
 #[test]
 fn j8_a_journal_that_is_missing_damaged_or_old_is_a_lost_disk() {
     let mut site = site_with_journals(Settings::small());
-    stock_at_a_start(&site);
+    site.start().stop();
     let file = journals(&site)[0].path.clone();
     let old = fs::read(&file).unwrap();
     let stock = kill_ahead_of_the_disk(&site);
@@ -162,6 +164,6 @@ fn j11_a_host_without_persistent_memory_is_told_so() {
         );
     }
     assert!(journals(&site).is_empty() && !site.data().with_file_name("journals").exists());
-    site.settings.log = "journal_directory = \"pmem\"\n";
+    (site.settings.log, site.settings.volatile_journals) = ("journal_directory = \"pmem\"\n", true);
     assert!(text(&site.run("serve", &[])).contains("an absolute path"));
 }

@@ -443,9 +443,7 @@ fn run(
     let Ports { networks, addresses, http, to_peers } =
         Ports::bind(config, superblock.list.as_deref(), &gate, &mailboxes)?;
     let peers = Peers::draw(gate.secret())?;
-    let is_volatile: bool = config.rehearsal.volatile_journals && !journals.is_empty();
-    let durable = !doctor::filesystem(&config.data_directory).is_memory && !is_volatile;
-    let mut journals = journals.into_iter();
+    let (durable, mut journals) = (is_durable(config), journals.into_iter());
     let greeting = greeting(config, &agreed, &layout, &addresses, durable);
     let ports = PeerPorts { client: addresses[0].port(), http: http.as_ref().map_or(0, Bound::port) };
     let identity = identity(&agreed, &superblock, config, &domains, ports);
@@ -520,6 +518,12 @@ fn run(
         _leash,
         _directory: directory,
     })
+}
+
+/// Whether what is answered survives a power cut.
+fn is_durable(config: &Config) -> bool {
+    let is_volatile: bool = config.rehearsal.volatile_journals && config.log.journal_directory().is_some();
+    !doctor::filesystem(&config.data_directory).is_memory && !is_volatile
 }
 
 fn failed(doing: &'static str) -> impl Fn(std::io::Error) -> BootError {

@@ -175,7 +175,7 @@ impl Drained {
     }
 }
 
-/// Whether a journal could be mapped in this directory, or in the nearest one above it that is there. It leaves nothing.
+/// Whether a journal could be mapped in this directory, or else in the nearest one above it. It leaves no file.
 ///
 /// # Errors
 /// Why not.
