@@ -41,6 +41,7 @@ mod new;
 mod peer_log;
 #[doc(hidden)]
 pub mod program;
+mod rdma;
 pub mod reactor;
 mod rings;
 mod run;

@@ -11,6 +11,12 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     // Advises them: a global allocator, too.
     "engine/src/huge_pages.rs",
     "engine/src/last_event.rs",
+    // libibverbs, which is loaded at run time.
+    "engine/src/rdma/verbs/device.rs",
+    "engine/src/rdma/verbs/layouts.rs",
+    "engine/src/rdma/verbs/library.rs",
+    "engine/src/rdma/verbs/pair.rs",
+    "engine/src/rdma/verbs/queue.rs",
     "engine/src/reactor/ring.rs",
     "engine/src/reactor/wake.rs",
     "engine/src/signals.rs",

@@ -321,6 +321,24 @@ pub const METRICS: &[Metric] = &[
         "Damaged places that those checks found; each check counts them again",
     ),
     gauge(
+        "assize_rdma_links",
+        BY_CORE,
+        Value::Core(|core| core.rdma_links),
+        "Links of a core to peers that RDMA carries in both directions",
+    ),
+    counter(
+        "assize_rdma_sent_bytes_total",
+        BY_CORE,
+        Value::Core(|core| core.rdma_sent_bytes),
+        "Bytes that a core sent to peers by RDMA",
+    ),
+    counter(
+        "assize_rdma_failures_total",
+        BY_CORE,
+        Value::Core(|core| core.rdma_failures),
+        "Links and attempts of a core on which RDMA failed",
+    ),
+    gauge(
         "assize_shard_executed_slot",
         BY_SHARD,
         Value::Shard(|shard| shard.executed),

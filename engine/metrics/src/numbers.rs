@@ -112,6 +112,12 @@ numbers! {
         scrubbed_at_s,
         /// Damaged places that its scrubber has found since this start.
         bad_blocks,
+        /// Its links to peers that RDMA carries in both directions.
+        rdma_links,
+        /// Bytes that it sent by RDMA since this start.
+        rdma_sent_bytes,
+        /// Its links and attempts on which RDMA failed since this start.
+        rdma_failures,
     }
 }
 

@@ -125,6 +125,16 @@ impl Core {
         self.federation.poll_link()
     }
 
+    /// The peer of a link, while both have proved themselves.
+    pub fn proved_peer(&mut self, link: LinkId) -> Option<ReplicaId> {
+        self.federation.proved_peer(link)
+    }
+
+    /// The next note for the shell that came on a link, after its peer's proof.
+    pub fn poll_peer_note(&mut self, link: LinkId) -> Option<crate::PeerNote> {
+        self.federation.poll_note(link)
+    }
+
     /// Whether a link's socket is to be closed now, whatever is being sent.
     pub fn is_peer_given_up(&mut self, link: LinkId) -> bool {
         self.federation.is_given_up(link)

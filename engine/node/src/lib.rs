@@ -64,7 +64,7 @@ pub use control::{ListChange, ListOrder, ParameterChange, survives};
 pub use core::Core;
 pub use effort::Effort;
 pub use execution::StripePayload;
-pub use federation::{Dial, FederationConfig, Landing, LinkId, LinkProofs, Secret};
+pub use federation::{Dial, FederationConfig, Landing, LinkId, LinkProofs, PeerNote, Secret};
 pub use gauges::{ControlGauges, CoreGauges, LogGauges, ShardGauges};
 pub use layout::Layout;
 pub use limits::{INSIDE_EVENTS_MIN, KEYS_TOGETHER, PEERS_WAIT_NS, UsherLimits};

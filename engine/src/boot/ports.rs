@@ -10,7 +10,7 @@ use assize_wire::{CoreId, List};
 use super::BootError;
 use super::listen::{bind, bind_http, resolve};
 use crate::config::{Config, ConfigFile};
-use crate::reactor::{Dialer, Door, Entrance, Listener, Mailbox, Network};
+use crate::reactor::{Dialer, Door, Entrance, Listener, Mailbox, Network, Rdma};
 
 /// Bound, and but for HTTP not listening yet.
 pub(super) struct Ports {
@@ -65,6 +65,8 @@ impl Ports {
         let failed = |error| BootError::Io("starting the threads that make connections", error);
         let of_clients = Door::start(Port::Client, gate, &entrances).map_err(failed)?;
         let of_peers = Door::start(Port::Federation, gate, &entrances).map_err(failed)?;
+        let rdma = Rdma::start(config, gate, &entrances);
+        let mut rdma = rdma.map_err(|error| BootError::Io("setting up RDMA", error))?.into_iter();
         let dialer = Dialer::new(config.replica_id(), gate, entrances);
         dialer.follow(&config.federation.addresses(list)).map_err(failed)?;
         let networks = clients.into_iter().zip(arrivals).map(|(listener, arrivals)| Network {
@@ -72,6 +74,7 @@ impl Ports {
             peers: peers.next().map(|listener| (of_peers.clone(), listener)),
             dialer: dialer.clone(),
             arrivals,
+            rdma: rdma.next(),
         });
         let networks = networks.collect();
         let to_peers =

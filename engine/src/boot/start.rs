@@ -208,7 +208,9 @@ pub fn start_on(
     let (config, domains) = (&file.config, domains.into());
     file.check_cpus(&doctor::allowed_cpus())?;
     let host = doctor::collect(&config.data_directory, false);
-    let fatal = doctor::fatal_findings(&host, &doctor::Needs::of(config));
+    let mut fatal = doctor::fatal_findings(&host, &doctor::Needs::of(config));
+    let of_rdma = doctor::rdma_findings(config, host.memlock);
+    fatal.extend(of_rdma.into_iter().filter(|finding| finding.verdict == doctor::Verdict::Fatal));
     if !fatal.is_empty() {
         return Err(BootError::Host(doctor::table(&fatal)));
     }

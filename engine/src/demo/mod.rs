@@ -10,6 +10,7 @@
 //! | `cpus.rs`, `ports.rs` | which CPUs and ports each replica has |
 //! | `replicas.rs`, `child.rs` | the replicas as a cluster; one replica's process |
 //! | `tls.rs` | their certificates |
+//! | `rdma.rs` | their RDMA devices, if asked for |
 //! | `status.rs` | what replicas say of themselves: whether all are as far as any |
 //! | `rehearsal.rs` | one of them is killed in the middle of the load, if asked for |
 //! | `growth.rs` | the cluster grows and replaces a machine, if asked for |
@@ -21,6 +22,7 @@ mod disruption;
 mod fault;
 mod growth;
 mod ports;
+mod rdma;
 mod replicas;
 mod served;
 mod sizing;
@@ -149,6 +151,7 @@ fn load(
     let led = loaded.as_ref().ok().and_then(|report| report.run.leader).map(ReplicaId);
     // The changes may have ended after the load.
     let leader = if command.grow { replicas.leader().ok() } else { led };
+    let carried = (!command.rdma.is_empty()).then(|| rdma::tell(replicas.http()));
     // A replica that failed is why the load could not be run to its end: its own word comes first.
     let stopped = replicas.stop(leader, killed.map(|killed| killed.replica));
     let (report, digests) = match (loaded, stopped, failure) {
@@ -164,7 +167,7 @@ fn load(
     let leader = leader.unwrap_or_default();
     print!("{}", stages_table(replicas.stages(leader), leader)?);
     write_reports(command, sizing, &report)?;
-    print!("{}", fault.unwrap_or_default());
+    print!("{}{}", carried.unwrap_or_default(), fault.unwrap_or_default());
     let end = tell_end(sizing, &replicas, &digests);
     match (report.books.ok, report.failure()) {
         (false, _) => Ok(Exit::Books),

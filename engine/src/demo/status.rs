@@ -25,6 +25,12 @@ pub(super) fn ask_all(replicas: &[Address]) -> Vec<Option<Status>> {
     replicas.iter().map(|replica| ask(&agent, replica)).collect()
 }
 
+/// The page of metrics of a replica, if it answers.
+pub(super) fn metrics(replica: &Address) -> Option<String> {
+    let agent = Agent::config_builder().timeout_global(Some(ANSWERED_WITHIN)).build().new_agent();
+    agent.get(format!("http://{replica}/metrics")).call().ok()?.body_mut().read_to_string().ok()
+}
+
 fn caught_up(replicas: &[Address]) -> bool {
     // One that does not answer yet is not there yet.
     let all: Option<Vec<Slots>> =

@@ -118,17 +118,17 @@ pub fn fatal_findings(facts: &HostFacts, needs: &Needs) -> Vec<Finding> {
     judge(facts, needs).into_iter().filter(|finding| finding.verdict == Verdict::Fatal).collect()
 }
 
-fn good(check: &'static str, found: impl Into<String>) -> Finding {
+pub(super) fn good(check: &'static str, found: impl Into<String>) -> Finding {
     let (wrong, mend) = (String::new(), String::new());
     Finding { check, verdict: Verdict::Good, found: found.into(), wrong, mend }
 }
 
 impl Finding {
-    fn warn(self, wrong: impl Into<String>, mend: impl Into<String>) -> Finding {
+    pub(super) fn warn(self, wrong: impl Into<String>, mend: impl Into<String>) -> Finding {
         Finding { verdict: Verdict::Warning, wrong: wrong.into(), mend: mend.into(), ..self }
     }
 
-    fn fatal(self, wrong: impl Into<String>, mend: impl Into<String>) -> Finding {
+    pub(super) fn fatal(self, wrong: impl Into<String>, mend: impl Into<String>) -> Finding {
         Finding { verdict: Verdict::Fatal, wrong: wrong.into(), mend: mend.into(), ..self }
     }
 }

@@ -8,6 +8,7 @@
 //! | `facts.rs` | what is known about the host, and the pure readers of /proc and /sys texts |
 //! | `collect.rs`, `disk.rs` | collection: /proc, /sys and io_uring; the data directory and its disk |
 //! | `judge.rs`, `judge/disk.rs` | findings from facts |
+//! | `rdma.rs` | the library, the device and the locked memory for RDMA, where it is configured |
 //! | `suggest.rs` | a `[cores]` section for this host |
 //! | `report.rs` | the table and the JSON object |
 //! | `syscalls.rs` | the system calls, the only unsafe code here |
@@ -16,6 +17,7 @@ mod collect;
 mod disk;
 mod facts;
 mod judge;
+mod rdma;
 mod report;
 mod suggest;
 mod syscalls;
@@ -26,6 +28,7 @@ pub(crate) use collect::open_files;
 pub use disk::filesystem;
 pub use facts::{CpuFacts, DirectIo, DiskFacts, Filesystem, HostFacts, IoUringFacts, Latency, Limit};
 pub use judge::{FILES_OWN, Finding, Needs, Verdict, fatal_findings, judge};
+pub(crate) use rdma::rdma_findings;
 pub(crate) use report::run_for;
 pub use report::{json, run, table};
 pub use suggest::{cores_section, suggest_cores};

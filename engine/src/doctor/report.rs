@@ -48,6 +48,7 @@ pub(crate) fn run_for(
         ..Config::default()
     });
     let mut findings = judge(&facts, &Needs::of(&config));
+    findings.extend(super::rdma_findings(&config, facts.memlock));
     let list = crate::boot::list_in(&config.data_directory);
     findings.extend(tables(formatted.map(|agreed| agreed.under(list.as_deref())), &config, domains));
     let fatal = findings.iter().any(|finding| finding.verdict == Verdict::Fatal);

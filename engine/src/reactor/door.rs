@@ -14,14 +14,17 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::Listener;
+use crate::rdma::Fitted;
 
-/// A connection for a core.
+/// A connection for a core, or a queue pair for one of its connections.
 #[derive(Debug)]
 pub enum Arrival {
     /// Somebody came in. The permit bounds the descriptors that wait for the core.
     Accepted(Port, Admitted, OwnedSemaphorePermit),
     /// How a dial ended. If nobody is there, the thread has said so.
     Dialed(Dial, Option<Admitted>),
+    /// What became of a queue pair.
+    Fitted(Fitted),
 }
 
 /// Where a core takes in connections, and how it is woken for them.
@@ -40,7 +43,7 @@ impl Entrance {
     }
 
     /// False if the core is gone, and needs no more connections.
-    pub(super) fn deliver(&self, arrival: Arrival) -> bool {
+    pub(crate) fn deliver(&self, arrival: Arrival) -> bool {
         let is_there = self.sender.send(arrival).is_ok();
         (self.wake)();
         is_there

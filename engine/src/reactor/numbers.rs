@@ -8,25 +8,39 @@ use assize_wal::Preparations;
 use assize_wire::CoreId;
 use assize_wire::outcome::Status;
 
+/// What a core's sockets count of RDMA.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct RdmaNumbers {
+    pub(super) links: u64,
+    pub(super) sent_bytes: u64,
+    pub(super) failures: u64,
+}
+
 /// Where a core writes what it is at.
 #[derive(Debug)]
 pub struct Numbers {
     board: Arc<Board>,
     core: usize,
     written_ns: u64,
+    pub(super) rdma: RdmaNumbers,
 }
 
 impl Numbers {
     /// Of this core.
     #[must_use]
     pub fn new(board: Arc<Board>, core: CoreId) -> Numbers {
-        Numbers { board, core: core.0.into(), written_ns: 0 }
+        Numbers { board, core: core.0.into(), written_ns: 0, rdma: RdmaNumbers::default() }
     }
 
     /// After a turn of a busy core: now and then.
-    pub(super) fn write_now_and_then(&mut self, core: &Core, now_ns: u64) {
+    pub(super) fn write_now_and_then(
+        &mut self,
+        core: &Core,
+        now_ns: u64,
+        rdma: impl FnOnce() -> RdmaNumbers,
+    ) {
         if now_ns >= self.written_ns + WRITTEN_EVERY_NS {
-            self.written_ns = now_ns;
+            (self.written_ns, self.rdma) = (now_ns, rdma());
             self.write(core);
         }
     }
@@ -53,6 +67,9 @@ impl Numbers {
                 divergences: gauges.divergences,
                 scrubbed_at_s: gauges.scrubbed_wall_ns / 1_000_000_000,
                 bad_blocks: gauges.bad_blocks,
+                rdma_links: self.rdma.links,
+                rdma_sent_bytes: self.rdma.sent_bytes,
+                rdma_failures: self.rdma.failures,
             },
         );
         if let Some(control) = core.control_gauges() {

@@ -27,6 +27,7 @@ pub(super) const TAG_DISK: u8 = 1;
 pub(super) const TAG_WAKE: u8 = 2;
 pub(super) const TAG_RECEIVE: u8 = 4;
 pub(super) const TAG_SEND: u8 = 5;
+pub(super) const TAG_RDMA: u8 = 6;
 
 /// A ring that only its own thread uses.
 pub(super) struct Ring {

@@ -10,6 +10,7 @@ use assize_tls::Records;
 use io_uring::{opcode, squeue, types};
 
 use super::ring::{TAG_RECEIVE, TAG_SEND};
+use super::sockets::Carrier;
 
 /// What a socket is to the core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +57,8 @@ pub(super) struct Socket {
     pub(super) pass: Arc<Pass>,
     tls: Option<Box<Tls>>,
     pub(super) owner: Owner,
+    /// The second carrier of a link, where RDMA is on. It takes the same bytes as TCP would.
+    pub(super) rdma: Option<Box<Carrier>>,
     /// Received and not consumed: `input[consumed..filled]`.
     input: Vec<u8>,
     filled: usize,
@@ -85,11 +88,17 @@ struct Tls {
 }
 
 impl Socket {
-    pub(super) fn new(pass: Arc<Pass>, records: Option<Records>, owner: Owner) -> Socket {
+    pub(super) fn new(
+        pass: Arc<Pass>,
+        records: Option<Records>,
+        owner: Owner,
+        rdma: Option<Box<Carrier>>,
+    ) -> Socket {
         Socket {
             pass,
             tls: records.map(|records| Box::new(Tls { records, plain: Vec::new(), sealed: 0 })),
             owner,
+            rdma,
             input: vec![0; INPUT_BYTES],
             filled: 0,
             needed: 1,
@@ -132,6 +141,59 @@ impl Socket {
             }
         }
         Ok(())
+    }
+
+    /// Gives the passage the notes that the core has read, and the core what the queue pair has received.
+    pub(super) fn read_rdma(&mut self, core: &mut Core) -> io::Result<()> {
+        while self.is_open()
+            && let (Some(carrier), Owner::Peer(id)) = (&mut self.rdma, self.owner)
+        {
+            while let Some(note) = core.poll_peer_note(id) {
+                carrier.passage.handle_note(&note);
+            }
+            if !carrier.passage.has_arrived() {
+                break;
+            }
+            let space = match (&mut self.tls, &mut self.landing) {
+                (Some(tls), _) => tls.records.space(),
+                (None, Some(landing)) => landing.rest(),
+                (None, None) => {
+                    self.input.resize(self.input.len().max(self.needed).max(self.filled + 1), 0);
+                    &mut self.input[self.filled..]
+                }
+            };
+            let bytes = carrier.passage.read(space);
+            self.take(bytes, core);
+            self.open_records(core)?;
+        }
+        Ok(())
+    }
+
+    /// Sends on the queue pair what it takes. Returns how many bytes, and whether the peer's device has all there are.
+    pub(super) fn write_rdma(&mut self, core: &mut Core) -> (usize, bool) {
+        let mut written = 0;
+        while let Some(carrier) = &mut self.rdma {
+            if self.output.is_empty() {
+                return (written, !carrier.passage.is_sending());
+            }
+            let bytes = carrier.passage.write(&self.output[self.sent..]);
+            written += bytes;
+            self.sent += bytes;
+            // Without credit the core keeps its bytes, and so sees a slow peer (Q5).
+            if self.sent < self.output.len() {
+                break;
+            }
+            self.refill_output(core);
+        }
+        (written, false)
+    }
+
+    pub(super) fn receives_by_rdma(&self) -> bool {
+        self.rdma.as_ref().is_some_and(|carrier| carrier.passage.receives())
+    }
+
+    pub(super) fn sends_by_rdma(&self) -> bool {
+        self.rdma.as_ref().is_some_and(|carrier| carrier.passage.sends())
     }
 
     /// Gives bytes to the core if there are enough.
@@ -180,6 +242,9 @@ impl Socket {
     /// The entry that receives what comes next.
     pub(super) fn receive_entry(&mut self, place: u32) -> squeue::Entry {
         self.receiving = true;
+        if let Some(carrier) = self.rdma.as_mut().filter(|carrier| carrier.passage.receives()) {
+            return receive(&self.pass, &raw mut carrier.stray, 1, 0, place);
+        }
         if let Some(tls) = &mut self.tls {
             let space = tls.records.space();
             return receive(&self.pass, space.as_mut_ptr(), space.len(), 0, place);
@@ -208,14 +273,12 @@ impl Socket {
         self.sent += bytes;
     }
 
-    /// The entry that sends what is there, if anything is: what was left over, or what the core has now.
+    /// The entry that sends what is there, if anything is for TCP: what was left over, or what the core has now.
     pub(super) fn send_entry(&mut self, place: u32, core: &mut Core) -> Option<squeue::Entry> {
         if self.sent == self.output.len() {
-            self.output.clear();
-            self.sent = 0;
-            self.fill_output(core);
+            self.refill_output(core);
         }
-        if self.output.is_empty() {
+        if self.output.is_empty() || self.sends_by_rdma() {
             return None;
         }
         let rest = &self.output[self.sent..];
@@ -228,15 +291,22 @@ impl Socket {
         Some(entry)
     }
 
-    fn fill_output(&mut self, core: &mut Core) {
+    fn refill_output(&mut self, core: &mut Core) {
+        self.output.clear();
+        self.sent = 0;
+        let mut take_batch = |frames: &mut Vec<u8>| {
+            self.closing |= self.owner.take_bytes(core, frames);
+            if let Some(carrier) = &mut self.rdma {
+                carrier.passage.begin_batch(frames);
+            }
+        };
         let Some(Tls { records, plain, sealed }) = self.tls.as_deref_mut() else {
-            self.closing |= self.owner.take_bytes(core, &mut self.output);
-            return;
+            return take_batch(&mut self.output);
         };
         if *sealed == plain.len() {
             plain.clear();
             *sealed = 0;
-            self.closing |= self.owner.take_bytes(core, plain);
+            take_batch(plain);
         }
         let piece = &plain[*sealed..plain.len().min(*sealed + SEALED_AT_ONCE_BYTES)];
         records.seal(piece, &mut self.output);
@@ -249,6 +319,9 @@ impl Socket {
     /// It is of no more use: ends an operation in flight, if there is one.
     pub(super) fn shut_down(&mut self) {
         self.dead = true;
+        if let Some(carrier) = &mut self.rdma {
+            carrier.passage.end();
+        }
         // An error says that it is down already.
         let _ = self.pass.socket.shutdown(std::net::Shutdown::Both);
     }

@@ -2,6 +2,8 @@
 //!
 //! Invariant: a socket and its buffers live until no operation on it is in flight; the kernel holds their addresses.
 
+mod rdma;
+
 use std::sync::Arc;
 
 use assize_gate::{Admitted, Pass, Port};
@@ -13,9 +15,11 @@ use socket2::SockRef;
 use super::Arrival;
 use super::ring::Ring;
 use super::socket::{Owner, Socket};
+use crate::rdma::{Passage, Rdma};
+pub(super) use rdma::Carrier;
+use rdma::Driver;
 
 /// All sockets of a core.
-#[derive(Default)]
 pub(super) struct Sockets {
     /// Why TLS with a peer failed, until the process is told.
     pub(super) peer_failure: Option<String>,
@@ -27,11 +31,24 @@ pub(super) struct Sockets {
     by_link: Vec<u32>,
     /// Sends in flight.
     sending: usize,
+    rdma: Option<Driver>,
 }
 
 impl Sockets {
+    pub(super) fn new(rdma: Option<Rdma>) -> Sockets {
+        Sockets {
+            peer_failure: None,
+            places: Vec::new(),
+            free: Vec::new(),
+            by_connection: Vec::new(),
+            by_link: Vec::new(),
+            sending: 0,
+            rdma: rdma.map(Driver::new),
+        }
+    }
+
     pub(super) fn is_sending(&self) -> bool {
-        self.sending > 0
+        self.sending > 0 || self.passages().any(Passage::is_sending)
     }
 
     /// Takes in a connection from another thread.
@@ -45,15 +62,21 @@ impl Sockets {
                 (core.handle_peer_dialed(dial.peer, dial.lane), admitted)
             }
             Arrival::Dialed(dial, None) => return core.handle_peer_dial_failed(dial.peer, dial.lane),
+            Arrival::Fitted(fitted) => return self.fitted(fitted, core, ring),
         };
         core.handle_peer_proofs(link, proofs);
         self.open(pass, records, Owner::Peer(link), core, ring);
     }
 
     pub(super) fn received(&mut self, place: u32, result: i32, core: &mut Core, ring: &mut Ring) {
+        let has_moved = self.socket(place).receives_by_rdma();
+        if has_moved {
+            // The peer's last words have arrived before it closed. The socket stays meanwhile, since it is receiving.
+            self.take_completions(core, ring);
+        }
         let socket = self.socket(place);
         socket.receiving = false;
-        if socket.dead || result == 0 || (result < 0 && !is_retry(result)) {
+        if socket.dead || result == 0 || (has_moved && result > 0) || (result < 0 && !is_retry(result)) {
             // Bytes may still come after the socket was shut down: a receive of a whole frame ends with its part.
             return self.end(place, core);
         }
@@ -61,6 +84,7 @@ impl Sockets {
             socket.take(result as usize, core);
         }
         self.receive(place, core, ring);
+        self.tend(place, core, ring);
     }
 
     pub(super) fn sent(&mut self, place: u32, result: i32, core: &mut Core, ring: &mut Ring) {
@@ -134,7 +158,9 @@ impl Sockets {
             self.places.push(None);
             self.places.len() as u32 - 1
         });
-        self.places[place as usize] = Some(Socket::new(pass, records, owner));
+        let driver = self.rdma.as_mut().filter(|_| matches!(owner, Owner::Peer(_)));
+        let carrier = driver.map(|driver| driver.carrier(place));
+        self.places[place as usize] = Some(Socket::new(pass, records, owner, carrier));
         let (places, index) = match owner {
             Owner::Client(id) => (&mut self.by_connection, id.index as usize),
             Owner::Peer(id) => (&mut self.by_link, id.index as usize),
@@ -163,7 +189,7 @@ impl Sockets {
 
     fn receive(&mut self, place: u32, core: &mut Core, ring: &mut Ring) {
         let socket = self.socket(place);
-        if let Err(error) = socket.open_records(core) {
+        if let Err(error) = socket.open_records(core).and_then(|()| socket.read_rdma(core)) {
             // In TLS 1.3 a dialer hears only now that its certificate was refused.
             if let (Owner::Peer(_), Some(why), Ok(peer)) =
                 (socket.owner, TlsError::inside(&error), socket.pass.socket.peer_addr())
@@ -172,7 +198,7 @@ impl Sockets {
             }
             return self.end(place, core);
         }
-        if !socket.is_open() {
+        if !socket.is_open() || socket.receiving {
             return;
         }
         let entry = socket.receive_entry(place);
@@ -182,6 +208,9 @@ impl Sockets {
     fn send(&mut self, place: u32, core: &mut Core, ring: &mut Ring) {
         let socket = self.socket(place);
         let Some(entry) = socket.send_entry(place, core) else {
+            if socket.sends_by_rdma() {
+                return self.send_by_rdma(place, core);
+            }
             if socket.closing {
                 self.end(place, core);
             }
@@ -197,6 +226,9 @@ impl Sockets {
         socket.shut_down();
         if !socket.is_busy() {
             socket.owner.closed(core);
+            if let (Owner::Peer(_), Some(driver)) = (socket.owner, &mut self.rdma) {
+                driver.forget(place);
+            }
             self.places[place as usize] = None;
             self.free.push(place);
         }

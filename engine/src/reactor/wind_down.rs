@@ -3,7 +3,7 @@
 //! The process may live on. A buffer that is in flight cannot be freed, and a segment that is in flight keeps the lock
 //! that the next start waits for.
 
-use super::ring::{TAG_DISK, TAG_RECEIVE, TAG_SEND, TAG_WAKE};
+use super::ring::{TAG_DISK, TAG_RDMA, TAG_RECEIVE, TAG_SEND, TAG_WAKE};
 use super::{MAX_SLEEP, Reactor};
 
 impl Reactor {
@@ -23,6 +23,8 @@ impl Reactor {
                     TAG_WAKE => self.parker.reading = false,
                     TAG_RECEIVE => self.sockets.discard_received(user_data as u32),
                     TAG_SEND => self.sockets.discard_sent(user_data as u32),
+                    // It names no memory, so nothing waits for it.
+                    TAG_RDMA => {}
                     tag => panic!("a completion with tag {tag}, which nothing here uses"),
                 }
             }

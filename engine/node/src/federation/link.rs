@@ -3,6 +3,7 @@
 //! Invariant: a link that is established belongs to exactly one place of [`super::places::Places`], which names it.
 
 use alloc::boxed::Box;
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use assize_wire::EngineVersion;
@@ -20,6 +21,12 @@ pub struct LinkId {
     /// How often the index was used before.
     pub generation: u32,
 }
+
+/// What a peer's shell says to this one's, as the payload of an `Alive` frame (Q1). No core reads it.
+pub type PeerNote = [u8; 32];
+
+/// More notes than an honest peer says at once.
+const NOTES_MAX: usize = 8;
 
 /// How far a connection is. Places are indexes into [`super::places::Places`].
 #[derive(Debug)]
@@ -47,6 +54,8 @@ pub(super) struct Link {
     pub(super) order: u64,
     /// Frames that wait to be sent; at most `LINK_UNSENT_BYTES_MAX`, a keep-alive or refusal beyond it.
     pub(super) out: Vec<u8>,
+    /// Notes that the shell has not taken: the newest, since a shell without RDMA takes none.
+    pub(super) notes: VecDeque<PeerNote>,
     /// It is to be closed at once, whatever is being sent.
     pub(super) given_up: bool,
     /// When this stage must be over, unless it is established.
@@ -74,6 +83,15 @@ impl Link {
             Stage::Established { .. } => self.heard + LINK_SILENCE_NS,
             _ => self.until,
         }
+    }
+
+    /// Keeps the payload of an `Alive` frame, if it is a note.
+    pub(super) fn keep_note(&mut self, payload: &[u8]) {
+        let Ok(note) = payload.try_into() else { return };
+        if self.notes.len() == NOTES_MAX {
+            self.notes.pop_front();
+        }
+        self.notes.push_back(note);
     }
 
     pub(super) fn note_heard(&mut self, now: u64) {
@@ -127,6 +145,7 @@ impl Links {
             version: EngineVersion::V6,
             order: self.opened,
             out: Vec::new(),
+            notes: VecDeque::new(),
             given_up: false,
             until: now + LINK_HANDSHAKE_NS,
             heard: now,

@@ -26,6 +26,31 @@ pub struct FederationSection {
     pub secret_file: PathBuf,
     /// Whether reads are answered by leases, without asking the other replicas (rule P11).
     pub leases: bool,
+    /// What carries the bytes between replicas.
+    #[serde(skip_serializing_if = "is_default")]
+    pub transport: Transport,
+    /// The RDMA device: `NAME`, or `NAME:PORT` for another port than its first.
+    #[serde(skip_serializing_if = "is_default")]
+    pub rdma_device: String,
+    /// The entry of that port's table of addresses.
+    #[serde(skip_serializing_if = "is_default")]
+    pub rdma_gid_index: u8,
+}
+
+/// `federation.transport`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Transport {
+    /// TCP alone.
+    #[default]
+    Tcp,
+    /// RDMA to the peers that have it too, and else TCP.
+    Rdma,
+}
+
+/// Earlier releases refuse keys that they do not know, so a written configuration has these only where they are used.
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// An entry of `federation.replicas`: `host:port` for the replica whose id is its place in the list, or `ID=host:port`.
@@ -63,6 +88,12 @@ impl From<Peer> for String {
 }
 
 impl FederationSection {
+    /// The device and its GID index, if RDMA is on.
+    #[must_use]
+    pub fn rdma(&self) -> Option<(&str, u8)> {
+        (self.transport == Transport::Rdma).then_some((&self.rdma_device, self.rdma_gid_index))
+    }
+
     /// The entries by id.
     pub fn peers(&self) -> impl Iterator<Item = (ReplicaId, &Peer)> {
         (0..=u8::MAX).zip(&self.replicas).map(|(place, peer)| (ReplicaId(peer.id.unwrap_or(place)), peer))
@@ -96,7 +127,14 @@ impl Config {
 
 impl Default for FederationSection {
     fn default() -> FederationSection {
-        FederationSection { replicas: Vec::new(), secret_file: PathBuf::from("assize-secret"), leases: true }
+        FederationSection {
+            replicas: Vec::new(),
+            secret_file: PathBuf::from("assize-secret"),
+            leases: true,
+            transport: Transport::Tcp,
+            rdma_device: String::new(),
+            rdma_gid_index: 0,
+        }
     }
 }
 
@@ -108,6 +146,11 @@ impl ConfigFile {
         list: Option<&List>,
     ) -> Result<(), ConfigError> {
         let federation = &self.config.federation;
+        if federation.rdma().is_some_and(|(device, _)| device.is_empty()) {
+            let accepted =
+                "a name that `ibv_devices` lists, since federation.transport is \"rdma\"".to_owned();
+            return Err(self.source.refuse("federation.rdma_device", "no name".to_owned(), accepted));
+        }
         let given = federation.replicas.len();
         let wanted = agreed.map(|agreed| usize::from(agreed.replicas));
         let accepted = match wanted {

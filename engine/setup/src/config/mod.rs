@@ -33,7 +33,7 @@ mod validate;
 pub use address::{Address, AddressError};
 pub use assize_node::agreed::{Agreed, AgreedError, DomainVersion, default_copies};
 pub use error::{ConfigError, Source};
-pub use federation::{FederationSection, Peer, SecretError, create_secret};
+pub use federation::{FederationSection, Peer, SecretError, Transport, create_secret};
 pub use format_args::{Entropy, FormatArgs};
 pub use http::HttpSection;
 pub use kafka::{

@@ -1,0 +1,27 @@
+//! RDMA as a second carrier for the bytes of a link between replicas (Q1 to Q8 of `engine/operating/rdma.md`).
+//!
+//! | file | holds |
+//! |---|---|
+//! | `note.rs` | what the two ends say to each other over TCP; pure |
+//! | `stream.rs` | a stream of bytes over a queue pair, with credits; pure |
+//! | `passage.rs` | how a link moves from TCP to a stream, or stays; pure |
+//! | `verbs/` | libibverbs: a device, a completion queue, a queue pair |
+//! | `fitter.rs` | the thread that makes, connects and destroys queue pairs |
+//! | `pauses.rs` | which peers get TCP for a while, and the lines that say so |
+//!
+//! `reactor/sockets/rdma.rs` drives them.
+
+mod fitter;
+mod note;
+mod passage;
+mod pauses;
+mod stream;
+#[cfg(test)]
+mod tests;
+mod verbs;
+
+pub use fitter::{Fitted, Rdma};
+pub(crate) use fitter::{Lease, Ticket};
+pub(crate) use passage::{Job, Passage};
+pub(crate) use stream::Completion;
+pub(crate) use verbs::{Device, Missing, PAIR_BYTES, Port};

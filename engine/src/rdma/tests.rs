@@ -1,0 +1,1 @@
+//! Two passages over a simulated queue pair.

@@ -1,0 +1,23 @@
+//! The part of libibverbs that a link needs.
+//!
+//! The program loads the library at run time, so one package serves hosts with it and without. The binding is our own:
+//! it is twenty functions of an interface that has been stable since 2007, and the crates that load it at run time
+//! need cmake and libclang to build.
+//!
+//! | file | holds |
+//! |---|---|
+//! | `layouts.rs` | the structures and numbers of `verbs.h` |
+//! | `library.rs` | its functions |
+//! | `device.rs` | an open device, and its port |
+//! | `queue.rs` | a core's completion queue |
+//! | `pair.rs` | a queue pair with its buffers |
+
+mod device;
+mod layouts;
+mod library;
+mod pair;
+mod queue;
+
+pub(crate) use device::{Device, Missing, Port};
+pub(crate) use pair::{PAIR_BYTES, Pair};
+pub(crate) use queue::CompletionQueue;
