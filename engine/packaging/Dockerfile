@@ -11,7 +11,8 @@ ARG ASSIZE_COMMIT
 RUN cargo build --profile dist --locked --bins --features kafka
 
 FROM debian:trixie-slim
-RUN apt-get update && apt-get install -y --no-install-recommends libssl3t64 ca-certificates && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends libssl3t64 ca-certificates libibverbs1 ibverbs-providers \
+    && rm -rf /var/lib/apt/lists/*
 RUN useradd --system --home-dir /var/lib/assize assize \
     && install -d -o assize -g assize -m 700 /var/lib/assize
 COPY --from=build /assize/target/dist/assize /assize/target/dist/assizectl \

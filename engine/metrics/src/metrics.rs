@@ -326,11 +326,14 @@ pub const METRICS: &[Metric] = &[
         Value::Core(|core| core.rdma_links),
         "Links of a core to peers that RDMA carries in both directions",
     ),
-    counter(
-        "assize_rdma_sent_bytes_total",
-        BY_CORE,
-        Value::Core(|core| core.rdma_sent_bytes),
-        "Bytes that a core sent to peers by RDMA",
+    in_unit(
+        "bytes",
+        counter(
+            "assize_rdma_sent_bytes_total",
+            BY_CORE,
+            Value::Core(|core| core.rdma_sent_bytes),
+            "Bytes that a core sent to peers by RDMA",
+        ),
     ),
     counter(
         "assize_rdma_failures_total",

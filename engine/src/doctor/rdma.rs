@@ -16,8 +16,7 @@ pub(crate) fn rdma_findings(config: &Config, memlock: Limit) -> Vec<Finding> {
     vec![device(name, gid_index, port), memory(links as u64, memlock)]
 }
 
-/// What a restart of the replica would not mend is fatal. A cable or an address may come later, and TCP serves until
-/// then.
+/// What a person must install or configure is fatal. A cable or an address may come later: TCP serves until then.
 fn device(name: &str, gid_index: u8, port: Result<Port, Missing>) -> Finding {
     const GIDS: &str = "set [federation] rdma_gid_index to an entry that `ibv_devinfo -v` lists";
     const SERVICE: &str = "a service needs the drop-in rdma.conf, a container --device /dev/infiniband";

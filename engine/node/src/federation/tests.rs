@@ -353,6 +353,25 @@ fn garbage_closes_the_connection_with_a_reason() {
     assert_eq!(connected(&told).len(), 1);
 }
 
+/// Q1.
+#[test]
+fn the_newest_notes_of_a_proved_peer_wait_for_the_shell() {
+    let mut net = Net::pair();
+    net.settle();
+    let (End { node, link }, now) = (net.wires[net.serving()[0]].ends[0], net.now);
+    let notes = (0..20).map(|number| framed(PeerKind::Alive, &[number; 32]));
+    let bytes: Vec<u8> = notes.chain([framed(PeerKind::Alive, &[99; 48])]).flatten().collect();
+    net.federation(node).handle_received(link, &bytes, now);
+    assert_eq!(net.federation(node).proved_peer(link), Some(ReplicaId(1 - node as u8)));
+    let kept = core::iter::from_fn(|| net.federation(node).poll_note(link));
+    assert!(kept.map(|note| note[0]).eq(12..20));
+
+    let stranger = net.stranger(0);
+    assert_eq!(net.federation(0).proved_peer(stranger), None);
+    net.federation(0).handle_received(stranger, &bytes, now);
+    assert_eq!(net.federation(0).poll_note(stranger), None);
+}
+
 #[test]
 fn what_is_not_of_the_lane_is_refused() {
     for (lane, message) in [

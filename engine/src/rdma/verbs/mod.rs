@@ -1,8 +1,8 @@
 //! The part of libibverbs that a link needs.
 //!
 //! The program loads the library at run time, so one package serves hosts with it and without. The binding is our own:
-//! it is twenty functions of an interface that has been stable since 2007, and the crates that load it at run time
-//! need cmake and libclang to build.
+//! it is 25 functions of a stable interface, and the crate `sideway`, which also loads them at run time, needs cmake
+//! and libclang to build.
 //!
 //! | file | holds |
 //! |---|---|

@@ -14,7 +14,7 @@ use crate::rdma::stream::{Completion, RECEIVES, SENDS};
 /// The low byte of a send's id. That of a receive is its buffer, and the rest of either is the mark of its queue pair.
 pub(super) const SEND: u8 = u8::MAX;
 
-/// The most entries that every device gives a queue.
+/// The most entries that software RoCE gives a queue. Real devices give more.
 const ENTRIES_MAX: usize = 32_767;
 
 /// Has room for all that its queue pairs can report: a queue that overflows is lost.

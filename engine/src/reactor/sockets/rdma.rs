@@ -80,9 +80,9 @@ impl Driver {
         if let Some(job) = carrier.passage.poll_job() {
             if matches!(job, Job::Make) {
                 self.serial = Ticket::after(self.serial);
+                carrier.serial = Some(self.serial);
             }
-            let serial = carrier.serial.filter(|_| !matches!(job, Job::Make)).unwrap_or(self.serial);
-            carrier.serial = Some(serial);
+            let serial = carrier.serial.expect("an attempt begins with making a queue pair");
             self.rdma.order(Ticket { place, serial }, job);
         }
         if carrier.passage.has_moved() && !std::mem::replace(&mut carrier.was_announced, true) {
