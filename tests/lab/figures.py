@@ -35,7 +35,7 @@ def measure(it: Cluster) -> list[float]:
     """One event at a time. Tracing slows the calls, so the latency comes from a load of its own."""
     report = FOLDER / "load.json"
     one_by_one = ["--batch", "1", "--json", str(report)]
-    with it.load(4, *one_by_one, connections=1):
+    with it.load(4, *one_by_one):
         pass
     latency = json.loads(report.read_text())["latency_us"]
     threads = [task.name for process in it.replicas.values() for task in Path(f"/proc/{process.pid}/task").iterdir()]
@@ -43,7 +43,7 @@ def measure(it: Cluster) -> list[float]:
     switch = TRACING / "events/raw_syscalls/sys_enter/enable"
     switch.write_text("1")
     before = counts()
-    with it.load(4, *one_by_one, connections=1):
+    with it.load(4, *one_by_one):
         pass
     slots, *more = (after - first for after, first in zip(counts(), before, strict=True))
     switch.write_text("0")
