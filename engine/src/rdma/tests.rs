@@ -29,7 +29,7 @@ fn talk_while_moving(mut link: Link) {
         link.has_moved()
     });
     // More than the credits cover: first one way, where only empty messages return them, and then both.
-    for frames in [[300, 0], [300, 300]] {
+    for frames in [[900, 0], [900, 900]] {
         link.ends.iter_mut().zip(frames).for_each(|(end, frames)| end.say(frames));
         link.until(|link| link.has_delivered());
     }

@@ -27,13 +27,10 @@ pub struct FederationSection {
     /// Whether reads are answered by leases, without asking the other replicas (rule P11).
     pub leases: bool,
     /// What carries the bytes between replicas.
-    #[serde(skip_serializing_if = "is_default")]
     pub transport: Transport,
     /// The RDMA device: `NAME`, or `NAME:PORT` for another port than its first.
-    #[serde(skip_serializing_if = "is_default")]
     pub rdma_device: String,
     /// The entry of that port's table of addresses.
-    #[serde(skip_serializing_if = "is_default")]
     pub rdma_gid_index: u8,
 }
 
@@ -46,11 +43,6 @@ pub enum Transport {
     Tcp,
     /// RDMA to the peers that have it too, and else TCP.
     Rdma,
-}
-
-/// Earlier releases refuse keys that they do not know, so a written configuration has these only where they are used.
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
 }
 
 /// An entry of `federation.replicas`: `host:port` for the replica whose id is its place in the list, or `ID=host:port`.

@@ -54,7 +54,7 @@ impl End {
     /// Any frame with a payload of its own will do.
     pub(super) fn say(&mut self, frames: usize) {
         for _ in 0..frames {
-            let payload = (self.said.len() as u64).to_le_bytes().repeat(256);
+            let payload = (self.said.len() as u64).to_le_bytes().repeat(80);
             write_peer_frame(&mut self.frames, PeerKind::Hello, |out| out.extend_from_slice(&payload));
             self.said.extend_from_slice(&payload);
         }
