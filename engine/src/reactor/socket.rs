@@ -196,6 +196,12 @@ impl Socket {
         self.rdma.as_ref().is_some_and(|carrier| carrier.passage.sends())
     }
 
+    /// Whether bytes wait for credits, or for the peer's device.
+    pub(super) fn is_sending_by_rdma(&self) -> bool {
+        let is_unfinished = self.rdma.as_ref().is_some_and(|carrier| carrier.passage.is_sending());
+        self.sends_by_rdma() && !self.dead && (is_unfinished || self.sent < self.output.len())
+    }
+
     /// Gives bytes to the core if there are enough.
     fn take_plain(&mut self, bytes: usize, core: &mut Core) {
         if let Some(landing) = &mut self.landing {

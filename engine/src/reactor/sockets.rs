@@ -15,7 +15,7 @@ use socket2::SockRef;
 use super::Arrival;
 use super::ring::Ring;
 use super::socket::{Owner, Socket};
-use crate::rdma::{Passage, Rdma};
+use crate::rdma::Rdma;
 pub(super) use rdma::Carrier;
 use rdma::Driver;
 
@@ -48,7 +48,7 @@ impl Sockets {
     }
 
     pub(super) fn is_sending(&self) -> bool {
-        self.sending > 0 || self.passages().any(Passage::is_sending)
+        self.sending > 0 || self.with_carrier().any(Socket::is_sending_by_rdma)
     }
 
     /// Takes in a connection from another thread.

@@ -9,7 +9,7 @@ use super::Sockets;
 use crate::rdma::{Completion, Fitted, Job, Lease, Passage, Rdma, Ticket};
 use crate::reactor::numbers::RdmaNumbers;
 use crate::reactor::ring::{Ring, TAG_RDMA};
-use crate::reactor::socket::Owner;
+use crate::reactor::socket::{Owner, Socket};
 
 /// How often the passages hear the time.
 const TICK_NS: u64 = 100_000_000;
@@ -139,12 +139,13 @@ impl Sockets {
 
     pub(in crate::reactor) fn rdma_numbers(&self) -> RdmaNumbers {
         let Some(driver) = &self.rdma else { return RdmaNumbers::default() };
-        RdmaNumbers { links: self.passages().filter(|it| it.has_moved()).count() as u64, ..driver.numbers }
+        let carriers = self.with_carrier().filter_map(|socket| socket.rdma.as_ref());
+        RdmaNumbers { links: carriers.filter(|it| it.passage.has_moved()).count() as u64, ..driver.numbers }
     }
 
-    pub(super) fn passages(&self) -> impl Iterator<Item = &Passage<Lease>> {
+    pub(super) fn with_carrier(&self) -> impl Iterator<Item = &Socket> {
         let places = self.rdma.iter().flat_map(|driver| &driver.places);
-        places.filter_map(|place| Some(&self.places[*place as usize].as_ref()?.rdma.as_ref()?.passage))
+        places.filter_map(|place| self.places[*place as usize].as_ref())
     }
 
     pub(super) fn fitted(&mut self, Fitted { ticket, done }: Fitted, core: &mut Core, ring: &mut Ring) {
