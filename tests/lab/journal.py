@@ -39,9 +39,10 @@ def dax() -> None:
 
 def demo() -> None:
     """`demo --kill leader` with both."""
-    both = ["--journals", str(PMEM), "--rdma", "rxe0", "--rdma-gid-index", "1", "--dir", "/disk"]
+    both = ["--journals", str(PMEM), "--rdma", "rxe0,rxe1", "--rdma-gid-index", "1", "--dir", "/disk"]
     said = run(BIN / "assize", "demo", "--kill", "leader", "--shards", "1", "--seconds", "8", "--rate", "200", *both)
     expect("Books: balanced" in said and not list(PMEM.glob("assize-*")), said)
+    expect(re.search(r"RDMA: \d+ links at the end, [1-9]\d* bytes sent", said) is not None, said)
 
 
 def kills() -> None:

@@ -74,6 +74,7 @@ def carries(tls: bool) -> None:
             it.start(2)
         wait_for_links({0: 4, 1: 4, 2: 4})
         it.serves(0, 1, 2)
+        until("the old queue pairs are gone", lambda: run("rdma", "resource", "show", "qp").count("type RC") == 12)
         print(f"  {sent} bytes under the first load")
 
 
@@ -85,6 +86,19 @@ def moves() -> None:
 def plain() -> None:
     """The same without TLS."""
     carries(tls=False)
+
+
+def lossy() -> None:
+    """The devices send lost packets again, and the books hold."""
+    with cluster("rxe0", "rxe1", "rxe1") as it:
+        wait_for_links({0: 4, 1: 4, 2: 4})
+        with cable("loss", "1%"):
+            with it.load(10, "--batch", "500"):
+                pass
+            counters = run("tc", "-s", "qdisc", "show")
+        expect(re.search(r"dropped [1-9]", counters) is not None, f"no packet was lost:\n{counters}")
+        wait_for_links({0: 4, 1: 4, 2: 4})
+        it.serves(0, 1, 2)
 
 
 def cut() -> None:
@@ -151,7 +165,7 @@ def beside_tcp(it: Cluster) -> None:
     wait_for_links({0: 2, 2: 2})
     it.serves(0, 1, 2)
     wait_for_links({0: 2, 2: 2})
-    troubles = [it.lines(replica, text) for replica in range(3) for text in (FAILED, LOST, "refuse")]
+    troubles = [it.lines(replica, text) for replica in range(3) for text in (FAILED, LOST, "was refused")]
     expect(not any(troubles), f"they said {troubles}")
     # Now every answer needs it.
     it.replicas[2].kill()
@@ -170,4 +184,4 @@ def old() -> None:
         beside_tcp(it)
 
 
-CHECKS: list[Check] = [doctor, moves, plain, cut, unreachable, revoked, members, mixed, *([old] if OLD else [])]
+CHECKS: list[Check] = [doctor, moves, plain, lossy, cut, unreachable, revoked, members, mixed, *([old] if OLD else [])]
