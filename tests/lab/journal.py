@@ -31,7 +31,7 @@ def dax() -> None:
         run(BIN / "assize", "secret", FOLDER / "tls/assize-secret")
         config = it.configure(0)
         said = run(BIN / "assize", "doctor", "--config", config)
-        expect(bool(re.search(r"journals +ok", said)), said)
+        expect("✓ journals" in said, said)
         config.write_text(config.read_text().replace(str(PMEM), "/disk"))
         said = run(BIN / "assize", "serve", "--config", config, code=3)
         expect("not persistent memory" in said, said)
