@@ -116,6 +116,7 @@ def back() -> None:
         expect(it.replicas[2].wait(PATIENCE_S) == 0, "it did not stop in good order")
         it.old = 2
         it.start(2)
+        until("the earlier release is ready", lambda: bool(ask(2, "/readyz")))
         it.serves(0, 1, 2)
 
 
