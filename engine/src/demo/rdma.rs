@@ -21,5 +21,8 @@ pub(super) fn tell(http: &[Address]) -> String {
     };
     let (links, bytes) = (sum("assize_rdma_links") / 2, sum("assize_rdma_sent_bytes_total"));
     let failures = sum("assize_rdma_failures_total");
-    format!("RDMA: {links} links at the end, {bytes} bytes sent, {failures} failures\n")
+    let of = pages.len();
+    format!(
+        "RDMA, as {of} replicas count: {links} links at the end, {bytes} bytes sent, {failures} failures\n"
+    )
 }

@@ -27,7 +27,8 @@ pub(super) fn ask_all(replicas: &[Address]) -> Vec<Option<Status>> {
 
 /// The page of metrics of a replica, if it answers.
 pub(super) fn metrics(replica: &Address) -> Option<String> {
-    let agent = Agent::config_builder().timeout_global(Some(ANSWERED_WITHIN)).build().new_agent();
+    // It is asked once, and the page is long.
+    let agent = Agent::config_builder().timeout_global(Some(10 * ANSWERED_WITHIN)).build().new_agent();
     agent.get(format!("http://{replica}/metrics")).call().ok()?.body_mut().read_to_string().ok()
 }
 

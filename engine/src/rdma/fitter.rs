@@ -85,7 +85,9 @@ impl Queues for Lease {
 impl Drop for Lease {
     fn drop(&mut self) {
         // If the thread is gone, the pair is destroyed here.
-        drop(self.pair.take().map(|pair| self.orders.send(Order::Destroy(pair))));
+        if let Some(pair) = self.pair.take() {
+            drop(self.orders.send(Order::Destroy(pair)));
+        }
     }
 }
 

@@ -136,11 +136,8 @@ impl Pair {
 
     fn piece(&self, at: *mut u8, bytes: usize) -> Sge {
         // SAFETY: the region lives as long as this value.
-        Sge {
-            addr: at.expose_provenance() as u64,
-            length: bytes as u32,
-            lkey: unsafe { (*self.region).lkey },
-        }
+        let lkey = unsafe { (*self.region).lkey };
+        Sge { addr: at.expose_provenance() as u64, length: bytes as u32, lkey }
     }
 }
 
