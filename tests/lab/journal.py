@@ -42,7 +42,7 @@ def demo() -> None:
     both = ["--journals", str(PMEM), "--rdma", "rxe0,rxe1", "--rdma-gid-index", "1", "--dir", "/disk"]
     said = run(BIN / "assize", "demo", "--kill", "leader", "--shards", "1", "--seconds", "8", "--rate", "200", *both)
     expect("Books: balanced" in said and not list(PMEM.glob("assize-*")), said)
-    expect(re.search(r"RDMA: \d+ links at the end, [1-9]\d* bytes sent", said) is not None, said)
+    expect(re.search(r"count: \d+ links at the end, [1-9]\d* bytes sent", said) is not None, said)
 
 
 def kills() -> None:
