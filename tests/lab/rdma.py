@@ -122,6 +122,7 @@ def cut() -> None:
 def unreachable() -> None:
     """Where no probe arrives, the links stay on TCP and never end."""
     with cable("loss", "100%"), cluster("rxe0", "rxe1", "rxe1") as it:
+        until("a failure is counted", lambda: any(metric(replica, "assize_rdma_failures_total") > 0 for replica in range(3)))
         until("each peer has failed", lambda: sum(len(it.lines(replica, FAILED)) for replica in range(3)) >= 2)
         it.serves(0, 1, 2)
         wait_for_links({0: 0, 1: 2, 2: 2})

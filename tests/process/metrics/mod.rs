@@ -22,9 +22,14 @@ use crate::site::{Settings, Site};
 use seen::Seen;
 
 /// Series that stay at 0 in all of this: the inventory's logic does not fail, and what it cannot read is refused before
-/// it is logged, unless its logic is switched in between.
-const NOT_MOVED: [&str; 2] =
-    ["assize_shard_events_total status=fault", "assize_shard_events_total status=invalid"];
+/// it is logged, unless its logic is switched in between. RDMA needs a device, so `tests/lab/rdma.py` moves its series.
+const NOT_MOVED: [&str; 5] = [
+    "assize_rdma_failures_total",
+    "assize_rdma_links",
+    "assize_rdma_sent_bytes_total",
+    "assize_shard_events_total status=fault",
+    "assize_shard_events_total status=invalid",
+];
 
 #[test]
 fn every_metric_is_moved_by_something() {
