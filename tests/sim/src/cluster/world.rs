@@ -254,7 +254,8 @@ impl ClusterWorld {
             let behind = self.cluster.replicas.iter().enumerate().any(|(at, replica)| {
                 let behind = replica.watermarks().published.0 < chosen;
                 // It waits for `assize rebuild`: it must not take a checkpoint over (C5), and may have withdrawn (N12).
-                let is_excused: bool = replica.quarantined.is_some() && !self.votes(at);
+                let is_excused: bool =
+                    replica.quarantined.is_some() && (!self.votes(at) || self.is_left_behind(at));
                 (behind && !is_excused || replica.rejoins && self.votes(at) || replica.stopping)
                     && out != Some(at)
                     && !replica.retired
@@ -278,6 +279,13 @@ impl ClusterWorld {
                 budget = Budget::new("every event ends, and every replica has published all", FINISH_STEPS);
             }
         }
+    }
+
+    /// Whether the leader has given up the next slot of this replica. Only a checkpoint is sure to bring it on then.
+    fn is_left_behind(&self, at: usize) -> bool {
+        let next: Slot = self.cluster.replicas[at].watermarks().chosen.next();
+        let cores = self.cluster.replicas.iter().flat_map(|peer| &peer.cores);
+        cores.filter_map(assize_node::Core::control_gauges).any(|peer| peer.leads && peer.checkpoint >= next)
     }
 
     /// Whatever was wrong before, clocks among it: a program that goes on using its client is served.
@@ -390,10 +398,11 @@ impl ClusterWorld {
     pub(super) fn state(&self) -> String {
         let replicas = self.cluster.replicas.iter().map(|replica| {
             let (up, leads, marks) = (replica.is_up(), replica.leads(), replica.watermarks());
-            let rejoins = replica.rejoins;
+            let (rejoins, quarantined) = (replica.rejoins, replica.quarantined.is_some());
             let (serving, overdue, steps) = (&replica.serving, replica.seen.overdue, replica.steps);
             format!(
-                "up {up}, leads {leads:?}, rejoins {rejoins}, serving {serving:?}, {marks:?}, {overdue} of {steps} steps overdue"
+                "up {up}, leads {leads:?}, rejoins {rejoins}, quarantined {quarantined}, serving {serving:?}, {marks:?}, \
+                 {overdue} of {steps} steps overdue"
             )
         });
         let replicas: Vec<String> = replicas.collect();
