@@ -169,7 +169,17 @@ class Cluster:
                 serve: list[str | Path] = [self.program, "serve", "--config", f"{at}.toml"]
                 self._running[at] = processes.start(serve, self.folder / f"{at}.log", group=False)
         self._frozen.clear()
-        wait_until("all replicas are ready", lambda: all(self._is_ready(at) for at in self._running))
+        try:
+            wait_until("all replicas are ready", lambda: all(self._is_ready(at) for at in self._running))
+        except Failure as failure:
+            raise Failure("\n".join([str(failure), *map(self._describe, self._running)])) from None
+
+    def _describe(self, at: int) -> str:
+        try:
+            status = self._ask_one(at, "/v1/status", None)[1].decode()
+        except (OSError, HTTPException) as error:
+            status = repr(error)
+        return f"replica {at}: {status}\n{processes.tail(self.folder / f'{at}.log')}"
 
     def _is_ready(self, at: int) -> bool:
         if self._running[at].poll() is not None:

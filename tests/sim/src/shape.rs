@@ -78,6 +78,8 @@ pub struct Shape {
     pub segment_bytes: u64,
     /// Segments of each log.
     pub segments_max: u64,
+    /// Segments that its logs keep prepared, where a test wants fewer than a leader needs.
+    pub segments_ahead: Option<u64>,
     /// Log bytes after which a checkpoint is taken.
     pub checkpoint_bytes: u64,
     /// Keys that are written together, ahead of a checkpoint.
@@ -152,6 +154,7 @@ impl Shape {
             connections_max: 64,
             segment_bytes: 256 << 10,
             segments_max: 1000,
+            segments_ahead: None,
             checkpoint_bytes: u64::MAX,
             keys_together: 5,
             step_events: 8,
@@ -266,7 +269,7 @@ impl PanicGuard for Guard {
 fn log_tuning(shape: &Shape) -> LogConfig {
     LogConfig {
         writes_in_flight: shape.writes_in_flight,
-        prepare_ahead: shape.prepare_ahead(),
+        prepare_ahead: shape.segments_ahead.unwrap_or_else(|| shape.prepare_ahead()),
         segments_max: shape.segments_max,
         reserve_bytes: shape.segment_bytes / 4,
         ..LogConfig::default()

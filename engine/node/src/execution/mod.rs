@@ -205,6 +205,7 @@ impl Execution {
         let running = self.running.iter().flatten().map(|stripe| (stripe.events, stripe.names_bytes));
         room.takes_outcomes(
             running.chain(next.stripes.iter().map(|stripe| (stripe.events, stripe.names_bytes()))),
+            self.running.iter().all(VecDeque::is_empty),
         )
     }
 

@@ -219,6 +219,7 @@ impl<T: Copy> Storage<T> {
         if room.take_unready() {
             log.demand_ahead();
         }
+        room.extend_outcomes(&mut outcomes.log);
         if room.take_outcomes_missed() {
             outcomes.hurry();
         }

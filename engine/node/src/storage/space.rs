@@ -55,6 +55,9 @@ pub(crate) struct Room {
     accept_record_bytes: u64,
     /// Record bytes that the outcome stream surely still takes.
     outcomes: u64,
+    /// The same of its log alone, and whether nothing of it waits in memory.
+    outcomes_in_log: u64,
+    outcomes_are_written: bool,
     /// What the outcome stream was last found to take, for all that is admitted and for all that runs.
     promised_to_admitted: u64,
     promised_to_running: u64,
@@ -71,6 +74,8 @@ pub(crate) struct Room {
     unready: bool,
     /// The same of the outcome stream, whatever it is that it lacks.
     outcomes_missed: bool,
+    /// What a slot wants of the outcome stream's log that waits while nothing else runs (L11).
+    outcomes_awaited: u64,
     /// The largest records have grown since the last measure.
     is_stale: bool,
 }
@@ -109,6 +114,8 @@ impl Room {
             log_in_all: 0,
             accept_record_bytes: accept_record_bytes(all_shards),
             outcomes: 0,
+            outcomes_in_log: 0,
+            outcomes_are_written: false,
             promised_to_admitted: 0,
             promised_to_running: 0,
             backlog_bytes_max: 0,
@@ -118,6 +125,7 @@ impl Room {
             wanted: false,
             unready: false,
             outcomes_missed: false,
+            outcomes_awaited: 0,
             is_stale: false,
         };
         let one_stripe = room.outcomes_wanted(Promised::default(), limits.stripe_events.into());
@@ -153,8 +161,10 @@ impl Room {
         self.log_in_all = log.room_bytes_in_all(self.stripe_record_bytes);
         self.log_at_limit = log.is_at_limit();
         let in_log = outcomes.room_bytes(self.chunk_record_bytes).saturating_sub(open_bytes);
-        let in_memory = self.backlog_bytes_max.saturating_sub(outcomes.unwritten_bytes() + open_bytes);
-        self.outcomes = in_log.min(in_memory);
+        let backlog: u64 = outcomes.unwritten_bytes() + open_bytes;
+        let in_memory = self.backlog_bytes_max.saturating_sub(backlog);
+        (self.outcomes, self.outcomes_in_log) = (in_log.min(in_memory), in_log);
+        self.outcomes_are_written = backlog == 0;
         self.outcomes_at_limit = outcomes.is_at_limit() && in_log <= in_memory;
     }
 
@@ -274,16 +284,33 @@ impl Room {
     }
 
     /// Whether the outcome stream surely takes stripes that are to run, of so many events and bytes of names each.
-    pub(crate) fn takes_outcomes(&mut self, stripes: impl Iterator<Item = (u32, usize)>) -> bool {
+    ///
+    /// L11: `is_one_slot` says that nothing else runs, so waiting frees no room. The leader has admitted the slot by
+    /// its own room. That is larger if its log has just begun a segment, or if it spreads the shards over more cores.
+    pub(crate) fn takes_outcomes(
+        &mut self,
+        stripes: impl Iterator<Item = (u32, usize)>,
+        is_one_slot: bool,
+    ) -> bool {
         let bytes: u64 =
             stripes.map(|(events, names)| self.outcome_bytes(events, names) + RECORD_OVERHEAD_BYTES).sum();
-        let takes: bool = bytes <= self.outcomes;
+        let fits_log: bool = bytes <= self.outcomes_in_log;
+        let takes: bool = bytes <= self.outcomes || is_one_slot && fits_log && self.outcomes_are_written;
         if takes {
             self.promised_to_running = bytes;
         }
         self.wanted |= !takes && self.outcomes_at_limit;
         self.outcomes_missed |= !takes;
+        self.outcomes_awaited = if is_one_slot && !takes { bytes } else { 0 };
         takes
+    }
+
+    /// After a measure: prepares another segment if a slot waits for that. At the limit only a checkpoint helps.
+    pub(crate) fn extend_outcomes(&mut self, outcomes: &mut Log) {
+        if core::mem::take(&mut self.outcomes_awaited) > self.outcomes_in_log {
+            self.wanted |= outcomes.is_at_limit();
+            outcomes.demand_another();
+        }
     }
 
     /// Whether the outcome stream had too little room since this was last asked.
@@ -308,8 +335,7 @@ impl Room {
         core::mem::take(&mut self.wanted)
     }
 
-    /// Whether room was wanted since this was last asked that the log has once another segment is prepared. That of the
-    /// outcome stream is never late: it gets no zeros.
+    /// Whether room was wanted since this was last asked that the log has once another segment is prepared.
     pub(crate) fn take_unready(&mut self) -> bool {
         core::mem::take(&mut self.unready)
     }
@@ -444,6 +470,21 @@ mod tests {
         assert!(!room.admits(nothing, 64, 4096) && !room.take_wanted() && !room.take_unready());
     }
 
+    /// The leader may have a core for each shard, and so a backlog for each, where this replica has one for all.
+    #[test]
+    fn l11_a_slot_that_is_larger_than_the_backlog_runs_alone() {
+        let (cluster, replica, segment_bytes) = (ClusterId(1), ReplicaId(0), 64 << 20);
+        let identity = LogIdentity { cluster, record_key: 0, replica, log: LogId(1), segment_bytes };
+        let start = LogStart { prepared_end: SegmentId(4), ..LogStart::fresh(Incarnation(1)) };
+        let log = Log::new(identity, LogConfig::default(), start);
+        let mut room = Room::new(&LIMITS, 64, 64, true, segment_bytes);
+        let mut takes = |open_bytes: u64, is_one_slot: bool| {
+            room.measure(&log, &log, open_bytes);
+            room.takes_outcomes([(8190, 0); 64].into_iter(), is_one_slot)
+        };
+        assert_eq!([takes(0, false), takes(1, true), takes(0, true)], [false, false, true]);
+    }
+
     /// G20: contents get only what is left.
     #[test]
     fn g20_room_that_is_promised_is_not_spare() {
@@ -458,7 +499,7 @@ mod tests {
         assert!(room.has(0, all - 10) && !room.has(0, all + 1));
         assert_eq!(room.outcomes_spare(&log, 0), 10);
         room.narrow();
-        assert!(room.takes_outcomes([(64, 0)].into_iter()));
+        assert!(room.takes_outcomes([(64, 0)].into_iter(), false));
         assert!(room.outcomes_spare(&log, 0) < all - room.outcome_bytes(64, 0));
     }
 

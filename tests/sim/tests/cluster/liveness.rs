@@ -5,6 +5,7 @@ use assize_node::LogIds;
 use assize_sim::cluster::ClusterWorld;
 use assize_sim::cluster::options::ClusterOptions;
 use assize_sim::disk::Down;
+use assize_sim::options::Mix;
 use assize_sim::seeds::each_seed;
 use assize_sim::shape::Shape;
 use assize_wal::SegmentReader;
@@ -253,4 +254,28 @@ pub(crate) fn serving_of(shape: Shape, seed: u64) -> ClusterWorld {
     world.run(500);
     world.run_until("somebody leads", 100_000, |world| world.cluster.leader().is_some());
     world
+}
+
+/// L11. The leader admits what its own outcome stream takes. Here one follower has too few segments ahead for the
+/// leader's slots. Nothing that it waits for would ever make that room.
+#[test]
+fn l11_a_follower_prepares_the_room_that_one_slot_needs() {
+    let mut widest = 0_u32;
+    for seed in 0..3 {
+        let (stripe_bytes, segment_bytes) = (24 << 10, 64 << 10);
+        let wide = Shape { shards: 8, stripe_events: 150, credit_events: 4000, ..Shape::smallest() };
+        let mut options = ClusterOptions::calm(3, Shape { stripe_bytes, segment_bytes, window: 1, ..wide });
+        options.shapes[2].segments_ahead = Some(2);
+        options.shapes[2].election.timeout_ns *= 10;
+        options.mix = Mix { act_one_in: 100, batch_max: 3000, rude_percent: 0, ..Mix::CALM };
+        let mut world = ClusterWorld::format(&options, seed);
+        (0..3).for_each(|at| world.start(at));
+        world.run(1200);
+        world.finish();
+        let slots = world.cluster.replicas[2].disk.recorder.slots().iter();
+        let events = slots.map(|slot| slot.ordered.manifest.stripes.iter().map(|stripe| stripe.events).sum());
+        widest = events.max().unwrap_or(0).max(widest);
+    }
+    // Three segments surely take one full stripe's outcomes at most.
+    assert!(widest > 150, "the widest slot has {widest} events");
 }
