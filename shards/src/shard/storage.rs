@@ -45,6 +45,8 @@ pub struct StorageCounts {
     pub merges: u64,
     /// The full ones of them.
     pub full_merges: u64,
+    /// Whether a merge is under way.
+    pub is_merging: bool,
     /// Times that a slot had to wait for room in the ring or the cache.
     pub waits: u64,
     /// Bytes of memory for summaries and tables of cold keys.
@@ -239,6 +241,7 @@ impl Shard {
             spills: counts.spills,
             merges: runs.merged[0],
             full_merges: runs.merged[1],
+            is_merging: runs.is_merging(),
             waits: self.slots_held,
             summary_bytes: runs.summary_bytes() + self.warden.cold_bytes(),
         }

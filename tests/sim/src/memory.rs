@@ -2,8 +2,11 @@
 
 use std::fmt;
 
+use assize_node::LogIds;
 use assize_shards::{Budget, Grain, StorageCounts};
 use assize_wal::memory::Random;
+use assize_wal::{Completion, DeviceError, Done};
+use zerocopy::IntoBytes;
 
 use crate::replica::Replica;
 
@@ -47,6 +50,29 @@ impl Replica {
         }
     }
 
+    /// Perhaps spoils what a shard has read. The disk keeps the right bytes, so a start finds them (G3).
+    pub(crate) fn misread(&mut self, completion: &mut Completion) {
+        let one_in: u64 = self.faults.misread_one_in;
+        let Ok(Done::Read(blocks)) = &mut completion.result else { return };
+        if one_in == 0 || LogIds::shard_of(completion.id.log).is_none() || self.random.below(one_in) > 0 {
+            return;
+        }
+        self.seen.misreads += 1;
+        let bytes: &mut [u8] = blocks.as_mut_slice().as_mut_bytes();
+        // Nobody looks at the zeros behind a record.
+        let used: usize = bytes.iter().rposition(|byte| *byte != 0).map_or(1, |last| last + 1);
+        bytes[self.random.below(used as u64) as usize] ^= 1 << self.random.below(8);
+        if self.random.below(4) == 0 {
+            completion.result = Err(DeviceError::Io { code: 5, place: "a read of a shard".to_owned() });
+        }
+    }
+
+    /// The power fails now.
+    pub(crate) fn count_cut_merges(&mut self) {
+        let shards = self.cores.iter().flat_map(|core| core.shard_gauges());
+        self.stored_before.merges_cut += shards.filter(|shard| shard.storage.is_merging).count() as u64;
+    }
+
     /// What its shards have done with their disks, over all starts.
     #[must_use]
     pub fn stored(&self) -> Stored {
@@ -54,7 +80,7 @@ impl Replica {
         shards.fold(self.stored_before, |sum, shard| {
             let StorageCounts { key_reads, page_reads, spills, merges, full_merges, waits, .. } =
                 shard.storage;
-            sum.and(Stored { key_reads, page_reads, spills, merges, full_merges, waits })
+            sum.and(Stored { key_reads, page_reads, spills, merges, full_merges, waits, ..Stored::default() })
         })
     }
 }
@@ -74,6 +100,10 @@ pub struct Stored {
     pub full_merges: u64,
     /// Waits for room.
     pub waits: u64,
+    /// Merges in which the power failed.
+    pub merges_cut: u64,
+    /// Times that a shard gave up, because a read was damaged.
+    pub damaged: u64,
 }
 
 impl Stored {
@@ -87,14 +117,17 @@ impl Stored {
             merges: self.merges + other.merges,
             full_merges: self.full_merges + other.full_merges,
             waits: self.waits + other.waits,
+            merges_cut: self.merges_cut + other.merges_cut,
+            damaged: self.damaged + other.damaged,
         }
     }
 }
 
 impl fmt::Display for Stored {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Stored { key_reads, page_reads, spills, merges, full_merges, waits } = self;
+        let Stored { key_reads, page_reads, spills, merges, full_merges, waits, merges_cut, damaged } = self;
         write!(f, "{key_reads} reads of keys, {page_reads} of entities, {waits} waits for room, ")?;
-        write!(f, "{spills} spills, {merges} merges, {full_merges} of them full")
+        write!(f, "{spills} spills, {merges} merges, {full_merges} of them full, ")?;
+        write!(f, "{merges_cut} cut by the power, {damaged} damaged reads found")
     }
 }

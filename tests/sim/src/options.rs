@@ -98,6 +98,8 @@ pub struct Faults {
     pub remap_percent: u64,
     /// One in so many steps the next write or flush fails, which stops the replica; 0 means never.
     pub io_error_one_in: u64,
+    /// One in so many reads of a shard fails or brings a wrong bit, which stops or quarantines the replica; 0 means never.
+    pub misread_one_in: u64,
     /// Segments that can be prepared before the disk is full.
     pub segments_left: Option<u64>,
 }
@@ -185,6 +187,7 @@ impl Faults {
         in_replay_percent: 0,
         remap_percent: 0,
         io_error_one_in: 0,
+        misread_one_in: 0,
         segments_left: None,
     };
 

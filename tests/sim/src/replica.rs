@@ -68,6 +68,8 @@ pub struct Seen {
     pub remapped: u64,
     /// Writes or flushes that failed.
     pub io_errors: u64,
+    /// Reads of shards that were damaged.
+    pub misreads: u64,
     /// Stripes whose times were told.
     pub stages: u64,
     /// Connections refused.
@@ -317,6 +319,9 @@ impl Replica {
     pub fn down(&mut self, how: Down) {
         let seed = self.random.next_u64();
         self.disk.down(how, seed);
+        if how == Down::Power {
+            self.count_cut_merges();
+        }
         self.stored_before = self.stored();
         self.cores.clear();
         self.deadline.take();
@@ -514,7 +519,11 @@ impl Replica {
                     self.seen.diverged += 1;
                     panic!("slot {slot} of shard {shard} diverged");
                 }
-                Output::Damaged { shard, damage } => panic!("[outputs] shard {shard}: {damage}"),
+                Output::Damaged { shard, damage } => {
+                    hold!("outputs", self.seen.misreads > 0, "G19: shard {shard}: {damage}");
+                    self.stored_before.damaged += 1;
+                    self.failed = true;
+                }
                 Output::Checkpoint(end) => self.checkpoint_ended(end),
                 Output::Halted { digests } => {
                     self.halted[core] = true;

@@ -63,6 +63,7 @@ impl Scenario {
                 // Under version 6 only keys leave the memory.
                 options.shape.lock = if random.below(8) == 0 { EngineVersion::V6 } else { EngineVersion::V7 };
                 options.mix = options.mix.beyond_memory(&mut random);
+                options.faults.misread_one_in = if seed % 8 == 6 { 40 } else { 0 };
             }
         }
         options

@@ -76,7 +76,8 @@ impl Replica {
             }
             Choice::Resume(core) => self.run_core(core),
             Choice::Disk => {
-                if let Some(completion) = self.disk.step() {
+                if let Some(mut completion) = self.disk.step() {
+                    self.misread(&mut completion);
                     self.complete(completion);
                 }
             }

@@ -191,10 +191,10 @@ impl World {
     /// Nothing goes wrong any more, and everything takes its usual time.
     pub fn calm(&mut self) {
         let replica = &mut self.replicas[0];
-        replica.faults.io_error_one_in = 0;
+        (replica.faults.io_error_one_in, replica.faults.misread_one_in) = (0, 0);
         replica.faults.in_recovery_percent = 0;
         self.mix.rude_percent = 0;
-        if replica.seen.io_errors > 0 || !replica.is_serving() {
+        if replica.seen.io_errors + replica.seen.misreads > 0 || !replica.is_serving() {
             self.down(Down::Power);
             self.start();
         }

@@ -267,6 +267,10 @@ fn machine(options: &ClusterOptions, shape: Shape, seed: u64) -> Replica {
         spoiled: options.spoiler.is_some(),
         set_back: false,
     };
+    // Only the replica that is to go wrong anyway: the others must stay a majority.
+    if shape.draws_budget && shape.rehearsal.is_some() && seed % 4 == 2 {
+        replica.faults.misread_one_in = 10;
+    }
     replica.spoils_parts = options.spoiler == Some(at as u8);
     replica
 }

@@ -70,6 +70,7 @@ impl Replica {
                     "G19: replica {}, shard {shard}: {damage}",
                     self.shape.replica
                 );
+                self.stored_before.damaged += 1;
             }
             Notice::TimerStuck(trouble) => hold!("timers", !trouble.panicked, "T5: {trouble:?}"),
             Notice::KeysFull { .. } => self.seen.keys_full += 1,

@@ -1,5 +1,6 @@
 //! One replica whose memory is another at each start (G1).
 
+use assize_sim::options::Faults;
 use assize_sim::runner::{Run, STEPS, Summary};
 use assize_sim::scenario::Scenario;
 
@@ -11,4 +12,25 @@ fn g1_a_replica_does_the_same_under_every_budget() {
     let stored = summaries.fold(Summary::default(), Summary::and).stored;
     let reached = [stored.key_reads, stored.page_reads, stored.spills, stored.full_merges, stored.waits];
     assert!(!reached.contains(&0) && stored.merges > stored.full_merges, "not all is reached: {stored}");
+}
+
+/// A read that was taken for "absent" would apply a retry twice, or answer with a wrong balance. The model knows better.
+#[test]
+fn g3_no_outcome_follows_from_a_damaged_read() {
+    let run = |seed| Run { scenario: Scenario::Memory, seed, steps: STEPS }.run();
+    let summaries = (6..100).step_by(8).map(|seed| run(seed).unwrap_or_else(|failure| panic!("{failure}")));
+    let stored = summaries.fold(Summary::default(), Summary::and).stored;
+    assert!(stored.damaged >= 10, "too few reads were damaged: {stored}");
+}
+
+#[test]
+fn g15_a_power_cut_in_a_merge_loses_nothing() {
+    let run = |seed| {
+        let mut options = Scenario::Memory.options(seed);
+        options.faults = Faults { down_one_in: 500, power_percent: 100, ..Faults::NONE };
+        Run { scenario: Scenario::Memory, seed, steps: STEPS }.run_with(options)
+    };
+    let summaries = (0..16).map(|seed| run(seed).unwrap_or_else(|failure| panic!("{failure}")));
+    let stored = summaries.fold(Summary::default(), Summary::and).stored;
+    assert!(stored.merges_cut >= 5, "too few merges were cut: {stored}");
 }
