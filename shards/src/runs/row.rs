@@ -64,6 +64,12 @@ impl<'a> Row<'a> {
     }
 }
 
+/// Whether the page has room for as many bytes of rows as it names.
+pub(super) fn has_its_rows(page: &[u8]) -> bool {
+    page.split_first_chunk()
+        .is_some_and(|(length, rows)| usize::from(u16::from_le_bytes(*length)) <= rows.len())
+}
+
 /// What a summary keeps of a page, so that a page of another run or place never passes for it.
 pub(super) fn check_of_page(page: &[u8]) -> u32 {
     hash_of_body(page, 1) as u32

@@ -11,7 +11,7 @@ use assize_wire::checkpoint::ListedRun;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use super::filter::Filter;
-use super::row::check_of_page;
+use super::row::{check_of_page, has_its_rows};
 use crate::disk::{BLOCK_BYTES, Damage, HEADER_BYTES, Place};
 use crate::pieces;
 
@@ -134,9 +134,10 @@ impl Run {
 
     /// Checks the blocks that were read at `place`, whose first is this page.
     pub(super) fn check(&self, page: usize, place: Place, blocks: &[u8]) -> Result<(), Damage> {
-        let mut pages = blocks.chunks_exact(BLOCK_BYTES).zip(&self.checks[page..]);
+        let mut pages =
+            blocks.chunks_exact(BLOCK_BYTES).map(|block| &block[HEADER_BYTES..]).zip(&self.checks[page..]);
         let is_whole: bool = blocks.len() == place.bytes as usize
-            && pages.all(|(block, check)| check_of_page(&block[HEADER_BYTES..]) == *check);
+            && pages.all(|(page, check)| check_of_page(page) == *check && has_its_rows(page));
         is_whole.then_some(()).ok_or(Damage::Disk(place))
     }
 }

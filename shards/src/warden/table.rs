@@ -130,6 +130,8 @@ impl Table {
         if self.piece_checks.is_empty() {
             let Ok((shape, _)) = Shape::read_from_prefix(piece) else { return false };
             let is_sound: bool = shape.group_keys.is_power_of_two()
+                // So the end of every group is a number, too.
+                && shape.first.max(shape.group_keys) <= u64::MAX / 4
                 && shape.keys <= (pieces * pieces::PIECE_BYTES / 4) as u64
                 && shape.next.checked_sub(shape.first).is_some_and(|keys| (1..=shape.keys).contains(&keys));
             if !is_sound {
@@ -143,7 +145,16 @@ impl Table {
         let Table { shape, times, buckets, piece_checks } = self;
         let arrays = &mut [shape.as_mut_bytes(), times.as_mut_bytes(), buckets.as_mut_bytes()];
         piece_checks.push(pieces::check_of(piece));
-        pieces::scatter(arrays, piece_checks.len() - 1, piece) && self.pieces() == pieces
+        pieces::scatter(arrays, piece_checks.len() - 1, piece)
+            && self.pieces() == pieces
+            && (self.piece_checks.len() < pieces || self.has_all_groups())
+    }
+
+    /// Whether each slot names a group that the table has. Otherwise a look-up would ask for keys of no record.
+    fn has_all_groups(&self) -> bool {
+        let mask: u32 = self.group_mask();
+        let last_of = |bucket: &Bucket| bucket.0[..15].iter().fold(0, |last, slot| last.max(slot & mask));
+        self.buckets.iter().all(|bucket| (last_of(bucket) as usize) < self.times.len())
     }
 
     fn arrays(&self) -> [&[u8]; 3] {

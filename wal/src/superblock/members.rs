@@ -43,7 +43,8 @@ impl Superblock {
         for _ in 0..lengths[2] {
             let later = rest.split_off(..LATER_BYTES)?;
             let id = ReplicaId(later[0]);
-            self.generations.learn(id, Generation::from_raw(super::u64_at(later, 1)));
+            // Without its disk, the next update would drop the number of the pair.
+            self.generations.learn(id, Generation::from_raw(super::u64_at(later, 1))).then_some(())?;
             self.meetings[id] = super::u32_at(later, 9);
         }
         let list_bytes = usize::from(super::u16_at(lengths, 0));
