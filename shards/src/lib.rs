@@ -57,6 +57,8 @@ pub use parameters::PARAMETERS;
 pub use published::{DuplicateResponse, FirstResponse, Outcomes, OutcomesIter, Published};
 pub use registrar::{ReadAnswer, ReadEntity, ReadRequest};
 pub use rehearsal::Rehearsal;
+#[doc(hidden)]
+pub use runs::{ProbedRun, probe_run};
 pub use runs::{RangeRead, Snapshot};
 pub use scan::Scanned;
 pub use shard::storage::StorageCounts;

@@ -23,7 +23,9 @@ pub struct Contents {
 }
 
 impl Contents {
-    pub(crate) fn new(segment: SegmentId) -> Contents {
+    /// Without a record yet.
+    #[must_use]
+    pub fn new(segment: SegmentId) -> Contents {
         Contents { segment, rows: Vec::new(), last: [0; RECORD_HEADER_BYTES] }
     }
 
@@ -34,7 +36,7 @@ impl Contents {
     }
 
     /// Adds the next record of the segment.
-    pub(crate) fn push(&mut self, identity: &LogIdentity, header: &RecordHeader) {
+    pub fn push(&mut self, identity: &LogIdentity, header: &RecordHeader) {
         let header: Header = header.encode(identity);
         for (word, above) in header.as_chunks().0.iter().zip(self.last.as_chunks().0) {
             let mut difference: u64 = u64::from_le_bytes(*word) ^ u64::from_le_bytes(*above);
@@ -47,17 +49,16 @@ impl Contents {
         self.last = header;
     }
 
-    pub(crate) fn payload(&self) -> &[u8] {
+    /// The rows.
+    #[must_use]
+    pub fn payload(&self) -> &[u8] {
         &self.rows
     }
 }
 
 /// The headers in a payload. None unless they are a chain from the segment's beginning.
-pub(crate) fn headers_in(
-    identity: &LogIdentity,
-    segment: SegmentId,
-    mut rows: &[u8],
-) -> Option<Vec<RecordHeader>> {
+#[must_use]
+pub fn headers_in(identity: &LogIdentity, segment: SegmentId, mut rows: &[u8]) -> Option<Vec<RecordHeader>> {
     let mut headers: Vec<RecordHeader> = Vec::new();
     let mut raw: Header = [0; RECORD_HEADER_BYTES];
     let mut offset: u64 = identity.start_of(segment);

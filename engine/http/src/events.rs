@@ -530,6 +530,19 @@ fn unquoted(header: &str) -> String {
     key
 }
 
+/// For fuzzing: the events of a body, and how many were refused one by one. `key` is the header `Idempotency-Key`.
+pub fn probe_body(
+    domains: &DomainRegistry,
+    (key, body): (Option<&str>, &[u8]),
+    most: usize,
+    is_each: bool,
+) -> Result<(Vec<NewEvent>, usize), Problem> {
+    let each: Option<MaySubmit<'_>> = is_each.then_some(&|_| Ok(()));
+    let (key, taken): (Option<String>, Taken) = (key.map(unquoted), Taken::default());
+    let reader = Reader { domains, key, most, each, is_careful: false, weight: 0, taken, problem: None };
+    reader.read(body).map(|taken| (taken.events, taken.refused.len()))
+}
+
 #[cfg(test)]
 mod tests {
     use axum::http::HeaderValue;

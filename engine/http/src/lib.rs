@@ -84,6 +84,8 @@ pub use assize_domain::notation::DomainName;
 pub use bulletin::{ALARMS_MAX, Alarm, Bulletin, News, Passing, Place};
 pub use cluster::Neighbours;
 pub use entities::ReadQuery;
+#[doc(hidden)]
+pub use events::probe_body;
 pub use events::{SubmitQuery, Wait};
 pub use gateway::{Accepted, Gateway, GatewayError, Submitted};
 pub use guard::Needs;

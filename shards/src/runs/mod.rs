@@ -18,6 +18,7 @@
 mod batch;
 mod filter;
 mod merge;
+mod probe;
 mod range;
 mod row;
 mod run;
@@ -29,6 +30,7 @@ use alloc::sync::{Arc, Weak};
 use alloc::vec::Vec;
 use core::ops::Range;
 
+pub use probe::{ProbedRun, probe_run};
 pub use range::{RangeRead, Snapshot};
 pub(crate) use range::{Reading, Total, Walk};
 pub(crate) use row::{Order, Row};

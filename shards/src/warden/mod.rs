@@ -23,6 +23,7 @@
 mod cold;
 mod entry;
 mod lifetime;
+mod probe;
 mod recall;
 mod records;
 mod saving;
@@ -44,6 +45,8 @@ pub use cold::TablePiece;
 pub use entry::First;
 use entry::{ENTRY_WORDS, Entry, RESPONSE_WORD, TIME_WORD};
 pub use lifetime::KeyLifetime;
+#[doc(hidden)]
+pub use probe::{ProbedTable, probe_table};
 pub(crate) use recall::Preparing;
 use recall::{Held, Recall};
 pub use records::KeysAt;

@@ -14,6 +14,11 @@ impl Rng {
         Rng(seed)
     }
 
+    /// The same choices in every run.
+    pub fn seeded(seed: u64) -> Rng {
+        Rng(seed)
+    }
+
     /// Any number.
     #[allow(clippy::should_implement_trait, reason = "it never ends, so no caller wants an `Option`")]
     pub fn next(&mut self) -> u64 {

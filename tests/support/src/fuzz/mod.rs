@@ -7,3 +7,4 @@ pub mod telemetry;
 #[cfg(feature = "tls")]
 pub mod tls;
 pub mod wire;
+pub mod wire_seeds;

@@ -1,4 +1,0 @@
-//! Fuzzes `wire::event`.
-#![no_main]
-
-libfuzzer_sys::fuzz_target!(|data: &[u8]| assize_test_support::fuzz::wire::event(data));
