@@ -35,3 +35,8 @@ describe_host() {
 
 # load_average: of the last minute, how much else ran.
 load_average() { cut -d ' ' -f 1 /proc/loadavg; }
+
+# A filter of jq for an array of pairs of rates, each [old, new].
+RATIOS='def median: sort | (.[length / 2 | floor] + .[(length - 1) / 2 | floor]) / 2;
+    map(.[1] / .[0] * 1000 | round / 1000) as $ratios
+    | {old: map(.[0]) | median | round, new: map(.[1]) | median | round, ratio: $ratios | median, $ratios}'
