@@ -79,6 +79,13 @@ impl Control {
         Some(*told).filter(|told| is_fresh && told.list == self.docket.members().number)
     }
 
+    /// Whether a member that has published every slot still misses one. A power cut tore it, and it was never chosen.
+    /// Only another slot in its place makes that member fit, and an idle cluster forms none (M11).
+    pub(super) fn is_idle_beside_doubt(&self, at: &Standing) -> bool {
+        let mut told = self.docket.members().all.iter().filter_map(|id| self.fitness_of(id, at));
+        told.any(|told| told.unfit == Some(Unfit::Damaged) && told.published == self.docket.tip().slot)
+    }
+
     /// Why the cluster could not go on under `next`, or must not change at all.
     pub(super) fn judge(&self, next: &Members, at: &Standing) -> Result<(), ListWaits> {
         let now = self.docket.members();

@@ -109,6 +109,10 @@ impl Control {
         if self.docket.awaits_list() || !self.ask_for_fitness(at, out) {
             return false;
         }
+        // Only a checkpoint's flag can form a slot that orders nothing.
+        if self.is_idle_beside_doubt(at) {
+            self.coordinator.handle_wish(now);
+        }
         let is_due =
             self.next_list(self.docket.tip_time(), at, out).is_some() && now >= self.changes.pause_until;
         self.changes.hold_until = is_due.then(|| self.changes.hold_until.unwrap_or(now + timeout_ns));
