@@ -5,9 +5,14 @@
 //! bytes for each position, so a bucket is about half full. One position in a hundred overflows into the next,
 //! and the full bucket counts it. So taking a position out needs no tombstone, and moves nothing.
 //!
+//! Buckets are in the order of the hashes. A listing, a take-over and the walk for timers bring entities in that order,
+//! so all of a cache may have its homes in a few buckets. A probe therefore ends after [`PROBED_MAX`] buckets, and what
+//! found no slot there lies in a tree. Random hashes never get that far.
+//!
 //! Invariant: a bucket counts the positions that lie behind it and whose probes pass through it. It has eight counts of
 //! four bits, chosen by the hash, so that few probes go on in vain. A count that has reached 15 stays there.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use zerocopy::{FromBytes, Immutable, IntoBytes};
@@ -17,6 +22,8 @@ use crate::prefetch::prefetch;
 /// The index. The caller compares keys and knows the hash of each position.
 pub(crate) struct Index {
     buckets: Vec<Bucket>,
+    /// Hashes and positions that have passed all buckets of their probes.
+    overflow: BTreeSet<(u64, u32)>,
     position_mask: u32,
     positions: u32,
     used: u32,
@@ -76,6 +83,9 @@ fn count_shift(hash: u64) -> u32 {
 const SLOTS: usize = 15;
 const COUNT: usize = SLOTS;
 
+/// Buckets that a probe looks at.
+const PROBED_MAX: usize = 8;
+
 /// Positions that an index takes at most: a slot has a bit of the hash at least.
 pub(crate) const POSITIONS_MAX: u32 = i32::MAX as u32 - 1;
 
@@ -109,7 +119,8 @@ impl Clearing {
     pub(crate) fn finish(mut self) -> Index {
         self.step(0);
         let Clearing { buckets, positions } = self;
-        Index { buckets, position_mask: u32::MAX >> positions.leading_zeros(), positions, used: 0 }
+        let position_mask: u32 = u32::MAX >> positions.leading_zeros();
+        Index { buckets, overflow: BTreeSet::new(), position_mask, positions, used: 0 }
     }
 }
 
@@ -155,9 +166,8 @@ impl Index {
     /// Looks for the position for which `is_it` holds.
     #[inline]
     pub(crate) fn find(&self, hash: u64, mut is_it: impl FnMut(u32) -> bool) -> Option<u32> {
-        let (home, tag) = (self.home(hash), self.tag(hash));
-        let mut at = home;
-        loop {
+        let (mut at, tag) = (self.home(hash), self.tag(hash));
+        for _ in 0..self.probed_max() {
             let bucket = &self.buckets[at];
             let mut matching = bucket.matching(!self.position_mask, tag);
             while matching != 0 {
@@ -172,16 +182,15 @@ impl Index {
                 return None;
             }
             at = self.after(at);
-            if at == home {
-                return None;
-            }
         }
+        self.overflowed(hash, hash).find(|position| is_it(*position))
     }
 
     /// Adds to `found` every position whose hash lies between these two, and some others.
     pub(crate) fn positions_about(&self, low: u64, high: u64, found: &mut Vec<u32>) {
+        found.extend(self.overflowed(low, high));
         let (mut at, homes) = (self.home(low), self.home(high) - self.home(low) + 1);
-        for passed in 1..=self.buckets.len() {
+        for passed in 1..=self.buckets.len().min(homes + PROBED_MAX - 1) {
             let bucket: &Bucket = &self.buckets[at];
             let used = bucket.0[..SLOTS].iter().filter(|slot| **slot != 0);
             found.extend(used.map(|slot| (slot & self.position_mask) - 1));
@@ -198,7 +207,7 @@ impl Index {
         assert!(self.used < self.positions && position < self.positions, "position {position} does not fit");
         self.used += 1;
         let (mut at, value) = (self.home(hash), self.tag(hash) | (position + 1));
-        loop {
+        for _ in 0..self.probed_max() {
             let bucket = &mut self.buckets[at];
             let empty = bucket.matching(u32::MAX, 0);
             if empty != 0 {
@@ -208,13 +217,14 @@ impl Index {
             bucket.count(hash, 1);
             at = self.after(at);
         }
+        self.overflow.insert((hash, position));
     }
 
     /// Takes a position out, and says whether it was there under this hash.
     #[inline]
     pub(crate) fn remove(&mut self, hash: u64, position: u32) -> bool {
         let (home, value) = (self.home(hash), self.tag(hash) | (position + 1));
-        let mut at = home;
+        let (mut at, mut passed): (usize, usize) = (home, 0);
         loop {
             let bucket = &mut self.buckets[at];
             let matching = bucket.matching(u32::MAX, value);
@@ -222,19 +232,34 @@ impl Index {
                 bucket.0[matching.trailing_zeros() as usize & SLOTS] = 0;
                 break;
             }
-            let is_last = bucket.passed(hash) == 0;
-            at = self.after(at);
-            if is_last || at == home {
+            if bucket.passed(hash) == 0 {
                 return false;
+            }
+            (at, passed) = (self.after(at), passed + 1);
+            if passed == self.probed_max() {
+                if !self.overflow.remove(&(hash, position)) {
+                    return false;
+                }
+                break;
             }
         }
         self.used -= 1;
-        let mut passed = home;
-        while passed != at {
-            self.buckets[passed].count(hash, -1);
-            passed = self.after(passed);
+        at = home;
+        for _ in 0..passed {
+            self.buckets[at].count(hash, -1);
+            at = self.after(at);
         }
         true
+    }
+
+    #[inline]
+    fn probed_max(&self) -> usize {
+        self.buckets.len().min(PROBED_MAX)
+    }
+
+    #[cold]
+    fn overflowed(&self, low: u64, high: u64) -> impl Iterator<Item = u32> {
+        self.overflow.range((low, 0)..=(high, u32::MAX)).map(|(_, position)| *position)
     }
 
     /// Panics when the promise at the head of this file is broken. `hash_of` gives the hash of a position.
@@ -252,7 +277,12 @@ impl Index {
                 }
             }
         }
-        assert_eq!(used, self.used);
+        for (hash, _) in &self.overflow {
+            for step in 0..self.probed_max() {
+                counts[(self.home(*hash) + step) % self.buckets.len()][*hash as usize & 7] += 1;
+            }
+        }
+        assert_eq!(used + self.overflow.len() as u32, self.used);
         for (bucket, counts) in self.buckets.iter().zip(counts) {
             assert!((0..).zip(counts).all(|(hash, count)| [count, 15].contains(&bucket.passed(hash))));
         }
@@ -278,8 +308,6 @@ impl Index {
 
 #[cfg(test)]
 mod tests {
-    use alloc::collections::BTreeSet;
-
     use proptest::prelude::*;
 
     use super::*;
@@ -288,6 +316,31 @@ mod tests {
     fn hash_of(position: u32, crowd: u64) -> u64 {
         let spread = u64::from(position).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         !(spread % crowd).wrapping_mul(u64::MAX / crowd) ^ u64::from(position & 3) << 30
+    }
+
+    /// A cache of 2,000 records, through which 100,000 entities pass in the order of their hashes.
+    #[test]
+    fn g10_hashes_in_their_order_make_no_long_probe() {
+        let (records, entities) = (2000, 100_000);
+        let hash = |entity: u32| u64::from(entity) * (u64::MAX / u64::from(entities)) + u64::from(entity & 7);
+        let (mut index, mut held) = (Index::new(records), alloc::vec![0; records as usize]);
+        for entity in 0..entities {
+            let position = entity % records;
+            if entity >= records {
+                assert!(index.remove(hash(entity - records), position));
+            }
+            index.insert(hash(entity), position);
+            held[position as usize] = entity;
+        }
+        index.check_invariants(|position| hash(held[position as usize]));
+        for entity in entities - 2 * records..entities {
+            let found = index.find(hash(entity), |position| held[position as usize] == entity);
+            assert_eq!(found, (entity >= entities - records).then_some(entity % records));
+            let mut looked_at = Vec::new();
+            index.positions_about(hash(entity), hash(entity), &mut looked_at);
+            assert!(found.is_none_or(|position| looked_at.contains(&position)));
+            assert!(looked_at.len() <= 121, "{} positions lie on the way to one", looked_at.len());
+        }
     }
 
     proptest! {
