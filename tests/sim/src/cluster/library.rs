@@ -38,6 +38,8 @@ pub(super) struct Library {
     transactions: (BTreeSet<Ticket>, Vec<NewEvent>),
     /// When the log last decided one of its events.
     decided_at: Tick,
+    /// It gives a connection up that has brought no answer for so long.
+    patience: Duration,
     domains: DomainRegistry,
     /// Of each request the events, with the accounts that they touch.
     requests: Vec<Vec<(Ticket, Vec<u128>)>>,
@@ -64,6 +66,7 @@ impl Library {
         };
         Library {
             lifetime_ns: options.key_lifetime.as_nanos() as u64,
+            patience: options.answer_timeout.min(options.silence_timeout),
             core: if follows_members {
                 Core::new(replicas, options).with_roster()
             } else {
@@ -161,11 +164,16 @@ impl Library {
             .is_some_and(|welcome| cluster.now_ns - self.decided_at.0 < welcome.warden_ttl_ns / 16)
     }
 
-    /// Submits a deposit that must be taken, whatever happened before, unless its deadline is a tight one.
+    /// Submits a deposit that must be taken, whatever happened before, unless its deadline or its patience is too short.
     pub(super) fn submit_one_more(&mut self, cluster: &Cluster) -> Option<Ticket> {
         let ttl_ns = self.core.welcome()?.warden_ttl_ns;
         let deposit = Op::Deposit { account: 0, amount: 1, extra: 0 };
-        (self.lifetime_ns.min(ttl_ns) >= CALM_LIFETIME_NS).then(|| self.submit(&[deposit], cluster))
+        // With hashes of four bits, one look-up reads most cold keys. That can take longer than the least patience.
+        let is_slow: bool =
+            cluster.replicas.iter().any(|replica| replica.shape.budget.grain.hash_mask != u64::MAX);
+        let is_patient: bool = !is_slow || self.patience > Duration::from_millis(50);
+        (self.lifetime_ns.min(ttl_ns) >= CALM_LIFETIME_NS && is_patient)
+            .then(|| self.submit(&[deposit], cluster))
     }
 
     /// Submits a request, and returns its last event's ticket.
