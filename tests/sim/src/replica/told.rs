@@ -50,6 +50,7 @@ impl Replica {
             Notice::Alarm(alarm) => self.alarmed(&alarm),
             Notice::Rejoin(notice) => self.told_rejoin(&notice),
             Notice::CheckpointReported { slot, digest } => {
+                trace!("replica {} reports {digest} after slot {slot}", self.shape.replica);
                 self.for_peers.checkpoints.push((slot, Some(digest)));
             }
             Notice::TakingOver { from, slot } => {
@@ -95,11 +96,12 @@ impl Replica {
             }
             Notice::FailureDomains { .. } => self.seen.failure_domains_shared += 1,
             Notice::DivergenceReport(report) => self.reports.push(report),
-            Notice::PeerStateDiverged { slot, replica, .. } => {
+            Notice::PeerStateDiverged { slot, replica, agreed, found } => {
                 hold!(
                     "outputs",
                     self.expected.diverges[usize::from(replica.0)],
-                    "C7: replica {replica} has another state after slot {slot}"
+                    "C7: replica {replica} has {found} after slot {slot}, and replica {} takes {agreed} for agreed",
+                    self.shape.replica
                 );
                 self.seen.peers_diverged += 1;
             }

@@ -357,14 +357,25 @@ impl Coordinator {
         }
         if slot > self.active_slot() {
             self.compare();
-        } else if let (Some(Some(agreed)), Some(found)) = (self.reports.of(self.replica, slot), digest) {
-            if agreed != found {
-                self.findings.push_back(Finding::Diverged { slot, replica: from, agreed, found });
-            }
-            // Whoever takes one waits for the first group only.
-            if self.reports.decide(slot) == Decision::SplitBrain {
-                self.doubt_all(slot);
-            }
+        } else if let (Some(Some(own)), Some(found)) = (self.reports.of(self.replica, slot), digest) {
+            self.compare_late(slot, own, (from, found));
+        }
+    }
+
+    /// A report of the active checkpoint or an older one. An older one may have given way to the next before anybody
+    /// agreed with this replica. The next digests only newer keys, so it has not shown who was right (C7).
+    fn compare_late(&mut self, slot: Slot, own: Hash, (replica, found): (ReplicaId, Hash)) {
+        let decision: Decision = self.reports.decide(slot);
+        let is_agreed: bool =
+            slot == self.active_slot() || matches!(decision, Decision::Publish | Decision::SplitBrain);
+        if is_agreed && own != found {
+            self.findings.push_back(Finding::Diverged { slot, replica, agreed: own, found });
+        }
+        // Whoever takes one waits for the first group only.
+        if decision == Decision::SplitBrain {
+            self.doubt_all(slot);
+        } else if let Some(agreed) = self.reports.agreed_against(slot, own).filter(|_| !is_agreed) {
+            self.doubt(Finding::Quarantine { slot, agreed, found: own });
         }
     }
 

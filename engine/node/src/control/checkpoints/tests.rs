@@ -82,6 +82,17 @@ fn c7_who_reports_late_and_alone_is_named() {
     }
 }
 
+/// This replica reported an older checkpoint that nobody confirmed. It names no peer, and is outside once two agree.
+#[test]
+fn c7_a_late_report_decides_a_checkpoint_that_gave_way() {
+    let (mut coordinator, older) = (coordinator(2), Slot(5));
+    coordinator.reports.note(ReplicaId(0), older, Some(A));
+    coordinator.handle_told(ReplicaId(1), CheckpointTold { slot: older, ..told(B) });
+    assert_eq!(coordinator.poll_finding(), None);
+    coordinator.handle_told(ReplicaId(2), CheckpointTold { slot: older, ..told(B) });
+    assert_eq!(coordinator.poll_finding(), Some(Finding::Quarantine { slot: older, agreed: B, found: A }));
+}
+
 /// FlagPutOff: twice as long each time that the peer was not there by then, as far as the log has room; and as ever
 /// once it is.
 #[test]
