@@ -26,6 +26,8 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     "wal/device/src/preparer.rs",
     "wal/device/src/quickest.rs",
     "wal/device/src/ring.rs",
+    // Forbids a child all system calls.
+    "wal/device/tests/journal.rs",
 ];
 
 /// Tests that sleep, and why.

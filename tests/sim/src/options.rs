@@ -98,7 +98,7 @@ pub struct Faults {
     pub remap_percent: u64,
     /// One in so many steps the next write or flush fails, which stops the replica; 0 means never.
     pub io_error_one_in: u64,
-    /// One in so many reads of a shard fails or brings a wrong bit, which stops or quarantines the replica; 0 means never.
+    /// One in so many reads of a shard fails or brings a wrong bit, which stops or quarantines the replica; 0: never.
     pub misread_one_in: u64,
     /// Segments that can be prepared before the disk is full.
     pub segments_left: Option<u64>,

@@ -164,7 +164,7 @@ impl Library {
             .is_some_and(|welcome| cluster.now_ns - self.decided_at.0 < welcome.warden_ttl_ns / 16)
     }
 
-    /// Submits a deposit that must be taken, whatever happened before, unless its deadline or its patience is too short.
+    /// Submits a deposit that must be taken, whatever happened before, unless its deadline or patience is too short.
     pub(super) fn submit_one_more(&mut self, cluster: &Cluster) -> Option<Ticket> {
         let ttl_ns = self.core.welcome()?.warden_ttl_ns;
         let deposit = Op::Deposit { account: 0, amount: 1, extra: 0 };

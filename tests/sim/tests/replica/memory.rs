@@ -14,7 +14,7 @@ fn g1_a_replica_does_the_same_under_every_budget() {
     assert!(!reached.contains(&0) && stored.merges > stored.full_merges, "not all is reached: {stored}");
 }
 
-/// A read that was taken for "absent" would apply a retry twice, or answer with a wrong balance. The model knows better.
+/// A read taken for "absent" would apply a retry twice, or answer with a wrong balance. The model knows better.
 #[test]
 fn g3_no_outcome_follows_from_a_damaged_read() {
     let run = |seed| Run { scenario: Scenario::Memory, seed, steps: STEPS }.run();
