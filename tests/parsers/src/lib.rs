@@ -4,6 +4,8 @@
 //! wait for the high ones to build.
 
 mod checkpoint;
+mod configuration;
+mod envelope;
 mod files;
 mod http;
 mod identity;
@@ -44,7 +46,7 @@ pub fn targets() -> impl Iterator<Item = Target> {
 }
 
 /// The targets with several parsers.
-pub fn groups() -> [Target; 9] {
+pub fn groups() -> [Target; 11] {
     [
         group("journal", journal::journal, journal::seeds),
         group("superblock", superblock::superblock, superblock::seeds),
@@ -55,6 +57,8 @@ pub fn groups() -> [Target; 9] {
         group("files", files::files, files::seeds),
         group("http", http::http, http::seeds),
         group("identity", identity::identity, identity::seeds),
+        group("configuration", configuration::configuration, configuration::seeds),
+        group("envelope", envelope::envelope, envelope::seeds),
     ]
 }
 
