@@ -74,6 +74,8 @@ pub(crate) struct Checkpoints {
     pace: Pace,
     /// The last one did not fit. When the device is asked for space again.
     space_again: Option<u64>,
+    /// The last one of which nothing is to be written. The control core may say so before this core is at its slot.
+    called_off: Option<Slot>,
 }
 
 /// What recovery left of checkpoints for one core.
@@ -159,6 +161,7 @@ impl Checkpoints {
             known_keys,
             pace: Pace::default(),
             space_again: None,
+            called_off: None,
         }
     }
 
@@ -190,6 +193,9 @@ impl Checkpoints {
             sent_wrong: false,
             no_space: false,
         });
+        if self.called_off == Some(slot) {
+            taking.call_off();
+        }
         self.taking = Some(taking);
         self.given_up.is_none()
     }

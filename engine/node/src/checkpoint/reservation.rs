@@ -83,14 +83,25 @@ impl Checkpoints {
     /// `log_from` is kept.
     pub(crate) fn handle_space(&mut self, slot: Slot, has: bool, log_from: Slot, now: u64) {
         self.space_again = (!has).then_some(now + SHORT_OF_ROOM_NS);
+        if !has {
+            self.called_off = Some(slot);
+        }
         let taking = self.taking.as_mut().filter(|taking| taking.slot == slot && taking.incoming.is_none());
         // A core that could take none reports that at once.
-        let Some(Taking { space, failed, log_from: kept, .. }) = taking else { return };
-        (*space, *kept) = (Space::Given, log_from);
+        let Some(taking) = taking else { return };
+        (taking.space, taking.log_from) = (Space::Given, log_from);
         if !has {
-            let reason = "there is no space for all of it, here or at too many peers".into();
-            failed.get_or_insert(PartFailure { reason, sent_wrong: false, no_space: true });
+            taking.call_off();
         }
+    }
+}
+
+impl Taking {
+    /// It fails, and waits for no word about space: the other cores may never tell of theirs.
+    pub(super) fn call_off(&mut self) {
+        let reason = "there is no space for all of it, here or at too many peers".into();
+        self.failed.get_or_insert(PartFailure { reason, sent_wrong: false, no_space: true });
+        self.space = Space::Given;
     }
 }
 
