@@ -367,14 +367,15 @@ impl Checkpoints {
         out: &mut Outbox,
     ) {
         self.step_given_up(shards);
-        if self.step_take_over(shards, storage, at, out) || at.drained {
-            // This start is over: the checkpoint before this one stays active.
+        if self.step_take_over(shards, storage, at, out) {
             return;
         }
+        // Also on a core that has drained: another core's slots may wait for room in these shards (G4).
         self.write_keys_ahead(shards, &mut storage.keys);
         self.seek_space(shards, storage, at, out);
         self.step_parts(shards, storage, busy, at.now.monotonic_ns);
-        let Some(taking) = &mut self.taking else { return };
+        // Once this start is over, the checkpoint before this one stays active.
+        let Some(taking) = self.taking.as_mut().filter(|_| !at.drained) else { return };
         let finished = published >= taking.slot;
         if finished && !taking.outcomes_asked {
             taking.outcomes_asked = true;
