@@ -343,10 +343,12 @@ impl ClusterWorld {
         let mut budget = Budget::new("all replicas halt", FINISH_STEPS);
         let mut digests = vec![Vec::new(); marks.len()];
         let is_out = |replica: &crate::replica::Replica| replica.quarantined.is_some() || replica.retired;
-        let out: Vec<bool> = self.cluster.replicas.iter().map(is_out).collect();
+        let mut out: Vec<bool> = self.cluster.replicas.iter().map(is_out).collect();
         while digests.iter().zip(&out).any(|(digests, out)| digests.is_empty() && !out) {
             budget.spend(|| self.state());
             self.cluster.step();
+            // The last checkpoint may be compared while they stop.
+            out.iter_mut().zip(&self.cluster.replicas).for_each(|(out, replica)| *out |= is_out(replica));
             for (at, digests) in digests.iter_mut().enumerate().filter(|(at, _)| !out[*at]) {
                 let replica = &mut self.cluster.replicas[at];
                 if digests.is_empty() && !replica.cores.is_empty() && replica.is_halted() {
