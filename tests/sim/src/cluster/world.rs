@@ -197,7 +197,15 @@ impl ClusterWorld {
     /// When it never comes.
     pub fn run_until(&mut self, what: &'static str, steps: u64, done: impl Fn(&ClusterWorld) -> bool) {
         let mut budget = Budget::new(what, steps);
+        // A ring of two keys takes a flush for each event. Such a replica gets its time while it catches up.
+        let chosen: u64 = self.checkers.log().len() as u64;
+        let mut caught_up: u64 = 0;
         while !done(self) {
+            let replicas = self.cluster.replicas.iter();
+            let published: u64 = replicas.map(|replica| replica.watermarks().published.0.min(chosen)).sum();
+            if published > caught_up {
+                (caught_up, budget) = (published, Budget::new(what, steps));
+            }
             budget.spend(|| self.state());
             self.step();
         }
