@@ -165,6 +165,16 @@ impl Shard {
         records.into_iter().filter_map(fire).collect()
     }
 
+    /// So much time has passed while stream time stood still. It counts towards each pause (T4).
+    pub fn shorten_pauses(&mut self, ns: u64) {
+        let records: Vec<u32> = self.timers.paused.iter().map(|(_, record)| *record).collect();
+        for record in records {
+            let timer: Timer = self.timers.of_record[&record];
+            let next: StreamTime = StreamTime(timer.next.0.saturating_sub(ns)).max(timer.due);
+            self.timers.put(record, Some(Timer { next, ..timer }));
+        }
+    }
+
     /// How many entities have a timer, and when the first of them is or was due.
     #[must_use]
     pub fn timers(&self) -> (u64, Option<StreamTime>) {

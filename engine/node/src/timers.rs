@@ -25,6 +25,8 @@ pub(crate) struct Firing {
     /// Batches so far. With the ballot that makes their keys unique.
     batches: u64,
     told: Option<u64>,
+    /// The monotonic clock and stream time, when it last compared them.
+    compared: (u64, StreamTime),
 }
 
 impl Firing {
@@ -37,6 +39,7 @@ impl Firing {
         out: &mut Outbox,
     ) -> bool {
         let mut more: bool = false;
+        self.count_standstill(shards, at);
         for (seat, shard) in shards.iter_mut().enumerate().filter(|_| at.quarantine.is_none()) {
             more |= shard.index_timers(INDEXED_TOGETHER);
             self.tell_trouble(shard, at, out);
@@ -61,6 +64,18 @@ impl Firing {
             }
         }
         more
+    }
+
+    /// Stream time stands still after clocks that were ahead are set right. A pause must end all the same (T4).
+    fn count_standstill(&mut self, shards: &mut [Shard], at: &Standing) {
+        let passed_ns: u64 = at.now.monotonic_ns.saturating_sub(self.compared.0);
+        if passed_ns < COMPARE_EVERY_NS {
+            return;
+        }
+        if at.time_to_come() <= self.compared.1 {
+            shards.iter_mut().for_each(|shard| shard.shorten_pauses(passed_ns));
+        }
+        self.compared = (at.now.monotonic_ns, at.time_to_come());
     }
 
     /// When [`Firing::step`] has something to do though nothing came.
@@ -117,3 +132,5 @@ const FIRED_TOGETHER: usize = 1000;
 const INDEXED_TOGETHER: u32 = 512;
 
 const LOOK_AGAIN_NS: u64 = 100_000_000;
+
+const COMPARE_EVERY_NS: u64 = 1_000_000_000;
