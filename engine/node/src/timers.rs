@@ -97,7 +97,7 @@ impl Firing {
         );
         let keys = (0..).map(|step: u128| EventKey(first.wrapping_add(step)));
         let keys = keys.filter(|key| at.routing.shard_of_key(*key) == shard);
-        let deadline = StreamTime(at.time_to_come().0.saturating_add(at.ttl_ns() / 2));
+        let deadline: StreamTime = deadline(at.stream_time, at.time_to_come(), at.ttl_ns());
         let (mut events, mut count): (Vec<u8>, u32) = (Vec::new(), 0);
         for (DueEvent { domain, payload }, key) in due.iter().zip(keys) {
             count += u32::from(
@@ -118,6 +118,12 @@ impl Firing {
     }
 }
 
+/// A deadline must lie after its slot's time, and within a TTL of it (W1). The clock may err either way, so it gets
+/// half a TTL. But no slot lies before `published`, and stream time that is ahead of the clocks moves in leaps (N25).
+fn deadline(published: StreamTime, to_come: StreamTime, ttl_ns: u64) -> StreamTime {
+    StreamTime(to_come.0.saturating_add(ttl_ns / 2).max(published.0.saturating_add(ttl_ns)))
+}
+
 /// One batch of a shard is under way at a time, so that timers leave room for clients.
 fn may_fire(admission: &Usher, seat: usize, at: &Standing) -> bool {
     at.is_admitting() && !admission.seats[seat].owed().any(|(to, _)| to.connection == NOBODY)
@@ -134,3 +140,17 @@ const INDEXED_TOGETHER: u32 = 512;
 const LOOK_AGAIN_NS: u64 = 100_000_000;
 
 const COMPARE_EVERY_NS: u64 = 1_000_000_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn t2_a_deadline_outlasts_a_leap_of_half_a_ttl_and_lies_within_the_ttl() {
+        let is_taken = |deadline: StreamTime, slot: u64| slot < deadline.0 && deadline.0 <= slot + 1_000;
+        let ahead = deadline(StreamTime(9_000), StreamTime(9_000), 1_000);
+        assert!([9_000, 9_500, 9_999].into_iter().all(|slot| is_taken(ahead, slot)), "{ahead}");
+        let after_a_rest = deadline(StreamTime(2_000), StreamTime(9_000), 1_000);
+        assert!([8_500, 9_000, 9_499].into_iter().all(|slot| is_taken(after_a_rest, slot)), "{after_a_rest}");
+    }
+}

@@ -70,11 +70,13 @@ impl Control {
     }
 
     /// Tells the cores how far the clock that clients are told is ahead of this replica's own, whenever that has
-    /// changed by more than clocks may differ: as a rule never.
+    /// changed by more than clocks may differ: as a rule never. A leader has no difference, and tells that exactly.
+    /// Its clock gives slots their times, so the rest of an old difference would shorten every deadline.
     fn tell_clock(&mut self, at: &Standing, out: &mut Outbox) -> bool {
         let Now { wall_ns, monotonic_ns } = at.now;
         let ahead = self.clocks.ahead_ns(self.docket.leader(), wall_ns, monotonic_ns);
-        let changed = ahead.abs_diff(self.told.clock_ahead_ns) > self.clocks.skew_ns();
+        let leeway_ns: u64 = if ahead == 0 { 0 } else { self.clocks.skew_ns() };
+        let changed = ahead.abs_diff(self.told.clock_ahead_ns) > leeway_ns;
         if changed {
             self.told.clock_ahead_ns = ahead;
             out.send_all(at, || CoreMessage::ClockAhead(ahead));
