@@ -198,9 +198,13 @@ impl ClusterWorld {
     pub fn run_until(&mut self, what: &'static str, steps: u64, done: impl Fn(&ClusterWorld) -> bool) {
         let mut budget = Budget::new(what, steps);
         // A ring of two keys takes a flush for each event. Such a replica gets its time while it catches up.
-        let chosen: u64 = self.checkers.log().len() as u64;
-        let mut caught_up: u64 = 0;
+        let mut chosen: u64 = self.checkers.log().len() as u64;
+        let (mut ended, mut caught_up): (u64, u64) = (self.ended(), 0);
         while !done(self) {
+            // Events that were under way add slots, which it must go through as well.
+            if self.ended() > ended {
+                (ended, chosen) = (self.ended(), self.checkers.log().len() as u64);
+            }
             let replicas = self.cluster.replicas.iter();
             let published: u64 = replicas.map(|replica| replica.watermarks().published.0.min(chosen)).sum();
             if published > caught_up {
