@@ -42,6 +42,8 @@ pub(crate) struct Standing {
     pub(crate) outcomes_held_after: StreamTime,
     /// The last slot that this core knows chosen.
     pub(crate) chosen: Slot,
+    /// The time of that slot. `stream_time` may be far older, on a core whose shards had no events for long.
+    pub(crate) chosen_time: StreamTime,
     /// Under which this replica leads and admits events, or [`Ballot::NONE`].
     pub(crate) ballot: Ballot,
     /// Which other replica leads, if one is known to.
@@ -61,7 +63,7 @@ impl Standing {
     /// The time that a slot would have now, as clients are told. Stream time stands still while nothing is ordered, and
     /// deadlines are judged at the time of a slot to come.
     pub(crate) fn time_to_come(&self) -> StreamTime {
-        self.stream_time.max(StreamTime(self.now.wall_ns.saturating_add_signed(self.clock_ahead_ns)))
+        self.chosen_time.max(StreamTime(self.now.wall_ns.saturating_add_signed(self.clock_ahead_ns)))
     }
 
     /// The other members.

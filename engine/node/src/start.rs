@@ -165,6 +165,7 @@ impl Core {
             clock_ahead_ns: 0,
             outcomes_held_after: assize_wire::StreamTime(u64::MAX),
             chosen: tip.slot,
+            chosen_time: tip.time,
             ballot: Ballot::NONE,
             leader: None,
             listening,

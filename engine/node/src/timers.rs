@@ -97,7 +97,7 @@ impl Firing {
         );
         let keys = (0..).map(|step: u128| EventKey(first.wrapping_add(step)));
         let keys = keys.filter(|key| at.routing.shard_of_key(*key) == shard);
-        let deadline: StreamTime = deadline(at.stream_time, at.time_to_come(), at.ttl_ns());
+        let deadline: StreamTime = deadline(at.chosen_time, at.time_to_come(), at.ttl_ns());
         let (mut events, mut count): (Vec<u8>, u32) = (Vec::new(), 0);
         for (DueEvent { domain, payload }, key) in due.iter().zip(keys) {
             count += u32::from(
@@ -119,9 +119,9 @@ impl Firing {
 }
 
 /// A deadline must lie after its slot's time, and within a TTL of it (W1). The clock may err either way, so it gets
-/// half a TTL. But no slot lies before `published`, and stream time that is ahead of the clocks moves in leaps (N25).
-fn deadline(published: StreamTime, to_come: StreamTime, ttl_ns: u64) -> StreamTime {
-    StreamTime(to_come.0.saturating_add(ttl_ns / 2).max(published.0.saturating_add(ttl_ns)))
+/// half a TTL. But no new slot lies before `chosen`, and stream time that is ahead of the clocks moves in leaps (N25).
+fn deadline(chosen: StreamTime, to_come: StreamTime, ttl_ns: u64) -> StreamTime {
+    StreamTime(to_come.0.saturating_add(ttl_ns / 2).max(chosen.0.saturating_add(ttl_ns)))
 }
 
 /// One batch of a shard is under way at a time, so that timers leave room for clients.
