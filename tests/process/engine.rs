@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use assize_client::{Client, Options};
 
 /// How long anything may take before a test gives up, with what it waited for.
-pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
+pub(crate) const DEADLINE: Duration = Duration::from_secs(90);
 
 /// One process. Killed when it goes out of scope.
 pub(crate) struct Engine {

@@ -20,6 +20,7 @@
 //! | `set_back.rs` | a data directory that is replaced by an older copy |
 //! | `deadly.rs` | an event that ends every process |
 //! | `replicas.rs` | the data directories of a cluster; its processes, and who of them leads |
+//! | `places.rs` | how many clusters run at once |
 //! | `steady.rs` | the load, and what must hold when it is over |
 //! | `devices.rs` | clients of the telemetry domain, and what must hold of their sensors |
 //! | `model.rs` | transfers between items, one after the other, with nothing but a map |
@@ -42,6 +43,7 @@ mod model;
 pub(crate) mod namespaces;
 mod network;
 mod partitions;
+mod places;
 mod proxy;
 mod published_ports;
 mod released;
@@ -55,6 +57,7 @@ mod two_domains;
 mod upgrade;
 
 pub(crate) use devices::telemetry;
+pub(crate) use places::ClusterPlace;
 pub(crate) use released::released_cluster;
-pub(crate) use replicas::{Cluster, ClusterPlace, Running, make_secret};
+pub(crate) use replicas::{Cluster, Running, make_secret};
 pub(crate) use steady::{Steady, check_all, check_results, events};

@@ -4,6 +4,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use super::places::ClusterPlace;
 use super::replicas::{Cluster, REPLICAS};
 use crate::site::text;
 
@@ -30,6 +31,8 @@ pub(crate) fn in_namespaces(test: &str, body: impl FnOnce()) {
         writeln!(std::io::stderr(), "{why}").expect("standard error is open");
         return;
     }
+    // The other process counts only its own cluster.
+    let _place = ClusterPlace::for_load();
     let own = std::env::current_exe().expect("this program");
     let output = unshare(&[&own.display().to_string(), test, "--exact", "--nocapture"]);
     let said = text(&output);

@@ -1,13 +1,13 @@
 //! The data directories of a cluster, and its processes.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Condvar, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use assize_client::{Client, Options};
 use tempfile::TempDir;
 
+use super::places::ClusterPlace;
 use crate::engine::{DEADLINE, Engine};
 use crate::rng::Rng;
 use crate::site::{LOOPBACK, Peers, Settings, Site, assize, free_ports, text};
@@ -30,17 +30,31 @@ impl Cluster {
 
     /// The same with room for so many events, which one checkpoint covers.
     pub(crate) fn for_events(events: u64) -> Cluster {
-        Cluster::of(&roomy(), keys_for(events), |_| {})
+        Cluster::for_load(&roomy(), keys_for(events))
     }
 
     /// The same on disks that are made for its data directories.
     pub(crate) fn on_disks(events: u64, make: impl FnMut(&Path)) -> Cluster {
-        Cluster::of(&roomy(), keys_for(events), make)
+        Cluster::formatted_at(ClusterPlace::for_load(), &roomy(), keys_for(events), make)
     }
 
     /// With these settings, as far as they are not those of each replica.
-    pub(crate) fn of(settings: &Settings, warden_capacity: u64, mut prepare: impl FnMut(&Path)) -> Cluster {
-        let mut cluster = Cluster::placed(settings, CORE_MAPS, |_, data| prepare(data));
+    pub(crate) fn of(settings: &Settings, warden_capacity: u64, prepare: impl FnMut(&Path)) -> Cluster {
+        Cluster::formatted_at(ClusterPlace::take(), settings, warden_capacity, prepare)
+    }
+
+    /// The same for a steady load.
+    pub(crate) fn for_load(settings: &Settings, warden_capacity: u64) -> Cluster {
+        Cluster::formatted_at(ClusterPlace::for_load(), settings, warden_capacity, |_| {})
+    }
+
+    fn formatted_at(
+        place: ClusterPlace,
+        settings: &Settings,
+        warden_capacity: u64,
+        mut prepare: impl FnMut(&Path),
+    ) -> Cluster {
+        let mut cluster = Cluster::at(place, settings, CORE_MAPS, |_, data| prepare(data));
         let agreed = format!(
             "--cluster c1 --routing-seed 5 --body-seed 6 --replicas 3 --warden-capacity {warden_capacity} \
              --entity-capacity 4Ki"
@@ -54,9 +68,17 @@ impl Cluster {
     pub(crate) fn placed(
         settings: &Settings,
         core_maps: [(&[&[u16]], bool); REPLICAS],
+        prepare: impl FnMut(usize, &Path),
+    ) -> Cluster {
+        Cluster::at(ClusterPlace::take(), settings, core_maps, prepare)
+    }
+
+    fn at(
+        place: ClusterPlace,
+        settings: &Settings,
+        core_maps: [(&[&[u16]], bool); REPLICAS],
         mut prepare: impl FnMut(usize, &Path),
     ) -> Cluster {
-        let place = ClusterPlace::take();
         let folder = tempfile::Builder::new()
             .prefix("cluster-")
             .tempdir_in(env!("CARGO_TARGET_TMPDIR"))
@@ -120,28 +142,6 @@ fn roomy() -> Settings {
 /// Of each shard: the load goes on for as long as a scenario takes, and keys are not spread evenly.
 fn keys_for(events: u64) -> u64 {
     events / 2 + (512 << 10)
-}
-
-/// One of the few places for a cluster. With more clusters at once, replicas would wait so long for a CPU that their
-/// peers take them for gone.
-pub(crate) struct ClusterPlace(());
-
-static PLACES_TAKEN: (Mutex<usize>, Condvar) = (Mutex::new(0), Condvar::new());
-const CLUSTERS_AT_ONCE: usize = 3;
-
-impl ClusterPlace {
-    pub(crate) fn take() -> ClusterPlace {
-        let (taken, freed) = &PLACES_TAKEN;
-        *freed.wait_while(taken.lock().unwrap(), |taken| *taken >= CLUSTERS_AT_ONCE).unwrap() += 1;
-        ClusterPlace(())
-    }
-}
-
-impl Drop for ClusterPlace {
-    fn drop(&mut self) {
-        *PLACES_TAKEN.0.lock().unwrap() -= 1;
-        PLACES_TAKEN.1.notify_one();
-    }
 }
 
 pub(crate) fn make_secret(path: &Path) {

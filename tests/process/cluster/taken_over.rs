@@ -19,7 +19,7 @@ const CHECKPOINTS: usize = 4;
 fn c7_a_follower_that_was_gone_for_long_takes_a_checkpoint_over_and_goes_on() {
     let mut rng = Rng::announced("take over");
     let events = events(60_000);
-    let cluster = Cluster::of(&Settings::small(), KEYS, |_| {});
+    let cluster = Cluster::for_load(&Settings::small(), KEYS);
     let mut running = Running::start(&cluster);
     let load = Steady::start(&cluster, events);
     load.wait_for(10, &mut rng);
@@ -45,7 +45,7 @@ fn r3_a_replica_that_computed_wrongly_is_rebuilt_and_is_one_of_them_again() {
     const WRONG: usize = 2;
     let mut rng = Rng::announced("rebuild");
     let events = events(60_000);
-    let cluster = Cluster::of(&Settings { allow_faults: true, ..Settings::small() }, KEYS, |_| {});
+    let cluster = Cluster::for_load(&Settings { allow_faults: true, ..Settings::small() }, KEYS);
     // The others have a leader before it comes.
     let engines = cluster.sites.iter().enumerate();
     let engines = engines.map(|(replica, site)| (replica != WRONG).then(|| site.spawn()));

@@ -22,7 +22,7 @@ const SENSOR: &str = "sensor:900:1";
 fn two_domains_keep_their_books_while_a_replica_dies() {
     let mut rng = Rng::announced("two domains");
     let events = events(40_000);
-    let cluster = Cluster::of(&Settings::small(), KEYS, |_| {});
+    let cluster = Cluster::for_load(&Settings::small(), KEYS);
     let mut running = Running::start(&cluster);
     let load = Steady::start(&cluster, events);
     let devices = Devices::start(&cluster, &mut rng);
