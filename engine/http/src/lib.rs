@@ -94,6 +94,8 @@ pub use kafka::KafkaNews;
 pub use leadership::{Leadership, LeadershipBody, LeadershipProblem};
 pub use limits::HttpLimits;
 pub use listing::Walk;
+#[doc(hidden)]
+pub use listing::{cursor_of, place_of};
 pub use local::{LocalError, LocalReader};
 pub use members::{Changing, MembersProblem, Wanted};
 pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, Outcomes, OutcomesStart, Tap};

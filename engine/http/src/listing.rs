@@ -48,11 +48,13 @@ pub(crate) async fn list(
     let domain = domain_of(&faces.domains, &DomainName::Name(domain))?;
     let owner = of.map(|owner| entity_of(&faces.domains, domain, &owner)).transpose()?;
     kind.iter().try_for_each(|kind| check_kind(&faces.domains, domain, kind))?;
-    let from = from.map_or(Some((0, 0)), |text| place_of(faces.about.began, &text)).ok_or_else(|| {
-        Problem::malformed(
-            "`from` is no `next` that this replica gave since its start: begin the list again".to_owned(),
-        )
-    })?;
+    let from = from.map_or(Some((0, 0)), |text| place_of(&start_name(faces.about.began), &text)).ok_or_else(
+        || {
+            Problem::malformed(
+                "`from` is no `next` that this replica gave since its start: begin the list again".to_owned(),
+            )
+        },
+    )?;
     let within = faces.limits.request_timeout;
     timeout(within, page(&faces, domain, (owner, kind.as_deref()), from))
         .await
@@ -94,7 +96,7 @@ async fn page(
     let (mut entities, mut steps) = (Vec::new(), 0);
     while usize::from(shard) < readings.shards.len() {
         if entities.len() >= PAGE_ENTITIES || steps == PAGE_STEPS {
-            let next = format!("{}.{shard}.{from}", start_name(faces.about.began));
+            let next = cursor_of(&start_name(faces.about.began), (shard, from));
             return Ok(EntityPage { entities, next: Some(next) });
         }
         let (mut candidates, next) = step(faces, ShardId(shard), domain, from).await?;
@@ -127,8 +129,16 @@ pub(crate) async fn step(
     stepped.ok().flatten().ok_or_else(|| Problem::unanswered(faces.limits.request_timeout))
 }
 
-fn place_of(began: Instant, text: &str) -> Option<(u16, u32)> {
-    let (shard, from) = text.strip_prefix(&start_name(began))?.strip_prefix('.')?.split_once('.')?;
+/// The `next` of a page, as the start of this name gives it.
+#[must_use]
+pub fn cursor_of(start: &str, (shard, from): (u16, u32)) -> String {
+    format!("{start}.{shard}.{from}")
+}
+
+/// The reverse. Nothing for the cursor of another start.
+#[must_use]
+pub fn place_of(start: &str, text: &str) -> Option<(u16, u32)> {
+    let (shard, from) = text.strip_prefix(start)?.strip_prefix('.')?.split_once('.')?;
     Some((shard.parse().ok()?, from.parse().ok()?))
 }
 

@@ -3,6 +3,7 @@
 //! This crate never starts a replica. It stands apart from `tests/support`, so that the tests of a low crate do not
 //! wait for the high ones to build.
 
+mod bookmark;
 mod checkpoint;
 mod configuration;
 mod envelope;
@@ -46,7 +47,7 @@ pub fn targets() -> impl Iterator<Item = Target> {
 }
 
 /// The targets with several parsers.
-pub fn groups() -> [Target; 11] {
+pub fn groups() -> [Target; 12] {
     [
         group("journal", journal::journal, journal::seeds),
         group("superblock", superblock::superblock, superblock::seeds),
@@ -59,6 +60,7 @@ pub fn groups() -> [Target; 11] {
         group("identity", identity::identity, identity::seeds),
         group("configuration", configuration::configuration, configuration::seeds),
         group("envelope", envelope::envelope, envelope::seeds),
+        group("bookmark", bookmark::bookmark, bookmark::seeds),
     ]
 }
 

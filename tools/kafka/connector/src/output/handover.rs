@@ -8,8 +8,9 @@ use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer as _};
 use serde_json::json;
 
-use super::position::{Layout, Place, Position, Standing, States, place_after, position_of};
+use super::position::{Layout, Place, Position, States, place_after, position_of};
 use super::records::{Piece, partition_of};
+use super::standing::Standing;
 use super::tails::{Seen, Tails};
 use crate::brokers::{self, PATIENCE, Producer};
 use crate::native::Fetched;

@@ -3,7 +3,8 @@
 //! | file | is |
 //! |---|---|
 //! | `writer.rs` | the task that commits transactions |
-//! | `position.rs` | how far Kafka has the outcomes, and what that means for this cluster |
+//! | `position.rs` | how far Kafka has the outcomes |
+//! | `standing.rs` | what that means for this cluster |
 //! | `handover.rs` | what a writer finds in the topics, and how it writes to them |
 //! | `tails.rs` | the last records of partitions |
 //! | `stream.rs` | the thread that follows the outcomes |
@@ -15,6 +16,7 @@ pub(crate) mod handover;
 mod outcome;
 pub(crate) mod position;
 mod records;
+pub(crate) mod standing;
 mod stream;
 pub(crate) mod tails;
 pub(crate) mod writer;

@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use super::fill::Fill;
 use super::handover::{Found, Holder};
-use super::position::{Standing, States, place_after};
+use super::position::{States, place_after};
+use super::standing::Standing;
 use super::stream::{self, Followed};
 use super::tails::Tails;
 use crate::task::Task;
