@@ -54,8 +54,8 @@ impl Budget {
     /// All that the capacities allow lies in memory.
     pub const ALL: Budget = Budget { keys: u32::MAX, entities: u32::MAX, prewarm: true, grain: Grain::USUAL };
 
-    /// What an entry of the ring takes, with its share of the index.
-    pub const KEY_BYTES: u64 = 64;
+    /// What an entry of the ring takes, with its check and its share of the index.
+    pub const KEY_BYTES: u64 = 66;
 
     /// What a cold key takes in its table.
     pub const COLD_KEY_BYTES: u64 = 5;

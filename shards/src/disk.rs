@@ -60,6 +60,8 @@ pub enum Damage {
     Disk(Place),
     /// The record of an unchanged entity has changed (G19).
     Record(Name),
+    /// A key, or the answer that it keeps, has changed in memory (W6).
+    Key,
     /// The summary of a run, or a table of cold keys, has changed in memory (G19).
     Summary,
     /// The entities on the disk do not come to the sum of their checkpoint (G18).
@@ -75,6 +77,7 @@ impl fmt::Display for Damage {
             Damage::Record(name) => {
                 write!(f, "entity {} of domain {} has changed in memory by itself", name.id(), name.domain())
             }
+            Damage::Key => f.write_str("a key or its stored answer has changed in memory by itself"),
             Damage::Summary => {
                 f.write_str("an index of what lies on the disk has changed in memory by itself")
             }

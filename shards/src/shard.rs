@@ -46,7 +46,7 @@ use assize_domain::{DomainRegistry, Entities as EntityList};
 use assize_wire::annex::Detail;
 use assize_wire::canary::{self, Canary};
 use assize_wire::routing::Routing;
-use assize_wire::{EventKey, Hash, LogicVersions, Members, ReplicaId, ShardId, Slot};
+use assize_wire::{EngineVersion, EventKey, Hash, LogicVersions, Members, ReplicaId, ShardId, Slot};
 
 use crate::arbiter::{Arbiter, Composer, PanicGuard, Plan, Rules, Sheet};
 use crate::budget::Budget;
@@ -606,7 +606,12 @@ impl Shard {
         let SlotWork { ordered, checkpoint, .. } = &self.slots[self.examined];
         let (manifest, checkpoint) = (&ordered.manifest, *checkpoint);
         let (slot, time, flagged) = (manifest.slot, manifest.time, manifest.checkpoint);
+        let had_sum: bool = self.logic.engine() >= EngineVersion::V7;
         manifest.switches().for_each(|version| self.logic.set(version));
+        // W7: older heads have no sum, so replicas that started from different ones begin theirs together.
+        if !had_sum && self.logic.engine() >= EngineVersion::V7 {
+            self.warden.sum_from_here(0);
+        }
         if let Some(list) = manifest.list().cloned() {
             self.take_parameters(&list, time);
         }

@@ -202,6 +202,8 @@ pub enum Canary {
     DurableBeforeFence,
     /// J4: the journal's head moves when the disk gets the write.
     HeadMovesBeforeFlush,
+    /// W6: a key is written although its check does not match.
+    KeyWrittenUnchecked,
 }
 
 impl Canary {
@@ -304,6 +306,7 @@ impl Canary {
         Canary::SelectedBeforeFence,
         Canary::DurableBeforeFence,
         Canary::HeadMovesBeforeFlush,
+        Canary::KeyWrittenUnchecked,
     ];
 }
 

@@ -19,7 +19,8 @@
 //! | 32..40 | number of the next key |
 //! | 40..48 | number of the key that was the next one at the flagged slot before this one |
 //! | 48..80 | digest of the entities |
-//! | 80..112 | digest of the live keys from that number on, in order |
+//! | 80..112 | digest of the live keys from that number on, in order; from version 7 only 24 bytes of it |
+//! | 104..112 | from version 7: the sum of the xxh3-64 hashes of all keys since the switch to it, live or not (W7) |
 //! | 112..152 | the versions of the domains' logic: how many (2), 0 (6), of each domain 2, version 2; then 0 |
 //!
 //! In a replica's own log a head may be followed by the list of its runs (G13): of each, the oldest first, its id (8),
@@ -35,7 +36,7 @@ use zerocopy::little_endian::{U16, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use crate::logic::RawLogic;
-use crate::{DomainId, EntityId, Hash, LogicVersions, ShardId, Slot, StreamTime};
+use crate::{DomainId, EngineVersion, EntityId, Hash, LogicVersions, ShardId, Slot, StreamTime};
 
 /// A shard's part of a checkpoint, but for the entities and keys themselves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +58,8 @@ pub struct PartHead {
     pub keys_digested_from: u64,
     /// Of the entities.
     pub entities_digest: SumDigest,
-    /// Of the live keys from `keys_digested_from` on, a [`ListDigest`]: older ones were compared before.
+    /// Of the live keys from `keys_digested_from` on, a [`ListDigest`]. From version 7 the sum of all keys takes the
+    /// place of its last bytes.
     pub keys_digest: Hash,
     /// What evaluates from the next slot on (R5).
     pub logic: LogicVersions,
@@ -79,6 +81,27 @@ impl PartHead {
             keys_digest: ListDigest::default().hash(),
             logic: LogicVersions::NONE,
         }
+    }
+
+    /// The same with this sum of all keys, if its version has one (W7).
+    #[must_use]
+    pub fn with_keys_sum(mut self, sum: u64) -> PartHead {
+        if self.logic.engine() >= EngineVersion::V7 {
+            self.keys_digest.0[KEYS_SUM_AT..].copy_from_slice(&sum.to_le_bytes());
+        }
+        self
+    }
+
+    /// The sum of all keys. Below version 7 it means nothing.
+    #[must_use]
+    pub fn keys_sum(&self) -> u64 {
+        u64::from_le_bytes(self.keys_digest.0[KEYS_SUM_AT..].try_into().expect("eight bytes"))
+    }
+
+    /// Whether this is the digest of its live keys from `keys_digested_from` on.
+    #[must_use]
+    pub fn has_keys(&self, digest: &ListDigest) -> bool {
+        PartHead { keys_digest: digest.hash(), ..*self }.with_keys_sum(self.keys_sum()) == *self
     }
 
     /// Its bytes.
@@ -345,6 +368,9 @@ pub const ENTITY_HEAD_BYTES: usize = 19;
 /// Bytes of a key.
 pub const SAVED_KEY_BYTES: usize = 56;
 
+/// Where the sum of all keys lies in their digest.
+const KEYS_SUM_AT: usize = 24;
+
 const _: () = assert!(PART_HEAD_BYTES == 152, "the table above is the layout");
 
 #[cfg(test)]
@@ -384,6 +410,24 @@ mod tests {
         for length in 0..bytes.len() {
             assert!(PartHead::parse(&bytes[..length]).is_err());
         }
+    }
+
+    #[test]
+    fn w7_only_a_head_of_version_7_has_the_sum_of_all_keys() {
+        let mut keys = ListDigest::default();
+        keys.add(b"keys");
+        let mut head = PartHead { keys_digest: keys.hash(), ..head() };
+        head.logic.set(LogicVersion { domain: crate::version::ENGINE, version: 6 });
+        assert_eq!(head.with_keys_sum(5), head, "released programs compare all 32 bytes");
+        assert!(head.has_keys(&keys));
+        let mut other = head;
+        other.keys_digest.0[31] ^= 1;
+        assert!(!other.has_keys(&keys));
+
+        head.logic.set(LogicVersion { domain: crate::version::ENGINE, version: 7 });
+        let head = head.with_keys_sum(5);
+        assert_eq!((head.keys_sum(), &head.encode()[104..112]), (5, &5u64.to_le_bytes()[..]));
+        assert!(head.has_keys(&keys) && !head.has_keys(&ListDigest::default()));
     }
 
     #[test]

@@ -280,7 +280,8 @@ impl Shard {
             entities_digest: taking.entities_digest,
             keys_digest: taking.keys_digest.hash(),
             logic: taking.logic,
-        };
+        }
+        .with_keys_sum(self.warden.saved_sum());
         out.extend_from_slice(&head.encode());
         out.extend_from_slice(&list);
         CheckpointStep::Record(PartRecord::Head { head, records: taking.records })

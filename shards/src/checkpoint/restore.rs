@@ -169,6 +169,7 @@ impl ShardRestore {
                 expected: head.keys_next,
             });
         }
+        self.shard.warden.sum_from_here(head.keys_sum());
         self.shard.entities_executed = self.shard.entities.present() + (head.entities - entities);
         if self.has_runs {
             // The rows themselves are compared with the head by each full merge and each backup (G18).

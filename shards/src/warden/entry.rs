@@ -191,6 +191,6 @@ const CHECK_BYTES: usize = size_of::<u64>();
 const _: () = assert!(LENGTH_SHIFT + 5 == 64, "the packed word is full");
 const _: () = assert!(STRIPE_EVENTS_MAX <= 1 << INDEX_BITS, "an index fits its bits");
 const _: () = assert!(
-    size_of::<[u64; ENTRY_WORDS]>() + 2 * size_of::<u32>() <= 64,
-    "an entry and its two index slots are at most 64 bytes"
+    size_of::<[u64; ENTRY_WORDS]>() + 2 * size_of::<u32>() + size_of::<super::checks::Check>() <= 66,
+    "an entry, its two index slots and its check are at most 66 bytes"
 );

@@ -1,9 +1,9 @@
 //! **Warden**: at most one evaluation of a key within the TTL of stream time (W1 to W3).
 //!
-//! A table of a fixed size, 64 bytes an entry all in: a ring of entries in arrival order and an index of ring
-//! positions. Arrival order is time order, so the expired entries are a prefix of the ring; which they are is found by
-//! a search for where the live ones begin, and decided by stream time alone. Removing them physically is another
-//! matter, done one entry an insert, when the ring is full; nothing that is answered depends on it.
+//! A table of a fixed size, 66 bytes an entry all in: a ring of entries in arrival order, their checks, and an index of
+//! ring positions. Arrival order is time order, so the expired entries are a prefix of the ring; which they are is
+//! found by a search for where the live ones begin, and decided by stream time alone. Removing them physically is
+//! another matter, done one entry an insert, when the ring is full; nothing that is answered depends on it.
 //!
 //! *Seen* is apart from *decided*: [`Warden::look`] and [`Warden::admit`] work before evaluation, from the event's
 //! bytes and this table, so that the next stripes can be checked while this one waits for loans; [`Warden::decide`]
@@ -20,6 +20,7 @@
 //! * `next - live <= capacity`: a live entry is never evicted;
 //! * a key has at most one index slot, and it points to the key's newest entry.
 
+mod checks;
 mod cold;
 mod entry;
 mod lifetime;
@@ -40,6 +41,7 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::outcome::Status;
 use assize_wire::{EventKey, Slot, StreamTime};
 
+use checks::{Check, KeySum};
 use cold::Cold;
 pub use cold::TablePiece;
 pub use entry::First;
@@ -64,6 +66,9 @@ use saving::Saving;
 /// [`Warden::look`] and, if it is absent and fit to run, [`Warden::admit`]; later [`Warden::decide`] for each admitted.
 pub struct Warden {
     ring: Vec<[u64; ENTRY_WORDS]>,
+    /// By ring position, of the entries that are decided.
+    checks: Vec<Check>,
+    sum: KeySum,
     index: Index,
     hasher: RandomState,
     cold: Cold,
@@ -152,6 +157,8 @@ impl Warden {
         let positions = u32::try_from(entries).expect("a Warden's ring is counted in 32 bits");
         Warden {
             ring: vec![[0; ENTRY_WORDS]; entries],
+            checks: vec![0; entries],
+            sum: KeySum::default(),
             index: Index::new(positions),
             hasher: RandomState::with_seeds(seed, !seed, seed.rotate_left(32), 0x57),
             cold: Cold::new(seed, grain),
@@ -200,6 +207,7 @@ impl Warden {
         let entries: usize = Warden::entries_within(budget, capacity);
         if entries > self.ring.len() && self.first == self.next {
             (self.ring, self.index) = (vec![[0; ENTRY_WORDS]; entries], Index::new(entries as u32));
+            self.checks = vec![0; entries];
         }
     }
 
@@ -321,6 +329,7 @@ impl Warden {
     #[inline(always)]
     pub fn decide(&mut self, seen: Seen, status: Status, reason: u16, response: &[u8], checked: bool) {
         Entry::decide(self.words(seen.0), status, reason, response, checked);
+        self.seal(seen.0);
     }
 
     /// One bit of the newest response that lies here turns over, if there is one: a rehearsed fault.
@@ -338,6 +347,7 @@ impl Warden {
     /// A fault that only canary builds have: the key lives on from now.
     pub(crate) fn renew(&mut self, seen: Seen) {
         self.words(seen.0)[TIME_WORD] = self.now.0;
+        self.note_check(self.position(seen.0));
     }
 
     /// How the first submission ended, and where.
@@ -365,7 +375,7 @@ impl Warden {
     /// Bytes of the whole table.
     #[cfg(test)]
     fn table_bytes(&self) -> usize {
-        self.ring.len() * size_of::<[u64; ENTRY_WORDS]>() + Index::bytes_for(self.ring.len())
+        size_of_val(&self.ring[..]) + size_of_val(&self.checks[..]) + Index::bytes_for(self.ring.len())
     }
 
     /// Panics when a promise at the head of this file is broken.
@@ -434,7 +444,11 @@ impl Warden {
         let position = self.position(self.first);
         if let Some(saving) = &mut self.saving {
             let entry = Entry::from_words(self.ring[position as usize]);
-            saving.keep(self.first, entry, (self.written, self.cold.stored));
+            saving.keep(
+                self.first,
+                (entry, self.checks[position as usize]),
+                (self.written, self.cold.stored),
+            );
         }
         // A key that came again after its TTL has its slot on the newer entry; that one stays.
         self.index.remove(self.hash(self.key_at(position)), position);

@@ -14,9 +14,10 @@ use core::fmt;
 use assize_wire::checkpoint::{ListDigest, SAVED_KEY_BYTES};
 use assize_wire::{Slot, StreamTime};
 
+use super::checks::{Check, is_intact};
 use super::entry::{ENTRY_WORDS, Entry};
 use super::{KeyLifetime, KeysAt, Warden};
-use crate::disk::Disk;
+use crate::disk::{Damage, Disk};
 
 /// A checkpoint of a Warden that is being taken.
 ///
@@ -29,7 +30,7 @@ pub(super) struct Saving {
     digested: u64,
     /// Number of the entry after the last one.
     end: u64,
-    kept: VecDeque<Entry>,
+    kept: VecDeque<(Entry, Check)>,
     kept_from: u64,
 }
 
@@ -56,7 +57,7 @@ pub struct SavedKeys {
 impl Saving {
     /// An entry leaves the ring, of which those below `written` are written, and those below `stored` durable.
     #[inline(never)]
-    pub(super) fn keep(&mut self, number: u64, entry: Entry, (written, stored): (u64, u64)) {
+    pub(super) fn keep(&mut self, number: u64, entry: (Entry, Check), (written, stored): (u64, u64)) {
         if (written.min(self.digested)..self.end).contains(&number)
             && (number >= stored || !self.kept.is_empty())
         {
@@ -84,6 +85,7 @@ impl Warden {
         let live = self.first_live(now);
         let (end, digested_from) = (self.next, self.flagged);
         self.written = self.written.max(live);
+        self.sum.cut(end);
         let digested = digested_from.max(live);
         self.saving = Some(Saving { digested, end, kept: VecDeque::new(), kept_from: 0 });
         KeyNumbers { live, next: end, digested_from }
@@ -196,7 +198,8 @@ impl Warden {
         Some(SavedKeys { first, next })
     }
 
-    /// Appends the keys from `first` on, up to `end` or the end of their record. Says where they end.
+    /// Appends the keys from `first` on, up to `end` or the end of their record. Says where they end; nothing
+    /// while they are read, or if one is damaged (W6).
     fn copy(&mut self, first: u64, end: u64, out: &mut Vec<u8>, disk: &mut Disk) -> Option<u64> {
         let kept: Option<&Saving> = self.saving.as_ref().filter(|saving| !saving.kept.is_empty());
         let kept = kept.filter(|saving| first < saving.end);
@@ -207,14 +210,21 @@ impl Warden {
             out.extend_from_slice(&keys[..count as usize * SAVED_KEY_BYTES]);
             return Some(first + count);
         }
+        let before: usize = out.len();
         out.reserve((end - first) as usize * SAVED_KEY_BYTES);
         for number in first..end {
-            let entry: Entry = match kept {
+            let (entry, check): (Entry, Check) = match kept {
                 Some(saving) if number < self.first => saving.kept[(number - saving.kept_from) as usize],
-                _ => self.entry(number),
+                _ => (self.entry(number), self.checks[self.position(number) as usize]),
             };
+            let bytes: [u8; SAVED_KEY_BYTES] = entry.to_bytes();
+            if !is_intact(&bytes, check) {
+                disk.damage.get_or_insert(Damage::Key);
+                out.truncate(before);
+                return None;
+            }
             assert!(entry.is_decided(), "{} is seen and not decided", entry.key());
-            out.extend_from_slice(&entry.to_bytes());
+            out.extend_from_slice(&bytes);
         }
         Some(end)
     }
@@ -303,6 +313,7 @@ impl Warden {
             self.next += 1;
             let position = self.position(number);
             self.ring[position as usize] = entry.words();
+            self.note_check(position);
             self.index.insert(hash, position);
         }
         (self.saved, self.written, self.flagged) = (self.next, self.next, self.next);

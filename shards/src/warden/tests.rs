@@ -10,7 +10,7 @@ use assize_wire::Hash;
 use assize_wire::checkpoint::ListDigest;
 
 use crate::FirstResponse;
-use crate::disk::Disk;
+use crate::disk::{Damage, Disk};
 
 const TTL: u64 = 10;
 
@@ -138,10 +138,10 @@ fn v12_keys_keep_a_longer_ttl_until_its_last_deadline_has_passed() {
 }
 
 #[test]
-fn an_entry_takes_at_most_64_bytes_all_in_and_the_table_never_grows_by_itself() {
+fn an_entry_takes_at_most_66_bytes_all_in_and_the_table_never_grows_by_itself() {
     let mut warden = Warden::new(1000, TTL, 1);
     let bytes = warden.table_bytes();
-    assert!(bytes <= 64 * (1000 + warden_reserve(1000)), "{bytes} bytes");
+    assert!(bytes <= 66 * (1000 + warden_reserve(1000)), "{bytes} bytes");
     let mut key = 0;
     for slot in 1..=100 {
         warden.begin(Slot(slot), StreamTime(slot * TTL));
@@ -339,6 +339,92 @@ fn c7_what_is_digested_follows_from_the_flagged_slots_and_not_from_what_is_writt
     for (at_slot_before, ahead, written) in [(true, 2, 1), (false, 0, 7), (false, 5, 2), (false, 7, 0)] {
         assert_eq!(digest_after(at_slot_before, ahead), (taken, written));
     }
+}
+
+#[test]
+fn w6_a_key_with_any_wrong_bit_is_not_written() {
+    for bit in 0..ENTRY_WORDS * 64 {
+        let (mut warden, mut disk) = (Warden::with_ring(4, 5, TTL, 5, Grain::USUAL), Disk::default());
+        stripe(&mut warden, 1, 100, 0..3);
+        let _ = warden.begin_saving(StreamTime(100));
+        warden.ring[1][bit / 64] ^= 1 << (bit % 64);
+        let mut payload = vec![7];
+        assert_eq!(warden.write_rest(9, &mut payload, &mut disk), None, "bit {bit}");
+        assert_eq!((payload, disk.damage, warden.unwritten()), (vec![7], Some(Damage::Key), 3), "bit {bit}");
+    }
+}
+
+/// The checkpoint that would have digested it has failed, and the next one digests only later keys.
+#[test]
+fn w6_a_key_that_was_damaged_since_it_was_written_is_not_written_again() {
+    let (mut warden, mut disk) = (Warden::with_ring(4, 5, TTL, 5, Grain::USUAL), Disk::default());
+    stripe(&mut warden, 1, 100, 0..3);
+    assert!(warden.write_ahead(3, &mut Vec::new(), &mut disk).is_some() && disk.damage.is_none());
+    assert!(warden.flip_response());
+    warden.note_flagged();
+    warden.write_again(0);
+    assert_eq!((warden.write_ahead(3, &mut Vec::new(), &mut disk), disk.damage), (None, Some(Damage::Key)));
+}
+
+#[test]
+fn w6_a_damaged_key_that_has_left_the_ring_is_not_written_either() {
+    let (mut warden, mut disk) = (Warden::with_ring(4, 5, TTL, 5, Grain::USUAL), Disk::default());
+    stripe(&mut warden, 1, 100, 0..3);
+    assert!(warden.flip_response());
+    let _ = warden.begin_saving(StreamTime(100));
+    stripe(&mut warden, 2, 100 + TTL, 3..7);
+    stripe(&mut warden, 3, 100 + 2 * TTL, 7..11);
+    assert!(warden.first > 2);
+    assert_eq!((warden.write_rest(9, &mut Vec::new(), &mut disk), disk.damage), (None, Some(Damage::Key)));
+}
+
+/// Neither takes a checkpoint at the flagged slot behind the key that differs. It has expired by the next one.
+#[test]
+fn w7_a_key_that_was_recorded_wrong_shows_in_every_later_checkpoint() {
+    let saved = |first: u128| {
+        let mut warden = Warden::with_ring(4, 5, TTL, 5, Grain::USUAL);
+        stripe(&mut warden, 1, 100, first..first + 1);
+        warden.note_flagged();
+        stripe(&mut warden, 2, 100 + TTL, 4..7);
+        let _ = warden.begin_saving(StreamTime(100 + TTL));
+        (save(&mut warden, 9), warden.saved_sum())
+    };
+    let (sound, wrong) = (saved(0), saved(1));
+    assert_eq!(sound.0, wrong.0);
+    assert_ne!(sound.1, wrong.1);
+}
+
+/// Stripes are examined ahead of those that run, so a key may be decided after a checkpoint or the sum has begun.
+#[test]
+fn w7_the_sum_has_the_keys_from_its_beginning_to_the_checkpoint_whenever_they_are_decided() {
+    let sum = |is_late: bool, is_restored: bool| {
+        let mut warden = Warden::with_ring(9, 12, TTL, 5, Grain::USUAL);
+        warden.begin(Slot(1), StreamTime(100));
+        let mut open = Vec::new();
+        for number in 0..4 {
+            let (key, hash) = (EventKey(number), warden.hash(EventKey(number)));
+            let Look::Absent(vacancy) = warden.look(hash, key, 0) else { panic!("it is new") };
+            open.push(warden.admit(vacancy, hash, key, 0, StreamTime(101), 0).unwrap());
+            if !is_late {
+                open.drain(..).for_each(|seen| warden.decide(seen, Status::Applied, 0, &[], true));
+            }
+            match number {
+                0 => warden.sum_from_here(0),
+                1 if is_restored => {
+                    let _ = (warden.begin_saving(StreamTime(100)), save(&mut warden, 9));
+                    warden.sum_from_here(warden.saved_sum());
+                }
+                2 => _ = warden.begin_saving(StreamTime(100)),
+                _ => {}
+            }
+        }
+        open.drain(..).for_each(|seen| warden.decide(seen, Status::Applied, 0, &[], true));
+        let hash = |number| assize_wire::routing::hash_of_body(&warden.entry(number).to_bytes(), 0);
+        assert_eq!(warden.saved_sum(), hash(1).wrapping_add(hash(2)), "{is_late}, {is_restored}");
+    };
+    [(false, false), (true, false), (false, true)]
+        .into_iter()
+        .for_each(|(late, restored)| sum(late, restored));
 }
 
 #[test]

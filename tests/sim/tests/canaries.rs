@@ -66,6 +66,7 @@ const CAUGHT: &[Row] = &[
 const CAUGHT_IN_A_CLUSTER: &[(Canary, &[&str])] = &[
     (Canary::LogicNotRestored, &["outputs", "copies", "assertion"]),
     (Canary::ActivateUncompared, &["compared"]),
+    (Canary::KeyWrittenUnchecked, &["compared"]),
     (Canary::NameNotHashed, &["outputs"]),
     (Canary::SharedKeyMissed, &["outputs"]),
     (Canary::GapTaken, &["outputs"]),
@@ -194,6 +195,9 @@ fn each_canary_of_clusters_is_found_out() {
             }
             Canary::AloneForEver => {
                 run_case(ClusterWorld::deposed_after_growing, seed).err().filter(is_theirs)
+            }
+            Canary::KeyWrittenUnchecked => {
+                run_case(ClusterWorld::damaged_beside_one_peer, seed).err().filter(is_theirs)
             }
             Canary::VoteByIdAlone => run_case(ClusterWorld::joined_twice, seed).err().filter(is_theirs),
             _ => run_cluster_with(kind, seed, provoked(seed)).err().filter(is_theirs),

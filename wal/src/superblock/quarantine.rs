@@ -3,7 +3,7 @@
 use alloc::format;
 use core::fmt;
 
-use assize_wire::{Hash, ShardId, Slot};
+use assize_wire::{EngineVersion, Hash, ShardId, Slot};
 
 /// What put a replica into quarantine: its arithmetic, memory or disk is in doubt. Durable; it ends only by rebuilding
 /// (R3).
@@ -68,6 +68,15 @@ impl Quarantine {
         found: Hash::ZERO,
     };
 
+    /// A shard has found its keys or entities damaged. A program below version 7 may still open the disk, and refuses
+    /// a kind that it does not know. So until then this is a wrong state, without digests.
+    #[must_use]
+    pub fn of_damage(slot: Slot, shard: ShardId, engine: EngineVersion) -> Quarantine {
+        let kind: QuarantineKind =
+            if engine >= EngineVersion::V7 { QuarantineKind::Damage } else { QuarantineKind::State };
+        Quarantine { kind, slot, shard: Some(shard), ..Quarantine::REBUILD }
+    }
+
     /// Whether what is evaluated here is to be replaced.
     #[must_use]
     pub fn is_rebuild(&self) -> bool {
@@ -127,7 +136,7 @@ impl fmt::Display for Quarantine {
                 "{place}: outcomes with digest {expected} were published before the restart, and the same stripe now gives \
                  {found}"
             ),
-            QuarantineKind::State => write!(
+            QuarantineKind::State if expected != found => write!(
                 f,
                 "{place}: the other replicas agree on a state with digest {expected} after it, this one has {found}"
             ),
@@ -140,7 +149,9 @@ impl fmt::Display for Quarantine {
                 "this disk may hold the only copy of answered events, up to slot {slot}. Keep it, and take a backup of it \
                  (assizectl backup take)"
             ),
-            QuarantineKind::Damage => write!(f, "{place}: keys or entities are damaged, on the disk or in memory"),
+            QuarantineKind::State | QuarantineKind::Damage => {
+                write!(f, "{place}: keys or entities are damaged, on the disk or in memory")
+            }
             // Of no slot.
             QuarantineKind::Rebuild => {
                 f.write_str("what was evaluated here is replaced by a checkpoint of the others")

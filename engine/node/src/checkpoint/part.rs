@@ -445,7 +445,7 @@ impl Part {
         }
         let expected =
             if self.runs.is_some() { self.of_engine } else { (head.entities, head.entities_digest) };
-        if (self.entities, self.entities_digest) != expected || self.keys_digest.hash() != head.keys_digest {
+        if (self.entities, self.entities_digest) != expected || !head.has_keys(&self.keys_digest) {
             return Err(differs);
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! What this replica is to others: it leads, follows, has other members, or is in doubt.
 
 use assize_shards::Finding;
-use assize_wal::{Quarantine, QuarantineKind};
+use assize_wal::Quarantine;
 use assize_wire::canary::{self, Canary};
 use assize_wire::manifest::ChosenList;
 use assize_wire::{Ballot, ShardId, StripeId};
@@ -81,13 +81,8 @@ impl Core {
             return false;
         }
         out.notify(Notice::StateDamaged { shard, damage });
-        let slot = execution.shard(shard).executed();
-        self.doubt(Quarantine {
-            kind: QuarantineKind::Damage,
-            slot,
-            shard: Some(shard),
-            ..Quarantine::REBUILD
-        });
+        let (slot, logic) = (execution.shard(shard).executed(), execution.shard(shard).logic());
+        self.doubt(Quarantine::of_damage(slot, shard, logic.engine()));
         true
     }
 

@@ -6,6 +6,7 @@
 //! | `network.rs` | connections between cores: delays, splits, resets, partitions |
 //! | `peers.rs` | what a replica's cores want of the network, and what it brings them |
 //! | `spoil.rs` | a replica that sends wrong bits of a checkpoint |
+//! | `decay.rs` | an answer that is damaged in memory while a replica is down |
 //! | `clients.rs` | clients that look for the leader |
 //! | `library.rs` | a program that uses the client library |
 //! | `world.rs` | all of it with the checkers: [`ClusterWorld`] |
@@ -21,6 +22,7 @@
 //! | `runner.rs` | one seed, and what became of it |
 
 mod clients;
+mod decay;
 mod depose;
 mod faults;
 mod hand_overs;

@@ -89,6 +89,11 @@ fn c5_who_has_lost_a_bit_of_a_response_tells_nobody() {
     assert!(!all_seeds() || found.into_inner() > 0, "nobody was found out");
 }
 
+#[test]
+fn w6_no_checkpoint_counts_with_a_damaged_answer_while_the_third_replica_is_down() {
+    each_seed("w6_no_checkpoint_counts", 0..6, |seed| drop(ClusterWorld::damaged_beside_one_peer(seed)));
+}
+
 /// FailureDomainsCompared: two replicas of one failure domain are wrong in the same way. They count as one, so nothing
 /// of it is published, nobody is put into quarantine by them, and both sides say why they are worth no more than one.
 #[test]
