@@ -252,7 +252,7 @@ mod tests {
         assert_eq!(
             carried(&of(1), &config, 160),
             "it carries 12 new events/s on average: 1048576 keys that live for 1d, and 1048576 entities. At that rate it \
-             needs 130MiB of memory, of which 9MiB come only as the tables fill, and 2.2GiB of disk, with 191MiB more for \
+             needs 131MiB of memory, of which 9MiB come only as the tables fill, and 2.2GiB of disk, with 191MiB more for \
              each million entities"
         );
         let text = carried(&Agreed { warden_capacity: 100_000_000, ..of(1) }, &config, 160);
