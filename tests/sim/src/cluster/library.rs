@@ -288,7 +288,7 @@ impl Library {
                 recorded.entry(ended.key).or_default().push((*position, ended.status));
             }
         }
-        self.check_order(&recorded);
+        self.check_order(&recorded, model);
         for (ticket, (key, outcome)) in &self.told {
             let recorded = recorded.get(&key.0).map_or(&[][..], Vec::as_slice);
             hold!("library", recorded.len() <= 1, "N24: key {key} is evaluated more than once: {recorded:?}");
@@ -328,7 +328,11 @@ impl Library {
     }
 
     /// Events of one request that share an account stand in the log in their order, whatever was told of them.
-    fn check_order(&self, recorded: &BTreeMap<u128, Vec<(Position, Status)>>) {
+    fn check_order(&self, recorded: &BTreeMap<u128, Vec<(Position, Status)>>, model: &Model) {
+        let copies_of = |ticket: &Ticket| -> Vec<(Position, Status)> {
+            let copies = model.ended.iter().filter(|(_, ended)| ended.key == self.told[ticket].0.0);
+            copies.map(|(at, ended)| (*at, ended.status)).collect()
+        };
         let place_of =
             |ticket: &Ticket| recorded.get(&self.told.get(ticket)?.0.0)?.first().map(|(at, _)| *at);
         for request in &self.requests {
@@ -340,7 +344,8 @@ impl Library {
                         hold!(
                             "library",
                             earlier <= place,
-                            "N15: {ticket} at {place:?} runs before {before} at {earlier:?}"
+                            "N15: {ticket} at {place:?} runs before {before} at {earlier:?}, whose copies ended as {:?}",
+                            copies_of(&before)
                         );
                     }
                 }
