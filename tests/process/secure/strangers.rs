@@ -68,8 +68,12 @@ fn s22_s23_strangers_at_each_port_are_bounded_and_keep_nobody_out() {
             stream.write_all(&bytes).unwrap();
             let _ = stream.socket.shutdown(Shutdown::Write);
             let said = until_closed(stream);
+            // A changed byte may leave the path `/`, as in `/?1/whoami`. Over TLS everybody gets that page, to sign in.
+            let is_empty_page =
+                round % 2 == 1 && said.ends_with(include_str!("../../../engine/http/assets/index.html"));
             assert!(
                 said.len() <= 7
+                    || is_empty_page
                     || said.contains("this port ")
                     || said.starts_with("HTTP/1.") && said[9..].starts_with('4'),
                 "{said:?}"
