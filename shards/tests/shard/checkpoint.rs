@@ -2,9 +2,12 @@
 //! from it goes on as if nothing had been.
 
 use assize_kit::Dice;
+use assize_kit::drive::SlotDraft;
 use assize_shards::PartRecord;
-use assize_wire::routing::Routing;
-use assize_wire::{ShardId, Slot};
+use assize_wire::checkpoint::SAVED_KEY_BYTES;
+use assize_wire::routing::{Routing, hash_of_body};
+use assize_wire::version::ENGINE;
+use assize_wire::{Control, LogicVersion, ShardId, Slot, StreamTime};
 
 use super::log::{self, Agreed};
 use super::model::Model;
@@ -59,4 +62,31 @@ pub(crate) fn run(shards: u16, seed: u64, seen: &mut Seen) {
     let mut restored = restored(agreed, &replica, time).unwrap();
     restored.run(&log, &mut dice, window, &[]);
     compare(&restored, &model);
+}
+
+/// No key expires here, so the part has all that its head's sum is made of.
+#[test]
+fn w7_the_head_of_a_part_carries_the_sum_of_its_keys() {
+    let mut dice = Dice::new(7);
+    let agreed = Agreed { routing: Routing { seed: 7, shards: 1 }, ttl: 1000, keys: 1000, entities: 30 };
+    let controls = vec![Control::SwitchLogic(LogicVersion { domain: ENGINE, version: 7 })];
+    let mut log = Vec::new();
+    SlotDraft { time: StreamTime(0), controls, stripes: vec![None] }.append(&mut log, |_, _| {});
+    let drafts = log::random_drafts(&mut dice, &agreed, 8);
+    let begin = drafts[0].time;
+    for drafts in drafts.into_iter().take_while(|drafts| drafts.time < begin + agreed.ttl) {
+        drafts.append(&mut log, &agreed.routing, |_, _| {});
+    }
+    let mut replica = replica(agreed);
+    replica.checkpoint = Some(Slot(log.len() as u64));
+    replica.run(&log, &mut dice, 4, &[]);
+
+    let keys = replica.parts[0].iter().flat_map(|(record, bytes)| {
+        let count = if let PartRecord::Keys { first, next } = record { next - first } else { 0 };
+        bytes.rchunks_exact(SAVED_KEY_BYTES).take(count as usize)
+    });
+    let sum = keys.fold(0, |sum: u64, key| sum.wrapping_add(hash_of_body(key, 0)));
+    let Some((PartRecord::Head { head, .. }, _)) = replica.parts[0].last() else { panic!("it has no head") };
+    assert!(head.keys_from == 0 && head.keys_next > 1, "{head:?}");
+    assert_eq!(head.keys_sum(), sum);
 }
