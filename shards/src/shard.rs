@@ -540,6 +540,12 @@ impl Shard {
         (self.warden.capacity(), self.entity_capacity)
     }
 
+    /// How many new keys it takes at least, beyond those of the stripes that it has examined.
+    #[must_use]
+    pub fn keys_free(&self) -> u64 {
+        self.warden.capacity().saturating_sub(self.warden.live_keys())
+    }
+
     /// Panics when a promise at the head of this file, or of a component, is broken.
     pub fn check_invariants(&self) {
         let (turned, examined, chosen) = (self.turned, self.examined, self.slots.len());

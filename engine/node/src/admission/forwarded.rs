@@ -10,22 +10,33 @@ use super::open_stripe::Batch;
 
 impl Batch {
     /// From the bytes of events that were validated where they came in, back to back.
-    pub(crate) fn forwarded(indexes: Vec<u32>, home_mask: u64, events: Vec<u8>, by: Submitter) -> Batch {
-        let mut ends = Vec::with_capacity(indexes.len());
-        let (mut rest, mut transactions) = (&events[..], Vec::new());
+    pub(crate) fn forwarded(
+        indexes: Vec<u32>,
+        home_mask: u64,
+        events: Vec<u8>,
+        by: Submitter,
+        serial: u64,
+    ) -> Batch {
+        let ends: Vec<u32> = Vec::with_capacity(indexes.len());
+        let mut batch: Batch = Batch { indexes, ends, by, home_mask, serial, ..Batch::default() };
+        let mut rest: &[u8] = &events;
         while !rest.is_empty() {
             let (event, after) = match Event::parse(rest) {
                 Ok(read) => read,
                 Err(error) => panic!("an event was forwarded that was not validated: {error}"),
             };
+            let at: usize = batch.ends.len();
+            if batch.transactions.last().is_none_or(|transaction| transaction.end <= at) {
+                batch.note_deadline(&event);
+            }
             if event.is_head() {
                 let (transaction, _) = Transaction::parse(rest, u32::MAX).expect("it was validated");
-                transactions.push(ends.len()..ends.len() + 1 + usize::from(transaction.count()));
+                batch.transactions.push(at..at + 1 + usize::from(transaction.count()));
             }
             rest = after;
-            ends.push((events.len() - rest.len()) as u32);
+            batch.ends.push((events.len() - rest.len()) as u32);
         }
-        assert_eq!(ends.len(), indexes.len(), "events forwarded and their indexes");
-        Batch { indexes, ends, bytes: events, transactions, home_mask, by }
+        assert_eq!(batch.ends.len(), batch.indexes.len(), "events forwarded and their indexes");
+        Batch { bytes: events, ..batch }
     }
 }

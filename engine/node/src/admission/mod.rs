@@ -6,6 +6,7 @@ mod held;
 mod in_order;
 mod open_stripe;
 mod queue;
+mod refusals;
 mod refused;
 mod seat;
 mod submit;
@@ -19,8 +20,9 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use assize_domain::{DomainRegistry, Entities};
-use assize_shards::PanicGuard;
+use assize_shards::{PanicGuard, Shard};
 use assize_wal::{BlockBuffer, BufferPool};
+use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
 use assize_wire::{Ballot, CoreId, LogicVersions, ShardId};
 
@@ -99,6 +101,18 @@ impl Usher {
         assert!(ballot > self.ballot_max, "ballot {ballot} is not above {}", self.ballot_max);
         self.ballot_max = ballot;
         self.seats.iter_mut().for_each(Seat::restart_counter);
+    }
+
+    /// What a seat's shard has come to: after each stripe that it publishes, and before this replica leads (N17).
+    pub(crate) fn note_shard(&mut self, seat: usize, shard: &Shard) {
+        let refused: u64 =
+            [Status::Full, Status::Expired].map(|it| shard.counters().endings.of(it)).iter().sum();
+        self.seats[seat].refusals.note_shard(shard.keys_free(), refused);
+    }
+
+    /// Whether so many more events may find a table of keys of this core full.
+    pub(crate) fn may_fill(&self, events: u32) -> bool {
+        self.seats.iter().any(|seat| seat.may_fill(events as usize))
     }
 
     /// The number by which other cores know the next request.

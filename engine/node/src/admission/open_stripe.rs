@@ -3,6 +3,8 @@
 use alloc::vec::Vec;
 
 use assize_wal::BlockBuffer;
+use assize_wire::StreamTime;
+use assize_wire::event::Event;
 use assize_wire::stripe::STRIPE_HEADER_BYTES;
 use assize_wire::submitters::{Submitter, SubmitterList};
 use assize_wire::transaction::Transaction;
@@ -37,6 +39,10 @@ pub(crate) struct Batch {
     pub(crate) home_mask: u64,
     /// Who submitted them.
     pub(crate) by: Submitter,
+    /// The request's number among those of the core that took it.
+    pub(crate) serial: u64,
+    /// The latest deadline. Events of ordered sources have none.
+    pub(crate) deadline: Option<StreamTime>,
 }
 
 impl Batch {
@@ -48,6 +54,12 @@ impl Batch {
         if copies {
             self.bytes.extend_from_slice(event);
         }
+    }
+
+    /// Counts the deadline of an event or of a transaction's head.
+    #[inline(always)]
+    pub(super) fn note_deadline(&mut self, event: &Event<'_>) {
+        self.deadline = self.deadline.max(event.number().is_none().then(|| event.deadline()));
     }
 
     /// Adds the members of the head that was added last, which has this index.
@@ -74,7 +86,7 @@ impl Batch {
         self.ends.clear();
         self.bytes.clear();
         self.transactions.clear();
-        self.home_mask = 0;
+        (self.home_mask, self.deadline) = (0, None);
     }
 }
 
@@ -89,6 +101,8 @@ pub(crate) struct OpenStripe {
     pub(crate) submitters: SubmitterList,
     /// When its first event came.
     pub(crate) accepted: u64,
+    /// It takes no more events, though it has room.
+    pub(crate) is_closed: bool,
 }
 
 impl OpenStripe {
@@ -101,6 +115,7 @@ impl OpenStripe {
             runs: Vec::new(),
             submitters: SubmitterList::default(),
             accepted: now,
+            is_closed: false,
         }
     }
 

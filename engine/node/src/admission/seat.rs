@@ -11,11 +11,13 @@ use assize_wire::submitters::{RUN_BYTES_MAX, Submitter};
 use assize_wire::{Ballot, Hash, ShardId, StripeId};
 
 use super::held::{HeldStripe, HeldStripes};
-use super::open_stripe::{OpenStripe, Run, add_to_runs};
-use super::queue::Queue;
+use super::open_stripe::{Batch, OpenStripe, Run, add_to_runs};
+use super::queue::{Queue, Queued};
+use super::refusals::{Refusals, Rest};
 use crate::limits::UsherLimits;
 use crate::messages::ConnectionRef;
 use crate::stages::StripeStages;
+use crate::standing::Standing;
 use crate::storage::Promised;
 
 /// A shard at its Usher.
@@ -34,6 +36,9 @@ pub(crate) struct Seat {
     pub(super) queue: Queue,
     pub(crate) held: HeldStripes,
     counter: u64,
+    /// Stripes that were opened since this start.
+    opened: u64,
+    pub(super) refusals: Refusals,
 }
 
 /// A stripe that was just sealed: to be logged, and to be offered.
@@ -53,6 +58,8 @@ impl Seat {
             queue: Queue::default(),
             held: HeldStripes::default(),
             counter: 0,
+            opened: 0,
+            refusals: Refusals::default(),
         }
     }
 
@@ -93,8 +100,49 @@ impl Seat {
         self.waiting.is_empty() && self.queue.is_empty() && self.held.len() == 0
     }
 
+    /// Whether one of so many more events may find the shard's table of keys full.
+    pub(super) fn may_fill(&self, events: usize) -> bool {
+        self.refusals.may_fill(self.promised().events + events as u64)
+    }
+
+    /// Whether the next events of a request may follow those that have their place (N17).
+    pub(super) fn rest(&self, of: ConnectionRef, serial: u64) -> Rest {
+        // Stripes leave in the order in which they were opened.
+        let published: u64 = self.opened.saturating_sub((self.waiting.len() + self.held.len()) as u64);
+        self.refusals.rest(of, serial, published)
+    }
+
+    /// The first ones in the queue, if they must not follow the earlier events of their request.
+    pub(super) fn take_cut_off(&mut self) -> Option<Queued> {
+        let first: &Queued = self.queue.iter().next()?;
+        let is_cut_off: bool = self.rest(first.connection, first.batch.serial) == Rest::IsBusy;
+        is_cut_off.then(|| self.queue.take_first()).flatten()
+    }
+
+    /// If the log may refuse a batch's events from `from` on: the number of the one stripe that they may enter (N17).
+    /// That is a new one unless the open one has room for all, so that few requests have a rest.
+    pub(super) fn confine(
+        &mut self,
+        batch: &Batch,
+        from: usize,
+        limits: &UsherLimits,
+        at: &Standing,
+    ) -> Option<u64> {
+        let ends: &[u32] = &batch.ends[from..];
+        let is_at_risk: bool = Refusals::may_be_early(batch.deadline?, at) || self.may_fill(ends.len());
+        if !is_at_risk {
+            return None;
+        }
+        let Some(open) = self.waiting.back_mut() else { return Some(self.opened + 1) };
+        let start: u32 = from.checked_sub(1).map_or(0, |last| batch.ends[last]);
+        let bytes_max: usize = limits.stripe_bytes.saturating_sub(open.submitters.bytes_with(batch.by));
+        open.is_closed |= open.fitting(ends, start, bytes_max, limits.stripe_events) < ends.len();
+        Some(self.opened + u64::from(open.is_closed))
+    }
+
     /// Takes as many of the events as there is room for, in order, and says how many. `ends` are the events' ends
     /// in `bytes`, in which the first one begins at `start`. If they are `one` transaction, it takes all or none.
+    /// It opens no stripe after the one that they are `confined` to.
     #[allow(
         clippy::too_many_arguments,
         reason = "one call site a path; a struct would only rename the fields"
@@ -111,11 +159,12 @@ impl Seat {
         bytes: &[u8],
         mask: u64,
         by: Submitter,
+        confined: Option<u64>,
         now: u64,
     ) -> usize {
         let mut taken = 0;
         while taken < indexes.len() {
-            let fits = self.waiting.back().map_or(0, |open| {
+            let fits = self.waiting.back().filter(|open| !open.is_closed).map_or(0, |open| {
                 let bytes_max = limits.stripe_bytes.saturating_sub(open.submitters.bytes_with(by));
                 match open.fitting(&ends[taken..], start, bytes_max, limits.stripe_events) {
                     // One above this core's limits gets a stripe of its own.
@@ -125,13 +174,14 @@ impl Seat {
                 }
             });
             if fits == 0 {
-                if self.waiting.len() == limits.window {
+                if self.waiting.len() == limits.window || confined == Some(self.opened) {
                     break;
                 }
                 let needed: usize =
                     STRIPE_HEADER_BYTES + (ends[indexes.len() - 1] - start) as usize + 2 * RUN_BYTES_MAX;
                 let capacity: usize = if one { needed.max(limits.stripe_bytes) } else { limits.stripe_bytes };
                 self.waiting.push_back(OpenStripe::new(pool.take(capacity), now));
+                self.opened += 1;
                 continue;
             }
             let end = ends[taken + fits - 1];
@@ -167,7 +217,7 @@ impl Seat {
         if self.waiting.is_empty() || self.held.len() >= window || (!full && gathers) {
             return None;
         }
-        let OpenStripe { mut buffer, events, home_mask, runs, submitters, accepted } =
+        let OpenStripe { mut buffer, events, home_mask, runs, submitters, accepted, .. } =
             self.waiting.pop_front()?;
         assert!(events > 0, "an empty stripe of shard {}", self.shard);
         let events_bytes = (buffer.payload_len() - STRIPE_HEADER_BYTES) as u32;

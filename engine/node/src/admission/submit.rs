@@ -13,6 +13,7 @@ use assize_wire::{Position, ShardId, StreamTime};
 
 use super::Usher;
 use super::queue::Queued;
+use super::refusals::Rest;
 use super::validation::Validator;
 use crate::limits::BUSY_RETRY_AFTER_US;
 use crate::messages::{ConnectionId, ConnectionRef, CoreMessage};
@@ -60,7 +61,7 @@ impl Usher {
         for shard in 0..self.layout.shards() {
             let mut batch = core::mem::take(&mut self.batches[usize::from(shard)]);
             if !batch.indexes.is_empty() {
-                batch.by = piece.by;
+                (batch.by, batch.serial) = (piece.by, piece.serial);
                 let bytes = if one_shard { &piece.events[..length] } else { &batch.bytes };
                 match self.seat_index(ShardId(shard)) {
                     Some(seat) => {
@@ -81,13 +82,13 @@ impl Usher {
         &mut self,
         shard: ShardId,
         origin: ConnectionRef,
-        (request, serial): (u64, u64),
+        request: u64,
         batch: &super::Batch,
         room: &mut Room,
         at: &Standing,
     ) -> Option<(u32, Vec<u8>)> {
         let mut turned = Vec::new();
-        if self.forwarders.admits(origin.core, serial, self.epoch(at)) {
+        if self.forwarders.admits(origin.core, batch.serial, self.epoch(at)) {
             let seat: usize = self.seat_index(shard).expect("events are forwarded to their shard's owner");
             self.place(seat, origin, request, batch, &batch.bytes, room, at, &mut turned);
         } else {
@@ -137,6 +138,7 @@ impl Usher {
                 only = only.or(Some(shard));
                 let batch = &mut batches[usize::from(shard.0)];
                 batch.push(index, event.bytes(), !whole);
+                batch.note_deadline(&event);
                 if let Some(transaction) = &transaction {
                     batch.push_members(index, transaction, !whole);
                 }
@@ -194,7 +196,7 @@ impl Usher {
     ) {
         let (all, now) = (batch.indexes.len(), at.now.monotonic_ns);
         let placed = match at.is_admitting() && self.seats[seat].queue.is_empty() {
-            true => self.fit(seat, origin, request, batch, 0, bytes, room, now),
+            true => self.fit(seat, origin, request, batch, 0, bytes, room, at),
             false => 0,
         };
         if placed == all {
@@ -208,8 +210,7 @@ impl Usher {
             ends: batch.ends.clone(),
             bytes: bytes.to_vec(),
             transactions: batch.transactions.clone(),
-            by: batch.by,
-            home_mask: batch.home_mask,
+            ..*batch
         };
         self.seats[seat].queue.push(Queued { connection: origin, request, batch, placed }, now);
     }
@@ -225,9 +226,13 @@ impl Usher {
         placed: usize,
         bytes: &[u8],
         room: &mut Room,
-        now: u64,
+        at: &Standing,
     ) -> usize {
-        let mut through: usize = placed;
+        if self.seats[seat].rest(origin, batch.serial) != Rest::Goes {
+            return 0;
+        }
+        let confined: Option<u64> = self.seats[seat].confine(batch, placed, &self.limits, at);
+        let (mut through, now): (usize, u64) = (placed, at.now.monotonic_ns);
         while through < batch.indexes.len() {
             let (from, (end, is_one)) = (through, batch.stretch(through));
             let start = from.checked_sub(1).map_or(0, |last| batch.ends[last]);
@@ -261,6 +266,7 @@ impl Usher {
                 bytes,
                 mask,
                 batch.by,
+                confined,
                 now,
             );
             if through < end {
@@ -269,17 +275,20 @@ impl Usher {
         }
         if through > placed {
             self.seats[seat].queue.note_moved(now);
+            if let Some(stripe) = confined {
+                self.seats[seat].refusals.note_risk(origin, batch.serial, stripe);
+            }
         }
         through - placed
     }
 
     /// Gives events that wait at their shard a place there, if there is one now. True if any got one.
-    pub(crate) fn place_queued(&mut self, room: &mut Room, now: u64) -> bool {
+    pub(crate) fn place_queued(&mut self, room: &mut Room, at: &Standing) -> bool {
         let mut any = false;
         for seat in 0..self.seats.len() {
             while let Some(mut first) = self.seats[seat].queue.take_first() {
                 let Queued { connection, request, batch, placed } = &first;
-                let taken = self.fit(seat, *connection, *request, batch, *placed, &batch.bytes, room, now);
+                let taken = self.fit(seat, *connection, *request, batch, *placed, &batch.bytes, room, at);
                 any |= taken > 0;
                 first.placed += taken;
                 if !first.indexes().is_empty() {
@@ -291,13 +300,17 @@ impl Usher {
         any
     }
 
-    /// Answers `busy` where nothing got a place for too long: who is told, how many events, in which frame.
+    /// Answers `busy` where nothing got a place for too long, or where the log refused earlier events (N17): who is
+    /// told, how many events, in which frame.
     pub(crate) fn refuse_stuck(
         &mut self,
         stream_time: StreamTime,
         now: u64,
     ) -> Vec<(ConnectionRef, u32, Vec<u8>)> {
-        let stuck = self.seats.iter_mut().flat_map(|seat| seat.queue.take_stuck(now));
+        let stuck = self.seats.iter_mut().flat_map(|seat| {
+            let cut_off: Vec<Queued> = core::iter::from_fn(|| seat.take_cut_off()).collect();
+            cut_off.into_iter().chain(seat.queue.take_stuck(now))
+        });
         let refused = stuck.map(|queued| {
             let busy = |index: &u32| Turned { index: *index, status: Status::Busy, reason: 0 };
             let turned: Vec<Turned> = queued.indexes().iter().map(busy).collect();

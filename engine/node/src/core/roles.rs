@@ -17,6 +17,9 @@ impl Core {
     pub(super) fn lead(&mut self, ballot: Ballot) {
         self.standing.ballot = ballot;
         self.admission.lead(ballot);
+        for (seat, shard) in self.execution.shards.iter().enumerate() {
+            self.admission.note_shard(seat, shard);
+        }
         if !self.standing.listening {
             self.standing.listening = true;
             self.out.tell(Output::Listen);
