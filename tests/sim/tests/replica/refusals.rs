@@ -12,12 +12,12 @@ const SECOND: u64 = 1_000_000_000;
 const TTL_NS: u64 = 100 * SECOND;
 const STRIPE: usize = 20;
 
-/// One shard, whose second stripe gets its slot when the first is published. Clients come in at the last core.
+/// A single client's second stripe gets its slot when the first is published. Clients come in at the last core.
 fn serving(warden_capacity: u32, cores: u16, clients: usize) -> (Replica, Vec<usize>) {
     let shape = Shape {
         shards: cores,
         cores,
-        window: 1,
+        window: clients.min(8),
         stripe_events: STRIPE as u32,
         stripe_bytes: 1 << 16,
         credit_events: 500,
@@ -111,9 +111,9 @@ fn n17_requests_that_fit_a_stripe_hear_full_and_not_busy() {
     send(&mut replica, sockets[0], 0, STRIPE, EPOCH_NS + TTL_NS / 2);
     assert_eq!(endings(&mut replica, sockets[0], STRIPE), [(Status::Applied, STRIPE)]);
     for (client, socket) in sockets.iter().enumerate() {
-        send(&mut replica, *socket, 1000 * (client as u128 + 1), 13, EPOCH_NS + TTL_NS / 2);
+        send(&mut replica, *socket, 1000 * (client as u128 + 1), 17, EPOCH_NS + TTL_NS / 2);
     }
     for socket in sockets {
-        assert_eq!(endings(&mut replica, socket, 13), [(Status::Full, 13)]);
+        assert_eq!(endings(&mut replica, socket, 17), [(Status::Full, 17)]);
     }
 }
