@@ -65,7 +65,7 @@ impl Refusals {
         self.risks.insert((of.core, of.connection.index), Risk { serial, stripe, refused: self.refused });
     }
 
-    /// `published`: the stripes up to this number are. A refusal of anybody's event counts, which errs on the safe side.
+    /// `published`: the stripes up to this number are. A refusal of anybody's event counts, to be safe.
     pub(super) fn rest(&self, of: ConnectionRef, serial: u64, published: u64) -> Rest {
         match self.risks.get(&(of.core, of.connection.index)).filter(|risk| risk.serial == serial) {
             Some(risk) if risk.stripe > published => Rest::Waits,

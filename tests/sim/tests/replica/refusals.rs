@@ -94,7 +94,8 @@ fn n17_nothing_follows_events_whose_deadline_lay_too_far_ahead() {
     }
 }
 
-/// After a long rest the last slot is no measure of the time, and at first a table of ten stripes looks as if it might fill.
+/// After a long rest the last slot is no measure of the time, and at first a table of ten stripes
+/// looks as if it might fill.
 #[test]
 fn n17_the_rest_of_a_request_goes_on_where_nothing_was_refused() {
     for (capacity, cores) in [(1 << 16, 1), (1 << 16, 2), (10 * STRIPE as u32, 1)] {
