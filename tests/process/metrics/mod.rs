@@ -166,7 +166,7 @@ fn one_replica(seen: &mut Seen) {
         assert!(answers.iter().all(|answer| answer.status == Status::Applied), "{answers:?}");
         assert!(Instant::now() < until, "no checkpoint is taken:\n{}", engine.said());
     }
-    // As many as fit one request: each hears `full` itself, and none stays unsent behind another.
+    // As many as fit one request: each is answered, though the request fills two stripes here (N17).
     client.submit(&(0..8190).map(|item| adjust(item % 50, 1)).collect::<Vec<_>>()).expect("answers");
     // What the system says of the process.
     let pid = engine.id().to_string();

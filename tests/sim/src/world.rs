@@ -36,6 +36,8 @@ pub struct World {
     again: Vec<Vec<u8>>,
     /// How often a client was told that it is to come again.
     pub busy: u64,
+    /// Events that heard `busy`, though the log had refused no earlier event of their request (N17).
+    pub busy_without_refusal: u64,
     /// Duplicates that were answered with a response that the Warden does not hold.
     pub long_fills: u64,
     /// How often events ended as which status.
@@ -61,6 +63,7 @@ impl World {
             clients: Vec::new(),
             again: Vec::new(),
             busy: 0,
+            busy_without_refusal: 0,
             long_fills: 0,
             statuses: BTreeMap::new(),
             downs: 0,
@@ -303,7 +306,8 @@ impl World {
         let socket = self.replicas[0].connect(core);
         self.replicas[0].send(socket, &hello());
         let (submits, reads) = (BTreeMap::new(), BTreeMap::new());
-        self.clients.push(Client { socket, received: Vec::new(), next_request: 0, submits, reads });
+        let refused: BTreeMap<u64, usize> = BTreeMap::new();
+        self.clients.push(Client { socket, received: Vec::new(), next_request: 0, submits, reads, refused });
     }
 
     fn act(&mut self) {
@@ -413,7 +417,13 @@ impl World {
         let ended = Ended { key: parsed.key().0, ..ended };
         self.checkers[0].answered(&parsed, &ended);
         *self.statuses.entry(ended.status as u8).or_default() += 1;
+        if matches!(ended.status, Status::Full | Status::Expired) {
+            let first: &mut usize = self.clients[at].refused.entry(request).or_insert(index);
+            *first = index.min(*first);
+        }
         if ended.status == Status::Busy {
+            let first_refused: Option<&usize> = self.clients[at].refused.get(&request);
+            self.busy_without_refusal += u64::from(first_refused.is_none_or(|first| *first > index));
             self.busy += 1;
             self.again.push(submitted.bytes.clone());
         }
@@ -459,6 +469,8 @@ struct Client {
     /// For each request under way its events in the history, those that are answered taken out.
     submits: BTreeMap<u64, Vec<Option<usize>>>,
     reads: BTreeMap<u64, ReadUnderWay>,
+    /// By request: the index of the first event that the log refused.
+    refused: BTreeMap<u64, usize>,
 }
 
 struct ReadUnderWay {

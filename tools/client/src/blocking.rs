@@ -239,7 +239,8 @@ impl Client {
     /// both keys. Give no keys, or keys of one shard, to events that share something, and none of them waits.
     ///
     /// If an earlier one ends without a decision (expired, no room for its key, nobody answers) the later ones are
-    /// not sent and end as [`Outcome::Unknown`]: submit all of them again.
+    /// not sent and end as [`Outcome::Unknown`]: submit all of them again. Those with drawn keys that shared a request
+    /// with a `full` one end as `full`, too.
     ///
     /// # Errors
     /// [`ClientError::Event`], [`ClientError::Random`], before anything is taken in

@@ -219,6 +219,7 @@ impl Core {
             members,
             attempts: 0,
             copies: 0,
+            busy_copies: 0,
             renewed: false,
             first_sent: FirstSent::default(),
             since: None,
@@ -226,6 +227,7 @@ impl Core {
             followers: Tickets::new(),
             parked: false,
             stranded: false,
+            behind_full: false,
             sequence: None,
             request: 0,
         })
@@ -586,7 +588,11 @@ impl Core {
             let Some(event) = self.pending.events.get(ticket) else { continue };
             let turn = self.pending.turn_of(event, self.requests);
             if turn == Turn::Never {
-                self.complete(ticket, Outcome::Unknown);
+                let outcome: Outcome = match event.is_cut_off_by_full() {
+                    true => Outcome::Answered(crate::transaction::unlogged(Status::Full, 0, event.members)),
+                    false => Outcome::Unknown,
+                };
+                self.complete(ticket, outcome);
                 continue;
             }
             let Some(event) = self.pending.events.get_mut(ticket) else { continue };
@@ -641,6 +647,9 @@ impl Core {
             Outcome::Answered(answer) => !matches!(answer.status, Status::Full | Status::Expired),
             Outcome::Unknown => false,
         };
+        if matches!(&outcome, Outcome::Answered(answer) if answer.status == Status::Full) {
+            self.pending.note_full(ticket);
+        }
         if let Some(event) = self.remove(ticket, decided) {
             let (key, deadline) = (event.key, event.deadline);
             self.completions.push_back(Completion { ticket: Ticket(ticket), key, deadline, outcome });

@@ -190,7 +190,11 @@ pub(crate) fn packed(mut rest: &[u8]) -> impl Iterator<Item = (Status, u16, &[u8
 
 /// The answer to a transaction of so many events whose leader runs a program that has none.
 pub(crate) fn not_yet(members: u32) -> AnswerOwned {
-    let (status, reason) = (Status::Invalid, TransactionReason::NotYet.number());
+    unlogged(Status::Invalid, TransactionReason::NotYet.number(), members)
+}
+
+/// The answer to an event, or to a transaction of so many `members`, that has no place in the log.
+pub(crate) fn unlogged(status: Status, reason: u16, members: u32) -> AnswerOwned {
     let position = Position::default();
     let each =
         Answer { index: 0, status, first_status: status, reason, position, retry_after_us: 0, response: &[] };

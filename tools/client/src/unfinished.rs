@@ -45,6 +45,8 @@ pub(super) struct PendingEvent {
     pub attempts: u32,
     /// How often it was sent with these bytes, and may have been admitted.
     pub copies: u32,
+    /// So many of those heard `busy`: they took no effect.
+    pub busy_copies: u32,
     /// It had other bytes before, of which a copy may still be refused.
     pub renewed: bool,
     /// What was known when it was first sent.
@@ -59,6 +61,8 @@ pub(super) struct PendingEvent {
     pub parked: bool,
     /// One of those before it may still take effect: it is not sent any more.
     pub stranded: bool,
+    /// One of those before it heard `full`.
+    pub behind_full: bool,
     /// The number of its sequence, if later calls may add to that.
     pub sequence: Option<NonZeroU64>,
     /// The last request in which it was sent.
@@ -75,6 +79,16 @@ pub(super) enum Expired {
 }
 
 impl PendingEvent {
+    /// Whether the leader turned it away behind an event that heard `full` (N17), and no copy of it can have run. Only
+    /// a drawn key allows that proof: the caller may have sent its own key before.
+    pub(super) fn is_cut_off_by_full(&self) -> bool {
+        self.behind_full
+            && self.key_drawn
+            && !self.renewed
+            && self.copies > 0
+            && self.copies == self.busy_copies
+    }
+
     /// Gives an event that was never sent another key.
     pub(super) fn rekey(&mut self, key: EventKey, shard: ShardId) {
         (self.key, self.shard) = (key, shard);
@@ -246,6 +260,16 @@ impl Pending {
                 queue.push_back(follower);
             }
             at += 1;
+        }
+    }
+
+    /// An event heard `full`: those that follow it learn why they are stranded.
+    pub(super) fn note_full(&mut self, ticket: u64) {
+        let followers: Tickets = self.events.get(ticket).map(|it| it.followers.clone()).unwrap_or_default();
+        for follower in followers {
+            if let Some(event) = self.events.get_mut(follower) {
+                event.behind_full = true;
+            }
         }
     }
 

@@ -20,9 +20,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use assize_domain::{DomainRegistry, Entities};
-use assize_shards::{PanicGuard, Shard};
+use assize_shards::{PanicGuard, Published, Shard};
 use assize_wal::{BlockBuffer, BufferPool};
-use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
 use assize_wire::{Ballot, CoreId, LogicVersions, ShardId};
 
@@ -105,9 +104,14 @@ impl Usher {
 
     /// What a seat's shard has come to: after each stripe that it publishes, and before this replica leads (N17).
     pub(crate) fn note_shard(&mut self, seat: usize, shard: &Shard) {
-        let refused: u64 =
-            [Status::Full, Status::Expired].map(|it| shard.counters().endings.of(it)).iter().sum();
-        self.seats[seat].refusals.note_shard(shard.keys_free(), refused);
+        self.seats[seat].refusals.note_keys_free(shard.keys_free());
+    }
+
+    /// A seat's stripe with these runs is published: a request whose event the log refused goes no further (N17).
+    pub(crate) fn note_outcomes(&mut self, seat: usize, runs: &[Run], published: &Published) {
+        self.seats[seat]
+            .refusals
+            .note_outcomes(runs, published.outcomes.iter().map(|outcome| outcome.status));
     }
 
     /// Whether so many more events may find a table of keys of this core full.

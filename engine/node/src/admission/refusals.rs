@@ -7,8 +7,10 @@
 
 use alloc::collections::BTreeMap;
 
+use assize_wire::outcome::Status;
 use assize_wire::{CoreId, StreamTime};
 
+use super::open_stripe::Run;
 use crate::messages::ConnectionRef;
 use crate::standing::Standing;
 
@@ -17,8 +19,6 @@ use crate::standing::Standing;
 pub(super) struct Refusals {
     /// Keys that the shard could still take when it last published.
     keys_free: u64,
-    /// Events that it had refused by then.
-    refused: u64,
     /// By core and connection. A connection's requests enter one after the other, so each has one entry at most.
     risks: BTreeMap<(CoreId, u32), Risk>,
 }
@@ -28,10 +28,12 @@ pub(super) struct Refusals {
 struct Risk {
     /// The request's number among those of its core.
     serial: u64,
+    /// The number that its client gave it.
+    request: u64,
     /// The number of their stripe among those that the seat opened.
     stripe: u64,
-    /// [`Refusals::refused`] when they got their place.
-    refused: u64,
+    /// The log has refused one of them.
+    is_refused: bool,
 }
 
 /// What becomes of the next events of a request.
@@ -40,14 +42,32 @@ pub(super) enum Rest {
     Goes,
     /// Earlier ones may be refused yet.
     Waits,
-    /// Earlier ones may have been refused.
+    /// An earlier one was refused.
     IsBusy,
 }
 
 impl Refusals {
     /// The shard has published a stripe, or is about to get its first one from this leader.
-    pub(super) fn note_shard(&mut self, keys_free: u64, refused: u64) {
-        (self.keys_free, self.refused) = (keys_free, refused);
+    pub(super) fn note_keys_free(&mut self, keys_free: u64) {
+        self.keys_free = keys_free;
+    }
+
+    /// A stripe with these runs is published. `statuses` are those of its events, in their order.
+    pub(super) fn note_outcomes(&mut self, runs: &[Run], mut statuses: impl Iterator<Item = Status>) {
+        // Outcomes are read only as far as a run is at risk: most stripes have none.
+        let mut unread: usize = 0;
+        for Run { connection: of, request, events, .. } in runs {
+            let events: usize = *events as usize;
+            match self.risks.get_mut(&(of.core, of.connection.index)).filter(|risk| risk.request == *request)
+            {
+                Some(risk) => {
+                    let own = statuses.by_ref().skip(core::mem::take(&mut unread)).take(events);
+                    risk.is_refused |=
+                        own.filter(|it| matches!(it, Status::Full | Status::Expired)).count() > 0;
+                }
+                None => unread += events,
+            }
+        }
     }
 
     /// Whether one of so many unpublished events may find the table of keys full.
@@ -61,15 +81,16 @@ impl Refusals {
     }
 
     /// Events that the log may refuse went into this stripe.
-    pub(super) fn note_risk(&mut self, of: ConnectionRef, serial: u64, stripe: u64) {
-        self.risks.insert((of.core, of.connection.index), Risk { serial, stripe, refused: self.refused });
+    pub(super) fn note_risk(&mut self, of: ConnectionRef, request: u64, serial: u64, stripe: u64) {
+        self.risks
+            .insert((of.core, of.connection.index), Risk { serial, request, stripe, is_refused: false });
     }
 
-    /// `published`: the stripes up to this number are. A refusal of anybody's event counts, to be safe.
+    /// `published`: the stripes up to this number are.
     pub(super) fn rest(&self, of: ConnectionRef, serial: u64, published: u64) -> Rest {
         match self.risks.get(&(of.core, of.connection.index)).filter(|risk| risk.serial == serial) {
             Some(risk) if risk.stripe > published => Rest::Waits,
-            Some(risk) if risk.refused != self.refused => Rest::IsBusy,
+            Some(risk) if risk.is_refused => Rest::IsBusy,
             _ => Rest::Goes,
         }
     }

@@ -276,7 +276,7 @@ impl Usher {
         if through > placed {
             self.seats[seat].queue.note_moved(now);
             if let Some(stripe) = confined {
-                self.seats[seat].refusals.note_risk(origin, batch.serial, stripe);
+                self.seats[seat].refusals.note_risk(origin, request, batch.serial, stripe);
             }
         }
         through - placed

@@ -25,6 +25,9 @@ fn answers_and_reads_are_those_of_the_serial_model() {
         world.run(600);
         world.finish();
         world.check();
+        // N16 turns other requests away with the one that N17 cuts off, so not each `busy` has a refusal of its own.
+        let busy = world.statuses.get(&(Status::Busy as u8));
+        assert!(busy.is_none_or(|busy| *busy > world.busy_without_refusal), "nothing was refused");
         let replica = &world.replicas[0].seen;
         seen.forwarded += replica.forwarded;
         seen.stages += replica.stages;
@@ -37,9 +40,21 @@ fn answers_and_reads_are_those_of_the_serial_model() {
     }
     assert!(seen.forwarded > 1000 && seen.stages > 1000, "{seen:?}");
     assert!(long_fills > 100 && reads > 1000, "{long_fills} long fills, {reads} reads");
-    use Status::{Applied, Busy, Conflict, Duplicate, Expired, Fault, Invalid, Rejected};
+    use Status::{Applied, Conflict, Duplicate, Expired, Fault, Invalid, Rejected};
     for status in [Applied, Rejected, Fault, Duplicate, Conflict, Expired, Invalid] {
         assert!(statuses.contains_key(&(status as u8)), "no event ended as {status}");
     }
-    assert!(!statuses.contains_key(&(Busy as u8)), "load alone makes nobody busy");
+}
+
+/// B15, N17: where the log refuses nothing, every event waits for its turn.
+#[test]
+fn load_alone_makes_nobody_busy() {
+    each_seed("load_alone", 0..100, |seed| {
+        let mut world = World::serving(Shape::random(&mut Random(seed)), seed);
+        (world.mix.odd_percent, world.mix.tight_percent) = (0, 0);
+        world.run(600);
+        world.finish();
+        world.check();
+        assert!(!world.statuses.contains_key(&(Status::Busy as u8)), "{:?}", world.statuses);
+    });
 }

@@ -105,6 +105,21 @@ fn n17_the_rest_of_a_request_goes_on_where_nothing_was_refused() {
     }
 }
 
+#[test]
+fn n17_a_refusal_of_another_request_makes_nobody_busy() {
+    let (mut replica, sockets) = serving(10 * STRIPE as u32, 1, 2);
+    replica.disk.hung = true;
+    // Its deadline has passed. It counts as a key until it is published, so the table looks as if it might fill.
+    send(&mut replica, sockets[1], 0, 1, 1);
+    replica.run_until("the request has arrived", |replica| replica.has_arrived(sockets[1]));
+    send(&mut replica, sockets[0], 1 << 20, 10 * STRIPE, EPOCH_NS + TTL_NS / 2);
+    replica.run_until("the request has arrived", |replica| replica.has_arrived(sockets[0]));
+    replica.pass(SECOND / 100);
+    replica.disk.hung = false;
+    assert_eq!(endings(&mut replica, sockets[1], 1), [(Status::Expired, 1)]);
+    assert_eq!(endings(&mut replica, sockets[0], 10 * STRIPE), [(Status::Applied, 10 * STRIPE)]);
+}
+
 /// No turn and no stripe cuts them, though so many clients take turns.
 #[test]
 fn n17_requests_that_fit_a_stripe_hear_full_and_not_busy() {

@@ -132,6 +132,9 @@ impl Core {
         }
         self.handle_progress(lane, now);
         if !answer.status.is_final() {
+            if let Some(event) = self.pending.events.get_mut(ticket) {
+                event.busy_copies += 1;
+            }
             // What a former leader leaves open went elsewhere when it ceased to lead.
             if self.lanes[lane].part == Part::Current {
                 let hint = Duration::from_micros(answer.retry_after_us.into());

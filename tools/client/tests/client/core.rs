@@ -485,6 +485,39 @@ fn what_must_follow_an_event_that_may_still_take_effect_is_not_sent() {
     }
 }
 
+/// StrandFollowers, N17. The caller may have sent a key of its own before, and a lost copy may have run.
+#[test]
+fn what_the_leader_cut_off_behind_a_full_ends_as_full_if_it_cannot_have_run() {
+    for (is_drawn, loses_a_copy, ends) in
+        [(true, false, Some(Status::Full)), (false, false, None), (true, true, None)]
+    {
+        let mut pair = Pair::open(Options::default());
+        let event = NewEvent::new(DomainId(77), 1, vec![0]);
+        let event = |key| if is_drawn { event.clone() } else { event.clone().with_key(EventKey(key)) };
+        let (events, mut keys) = ([1, 2, 3].map(event), (1..).map(EventKey));
+        let (domains, mut sequence) = (assize_client::bundled_domains(), Sequence::default());
+        pair.core
+            .enqueue_in_sequence(&mut sequence, &events, &domains, Tick(0), || Ok(keys.next().unwrap()))
+            .unwrap();
+        let mut sent = pair.turn(0);
+        if loses_a_copy {
+            pair.core.handle_lost(LaneId(1), Tick(0));
+            pair.ask(200);
+            pair.connect(200);
+            sent = pair.turn(200);
+        }
+        pair.answer(sent[0].1, &[Status::Full, Status::Busy, Status::Busy], 0, 201);
+        assert_eq!(pair.turn(220), []);
+        let statuses: Vec<_> = std::iter::from_fn(|| pair.core.poll_completion())
+            .map(|done| match done.outcome {
+                Outcome::Answered(answer) => Some(answer.status),
+                Outcome::Unknown => None,
+            })
+            .collect();
+        assert_eq!(statuses, [Some(Status::Full), ends, ends], "drawn: {is_drawn}, lost: {loses_a_copy}");
+    }
+}
+
 /// Adds events of an unknown domain, each of which follows the one before it.
 fn append(pair: &mut Pair, sequence: &mut Sequence, keys: &[u128], ms: u64) {
     let events: Vec<NewEvent> =
