@@ -57,7 +57,7 @@ const CAUGHT: &[Row] = &[
     (Canary::LoadNotAwaited, Scenario::Memory, &["assertion"]),
     (Canary::EvictedUnwritten, Scenario::Memory, &["outputs", "checkpoint"]),
     (Canary::SpillInCheckpoint, Scenario::Memory, &["outputs", "checkpoint"]),
-    (Canary::TombstoneDropped, Scenario::Memory, &["outputs", "checkpoint"]),
+    (Canary::TombstoneDropped, Scenario::Memory, &["outputs", "checkpoint", "reads"]),
     (Canary::RunsGivenUp, Scenario::Memory, &["durability"]),
     (Canary::SumBookedEarly, Scenario::Memory, &["outputs", "checkpoint"]),
 ];
