@@ -72,21 +72,22 @@ fn l6_a_data_directory_stays_bounded_under_endless_load() {
 fn w2_an_outcome_stream_full_of_young_outcomes_says_busy_until_they_expire() {
     let settings = Settings { bytes_max: "4MiB", ..Settings::with_checkpoints(vec![vec![0]]) };
     let site = Site::new(settings);
-    site.format(&["--warden-ttl", "5s", "--warden-capacity", "256Ki", "--entity-capacity", "4Ki"]);
+    site.format(&["--warden-ttl", "10s", "--warden-capacity", "256Ki", "--entity-capacity", "4Ki"]);
     let engine = site.start();
     let mut books = Books::default();
     let mut client = impatient(&engine);
     let until = Instant::now() + DEADLINE;
     // What is admitted is answered; what is not finds no room for as long as this client waits.
-    while books.submit(&mut client, 400) {
-        assert!(Instant::now() < until, "an outcome stream of 4 MiB takes the outcomes of {books:?}");
+    // The stream must fill within one TTL. Large requests do that in few round trips, also on a slow host.
+    while books.submit(&mut client, 8_000) {
+        assert!(Instant::now() < until, "an outcome stream of 4 MiB takes {} outcomes", books.applied);
     }
     let full = books.applied;
     let sample = books.first.clone();
     books.check(&engine);
     // The same events until they are answered, and new ones when a key's time is over.
     while !books.submit(&mut client, 1) {
-        assert!(Instant::now() < until, "it does not go on: {books:?}\n{}", engine.said());
+        assert!(Instant::now() < until, "it does not go on:\n{}", engine.said());
         assize_test_support::wait::pause();
     }
     books.check(&engine);
