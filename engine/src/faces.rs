@@ -42,7 +42,7 @@ pub(crate) fn serve(
         began,
     };
     let address = http.address();
-    let connections_max = assize_http::connections_within_files(file.config.http.connections_max) as usize;
+    let connections_max = replica.http_connections as usize;
     let limits = HttpLimits { connections_max, ..limits(&file.config.http) };
     let gateway = Gateway::new(
         agreed.cluster,

@@ -28,6 +28,7 @@ pub mod doctor;
 mod entity_alarm;
 pub mod exit;
 mod faces;
+mod file_budget;
 mod gate_watch;
 mod hold;
 mod huge_pages;

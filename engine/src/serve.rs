@@ -23,6 +23,7 @@ use crate::boot::{self, BootError, Replica};
 use crate::config::{Agreed, ConfigFile};
 use crate::exit::{Exit, complain};
 use crate::faces::{self, Asked};
+use crate::file_budget::FileBudget;
 use crate::gate_watch;
 use crate::logging;
 use crate::lookout::Lookout;
@@ -120,7 +121,7 @@ impl Life {
         let mut file = ConfigFile::load(&self.path).map_err(|error| self.complain(&error, Exit::Usage))?;
         if let Some(claim) = self.claim() {
             let open_files = claim.renew(&file).map_err(|error| self.refuse(&error))?;
-            file.config.limits.connections_max = boot::connections_max(&file.config, open_files);
+            FileBudget::of(&file.config, crate::doctor::open_files().soft).fit(&mut file.config, open_files);
         }
         match self.prepare(&file)? {
             Next::Start => self.run(&file),

@@ -134,11 +134,11 @@ fn clients_leave_the_logs_their_open_files() {
         .arg(serve.get_program())
         .args(serve.get_args());
     let engine = Engine::start(limited);
-    let mut idle: Vec<Raw> = (0..64).map(|_| Raw::connect(engine.address())).collect();
+    let mut idle: Vec<Raw> = (0..320).map(|_| Raw::connect(engine.address())).collect();
     idle.iter_mut().for_each(|raw| raw.send(&hello(ClusterId(0))));
     let served = |raw: &mut Raw| raw.read().is_some_and(|frame| frame.kind == FrameKind::Welcome);
     let served = idle.iter_mut().map(served).filter(|served| *served).count();
-    assert!((1..64).contains(&served), "{served} of 64 are served");
+    assert!((80..200).contains(&served), "{served} of 320 are served");
     drop(idle);
     welcomed_in_time(&engine);
     engine.stop();

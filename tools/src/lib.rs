@@ -9,6 +9,7 @@
 
 pub mod aside;
 pub mod events;
+pub mod host;
 pub mod load;
 pub mod shown;
 pub mod web;

@@ -100,7 +100,6 @@ pub use local::{LocalError, LocalReader};
 pub use members::{Changing, MembersProblem, Wanted};
 pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, Outcomes, OutcomesStart, Tap};
 pub use problem::Problem;
-pub use process::connections_within_files;
 pub use routes::ROUTES;
 pub use server::{Bound, Serving};
 pub use upgrade::{Upgrade, UpgradeBody, UpgradeProblem};

@@ -27,12 +27,10 @@ impl Default for HttpLimits {
             body_bytes_max: 4 << 20,
             headers_max: 64,
             head_bytes_max: 16 << 10,
-            connections_max: CONNECTIONS_DEFAULT,
+            connections_max: 4_096,
             request_timeout: Duration::from_secs(30),
             idle_timeout: Duration::from_secs(660),
             waiting_max: 16_384,
         }
     }
 }
-
-pub(crate) const CONNECTIONS_DEFAULT: usize = 4_096;

@@ -23,18 +23,6 @@ pub(crate) fn numbers(began: SystemTime) -> ProcessNumbers {
     }
 }
 
-/// The connections that HTTP takes if `wanted` are configured. The default leaves most open files to logs and to the
-/// wire protocol's clients.
-#[must_use]
-pub fn connections_within_files(wanted: u32) -> u32 {
-    match getrlimit(Resource::Nofile).maximum {
-        Some(files) if wanted as usize == crate::limits::CONNECTIONS_DEFAULT => {
-            (files / 16).clamp(256, wanted.into()) as u32
-        }
-        _ => wanted,
-    }
-}
-
 /// A line of `/proc/self/status`, such as `VmRSS:     1234 kB`.
 fn kib_of(status: &str, name: &str) -> Option<f64> {
     let line = status.lines().find_map(|line| line.strip_prefix(name))?;

@@ -14,7 +14,6 @@ use assize_setup::journals_of;
 use assize_wal::Superblock;
 use assize_wal::journal::Journaled;
 
-use super::start::core_count;
 use crate::config::Config;
 
 /// Step 1.
@@ -34,7 +33,7 @@ pub(super) fn drain(
 /// Stored parameters that name the journals of this configuration, if it has any.
 pub(super) fn named(config: &Config, parameters: Vec<u8>) -> Vec<u8> {
     let Some(directory) = config.log.journal_directory() else { return parameters };
-    Journals { directory: directory.as_os_str().as_bytes(), count: core_count(config) as u16 }
+    Journals { directory: directory.as_os_str().as_bytes(), count: config.cores.thread_count() as u16 }
         .add_to(parameters)
 }
 

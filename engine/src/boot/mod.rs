@@ -34,10 +34,7 @@ pub(crate) use listen::resolve;
 pub(crate) use ports::check_exposed;
 pub(crate) use rebuild::declare_fault;
 pub use rebuild::rebuild;
-#[cfg(test)]
-pub(crate) use start::more_files_kept;
 pub use start::{Replica, start, start_on};
-pub(crate) use start::{connections_max, core_count, files_own};
 
 use assize_domain::DomainRegistry;
 

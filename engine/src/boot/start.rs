@@ -7,8 +7,8 @@ use assize_device::dax::Mapping;
 use assize_device::journals::Drained;
 use assize_device::{DataDirectory, DeviceOptions, quickest};
 use assize_domain::DomainRegistry;
+use assize_gate::Gate;
 use assize_gate::crew::Worker;
-use assize_gate::{Gate, Port};
 use assize_http::{Bound, OutcomesStart, Tap};
 use assize_metrics::{Board, DomainName};
 use assize_node::agreed::lock_of;
@@ -37,6 +37,7 @@ use super::recover::recover;
 use super::replay::{ReplayPlan, Replayer};
 use crate::config::{Agreed, AgreedError, Config, ConfigFile};
 use crate::doctor;
+use crate::file_budget::FileBudget;
 use crate::hold::Hold;
 use crate::reactor::{Mailbox, Notice, mailbox};
 use crate::scanner::Scanner;
@@ -51,6 +52,8 @@ pub struct Replica {
     pub addresses: Vec<SocketAddr>,
     /// Where it is asked by HTTP, for whoever serves it.
     pub http: Option<Bound>,
+    /// Connections that HTTP has open files for.
+    pub(crate) http_connections: u32,
     /// What is agreed.
     pub agreed: Agreed,
     /// Its newest list; none before the first change.
@@ -287,7 +290,9 @@ pub fn start_on(
     let locked = agreed.locked(needs.max(has.lowest).max(lock_of(&found.superblock.parameters)));
     let begun = begin(&directory, found, &recovered, config, locked, drained)?;
     let mut config = config.clone();
-    config.limits.connections_max = connections_max(&config, host.open_files.soft);
+    let files = FileBudget::of(&config, host.open_files.soft);
+    files.fit(&mut config, host.open_files.soft);
+    let device = &DeviceOptions { more_files: files.more_segments, ..device.clone() };
     run(&config, agreed, gate, domains, directory, recovered, begun, device, rehearsal, logic)
 }
 
@@ -325,43 +330,6 @@ fn warn_of_damage(recovered: &Recovered, superblock: &Superblock) {
     }
 }
 
-/// Clients that one core may have at once. A log that cannot open its next segment stops the replica, so clients get
-/// what open files the logs leave.
-pub(crate) fn connections_max(config: &Config, open_files: Option<u64>) -> u32 {
-    let wanted = config.limits.connections_max;
-    let of_clients = open_files.map(|files| files.saturating_sub(files_own(config)));
-    let of_core = of_clients.map_or(wanted.into(), |files| files / core_count(config) as u64);
-    let allowed = u32::try_from(of_core).unwrap_or(u32::MAX).clamp(1, wanted);
-    if allowed < wanted {
-        tracing::warn!(
-            wanted,
-            allowed,
-            "fewer clients a core than configured: raise ulimit -n (LimitNOFILE)"
-        );
-    }
-    allowed
-}
-
-/// Files that a replica opens beside those of its clients.
-pub(crate) fn files_own(config: &Config) -> u64 {
-    // To each peer one for each lane, and as many again while they are replaced.
-    // A cluster may grow while it runs, so there is room for four peers at least.
-    let of_peers =
-        2 * config.federation.replicas.len().saturating_sub(1).max(4) * (config.cores.shard_count() + 1);
-    let of_strangers =
-        config.tls().map_or(0, |_| Port::Client.seats() + Port::Federation.seats() + Port::Http.seats());
-    // The constant has room for 256 of them.
-    let of_http: u32 = assize_http::connections_within_files(config.http.connections_max).saturating_sub(256);
-    let of_segments: usize = more_files_kept(config) * core_count(config);
-    doctor::FILES_OWN + (of_peers + of_strangers + of_segments) as u64 + u64::from(of_http)
-}
-
-/// Segments that each core may keep open beside the usual few: loads read all over a log of runs.
-pub(crate) fn more_files_kept(config: &Config) -> usize {
-    let limit: u64 = doctor::open_files().soft.unwrap_or(u64::MAX);
-    ((limit / 64).min(4096) as usize / core_count(config)).saturating_sub(16)
-}
-
 fn check(file: &ConfigFile, superblock: &Superblock, agreed: &Agreed) -> Result<(), BootError> {
     file.validate_under(&doctor::allowed_cpus(), Some(agreed), superblock.list.as_deref())?;
     let refuse = |key, found: String, accepted: String| {
@@ -390,7 +358,7 @@ fn begin(
 ) -> Result<(Superblock, Vec<Journaled<Mapping>>), BootError> {
     let mut next: Superblock = found.superblock.clone();
     let mut store = SuperblockStore::new(found);
-    let cores = (0..core_count(config)).map(|index| CoreId(index as u16));
+    let cores = (0..config.cores.thread_count()).map(|index| CoreId(index as u16));
     begin_incarnation(&mut next, recovered, cores);
     next.parameters = journals::named(config, locked);
     let journals: Vec<Journaled<Mapping>> = journals::begin(config, &next, &mut drained)?;
@@ -398,11 +366,6 @@ fn begin(
     store.drive(|copy, blocks| directory.write_superblock(copy, blocks))?;
     drained.into_iter().for_each(Drained::remove);
     Ok((store.current().clone(), journals))
-}
-
-/// Threads of this replica: one for each assignment, and one more if the control thread is on a CPU of its own.
-pub(crate) fn core_count(config: &Config) -> usize {
-    config.cores.assignments.len() + usize::from(config.cores.control_core().is_none())
 }
 
 /// The shards of each thread, its CPU, and which thread has the control role.
@@ -473,7 +436,7 @@ fn run(
         let thread = CoreThread {
             cpu: config.cores.pin.then(|| cpus[index]),
             data: directory.root().to_owned(),
-            device: DeviceOptions { more_files: more_files_kept(config), ..device.clone() },
+            device: device.clone(),
             journal: journals.next(),
             inbox: receiver,
             parker,
@@ -502,6 +465,7 @@ fn run(
         notices: inbox,
         addresses,
         http,
+        http_connections: config.http.connections_max,
         agreed,
         lock: lock_of(&superblock.parameters),
         list: superblock.list,
@@ -584,7 +548,7 @@ fn stored_outcomes(
     (agreed, domains): (&Agreed, &Arc<DomainRegistry>),
 ) -> Option<OutcomesStart> {
     config.listen.http.as_ref()?;
-    let logs = (0..core_count(config) as u16).map(|core| LogIds::of(CoreId(core)).outcomes);
+    let logs = (0..config.cores.thread_count() as u16).map(|core| LogIds::of(CoreId(core)).outcomes);
     // Its outcomes that were no younger than the TTL may have been given up (W2).
     let list = superblock.list.as_deref();
     let (ttl_ns, raised_at) =

@@ -5,6 +5,7 @@ mod disk;
 use super::REQUIRED_OPCODES;
 use super::facts::HostFacts;
 use crate::config::{Config, ConfigError, Cpu, show_bytes};
+use crate::file_budget::FileBudget;
 use serde::Serialize;
 
 /// The oldest kernel that may serve. `reactor/ring.rs` says what the engine assumes of it.
@@ -12,9 +13,9 @@ const KERNEL_MIN: (u32, u32) = (5, 19);
 /// The kernel from which a ring has one submitter and completions come when they are asked for
 /// (IORING_SETUP_DEFER_TASKRUN).
 const KERNEL_GOOD: (u32, u32) = (6, 1);
-/// Locked memory that the kernel may count for the rings of each thread.
-const MEMLOCK_MIN_BYTES: u64 = 512 << 10;
-/// Files that a replica opens beside its connections: logs, rings, the superblock.
+/// Locked memory that the kernel may count for the ring of each thread.
+pub(crate) const MEMLOCK_MIN_BYTES: u64 = 256 << 10;
+/// About so many files serve one core without TLS, and its first clients. Programs of 0.1.0 may name this.
 pub const FILES_OWN: u64 = 256;
 /// Bytes of one remembered key (the Warden's budget).
 const WARDEN_ENTRY_BYTES: u64 = 64;
@@ -55,6 +56,10 @@ pub struct Needs {
     pub pinned: Vec<Cpu>,
     /// Client connections.
     pub connections: u64,
+    /// Open files without which it does not start.
+    pub files_min: u64,
+    /// Open files for all the connections that are configured.
+    pub files_max: u64,
     /// The size of a log's segments.
     pub segment_bytes: u64,
     /// Disk space without which it cannot start for the first time.
@@ -82,6 +87,8 @@ impl Needs {
             threads: logs + own_control,
             pinned,
             connections: logs * u64::from(config.limits.connections_max),
+            files_min: FileBudget::of(config, Some(0)).least(),
+            files_max: FileBudget::of(config, super::open_files().soft).wanted(),
             segment_bytes: config.log.segment_bytes,
             disk_bytes_min: prepared.saturating_mul(logs),
             disk_bytes_max: config.log.bytes_max.saturating_mul(logs),
@@ -186,7 +193,7 @@ fn io_uring(facts: &HostFacts) -> Finding {
 }
 
 fn memlock(facts: &HostFacts, needs: &Needs) -> Finding {
-    const MEND: &str = "ulimit -l unlimited (systemd: LimitMEMLOCK=infinity; docker: --ulimit memlock=-1; \
+    const MEND: &str = "sudo prlimit --pid $$ --memlock=unlimited (systemd: LimitMEMLOCK=infinity; docker: --ulimit memlock=-1; \
         login: \"* - memlock unlimited\" in /etc/security/limits.conf)";
     let finding = good("memlock", facts.memlock.soft.map_or("unlimited".to_owned(), show_bytes));
     let least = MEMLOCK_MIN_BYTES * needs.threads.max(1);
@@ -200,11 +207,14 @@ fn memlock(facts: &HostFacts, needs: &Needs) -> Finding {
 
 fn open_files(facts: &HostFacts, needs: &Needs) -> Finding {
     let finding = good("open files", facts.open_files.soft.map_or("unlimited".to_owned(), |n| n.to_string()));
-    let wanted = needs.connections + FILES_OWN;
-    let mend = format!("ulimit -n {wanted} (systemd: LimitNOFILE={wanted})");
-    if !facts.open_files.allows(FILES_OWN) {
-        finding.fatal(format!("a replica opens {FILES_OWN} before its first client"), mend)
-    } else if !facts.open_files.allows(wanted) {
+    // The program has raised its soft limit already, and only root raises the hard one.
+    let wanted = (2 * needs.files_max).next_power_of_two().clamp(1 << 16, 1 << 20);
+    let mend = format!(
+        "sudo prlimit --pid $$ --nofile={wanted} (systemd: LimitNOFILE={wanted}; docker: --ulimit nofile={wanted})"
+    );
+    if !facts.open_files.allows(needs.files_min) {
+        finding.fatal(format!("the logs, the peers and a few clients need {}", needs.files_min), mend)
+    } else if !facts.open_files.allows(needs.files_max) {
         finding.warn(format!("{} connections are allowed; they need as many", needs.connections), mend)
     } else {
         finding

@@ -29,6 +29,7 @@ pub(crate) use collect::open_files;
 pub use disk::filesystem;
 pub use facts::{CpuFacts, DirectIo, DiskFacts, Filesystem, HostFacts, IoUringFacts, Latency, Limit};
 pub(crate) use journals::journals;
+pub(crate) use judge::MEMLOCK_MIN_BYTES;
 pub use judge::{FILES_OWN, Finding, Needs, Verdict, fatal_findings, judge};
 pub(crate) use rdma::rdma_findings;
 pub(crate) use report::run_for;

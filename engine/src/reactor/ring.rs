@@ -38,18 +38,30 @@ pub(super) struct Ring {
 }
 
 impl Ring {
+    /// The kernel counts the rings of all processes of a user as locked memory. If that is short, a smaller ring does
+    /// the same work in more calls.
+    pub(super) fn new() -> io::Result<Ring> {
+        let ring = Ring::with(ENTRIES).or_else(|_| Ring::with(ENTRIES / 16));
+        ring.map_err(|error| match error.kind() {
+            io::ErrorKind::OutOfMemory => io::Error::other(
+                "this user's processes have used up their locked memory: sudo prlimit --pid $$ --memlock=unlimited",
+            ),
+            _ => error,
+        })
+    }
+
     /// Asks for completions to be run when this thread enters the kernel (6.1 and later), which saves the
     /// interruptions; without that it still works.
-    pub(super) fn new() -> io::Result<Ring> {
+    fn with(entries: u32) -> io::Result<Ring> {
         let deferred = IoUring::builder()
             .setup_single_issuer()
             .setup_defer_taskrun()
-            .setup_cqsize(ENTRIES * 4)
-            .build(ENTRIES);
+            .setup_cqsize(entries * 4)
+            .build(entries);
         match deferred {
             Ok(ring) => Ok(Ring { ring, deferred: true, waiting: VecDeque::new() }),
             Err(_) => {
-                let ring = IoUring::builder().setup_cqsize(ENTRIES * 4).build(ENTRIES)?;
+                let ring = IoUring::builder().setup_cqsize(entries * 4).build(entries)?;
                 Ok(Ring { ring, deferred: false, waiting: VecDeque::new() })
             }
         }

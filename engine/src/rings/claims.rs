@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use crate::boot::{self, BootError};
 use crate::config::{Address, ConfigError, ConfigFile, Cpu, Idle, show_bytes};
 use crate::doctor;
+use crate::file_budget::FileBudget;
 
 /// A ring's place in this process, until it is dropped.
 pub(crate) struct Claim {
@@ -98,7 +99,7 @@ struct Taken {
     /// None if its threads are not pinned.
     cpus: Option<BTreeSet<Cpu>>,
     spins: bool,
-    /// Open files that it cannot do without, with one client for each core.
+    /// Open files that it cannot do without.
     files_own: u64,
     /// Those for further clients: what it wants, and after `divide_files` what it gets.
     files_of_clients: u64,
@@ -109,7 +110,7 @@ struct Taken {
 impl Taken {
     /// It looks names up, so it may block.
     fn of(file: &ConfigFile) -> Taken {
-        let (config, cores) = (&file.config, boot::core_count(&file.config));
+        let (config, cores) = (&file.config, file.config.cores.thread_count());
         let has_peers = config.has_peers(boot::list_in(&config.data_directory).as_deref());
         let ports = [
             ("listen.client", Some(&config.listen.client), cores),
@@ -119,6 +120,7 @@ impl Taken {
         let (directory, cpus) =
             (&config.data_directory, config.cores.assignments.iter().map(|core| core.cpu));
         let real = directory.canonicalize().or_else(|_| std::path::absolute(directory));
+        let files = FileBudget::of(config, open_files());
         Taken {
             ring: file.source.file.as_str().into(),
             directory: real.unwrap_or_else(|_| directory.clone()),
@@ -128,8 +130,8 @@ impl Taken {
                 .collect(),
             cpus: config.cores.pin.then(|| cpus.chain([config.cores.control]).collect()),
             spins: config.cores.idle == Idle::Spin,
-            files_own: boot::files_own(config) + cores as u64,
-            files_of_clients: u64::from(config.limits.connections_max.saturating_sub(1)) * cores as u64,
+            files_own: files.least(),
+            files_of_clients: files.wanted() - files.least(),
             memory_bytes: 0,
         }
     }
@@ -274,14 +276,11 @@ mod tests {
     fn rings_divide_the_files_that_are_left() {
         let divided = |limit| {
             let mut rings =
-                [101, 301].map(|clients| ring("a", &format!("limits.connections_max = {clients}")).0);
+                [180, 380].map(|clients| ring("a", &format!("limits.connections_max = {clients}")).0);
             let divided = divide_files(&mut rings, std::iter::empty(), Some(limit));
             divided.ok().map(|()| rings.map(|ring| ring.files_of_clients))
         };
-        // Each has one core, and two lanes twice over to each of four peers.
-        let of_http = u64::from(assize_http::connections_within_files(4096) - 256);
-        let of_runs = boot::more_files_kept(&ring("a", "").1.config) as u64;
-        let own = 2 * (doctor::FILES_OWN + 1 + 16 + of_http + of_runs);
+        let own = 2 * FileBudget::of(&ring("a", "").1.config, open_files()).least();
         assert_eq!(
             [own - 1, own, own + 40, own + 999].map(divided),
             [None, Some([0, 0]), Some([10, 30]), Some([100, 300])]

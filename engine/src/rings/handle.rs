@@ -56,6 +56,7 @@ impl Ring {
     ) -> Result<Ring, RingError> {
         let file = ConfigFile::load(config.as_ref()).map_err(BootError::Config)?;
         claims::validate(&file)?;
+        assize_tools::host::raise_limits();
         if let Err(error @ LoggingError::Variable { .. }) = logging::start(&file.config.logging) {
             return Err(RingError::new(&error, Exit::Usage));
         }

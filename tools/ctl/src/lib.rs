@@ -56,6 +56,7 @@ pub fn run(domains: DomainRegistry) -> ExitCode {
 /// The same with this command line, for a program that has `assizectl` as one of its commands.
 #[must_use]
 pub fn run_with(domains: DomainRegistry, arguments: Vec<OsString>) -> ExitCode {
+    assize_tools::host::raise_limits();
     let cli = match Cli::try_parse_from(&arguments) {
         Ok(cli) => cli,
         Err(error) => {

@@ -28,6 +28,7 @@ use crate::events::{EventFile, Run};
 /// Runs `assize-load` with these domains and this command line, and returns its exit code.
 #[must_use]
 pub fn main(domains: &DomainRegistry, arguments: Vec<OsString>) -> ExitCode {
+    crate::host::raise_limits();
     let cli = match Cli::try_parse_from(arguments) {
         Ok(cli) => cli,
         Err(error) => {

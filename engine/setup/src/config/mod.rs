@@ -206,6 +206,12 @@ pub struct Cores {
 }
 
 impl Cores {
+    /// Threads of the replica: one for each assignment, and one more if the control thread has a CPU of its own.
+    #[must_use]
+    pub fn thread_count(&self) -> usize {
+        self.assignments.len() + usize::from(self.control_core().is_none())
+    }
+
     /// How many shards are assigned; after validation the shards are `0 .. shard_count`.
     #[must_use]
     pub fn shard_count(&self) -> usize {

@@ -99,10 +99,12 @@ fn io_uring_that_does_not_work_is_fatal_with_the_reason_it_does_not() {
 #[test]
 fn limits_too_low_name_the_command_that_raises_them() {
     let memlock = only(|host| host.memlock.soft = Some(64 << 10));
-    assert!(memlock.1 == Verdict::Fatal && memlock.2.starts_with("ulimit -l unlimited"));
+    assert!(
+        memlock.1 == Verdict::Fatal && memlock.2.starts_with("sudo prlimit --pid $$ --memlock=unlimited")
+    );
     assert_eq!(bad(|host| host.memlock.soft = Some(8 << 20)), [], "the usual limit is enough");
     let files = only(|host| host.open_files.soft = Some(1024));
-    assert!(files.1 == Verdict::Warning && files.2.starts_with("ulimit -n 4352"), "{files:?}");
+    assert!(files.1 == Verdict::Warning && files.2.starts_with("sudo prlimit --pid $$ --nofile=65536"));
     assert_eq!(only(|host| host.open_files.soft = Some(64)).1, Verdict::Fatal);
 }
 

@@ -11,7 +11,6 @@ use std::time::{Duration, Instant};
 use rdkafka::consumer::{CommitMode, Consumer as _};
 use rdkafka::error::RDKafkaErrorCode as Code;
 use rdkafka::{Offset, TopicPartitionList};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
@@ -46,9 +45,6 @@ pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<(), Failure> {
     for signal in [SIGTERM, SIGINT] {
         signal_hook::flag::register(signal, Arc::clone(&stop))?;
     }
-    // Each client has a connection to each broker, and systemd gives 1,024 files unless asked.
-    let files = getrlimit(Resource::Nofile);
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files });
     let config = &bridge.config;
     let topics =
         config.inputs.iter().map(|input| &input.topic).chain(config.out.as_ref().map(|out| &out.positions));

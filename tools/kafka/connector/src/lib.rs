@@ -89,6 +89,7 @@ pub fn run_with(domains: DomainRegistry, arguments: Vec<std::ffi::OsString>) -> 
         aside::say(format_args!("assize-kafka: {failure}"));
         ExitCode::from(code)
     };
+    assize_tools::host::raise_limits();
     let cli = match Cli::try_parse_from(arguments) {
         Ok(cli) => cli,
         Err(error) => {
