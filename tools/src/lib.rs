@@ -8,6 +8,7 @@
 #![warn(missing_docs)]
 
 pub mod aside;
+pub mod command_line;
 pub mod events;
 pub mod host;
 pub mod load;

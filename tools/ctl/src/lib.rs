@@ -41,7 +41,7 @@ use std::sync::Arc;
 
 use assize_domain::DomainRegistry;
 use assize_tools::aside;
-use clap::{CommandFactory, Parser};
+use clap::CommandFactory;
 
 use cli::{Cli, Command};
 use exit::{Ended, Exit};
@@ -57,7 +57,7 @@ pub fn run(domains: DomainRegistry) -> ExitCode {
 #[must_use]
 pub fn run_with(domains: DomainRegistry, arguments: Vec<OsString>) -> ExitCode {
     assize_tools::host::raise_limits();
-    let cli = match Cli::try_parse_from(&arguments) {
+    let cli = match assize_tools::command_line::parse::<Cli>(Cli::command(), arguments.clone()) {
         Ok(cli) => cli,
         Err(error) => {
             // What cannot be read cannot say that programs ask; whoever wrote the word is one.

@@ -76,6 +76,7 @@ impl EventFile {
         if path == "-" {
             return EventFile::from("standard input", io::stdin().lock(), table);
         }
+        crate::command_line::refuse_url(path.as_ref()).map_err(|why| FileError::new(path, 0, why))?;
         let file = File::open(path)
             .map_err(|error| FileError::new(path, 0, format!("it cannot be read: {error}")))?;
         EventFile::from(path, file, table)

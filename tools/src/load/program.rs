@@ -11,7 +11,7 @@ use std::time::SystemTime;
 
 use assize_domain::DomainRegistry;
 use assize_inventory::INVENTORY;
-use clap::Parser;
+use clap::CommandFactory;
 use serde::Serialize;
 use signal_hook::consts::SIGINT;
 use signal_hook::flag;
@@ -29,7 +29,7 @@ use crate::events::{EventFile, Run};
 #[must_use]
 pub fn main(domains: &DomainRegistry, arguments: Vec<OsString>) -> ExitCode {
     crate::host::raise_limits();
-    let cli = match Cli::try_parse_from(arguments) {
+    let cli = match crate::command_line::parse::<Cli>(Cli::command(), arguments) {
         Ok(cli) => cli,
         Err(error) => {
             aside::say_of_command_line(&error);

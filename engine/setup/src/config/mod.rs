@@ -78,6 +78,15 @@ impl ConfigFile {
         let source = Source { file: file.to_owned(), text: text.to_owned() };
         let mut config: Config = toml::from_str(text).map_err(|error| source.refuse_toml(&error))?;
         unnamed_cpus::choose(&mut config.cores, &source, allowed);
+        // H2: these are created if they are missing. Any other path that is a URL names no file, and fails so.
+        for (key, path) in
+            [("data_directory", &config.data_directory), ("logging.audit", &config.logging.audit)]
+        {
+            if path.to_string_lossy().split_once("://").is_some_and(|(scheme, _)| !scheme.contains('/')) {
+                let found = format!("the URL {}", path.display());
+                return Err(source.refuse(key, found, "a path on this machine".to_owned()));
+            }
+        }
         Ok(ConfigFile { config, source })
     }
 

@@ -36,7 +36,7 @@ use std::sync::atomic::AtomicUsize;
 use assize_domain::DomainRegistry;
 use assize_setup::config::{ConfigFile, Kafka, KafkaOutput};
 use assize_tools::aside;
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 
 use brokers::Brokers;
 use native::Fetcher;
@@ -90,7 +90,7 @@ pub fn run_with(domains: DomainRegistry, arguments: Vec<std::ffi::OsString>) -> 
         ExitCode::from(code)
     };
     assize_tools::host::raise_limits();
-    let cli = match Cli::try_parse_from(arguments) {
+    let cli = match assize_tools::command_line::parse::<Cli>(Cli::command(), arguments) {
         Ok(cli) => cli,
         Err(error) => {
             aside::say_of_command_line(&error);
