@@ -9,6 +9,7 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
+use assize_device::shortage::outlast;
 use assize_metrics::{LOGS, Readings};
 use assize_wire::StreamTime;
 
@@ -24,7 +25,12 @@ impl Hold {
     /// At a start. The TTL has kept all outcomes after `by_ttl`.
     pub(crate) fn open(directory: &Path, wanted: bool, by_ttl: StreamTime) -> io::Result<Hold> {
         let path = directory.join("outcomes-held");
-        let noted = fs::read(&path).ok().and_then(|bytes| match assize_wire::source::words(&bytes)? {
+        let bytes = match outlast(|| fs::read(&path)) {
+            // Without the note this start would give up outcomes that Kafka lacks.
+            Err(error) if wanted && error.kind() != io::ErrorKind::NotFound => return Err(error),
+            read => read.ok(),
+        };
+        let noted = bytes.and_then(|bytes| match assize_wire::source::words(&bytes)? {
             ([time, check], []) if check == !time => Some(StreamTime(time)),
             _ => None,
         });
@@ -66,7 +72,9 @@ impl Hold {
     pub(crate) fn give_up(&self) -> io::Result<()> {
         match fs::remove_file(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed.and_then(|()| File::open(self.path.with_file_name("."))?.sync_all()),
+            removed => {
+                removed.and_then(|()| outlast(|| File::open(self.path.with_file_name(".")))?.sync_all())
+            }
         }
     }
 }

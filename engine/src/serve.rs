@@ -398,7 +398,8 @@ fn start_again(why: StartAgain) -> Next {
 fn fail(core: u16, failure: &Failure) -> Exit {
     let exit = match failure {
         Failure::Read(ReadError::NoPart { .. } | ReadError::Restore { .. }) => Exit::DataDirectory,
-        Failure::Log(failure) if failure.error.lacks_thread() => Exit::Host,
+        Failure::Log(failure) if failure.error.is_shortage() => Exit::Host,
+        Failure::Behind(error) if error.is_shortage() => Exit::Host,
         Failure::Log(_) | Failure::Behind(_) | Failure::Read(_) | Failure::OutcomesFull { .. } => {
             Exit::Device
         }

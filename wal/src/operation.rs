@@ -194,10 +194,30 @@ pub enum DeviceError {
 }
 
 impl DeviceError {
-    /// Whether the kernel could not start the thread that was to do it. The disk is not at fault then.
+    /// Whether the host was short of threads, open files or memory. The disk is not at fault then.
     #[must_use]
-    pub fn lacks_thread(&self) -> bool {
-        matches!(self, DeviceError::Io { code: CANCELLED, .. })
+    pub fn is_shortage(&self) -> bool {
+        matches!(self, DeviceError::Io { code, .. } if *code == CANCELLED || shortage_advice(*code).is_some())
+    }
+
+    /// Whether the file's owner or mode forbade it. That says nothing of the bytes either.
+    #[must_use]
+    pub fn is_denied(&self) -> bool {
+        matches!(self, DeviceError::Io { code: PERMISSION | ACCESS, .. })
+    }
+}
+
+/// What the host lacks and what mends that, if this error number of Linux means a shortage (H3).
+#[must_use]
+pub fn shortage_advice(code: i32) -> Option<&'static str> {
+    match code {
+        11 => {
+            Some("the kernel is short of resources (EAGAIN): free some memory, or raise the limit on threads")
+        }
+        12 => Some("the kernel is out of memory (ENOMEM): free some, or raise MemoryMax"),
+        23 => Some("the host has too many open files (ENFILE): raise sysctl fs.file-max"),
+        24 => Some("the process has too many open files (EMFILE): raise ulimit -n (LimitNOFILE)"),
+        _ => None,
     }
 }
 
@@ -218,6 +238,9 @@ impl fmt::Display for DeviceError {
                 "the kernel cannot start a thread for {place}: raise the limit on threads (ulimit -u, TasksMax, pids.max), \
                  then start again"
             ),
+            DeviceError::Io { code, place } if let Some(advice) = shortage_advice(*code) => {
+                write!(f, "while {place}, {advice}")
+            }
             DeviceError::Io { code, place } => {
                 write!(
                     f,
@@ -298,6 +321,7 @@ mod tests {
                 "{code}"
             );
         }
+        assert!(said(24).ends_with("too many open files (EMFILE): raise ulimit -n (LimitNOFILE)"));
         assert!(said(NO_ENTRY).starts_with("there is no such file"));
         assert!(said(5).contains("I/O error 5 while reading superblock.0: check the disk"));
     }

@@ -9,7 +9,8 @@ use crate::config::Cpu;
 /// the control group. Asked of the process, not of the calling thread, which may be pinned.
 #[must_use]
 pub fn allowed_cpus() -> BTreeSet<Cpu> {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let status =
+        assize_device::shortage::outlast(|| fs::read_to_string("/proc/self/status")).unwrap_or_default();
     status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:")).map(cpu_list).unwrap_or_default()
 }
 

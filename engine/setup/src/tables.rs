@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::{fmt, fs};
 
+use assize_device::shortage::outlast;
 use assize_node::agreed::Agreed;
 use assize_shards::Budget;
 use assize_wire::{ReplicaId, ShardId};
@@ -143,9 +144,9 @@ pub fn carried(agreed: &Agreed, config: &Config, state_bytes_max: usize) -> Stri
 /// The machine's memory, or the limit of this process's control groups where that is lower.
 #[must_use]
 pub fn memory() -> Option<u64> {
-    let info = fs::read_to_string("/proc/meminfo").ok()?;
+    let info = outlast(|| fs::read_to_string("/proc/meminfo")).ok()?;
     let total: u64 = info.split_once("MemTotal:")?.1.split_whitespace().next()?.parse().ok()?;
-    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let groups = outlast(|| fs::read_to_string("/proc/self/cgroup")).unwrap_or_default();
     Some(
         group_limit(Path::new("/sys/fs/cgroup"), &groups).map_or(total << 10, |limit| limit.min(total << 10)),
     )
@@ -164,7 +165,7 @@ fn group_limit(mounted: &Path, groups: &str) -> Option<u64> {
     let files = own.chain([(mounted.to_owned(), "", "memory.max")]).flat_map(|(top, group, name)| {
         Path::new(group.trim_start_matches('/')).ancestors().map(move |above| top.join(above).join(name))
     });
-    files.filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok()).min()
+    files.filter_map(|file| outlast(|| fs::read_to_string(&file)).ok()?.trim().parse().ok()).min()
 }
 
 impl fmt::Display for TablesTooLarge {

@@ -8,6 +8,7 @@ use assize_device::owner::Foreign;
 use assize_device::{DirectoryError, JournalError};
 use assize_setup::{FormatError, TablesTooLarge};
 use assize_wal::DeviceError;
+use assize_wal::operation::shortage_advice;
 use assize_wal::recovery::RecoveryError;
 use assize_wal::superblock::SuperblockError;
 
@@ -84,6 +85,11 @@ impl BootError {
     pub fn exit(&self) -> Exit {
         match self {
             BootError::Removed(_) => Exit::Removed,
+            // H3: another start may succeed.
+            BootError::Device(error) if error.is_shortage() => Exit::Host,
+            BootError::Listen { error, .. } if error.raw_os_error().and_then(shortage_advice).is_some() => {
+                Exit::Host
+            }
             BootError::Agreed(AgreedError::Newer { .. }) => Exit::DataDirectory,
             BootError::Config(_)
             | BootError::Agreed(_)

@@ -104,7 +104,9 @@ fn memory_available(meminfo: &str) -> u64 {
 
 /// A file of /proc or /sys; what a kernel does not have reads as empty.
 fn read(path: &str) -> String {
-    fs::read_to_string(path).map(|text| text.trim_end().to_owned()).unwrap_or_default()
+    assize_device::shortage::outlast(|| fs::read_to_string(path))
+        .map(|text| text.trim_end().to_owned())
+        .unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -74,7 +74,7 @@ fn existing(path: &Path) -> PathBuf {
 }
 
 fn mount(directory: &Path) -> Option<Mount> {
-    let table = fs::read_to_string("/proc/self/mountinfo").ok()?;
+    let table = assize_device::shortage::outlast(|| fs::read_to_string("/proc/self/mountinfo")).ok()?;
     mount_of(&table, directory.to_str()?)
 }
 

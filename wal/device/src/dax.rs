@@ -9,6 +9,8 @@ use std::ptr::NonNull;
 
 use assize_wal::journal::Persistent;
 
+use crate::shortage::outlast;
+
 /// What a journal's file lies in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Medium {
@@ -114,9 +116,10 @@ fn failed_saves_in(sys: &Path, device: &str) -> u64 {
     let Some(region) = block.ancestors().find(|above| above.join("mapping0").exists()) else { return 0 };
     let count = |mapping: String| -> Option<u64> {
         let module: PathBuf = sys.join("bus/nd/devices").join(mapping.split(',').next()?);
-        fs::read_to_string(module.join("nfit/dirty_shutdown")).ok()?.trim().parse().ok()
+        outlast(|| fs::read_to_string(module.join("nfit/dirty_shutdown"))).ok()?.trim().parse().ok()
     };
-    let mappings = (0..).map_while(|number| fs::read_to_string(region.join(format!("mapping{number}"))).ok());
+    let mappings = (0..)
+        .map_while(|number| outlast(|| fs::read_to_string(region.join(format!("mapping{number}")))).ok());
     mappings.filter_map(count).sum()
 }
 

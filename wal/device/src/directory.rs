@@ -14,6 +14,7 @@ use assize_wire::LogId;
 use core::fmt;
 use zerocopy::IntoBytes;
 
+use crate::shortage::outlast;
 use crate::trace::{DiskEvent, Tracer, tell};
 
 /// A data directory that this process holds, until the last clone is dropped. Any thread may read from it.
@@ -44,8 +45,9 @@ impl DataDirectory {
                     .map_err(failed("making durable the name of"))?;
             }
         }
-        let lock =
-            OpenOptions::new().create(true).truncate(false).write(true).mode(OWNER).open(root.join("lock"));
+        let lock = outlast(|| {
+            OpenOptions::new().create(true).truncate(false).write(true).mode(OWNER).open(root.join("lock"))
+        });
         let lock = lock.map_err(failed("opening the lock of"))?;
         match lock.try_lock() {
             Ok(()) => {
@@ -94,7 +96,7 @@ impl DataDirectory {
             if !path.exists() {
                 self.tell(|| DiskEvent::Named { place, bytes: 0 });
             }
-            let file = direct_options().create(true).truncate(false).open(&path)?;
+            let file = outlast(|| direct_options().create(true).truncate(false).open(&path))?;
             let bytes = blocks.as_bytes();
             self.tell(|| DiskEvent::WriteSubmitted { id, place, offset: 0, bytes: bytes.to_vec() });
             file.write_all_at(bytes, 0)?;
@@ -146,8 +148,8 @@ impl SegmentReader for DataDirectory {
         into: &mut [Block],
     ) -> Result<(), DeviceError> {
         let path = segment_path(&self.root, log, segment);
-        let mut read = || direct_options().open(&path)?.read_exact_at(into.as_mut_bytes(), offset);
-        read().map_err(|error| device_error(&error, "reading", &path))
+        let read = || direct_options().open(&path)?.read_exact_at(into.as_mut_bytes(), offset);
+        outlast(read).map_err(|error| device_error(&error, "reading", &path))
     }
 
     fn flush(&mut self, log: LogId) -> Result<(), DeviceError> {
@@ -159,7 +161,7 @@ impl SegmentReader for DataDirectory {
             let (place, id) = (Place::Segment(log, segment), self.operation());
             let path = place.path(&self.root);
             let flush = || {
-                let file = direct_options().open(&path)?;
+                let file = outlast(|| direct_options().open(&path))?;
                 // A killed process lets go of the directory's lock before the disk is done with its last writes. Those
                 // hold their segment's lock (`hold`): what is read and written from here on must not be overtaken.
                 file.lock()?;
@@ -183,7 +185,7 @@ impl SegmentReader for DataDirectory {
         let (place, id) = (Place::Superblock(copy), self.operation());
         let path = place.path(&self.root);
         let read = || {
-            let file = direct_options().open(&path)?;
+            let file = outlast(|| direct_options().open(&path))?;
             // A killed process lets go of the directory's lock before the disk is done with its last write. That holds
             // the copy's own lock (`hold`), so the copy is read, and written from here on, after it.
             file.lock()?;
@@ -302,7 +304,7 @@ const OWNER: u32 = 0o600;
 
 /// For whoever never writes. Past the page cache, as recovery reads: what counts is what the disk has.
 pub(crate) fn read_only(path: &Path) -> io::Result<File> {
-    OpenOptions::new().read(true).custom_flags(libc::O_DIRECT).open(path)
+    outlast(|| OpenOptions::new().read(true).custom_flags(libc::O_DIRECT).open(path))
 }
 
 /// Blocks of a segment, by whoever never writes.
@@ -314,8 +316,8 @@ pub(crate) fn read_segment(
     into: &mut [Block],
 ) -> Result<(), DeviceError> {
     let path = segment_path(root, log, segment);
-    let mut read = || read_only(&path)?.read_exact_at(into.as_mut_bytes(), offset);
-    read().map_err(|error| device_error(&error, "reading", &path))
+    let read = || read_only(&path)?.read_exact_at(into.as_mut_bytes(), offset);
+    outlast(read).map_err(|error| device_error(&error, "reading", &path))
 }
 
 /// A copy of the superblock, by whoever never writes.
@@ -331,7 +333,7 @@ pub(crate) fn hold(file: &File) -> io::Result<()> {
 }
 
 pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
-    File::open(path)?.sync_all()
+    outlast(|| File::open(path))?.sync_all()
 }
 
 pub(crate) fn device_error(error: &io::Error, doing: &str, path: &Path) -> DeviceError {
@@ -361,7 +363,9 @@ pub(crate) fn segments_in(root: &Path, log: LogId) -> Result<Vec<(SegmentId, u64
             if let Some(number) =
                 name.strip_prefix("segment-").and_then(|hex| u64::from_str_radix(hex, 16).ok())
             {
-                segments.push((SegmentId(number), std::fs::metadata(folder.join(&name))?.len()));
+                // A replica that runs may have recycled this one just now. The others are still there.
+                let found = unless_absent(outlast(|| std::fs::metadata(folder.join(&name))))?;
+                segments.extend(found.map(|file| (SegmentId(number), file.len())));
             }
         }
         segments.sort_unstable();
@@ -378,7 +382,7 @@ pub(crate) fn superblock_in(file: &File) -> io::Result<Vec<Block>> {
     let bytes = blocks.as_mut_slice().as_mut_bytes();
     let mut done = 0;
     while done < bytes.len() {
-        match file.read_at(&mut bytes[done..], done as u64)? {
+        match outlast(|| file.read_at(&mut bytes[done..], done as u64))? {
             count if count % assize_wal::BLOCK_BYTES != 0 || count == 0 => break,
             count => done += count,
         }
@@ -396,7 +400,7 @@ pub(crate) fn unless_absent<T>(found: io::Result<T>) -> io::Result<Option<T>> {
 
 fn names_in(path: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
-    for entry in std::fs::read_dir(path)? {
+    for entry in outlast(|| std::fs::read_dir(path))? {
         names.extend(entry?.file_name().into_string());
     }
     Ok(names)

@@ -15,6 +15,7 @@ use crate::dax::{Mapping, Medium, failed_saves};
 use crate::directory::{
     DataDirectory, create_folder, device_error, direct_options, segment_path, sync_directory,
 };
+use crate::shortage::outlast;
 
 /// The journal of one log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -129,7 +130,9 @@ impl JournalFile {
     }
 
     fn open(&self, writes: bool) -> Result<File, JournalError> {
-        OpenOptions::new().read(true).write(writes).open(&self.path).map_err(|error| match error.kind() {
+        outlast(|| OpenOptions::new().read(true).write(writes).open(&self.path)).map_err(|error| match error
+            .kind()
+        {
             io::ErrorKind::NotFound => self.lost(JournalFault::Missing),
             _ => self.failed("opening")(error),
         })
@@ -239,8 +242,8 @@ impl std::error::Error for JournalError {}
 
 /// With `pread`, so that a poisoned line is an error and not a signal.
 fn contents_of(file: &File) -> Result<Contents, JournalFault> {
-    let bytes: u64 = file.metadata().map_or(0, |found| found.len());
-    Contents::read(bytes, |at, into| file.read_exact_at(into, at).is_ok())
+    let bytes: u64 = outlast(|| file.metadata()).map_or(0, |found| found.len());
+    Contents::read(bytes, |at, into| outlast(|| file.read_exact_at(into, at)).is_ok())
 }
 
 /// Written, and not only reserved: the first store to a reserved block would cost the filesystem a commit.

@@ -12,6 +12,7 @@
 //! | [`preparer`] | the thread that preallocates and pre-writes segments |
 //! | [`journals`] | the files of the journals: at a start, and for whoever reads them |
 //! | [`dax`] | such a file, mapped |
+//! | [`shortage`] | waiting for open files or memory |
 //! | [`trace`] | what happened to the files, for tests that cut the power |
 //!
 //! ```text
@@ -34,6 +35,7 @@ pub mod preparer;
 pub mod quickest;
 pub mod read_only;
 pub mod ring;
+pub mod shortage;
 pub mod trace;
 
 pub use direct::{DirectDevice, DurabilityMode};

@@ -31,6 +31,7 @@ use assize_wal::{BLOCK_BYTES, Block, OperationId, SegmentId};
 use zerocopy::IntoBytes;
 
 use crate::directory::{Place, create_folder, device_error, direct_options, hold, log_path, sync_directory};
+use crate::shortage::outlast;
 use crate::trace::{DeviceOptions, DiskEvent, Tracer, tell};
 
 /// Wakes whoever polls the preparer's device, from the preparer's thread.
@@ -247,7 +248,7 @@ impl Work {
         let at = self.drafts.iter().position(|draft| draft.urgent).unwrap_or(0);
         let draft = &mut self.drafts[at];
         let count = (draft.wanted.bytes - draft.written).min(ZEROS.len() as u64 * BLOCK_BYTES as u64);
-        let written = draft.file.write_all_at(&ZEROS.as_bytes()[..count as usize], draft.written);
+        let written = outlast(|| draft.file.write_all_at(&ZEROS.as_bytes()[..count as usize], draft.written));
         draft.written += count;
         if written.is_ok() && draft.written < draft.wanted.bytes {
             return Ok(());
@@ -285,8 +286,9 @@ impl Work {
             sync_directory(&self.root)?;
         }
         let path = draft_path(&self.root, &wanted);
-        let file = direct_options().create(true).truncate(true).open(path)?;
-        let allocated = allocate(&file, wanted.bytes).inspect_err(|_| remove_draft(&self.root, &wanted))?;
+        let file = outlast(|| direct_options().create(true).truncate(true).open(&path))?;
+        let allocated =
+            outlast(|| allocate(&file, wanted.bytes)).inspect_err(|_| remove_draft(&self.root, &wanted))?;
         let urgent = wanted.zeros != Zeros::AtLeisure;
         Ok(Draft { wanted, file, written: 0, urgent, unallocated: !allocated })
     }
@@ -315,10 +317,10 @@ impl Work {
         let Wanted { id, segment, bytes, .. } = *wanted;
         let Some(recycled) = wanted.recycled else { return Ok(None) };
         let (from, place) = (Place::Segment(id.log, recycled), Place::Segment(id.log, segment));
-        if from.path(&self.root).metadata().is_ok_and(|file| file.nlink() > 1) {
+        if outlast(|| from.path(&self.root).metadata())?.nlink() > 1 {
             return Ok(None);
         }
-        let file = direct_options().open(from.path(&self.root))?;
+        let file = outlast(|| direct_options().open(from.path(&self.root)))?;
         let found = file.metadata()?.len();
         if found != bytes {
             let says = format!("the segment has {found} bytes, all of this replica's have {bytes}");

@@ -13,6 +13,7 @@ use crate::directory::{
     DirectoryError, device_error, logs_in, read_segment, read_superblock_copy, segment_path, segments_in,
 };
 use crate::journals::{JournalError, JournalFile};
+use crate::shortage::outlast;
 
 /// A data directory that is read. Any thread may read from a clone.
 ///
@@ -34,7 +35,7 @@ impl ReadOnlyDirectory {
     /// [`DirectoryError`]: a replica runs on it, or it is not one.
     pub fn stopped(root: &Path) -> Result<ReadOnlyDirectory, DirectoryError> {
         let failed = |doing| move |error| DirectoryError::Io { doing, root: root.to_owned(), error };
-        let lock = File::open(root.join("lock")).map_err(failed("opening the lock of"))?;
+        let lock = outlast(|| File::open(root.join("lock"))).map_err(failed("opening the lock of"))?;
         match lock.try_lock_shared() {
             Ok(()) => Ok(ReadOnlyDirectory {
                 root: root.to_owned(),
@@ -101,7 +102,7 @@ impl SegmentReader for ReadOnlyDirectory {
         }
         for (segment, _) in self.segments(log)? {
             let path = segment_path(&self.root, log, segment);
-            let settled = File::open(&path).and_then(|file| file.lock());
+            let settled = outlast(|| File::open(&path)).and_then(|file| file.lock());
             settled.map_err(|error| device_error(&error, "waiting for the last writes to", &path))?;
         }
         Ok(())

@@ -65,6 +65,13 @@ impl Device for RingDevice {
         }
         if self.device.in_flight() > 0 {
             self.ring.enter(1);
+        } else if self.device.is_waiting() {
+            // The kernel does not tell when a file or memory is free.
+            std::thread::sleep(crate::shortage::PAUSE);
+            self.device.retry_now(&mut |entry| {
+                self.ring.push(&[entry]);
+                self.ring.enter(0);
+            });
         } else {
             self.device.wait_prepared();
         }

@@ -96,7 +96,7 @@ impl ConfigFile {
     /// The file cannot be read, or as [`ConfigFile::parse`].
     pub fn load(path: &Path) -> Result<ConfigFile, ConfigError> {
         let file = path.display().to_string();
-        let text = std::fs::read_to_string(path).map_err(|error| {
+        let text = assize_device::shortage::outlast(|| std::fs::read_to_string(path)).map_err(|error| {
             let accepted = "a readable TOML file; `assize config --example > FILE` writes one to start from";
             match error.kind() {
                 std::io::ErrorKind::InvalidData => ConfigError::of_file(

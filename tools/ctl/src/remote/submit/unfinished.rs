@@ -29,19 +29,29 @@ impl Unfinished {
         let variable = |name: &str| env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
         let state = variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")))?;
         let folder = state.join("assize/runs");
-        fs::create_dir_all(&folder).ok()?;
+        let warn = |error: &std::io::Error| {
+            assize_tools::aside::say(format_args!(
+                "assizectl: warning: {} cannot keep the name of this run: {error}. Repeat it only with --run",
+                folder.display()
+            ));
+        };
+        fs::create_dir_all(&folder).inspect_err(warn).ok()?;
         // A restore keeps the keys and the routing seed, and changes the cluster's id.
         let cluster =
             routing.map(|routing| routing.seed.to_string()).or_else(|| cluster.known.borrow().clone())?;
         let command = format!("{cluster}\n{}", events.fingerprint());
         let path = folder
             .join(format!("{:032x}", u128::from_le_bytes(*Hash::of(command.as_bytes()).0.first_chunk()?)));
-        let mut file = File::options().read(true).append(true).create(true).open(&path).ok()?;
+        let mut file = assize_device::shortage::outlast(|| {
+            File::options().read(true).append(true).create(true).open(&path)
+        })
+        .inspect_err(warn)
+        .ok()?;
         file.try_lock().ok()?;
         // The command that held the lock may have finished, and removed this very file.
         file.metadata().ok().filter(|about| about.nlink() > 0)?;
         let mut name = String::new();
-        file.read_to_string(&mut name).ok()?;
+        file.read_to_string(&mut name).inspect_err(warn).ok()?;
         Some(Unfinished { path, file, name })
     }
 
