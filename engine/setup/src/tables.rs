@@ -165,7 +165,11 @@ fn group_limit(mounted: &Path, groups: &str) -> Option<u64> {
     let files = own.chain([(mounted.to_owned(), "", "memory.max")]).flat_map(|(top, group, name)| {
         Path::new(group.trim_start_matches('/')).ancestors().map(move |above| top.join(above).join(name))
     });
-    files.filter_map(|file| outlast(|| fs::read_to_string(&file)).ok()?.trim().parse().ok()).min()
+    // Above `memory.high` the kernel slows a process down until it is of no use.
+    files
+        .flat_map(|file| [file.with_file_name("memory.high"), file])
+        .filter_map(|file| outlast(|| fs::read_to_string(&file)).ok()?.trim().parse().ok())
+        .min()
 }
 
 impl fmt::Display for TablesTooLarge {
@@ -272,5 +276,17 @@ mod tests {
         assert_eq!(group_limit(top.path(), "0::/a/b\n"), Some(700));
         assert_eq!(group_limit(top.path(), "4:cpu:/a\n3:memory:/docker/x\n"), Some(500));
         assert_eq!(group_limit(top.path(), "0::/\n"), None);
+    }
+
+    #[test]
+    fn memory_high_is_a_limit_too() {
+        let top = tempfile::tempdir().unwrap();
+        fs::create_dir(top.path().join("unit")).unwrap();
+        for (file, text) in
+            [("unit/memory.max", "max\n"), ("unit/memory.high", "200\n"), ("memory.max", "900\n")]
+        {
+            fs::write(top.path().join(file), text).unwrap();
+        }
+        assert_eq!(group_limit(top.path(), "0::/unit\n"), Some(200));
     }
 }

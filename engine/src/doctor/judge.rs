@@ -237,6 +237,12 @@ fn cpus(facts: &HostFacts, needs: &Needs) -> Finding {
     }
 }
 
+/// None on the processor that the engine is tested on.
+pub(super) fn processor(architecture: &str) -> Option<Finding> {
+    let wrong = "the engine is tested on x86-64 only, and does not prefetch elsewhere";
+    (architecture != "x86_64").then(|| good("processor", architecture).warn(wrong, "cargo test --workspace"))
+}
+
 fn quota(facts: &HostFacts, needs: &Needs) -> Finding {
     let Some(quota) = facts.cpus.cgroup_cpus else {
         return good("cpu quota", "none");

@@ -48,6 +48,7 @@ pub(crate) fn run_for(
         ..Config::default()
     });
     let mut findings = judge(&facts, &Needs::of(&config));
+    findings.extend(super::judge::processor(std::env::consts::ARCH));
     findings.extend(super::journals(&config));
     findings.extend(super::rdma_findings(&config, facts.memlock));
     let list = crate::boot::list_in(&config.data_directory);
