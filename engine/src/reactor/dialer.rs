@@ -92,15 +92,11 @@ fn dial_all(
     gate.leave_pinned_cpus();
     // An operator is told when it begins and when it ends, not at each try.
     let mut unreachable: BTreeSet<(usize, u16)> = BTreeSet::new();
-    // By lane: the address that was tried last, and when that try ended.
-    let mut tried: BTreeMap<Lane, (usize, Instant)> = BTreeMap::new();
+    let mut tried: BTreeMap<Lane, Try> = BTreeMap::new();
     for (core, dial) in requests {
-        // Another replica may answer at an old address, so what counts is whether the link lasted (M19).
-        let next =
-            |(nth, at): &(usize, Instant)| (nth + usize::from(at.elapsed() < LASTED)) % addresses.len();
-        let nth: usize = tried.get(&dial.lane).map_or(0, next);
+        let nth = tried.get(&dial.lane).map_or(0, |last| last.next(dial.core_offset) % addresses.len());
         let connected = gate.dial(peer, || connect(&addresses[nth], dial.core_offset));
-        tried.insert(dial.lane, (nth, Instant::now()));
+        tried.insert(dial.lane, Try { nth, core_offset: dial.core_offset, ended: Instant::now() });
         let address =
             addresses[nth].of_core(dial.core_offset.into()).unwrap_or_else(|| addresses[nth].clone());
         match connected.as_ref().err().and_then(TlsError::inside) {
@@ -122,6 +118,23 @@ fn dial_all(
         if !ends[usize::from(core.0)].deliver(Arrival::Dialed(dial, connected.ok())) {
             return;
         }
+    }
+}
+
+/// The last dial of a lane.
+struct Try {
+    /// Which of the peer's addresses it went to.
+    nth: usize,
+    core_offset: u16,
+    ended: Instant,
+}
+
+impl Try {
+    /// Which address the next dial goes to (M19). Another replica may answer at an old address, so what counts is
+    /// whether the link lasted, or whether the peer has redirected the lane to another of its cores.
+    fn next(&self, core_offset: u16) -> usize {
+        let is_redirected = core_offset != 0 && core_offset != self.core_offset;
+        self.nth + usize::from(!is_redirected && self.ended.elapsed() < LASTED)
     }
 }
 
