@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use assize_http::{Bulletin, Passing};
-use assize_node::{ElectionTimes, Layout, PeerNotice};
+use assize_node::{Layout, PeerNotice};
 use assize_wire::peer::Lane;
 use assize_wire::{List, ReplicaId, ShardId};
 
@@ -14,6 +14,7 @@ use crate::reactor::Notice;
 /// The lanes that do not stand.
 pub(crate) struct MissingLanes {
     own: ReplicaId,
+    patience: Duration,
     addresses: BTreeMap<ReplicaId, Vec<Address>>,
     /// The lanes that stand. A new member may connect before this hears of its list.
     standing: BTreeSet<(ReplicaId, Lane)>,
@@ -40,6 +41,7 @@ impl MissingLanes {
         let cores: Vec<(Lane, u16)> = [(Lane::Control, layout.control.0)].into_iter().chain(shards).collect();
         let mut lanes = MissingLanes {
             own: ReplicaId(config.replica),
+            patience: Duration::from_nanos(config.federation.election_times().patience_ns()),
             addresses: BTreeMap::new(),
             standing: BTreeSet::new(),
             cores,
@@ -105,7 +107,7 @@ impl MissingLanes {
     }
 
     fn in_words(&self, peer: ReplicaId) -> Option<String> {
-        let long = self.missing.iter().filter(|it| it.peer == peer && it.since.elapsed() >= PATIENCE);
+        let long = self.missing.iter().filter(|it| it.peer == peer && it.since.elapsed() >= self.patience);
         // The replica with the higher number dials.
         let listens = self.addresses.get(&peer.min(self.own))?.first()?;
         let core = |it: &Missing| match peer < self.own {
@@ -130,5 +132,3 @@ impl MissingLanes {
         })
     }
 }
-
-const PATIENCE: Duration = Duration::from_nanos(ElectionTimes::DEFAULT.patience_ns());

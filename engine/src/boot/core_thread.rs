@@ -14,8 +14,8 @@ use assize_metrics::Board;
 use assize_node::FederationConfig;
 use assize_node::boot::{ReadError, docket_start, restore_shard};
 use assize_node::{
-    ControlStart, CoordinatorStart, Core, CoreConfig, CoreMessage, CoreStart, ElectionTimes, Greeting,
-    Layout, LeaseUse, LogicStart, Program, UsherLimits,
+    ControlStart, CoordinatorStart, Core, CoreConfig, CoreMessage, CoreStart, Greeting, Layout, LeaseUse,
+    LogicStart, Program, UsherLimits,
 };
 use assize_shards::{Rehearsal, Shard};
 use assize_wal::journal::Journaled;
@@ -157,7 +157,7 @@ impl CorePlan {
         let quarantine = self.superblock.quarantine;
         let routing = agreed.routing();
         let guard: Arc<dyn assize_shards::PanicGuard> = Arc::new(CatchUnwind);
-        let detail = config.detail();
+        let (detail, times) = (config.detail(), config.federation.election_times());
         let budget =
             config.memory.budget(&agreed.under(self.superblock.list.as_deref()), domains.state_bytes_max());
         let shards = owned
@@ -178,10 +178,10 @@ impl CorePlan {
                     first: agreed.members(None),
                     shards: agreed.shard_count,
                     window: config.limits.window,
-                    lease_ns: ElectionTimes::DEFAULT.lease_ns(),
+                    lease_ns: times.lease_ns(),
                 },
                 start: docket_start(&recovered, &self.superblock)?,
-                times: ElectionTimes::DEFAULT,
+                times,
                 memory: assize_setup::memory().unwrap_or_default(),
                 // Differs between replicas by their number, and between starts.
                 seed: self.superblock.incarnation.0 << 8 | u64::from(config.replica),
@@ -222,7 +222,7 @@ impl CorePlan {
             start,
             control,
             federation,
-            patience_ns: ElectionTimes::DEFAULT.patience_ns(),
+            patience_ns: times.patience_ns(),
             keys_together: assize_node::KEYS_TOGETHER,
             step_events: assize_shards::limits::STEP_EVENTS,
             quarantine,

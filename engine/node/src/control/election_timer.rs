@@ -18,18 +18,32 @@ impl ElectionTimes {
     /// Failover well under half a second, and five heartbeats before a leader counts as silent.
     pub const DEFAULT: ElectionTimes = ElectionTimes { timeout_ns: 150_000_000, heartbeat_ns: 25_000_000 };
 
+    /// The default with another timeout.
+    #[must_use]
+    pub fn with_timeout(timeout_ns: u64) -> ElectionTimes {
+        ElectionTimes { timeout_ns, ..ElectionTimes::DEFAULT }
+    }
+
     /// For how long an answered heartbeat promises its leader no other ballot (P11). With the rate error of clocks
     /// added it is over before a leader counts as silent, so that nobody waits for it to be over.
+    ///
+    /// A longer timeout does not lengthen it. A start waits out the leases of the start before, and does not know
+    /// which timeout that one had.
     #[must_use]
     pub fn lease_ns(self) -> u64 {
-        self.timeout_ns / 4 * 3
+        self.short_ns() / 4 * 3
     }
 
     /// For how long something may be wrong before a replica says that it is not ready (R6). Three elections fit into
-    /// it, at the longest timeout that slow disks bring about.
+    /// it, at the longest timeout that slow disks bring about by default, or at the configured one.
     #[must_use]
-    pub const fn patience_ns(self) -> u64 {
-        self.timeout_ns * 48
+    pub fn patience_ns(self) -> u64 {
+        (self.short_ns() * 48).max(self.timeout_ns * 6)
+    }
+
+    /// The timeout, as far as it is no longer than the default.
+    fn short_ns(self) -> u64 {
+        self.timeout_ns.min(ElectionTimes::DEFAULT.timeout_ns)
     }
 }
 
@@ -66,6 +80,9 @@ pub(crate) struct Election {
     leader_gone: bool,
     /// And nothing was heard after that: this replica stands at this time, if the timeout is not sooner.
     stands_at: Option<u64>,
+    /// A shorter timeout, until this start has met a leader or a candidate. A long one protects a leader, and would
+    /// only delay the first election. It grows with each try, since a canvass of distant peers needs its time.
+    first_timeout_ns: Option<u64>,
     heartbeat_at: u64,
     /// What counts as progress (P9), and since when it stands still.
     progress: (Watermarks, u64),
@@ -87,6 +104,7 @@ impl Election {
             quick: 0,
             leader_gone: false,
             stands_at: None,
+            first_timeout_ns: Some(times.short_ns()).filter(|short| *short < times.timeout_ns),
             heartbeat_at: 0,
             progress: (Watermarks::default(), 0),
             progress_since: 0,
@@ -97,7 +115,7 @@ impl Election {
     pub(crate) fn reset(&mut self, now: u64) {
         (self.heard, self.counted) = (now, now);
         (self.told_silence, self.stands_at) = (false, None);
-        let timeout = self.timeout_ns();
+        let timeout = self.first_timeout_ns.unwrap_or(self.timeout_ns());
         self.timeout_at = now + timeout + self.next_random() % timeout;
     }
 
@@ -105,6 +123,7 @@ impl Election {
     /// moment: an election would take longer than most such moments. So it puts the timeout off, but for one timeout
     /// only.
     pub(crate) fn handle_heartbeat(&mut self, now: u64) {
+        self.end_first_timeout(now);
         if now < self.counted + self.timeout_ns() {
             self.timeout_at += now - self.heard;
             (self.heard, self.stands_at) = (now, None);
@@ -129,6 +148,14 @@ impl Election {
             let slow = u32::from(!core::mem::take(&mut self.leader_gone) && !is_planned);
             self.quick = if self.is_calm(now) { 0 } else { (self.quick + slow).min(QUICK_MAX) };
             self.ballot = (ballot, now);
+            self.end_first_timeout(now);
+        }
+    }
+
+    fn end_first_timeout(&mut self, now: u64) {
+        // Before the first poll the ballot is the one from the disk.
+        if self.timeout_at > 0 && self.first_timeout_ns.take().is_some() {
+            self.reset(now);
         }
     }
 
@@ -212,6 +239,7 @@ impl Election {
             return Some(Due::Silence);
         }
         if now >= self.times_out_at() {
+            self.first_timeout_ns = self.first_timeout_ns.map(|ns| (ns + ns / 4).min(self.times.timeout_ns));
             self.reset(now);
             return Some(Due::Timeout);
         }
@@ -381,5 +409,18 @@ mod tests {
             election.handle_leader_gone(0);
         }
         assert_eq!(election.timeout_ns(), TIMES.timeout_ns);
+    }
+
+    #[test]
+    fn p9_p11_a_long_timeout_protects_a_leader_and_delays_neither_leases_nor_the_first_election() {
+        const SECOND: u64 = 1_000_000_000;
+        let times = ElectionTimes::with_timeout(5 * SECOND);
+        assert_eq!((times.lease_ns(), times.patience_ns()), (ElectionTimes::DEFAULT.lease_ns(), 30 * SECOND));
+        let mut election = Election::new(times, 7, false);
+        assert_eq!(poll(&mut election, Role::Follower, 1), None);
+        assert_eq!(poll(&mut election, Role::Follower, SECOND / 3), Some(Due::Timeout));
+        election.handle_heartbeat(SECOND / 2);
+        assert_eq!(poll(&mut election, Role::Follower, 5 * SECOND), None);
+        assert_eq!(poll(&mut election, Role::Follower, 6 * SECOND), Some(Due::Silence));
     }
 }

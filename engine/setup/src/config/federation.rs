@@ -7,13 +7,13 @@ use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use assize_node::Secret;
+use assize_node::{ElectionTimes, Secret};
 use assize_wire::{List, ReplicaId};
 use serde::{Deserialize, Serialize};
 
 use super::address::{Address, AddressError};
 use super::error::ConfigError;
-use super::{Config, ConfigFile};
+use super::{Config, ConfigFile, units};
 use assize_node::agreed::Agreed;
 
 /// `[federation]`: the other replicas. With one replica it may be missing.
@@ -26,6 +26,12 @@ pub struct FederationSection {
     pub secret_file: PathBuf,
     /// Whether reads are answered by leases, without asking the other replicas (rule P11).
     pub leases: bool,
+    /// For how long a leader may be silent before this replica stands for election, in nanoseconds.
+    #[serde(
+        deserialize_with = "units::deserialize_duration_ns",
+        serialize_with = "units::serialize_duration_ns"
+    )]
+    pub election_timeout: u64,
     /// What carries the bytes between replicas.
     pub transport: Transport,
     /// The RDMA device: `NAME`, or `NAME:PORT` for another port than its first.
@@ -80,6 +86,12 @@ impl From<Peer> for String {
 }
 
 impl FederationSection {
+    /// The times of elections, leases and readiness.
+    #[must_use]
+    pub fn election_times(&self) -> ElectionTimes {
+        ElectionTimes::with_timeout(self.election_timeout)
+    }
+
     /// The device and its GID index, if RDMA is on.
     #[must_use]
     pub fn rdma(&self) -> Option<(&str, u8)> {
@@ -123,6 +135,7 @@ impl Default for FederationSection {
             replicas: Vec::new(),
             secret_file: PathBuf::from("assize-secret"),
             leases: true,
+            election_timeout: ElectionTimes::DEFAULT.timeout_ns,
             transport: Transport::Tcp,
             rdma_device: String::new(),
             rdma_gid_index: 0,
@@ -142,6 +155,17 @@ impl ConfigFile {
             let accepted =
                 "a name that `ibv_devices` lists, since federation.transport is \"rdma\"".to_owned();
             return Err(self.source.refuse("federation.rdma_device", "no name".to_owned(), accepted));
+        }
+        // A shorter timeout would shorten the leases, which must be the same at each start (P11).
+        let timeouts = ElectionTimes::DEFAULT.timeout_ns..=10_000_000_000;
+        if !timeouts.contains(&federation.election_timeout) {
+            let [found, least, most] = [federation.election_timeout, *timeouts.start(), *timeouts.end()]
+                .map(units::show_duration_ns);
+            return Err(self.source.refuse(
+                "federation.election_timeout",
+                found,
+                format!("{least} to {most}"),
+            ));
         }
         let given = federation.replicas.len();
         let wanted = agreed.map(|agreed| usize::from(agreed.replicas));
