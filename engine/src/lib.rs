@@ -29,6 +29,7 @@ mod entity_alarm;
 pub mod exit;
 mod faces;
 mod file_budget;
+mod founding;
 mod gate_watch;
 mod hold;
 mod huge_pages;

@@ -143,6 +143,7 @@ impl Life {
             ));
         }
         let bulletin = faces::bulletin(file, &replica);
+        replica.founding.announce(&bulletin);
         let asked = faces::serve(file, &mut replica, &bulletin, started)
             .map_err(|error| self.complain(&format!("serving HTTP: {error}"), Exit::Host))?;
         asked.iter().for_each(|asked| self.print(format_args!("http {}", asked.address)));
@@ -192,7 +193,7 @@ impl Life {
                     }
                     Err(_) => return Err(self.complain(&"the signal thread has ended without a word", Exit::Internal)),
                 },
-                recv(replica.notices) -> notice => match notice.inspect(|notice| post(notice, &replica, bulletin, &mut lookout)) {
+                recv(replica.notices) -> notice => match notice.inspect(|notice| post(notice, &mut replica, bulletin, &mut lookout)) {
                     Ok(Notice::Serving(_)) => {
                         serving += 1;
                         if serving == replica.mailboxes.len() {
@@ -298,7 +299,8 @@ impl Life {
 }
 
 /// Gives what a core told to all who keep track of such things.
-fn post(notice: &Notice, replica: &Replica, bulletin: &assize_http::Bulletin, lookout: &mut Lookout) {
+fn post(notice: &Notice, replica: &mut Replica, bulletin: &Bulletin, lookout: &mut Lookout) {
+    replica.founding.take(notice, bulletin);
     faces::post(bulletin, notice);
     gate_watch::post(&replica.gate, notice);
     lookout.lanes.take(notice, bulletin);

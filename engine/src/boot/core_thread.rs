@@ -141,6 +141,8 @@ pub(super) struct CorePlan {
     /// As this start made it durable.
     pub(super) superblock: Superblock,
     pub(super) federation: FederationConfig,
+    /// For how long the start waits for all voters.
+    pub(super) peers_wait_ns: u64,
     /// A fault that is to be committed.
     pub(super) rehearsal: Option<Rehearsal>,
     /// What evaluates.
@@ -172,7 +174,7 @@ impl CorePlan {
             .collect::<Result<Vec<Shard>, ReadError>>()?;
         let control = (layout.control == id).then(|| {
             Ok::<_, ReadError>(ControlStart {
-                peers_wait_ns: assize_node::PEERS_WAIT_NS,
+                peers_wait_ns: self.peers_wait_ns,
                 docket: DocketConfig {
                     replica: config.replica_id(),
                     first: agreed.members(None),

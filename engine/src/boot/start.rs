@@ -38,6 +38,7 @@ use super::replay::{ReplayPlan, Replayer};
 use crate::config::{Agreed, AgreedError, Config, ConfigFile};
 use crate::doctor;
 use crate::file_budget::FileBudget;
+use crate::founding::Founding;
 use crate::hold::Hold;
 use crate::reactor::{Mailbox, Notice, mailbox};
 use crate::scanner::Scanner;
@@ -73,6 +74,7 @@ pub struct Replica {
     pub(crate) scanner: Arc<Scanner>,
     pub(crate) gate: Arc<Gate>,
     pub(crate) layout: Arc<Layout>,
+    pub(crate) founding: Founding,
     hold: Arc<Hold>,
     control: Mailbox,
     to_peers: ToPeers,
@@ -414,6 +416,7 @@ fn run(
     let (notices, inbox): (Sender<Notice>, Receiver<Notice>) = unbounded();
     let mut outcomes = stored_outcomes(config, &directory, &superblock, &recovered, (&agreed, &domains));
     let hold = hold(config, &mut outcomes)?;
+    let founding = Founding::of(config, &superblock).map_err(failed("reading the data directory"))?;
     let recovered = Arc::new(recovered);
     let (board, tap, mut threads) = (board(&agreed, &domains, cores.len()), Tap::default(), Vec::new());
     for (index, ((receiver, parker), network)) in ends.into_iter().zip(networks).enumerate() {
@@ -430,6 +433,7 @@ fn run(
             directory: directory.clone(),
             superblock: superblock.clone(),
             federation: peers.of_core(id, &layout, &superblock, &identity),
+            peers_wait_ns: founding.peers_wait_ns(),
             rehearsal,
             logic,
         };
@@ -476,6 +480,7 @@ fn run(
         domains,
         outcomes: outcomes.map(|stored| (stored, tap)),
         replayer,
+        founding,
         hold,
         gate,
         layout,

@@ -45,6 +45,8 @@ struct Pair {
     compared: bool,
     /// Its number shows that this replica's disk was set back, so it has taken no vote of that disk.
     knows: bool,
+    /// It has never met this disk, and says that it knows another one (R8).
+    refuses: bool,
     link: Option<Link>,
 }
 
@@ -130,7 +132,22 @@ impl Meetings {
             pair.durable = PairNumber { peer, disk, number: 0 };
         }
         pair.wanted = pair.durable.number.saturating_add(2);
+        pair.refuses = false;
         pair.link = Some(Link { goal: pair.wanted, ..Link::default() });
+    }
+
+    /// A peer refuses this disk. That counts only from a peer that this disk has never met. Otherwise an empty disk
+    /// of that peer, or a stranger in its name, could take the vote from a disk that has the data.
+    pub(super) fn handle_refused(&mut self, peer: ReplicaId) {
+        if let Some(pair) = self.pair(peer) {
+            pair.refuses = pair.durable.number == 0 && pair.link.is_none();
+        }
+    }
+
+    /// A voter that refuses this disk. While there is one, the Docket talks to nobody (R8).
+    pub(super) fn refused_by(&self) -> Option<ReplicaId> {
+        let refusing = self.pairs.iter().filter(|pair| pair.refuses).map(|pair| pair.durable.peer);
+        { refusing }.find(|peer| self.voters.has(*peer))
     }
 
     /// Says whether the Dockets talked.
@@ -166,7 +183,7 @@ impl Meetings {
             _ if self.pairs.iter().all(|pair| pair.compared || !self.voters.has(pair.durable.peer)) => {
                 Wait::Over
             }
-            Wait::For(wait_ns) => Wait::Until(now + wait_ns),
+            Wait::For(wait_ns) => Wait::Until(now.saturating_add(wait_ns)),
             Wait::Until(end) if now >= end => Wait::Over,
             wait => wait,
         };
@@ -176,7 +193,8 @@ impl Meetings {
                 pair.wanted = pair.wanted.max(pair.durable.number.saturating_add(2));
             }
         }
-        let ready = self.wait == Wait::Over && !self.withdrawn && !self.set_back;
+        let ready =
+            self.wait == Wait::Over && !self.withdrawn && !self.set_back && self.refused_by().is_none();
         let unknowing = self.pairs.iter().filter(|pair| !pair.knows).count();
         self.pairs.iter_mut().find_map(|pair| pair.poll(ready, self.set_back, unknowing))
     }
@@ -216,7 +234,7 @@ impl Meetings {
 
 impl Pair {
     fn new(durable: PairNumber) -> Pair {
-        Pair { durable, wanted: durable.number, compared: false, knows: false, link: None }
+        Pair { durable, wanted: durable.number, compared: false, knows: false, refuses: false, link: None }
     }
 
     /// What the peer told last, if its number fits the one here.
@@ -319,5 +337,25 @@ mod tests {
         both[0].handle_connected(ReplicaId(1), Generation::rejoined(1));
         talk(&mut both, 0);
         assert_eq!(talk(&mut both, WAIT_NS), ([2, 2], true));
+    }
+
+    #[test]
+    fn r8_a_refused_disk_talks_to_nobody_until_that_peer_takes_it() {
+        let mut both = connected([0, 0]);
+        talk(&mut both, 0);
+        assert!(talk(&mut both, WAIT_NS).1);
+        both[0].handle_refused(ReplicaId(2));
+        assert!(!talk(&mut both, RAISE_NS).1);
+        both[0].handle_connected(ReplicaId(2), Generation::NONE);
+        both[0].handle_disconnected(ReplicaId(2));
+        assert!(talk(&mut both, RAISE_NS).1);
+    }
+
+    #[test]
+    fn r8_a_peer_that_has_met_this_disk_cannot_refuse_it() {
+        let mut both = connected([2, 2]);
+        both[0].handle_disconnected(ReplicaId(1));
+        both[0].handle_refused(ReplicaId(1));
+        assert_eq!(both[0].refused_by(), None);
     }
 }

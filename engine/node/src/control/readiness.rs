@@ -72,7 +72,13 @@ impl Control {
     /// Tells the cores and the operator when the replica stops being ready, and when it is again.
     pub(super) fn watch_readiness(&mut self, at: &Standing, out: &mut Outbox) -> bool {
         let gave_way = self.give_way(at);
-        let ailment = self.find_ailment(at).filter(|_| at.told_serving && !self.doubted && !at.stopping);
+        let ailment = self.find_ailment(at).filter(|_| at.told_serving);
+        let ailment = self
+            .meetings
+            .refused_by()
+            .map(Ailment::OtherDisk)
+            .or(ailment)
+            .filter(|_| !self.doubted && !at.stopping);
         if core::mem::replace(&mut self.readiness.told, ailment) == ailment {
             return gave_way;
         }

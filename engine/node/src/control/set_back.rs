@@ -38,6 +38,12 @@ impl Control {
         self.step_meetings(at, out);
     }
 
+    /// A peer knows another disk of this replica. The Docket falls silent before it hears anything else (R8).
+    pub(crate) fn handle_disk_refused(&mut self, peer: ReplicaId, at: &Standing, out: &mut Outbox) {
+        self.meetings.handle_refused(peer);
+        self.step_meetings(at, out);
+    }
+
     fn take_peer_set_back(&mut self, peer: ReplicaId, may_have_voted: bool, at: &Standing, out: &mut Outbox) {
         let before = self.peers_set_back.insert(peer, may_have_voted);
         if before.is_none() {

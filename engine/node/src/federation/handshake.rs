@@ -148,6 +148,10 @@ impl Federation {
     ) {
         match PeerRefused::parse(frame.payload) {
             Ok(refused) => {
+                if let (PeerRefusal::OtherDisk, Some(peer), Some(Lane::Control)) = (refused.code, peer, lane)
+                {
+                    self.events.push_back(FederationEvent::DiskRefused(peer));
+                }
                 self.tell_refused(peer, lane, true, refused, now);
                 self.detach(id, Loss::Refused, now);
                 self.links.give_up(id);

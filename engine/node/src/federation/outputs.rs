@@ -41,6 +41,8 @@ pub(crate) enum FederationEvent {
     Control { peer: ReplicaId, message: ControlMessage },
     /// The same shard of a connected peer says this.
     Shard { peer: ReplicaId, shard: ShardId, message: ShardMessage<BlockBuffer> },
+    /// A peer says that it knows another disk of this replica (R8). It has proved nothing.
+    DiskRefused(ReplicaId),
     /// A connection was refused, for the operator. The same reason is told once in a while only.
     Refused(RefusedPeer),
 }

@@ -2,11 +2,13 @@
 
 use core::fmt;
 
-use assize_wire::CoreId;
+use assize_wire::{CoreId, ReplicaId};
 
 /// What keeps a replica from serving. Where several hold, the first one here is told: it is the likeliest cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Ailment {
+    /// This voter knows another disk of this replica (R8).
+    OtherDisk(ReplicaId),
     /// An operation of this core has been at the disk for too long.
     Disk(CoreId),
     /// New callers and peers refuse its certificate (S27).
@@ -25,13 +27,18 @@ impl Ailment {
     /// Whether the others may be going on without it, so that what it has is old.
     #[must_use]
     pub fn is_stale(self) -> bool {
-        matches!(self, Ailment::Disk(_) | Ailment::Lanes(_) | Ailment::Behind)
+        matches!(self, Ailment::OtherDisk(_) | Ailment::Disk(_) | Ailment::Lanes(_) | Ailment::Behind)
     }
 }
 
 impl fmt::Display for Ailment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Ailment::OtherDisk(peer) => write!(
+                f,
+                "replica {peer} knows another disk of this replica, so this one has no vote. Bring that disk back, or \
+                 rejoin (lost-disk.md). If most disks are gone, follow lost-majority.md"
+            ),
             Ailment::Disk(core) => write!(
                 f,
                 "the disk hangs: a read or write of core {core} does not end. Check the device of `data_directory` \

@@ -32,6 +32,8 @@ pub struct FederationSection {
         serialize_with = "units::serialize_duration_ns"
     )]
     pub election_timeout: u64,
+    /// Whether a new disk votes only after it has met all founders, and not just a majority (rule R9).
+    pub await_founders: bool,
     /// What carries the bytes between replicas.
     pub transport: Transport,
     /// The RDMA device: `NAME`, or `NAME:PORT` for another port than its first.
@@ -135,6 +137,7 @@ impl Default for FederationSection {
             replicas: Vec::new(),
             secret_file: PathBuf::from("assize-secret"),
             leases: true,
+            await_founders: false,
             election_timeout: ElectionTimes::DEFAULT.timeout_ns,
             transport: Transport::Tcp,
             rdma_device: String::new(),
