@@ -17,6 +17,7 @@ use crossbeam_channel::{Receiver, unbounded};
 
 use crate::boot::Replica;
 use crate::config::{ConfigFile, HttpSection};
+use crate::leader_probe::LeaderProbe;
 use crate::membership;
 use crate::reactor::Notice;
 
@@ -41,7 +42,7 @@ pub(crate) fn serve(
         routing: agreed.routing(),
         began,
     };
-    let address = http.address();
+    let (address, probe) = (http.address(), LeaderProbe::start(&file.config, replica, bulletin)?);
     let connections_max = replica.http_connections as usize;
     let limits = HttpLimits { connections_max, ..limits(&file.config.http) };
     let gateway = Gateway::new(
@@ -82,7 +83,7 @@ pub(crate) fn serve(
         limits,
     })?;
     tracing::info!(%address, "HTTP");
-    Ok(Some(Asked { leadership, upgrade, changing, orders, address, _serving }))
+    Ok(Some(Asked { leadership, upgrade, changing, orders, address, probe, _serving }))
 }
 
 /// Where the control core answers what operators asked by HTTP.
@@ -93,6 +94,7 @@ pub(crate) struct Asked {
     /// What `changing` was asked. The replica's own thread checks it first.
     pub(crate) orders: Receiver<(u64, Wanted)>,
     pub(crate) address: SocketAddr,
+    pub(crate) probe: LeaderProbe,
     _serving: Serving,
 }
 

@@ -35,6 +35,7 @@ mod hold;
 mod huge_pages;
 mod key_alarm;
 mod last_event;
+mod leader_probe;
 pub mod logging;
 mod lookout;
 mod membership;

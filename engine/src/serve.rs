@@ -193,7 +193,7 @@ impl Life {
                     }
                     Err(_) => return Err(self.complain(&"the signal thread has ended without a word", Exit::Internal)),
                 },
-                recv(replica.notices) -> notice => match notice.inspect(|notice| post(notice, &mut replica, bulletin, &mut lookout)) {
+                recv(replica.notices) -> notice => match notice.inspect(|notice| post(notice, &mut replica, bulletin, asked, &mut lookout)) {
                     Ok(Notice::Serving(_)) => {
                         serving += 1;
                         if serving == replica.mailboxes.len() {
@@ -299,9 +299,16 @@ impl Life {
 }
 
 /// Gives what a core told to all who keep track of such things.
-fn post(notice: &Notice, replica: &mut Replica, bulletin: &Bulletin, lookout: &mut Lookout) {
+fn post(
+    notice: &Notice,
+    replica: &mut Replica,
+    bulletin: &Bulletin,
+    asked: Option<&Asked>,
+    lookout: &mut Lookout,
+) {
     replica.founding.take(notice, bulletin);
     faces::post(bulletin, notice);
+    asked.inspect(|asked| asked.probe.take(notice));
     gate_watch::post(&replica.gate, notice);
     lookout.lanes.take(notice, bulletin);
 }

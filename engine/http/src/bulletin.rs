@@ -2,8 +2,7 @@
 //! thread writes it as cores tell; the threads of this crate read it. No core ever waits for it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::io;
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -47,6 +46,8 @@ pub struct Place {
     pub host: String,
     /// Its ports; none if nothing was heard of it yet.
     pub ports: Option<PeerPorts>,
+    /// What the host's name meant at the last look-up, with any port.
+    pub resolved: Option<SocketAddr>,
 }
 
 /// What an operator was told.
@@ -83,6 +84,8 @@ pub enum Passing {
     Keys,
     /// This replica cannot serve.
     NotReady,
+    /// This replica does not reach the leader's client port.
+    LeaderPort,
     /// A core's thread hangs.
     Stuck,
     /// A connection to this peer is missing.
@@ -106,7 +109,12 @@ impl Bulletin {
     pub fn set_members(&self, hosts: BTreeMap<u8, String>, list: Option<ChosenList>) {
         let mut news = self.news();
         let gone: Vec<u8> = news.places.keys().copied().filter(|id| !hosts.contains_key(id)).collect();
-        let place = |(id, host): (u8, String)| (id, Place { host, ports: news.heard.get(&id).copied() });
+        let place = |(id, host): (u8, String)| {
+            let before =
+                news.places.get(&id).filter(|place| place.host == host).and_then(|place| place.resolved);
+            let resolved = host.parse().ok().map(|ip| SocketAddr::new(ip, 0)).or(before);
+            (id, Place { host, ports: news.heard.get(&id).copied(), resolved })
+        };
         (news.places, news.list) = (hosts.into_iter().map(place).collect(), list);
         drop(news);
         for id in gone {
@@ -124,6 +132,15 @@ impl Bulletin {
         let mut news = self.news();
         news.heard.insert(replica, ports);
         news.places.get_mut(&replica).into_iter().for_each(|place| place.ports = Some(ports));
+    }
+
+    /// A host's name has this address now.
+    pub fn set_resolved(&self, host: &str, address: SocketAddr) {
+        let mut news = self.news();
+        news.places
+            .values_mut()
+            .filter(|place| place.host == host)
+            .for_each(|place| place.resolved = Some(address));
     }
 
     /// `assize-kafka` should report from now on.
@@ -149,6 +166,7 @@ impl Bulletin {
                     | Passing::Entities
                     | Passing::Keys
                     | Passing::NotReady
+                    | Passing::LeaderPort
                     | Passing::Unreached(_)
             )
         );
@@ -208,6 +226,11 @@ impl News {
                  iostat), and whether the thread gets CPU time"
             ),
             (.., Some(why)) => why.clone(),
+            _ if let Some(alarm) =
+                self.alarms.iter().find(|it| it.standing && it.about == Some(Passing::LeaderPort)) =>
+            {
+                alarm.text.clone()
+            }
             _ => Problem::not_ready(false).detail.clone(),
         })
     }
@@ -216,8 +239,10 @@ impl News {
 impl Place {
     /// Where clients connect, if it is known.
     #[must_use]
-    pub fn client(&self) -> Option<io::Result<SocketAddr>> {
-        self.ports.map(|ports| resolve(&self.host, ports.client))
+    pub fn client(&self) -> Option<SocketAddr> {
+        let mut address = self.resolved?;
+        address.set_port(self.ports?.client);
+        Some(address)
     }
 
     /// Where it is asked by HTTP, if it is known to be.
@@ -229,13 +254,6 @@ impl Place {
 
 fn now_ms() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64
-}
-
-/// A name with both kinds of address is listened on by the older kind.
-fn resolve(host: &str, port: u16) -> io::Result<SocketAddr> {
-    let mut resolved: Vec<SocketAddr> = (host, port).to_socket_addrs()?.collect();
-    resolved.sort_by_key(SocketAddr::is_ipv6);
-    resolved.first().copied().ok_or_else(|| io::Error::other(format!("{host} has no address")))
 }
 
 /// Alarms that are kept.
@@ -253,7 +271,7 @@ mod tests {
         );
         bulletin.set_ports(1, PeerPorts { client: 7400, http: 0 });
         let place = bulletin.read().places[&1].clone();
-        assert_eq!(place.client().unwrap().unwrap().to_string(), "127.0.0.2:7400");
+        assert_eq!(place.client().unwrap().to_string(), "127.0.0.2:7400");
         assert_eq!(place.http(), None);
         bulletin.set_ports(1, PeerPorts { client: 7401, http: 7600 });
         assert_eq!(bulletin.read().places[&1].http(), Some(("127.0.0.2".to_owned(), 7600)));

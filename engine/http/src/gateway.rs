@@ -387,13 +387,7 @@ impl Loop {
             if replica >= self.sites || self.places.get(id) == Some(place) {
                 continue;
             }
-            match place.client() {
-                Some(Ok(address)) => self.client.set_address(replica, address),
-                Some(Err(error)) => {
-                    tracing::warn!(replica, host = place.host, %error, "events that come by HTTP cannot be sent there");
-                }
-                None => {}
-            }
+            place.client().into_iter().for_each(|address| self.client.set_address(replica, address));
         }
         self.places = places;
     }

@@ -1,5 +1,6 @@
 //! Where cores write their numbers and others read them.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use crate::numbers::{ControlCells, CoreCells, DomainCells, LogCells, ShardCells};
@@ -15,6 +16,7 @@ pub const LOGS: [&str; 4] = ["stripes", "outcomes", "parts", "keys"];
 pub struct Board {
     began: Instant,
     control: ControlCells,
+    leader_unreached: AtomicBool,
     cores: Box<[CoreCells]>,
     /// By core.
     logs: Box<[[LogCells; LOGS.len()]]>,
@@ -54,6 +56,8 @@ pub struct Readings {
     pub cores: Vec<CoreNumbers>,
     /// A core whose thread has not come round for too long. It counts as not ready (R6).
     pub stuck_core: Option<usize>,
+    /// What comes by HTTP cannot be passed on to the leader. It counts as not ready (H4).
+    pub leader_unreached: bool,
     /// By core, each as [`LOGS`].
     pub logs: Vec<[LogNumbers; LOGS.len()]>,
     /// By shard.
@@ -71,6 +75,7 @@ impl Board {
         Board {
             began: Instant::now(),
             control: ControlCells::default(),
+            leader_unreached: AtomicBool::new(false),
             cores: (0..cores).map(|_| CoreCells::default()).collect(),
             logs: (0..cores).map(|_| Default::default()).collect(),
             shards: (0..shards).map(|_| ShardCells::default()).collect(),
@@ -93,6 +98,17 @@ impl Board {
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.began.elapsed().as_millis() as u64 + 1
+    }
+
+    /// Whether the leader's client port has been out of reach for too long. Returns what was written before.
+    pub fn write_leader_unreached(&self, unreached: bool) -> bool {
+        self.leader_unreached.swap(unreached, Ordering::Relaxed)
+    }
+
+    /// Who leads; none if nobody is heard.
+    #[must_use]
+    pub fn leader(&self) -> Option<u8> {
+        self.control.load().leader.checked_sub(1)?.try_into().ok()
     }
 
     /// What the control role knows.
@@ -189,6 +205,7 @@ impl Board {
             control: self.control.load(),
             cores,
             stuck_core,
+            leader_unreached: self.leader_unreached.load(Ordering::Relaxed),
             logs: self.logs.iter().map(|logs| logs.each_ref().map(LogCells::load)).collect(),
             shards: self.shards.iter().map(ShardCells::load).collect(),
             domains: self
