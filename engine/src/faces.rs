@@ -153,7 +153,7 @@ fn hosts(file: &ConfigFile) -> Hosts {
 }
 
 /// As the server takes them.
-fn limits(http: &HttpSection) -> HttpLimits {
+pub(crate) fn limits(http: &HttpSection) -> HttpLimits {
     HttpLimits {
         body_bytes_max: http.body_bytes_max as usize,
         headers_max: http.headers_max as usize,

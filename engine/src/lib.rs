@@ -51,6 +51,7 @@ mod run;
 mod scanner;
 mod serve;
 mod signals;
+mod standby;
 mod sweeper;
 
 pub use assize_setup::config;

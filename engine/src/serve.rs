@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use assize_consensus::HandOverRefused;
 use assize_domain::DomainRegistry;
 use assize_gate::crew::Crew;
-use assize_http::Bulletin;
+use assize_http::{Bound, Bulletin};
 use assize_node::boot::ReadError;
 use assize_node::{CheckpointEnd, CheckpointFailure, HandOverEnd, StartAgain};
 use assize_shards::{Rehearsal, StateDigest};
@@ -31,6 +31,7 @@ use crate::membership;
 use crate::peer_log::PeerLog;
 use crate::reactor::{Failure, Notice, StageHistograms};
 use crate::rings::{Claim, RingError, Started};
+use crate::standby::Standby;
 
 /// What a replica keeps through all its starts.
 pub(crate) struct Life {
@@ -71,10 +72,11 @@ impl Life {
     /// Runs the replica until it stops or fails. `prepared` is the configuration of the first start, if
     /// [`Life::prepare`] has seen it already.
     pub(crate) fn live(&self, mut prepared: Option<ConfigFile>) -> Result<(), RingError> {
+        let mut standby = None;
         loop {
             let (crew, end) = Crew::gather(self.claim().map(Claim::ring), || match prepared.take() {
-                Some(file) => self.run(&file),
-                None => self.load_and_run(),
+                Some(file) => self.run(&file, &mut standby),
+                None => self.load_and_run(&mut standby),
             });
             // A process that ends waits for no thread: a disk or a domain may hang.
             if self.claim().is_some() || end == Ok(Next::Start) {
@@ -117,22 +119,24 @@ impl Life {
         Ok(Next::Start)
     }
 
-    fn load_and_run(&self) -> Result<Next, RingError> {
+    fn load_and_run(&self, standby: &mut Option<Standby>) -> Result<Next, RingError> {
         let mut file = ConfigFile::load(&self.path).map_err(|error| self.complain(&error, Exit::Usage))?;
         if let Some(claim) = self.claim() {
             let open_files = claim.renew(&file).map_err(|error| self.refuse(&error))?;
             FileBudget::of(&file.config, crate::doctor::open_files().soft).fit(&mut file.config, open_files);
         }
         match self.prepare(&file)? {
-            Next::Start => self.run(&file),
+            Next::Start => self.run(&file, standby),
             Next::Stop => Ok(Next::Stop),
         }
     }
 
     /// One start. When it returns, it has told all its threads to end.
-    fn run(&self, file: &ConfigFile) -> Result<Next, RingError> {
+    fn run(&self, file: &ConfigFile, standby: &mut Option<Standby>) -> Result<Next, RingError> {
         let started = Instant::now();
-        let replica = boot::start(file, Arc::clone(&self.domains), self.fault());
+        standby.take_if(|standby| standby.port_for(&file.config).is_none());
+        let kept = standby.as_ref().and_then(|standby| standby.port_for(&file.config));
+        let replica = boot::start_at(file, Arc::clone(&self.domains), self.fault(), kept);
         let mut replica = replica.map_err(|error| self.refuse(&error))?;
         log_recovered(file, &replica);
         if let Some(claim) = self.claim() {
@@ -144,17 +148,23 @@ impl Life {
         }
         let bulletin = faces::bulletin(file, &replica);
         replica.founding.announce(&bulletin);
-        let asked = faces::serve(file, &mut replica, &bulletin, started)
-            .map_err(|error| self.complain(&format!("serving HTTP: {error}"), Exit::Host))?;
+        let no_http = |error| self.complain(&format!("serving HTTP: {error}"), Exit::Host);
+        let port = replica.http.as_ref().map(Bound::try_clone).transpose().map_err(no_http)?;
+        let asked = faces::serve(file, &mut replica, &bulletin, started).map_err(no_http)?;
+        *standby = None;
         asked.iter().for_each(|asked| self.print(format_args!("http {}", asked.address)));
         let _sweepers = crate::sweeper::start(&file.config, &replica)
             .map_err(|error| self.complain(&format!("starting a thread: {error}"), Exit::Host))?;
         if let Setting::Embedded(_, tell) = &self.setting {
             tell.set(replica.addresses[0]);
         }
-        let scanner = Arc::clone(&replica.scanner);
+        let (scanner, members) =
+            (Arc::clone(&replica.scanner), replica.agreed.members(replica.list.as_deref()));
         let end = self.listen(file, replica, &bulletin, asked.as_ref(), started);
         scanner.close();
+        if end == Ok(Next::Start) {
+            *standby = port.map(|port| Standby::start(port, file, members, &self.domains));
+        }
         end
     }
 

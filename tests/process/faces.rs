@@ -1,6 +1,6 @@
 //! What a replica says of itself by HTTP, and that it says it while it works.
 
-use std::io::{self, Read, Write};
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Instant;
 
@@ -33,50 +33,32 @@ pub(crate) fn ask(engine: &Engine, method: &str, path: &str) -> Answer {
 }
 
 pub(crate) fn ask_with(engine: &Engine, method: &str, path: &str, headers: &str, body: &str) -> Answer {
-    try_ask(engine, method, path, headers, body).expect("an answer")
-}
-
-fn try_ask(engine: &Engine, method: &str, path: &str, headers: &str, body: &str) -> io::Result<Answer> {
-    let mut stream = TcpStream::connect(engine.http())?;
+    let mut stream = TcpStream::connect(engine.http()).expect("a connection");
     stream.set_read_timeout(Some(DEADLINE)).expect("a time limit");
     let length = body.len();
     let head = format!("{method} {path} HTTP/1.1\r\nhost: assize\r\nconnection: close\r\n{headers}");
-    write!(stream, "{head}content-length: {length}\r\n\r\n{body}")?;
-    try_read_answer(&mut stream)
+    stream.write_all(format!("{head}content-length: {length}\r\n\r\n{body}").as_bytes()).expect("a request");
+    read_answer(&mut stream)
 }
 
 /// What comes until the other side closes.
 pub(crate) fn read_answer(stream: &mut impl Read) -> Answer {
-    try_read_answer(stream).expect("an answer")
-}
-
-fn try_read_answer(stream: &mut impl Read) -> io::Result<Answer> {
     let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    let (head, body) = answer.split_once("\r\n\r\n").ok_or(io::ErrorKind::UnexpectedEof)?;
+    stream.read_to_string(&mut answer).expect("an answer");
+    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
     let status = head.split(' ').nth(1).and_then(|status| status.parse().ok()).expect("a status");
-    Ok(Answer { status, head: head.to_lowercase(), body: body.to_owned() })
+    Answer { status, head: head.to_lowercase(), body: body.to_owned() }
 }
 
-/// Asks until it is so: what a core writes comes at the end of its turn.
-///
-/// A replica that is far behind takes a checkpoint over, and closes its port while it starts again. Only that excuses
-/// a question without an answer.
+/// Asks until it is so: what a core writes comes at the end of its turn. Each question must be answered (H5).
 pub(crate) fn ask_until(engine: &Engine, path: &str, so: impl Fn(&Answer) -> bool) -> Answer {
     let until = Instant::now() + DEADLINE;
-    let mut unanswered = None;
     loop {
-        let last = match try_ask(engine, "GET", path, "", "") {
-            Ok(answer) if so(&answer) => {
-                if let Some(error) = unanswered {
-                    assert!(engine.said().contains("starting again"), "it did not answer {path}: {error}");
-                }
-                return answer;
-            }
-            Ok(answer) => answer.body,
-            Err(error) => format!("none: {}", unanswered.insert(error)),
-        };
-        assert!(Instant::now() < until, "it never came; the last answer was {last}");
+        let answer = ask(engine, "GET", path);
+        if so(&answer) {
+            return answer;
+        }
+        assert!(Instant::now() < until, "it never came; the last answer was {}", answer.body);
         assize_test_support::wait::pause();
     }
 }

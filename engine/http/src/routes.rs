@@ -85,6 +85,16 @@ pub(crate) fn router(faces: Faces) -> Router {
         .with_state(faces)
 }
 
+/// The routes of a replica that is between two starts.
+pub(crate) fn restarting(limits: crate::HttpLimits) -> Router {
+    Router::new()
+        .route("/healthz", get(|| async { "ok\n" }))
+        .fallback(|| async { Problem::not_ready(false) })
+        // It takes the body in: a connection that closes with unread bytes may lose its answer.
+        .layer(from_fn_with_state(limits, bounded))
+        .layer(map_response(fresh))
+}
+
 /// What a replica says holds when it says it. Nobody keeps it unless the answer itself allows that.
 async fn fresh(mut response: Response) -> Response {
     response.headers_mut().entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));

@@ -6,9 +6,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use assize_gate::{Io, Lobby, Port, Proof, crew};
+use assize_gate::{Gate, Io, Lobby, Port, Proof, crew};
 use axum::Router;
-use futures_util::future::select;
+use futures_util::future::{Either, select};
 use hyper::Request;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -18,12 +18,12 @@ use hyper_util::service::TowerToHyperService;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{Notify, Semaphore, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::guard::Visit;
 use crate::hosts::Reached;
-use crate::routes::router;
+use crate::routes::{restarting, router};
 use crate::silence::Silence;
 use crate::{Faces, HttpLimits, Problem};
 
@@ -60,25 +60,56 @@ impl Bound {
         self.address.port()
     }
 
+    /// A second handle of the socket. The port stays open for as long as one of them lives.
+    ///
+    /// # Errors
+    /// The process has no file left.
+    pub fn try_clone(&self) -> io::Result<Bound> {
+        Ok(Bound { listener: self.listener.try_clone()?, address: self.address })
+    }
+
     /// Serves on a thread of its own, until the result is dropped.
     ///
     /// # Errors
     /// The thread, or what it runs on, cannot be had.
     pub fn serve(self, faces: Faces) -> io::Result<Serving> {
+        let (gate, limits, gateway) = (Arc::clone(&faces.gate), faces.limits, faces.gateway.clone());
+        self.spawn(router(faces), gate, limits, move || gateway.close())
+    }
+
+    /// The same for a replica that is between two starts: it lives, and answers all else with 503 (H5).
+    ///
+    /// # Errors
+    /// As [`Bound::serve`].
+    pub fn stand_by(self, gate: Arc<Gate>, limits: HttpLimits) -> io::Result<Serving> {
+        self.spawn(restarting(limits), gate, limits, || ())
+    }
+
+    fn spawn(
+        self,
+        router: Router,
+        gate: Arc<Gate>,
+        limits: HttpLimits,
+        at_end: impl FnOnce() + Send + 'static,
+    ) -> io::Result<Serving> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().enable_time().build()?;
-        let (_wanted, unwanted) = oneshot::channel();
+        let ((_wanted, unwanted), (drain, draining)) = (oneshot::channel(), watch::channel(()));
         crew::spawn("http", move || {
-            let gateway = faces.gateway.clone();
-            runtime.block_on(select(pin!(accept(self.listener, faces)), unwanted));
+            runtime.block_on(async {
+                select(pin!(accept(self.listener, router, gate, limits, draining)), unwanted).await;
+                drain.send_replace(());
+                // Each connection has a receiver. A stream of outcomes never ends by itself, and is cut off.
+                let _ = timeout(DRAINED_WITHIN, drain.closed()).await;
+            });
             // The requests go first: each of them relies on an answer from the gateway.
             drop(runtime);
-            gateway.close();
+            at_end();
         })?;
         Ok(Serving { _wanted })
     }
 }
 
-/// The server runs as long as this lives. Then it closes its port and all connections.
+/// The server runs as long as this lives. Then it accepts no more, answers what it has, and closes.
 #[must_use = "the server ends with it"]
 #[derive(Debug)]
 pub struct Serving {
@@ -86,15 +117,19 @@ pub struct Serving {
 }
 
 /// Accepts for ever, and serves each connection in a task of its own, as many at once as the limits allow.
-async fn accept(listener: TcpListener, faces: Faces) {
+async fn accept(
+    listener: TcpListener,
+    router: Router,
+    gate: Arc<Gate>,
+    limits: HttpLimits,
+    draining: watch::Receiver<()>,
+) {
     let listener = tokio::net::TcpListener::from_std(listener);
     let listener = listener.unwrap_or_else(|error| panic!("a listener cannot be waited for: {error}"));
-    let limits = faces.limits;
     let room = Arc::new(Semaphore::new(limits.connections_max));
     let room_to_tell = Arc::new(Semaphore::new(TOLD_AT_ONCE_MAX));
-    let (gate, lobby) = (Arc::clone(&faces.gate), Lobby::new(Port::Http));
+    let lobby = Lobby::new(Port::Http);
     gate.leave_pinned_cpus();
-    let router = router(faces);
     loop {
         let (stream, from) = match listener.accept().await {
             Ok((stream, from)) => (stream, from.ip().to_canonical()),
@@ -107,6 +142,7 @@ async fn accept(listener: TcpListener, faces: Faces) {
         };
         let (room, gate, router, reached) =
             (Arc::clone(&room), Arc::clone(&gate), router.clone(), tune(&stream, limits));
+        let draining = draining.clone();
         if gate.has_tls() {
             let seat = lobby.enter(&gate, from).await;
             tokio::spawn(async move {
@@ -116,7 +152,7 @@ async fn accept(listener: TcpListener, faces: Faces) {
                     let visit = Arc::new(Visit::new(from, proof, Arc::clone(&seat), room));
                     visit.welcome(&gate);
                     select(
-                        pin!(serve(stream, router, limits, reached, Arc::clone(&visit))),
+                        pin!(serve(stream, router, limits, reached, Arc::clone(&visit), draining)),
                         pin!(visit.cut_off(&gate)),
                     )
                     .await;
@@ -130,7 +166,7 @@ async fn accept(listener: TcpListener, faces: Faces) {
         }
         let visit = Visit::new(from, Proof::Plain, Arc::default(), room);
         if visit.take_place() {
-            tokio::spawn(serve(Box::new(stream), router, limits, reached, Arc::new(visit)));
+            tokio::spawn(serve(Box::new(stream), router, limits, reached, Arc::new(visit), draining));
         } else if let Ok(place) = Arc::clone(&room_to_tell).try_acquire_owned() {
             // Whoever comes while many are being told is closed without a word, and so is whoever does not listen.
             tokio::spawn(async move {
@@ -157,13 +193,16 @@ async fn serve(
     limits: HttpLimits,
     reached: Option<Reached>,
     visit: Arc<Visit>,
+    mut draining: watch::Receiver<()>,
 ) {
+    let asked = &Notify::new();
     let service = TowerToHyperService::new(router);
     let service = service_fn(move |mut request: Request<Incoming>| {
         if let Some(reached) = reached {
             request.extensions_mut().insert(reached);
         }
         request.extensions_mut().insert(Arc::clone(&visit));
+        asked.notify_one();
         service.call(request)
     });
     let mut server = http1::Builder::new();
@@ -172,7 +211,19 @@ async fn serve(
         .header_read_timeout(limits.request_timeout)
         .max_headers(limits.headers_max)
         .max_buf_size(limits.head_bytes_max);
-    let served = server.serve_connection(TokioIo::new(stream), service).await;
+    let mut connection = pin!(server.serve_connection(TokioIo::new(stream), service));
+    let is_to_end = pin!(async {
+        // Whoever was accepted gets one answer at least.
+        asked.notified().await;
+        draining.changed().await
+    });
+    let served = match select(connection.as_mut(), is_to_end).await {
+        Either::Left((served, _)) => served,
+        Either::Right((_, mut connection)) => {
+            connection.as_mut().graceful_shutdown();
+            connection.await
+        }
+    };
     if let Err(error) = served {
         tracing::debug!(%error, "an HTTP connection ended early");
     }
@@ -195,6 +246,8 @@ async fn turn_away(mut stream: TcpStream, connections_max: usize) -> io::Result<
 }
 
 const ACCEPTED_AGAIN_AFTER: Duration = Duration::from_millis(100);
+
+const DRAINED_WITHIN: Duration = Duration::from_secs(1);
 
 const BACKLOG: i32 = 4096;
 

@@ -34,6 +34,7 @@ pub(crate) use listen::resolve;
 pub(crate) use ports::check_exposed;
 pub(crate) use rebuild::declare_fault;
 pub use rebuild::rebuild;
+pub(crate) use start::start_at;
 pub use start::{Replica, start, start_on};
 
 use assize_domain::DomainRegistry;

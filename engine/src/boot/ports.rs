@@ -54,11 +54,17 @@ impl Ports {
         list: Option<&List>,
         gate: &Arc<Gate>,
         cores: &[Mailbox],
+        kept: Option<&Bound>,
     ) -> Result<Ports, BootError> {
         let clients = bind("[listen] client", &config.listen.client, cores.len())?;
         let with_peers = if config.has_peers(list) { cores.len() } else { 0 };
         let mut peers = bind("[listen] federation", &config.listen.federation, with_peers)?.into_iter();
-        let http = config.listen.http.as_ref().map(bind_http).transpose()?;
+        let http = match kept {
+            Some(kept) => {
+                Some(kept.try_clone().map_err(|error| BootError::Io("keeping the HTTP port", error))?)
+            }
+            None => config.listen.http.as_ref().map(bind_http).transpose()?,
+        };
         let addresses = clients.iter().map(Listener::address).collect();
         let (entrances, arrivals): (Vec<_>, Vec<_>) =
             cores.iter().map(|core| Entrance::new(core.waker())).unzip();

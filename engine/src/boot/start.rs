@@ -199,9 +199,19 @@ pub fn start(
     domains: impl Into<Arc<DomainRegistry>>,
     rehearsal: Option<Rehearsal>,
 ) -> Result<Replica, BootError> {
+    start_at(file, domains.into(), rehearsal, None)
+}
+
+/// The same at the HTTP port of the start before, if that is still open.
+pub(crate) fn start_at(
+    file: &ConfigFile,
+    domains: Arc<DomainRegistry>,
+    rehearsal: Option<Rehearsal>,
+    http: Option<&Bound>,
+) -> Result<Replica, BootError> {
     let mode = quickest(&file.config.data_directory);
     tracing::info!(?mode, "timed how writes become durable soonest");
-    start_on(file, domains, &DeviceOptions { mode, ..DeviceOptions::default() }, rehearsal)
+    recover_and_run(file, domains, &DeviceOptions { mode, ..DeviceOptions::default() }, rehearsal, http)
 }
 
 /// The same on files that are written otherwise, or watched.
@@ -214,7 +224,12 @@ pub fn start_on(
     device: &DeviceOptions,
     rehearsal: Option<Rehearsal>,
 ) -> Result<Replica, BootError> {
-    let (config, domains) = (&file.config, domains.into());
+    recover_and_run(file, domains.into(), device, rehearsal, None)
+}
+
+/// Refuses a host that cannot serve, and warns of what would puzzle an operator later.
+fn check_host(file: &ConfigFile) -> Result<doctor::HostFacts, BootError> {
+    let config = &file.config;
     file.check_cpus(&doctor::allowed_cpus())?;
     let host = doctor::collect(&config.data_directory, false);
     let mut fatal = doctor::fatal_findings(&host, &doctor::Needs::of(config));
@@ -233,6 +248,17 @@ pub fn start_on(
             );
         }
     }
+    Ok(host)
+}
+
+fn recover_and_run(
+    file: &ConfigFile,
+    domains: Arc<DomainRegistry>,
+    device: &DeviceOptions,
+    rehearsal: Option<Rehearsal>,
+    http: Option<&Bound>,
+) -> Result<Replica, BootError> {
+    let (config, host) = (&file.config, check_host(file)?);
     let opened = DataDirectory::open(&config.data_directory, false);
     if opened.is_err() {
         // What cannot be in any directory comes first; else it is said together with what this one was formatted with.
@@ -295,7 +321,7 @@ pub fn start_on(
     let files = FileBudget::of(&config, host.open_files.soft);
     files.fit(&mut config, host.open_files.soft);
     let device = &DeviceOptions { more_files: files.more_segments, ..device.clone() };
-    run(&config, agreed, gate, domains, directory, recovered, begun, device, rehearsal, logic)
+    run(&config, agreed, gate, domains, directory, recovered, begun, device, rehearsal, logic, http)
 }
 
 /// A backup that was killed leaves segments pinned, which take space for as long as nobody takes another one.
@@ -396,18 +422,16 @@ fn run(
     device: &DeviceOptions,
     rehearsal: Option<Rehearsal>,
     logic: Logic,
+    http: Option<&Bound>,
 ) -> Result<Replica, BootError> {
     let (cores, cpus, control) = core_map(config);
     let layout = Arc::new(Layout::new(&cores, control));
-    let (mut mailboxes, mut ends) = (Vec::new(), Vec::new());
-    for _ in &cores {
-        let (sender, receiver, parker) = mailbox().map_err(failed("creating an eventfd"))?;
-        mailboxes.push(sender);
-        ends.push((receiver, parker));
-    }
+    let made = cores.iter().map(|_| mailbox().map(|(sender, receiver, parker)| (sender, (receiver, parker))));
+    let made: std::io::Result<(Vec<_>, Vec<_>)> = made.collect();
+    let (mailboxes, ends) = made.map_err(failed("creating an eventfd"))?;
     let _leash = Leash(mailboxes.clone());
     let Ports { networks, addresses, http, to_peers } =
-        Ports::bind(config, superblock.list.as_deref(), &gate, &mailboxes)?;
+        Ports::bind(config, superblock.list.as_deref(), &gate, &mailboxes, http)?;
     let peers = Peers::draw(gate.secret())?;
     let (durable, mut journals) = (is_durable(config), journals.into_iter());
     let greeting = greeting(config, &agreed, &layout, &addresses, durable);
