@@ -148,6 +148,12 @@ impl Life {
         }
         let bulletin = faces::bulletin(file, &replica);
         replica.founding.announce(&bulletin);
+        // It starts all the same, since the peers that it dials itself can work with it.
+        for finding in crate::doctor::address_findings(&file.config, replica.list.as_deref()) {
+            let text = format!("{}: {}; {}", finding.found, finding.wrong, finding.mend);
+            tracing::error!(code = %"listens-on-loopback", "{text}");
+            bulletin.alarm(text, None);
+        }
         let no_http = |error| self.complain(&format!("serving HTTP: {error}"), Exit::Host);
         let port = replica.http.as_ref().map(Bound::try_clone).transpose().map_err(no_http)?;
         let asked = faces::serve(file, &mut replica, &bulletin, started).map_err(no_http)?;

@@ -9,10 +9,12 @@
 //! | `collect.rs`, `disk.rs` | collection: /proc, /sys and io_uring; the data directory and its disk |
 //! | `judge.rs`, `judge/disk.rs` | findings from facts |
 //! | `rdma.rs` | the library, the device and the locked memory for RDMA, where it is configured |
+//! | `addresses.rs` | whether remote peers can reach where the replica listens |
 //! | `suggest.rs` | a `[cores]` section for this host |
 //! | `report.rs` | the table and the JSON object |
 //! | `syscalls.rs` | the system calls, the only unsafe code here |
 
+mod addresses;
 mod collect;
 mod disk;
 mod facts;
@@ -23,6 +25,7 @@ mod report;
 mod suggest;
 mod syscalls;
 
+pub(crate) use addresses::address_findings;
 pub use assize_setup::allowed_cpus;
 pub use collect::collect;
 pub(crate) use collect::open_files;
