@@ -134,6 +134,8 @@ impl Life {
     /// One start. When it returns, it has told all its threads to end.
     fn run(&self, file: &ConfigFile, standby: &mut Option<Standby>) -> Result<Next, RingError> {
         let started = Instant::now();
+        // Recovery takes as long as the logs are. A day, in microseconds.
+        self.notify("EXTEND_TIMEOUT_USEC=86400000000");
         standby.take_if(|standby| standby.port_for(&file.config).is_none());
         let kept = standby.as_ref().and_then(|standby| standby.port_for(&file.config));
         let replica = boot::start_at(file, Arc::clone(&self.domains), self.fault(), kept);
@@ -161,6 +163,8 @@ impl Life {
         asked.iter().for_each(|asked| self.print(format_args!("http {}", asked.address)));
         let _sweepers = crate::sweeper::start(&file.config, &replica)
             .map_err(|error| self.complain(&format!("starting a thread: {error}"), Exit::Host))?;
+        // Not only once it serves: the first replica of a cluster waits for the others.
+        self.notify("READY=1");
         if let Setting::Embedded(_, tell) = &self.setting {
             tell.set(replica.addresses[0]);
         }
@@ -279,6 +283,12 @@ impl Life {
         // A quarantined replica's state is not to be compared.
         if let Some((slot, digest)) = StateDigest::of_all(digests) {
             self.print(format_args!("digest {slot} {digest}"));
+        }
+    }
+
+    fn notify(&self, state: &str) {
+        if !matches!(self.setting, Setting::Embedded(..)) {
+            assize_tools::host::notify_service_manager(state);
         }
     }
 

@@ -14,7 +14,12 @@ pub(crate) fn block() -> io::Result<StopSignals> {
     block_all(&[libc::SIGTERM, libc::SIGINT])
 }
 
-/// The same with SIGHUP, which stops or starts single rings.
+/// Blocks SIGHUP alone, which never ends a replica (H7).
+pub(crate) fn block_hangup() -> io::Result<()> {
+    block_all(&[libc::SIGHUP]).map(drop)
+}
+
+/// Blocks all three. SIGHUP stops or starts single rings.
 pub(crate) fn block_with_hangup() -> io::Result<StopSignals> {
     block_all(&[libc::SIGTERM, libc::SIGINT, libc::SIGHUP])
 }

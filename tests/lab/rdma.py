@@ -43,19 +43,18 @@ def cable(*fault: str) -> Iterator[None]:
 
 
 def doctor() -> None:
-    """The doctor and a start name what is missing."""
+    """The doctor names what is missing."""
     with prepared("rxe0", "mlx5_9", tls=False) as it:
         (FOLDER / "tls").mkdir()
         run(BIN / "assize", "secret", FOLDER / "tls/assize-secret")
         good, missing = it.configure(0), it.configure(1)
         said = run(BIN / "assize", "doctor", "--config", good)
         expect("GID 1 is ::ffff:10.0.0.1" in said and "links may lock" in said, said)
-        for command in ("doctor", "serve"):
-            said = run(BIN / "assize", command, "--config", missing, code=3)
-            expect("no device mlx5_9: this host has rxe" in said, said)
+        said = run(BIN / "assize", "doctor", "--config", missing)
+        expect("no device mlx5_9: this host has rxe" in said, said)
         # In a mount namespace of its own the library is an empty file.
         hidden = 'mount --bind /dev/null "$(realpath /usr/lib/*/libibverbs.so.1)" && exec "$@"'
-        said = run("unshare", "--mount", "sh", "-c", hidden, "-", BIN / "assize", "serve", "--config", good, code=3)
+        said = run("unshare", "--mount", "sh", "-c", hidden, "-", BIN / "assize", "doctor", "--config", good)
         expect("libibverbs is missing" in said, said)
 
 

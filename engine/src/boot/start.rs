@@ -233,8 +233,9 @@ fn check_host(file: &ConfigFile) -> Result<doctor::HostFacts, BootError> {
     file.check_cpus(&doctor::allowed_cpus())?;
     let host = doctor::collect(&config.data_directory, false);
     let mut fatal = doctor::fatal_findings(&host, &doctor::Needs::of(config));
-    let of_devices = doctor::rdma_findings(config, host.memlock).into_iter().chain(doctor::journals(config));
-    fatal.extend(of_devices.filter(|finding| finding.verdict == doctor::Verdict::Fatal));
+    fatal.extend(
+        doctor::journals(config).into_iter().filter(|finding| finding.verdict == doctor::Verdict::Fatal),
+    );
     if !fatal.is_empty() {
         return Err(BootError::Host(doctor::table(&fatal)));
     }

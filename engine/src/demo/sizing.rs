@@ -109,7 +109,7 @@ impl Sizing {
             ..Config::default()
         };
         let mut configs = cluster(of_all, (&shares, founders), &directory, command.http)?;
-        super::rdma::switch_on(&mut configs, command);
+        super::rdma::switch_on(&mut configs, command)?;
         if !command.no_tls {
             configs.iter_mut().for_each(|config| super::tls::switch_on(config, &directory));
         }

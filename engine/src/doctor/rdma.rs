@@ -16,7 +16,7 @@ pub(crate) fn rdma_findings(config: &Config, memlock: Limit) -> Vec<Finding> {
     vec![device(name, gid_index, port), memory(links as u64, memlock)]
 }
 
-/// What a person must install or configure is fatal. A cable or an address may come later: TCP serves until then.
+/// Nothing here is fatal, because TCP serves instead (H7).
 fn device(name: &str, gid_index: u8, port: Result<Port, Missing>) -> Finding {
     const GIDS: &str = "set [federation] rdma_gid_index to an entry that `ibv_devinfo -v` lists";
     const SERVICE: &str = "a service needs the drop-in rdma.conf, a container --device /dev/infiniband";
@@ -37,8 +37,10 @@ fn device(name: &str, gid_index: u8, port: Result<Port, Missing>) -> Finding {
                 ),
                 Missing::Gid { .. } => ("the GID is missing", GIDS.to_owned()),
             };
-            return good("rdma", missing.to_string())
-                .fatal(wrong, format!("{mend}; or set transport = \"tcp\""));
+            return good("rdma", missing.to_string()).warn(
+                format!("{wrong}, so links stay on TCP"),
+                format!("{mend}; or set transport = \"tcp\""),
+            );
         }
     };
     let kind = if port.is_ethernet { "RoCE" } else { "InfiniBand" };
@@ -70,12 +72,15 @@ mod tests {
     use crate::doctor::Verdict;
 
     #[test]
-    fn what_is_missing_is_fatal_and_named() {
+    fn h7_what_is_missing_is_named_and_keeps_no_replica_down() {
         let judged = |missing| device("mlx5_0", 3, Err(missing));
         let library = judged(Missing::Library("libibverbs.so.1: cannot open".to_owned()));
-        assert_eq!((library.verdict, library.mend.contains("libibverbs1")), (Verdict::Fatal, true));
+        assert_eq!((library.verdict, library.mend.contains("libibverbs1")), (Verdict::Warning, true));
         let other = judged(Missing::Device { name: "mlx5_0".to_owned(), others: vec!["rxe0".to_owned()] });
-        assert_eq!((other.verdict, &*other.found), (Verdict::Fatal, "no device mlx5_0: this host has rxe0"));
+        assert_eq!(
+            (other.verdict, &*other.found),
+            (Verdict::Warning, "no device mlx5_0: this host has rxe0")
+        );
     }
 
     #[test]

@@ -19,6 +19,10 @@ use crate::{logging, signals};
 
 /// Runs each configured replica in this process until SIGTERM or SIGINT.
 pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
+    // systemd takes death by SIGHUP for a clean end. Nothing needs a reload: changed certificates are read anyway.
+    if let Err(error) = signals::block_hangup() {
+        return complain(&error, Exit::Host);
+    }
     let files: Result<Vec<ConfigFile>, _> =
         command.config.iter().map(|path| ConfigFile::load(path)).collect();
     let mut files = match files {

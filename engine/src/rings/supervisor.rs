@@ -40,6 +40,9 @@ impl Supervisor {
     /// Runs until no ring runs or may run again. The first ring whose last run failed gives the exit code.
     pub(super) fn run(mut self, requests: &Receiver<Request>) -> Exit {
         let (tell, ended) = unbounded();
+        if self.rings.iter().all(|ring| ring.held) {
+            assize_tools::host::notify_service_manager("READY=1");
+        }
         while self.rings.iter().any(|ring| ring.running.is_some() || !self.stopping && ring.may_run_again()) {
             let due = self.rings.iter().enumerate().filter_map(|(index, ring)| Some((ring.due()?, index)));
             let due = due.min().filter(|_| !self.stopping);
@@ -150,8 +153,9 @@ impl Watched {
         }
     }
 
+    /// A ring that keeps failing does not keep the process alive: the service manager can try as well.
     fn may_run_again(&self) -> bool {
-        self.held || self.start_at.is_some()
+        self.held || self.start_at.is_some() && self.retries.len() <= QUICK_RETRIES
     }
 
     fn due(&self) -> Option<Instant> {
@@ -182,10 +186,11 @@ impl Watched {
         let (ring, code) = (self.claim.ring(), exit.code());
         if exit == Exit::Success {
             tracing::info!(%ring, "the ring has stopped");
-        } else if may_pass(exit) && !stopping && !self.held && self.retries.len() < RETRIES_MAX {
+        } else if may_pass(exit) && !stopping && !self.held {
             tracing::warn!(code, %ring, "the ring has failed and starts again");
             self.retries.push(Instant::now());
-            self.start_at = Some(Instant::now() + RETRY_AFTER);
+            let pause = if self.retries.len() <= QUICK_RETRIES { RETRY_AFTER } else { 10 * RETRY_AFTER };
+            self.start_at = Some(Instant::now() + pause);
         } else {
             tracing::error!(code, %ring, "the ring has failed and stays down");
             // The operator asked for a restart before this failure was known.
@@ -200,5 +205,5 @@ fn may_pass(exit: Exit) -> bool {
 }
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-const RETRIES_MAX: usize = 5;
+const QUICK_RETRIES: usize = 5;
 const RETRIES_WITHIN: Duration = Duration::from_secs(300);

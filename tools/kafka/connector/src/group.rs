@@ -12,7 +12,7 @@ use rdkafka::consumer::{CommitMode, Consumer as _};
 use rdkafka::error::RDKafkaErrorCode as Code;
 use rdkafka::{Offset, TopicPartitionList};
 use serde_json::json;
-use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
 use crate::brokers::Consumer;
 use crate::input::reader::{self, Assigned};
@@ -45,6 +45,9 @@ pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<(), Failure> {
     for signal in [SIGTERM, SIGINT] {
         signal_hook::flag::register(signal, Arc::clone(&stop))?;
     }
+    // systemd takes death by SIGHUP for a clean end, and would not start the connector again.
+    signal_hook::flag::register(SIGHUP, Arc::default())?;
+    assize_tools::host::notify_service_manager("READY=1");
     let config = &bridge.config;
     let topics =
         config.inputs.iter().map(|input| &input.topic).chain(config.out.as_ref().map(|out| &out.positions));
