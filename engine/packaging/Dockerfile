@@ -13,15 +13,17 @@ RUN cargo build --profile dist --locked --bins --features kafka
 FROM debian:trixie-slim
 RUN apt-get update && apt-get install -y --no-install-recommends libssl3t64 ca-certificates libibverbs1 ibverbs-providers \
     && rm -rf /var/lib/apt/lists/*
-RUN useradd --system --home-dir /var/lib/assize assize \
+# The number stays the same in every release, because volumes remember it.
+RUN useradd --system --uid 999 --home-dir /var/lib/assize assize \
     && install -d -o assize -g assize -m 700 /var/lib/assize
 COPY --from=build /assize/target/dist/assize /assize/target/dist/assizectl \
     /assize/target/dist/assize-load /assize/target/dist/assize-kafka /usr/local/bin/
-USER assize
+COPY engine/packaging/entrypoint.sh /usr/local/bin/
+# Kubernetes checks runAsNonRoot only against a number.
+USER 999
 WORKDIR /var/lib/assize
 # Logs are written with O_DIRECT, which a container's own layer does not have.
 VOLUME /var/lib/assize
 EXPOSE 7400 7500 7600
 STOPSIGNAL SIGTERM
-ENTRYPOINT ["assize"]
-CMD ["serve", "--config", "/etc/assize/replica.toml"]
+ENTRYPOINT ["entrypoint.sh"]

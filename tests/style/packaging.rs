@@ -28,6 +28,7 @@ fn the_containers_are_a_cluster() {
         };
         assert_eq!(neutral(text, replica), neutral(&configs[0], 0), "replica {replica}");
         let config = ConfigFile::parse(text, "replica").unwrap_or_else(|error| panic!("{replica}: {error}"));
+        assert!(config.config.federation.await_founders, "R9: the script formats any empty volume");
         let agreed = agreed(config.config.cores.shard_count() as u16);
         config.validate(&[Cpu(0)].into(), Some(&agreed)).unwrap_or_else(|error| panic!("{replica}: {error}"));
     }
@@ -39,7 +40,7 @@ fn agreed(shards: u16) -> Agreed {
     let line = script.lines().find(|line| line.trim().starts_with("assize format")).expect("it formats");
     let hex =
         |line: String, name: &str, digits: usize| line.replace(&format!("\"${name}\""), &"c".repeat(digits));
-    let line = hex(line.to_owned(), "ASSIZE_CLUSTER", 32);
+    let line = hex(line.replace("\"$@\"", ""), "ASSIZE_CLUSTER", 32);
     let line = hex(hex(line, "ASSIZE_ROUTING_SEED", 16), "ASSIZE_BODY_SEED", 16);
     let Command::Format(command) = Cli::parse_from(line.split_whitespace()).command else {
         panic!("{line}");

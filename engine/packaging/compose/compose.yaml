@@ -14,13 +14,18 @@ x-replica: &replica
     ASSIZE_ROUTING_SEED: ${ASSIZE_ROUTING_SEED:?write .env first, see README.md}
     ASSIZE_BODY_SEED: ${ASSIZE_BODY_SEED:?write .env first, see README.md}
     ASSIZE_SECRET: ${ASSIZE_SECRET:?write .env first, see README.md}
+    # Docker passes its client's proxy on to every container.
+    no_proxy: &direct replica-0,replica-1,replica-2
+    NO_PROXY: *direct
   # Docker's own profile forbids io_uring; README.md has one that allows it and nothing else.
   security_opt: ["seccomp=unconfined"]
-  ulimits:
-    memlock: -1
-    nofile: 65536
-  # start.sh restarts the replica, except after the exit codes that wait for a person.
-  restart: "no"
+  # start.sh stays up after the exit codes that wait for a person.
+  restart: unless-stopped
+  healthcheck:
+    # The image has no curl.
+    test: [CMD, bash, -c, 'exec 3<> /dev/tcp/127.0.0.1/7600 && printf "GET /readyz HTTP/1.0\r\nHost: localhost\r\n\r\n" >&3 && grep -qx ready <&3']
+    interval: 2s
+    start_period: 60s
   stop_grace_period: 60s
   depends_on:
     kafka: { condition: service_healthy, required: false }

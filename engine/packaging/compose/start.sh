@@ -1,5 +1,6 @@
 #!/bin/sh
 # A replica in its container: formatted at its first start, with what all three agree on.
+# `start.sh --rejoin` only formats a volume that replaces a lost one.
 set -eu
 
 # Whoever may look into the container's environment has it anyway; on hosts of their own it is a file from the start.
@@ -16,25 +17,28 @@ if getent hosts kafka > /dev/null; then
         assize kafka serve --config "$config" || sleep 5
     done &
 fi
-if [ ! -e /var/lib/assize/data/superblock.0 ]; then
+if [ $# -gt 0 ] || [ ! -e /var/lib/assize/data/superblock.0 ]; then
     assize format --config "$config" --replicas 3 \
         --cluster "$ASSIZE_CLUSTER" --routing-seed "$ASSIZE_ROUTING_SEED" --body-seed "$ASSIZE_BODY_SEED" \
-        --warden-capacity 4M --entity-capacity 1M
+        --warden-capacity 4M --entity-capacity 1M "$@"
 fi
+[ $# -eq 0 ] || exit 0
 
-# Docker would restart after any failure. The codes 2, 4, 6 and 7 wait for a person, so this script restarts instead.
-stopped=''
-trap 'stopped=yes; kill -TERM "${replica:-}" 2> /dev/null || true' TERM INT
-for _ in 1 2 3 4 5; do
-    assize serve --config "$config" &
-    replica=$! code=0
-    wait "$replica" || code=$?
-    if [ -n "$stopped" ]; then
-        # The signal has ended the wait, and not yet the replica.
-        code=0
-        wait "$replica" || code=$?
-        break
-    fi
-    case $code in 0 | 2 | 4 | 6 | 7) break ;; esac
-done
+stopped='' code=0
+trap 'stopped=yes; kill -TERM $! 2> /dev/null || true' TERM INT
+assize serve --config "$config" &
+wait $! || code=$?
+if [ -n "$stopped" ]; then
+    # The signal has ended the wait, and not yet the replica.
+    code=0
+    wait $! || code=$?
+    exit "$code"
+fi
+# Docker restarts the container after any exit. These codes wait for a person, so it stays up and unhealthy instead.
+case $code in 2 | 4 | 6 | 7 | 8)
+    echo "The replica ended with code $code. Mend the cause, and then restart this container." >&2
+    sleep infinity &
+    wait $! || true
+    ;;
+esac
 exit "$code"
