@@ -16,7 +16,7 @@ from http.client import HTTPException
 from typing import Any
 from urllib.error import HTTPError
 from urllib.parse import quote
-from urllib.request import Request, urlopen
+from urllib.request import ProxyHandler, Request, build_opener
 
 Json = dict[str, Any]
 
@@ -31,7 +31,9 @@ COPY_AGAIN = (409, 410)
 
 
 def lines(replica: str, path: str, accept: str = "*/*") -> Iterator[bytes]:
-    with urlopen(Request(f"http://{replica}{path}", headers={"Accept": accept}), timeout=30) as answer:
+    is_local: bool = replica.startswith(("localhost:", "127.", "[::1]:"))
+    opener = build_opener(ProxyHandler({} if is_local else None))
+    with opener.open(Request(f"http://{replica}{path}", headers={"Accept": accept}), timeout=30) as answer:
         yield from answer
 
 

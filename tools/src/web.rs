@@ -1,15 +1,16 @@
 //! How the tools speak HTTP to a replica.
 
 use std::io::ErrorKind;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use assize_tls::Identity;
 use serde_json::Value;
-use ureq::http::HeaderValue;
+use ureq::http::{HeaderValue, Uri};
 use ureq::typestate::{WithBody, WithoutBody};
 use ureq::unversioned::resolver::DefaultResolver;
 use ureq::unversioned::transport::{ConnectProxyConnector, Connector, TcpConnector};
-use ureq::{Agent, RequestBuilder};
+use ureq::{Agent, Proxy, RequestBuilder};
 
 use crate::web_tls::WithIdentity;
 
@@ -89,6 +90,8 @@ impl Web {
     ) -> RequestBuilder<B> {
         let scheme = if self.identity.is_some() { "https" } else { "http" };
         let request = method(&self.agent, format!("{scheme}://{address}{path}"));
+        // H8: a proxy would take this address for one of its own machine.
+        let request = if is_this_machine(address) { request.config().proxy(None).build() } else { request };
         match &self.bearer {
             Some(bearer) => request.header("authorization", bearer),
             None => request,
@@ -117,7 +120,9 @@ impl Web {
                 self.post(address, path).config().timeout_global(within).build().send(body.to_string())
             }
         };
-        let (head, mut body) = answer.map_err(|error| self.in_words(&error))?.into_parts();
+        let (head, mut body) = answer
+            .map_err(|error| self.in_words(&error) + &proxy_advice(address).unwrap_or_default())?
+            .into_parts();
         let body = body.read_to_vec().map_err(|error| self.in_words(&error))?;
         let document: Value = serde_json::from_slice(&body).map_err(|_| "it is no Assize replica")?;
         if head.status.is_success() {
@@ -132,6 +137,26 @@ impl Web {
     pub fn in_words(&self, error: &ureq::Error) -> String {
         in_words(error, self.within)
     }
+}
+
+fn is_this_machine(address: &str) -> bool {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
+    host.eq_ignore_ascii_case("localhost")
+        || host.parse().is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback() || ip.is_unspecified())
+}
+
+/// What to add to a failure, if the environment has sent the request through a proxy.
+#[must_use]
+pub fn proxy_advice(address: &str) -> Option<String> {
+    let uri: Uri = format!("http://{address}").parse().ok()?;
+    let proxy =
+        Proxy::try_from_env().filter(|proxy| !is_this_machine(address) && !proxy.is_no_proxy(&uri))?;
+    Some(format!(
+        " (through the proxy {}:{}; to go there directly: export no_proxy={})",
+        proxy.host(),
+        proxy.port(),
+        uri.host()?
+    ))
 }
 
 /// Why there is no answer, so that an operator knows where to look.

@@ -21,14 +21,15 @@ pub(super) fn wait_until_caught_up(replicas: &[Address], within: Duration) {
 
 /// What each replica says, where it does.
 pub(super) fn ask_all(replicas: &[Address]) -> Vec<Option<Status>> {
-    let agent = Agent::config_builder().timeout_global(Some(ANSWERED_WITHIN)).build().new_agent();
+    let agent = Agent::config_builder().proxy(None).timeout_global(Some(ANSWERED_WITHIN)).build().new_agent();
     replicas.iter().map(|replica| ask(&agent, replica)).collect()
 }
 
 /// The page of metrics of a replica, if it answers.
 pub(super) fn metrics(replica: &Address) -> Option<String> {
     // It is asked once, and the page is long.
-    let agent = Agent::config_builder().timeout_global(Some(10 * ANSWERED_WITHIN)).build().new_agent();
+    let agent =
+        Agent::config_builder().proxy(None).timeout_global(Some(10 * ANSWERED_WITHIN)).build().new_agent();
     agent.get(format!("http://{replica}/metrics")).call().ok()?.body_mut().read_to_string().ok()
 }
 
