@@ -3,6 +3,30 @@
 use assize_wire::ShardId;
 
 use crate::config::{Assignment, Cores};
+use crate::doctor::{self, HostFacts};
+
+/// The cores that suit a host, for all replicas together. A login's limits may not be enough for all CPUs of a large
+/// machine, and then the demo uses fewer.
+pub(super) fn suggest(host: &HostFacts, replicas: u8, shards: Option<u16>) -> Cores {
+    let most = threads_max(host.memlock.soft, host.open_files.soft, replicas);
+    let mut cpus = host.cpus.clone();
+    loop {
+        let cores = doctor::suggest_cores(&cpus, shards);
+        if cores.thread_count() as u64 <= most || cpus.allowed.len() <= 1 {
+            return cores;
+        }
+        cpus.allowed.pop_last();
+    }
+}
+
+/// Locked memory counts for all processes of a user, and open files for each process.
+fn threads_max(memlock: Option<u64>, files: Option<u64>, replicas: u8) -> u64 {
+    let by_files = files.map_or(u64::MAX, |files| files / FILES_OF_THREAD * u64::from(replicas));
+    by_files.min(memlock.map_or(u64::MAX, |bytes| bytes / doctor::MEMLOCK_MIN_BYTES))
+}
+
+/// With its share of the replica's other files.
+const FILES_OF_THREAD: u64 = 256;
 
 /// What one replica gets of the cores that suit a host, for each of `replicas`. Where there are CPUs for all, each has
 /// its own. Where there are not, the threads of all go where the kernel puts them: pinned to one CPU they would wait
@@ -73,5 +97,11 @@ mod tests {
         assert_eq!(shared[2], (true, vec![(4, 2), (5, 1)]));
         let shared = shape(&share(&host(7), 3, Some(1)));
         assert_eq!(shared[1], (true, vec![(2, 1)]));
+    }
+
+    #[test]
+    fn h1_the_limits_of_a_login_bound_the_threads() {
+        assert_eq!(threads_max(Some(8 << 20), Some(524_288), 3), 32);
+        assert_eq!(threads_max(None, Some(1024), 3), 12);
     }
 }

@@ -6,7 +6,8 @@
 //! | `mod.rs` | the run from its beginning to its exit code |
 //! | `workload.rs` | whether there is a load, and which |
 //! | `served.rs` | a run without one |
-//! | `sizing.rs` | directory and capacities for this host and this run, in numbers that are told |
+//! | `place.rs` | where its data lies |
+//! | `sizing.rs` | capacities for this host and this run, in numbers that are told |
 //! | `cpus.rs`, `ports.rs` | which CPUs and ports each replica has |
 //! | `replicas.rs`, `child.rs` | the replicas as a cluster; one replica's process |
 //! | `tls.rs` | their certificates |
@@ -21,6 +22,7 @@ mod cpus;
 mod disruption;
 mod fault;
 mod growth;
+mod place;
 mod ports;
 mod rdma;
 mod replicas;

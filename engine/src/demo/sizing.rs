@@ -42,12 +42,17 @@ pub(super) struct Sizing {
 
 impl Sizing {
     pub(super) fn of(command: &DemoCommand, part: Part) -> Result<Sizing, (String, Exit)> {
-        let directory = directory(command.dir.as_deref())?;
+        let directory = super::place::directory(command.dir.as_deref())?;
+        // It is still empty, and the refusal says all that matters.
+        Sizing::within(directory.clone(), command, part).inspect_err(|_| drop(fs::remove_dir(directory)))
+    }
+
+    fn within(directory: PathBuf, command: &DemoCommand, part: Part) -> Result<Sizing, (String, Exit)> {
         let host = doctor::collect(&directory, false);
         let filesystem = host.disk.filesystem.clone();
         let machines = command.replicas + if command.grow { Growth::MACHINES } else { 0 };
         let (replicas, founders) = (u64::from(machines), usize::from(command.replicas));
-        let suggested = doctor::suggest_cores(&host.cpus, command.shards);
+        let suggested = cpus::suggest(&host, machines, command.shards);
         let used: Vec<u32> = suggested
             .assignments
             .iter()
@@ -65,7 +70,8 @@ impl Sizing {
         let (events, room) = events(command, part);
         let shards = cores.shard_count() as u64;
         let wanted = events / shards * 11 / 10 + SPARE_KEYS;
-        let memory = host.memory_available_bytes / 2 / replicas;
+        let available = host.memory_available_bytes.min(host.memory_limit_bytes.unwrap_or(u64::MAX));
+        let memory = available / 2 / replicas;
         let affordable = (memory / WARDEN_ENTRY_BYTES / shards).min(u32::MAX.into());
         let warden_capacity = wanted.min(affordable.max(SPARE_KEYS));
         let short_of = (warden_capacity < wanted).then(|| {
@@ -73,21 +79,17 @@ impl Sizing {
                 .to_owned()
         });
 
-        let logs = cores.assignments.len() as u64;
-        let free = host.disk.free_bytes / replicas;
-        let needed = events * LOG_BYTES_PER_EVENT / logs + LOG_SPARE_BYTES;
-        let segment_bytes = Log::default().segment_bytes;
-        // One log and one outcome stream a core, of whole segments; a tenth of the disk is left alone.
-        let bytes_max = needed.min(free / 10 * 9 / logs / 2) / segment_bytes * segment_bytes;
-        if bytes_max < segment_bytes * 4 {
-            let found = format!(
-                "{} has {} free, and the demo needs {}: name another place with --dir",
-                directory.display(),
-                show_bytes(host.disk.free_bytes),
-                show_bytes(segment_bytes * 8 * logs * replicas)
-            );
-            return Err((found, Exit::Host));
-        }
+        // Files on a memory filesystem take the other half of the memory.
+        let free = host.disk.free_bytes.min(if filesystem.is_memory { available / 2 } else { u64::MAX });
+        let log = log_for(cores.assignments.len() as u64, replicas, events, free).map_err(|needed| {
+            let (place, free, needed) = (directory.display(), show_bytes(free), show_bytes(needed));
+            (
+                format!(
+                    "{place} has {free} free, and the demo needs {needed}: name another place with --dir"
+                ),
+                Exit::Host,
+            )
+        })?;
         let credit_events = (command.batch() * 2).max(Limits::default().credit_events);
         let of_all = Config {
             limits: Limits {
@@ -95,12 +97,7 @@ impl Sizing {
                 connections_max: (command.connections + 16).max(Limits::default().connections_max),
                 ..Limits::default()
             },
-            log: Log {
-                bytes_max,
-                checkpoint_bytes: Log::default().checkpoint_bytes.min(bytes_max / 4),
-                journal_directory: journals(command.journals.as_deref(), &directory)?,
-                ..Log::default()
-            },
+            log: Log { journal_directory: journals(command.journals.as_deref(), &directory)?, ..log },
             // Replicas warn of each other when one is killed, and when all are stopped.
             logging: Logging {
                 level: if replicas == 1 { Level::Warn } else { Level::Error },
@@ -133,6 +130,20 @@ impl Sizing {
     pub(super) fn secret_file(&self) -> PathBuf {
         secret_file(&self.directory)
     }
+}
+
+/// The logs of each of so many cores, in smaller segments if the disk is small. Fails with the bytes that they need.
+fn log_for(cores: u64, replicas: u64, events: u64, free: u64) -> Result<Log, u64> {
+    // A tenth of the disk is left alone.
+    let of_core = free / 10 * 9 / replicas / cores;
+    let sizes = [1, 2, 4].map(|part| Log::default().segment_bytes / part);
+    let segment_bytes = sizes.into_iter().find(|bytes| of_core >= SEGMENTS_MIN * bytes);
+    let segment_bytes = segment_bytes.ok_or((SEGMENTS_MIN * sizes[2] * cores * replicas).div_ceil(9) * 10)?;
+    // The log of stripes gets a third, and so does the outcome stream. Checkpoints take the rest.
+    let needed = events * LOG_BYTES_PER_EVENT / cores + LOG_SPARE_BYTES;
+    let bytes_max = needed.min(of_core / 3) / segment_bytes * segment_bytes;
+    let checkpoint_bytes = Log::default().checkpoint_bytes.min(bytes_max / 4);
+    Ok(Log { segment_bytes, bytes_max, checkpoint_bytes, ..Log::default() })
 }
 
 /// A directory of this run's own, named like the one on the disk. Empty without `--journals`.
@@ -272,35 +283,6 @@ impl fmt::Display for Sizing {
     }
 }
 
-/// A directory of the demo's own: under `--dir`, or on the first of the usual places that is a disk.
-fn directory(asked: Option<&Path>) -> Result<PathBuf, (String, Exit)> {
-    let usual = || {
-        let places =
-            [Some(PathBuf::from("/var/tmp")), std::env::current_dir().ok(), Some(std::env::temp_dir())];
-        let mut writable = places.into_iter().flatten().filter(|place| can_write(place));
-        let first = writable.next();
-        let is_disk = |place: &PathBuf| !doctor::filesystem(place).is_memory;
-        first.iter().cloned().chain(writable).find(is_disk).or(first)
-    };
-    let parent = asked.map(Path::to_owned).or_else(usual);
-    let Some(parent) = parent else {
-        return Err(("no directory can be written: name one with --dir".to_owned(), Exit::Host));
-    };
-    let directory = parent.join(format!("assize-demo-{}", std::process::id()));
-    fs::create_dir_all(&directory).map_err(|error| {
-        (format!("{}: {error}: name another place with --dir", directory.display()), Exit::Usage)
-    })?;
-    directory.canonicalize().map_err(|error| (format!("{}: {error}", directory.display()), Exit::Host))
-}
-
-fn can_write(place: &Path) -> bool {
-    let probe = place.join(format!(".assize-probe-{}", std::process::id()));
-    let written = fs::File::create(&probe).is_ok();
-    // Nothing is left behind, and there is nothing to remove if it was not written.
-    let _ = fs::remove_file(&probe);
-    written
-}
-
 fn list(cpus: &[usize]) -> String {
     cpus.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
@@ -322,6 +304,9 @@ const SPARE_KEYS: u64 = 100_000;
 
 /// A transfer's 80 bytes and its share of headers, blocks and accept records in large stripes.
 const LOG_BYTES_PER_EVENT: u64 = 120;
+
+/// Segments that all logs of one core need together.
+const SEGMENTS_MIN: u64 = 18;
 
 /// Small stripes take whole blocks: this is room for as many of them as a run at batch 1 makes.
 const LOG_SPARE_BYTES: u64 = 4 << 30;
