@@ -85,7 +85,10 @@ impl<'a> Pieces<'a> {
         let (mut left, mut others) = (vec![std::mem::take(&mut self.piece)], cluster.addresses.len() - 1);
         while let Some(mut piece) = left.pop().filter(|piece| !piece.events.is_empty()) {
             match cluster.post(self.path, self.body(&piece).as_bytes()) {
-                Ok(Value::Array(answers)) => tell(&piece, answers)?,
+                Ok(Value::Array(mut answers)) => {
+                    self.send_held_back(&piece, &mut answers, cluster);
+                    tell(&piece, answers)?;
+                }
                 Ok(answer) => tell(&piece, vec![answer])?,
                 Err(Ended::Problem { status: 404, .. }) if self.path.contains("/check") => {
                     self.is_unknown = true;
@@ -109,6 +112,28 @@ impl<'a> Pieces<'a> {
             }
         }
         Ok(())
+    }
+
+    /// A replica holds back what depends on an expired event, and calls it `unknown`. If the file gave that event its
+    /// deadline, `expired` is its outcome, and the rows behind it go on as they would behind a rejection.
+    fn send_held_back(&self, piece: &Piece, answers: &mut [Value], cluster: &Cluster) {
+        let mut sent: Vec<usize> = (0..answers.len().min(piece.events.len())).collect();
+        loop {
+            let is = |at: usize, status: &str| answers[at]["status"] == status;
+            let may_come_again =
+                |at: usize| is(at, "full") || is(at, "expired") && !piece.events[at].has_deadline;
+            if !sent.iter().any(|at| is(*at, "expired")) || sent.iter().any(|at| may_come_again(*at)) {
+                return;
+            }
+            sent.retain(|at| is(*at, "unknown"));
+            if sent.is_empty() {
+                return;
+            }
+            let rest = Piece { events: sent.iter().map(|at| piece.events[*at].clone()).collect(), bytes: 0 };
+            // After a failure they stay `unknown`, which stops the import at the first of them.
+            let Ok(Value::Array(more)) = cluster.post(self.path, self.body(&rest).as_bytes()) else { return };
+            sent.iter().zip(more).for_each(|(at, answer)| answers[*at] = answer);
+        }
     }
 
     fn body(&self, piece: &Piece) -> String {

@@ -3,7 +3,7 @@
 //!
 //! Blocks of events pass three threads: one reads and encodes, one talks to the leader, one prints. The client library
 //! keeps the order and follows the leader. This way only saves time: if anything goes wrong it stops, and HTTP takes
-//! over at the first event without an answer.
+//! over at the first block that lacks an answer. The report learns which later events took effect here.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -40,6 +40,8 @@ struct Block {
     answers: Vec<Option<(StreamTime, AnswerOwned)>>,
     first: u64,
     open: usize,
+    /// One of its events was not evaluated.
+    has_failed: bool,
 }
 
 impl Block {
@@ -75,9 +77,19 @@ pub(super) fn send(
     let ((to_send, read), (to_print, answered)) = (sync_channel(2), sync_channel(4));
     thread::scope(|scope| {
         scope.spawn(move || read_blocks(import, encoder, &to_send, &waker));
-        scope.spawn(move || exchange(client, import, &read, &to_print));
+        let exchanging = scope.spawn(move || {
+            let mut window = VecDeque::new();
+            exchange(client, import, &read, &to_print, &mut window);
+            window
+        });
         // An error drops the receiver, which ends the other two.
-        answered.into_iter().try_for_each(|block| print(&block, import.domains, report))
+        answered.into_iter().try_for_each(|block| print(&block, import.domains, report))?;
+        let window = exchanging.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        let answers = window.iter().flat_map(|block| &block.answers);
+        report.note_first_sent(
+            answers.map(|it| it.as_ref().is_some_and(|(_, answer)| answer.status.is_recorded())),
+        );
+        Ok(())
     })
 }
 
@@ -134,12 +146,14 @@ fn read_blocks(
     Some(())
 }
 
-/// Keeps a window of blocks under way, and passes each on when all its events are decided.
+/// Keeps a window of blocks under way, and passes each on when all its events are decided. After an event that
+/// was not evaluated it sends no further block, and leaves the rest in `window` with the answers that came.
 fn exchange(
     mut client: Client,
     Import { survey, run, .. }: Import<'_>,
     read: &Receiver<Block>,
     out: &SyncSender<Block>,
+    window: &mut VecDeque<Block>,
 ) -> Option<()> {
     let is_of_one_shard =
         client.welcome().ports.len() == 1 || run.is_routed() && survey.without_key == survey.count;
@@ -148,11 +162,12 @@ fn exchange(
         true => (Sequence::total(), 2),
         false => (Sequence::default(), WINDOW_BLOCKS),
     };
-    let (mut window, mut heard_at) = (VecDeque::<Block>::new(), Instant::now());
+    let (mut has_failed, mut heard_at) = (false, Instant::now());
     loop {
         let next = match window.len() {
             0 => Ok(read.recv().ok()?),
-            blocks if blocks < blocks_max => read.try_recv(),
+            _ if has_failed && window.iter().all(|block| block.open == 0) => return None,
+            blocks if blocks < blocks_max && !has_failed => read.try_recv(),
             _ => Err(TryRecvError::Empty),
         };
         let wait = if next.is_ok() { Duration::ZERO } else { SILENT_MAX / 10 };
@@ -165,16 +180,17 @@ fn exchange(
         let done = client.poll(wait).ok()?;
         let has_heard = !done.is_empty();
         for Completion { ticket: Ticket(ticket), deadline, outcome, .. } in done {
-            let Outcome::Answered(answer) = outcome else { return None };
-            if matches!(answer.status, Status::Full | Status::Expired) {
-                return None;
-            }
             let at = window.partition_point(|block| block.first <= ticket) - 1;
             let block = &mut window[at];
-            block.answers[(ticket - block.first) as usize] = Some((deadline, answer));
+            match outcome {
+                Outcome::Answered(answer) if !matches!(answer.status, Status::Full | Status::Expired) => {
+                    block.answers[(ticket - block.first) as usize] = Some((deadline, answer));
+                }
+                _ => (has_failed, block.has_failed) = (true, true),
+            }
             block.open -= 1;
         }
-        while let Some(block) = window.pop_front_if(|block| block.open == 0) {
+        while let Some(block) = window.pop_front_if(|block| block.open == 0 && !block.has_failed) {
             out.send(block).ok()?;
         }
         if has_heard {

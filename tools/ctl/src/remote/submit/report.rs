@@ -1,5 +1,6 @@
 //! What `submit` tells: a line for each event, its progress on a terminal, and a last line that counts the outcomes.
 
+use std::collections::VecDeque;
 use std::fmt::{self, Write as _};
 use std::io::{self, IsTerminal, Write as _};
 use std::sync::Arc;
@@ -136,6 +137,8 @@ pub(super) struct Report<'a, 'p> {
     /// How many ended how.
     outcomes: Vec<(String, u64)>,
     duplicates: u64,
+    /// For each of the next events: whether this command was the first to send it, by another way than HTTP.
+    first_sent: VecDeque<bool>,
     /// The first line that did not end as it should.
     unexpected_from: Option<u64>,
     text: String,
@@ -160,6 +163,7 @@ impl<'a, 'p> Report<'a, 'p> {
             status_line: StatusLine::new(),
             outcomes: Vec::new(),
             duplicates: 0,
+            first_sent: VecDeque::new(),
             unexpected_from: None,
             text: String::new(),
         }
@@ -195,6 +199,11 @@ impl<'a, 'p> Report<'a, 'p> {
         self.printer.line(&self.text)
     }
 
+    /// HTTP will send the next events again. Those marked here are no duplicates for whoever reads the report.
+    pub(super) fn note_first_sent(&mut self, marks: impl Iterator<Item = bool>) {
+        self.first_sent = marks.collect();
+    }
+
     /// The answers of one HTTP request. After an event that may still take effect, nothing more may be sent: the next
     /// piece would overtake it.
     pub(super) fn tell_piece(
@@ -205,6 +214,9 @@ impl<'a, 'p> Report<'a, 'p> {
     ) -> Result<(), Ended> {
         let mut undecided = None;
         for (sent, mut json) in piece.events.iter().zip(answers) {
+            if self.first_sent.pop_front() == Some(true) && json["duplicate"] == true {
+                json["duplicate"] = false.into();
+            }
             let whole: EventAnswer<'_> = read(&json)?;
             let (asked, answer) = (sent.asked(), Answer::of(&whole));
             let why = match answer.status {
@@ -314,7 +326,11 @@ impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.answered.load(Ordering::Relaxed) {
             0 => f.write_str("No answer was printed, and some events may have taken effect"),
-            answered => write!(f, "The first {answered} of {} {} were answered", self.count, self.what),
+            answered => write!(
+                f,
+                "The first {answered} of {} {} were answered, and later ones may have taken effect",
+                self.count, self.what
+            ),
         }
     }
 }
