@@ -9,14 +9,18 @@ use crate::shown::shown;
 pub(super) struct Shape {
     header: Row,
     separator: char,
-    /// Cells that a row may have: the header's, or more where every row ends with a separator.
+    /// Cells that a row has as a rule: the header's, or more where every row ends with a separator.
     width: usize,
     /// For each column whether it holds numbers, if the complete rows agree on that.
     numeric: Vec<Option<bool>>,
     /// The columns that events are made of.
     used: Vec<usize>,
-    /// Some rows have another length than the header, so the length does not show a number that a comma has split.
-    is_ragged: bool,
+    /// The cells of the shortest row that surely has no split number. A row of that length has none either.
+    shortest: usize,
+    /// Rows leave out their empty cells at the end.
+    has_short_rows: bool,
+    /// A row may end with an empty cell, which a stray separator pushes beyond the header.
+    may_end_empty: bool,
 }
 
 impl Shape {
@@ -28,15 +32,19 @@ impl Shape {
             let mut kinds = cells.filter(|cell| !cell.is_empty()).map(is_number);
             kinds.next().filter(|first| kinds.all(|kind| kind == *first))
         };
-        let shape = Shape {
+        let mut shape = Shape {
             header: header.row().clone(),
             separator: header.separator,
             width: rows.iter().map(Row::len).min().unwrap_or(0).max(columns),
             numeric: (0..columns).map(numeric).collect(),
+            shortest: columns,
+            has_short_rows: rows.iter().any(|row| row.len() < columns && row.is_ended),
+            may_end_empty: rows.iter().any(|row| row.cell(columns - 1).is_empty()),
             used,
-            is_ragged: rows.iter().any(|row| row.len() != columns),
         };
-        match header.above().iter().find(|row| shape.is_data(row)) {
+        let unsplit = rows.iter().filter(|row| !shape.used.iter().any(|at| shape.looks_split(row, *at)));
+        shape.shortest = unsplit.map(Row::len).min().unwrap_or(columns);
+        match header.above().iter().find(|row| shape.is_data(row, rows.first())) {
             Some(row) => {
                 let why = format!(
                     "this row stands above the header in line {}: move it below, or delete it",
@@ -57,13 +65,20 @@ impl Shape {
     /// Says why the cells of a row cannot be trusted.
     pub(super) fn check(&self, row: &Row) -> Result<(), String> {
         let (cells, columns) = (row.len(), self.header.len());
-        if cells > self.width || (columns..cells).any(|at| !row.cell(at).is_empty()) {
+        if cells > self.width && self.may_be_pushed(row)
+            || (columns..cells).any(|at| !row.cell(at).is_empty())
+        {
             return Err(format!(
                 "it has {cells} cells, and the header {columns}: the row is longer than the header and the other rows. \
                  Put a cell that holds a separator in quotes"
             ));
         }
-        if cells < columns && !row.is_ended {
+        // A cut within a column that no event uses changes nothing in this row.
+        if cells < columns
+            && !row.is_ended
+            && !self.has_short_rows
+            && self.used.iter().any(|at| at + 1 >= cells)
+        {
             return Err(format!(
                 "the last row has {cells} of {columns} cells and no line end: the file seems cut off. If it is whole, end \
                  the line"
@@ -91,9 +106,13 @@ impl Shape {
         }
     }
 
-    fn is_data(&self, row: &Row) -> bool {
+    fn is_data(&self, row: &Row, first: Option<&Row>) -> bool {
         row.len() >= self.header.len()
             && self.used.iter().all(|at| !row.cell(*at).is_empty())
+            && self
+                .used
+                .iter()
+                .all(|at| !is_date(row.cell(*at)) || first.is_some_and(|it| is_date(it.cell(*at))))
             && self.used.iter().any(|at| self.numeric[*at] == Some(true) && is_number(row.cell(*at)))
             && self.used.iter().all(|at| self.numeric[*at] != Some(true) || is_number(row.cell(*at)))
             && row.filled() * 2 > self.header.filled()
@@ -110,11 +129,33 @@ impl Shape {
         !fits(usize::MAX) && self.used.iter().any(|last| (0..=*last).any(fits))
     }
 
-    /// Whether `1,200` without quotes would look like this cell and the next, in a row whose length does not tell.
+    /// Whether a row with a separator too many also fits its columns if that separator belongs into a cell.
+    fn may_be_pushed(&self, row: &Row) -> bool {
+        let fits = |split: usize| {
+            let joined = format!("{}{}{}", row.cell(split), self.separator, row.cell(split + 1));
+            !row.cell(split + 1).is_empty()
+                && (split..self.header.len()).all(|at| {
+                    match if at == split { &joined } else { row.cell(at + 1) } {
+                        "" => !self.used.contains(&at),
+                        cell => self.numeric[at] != Some(true) || is_number(cell),
+                    }
+                })
+        };
+        self.may_end_empty && self.used.iter().any(|last| (0..=*last).any(fits))
+    }
+
+    /// Whether this cell and the next may be one number, in a row whose length does not tell.
     fn may_be_split(&self, row: &Row, at: usize) -> bool {
+        let is_hidden = row.len() != self.shortest
+            && (row.len() != self.header.len() || self.shortest < row.len())
+            || at + 1 < row.len() && self.header.cell(at + 1).is_empty();
+        is_hidden && self.looks_split(row, at)
+    }
+
+    /// Whether `1,200` without quotes would look like this cell and the next.
+    fn looks_split(&self, row: &Row, at: usize) -> bool {
         let is_digits = |cell: &str| cell.bytes().all(|byte| byte.is_ascii_digit());
-        let is_hidden = self.is_ragged || at + 1 < row.len() && self.header.cell(at + 1).is_empty();
-        is_hidden && self.separator == ',' && !self.used.contains(&(at + 1)) && {
+        self.separator == ',' && !self.used.contains(&(at + 1)) && {
             let (before, after) = (row.cell(at).trim_start_matches('-'), row.cell(at + 1));
             (1..=3).contains(&before.len()) && after.len() == 3 && is_digits(before) && is_digits(after)
         }
@@ -133,4 +174,12 @@ impl Shape {
 fn is_number(cell: &str) -> bool {
     cell.contains(|c: char| c.is_ascii_digit())
         && cell.chars().all(|c| c.is_ascii_digit() || "+-.,".contains(c))
+}
+
+/// Such as `2026-06-30`, `30.06.2026` or `6/2026`, as titles have them.
+fn is_date(cell: &str) -> bool {
+    let lengths: Vec<usize> = cell.split(['-', '.', '/']).map(str::len).collect();
+    let is_month = matches!(lengths[..], [4, 2] | [1..=2, 4]) && !cell.contains('.');
+    cell.chars().all(|c| c.is_ascii_digit() || "-./".contains(c))
+        && (is_month || matches!(lengths[..], [4, 1..=2, 1..=2] | [1..=2, 1..=2, 2 | 4]))
 }

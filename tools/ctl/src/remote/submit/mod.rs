@@ -172,7 +172,8 @@ fn not_outlived(run: &Run, cluster: &Cluster, advice: &str) -> Result<Run, Ended
 
 /// Programs are told of an event that cannot be read as a replica tells of it.
 pub(super) fn malformed(error: &FileError) -> Ended {
-    let document = json!({"status": 400, "title": "Malformed request", "detail": error.why});
+    let kind = "urn:problem-type:assize:malformed-request";
+    let document = json!({"type": kind, "status": 400, "title": "Malformed request", "detail": error.why});
     Ended::Problem { status: 400, text: error.to_string(), document }
 }
 
