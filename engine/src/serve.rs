@@ -213,7 +213,7 @@ impl Life {
                     }
                     Err(_) => return Err(self.complain(&"the signal thread has ended without a word", Exit::Internal)),
                 },
-                recv(replica.notices) -> notice => match notice.inspect(|notice| post(notice, &mut replica, bulletin, asked, &mut lookout)) {
+                recv(replica.notices) -> notice => match notice.inspect(|it| post(it, &mut replica, bulletin, asked, &mut lookout)) {
                     Ok(Notice::Serving(_)) => {
                         serving += 1;
                         if serving == replica.mailboxes.len() {

@@ -25,7 +25,7 @@ use assize_wire::manifest::ChosenList;
 use assize_wire::members::Member;
 use assize_wire::peer::PeerPorts;
 use assize_wire::{CoreId, EngineVersion, List, ReplicaId, ShardId, Slot, StreamTime};
-use crossbeam_channel::{Receiver, Sender, unbounded};
+use crossbeam_channel::{Receiver, unbounded};
 
 use super::BootError;
 use super::core_thread::{CorePlan, CoreThread, Leash, log_identity};
@@ -40,7 +40,7 @@ use crate::doctor;
 use crate::file_budget::FileBudget;
 use crate::founding::Founding;
 use crate::hold::Hold;
-use crate::reactor::{Mailbox, Notice, mailbox};
+use crate::reactor::{Mailbox, Notice, Parker, mailbox};
 use crate::scanner::Scanner;
 
 /// A replica whose cores run. If it is dropped they end at once, as in a crash.
@@ -427,9 +427,7 @@ fn run(
 ) -> Result<Replica, BootError> {
     let (cores, cpus, control) = core_map(config);
     let layout = Arc::new(Layout::new(&cores, control));
-    let made = cores.iter().map(|_| mailbox().map(|(sender, receiver, parker)| (sender, (receiver, parker))));
-    let made: std::io::Result<(Vec<_>, Vec<_>)> = made.collect();
-    let (mailboxes, ends) = made.map_err(failed("creating an eventfd"))?;
+    let (mailboxes, ends) = mailboxes(cores.len()).map_err(failed("creating an eventfd"))?;
     let _leash = Leash(mailboxes.clone());
     let Ports { networks, addresses, http, to_peers } =
         Ports::bind(config, superblock.list.as_deref(), &gate, &mailboxes, http)?;
@@ -438,11 +436,10 @@ fn run(
     let greeting = greeting(config, &agreed, &layout, &addresses, durable);
     let ports = PeerPorts { client: addresses[0].port(), http: http.as_ref().map_or(0, Bound::port) };
     let identity = identity(&agreed, &superblock, config, &domains, ports);
-    let (notices, inbox): (Sender<Notice>, Receiver<Notice>) = unbounded();
     let mut outcomes = stored_outcomes(config, &directory, &superblock, &recovered, (&agreed, &domains));
     let hold = hold(config, &mut outcomes)?;
     let founding = Founding::of(config, &superblock).map_err(failed("reading the data directory"))?;
-    let recovered = Arc::new(recovered);
+    let (recovered, (notices, inbox)) = (Arc::new(recovered), unbounded());
     let (board, tap, mut threads) = (board(&agreed, &domains, cores.len()), Tap::default(), Vec::new());
     for (index, ((receiver, parker), network)) in ends.into_iter().zip(networks).enumerate() {
         let id = CoreId(index as u16);
@@ -513,6 +510,13 @@ fn run(
         _leash,
         _directory: directory,
     })
+}
+
+/// Where a core takes its messages, and where it sleeps.
+type Inbox = (Receiver<CoreMessage>, Parker);
+
+fn mailboxes(cores: usize) -> std::io::Result<(Vec<Mailbox>, Vec<Inbox>)> {
+    (0..cores).map(|_| mailbox().map(|(sender, receiver, parker)| (sender, (receiver, parker)))).collect()
 }
 
 /// Whether what is answered survives a power cut.

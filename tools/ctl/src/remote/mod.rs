@@ -122,7 +122,12 @@ impl Cluster {
                     self.first.set(at);
                     return Ok(answer);
                 }
-                Err(Failure::PassedOver(words)) => said.push((address.clone(), words)),
+                Err(Failure::PassedOver(words)) => {
+                    said.push((
+                        address.clone(),
+                        words + &assize_tools::web::proxy_advice(address).unwrap_or_default(),
+                    ));
+                }
                 Err(Failure::NotNow(ended)) => not_now = Some(*ended),
                 Err(Failure::Final(words)) => {
                     said.push((address.clone(), words));
