@@ -127,13 +127,7 @@ fn one_connection_too_many_is_refused_and_a_free_place_is_taken_again() {
 #[test]
 fn clients_leave_the_logs_their_open_files() {
     let site = Site::formatted(Settings { connections_max: 4096, ..Settings::small() });
-    let serve = site.command("serve");
-    let mut limited = std::process::Command::new("sh");
-    limited
-        .args(["-c", "ulimit -n 300 && exec \"$0\" \"$@\""])
-        .arg(serve.get_program())
-        .args(serve.get_args());
-    let engine = Engine::start(limited);
+    let engine = Engine::start(crate::site::with_files("300", &site.command("serve")));
     let mut idle: Vec<Raw> = (0..320).map(|_| Raw::connect(engine.address())).collect();
     idle.iter_mut().for_each(|raw| raw.send(&hello(ClusterId(0))));
     let served = |raw: &mut Raw| raw.read().is_some_and(|frame| frame.kind == FrameKind::Welcome);

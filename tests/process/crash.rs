@@ -39,7 +39,8 @@ fn survive(what: &str, cores: Vec<Vec<u16>>) {
     let address = engine.address().to_owned();
     let generated = Generated::start(&address);
     let load = Load::start(&address, 3, &mut rng);
-    for kill in 0..KILLS {
+    let kills = assize_test_support::sweep::cases(KILLS);
+    for kill in 0..kills {
         load.wait_for_answers(1 + rng.below(ANSWERS_MAX));
         engine.kill();
         if kill % 4 == 3 {
@@ -51,7 +52,7 @@ fn survive(what: &str, cores: Vec<Vec<u16>>) {
     let report = generated.finish();
     let ledger = load.finish();
     println!(
-        "{what}: {KILLS} kills, {} keys, {} repeated on purpose; generated: {} answered, {} reconnects",
+        "{what}: {kills} kills, {} keys, {} repeated on purpose; generated: {} answered, {} reconnects",
         ledger.journal.len(),
         ledger.repeated,
         report.run.counts.events_answered,

@@ -20,6 +20,7 @@
 //! | `replay.rs` | does a replayed file end as its lines expect, once, and as duplicates from then on |
 //! | `quarantine.rs` | is a replica that computes wrongly found out, and kept out |
 //! | `start.rs`, `damage.rs` | what is refused at a start, in which words; how does a good process end |
+//! | `hosts.rs` | do the programs get along with limits, shortages, signals and a service manager |
 //! | `disk_alarms.rs` | is the operator told of a bad block, and of an outcome stream that fills |
 //! | `rings/` | do several clusters in one process serve, fail and restart each by itself |
 //! | `demo.rs` | do three fresh processes become a cluster, and survive the death of their leader |
@@ -43,6 +44,7 @@ mod disk_alarms;
 mod engine;
 mod faces;
 mod federation;
+mod hosts;
 mod http_limits;
 mod interrupted;
 mod journal;

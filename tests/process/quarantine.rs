@@ -138,7 +138,8 @@ fn c5_a_bit_that_flips_in_a_follower_is_found_with_the_next_event_that_meets_it(
 /// P9: a leader whose cores stand still gives up leading, and the others answer what it could not.
 #[test]
 fn p9_a_leader_that_stalls_gives_up_and_the_others_go_on() {
-    let cluster = Cluster::of(&Settings { allow_faults: true, ..Settings::small() }, 16 << 10, |_| {});
+    let cluster = Cluster::of(&Settings { allow_faults: true, ..Settings::small() }, 16 << 10, |_| {})
+        .with_quick_elections();
     const STALLS: usize = 2;
     let mut engines: Vec<Option<Engine>> = (0..STALLS).map(|at| Some(cluster.sites[at].spawn())).collect();
     engines.push(Some(with_fault(&cluster, STALLS, "stall@400")));

@@ -41,6 +41,9 @@ pub(crate) struct Settings {
     pub http: String,
     /// Further lines of `[log]`.
     pub log: &'static str,
+    /// Seconds, so that a busy host deposes nobody. Tests of a silent leader take [`QUICK_ELECTIONS`].
+    pub election_timeout: &'static str,
+    pub await_founders: bool,
 }
 
 /// A replica's place among others.
@@ -75,6 +78,8 @@ impl Settings {
             volatile_journals: false,
             http: String::new(),
             log: "",
+            election_timeout: "3s",
+            await_founders: false,
         }
     }
 
@@ -219,6 +224,8 @@ impl Site {
             volatile_journals,
             log,
             http,
+            election_timeout,
+            await_founders,
         } = &self.settings;
         let assignments: Vec<String> = cores
             .iter()
@@ -226,8 +233,6 @@ impl Site {
             .map(|(cpu, shards)| format!("{{ cpu = {cpu}, shards = {shards:?} }}"))
             .collect();
         let control = if *control_apart { "control = 99\n" } else { "" };
-        // Released programs read some of these files, and know no such key.
-        let volatile = if *volatile_journals { "volatile_journals = true\n" } else { "" };
         let logic = if self.next_logic.get() { "[logic]\ninventory = 4\n" } else { "" };
         let replica =
             peers.as_ref().map_or_else(String::new, |peers| format!("replica = {}\n", peers.replica));
@@ -241,12 +246,13 @@ impl Site {
         format!(
             "{replica}data_directory = {data:?}\n\
              [cores]\nassignments = [{assignments}]\npin = false\n{control}\
-             [listen]\nclient = \"{host}:{port}\"\nhttp = \"{host}:{http_port}\"\n{listen}{federation}\
+             [listen]\nclient = \"{host}:{port}\"\nhttp = \"{host}:{http_port}\"\n{listen}\
+             [federation]\nelection_timeout = {election_timeout:?}\nawait_founders = {await_founders}\n{federation}\
              [limits]\nstripe_bytes = \"128KiB\"\nstripe_events = 512\nwindow = 4\n\
              connections_max = {connections_max}\ncredit_events = {credit_events}\n\
              [log]\nsegment_bytes = {segment_bytes:?}\nbytes_max = {bytes_max:?}\nsegments_ahead = {segments_ahead}\n\
              checkpoint_bytes = {checkpoint_bytes:?}\n{log}\n\
-             [rehearsal]\nallow_faults = {allow_faults}\n{volatile}{logic}[http]\n{http}\n{more}",
+             [rehearsal]\nallow_faults = {allow_faults}\nvolatile_journals = {volatile_journals}\n{logic}[http]\n{http}\n{more}",
             more = self.more.borrow(),
             data = self.data(),
             assignments = assignments.join(", "),
@@ -255,14 +261,17 @@ impl Site {
 }
 
 impl Peers {
-    /// Its line of `[listen]`, and its section.
+    /// Its line of `[listen]`, and those of `[federation]`.
     fn config_text(&self) -> (String, String) {
         (
             format!("federation = {:?}\n", self.listen),
-            format!("[federation]\nreplicas = {:?}\nsecret_file = {:?}\n", self.addresses, self.secret),
+            format!("replicas = {:?}\nsecret_file = {:?}\n", self.addresses, self.secret),
         )
     }
 }
+
+/// For tests that wait until a silent leader is replaced, or until a replica says that it is not ready.
+pub(crate) const QUICK_ELECTIONS: &str = "1s";
 
 /// Where everything listens that needs no network of its own.
 pub(crate) const LOOPBACK: &str = "127.0.0.1";
@@ -272,19 +281,30 @@ pub(crate) fn assize() -> Command {
     run_in(None, &built("assize"))
 }
 
-/// The same in a network namespace, which does not change whose child it is.
-fn run_in(network: Option<&str>, binary: &Path) -> Command {
-    let mut command = match network {
-        Some(network) => {
-            let mut command = Command::new("ip");
-            command.args(["netns", "exec", network]).arg(binary);
-            command
-        }
-        None => Command::new(binary),
-    };
+/// A program with the limits of a login and a proxy that does not answer, perhaps in a network namespace. Neither
+/// changes whose child it is.
+pub(crate) fn run_in(network: Option<&str>, binary: &Path) -> Command {
+    let mut command = Command::new("sh");
+    // Where a hard limit is lower already, it stays.
+    command.args(["-c", "{ ulimit -Sn 1024; ulimit -l 8192; } 2> /dev/null; exec \"$@\"", "sh"]);
+    command.args(network.into_iter().flat_map(|network| ["ip", "netns", "exec", network])).arg(binary);
+    for (name, _) in
+        std::env::vars_os().filter(|(name, _)| name.to_string_lossy().to_lowercase().ends_with("_proxy"))
+    {
+        command.env_remove(name);
+    }
+    command.env("http_proxy", "http://127.0.0.1:1");
     // What it says is read here, not looked at.
     command.env_remove("ASSIZE_LOG").env_remove("NO_COLOR");
     command
+}
+
+/// The same command with this limit on open files, soft and hard.
+pub(crate) fn with_files(limit: &str, command: &Command) -> Command {
+    let mut limited = Command::new("sh");
+    limited.args(["-c", &format!("ulimit -n {limit} && exec \"$@\""), "sh"]);
+    limited.arg(command.get_program()).args(command.get_args());
+    limited
 }
 
 /// The example that has the next version of the inventory's logic.
@@ -304,7 +324,7 @@ pub(crate) fn program_with_more_domains() -> PathBuf {
 
 /// `assizectl`, to be run.
 pub(crate) fn assizectl() -> Command {
-    let mut command = Command::new(built("assizectl"));
+    let mut command = run_in(None, &built("assizectl"));
     // Notes of unfinished runs stay out of the home folder.
     command.env("XDG_STATE_HOME", env!("CARGO_TARGET_TMPDIR"));
     command
@@ -312,14 +332,19 @@ pub(crate) fn assizectl() -> Command {
 
 /// `assize-load`, to be run.
 pub(crate) fn assize_load() -> Command {
-    Command::new(built("assize-load"))
+    run_in(None, &built("assize-load"))
 }
 
 /// Cargo builds no program of another crate for a test. So the first call builds them all, with the features that
-/// `cargo test --workspace` has built their parts with.
-fn built(program: &str) -> PathBuf {
+/// `cargo test --workspace` has built their parts with. `ASSIZE_BIN` names a folder that has them already.
+pub(crate) fn built(program: &str) -> PathBuf {
     static FOLDER: OnceLock<PathBuf> = OnceLock::new();
     let build = || {
+        // The tests hold thousands of connections between them.
+        assize_tools::host::raise_limits();
+        if let Some(folder) = std::env::var_os("ASSIZE_BIN") {
+            return folder.into();
+        }
         let own = std::env::current_exe().expect("this program");
         let folder = own.ancestors().nth(2).expect("tests lie in `deps`, below their profile's folder");
         let mut cargo = Command::new(env!("CARGO"));

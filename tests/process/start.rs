@@ -80,7 +80,7 @@ fn a_configuration_that_cannot_be_is_refused_with_its_line() {
             good.replace("cpu = 0", "cpu = 999").replace("false", "true"),
             &["replica.toml:3", "999"],
         ),
-        ("a size without sense", good.replace("\"1GiB\"", "\"much\""), &["replica.toml:16", "bytes_max"]),
+        ("a size without sense", good.replace("\"1GiB\"", "\"much\""), &["replica.toml:19", "bytes_max"]),
         ("an address without sense", good.replace("127.0.0.1:0", "nowhere"), &["replica.toml:6", "nowhere"]),
     ];
     for (what, text, words) in cases {
@@ -102,7 +102,7 @@ fn what_was_formatted_otherwise_is_refused_with_its_line() {
     refused(
         &site.run("serve", &[]),
         2,
-        &["replica.toml:15", "log.segment_bytes", "as the data directory was formatted"],
+        &["replica.toml:18", "log.segment_bytes", "as the data directory was formatted"],
     );
     site.settings = Settings { cores: vec![vec![0, 1]], ..Settings::small() };
     refused(&site.run("serve", &[]), 2, &["replica.toml:3", "shard 1", "as formatted"]);

@@ -28,6 +28,8 @@ pub(crate) const ACCEPTED: &[Accepted] = &[
     accept("engine/node/node.allium", ENTITY_UNUSED, BY_TRIGGER),
     accept("engine/node/node.allium", UNREACHABLE, FIRST_STATUS),
     accept("engine/node/node.allium", NO_EXIT, SEVERAL_AT_ONCE),
+    accept("engine/src/hosts.allium", NO_SOURCE, OUTSIDE),
+    accept("engine/src/hosts.allium", ENTITY_UNUSED, BY_TRIGGER),
     accept("engine/node/src/admission/admission.allium", NO_SOURCE, OUTSIDE),
     accept("engine/node/src/admission/admission.allium", ENTITY_UNUSED, BY_TRIGGER),
     accept("engine/node/src/admission/admission.allium", UNREACHABLE, FIRST_STATUS),

@@ -1,7 +1,5 @@
 //! Two typed domains join the cluster that `5507424` wrote, while it is under load.
 
-use std::process::Command;
-
 use serde_json::{Value, json};
 
 use super::{addresses, apply, outcomes, state};
@@ -22,8 +20,12 @@ fn parcels(event: Value) -> Value {
 }
 
 fn own_ctl(arguments: &[&str]) -> Value {
-    let ended =
-        Command::new(program_with_more_domains()).arg("ctl").args(arguments).arg("--json").output().unwrap();
+    let ended = crate::site::run_in(None, &program_with_more_domains())
+        .arg("ctl")
+        .args(arguments)
+        .arg("--json")
+        .output()
+        .unwrap();
     assert!(ended.status.success(), "{arguments:?}: {}", text(&ended));
     serde_json::Deserializer::from_slice(&ended.stdout).into_iter().last().unwrap().unwrap()
 }

@@ -26,7 +26,7 @@ fn ways_of_last(cluster: &mut Cluster) -> Vec<Proxy> {
 
 #[test]
 fn r6_a_replica_that_is_cut_off_is_not_ready_until_it_has_caught_up() {
-    let mut cluster = Cluster::formatted();
+    let mut cluster = Cluster::formatted().with_quick_elections();
     let ways = ways_of_last(&mut cluster);
     let mut running = Running::start(&cluster);
     ways.iter().for_each(|way| way.stall(true));
@@ -53,7 +53,8 @@ fn r6_a_replica_that_is_cut_off_is_not_ready_until_it_has_caught_up() {
 #[test]
 fn r6_the_closed_port_of_one_core_is_named() {
     let two_cores: [CoreMap; 3] = [(&[&[0], &[1]], false); 3];
-    let mut cluster = Cluster::placed(&crate::site::Settings::small(), two_cores, |_, _| {});
+    let mut cluster =
+        Cluster::placed(&crate::site::Settings::small(), two_cores, |_, _| {}).with_quick_elections();
     // The others reach the first core of replica 0 alone.
     let port =
         cluster.sites[0].settings.peers.as_ref().unwrap().listen.rsplit(':').next().unwrap().parse().unwrap();
@@ -80,7 +81,7 @@ fn r6_the_closed_port_of_one_core_is_named() {
 /// The copy that a former leader refuses, and the one that would go to a leader that is gone, are not the first.
 #[test]
 fn of_two_callers_with_one_key_only_the_first_hears_that_it_is() {
-    let cluster = Cluster::formatted();
+    let cluster = Cluster::formatted().with_quick_elections();
     let mut running = Running::start(&cluster);
     for (round, freezes) in [false, true].into_iter().enumerate() {
         let leader = cluster.leader();

@@ -7,7 +7,7 @@ use crate::rng::Rng;
 /// A scenario: what is done to the replicas while the load runs.
 fn survive(what: &str, fault: impl FnOnce(&mut Running<'_>, &Steady, &mut Rng)) {
     let mut rng = Rng::announced(what);
-    let events = events(40_000);
+    let events = events(100_000);
     let cluster = Cluster::for_events(events);
     let mut running = Running::start(&cluster);
     let load = Steady::start(&cluster, events);

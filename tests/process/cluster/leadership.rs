@@ -3,14 +3,13 @@
 
 use std::time::Instant;
 
-use assize_test_support::wait::wait_until;
 use serde_json::{Value, json};
 
 use super::replicas::{Cluster, REPLICAS, Running};
 use super::steady::{Steady, check_all, events};
 use crate::ctl::ctl;
 use crate::engine::DEADLINE;
-use crate::faces::{ask, ask_with};
+use crate::faces::{ask_until, ask_with};
 use crate::rng::Rng;
 use crate::site::{assizectl, text};
 
@@ -32,17 +31,13 @@ fn leadership_moves_to_the_replica_that_is_named_and_back() {
     for step in 1..=2 * REPLICAS {
         load.wait_for(5, &mut rng);
         let (to, asked) = ((first + step) % REPLICAS, (first + 2 * step) % REPLICAS);
-        until_undisturbed("the successor leads", || {
-            assert_eq!(move_to(Some(to), &http[asked])["leader"], to);
-            ask(running.engine(to), "GET", "/v1/status").json()["leads"] == true && cluster.leader() == to
-        });
+        assert_eq!(move_to(Some(to), &http[asked])["leader"], to);
+        ask_until(running.engine(to), "/v1/status", |answer| answer.json()["leads"] == true);
+        assert_eq!(cluster.leader(), to);
     }
     // Once more is no error, and without a name it is somebody else.
-    until_undisturbed("the leader stays", || {
-        let again = move_to(Some(first), &all);
-        assert_eq!(again["leader"], first);
-        again["led_before"] == first
-    });
+    let again = move_to(Some(first), &all);
+    assert_eq!((&again["leader"], &again["led_before"]), (&json!(first), &json!(first)));
     let moved = move_to(None, &all);
     assert_ne!(moved["leader"], moved["led_before"]);
     let report = load.finish();
@@ -94,11 +89,6 @@ fn leadership_that_cannot_be_moved_stays_and_the_operator_hears_why() {
     running.spawn_all();
     running.wait_until_serving();
     running.settle();
-}
-
-/// On a busy machine the replicas may elect another leader by themselves, between an order and a look at its result.
-fn until_undisturbed(what: &str, mut holds: impl FnMut() -> bool) {
-    assert!(wait_until(DEADLINE, || holds().then_some(())).is_some(), "it never holds that {what}");
 }
 
 /// Again and again: on a busy machine a successor may lag when it is asked.

@@ -15,6 +15,7 @@
 //! | `taken_over.rs` | a checkpoint taken over from the others: by one that was gone for long, by one that was wrong |
 //! | `two_domains.rs` | both bundled domains under load at once, by either way in, and their books |
 //! | `http.rs` | events and reads by HTTP, of whichever replica; and how each sees the others |
+//! | `addresses.rs` | replicas that move, and a client port that their peers cannot reach |
 //! | `disks.rs` | a changed byte in a log, and disks that are full |
 //! | `lost_disk.rs` | a data directory that is gone, and what brings its replica back |
 //! | `set_back.rs` | a data directory that is replaced by an older copy |
@@ -28,8 +29,9 @@
 //! | `namespaces.rs` | networks and disks that are a test's own; only root may, others are told what was not run |
 //!
 //! `ASSIZE_PROCESS_EVENTS=10000000` makes long runs: so many events under each of the faults (by default 10000 to
-//! 60000).
+//! 100000).
 
+mod addresses;
 mod deadly;
 mod devices;
 mod disks;

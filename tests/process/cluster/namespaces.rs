@@ -32,7 +32,7 @@ pub(crate) fn in_namespaces(test: &str, body: impl FnOnce()) {
         return;
     }
     // The other process counts only its own cluster.
-    let _place = ClusterPlace::for_load();
+    let _place = ClusterPlace::take();
     let own = std::env::current_exe().expect("this program");
     let output = unshare(&[&own.display().to_string(), test, "--exact", "--nocapture"]);
     let said = text(&output);
@@ -96,19 +96,19 @@ impl SmallDisk {
     /// Before the directory is formatted.
     pub(super) fn mount(at: &Path, bytes: u64) -> SmallDisk {
         std::fs::create_dir_all(at).expect("a directory");
-        sh(&format!("mount -t tmpfs -o size={bytes} none {}", at.display()));
+        sh(&format!("mount -t tmpfs -o size={bytes} none '{}'", at.display()));
         SmallDisk { at: at.to_owned() }
     }
 
     /// Leaves no byte free.
     pub(super) fn fill(&self) {
         // It ends when the disk is full, and says so.
-        sh(&format!("! dd if=/dev/zero of={} bs=64k 2>&1", self.filler()));
+        sh(&format!("! dd if=/dev/zero of='{}' bs=64k 2>&1", self.filler()));
     }
 
     /// Gives back what filled it.
     pub(super) fn relieve(&self) {
-        sh(&format!("rm {}", self.filler()));
+        sh(&format!("rm '{}'", self.filler()));
     }
 
     fn filler(&self) -> String {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::proxy::Proxy;
 use super::replicas::{Cluster, PORTS, REPLICAS, Running};
 use super::steady::{Steady, check_all, events};
+use crate::faces::ask_until;
 use crate::rng::Rng;
 use crate::site::LOOPBACK;
 
@@ -54,7 +55,7 @@ fn port_of(peers: Option<&crate::site::Peers>) -> u16 {
 fn survive(what: &str, fault: impl FnOnce(&Network, &mut Running<'_>, &Steady, &mut Rng)) {
     let mut rng = Rng::announced(what);
     let events = events(40_000);
-    let mut cluster = Cluster::for_events(events);
+    let mut cluster = Cluster::for_events(events).with_quick_elections();
     let network = Network::between(&mut cluster);
     let mut running = Running::start(&cluster);
     let load = Steady::start(&cluster, events);
@@ -88,6 +89,8 @@ fn a_leader_that_nobody_hears_is_replaced_and_follows_when_it_is_heard_again() {
             network.around(leader).for_each(|way| way.stall(true));
             // Another one leads: the load goes on.
             load.wait_for(10, rng);
+            // The old one gives up by its own timer, which may be a moment later.
+            ask_until(running.engine(leader), "/v1/status", |answer| answer.json()["leads"] == false);
             assert_ne!(running.cluster.leader(), leader, "it leads, and nobody hears it");
             network.around(leader).for_each(|way| way.stall(false));
         }

@@ -10,7 +10,7 @@ fn survive(test: &str, fault: impl FnOnce(&Switch, &mut Running<'_>, &Steady, &m
     in_namespaces(&format!("cluster::partitions::{test}"), || {
         let mut rng = Rng::announced(test);
         let events = events(40_000);
-        let mut cluster = Cluster::for_events(events);
+        let mut cluster = Cluster::for_events(events).with_quick_elections();
         let switch = Switch::of(&mut cluster);
         let mut running = Running::start(&cluster);
         let load = Steady::start(&cluster, events);
@@ -49,11 +49,14 @@ fn a_follower_that_is_cut_off_is_not_missed_and_comes_back() {
 fn nothing_moves_while_nobody_reaches_anybody_and_all_goes_on_afterwards() {
     survive(
         "nothing_moves_while_nobody_reaches_anybody_and_all_goes_on_afterwards",
-        |switch, _, load, rng| {
-            for _ in 0..3 {
+        |switch, running, load, rng| {
+            // For a moment, until somebody has noticed, and until a connection is given up.
+            for (words, times) in [("\n", 0), ("\n", 1), ("the connection to a replica is lost", 1)] {
                 load.wait_for(20, rng);
+                let leader = running.engine(running.cluster.leader());
+                let before = leader.said().matches(words).count();
                 (0..REPLICAS).for_each(|replica| switch.unplug(replica));
-                load.wait_a_moment(rng);
+                leader.wait_until_said(words, before + times);
                 (0..REPLICAS).for_each(|replica| switch.plug(replica));
             }
         },

@@ -30,31 +30,17 @@ impl Cluster {
 
     /// The same with room for so many events, which one checkpoint covers.
     pub(crate) fn for_events(events: u64) -> Cluster {
-        Cluster::for_load(&roomy(), keys_for(events))
+        Cluster::of(&roomy(), keys_for(events), |_| {})
     }
 
     /// The same on disks that are made for its data directories.
     pub(crate) fn on_disks(events: u64, make: impl FnMut(&Path)) -> Cluster {
-        Cluster::formatted_at(ClusterPlace::for_load(), &roomy(), keys_for(events), make)
+        Cluster::of(&roomy(), keys_for(events), make)
     }
 
     /// With these settings, as far as they are not those of each replica.
-    pub(crate) fn of(settings: &Settings, warden_capacity: u64, prepare: impl FnMut(&Path)) -> Cluster {
-        Cluster::formatted_at(ClusterPlace::take(), settings, warden_capacity, prepare)
-    }
-
-    /// The same for a steady load.
-    pub(crate) fn for_load(settings: &Settings, warden_capacity: u64) -> Cluster {
-        Cluster::formatted_at(ClusterPlace::for_load(), settings, warden_capacity, |_| {})
-    }
-
-    fn formatted_at(
-        place: ClusterPlace,
-        settings: &Settings,
-        warden_capacity: u64,
-        mut prepare: impl FnMut(&Path),
-    ) -> Cluster {
-        let mut cluster = Cluster::at(place, settings, CORE_MAPS, |_, data| prepare(data));
+    pub(crate) fn of(settings: &Settings, warden_capacity: u64, mut prepare: impl FnMut(&Path)) -> Cluster {
+        let mut cluster = Cluster::placed(settings, CORE_MAPS, |_, data| prepare(data));
         let agreed = format!(
             "--cluster c1 --routing-seed 5 --body-seed 6 --replicas 3 --warden-capacity {warden_capacity} \
              --entity-capacity 4Ki"
@@ -68,17 +54,9 @@ impl Cluster {
     pub(crate) fn placed(
         settings: &Settings,
         core_maps: [(&[&[u16]], bool); REPLICAS],
-        prepare: impl FnMut(usize, &Path),
-    ) -> Cluster {
-        Cluster::at(ClusterPlace::take(), settings, core_maps, prepare)
-    }
-
-    fn at(
-        place: ClusterPlace,
-        settings: &Settings,
-        core_maps: [(&[&[u16]], bool); REPLICAS],
         mut prepare: impl FnMut(usize, &Path),
     ) -> Cluster {
+        let place = ClusterPlace::take();
         let folder = tempfile::Builder::new()
             .prefix("cluster-")
             .tempdir_in(env!("CARGO_TARGET_TMPDIR"))
@@ -103,6 +81,12 @@ impl Cluster {
         });
         let sites: Vec<Site> = sites.collect();
         Cluster { sites, secret, agreed: Vec::new(), _folder: folder, _place: place }
+    }
+
+    /// The same for a test in which a leader falls silent.
+    pub(crate) fn with_quick_elections(mut self) -> Cluster {
+        self.sites.iter_mut().for_each(|site| site.settings.election_timeout = crate::site::QUICK_ELECTIONS);
+        self
     }
 
     /// Formats a replica as all are, with these options beside.
@@ -139,7 +123,7 @@ fn roomy() -> Settings {
     Settings { bytes_max: "4GiB", checkpoint_bytes: "1GiB", ..Settings::small() }
 }
 
-/// Of each shard: the load goes on for as long as a scenario takes, and keys are not spread evenly.
+/// Of each shard: a scenario may have many phases, and keys are not spread evenly.
 fn keys_for(events: u64) -> u64 {
     events / 2 + (512 << 10)
 }
@@ -209,6 +193,15 @@ impl<'a> Running<'a> {
     /// Waits until each that runs stands where the cluster does.
     pub(crate) fn wait_until_serving(&mut self) {
         self.engines.iter_mut().flatten().for_each(Engine::wait_until_serving);
+    }
+
+    /// Waits until each talks to all the others. A replica serves as soon as it talks to a majority.
+    pub(crate) fn wait_until_connected(&self) {
+        for engine in self.engines.iter().flatten() {
+            crate::faces::ask_until(engine, "/v1/status", |answer| {
+                answer.json()["connected"].as_array().is_some_and(|peers| peers.len() == REPLICAS - 1)
+            });
+        }
     }
 
     /// One that runs.

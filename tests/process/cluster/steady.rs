@@ -15,7 +15,7 @@ use assize_wire::EntityId;
 
 use super::model::Model;
 use super::replicas::{Cluster, Running};
-use crate::engine::DEADLINE;
+use crate::engine::{DEADLINE, Engine};
 use crate::load::check_journal;
 use crate::rng::Rng;
 
@@ -27,9 +27,10 @@ pub(crate) fn events(default: u64) -> u64 {
     }
 }
 
-/// A load under way, on a thread of its own.
+/// A load under way, on a thread of its own. Each phase sends a fixed count, so a slow host gets no longer log.
 pub(crate) struct Steady {
     answered: Arc<AtomicU64>,
+    quota: Arc<AtomicU64>,
     stop: Arc<AtomicBool>,
     thread: JoinHandle<LoadReport>,
     events: u64,
@@ -38,7 +39,7 @@ pub(crate) struct Steady {
 }
 
 impl Steady {
-    /// Sends `events` events, 64 in a request, at a rate; and more while something is done to the replicas.
+    /// Sends `events` events, 64 in a request, at a rate; and more if its phases add up to more.
     pub(crate) fn start(cluster: &Cluster, events: u64) -> Steady {
         Steady::of(cluster.addresses(), events, rate_for(events), 64, None, WAREHOUSE)
     }
@@ -68,6 +69,7 @@ impl Steady {
         warehouse: u64,
     ) -> Steady {
         let (answered, stop) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(false)));
+        let quota = Arc::new(AtomicU64::new(events / AFTER_PHASE));
         let plan = LoadPlan {
             rate,
             batch,
@@ -85,13 +87,14 @@ impl Steady {
             journal: true,
             stop: Some(Arc::clone(&stop)),
             answered: Some(Arc::clone(&answered)),
+            quota: Some(Arc::clone(&quota)),
             ..LoadPlan::new(addresses)
         };
         let under_way = (plan.connections * plan.depth.unwrap() * batch) as u64;
         let thread = std::thread::spawn(move || {
             run(&plan, &mut Unseen).unwrap_or_else(|error| panic!("the load generator: {error}"))
         });
-        Steady { answered, stop, thread, events, under_way }
+        Steady { answered, quota, stop, thread, events, under_way }
     }
 
     /// Waits until that part of the events was sent and answered from now on, and some more by chance.
@@ -102,15 +105,33 @@ impl Steady {
     }
 
     fn wait_until_answered(&self, target: u64) {
+        self.quota
+            .fetch_max(target.saturating_sub(self.answered()) + self.events / AFTER_PHASE, Ordering::Relaxed);
         let is_over = || self.answered() >= target || self.thread.is_finished();
         let over = wait_until(self.patience(), || is_over().then_some(()));
         assert!(over.is_some(), "{} events answered, waiting for {target}", self.answered());
         assert!(!self.thread.is_finished(), "the load ended before {target} events were answered");
     }
 
-    /// Lets the load go on for a moment by chance: when a fault begins or ends is part of it.
-    pub(crate) fn wait_a_moment(&self, rng: &mut Rng) {
-        std::thread::park_timeout(Duration::from_millis(rng.below(900)));
+    /// Waits for so many more answers.
+    pub(crate) fn wait_for_answers(&self, count: u64) {
+        self.wait_until_answered(self.answered() + count);
+    }
+
+    /// Goes on until a replica has said `text` so many times in all. It is for what only events bring about, such as a
+    /// checkpoint, and never for a replica that has to catch up.
+    pub(crate) fn until_said(&self, engine: &Engine, text: &str, times: usize) {
+        let most = self.answered() + 10 * self.events;
+        while engine.said().matches(text).count() < times {
+            assert!(self.answered() < most, "it does not say {text:?} {times} times");
+            self.wait_for_answers(self.under_way);
+        }
+    }
+
+    /// The same until it has taken so many checkpoints more.
+    pub(crate) fn until_checkpoints(&self, engine: &Engine, count: usize) {
+        const ACTIVE: &str = "a checkpoint is active";
+        self.until_said(engine, ACTIVE, engine.said().matches(ACTIVE).count() + count);
     }
 
     /// Waits for the end of the load: all that was sent is answered, nothing with what nobody wants, and the books
@@ -172,11 +193,13 @@ impl Progress for Unseen {
     fn line(&mut self, _: &ProgressLine) {}
 }
 
-/// A start evaluates again all that was sent during earlier starts. If the load takes all the CPU there is, each start
-/// takes twice as long as the one before. So a scenario with many starts asks for few events, and gets a low rate.
+/// Slow enough that the events after a phase last for a second or so.
 fn rate_for(events: u64) -> Rate {
     Rate::PerSecond((events as f64 / 5.0).clamp(2_000.0, 20_000.0))
 }
+
+/// After each phase one in so many of all events follows, so that the next fault meets a load.
+const AFTER_PHASE: u64 = 4;
 
 const ITEMS: usize = 500;
 /// Little, so that some events are rejected.

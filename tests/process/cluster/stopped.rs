@@ -45,7 +45,7 @@ fn the_last_one_of_a_cluster_stops_though_its_clients_wait() {
 fn a_leader_that_stood_still_answers_nothing_that_is_no_longer_so() {
     let mut rng = Rng::announced("a leader that stands still");
     let events = events(40_000);
-    let cluster = Cluster::for_events(events);
+    let cluster = Cluster::for_events(events).with_quick_elections();
     let mut running = Running::start(&cluster);
     let load = Steady::start(&cluster, events);
     let mut client = cluster.client();

@@ -4,10 +4,11 @@
 use super::replicas::{Cluster, REPLICAS, Running};
 use super::steady::{Steady, check_all, events};
 use crate::engine::Engine;
+use crate::faces::{ask, ask_until};
 use crate::rng::Rng;
 use crate::site::{Settings, text};
 
-/// Of each shard: the load goes on for as long as a replica takes to come back, again and again.
+/// Of each shard.
 const KEYS: u64 = 512 << 10;
 /// Checkpoints that the others take meanwhile, each after the smallest segment there is. The first of them may end
 /// below what the one that is gone has.
@@ -19,7 +20,7 @@ const CHECKPOINTS: usize = 4;
 fn c7_a_follower_that_was_gone_for_long_takes_a_checkpoint_over_and_goes_on() {
     let mut rng = Rng::announced("take over");
     let events = events(60_000);
-    let cluster = Cluster::for_load(&Settings::small(), KEYS);
+    let cluster = Cluster::of(&Settings::small(), KEYS, |_| {});
     let mut running = Running::start(&cluster);
     let load = Steady::start(&cluster, events);
     load.wait_for(10, &mut rng);
@@ -30,9 +31,9 @@ fn c7_a_follower_that_was_gone_for_long_takes_a_checkpoint_over_and_goes_on() {
     for other in (0..REPLICAS).filter(|other| *other != follower) {
         running.restart(other);
     }
-    wait_for_checkpoints(&mut running, leader);
+    load.until_checkpoints(running.engine(leader), CHECKPOINTS);
     running.spawn(follower);
-    take_over(running.engine(follower));
+    take_over(running.engine(follower), &load);
     needs(&mut running, follower, &load, &mut rng);
     let report = load.finish();
     check_all(running, &report);
@@ -45,7 +46,7 @@ fn r3_a_replica_that_computed_wrongly_is_rebuilt_and_is_one_of_them_again() {
     const WRONG: usize = 2;
     let mut rng = Rng::announced("rebuild");
     let events = events(60_000);
-    let cluster = Cluster::for_load(&Settings { allow_faults: true, ..Settings::small() }, KEYS);
+    let cluster = Cluster::of(&Settings { allow_faults: true, ..Settings::small() }, KEYS, |_| {});
     // The others have a leader before it comes.
     let engines = cluster.sites.iter().enumerate();
     let engines = engines.map(|(replica, site)| (replica != WRONG).then(|| site.spawn()));
@@ -56,7 +57,7 @@ fn r3_a_replica_that_computed_wrongly_is_rebuilt_and_is_one_of_them_again() {
     running.engines[WRONG] = Some(Engine::spawn(command));
     running.engine(WRONG).wait_until_serving();
     let load = Steady::start(&cluster, events);
-    running.engine(WRONG).wait_until_said("quarantined: slot", 1);
+    load.until_said(running.engine(WRONG), "quarantined: slot", 1);
     load.wait_for(5, &mut rng);
     running.engines[WRONG].take().expect("it runs").stop();
     let rebuild = cluster.sites[WRONG].run("rebuild", &[]);
@@ -66,32 +67,34 @@ fn r3_a_replica_that_computed_wrongly_is_rebuilt_and_is_one_of_them_again() {
         text(&rebuild)
     );
     running.spawn(WRONG);
-    take_over(running.engine(WRONG));
+    take_over(running.engine(WRONG), &load);
     needs(&mut running, WRONG, &load, &mut rng);
     let report = load.finish();
     check_all(running, &report);
 }
 
-/// Waits until a replica has taken some checkpoints more.
-fn wait_for_checkpoints(running: &mut Running<'_>, replica: usize) {
-    let engine = running.engine(replica);
-    let before = engine.said().matches(ACTIVE).count();
-    engine.wait_until_said(ACTIVE, before + CHECKPOINTS);
-}
-
-/// It takes a checkpoint over, perhaps one after the other while the load goes on, and comes to where the others are.
-fn take_over(engine: &mut Engine) {
-    engine.wait_until_said("starting again from the checkpoint that was taken over", 1);
-    stands(engine);
+/// It takes a checkpoint over, perhaps one after the other, and comes to where the others are. H5: it answers by HTTP
+/// all the while, at one port.
+fn take_over(engine: &mut Engine, load: &Steady) {
+    engine.wait_until_said("http 127.", 1);
+    let http = engine.http();
+    load.wait_for_answers(1);
+    ask_until(engine, "/readyz", |answer| {
+        assert!(matches!(answer.status, 200 | 503) && ask(engine, "GET", "/healthz").status == 200);
+        answer.status == 200 && engine.said().matches("http 127.").count() > 1
+    });
+    assert_eq!(engine.http(), http);
+    stands(engine, load);
     let said = engine.said();
+    assert!(said.contains("starting again from the checkpoint that was taken over"), "{said}");
     assert!(said.contains("starting from the checkpoint after this slot"), "{said}");
     println!("{} checkpoints were taken over", said.matches("starting again from").count());
 }
 
 /// It takes checkpoints with the others: it has executed what they have.
-fn stands(engine: &mut Engine) {
-    let before = engine.said().matches(ACTIVE).count();
-    engine.wait_until_said(ACTIVE, before + 1);
+fn stands(engine: &mut Engine, load: &Steady) {
+    engine.wait_until_serving();
+    load.until_checkpoints(engine, 1);
 }
 
 /// The others die one after the other, so that nothing is answered without it; and then it dies itself.
@@ -100,8 +103,6 @@ fn needs(running: &mut Running<'_>, replica: usize, load: &Steady, rng: &mut Rng
         running.kill(other);
         load.wait_for(5, rng);
         running.spawn(other);
-        stands(running.engine(other));
+        stands(running.engine(other), load);
     }
 }
-
-const ACTIVE: &str = "a checkpoint is active";

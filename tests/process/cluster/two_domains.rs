@@ -22,13 +22,13 @@ const SENSOR: &str = "sensor:900:1";
 fn two_domains_keep_their_books_while_a_replica_dies() {
     let mut rng = Rng::announced("two domains");
     let events = events(40_000);
-    let cluster = Cluster::for_load(&Settings::small(), KEYS);
+    let cluster = Cluster::of(&Settings::small(), KEYS, |_| {});
     let mut running = Running::start(&cluster);
     let load = Steady::start(&cluster, events);
     let devices = Devices::start(&cluster, &mut rng);
     let leader = cluster.leader();
     let others = [(leader + 1) % REPLICAS, (leader + 2) % REPLICAS];
-    wait_for_checkpoints(running.engine(others[0]));
+    load.until_checkpoints(running.engine(others[0]), CHECKPOINTS);
     let [asked, other] =
         [others[0], leader].map(|replica| running.engines[replica].as_ref().expect("it runs"));
     alarm_with_hysteresis(asked, other);
@@ -42,7 +42,7 @@ fn two_domains_keep_their_books_while_a_replica_dies() {
     load.wait_for(30, &mut rng);
     running.spawn(leader);
     running.wait_until_serving();
-    wait_for_checkpoints(running.engine(leader));
+    load.until_checkpoints(running.engine(leader), CHECKPOINTS);
     let report = load.finish();
     devices.finish(&mut cluster.client());
     let both = ask_until(running.engine(others[0]), "/v1/status", |answer| {
@@ -142,11 +142,4 @@ fn local(entity: &str) -> String {
     format!("/v1/entities/telemetry/{entity}?consistency=local")
 }
 
-/// Waits until some checkpoints more are active.
-fn wait_for_checkpoints(engine: &mut Engine) {
-    let before = engine.said().matches(ACTIVE).count();
-    engine.wait_until_said(ACTIVE, before + CHECKPOINTS);
-}
-
-const ACTIVE: &str = "a checkpoint is active";
 const HOUR_NS: u64 = 3_600_000_000_000;

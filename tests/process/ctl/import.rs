@@ -299,3 +299,35 @@ fn a_cluster_without_inventory_3_gets_no_row_of_a_table_with_text() {
     assert!(ctl_json(&["list", "inventory", "--http", &engine.http()], 0).is_empty());
     engine.stop();
 }
+
+/// The short file goes by HTTP, and the long ones begin by the wire protocol.
+#[test]
+fn rows_behind_an_expired_one_are_applied_once_and_reported_as_new() {
+    let site = Site::formatted(Settings { cores: vec![vec![0, 1]], ..Settings::small() });
+    let (engine, file) = (site.start(), site.config().with_file_name("rows.ndjson"));
+    for (warehouse, rows, items) in [(1, 200, 50), (2, 1200, 1200), (3, 3000, 50)] {
+        let item = |row: usize| format!("item:{warehouse}:{}", row % items);
+        let line = |row: usize| {
+            let event = json!({"adjust": {"item": item(row), "delta": 1, "reason": 0}});
+            let deadline = if [3, 103].contains(&row) { r#", "deadline_ns": 1"# } else { "" };
+            format!("{{\"domain\": \"inventory\", \"event\": {event}{deadline}}}\n")
+        };
+        fs::write(&file, (0..rows).map(line).collect::<String>()).unwrap();
+        let told = ctl_json(&["submit", file.to_str().unwrap(), "--http", &engine.http()], 11);
+        assert_eq!(told.len(), rows);
+        let mut stock = BTreeMap::new();
+        for (row, answer) in told.iter().enumerate() {
+            if [3, 103].contains(&row) {
+                assert_eq!(answer["status"], "expired");
+                continue;
+            }
+            let quantity = *stock.entry(item(row)).and_modify(|count| *count += 1).or_insert(1);
+            assert!(answer["duplicate"] == false && answer["response"]["quantity"] == quantity, "{answer}");
+        }
+    }
+    let refused = ctl_document(&["submit", "{", "--http", &engine.http()], 2);
+    assert!(
+        refused.to_string().contains(r#""type":"urn:problem-type:assize:malformed-request""#),
+        "{refused}"
+    );
+}

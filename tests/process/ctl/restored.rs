@@ -117,9 +117,9 @@ fn a_restore_works_inside_a_volume_and_keeps_its_owner() {
         engine.stop();
         take(backups.path(), &site.data());
         // The user reaches nothing below the build's folder, so all that it needs lies in a /run of this process's own.
-        let program = site.command("serve").get_program().to_str().unwrap().to_owned();
+        let program = crate::site::built("assize").to_str().unwrap().to_owned();
         sh(&format!(
-            "mount -t tmpfs -o mode=755 none /run && cd /run && mkdir volume roots && touch assize && mount --bind {program} assize \
+            "mount -t tmpfs -o mode=755 none /run && cd /run && mkdir volume roots && touch assize && mount --bind '{program}' assize \
              && mount -t tmpfs -o uid={USER},mode=750 none volume && mkdir volume/lost+found && ln -s volume link"
         ));
         let serve = |data: &str| {

@@ -1,24 +1,15 @@
 //! What rings may not share.
 
 use std::fs;
-use std::process::Command;
 
 use super::{restart, serve, serves, single};
 use crate::engine::{Engine, client_of};
 use crate::load::adjust;
-use crate::site::{Settings, Site, text};
+use crate::site::{Settings, Site, text, with_files};
 
 fn edit(site: &Site, from: &str, to: &str) {
     assert!(site.config_text().contains(from), "{from}");
     fs::write(site.config(), site.config_text().replace(from, to)).expect("writing the configuration");
-}
-
-/// The same command with this limit on open files.
-fn with_files(limit: &str, command: &Command) -> Command {
-    let mut limited = Command::new("sh");
-    limited.args(["-c", &format!("ulimit -n {limit} && exec \"$@\""), "sh"]);
-    limited.arg(command.get_program()).args(command.get_args());
-    limited
 }
 
 #[test]
@@ -51,10 +42,10 @@ fn a_start_refuses_what_rings_cannot_share_and_starts_none_of_them() {
 fn rings_divide_the_open_files() {
     let (first, second) = (single(), single());
     let (status, said) = Engine::spawn(with_files("400", &serve(&[&first, &second]))).wait();
-    assert!(status.code() == Some(3) && said.contains("need 564 open files together"), "{said}");
+    assert!(status.code() == Some(3) && said.contains("need 528 open files together"), "{said}");
     // Either ring alone would have all its 64 clients a core.
     let mut engine = Engine::spawn(with_files("600", &serve(&[&first, &second])));
-    engine.wait_until_said("wanted=64 allowed=10", 2);
+    engine.wait_until_said("wanted=64 allowed=40", 2);
     engine.stop();
 }
 

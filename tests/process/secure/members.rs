@@ -24,16 +24,16 @@ fn a_cluster_grows_shrinks_and_replaces_every_machine_under_load() {
     let load = Steady::start_at(vec![machines.sites[0].address()], events, authority.identity("client"));
     load.wait_for(5, &mut rng);
 
-    let said = machines.add(&mut rng, false);
+    let said = machines.add(&load, &mut rng, false);
     assert!(said.contains("member 2 needs `replica = 2`") && said.contains("assizectl join"), "{said}");
     machines.wait_for_voters(&[0, 1, 2]);
     load.wait_for(2, &mut rng);
-    machines.add(&mut rng, true);
+    machines.add(&load, &mut rng, true);
     machines.wait_for_voters(&[0, 1, 2, 3, 4]);
     load.wait_for(2, &mut rng);
 
     assert!(machines.members(&["remove", "0", "3"], 11).contains("Add --confirm"));
-    machines.interrupt(&["remove", "0", "3", "--confirm"], &mut rng);
+    machines.interrupt(&["remove", "0", "3", "--confirm"], &load, &mut rng);
     let mut voters = vec![1, 2, 4];
     machines.wait_for_voters(&voters);
     machines.engines.retain(|id, _| voters.contains(id));
@@ -45,7 +45,7 @@ fn a_cluster_grows_shrinks_and_replaces_every_machine_under_load() {
         if old == 2 {
             machines.members(&replace, 0);
             machines.join(new);
-            machines.interrupt(&replace, &mut rng);
+            machines.interrupt(&replace, &load, &mut rng);
         } else {
             // The machine that goes is the leader's.
             machines.command(&["transfer-leadership", "--to", &old.to_string()]).output().unwrap();
@@ -61,7 +61,7 @@ fn a_cluster_grows_shrinks_and_replaces_every_machine_under_load() {
     }
 
     let address = format!("{LOOPBACK}:{}", free_ports(2));
-    machines.interrupt(&["move", "5", &address], &mut rng);
+    machines.interrupt(&["move", "5", &address], &load, &mut rng);
     // If it was the one killed, it now waits at an address that nobody dials.
     let moved = machines.engines.remove(&5).unwrap();
     machines.wait_until_all_serve();
@@ -69,7 +69,7 @@ fn a_cluster_grows_shrinks_and_replaces_every_machine_under_load() {
     machines.sites[5].settings.peers.as_mut().unwrap().listen = address;
     machines.start(5);
     machines.wait_until_all_serve();
-    machines.interrupt(&["set", "--entity-capacity", "8Ki", "--warden-ttl", "48h"], &mut rng);
+    machines.interrupt(&["set", "--entity-capacity", "8Ki", "--warden-ttl", "48h"], &load, &mut rng);
     machines.list_until(|list| list["entity_capacity"] == 8192 && list["keys_live_ms"] == 48 * 3_600_000);
 
     let report = load.finish();
@@ -86,24 +86,24 @@ fn a_cluster_grows_shrinks_and_replaces_every_machine_under_load() {
 
 impl Machines<'_> {
     /// Orders two more voters, and starts them. Returns what the order has printed.
-    fn add(&mut self, rng: &mut Rng, kills: bool) -> String {
+    fn add(&mut self, load: &Steady, rng: &mut Rng, kills: bool) -> String {
         let (one, other) = (self.set_up(), self.set_up());
         let add = ["add", &one, &other];
         let said = self.members(&add, 0);
         (self.sites.len() - 2..self.sites.len()).for_each(|id| self.join(id));
         if kills {
-            self.interrupt(&add, rng);
+            self.interrupt(&add, load, rng);
         }
         said
     }
 
     /// Kills the leader and the command while that runs, starts the leader again, and repeats the command.
-    fn interrupt(&mut self, order: &[&str], rng: &mut Rng) {
+    fn interrupt(&mut self, order: &[&str], load: &Steady, rng: &mut Rng) {
         let leader = self.leader();
         let mut command = self.command(&[&["members"], order].concat());
         let mut command = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         // When the kill comes is part of the fault.
-        std::thread::park_timeout(std::time::Duration::from_millis(rng.below(250)));
+        load.wait_for_answers(rng.below(500));
         drop(self.engines.remove(&leader));
         command.kill().and_then(|()| command.wait()).unwrap();
         self.start(leader);

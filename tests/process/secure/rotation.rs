@@ -69,6 +69,7 @@ fn s17_the_authority_all_certificates_and_the_secret_are_replaced_under_load() {
         renew("client.pem");
         for replica in 0..3 {
             let before = running.engine(replica).said().matches(CHANGED).count();
+            load.wait_for_answers(1);
             renew(&format!("replica-{replica}.pem"));
             replace(used.path(&format!("secret-{replica}")), secrets);
             running.engine(replica).wait_until_said(CHANGED, before + 2);

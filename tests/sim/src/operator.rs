@@ -28,7 +28,7 @@ impl Replica {
     }
 
     /// What its superblock says.
-    pub(crate) fn superblock(&mut self) -> Superblock {
+    pub fn superblock(&mut self) -> Superblock {
         self.find_superblock().superblock
     }
 
@@ -55,6 +55,15 @@ impl Replica {
         let device = &mut self.disk.device;
         SuperblockStore::format(first).drive(|copy, blocks| device.write_superblock(copy, blocks)).unwrap();
         self.rejoins = true;
+    }
+
+    /// Its disk is gone, and a script formats another as if the cluster were new (R8).
+    pub fn format_anew(&mut self, formatted_ns: u64) {
+        assert!(self.cores.is_empty(), "it runs");
+        self.disk = Disk::new(self.random.next_u64(), self.disk.honesty(), self.disk.habits);
+        let first = first_superblock(&self.shape, Generation::first(formatted_ns), false);
+        let device = &mut self.disk.device;
+        SuperblockStore::format(first).drive(|copy, blocks| device.write_superblock(copy, blocks)).unwrap();
     }
 
     /// Segments that its disk has space for, if it may be full.

@@ -4,5 +4,6 @@ pub mod fuzz;
 #[cfg(feature = "domains")]
 pub mod mock;
 pub mod rng;
+pub mod sweep;
 pub mod tree;
 pub mod wait;

@@ -1,7 +1,7 @@
 //! What load is to be made: every knob of the load generator, with its accepted values.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use assize_wire::limits::STRIPE_EVENTS_MAX;
@@ -71,6 +71,8 @@ pub struct LoadPlan {
     pub stop: Option<Arc<AtomicBool>>,
     /// Counts each answered event at once, for someone who cannot wait for the next line of progress.
     pub answered: Option<Arc<AtomicU64>>,
+    /// Events that may still be sent. Its owner may raise it; what falls due while it is 0 is left out.
+    pub quota: Option<Arc<AtomicU64>>,
 }
 
 /// When requests are sent.
@@ -106,6 +108,14 @@ pub enum Skew {
 }
 
 impl LoadPlan {
+    /// Whether one more request may be sent.
+    pub(super) fn take_from_quota(&self) -> bool {
+        let take = |left: u64| (left > 0).then(|| left.saturating_sub(self.batch as u64));
+        self.quota
+            .as_ref()
+            .is_none_or(|quota| quota.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok())
+    }
+
     /// The default load against these addresses: closed loop, transfers of the inventory, uniform.
     #[must_use]
     pub fn new(addresses: Vec<String>) -> LoadPlan {
@@ -138,6 +148,7 @@ impl LoadPlan {
             journal: false,
             stop: None,
             answered: None,
+            quota: None,
         }
     }
 

@@ -391,7 +391,9 @@ impl<'a> Worker<'a> {
                 return u64::MAX;
             };
             self.next_connection = (at + 1) % count;
-            self.connections[at].start(&mut self.context, pace.due(), now);
+            if self.context.plan.take_from_quota() {
+                self.connections[at].start(&mut self.context, pace.due(), now);
+            }
             pace.advance();
         }
         pace.due()
@@ -411,6 +413,11 @@ impl<'a> Worker<'a> {
 
     fn refill(&mut self, at: usize) {
         while self.connections[at].has_room(&self.context) {
+            if !self.context.plan.take_from_quota() {
+                // No answer may be left to come, so the next turn looks again.
+                self.moved = true;
+                return;
+            }
             let now = self.context.shared.now();
             self.connections[at].start(&mut self.context, now, now);
         }

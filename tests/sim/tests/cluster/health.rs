@@ -4,7 +4,7 @@ use assize_sim::cluster::ClusterWorld;
 use assize_sim::cluster::health::Affliction;
 use assize_sim::disk::Down;
 use assize_sim::seeds::each_seed;
-use assize_sim::shape::Shape;
+use assize_sim::shape::{EPOCH_NS, Shape};
 
 use crate::liveness::serving_of;
 
@@ -45,5 +45,28 @@ fn r6_an_ordinary_election_changes_nothing() {
         world.run(2000);
         world.pass(2 * world.cluster.replicas[0].shape.election.patience_ns());
         assert!(world.cluster.replicas.iter().all(|replica| replica.seen.not_ready == 0));
+    });
+}
+
+/// DiskRefusalHeard, RefusedDiskSilent
+#[test]
+fn r8_two_empty_disks_elect_nobody_beside_the_one_with_the_data() {
+    each_seed("r8_two_empty_disks", 0..6, |seed| {
+        let mut world = serving(seed);
+        world.cluster.replicas.iter_mut().for_each(|replica| replica.expected.lost_disks = true);
+        let emptied = [1, 2].map(|further| (seed as usize + further) % 3);
+        emptied.into_iter().for_each(|at| world.down(at, Down::Power));
+        for at in emptied {
+            world.cluster.replicas[at].format_anew(EPOCH_NS + world.cluster.now_ns);
+            world.checkers.lost_disk(at);
+            world.start(at);
+            let until = world.cluster.now_ns + 3_000_000_000;
+            world.run_until("time passes", 1_000_000, |world| world.cluster.now_ns >= until);
+        }
+        for at in emptied {
+            let replica = &mut world.cluster.replicas[at];
+            assert_eq!(replica.superblock().promised, assize_wire::Ballot::NONE, "replica {at} has voted");
+            assert!(replica.seen.not_ready > 0, "replica {at} does not say why it waits");
+        }
     });
 }
