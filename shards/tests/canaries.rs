@@ -1,6 +1,6 @@
 //! Every deliberate fault of the deterministic core is found out by the checks of D1 and X within some seeds.
 //!
-//! `.ci/run canaries` runs it.
+//! `cargo test --workspace --features canaries --test canaries` runs it.
 #![expect(dead_code, reason = "what the other tests use of these modules")]
 
 #[path = "shard/bank.rs"]

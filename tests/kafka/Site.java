@@ -118,7 +118,7 @@ final class Site {
                 data_directory = "replica%1$d"
                 cores = { assignments = [{ cpu = 0, shards = [0, 1] }], pin = false }
                 listen = { client = "%s", federation = "%s", http = "%s", without_certificate = "loopback" }
-                federation = { replicas = [%s], secret_file = "tls/assize-secret" }
+                federation = { replicas = [%s], secret_file = "tls/assize-secret", election_timeout = "1s" }
                 tls.identity = "tls/replica-%1$d.pem"
                 log = { segment_bytes = "16MiB", bytes_max = "2GiB", checkpoint_bytes = "%s" }
                 [kafka]

@@ -13,7 +13,7 @@ use crate::rng::Rng;
 use crate::running::{Running, Site, load};
 
 /// How often each step is cut off.
-const CUTS: usize = 12;
+const CUTS: u64 = 12;
 
 /// FormatStartsOver, HalfFormatCounts, FormattedOnce (L7): after a power cut at any step.
 #[test]
@@ -24,7 +24,7 @@ fn l7_a_format_is_cut_off_at_any_step() {
     let mut disk = Disk::default();
     let (mut started_over, mut was_done) = (0, 0);
     for (at, entry) in entries.iter().enumerate().take(done + 1) {
-        for _ in 0..CUTS {
+        for _ in 0..assize_test_support::sweep::cases(CUTS) {
             let mut image = disk.cut(&mut rng);
             let site = Site::new(1);
             image.write(&site.data());
@@ -72,7 +72,7 @@ fn l7_a_start_is_killed_and_the_next_is_cut_off_at_any_step() {
             serve(&site, &recorder, &mut rng);
             let (mut next, mut stripes) = (left, Stripes::default());
             for second in recorder.take() {
-                for _ in 0..CUTS {
+                for _ in 0..assize_test_support::sweep::cases(CUTS) {
                     let found = check(&mut next.cut(&mut rng), std::iter::empty(), &mut stripes);
                     if let Err(error) = found {
                         panic!("killed before entry {at}, cut off before {second:?}: {error}");

@@ -2,16 +2,14 @@
 //! and what to do. What is excused stands, with its reason, in `allowances.rs`, and may only become less.
 
 mod allowances;
-mod canaries;
 mod layout;
 mod lengths;
 mod operating;
-mod packaging;
 mod purity;
 mod readme;
-mod references;
 mod rooms;
-use assize_test_support::tree;
+#[path = "../support/src/tree.rs"]
+pub mod tree;
 mod words;
 
 /// Fails with every finding on a line of its own.

@@ -50,7 +50,7 @@ fn every_rule_that_a_comment_cites_is_written_down() {
     let rows = table(&text, "code").into_iter().filter_map(|row| row.split('|').nth(1));
     let known: Vec<&str> = rows.flat_map(|codes| codes.split(',').map(str::trim)).collect();
     let is_code = |word: &&str| {
-        word.strip_prefix(|first| "PXDWCLRVBNKSO".contains(first))
+        word.strip_prefix(|first| "PXDWCLRVBNKSOH".contains(first))
             .is_some_and(|rest| rest.len() <= 2 && rest.parse::<u8>().is_ok())
     };
     let mut findings = Vec::new();
@@ -62,22 +62,6 @@ fn every_rule_that_a_comment_cites_is_written_down() {
         );
     }
     report(findings);
-}
-
-/// `cargo run`, with which the README begins, means the engine, of all binaries of the workspace.
-#[test]
-fn cargo_run_runs_the_engine() {
-    let manifest = |folder: &str| -> toml::Table {
-        fs::read_to_string(tree::top().join(folder).join("Cargo.toml"))
-            .expect("a manifest")
-            .parse()
-            .expect("TOML")
-    };
-    let top = manifest(".");
-    let members = top["workspace"]["default-members"].as_array().expect("a list").iter();
-    let named =
-        members.filter_map(|member| manifest(member.as_str()?)["package"].get("default-run").cloned());
-    assert_eq!(named.collect::<Vec<_>>(), ["assize".into()]);
 }
 
 /// What a link calls a heading, as GitHub derives it.

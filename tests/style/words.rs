@@ -40,7 +40,10 @@ fn tests_wait_for_what_happens_not_for_time_to_pass() {
     let mut findings = Vec::new();
     for source in tree::tests_of(&tree::files(".rs")) {
         let allowed = SLEEPING_TESTS.iter().any(|(path, _)| *path == source.path);
-        if !allowed && !source.path.starts_with(OWN) && source.text.contains("thread::sleep") {
+        if !allowed
+            && !source.path.starts_with(OWN)
+            && ["thread::sleep", "park_timeout"].iter().any(|call| source.text.contains(call))
+        {
             findings
                 .push(format!("{}: a test sleeps: wait for the event itself, with a deadline", source.path));
         }

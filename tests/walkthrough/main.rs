@@ -121,10 +121,14 @@ impl Place {
         symlink(built, folder.join("target")).expect("a link to what is built");
         // With examples, the engine's parts have the features that the tests were built with.
         let target = built.display();
-        run(
-            &format!("cargo build -q --locked --workspace --examples --bin assize --target-dir '{target}'"),
-            &top,
-        );
+        if std::env::var_os("ASSIZE_BIN").is_none_or(|folder| folder != built.join("debug")) {
+            run(
+                &format!(
+                    "cargo build -q --locked --workspace --examples --bin assize --target-dir '{target}'"
+                ),
+                &top,
+            );
+        }
         fs::create_dir(both.join(".cargo")).expect("a folder for the configuration");
         fs::write(both.join(".cargo/config.toml"), profiles(&top)).expect("the profiles of this workspace");
         Place { both, folder }
@@ -142,7 +146,9 @@ impl Drop for Place {
 fn profiles(top: &Path) -> String {
     let manifest: Table =
         fs::read_to_string(top.join("Cargo.toml")).expect("the manifest").parse().expect("TOML");
-    let dev = manifest["profile"]["dev"].clone();
+    let mut dev = manifest["profile"]["dev"].clone();
+    // The engine is built again with the author's features, and gets only a few events here.
+    dev["package"].as_table_mut().expect("a table").retain(|name, _| !name.starts_with("assize"));
     let profile = Table::from_iter([("dev".to_owned(), dev)]);
     Table::from_iter([("profile".to_owned(), profile.into())]).to_string()
 }

@@ -1,6 +1,6 @@
 //! Deliberate faults of recovery that only histories with damage in the right place tell.
 //!
-//! `.ci/run canaries` runs it.
+//! `cargo test --workspace --features canaries --test canaries` runs it.
 
 #[path = "wal/acceptor.rs"]
 mod acceptor;

@@ -1,6 +1,6 @@
 //! Every deliberate fault of the Docket is found out by clusters of them within some seeds.
 //!
-//! `.ci/run canaries` runs it.
+//! `cargo test --workspace --features canaries --test canaries` runs it.
 
 #[path = "cluster/disk.rs"]
 mod disk;

@@ -120,7 +120,7 @@ class Cluster:
                 f'replica = {at}\ndata_directory = "data-{at}"\n'
                 f"[cores]\nassignments = [{{ cpu = 0, shards = {list(range(shape.shards))} }}]\npin = false\n"
                 f'[listen]\nclient = "{self.wires[at]}"\nfederation = "{peers[at]}"\nhttp = "{HOST}:{port}"\n'
-                f"[federation]\nreplicas = {json.dumps(peers[: shape.replicas] if shape.replicas > 1 else [])}\n"
+                f"[federation]\nelection_timeout = '1s'\nreplicas = {json.dumps(peers[: shape.replicas] if shape.replicas > 1 else [])}\n"
                 + (SMALL if shape.small else "")
                 + "[logic]\ninventory = 3\n"
                 + ("bank = 1\npost = 1\n" if self.has_bank else "")

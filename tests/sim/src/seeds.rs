@@ -5,9 +5,11 @@ use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Once;
 
+pub use assize_test_support::sweep::{cases, is_thorough, share};
+
 use crate::runner::replay_line;
 
-/// Runs `test` with each seed, or with the one that `ASSIZE_SEED` names.
+/// Runs `test` with the [`cases`] of these seeds, or with the one that `ASSIZE_SEED` names.
 pub fn each_seed(name: &str, seeds: std::ops::Range<u64>, mut test: impl FnMut(u64)) {
     quiet();
     let seeds = match std::env::var("ASSIZE_SEED") {
@@ -15,7 +17,7 @@ pub fn each_seed(name: &str, seeds: std::ops::Range<u64>, mut test: impl FnMut(u
             let seed = seed.parse().expect("ASSIZE_SEED is a number");
             seed..seed + 1
         }
-        Err(_) => seeds,
+        Err(_) => seeds.start..seeds.start + cases(seeds.end - seeds.start),
     };
     for seed in seeds {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| test(seed))) {
@@ -36,7 +38,7 @@ fn test_target() -> String {
 
 /// Whether all seeds run, so that what only many of them reach may be asked for.
 pub fn all_seeds() -> bool {
-    std::env::var("ASSIZE_SEED").is_err()
+    std::env::var("ASSIZE_SEED").is_err() && is_thorough()
 }
 
 /// Whether `ASSIZE_TRACE` asks for a line about everything that matters.
@@ -111,10 +113,4 @@ pub fn until_enough<Met: Default + std::fmt::Debug>(
         }
     }
     panic!("{} seeds met too few faults: {met:?}", 10 * count);
-}
-
-/// A long test runs one in so many of its seeds: all with `CI` set, and else a fifth.
-#[must_use]
-pub fn share() -> u64 {
-    if std::env::var_os("CI").is_some() { 1 } else { 5 }
 }

@@ -1,6 +1,6 @@
 //! Builds that are broken on purpose, and who finds out: a test that cannot fail shows nothing.
 //!
-//! `.ci/run canaries` runs it.
+//! `cargo test --workspace --features canaries --test canaries` runs it.
 
 use std::sync::Mutex;
 use std::sync::atomic::AtomicU64;

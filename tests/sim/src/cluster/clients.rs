@@ -109,6 +109,14 @@ impl Clients {
         self.clients.iter().map(|client| events(client) + client.reads.len()).sum()
     }
 
+    /// Whether there is any. A run asks that at each step.
+    pub(super) fn has_unanswered(&self) -> bool {
+        let has_events = |client: &Client| {
+            client.submits.values().rev().flat_map(|(_, events)| events).any(Option::is_some)
+        };
+        self.clients.iter().any(|client| !client.reads.is_empty() || has_events(client))
+    }
+
     /// How many there are.
     pub(super) fn count(&self) -> usize {
         self.clients.len()

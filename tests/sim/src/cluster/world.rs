@@ -244,7 +244,7 @@ impl ClusterWorld {
         // If every copy is needed, no event can end while a replica replays the log. That is work with an end, too.
         let (mut to_replay, mut replayed) = (self.checkers.log().len() as u64, 0);
         loop {
-            let under_way = self.clients.unanswered() + self.library.unanswered();
+            let under_way = self.library.unanswered() > 0 || self.clients.has_unanswered();
             // A sender's last events may still be on their way, and would change the books while they are counted.
             let sent = self.senders.is_some()
                 && self.cluster.replicas.iter().enumerate().any(|(at, replica)| {
@@ -261,7 +261,7 @@ impl ClusterWorld {
                     || self.cluster.leader().is_some_and(|at| {
                         self.cluster.replicas[at].cores.iter().any(|core| core.inside() > 0)
                     }));
-            let open = !self.clients.again.is_empty() || under_way > 0 || sent || timers;
+            let open = !self.clients.again.is_empty() || under_way || sent || timers;
             let chosen = self.checkers.log().len() as u64;
             let behind = self.cluster.replicas.iter().enumerate().any(|(at, replica)| {
                 let behind = replica.watermarks().published.0 < chosen;
@@ -334,7 +334,7 @@ impl ClusterWorld {
             self.clients.last_read.clear();
             let mut budget = Budget::new("accounts are read", FINISH_STEPS);
             while self.clients.last_read.keys().len() < part.len() {
-                if self.clients.unanswered() == 0 {
+                if !self.clients.has_unanswered() {
                     self.clients.read_all(part, &mut self.cluster, &mut self.checkers);
                 }
                 budget.spend(|| self.state());

@@ -3,7 +3,7 @@
 use assize_sim::cluster::ClusterWorld;
 use assize_sim::cluster::runner::{Kind, Run, STEPS, Summary};
 use assize_sim::cluster::scenario;
-use assize_sim::seeds::until_enough;
+use assize_sim::seeds::{cases, until_enough};
 
 /// P1 to P9, P12, P13, C1 to C4, C8, R1, R2, R4, R5, L3 to L5, W1, D1: whatever the swarm draws, no checker finds
 /// anything.
@@ -67,7 +67,7 @@ fn with_changing_members_nothing_is_found_broken() {
 /// A seed is the whole story: whatever happened happens again, to the last byte.
 #[test]
 fn a_seed_does_the_same_again() {
-    for seed in 0..6 {
+    for seed in 0..cases(6) {
         let options = Kind::Swarm.options(seed);
         let [first, second] = [(); 2].map(|()| scenario::run(&options, seed, 2000));
         let told = |world: &ClusterWorld| {
@@ -83,11 +83,17 @@ fn a_seed_does_the_same_again() {
     }
 }
 
-/// What failed once never fails again.
+/// What failed once never fails again. The newest come first: their draws have changed least.
 #[test]
 fn seeds_that_failed_once_pass() {
-    let lines = include_str!("../../seeds.txt").lines();
-    for line in lines.filter(|line| !line.starts_with('#') && line.contains(" cluster")) {
+    let lines = include_str!("../../seeds.txt").lines().rev();
+    let lines: Vec<&str> = lines.filter(|line| !line.starts_with('#') && line.contains(" cluster")).collect();
+    let lines = &lines[..cases(lines.len() as u64) as usize];
+    std::thread::scope(|scope| lines.chunks(8).for_each(|some| drop(scope.spawn(|| pass(some)))));
+}
+
+fn pass(lines: &[&str]) {
+    for line in lines {
         let mut words = line.split_whitespace();
         let mut word = || words.next().unwrap_or_else(|| panic!("seed scenario steps reason: '{line}'"));
         let (seed, name, steps) = (word(), word(), word());

@@ -5,7 +5,7 @@ use assize_wal::memory::Random;
 
 use assize_sim::disk::Honesty;
 use assize_sim::replica::{Replica, Seen};
-use assize_sim::seeds::{all_seeds, caught, each_seed, silently};
+use assize_sim::seeds::{all_seeds, cases, caught, each_seed, silently};
 use assize_sim::shape::Shape;
 use assize_sim::world::World;
 
@@ -56,9 +56,6 @@ fn nothing_answered_is_lost_or_doubled_by_crashes() {
 /// found out by the same checks that pass above.
 #[test]
 fn a_lie_about_durability_is_found_out() {
-    if !all_seeds() {
-        return;
-    }
     for honesty in [Honesty::NeverFlushes, Honesty::CompletesAtOnce] {
         let seeds = 0..20;
         let caught = seeds.clone().filter(|seed| silently(|| crash_and_go_on(*seed, honesty)).is_none());
@@ -88,7 +85,7 @@ fn a_replay_that_contradicts_a_stored_digest_is_reported() {
 #[test]
 fn a_lost_message_is_found_out() {
     let mut by_budget = 0;
-    for seed in 0..20 {
+    for seed in 0..cases(20) {
         let shape = Shape { cores: 3, shards: 6, ..Shape::random(&mut Random(seed)) };
         let lost = caught(|| {
             let mut world = World::serving(shape, seed);
@@ -99,5 +96,5 @@ fn a_lost_message_is_found_out() {
         let said = lost.expect_err("messages were lost");
         by_budget += u64::from(said.contains("[liveness]"));
     }
-    assert!(by_budget >= 5, "only {by_budget} of 20 runs came to a standstill");
+    assert!(by_budget >= cases(5), "only {by_budget} runs came to a standstill");
 }

@@ -34,6 +34,22 @@ fn the_containers_are_a_cluster() {
     }
 }
 
+/// `cargo run`, with which the README begins, means the engine, of all binaries of the workspace.
+#[test]
+fn cargo_run_runs_the_engine() {
+    let manifest = |folder: &str| -> toml::Table {
+        fs::read_to_string(tree::top().join(folder).join("Cargo.toml"))
+            .expect("a manifest")
+            .parse()
+            .expect("TOML")
+    };
+    let top = manifest(".");
+    let members = top["workspace"]["default-members"].as_array().expect("a list").iter();
+    let named =
+        members.filter_map(|member| manifest(member.as_str()?)["package"].get("default-run").cloned());
+    assert_eq!(named.collect::<Vec<_>>(), ["assize".into()]);
+}
+
 /// What `start.sh` formats with.
 fn agreed(shards: u16) -> Agreed {
     let script = read(&format!("{FOLDER}/compose/start.sh")).replace("\\\n", " ");
