@@ -8,6 +8,7 @@
 //! | `served.rs` | a run without one |
 //! | `place.rs` | where its data lies |
 //! | `sizing.rs` | capacities for this host and this run, in numbers that are told |
+//! | `room.rs` | ends a load that would outgrow them |
 //! | `cpus.rs`, `ports.rs` | which CPUs and ports each replica has |
 //! | `replicas.rs`, `child.rs` | the replicas as a cluster; one replica's process |
 //! | `tls.rs` | their certificates |
@@ -26,6 +27,7 @@ mod place;
 mod ports;
 mod rdma;
 mod replicas;
+mod room;
 mod served;
 mod sizing;
 mod status;
@@ -150,8 +152,11 @@ fn load(
     };
     let mut rehearsal = Rehearsal::new(live, &mut replicas, command.kill, seconds);
     rehearsal.growth = command.grow.then(growth::Growth::default);
-    let loaded = load::run(&plan, &mut rehearsal);
+    let (loaded, filled) = room::within(sizing.events_max, plan, |plan| load::run(plan, &mut rehearsal));
     aside::say("");
+    if filled {
+        println!("The load ended early, because the demo has room for {} events.\n", sizing.events_max);
+    }
     let (killed, growth, failure) = (rehearsal.killed(), rehearsal.growth.take(), rehearsal.failure.take());
     let fault = command.fault.map(|fault| tell_fault(fault, &replicas.statuses()));
     let led = loaded.as_ref().ok().and_then(|report| report.run.leader).map(ReplicaId);

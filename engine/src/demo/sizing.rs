@@ -12,8 +12,8 @@ use super::ports::free_ports;
 use super::workload::Part;
 use crate::cli::{DemoCommand, Rate};
 use crate::config::{
-    Address, Config, Cores, FederationSection, Level, Limits, Listen, Log, Logging, Peer, WithoutCertificate,
-    show_bytes,
+    Address, Config, Cores, FederationSection, Level, Limits, Listen, Log, Logging, Memory, Peer,
+    WithoutCertificate, show_bytes,
 };
 use crate::doctor;
 use crate::exit::Exit;
@@ -36,8 +36,8 @@ pub(super) struct Sizing {
     /// For how many events there is room, and where the number comes from.
     room: String,
     part: Part,
-    /// What limited the Warden, if the run's own need did not.
-    short_of: Option<String>,
+    /// The load ends early once so many events are sent, since the replicas have room for no more.
+    pub(super) events_max: u64,
 }
 
 impl Sizing {
@@ -69,15 +69,11 @@ impl Sizing {
         // share for each shard, since keys are not spread evenly, and for the accounts that are set up first.
         let (events, room) = events(command, part);
         let shards = cores.shard_count() as u64;
-        let wanted = events / shards * 11 / 10 + SPARE_KEYS;
+        let warden_capacity = (events / shards * 11 / 10 + SPARE_KEYS).min(u32::MAX.into());
         let available = host.memory_available_bytes.min(host.memory_limit_bytes.unwrap_or(u64::MAX));
+        // Left to itself, each replica would count on the whole host.
         let memory = available / 2 / replicas;
-        let affordable = (memory / WARDEN_ENTRY_BYTES / shards).min(u32::MAX.into());
-        let warden_capacity = wanted.min(affordable.max(SPARE_KEYS));
-        let short_of = (warden_capacity < wanted).then(|| {
-            "half of the memory that is free holds no more; events beyond it would be answered `full`"
-                .to_owned()
-        });
+        let keys = (warden_capacity * shards * WARDEN_ENTRY_BYTES > memory).then_some(memory / 4);
 
         // Files on a memory filesystem take the other half of the memory.
         let free = host.disk.free_bytes.min(if filesystem.is_memory { available / 2 } else { u64::MAX });
@@ -90,6 +86,17 @@ impl Sizing {
                 Exit::Host,
             )
         })?;
+        let on_disk = log.bytes_max * cores.assignments.len() as u64 / OUTCOME_BYTES_PER_EVENT;
+        if let Part::Load(_, seconds) = part
+            && on_disk < events
+            && (command.kill.is_some() || command.grow)
+        {
+            let (place, rate) = (directory.display(), (on_disk / (u64::from(seconds) + 1)).min(MODEST_RATE));
+            let why = format!(
+                "{place} could fill up before the rehearsal ends: give --rate {rate}, or another place with --dir"
+            );
+            return Err((why, Exit::Host));
+        }
         let credit_events = (command.batch() * 2).max(Limits::default().credit_events);
         let of_all = Config {
             limits: Limits {
@@ -98,6 +105,7 @@ impl Sizing {
                 ..Limits::default()
             },
             log: Log { journal_directory: journals(command.journals.as_deref(), &directory)?, ..log },
+            memory: Memory { keys, ..Memory::default() },
             // Replicas warn of each other when one is killed, and when all are stopped.
             logging: Logging {
                 level: if replicas == 1 { Level::Warn } else { Level::Error },
@@ -120,7 +128,7 @@ impl Sizing {
             client_cpus,
             room,
             part,
-            short_of,
+            events_max: events.max(SPARE_KEYS).min(on_disk),
         })
     }
 }
@@ -256,8 +264,12 @@ impl fmt::Display for Sizing {
             show_bytes(self.warden_capacity * WARDEN_ENTRY_BYTES * cores.shard_count() as u64),
             self.room,
         )?;
-        if let Some(short_of) = &self.short_of {
-            writeln!(f, "          {short_of}")?;
+        if let Some(keys) = self.configs[0].memory.keys {
+            writeln!(
+                f,
+                "          memory is short, so each replica keeps {} of them there and the rest on disk",
+                show_bytes(keys)
+            )?;
         }
         let bytes_max = show_bytes(self.configs[0].log.bytes_max);
         writeln!(f, "  logs    up to {bytes_max} each; a full log answers `busy`")?;
@@ -304,6 +316,12 @@ const SPARE_KEYS: u64 = 100_000;
 
 /// A transfer's 80 bytes and its share of headers, blocks and accept records in large stripes.
 const LOG_BYTES_PER_EVENT: u64 = 120;
+
+/// Twice what a transfer's outcome takes in the stream, so that those under way fit, too.
+const OUTCOME_BYTES_PER_EVENT: u64 = 64;
+
+/// Events a second that a small host keeps up with.
+const MODEST_RATE: u64 = 50_000;
 
 /// Segments that all logs of one core need together.
 const SEGMENTS_MIN: u64 = 18;
