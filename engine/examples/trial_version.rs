@@ -1,5 +1,5 @@
 //! The bundled program with one more version of the engine, which says, stores and digests something otherwise. It
-//! exists for tests alone: a cluster goes to it and back as it will go to the next release (`engine/OPERATING.md`,
+//! exists for tests alone: a cluster goes to it and back as it will go to the next release (`engine/docs/README.md`,
 //! *Upgrade*).
 
 use assize_domain::DomainRegistry;

@@ -2,7 +2,7 @@
 #
 #   docker build -f engine/packaging/Dockerfile -t assize .
 #
-# What io_uring and locked memory need of whoever runs it: engine/packaging/README.md.
+# What io_uring and locked memory need of whoever runs it: engine/docs/operating/install.md.
 FROM rust:1.95-trixie AS build
 WORKDIR /assize
 # With .git the programs know their commit. Without it, give --build-arg ASSIZE_COMMIT.

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. engine/operating/watching.md says what to do about each.
+# Alert rules for Prometheus. engine/docs/operating/watching.md says what to do about each.
 groups:
   - name: assize
     rules:

@@ -56,7 +56,7 @@ pub(crate) fn new(command: &NewCommand) -> Result<String, String> {
         return Err(format!("{name}/{path} exists; choose another name, or remove it"));
     }
     write(folder, name, &source).map_err(|error| format!("{name} cannot be written: {}", error.kind()))?;
-    let guide: PathBuf = source.join("engine/template/README.md");
+    let guide: PathBuf = source.join("engine/docs/coding/domain.md");
     Ok(format!("wrote {name}/. Its rules are in src/lib.rs, and the guide is {}\n", guide.display()))
 }
 

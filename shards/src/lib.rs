@@ -6,7 +6,7 @@
 //! I/O, never sees a clock and never decides order: the same log gives the same bytes on every replica, whatever the
 //! timing (D1).
 //!
-//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+//! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

@@ -14,12 +14,12 @@ use toml::Table;
 
 use crate::{report, tree};
 
-const CONFIGURATION: &str = "engine/CONFIGURATION.md";
-const METRICS_PAGE: &str = "engine/metrics/README.md";
-const HTTP_PAGE: &str = "engine/http/README.md";
-const WIRE_PAGE: &str = "engine/wire/README.md";
-const CTL_PAGE: &str = "tools/ctl/README.md";
-const LOAD_PAGE: &str = "tools/README.md";
+const CONFIGURATION: &str = "engine/docs/reference/configuration.md";
+const METRICS_PAGE: &str = "engine/docs/reference/metrics.md";
+const HTTP_PAGE: &str = "engine/docs/reference/http.md";
+const WIRE_PAGE: &str = "engine/docs/reference/protocol.md";
+const CTL_PAGE: &str = "engine/docs/reference/ctl.md";
+const LOAD_PAGE: &str = "engine/docs/reference/load.md";
 
 #[test]
 fn every_key_is_on_its_page_with_its_default() {
@@ -264,7 +264,7 @@ fn every_command_and_option_of_assize_load_is_on_its_page() {
 #[test]
 fn the_pages_name_files_that_are_there() {
     let mut findings = Vec::new();
-    for name in [CONFIGURATION, METRICS_PAGE, HTTP_PAGE, CTL_PAGE, LOAD_PAGE, "engine/OPERATING.md"] {
+    for name in [CONFIGURATION, METRICS_PAGE, HTTP_PAGE, CTL_PAGE, LOAD_PAGE, "engine/docs/README.md"] {
         let text = page(name);
         let ticked = text.split('`').skip(1).step_by(2);
         let files = ticked.filter(|word| {

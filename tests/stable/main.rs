@@ -1,4 +1,4 @@
-//! The Rust items that `engine/STABLE.md` offers are still what each release had.
+//! The Rust items that `engine/docs/reference/stable.md` offers are still what each release had.
 
 mod first_release;
 mod surface;
@@ -13,7 +13,7 @@ use surface::Workspace;
 
 /// The paths in the first column of the page's table.
 fn offered() -> Vec<String> {
-    let page = fs::read_to_string(tree::top().join("engine/STABLE.md")).expect("the page");
+    let page = fs::read_to_string(tree::top().join("engine/docs/reference/stable.md")).expect("the page");
     let cells = page.lines().filter_map(|line| line.strip_prefix("| `")?.split("` |").next());
     cells.flat_map(|cell| cell.split("`, `")).map(str::to_owned).collect()
 }

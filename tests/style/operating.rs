@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::{report, tree};
 
-const GUIDE: &str = "engine/operating/";
+const GUIDE: &str = "engine/docs/operating/";
 
 /// Where what is said is put into words, beside the messages of the log.
 const WORDED: [&str; 2] = ["engine/src/boot/error.rs", "engine/setup/src/format.rs"];

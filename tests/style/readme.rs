@@ -6,21 +6,25 @@ use crate::{report, tree};
 
 #[test]
 fn every_path_in_the_tables_exists() {
-    let text = fs::read_to_string(tree::top().join("tests/README.md")).expect("the page for contributors");
+    let text = fs::read_to_string(tree::top().join("engine/docs/internals/contributing.md"))
+        .expect("the page for contributors");
     let mut findings = Vec::new();
     for heading in ["component", "task"] {
         let rows = table(&text, heading);
         if rows.is_empty() {
-            findings.push(format!("tests/README.md: no table whose first column is '{heading}'"));
+            findings.push(format!(
+                "engine/docs/internals/contributing.md: no table whose first column is '{heading}'"
+            ));
         }
         for row in rows {
             let paths = paths(row);
             if paths.is_empty() {
                 findings
-                    .push(format!("tests/README.md: a row names no path in backticks or as a link: {row}"));
+                    .push(format!("engine/docs/internals/contributing.md: a row names no path in backticks or as a link: {row}"));
             }
             for path in paths.iter().filter(|path| !tree::top().join(path).exists()) {
-                findings.push(format!("tests/README.md: '{path}' does not exist: {row}"));
+                findings
+                    .push(format!("engine/docs/internals/contributing.md: '{path}' does not exist: {row}"));
             }
         }
     }
@@ -46,7 +50,8 @@ fn every_link_of_every_page_leads_somewhere() {
 
 #[test]
 fn every_rule_that_a_comment_cites_is_written_down() {
-    let text = fs::read_to_string(tree::top().join("engine/RULES.md")).expect("the page of rules");
+    let text =
+        fs::read_to_string(tree::top().join("engine/docs/internals/rules.md")).expect("the page of rules");
     let rows = table(&text, "code").into_iter().filter_map(|row| row.split('|').nth(1));
     let known: Vec<&str> = rows.flat_map(|codes| codes.split(',').map(str::trim)).collect();
     let is_code = |word: &&str| {

@@ -1,5 +1,5 @@
 //! The page that takes an author from an empty folder to three replicas of a domain of their own
-//! (`engine/template/README.md`), carried out as it stands: its commands are run in a folder outside of this
+//! (`engine/docs/coding/domain.md`), carried out as it stands: its commands are run in a folder outside of this
 //! workspace, and what they print is compared with what it shows.
 //!
 //! What is not as on the page: ports, which are free ones; and nothing is fetched, so that dependencies have the
@@ -93,7 +93,7 @@ fn an_empty_folder_becomes_three_replicas_of_a_domain_of_its_own() {
 }
 
 fn read_page() -> String {
-    let path = tree::top().join(TEMPLATE).join("README.md");
+    let path = tree::top().join("engine/docs/coding/domain.md");
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 

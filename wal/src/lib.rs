@@ -20,7 +20,7 @@
 //! | [`memory`] | the device in memory, with faults |
 //! | [`conformance`] | the one suite that every device must pass |
 //!
-//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+//! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

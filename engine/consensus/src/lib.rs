@@ -6,7 +6,7 @@
 //! does no I/O: what must be durable before it counts is told to it by [`Docket::handle_promise_durable`] and
 //! [`Docket::handle_accept_durable`], which only a completed flush can lead to.
 //!
-//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+//! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

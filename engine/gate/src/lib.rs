@@ -14,7 +14,7 @@
 //! | `crew.rs` | the threads of one start: the name of their ring, and their end |
 //! | `issue.rs` | a small authority, and tokens |
 //!
-//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+//! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 
 #![forbid(unsafe_code)]
 

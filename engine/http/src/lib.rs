@@ -35,7 +35,7 @@
 //! asked of a core. What is submitted goes the way of any client's events. To hand leadership over takes one message to
 //! the control core.
 //!
-//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+//! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 
 mod answer;
 mod asking;

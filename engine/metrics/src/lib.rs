@@ -13,7 +13,7 @@
 //! A core stores its numbers at the end of a turn, for itself: who reads them costs it nothing but the cache line that
 //! moves. What is read together need not be of one moment.
 //!
-//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+//! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 
 mod board;
 mod exposition;

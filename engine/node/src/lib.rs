@@ -18,7 +18,7 @@
 //! They meet in `core.rs`, which goes the way of an event. All may read `standing.rs`, what is so now, and add to
 //! `outbox.rs`, what leaves the core: work for the shell (`output.rs`), and words for people (`notices/`).
 //!
-//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+//! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

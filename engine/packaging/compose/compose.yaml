@@ -1,5 +1,5 @@
 # Three replicas on one host, to try the engine with. They share its disk and its power: what they survive is a killed
-# process, not a lost machine. engine/packaging/README.md says how to begin.
+# process, not a lost machine. engine/docs/operating/install.md says how to begin.
 name: assize
 
 x-replica: &replica
@@ -10,14 +10,14 @@ x-replica: &replica
   entrypoint: [/etc/assize/start.sh]
   command: []
   environment:
-    ASSIZE_CLUSTER: ${ASSIZE_CLUSTER:?write .env first, see README.md}
-    ASSIZE_ROUTING_SEED: ${ASSIZE_ROUTING_SEED:?write .env first, see README.md}
-    ASSIZE_BODY_SEED: ${ASSIZE_BODY_SEED:?write .env first, see README.md}
-    ASSIZE_SECRET: ${ASSIZE_SECRET:?write .env first, see README.md}
+    ASSIZE_CLUSTER: ${ASSIZE_CLUSTER:?write .env first, see docs/operating/install.md}
+    ASSIZE_ROUTING_SEED: ${ASSIZE_ROUTING_SEED:?write .env first, see docs/operating/install.md}
+    ASSIZE_BODY_SEED: ${ASSIZE_BODY_SEED:?write .env first, see docs/operating/install.md}
+    ASSIZE_SECRET: ${ASSIZE_SECRET:?write .env first, see docs/operating/install.md}
     # Docker passes its client's proxy on to every container.
     no_proxy: &direct replica-0,replica-1,replica-2
     NO_PROXY: *direct
-  # Docker's own profile forbids io_uring; README.md has one that allows it and nothing else.
+  # Docker's own profile forbids io_uring; docs/operating/install.md has one that allows it and nothing else.
   security_opt: ["seccomp=unconfined"]
   # start.sh stays up after the exit codes that wait for a person.
   restart: unless-stopped

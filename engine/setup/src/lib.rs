@@ -13,7 +13,7 @@
 //!
 //! It never starts anything, and changes nothing but what it formats.
 //!
-//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+//! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 

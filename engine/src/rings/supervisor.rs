@@ -1,6 +1,6 @@
 //! Decides which rings of `assize serve` run. It does for each ring what a service manager does for a process.
 //!
-//! `engine/operating/rings.md` promises what SIGHUP does, which failures restart a ring, and the exit code.
+//! `engine/docs/operating/rings.md` promises what SIGHUP does, which failures restart a ring, and the exit code.
 
 use std::path::PathBuf;
 use std::sync::Arc;

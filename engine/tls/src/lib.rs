@@ -15,7 +15,7 @@
 //! | `stream.rs` | a client's socket, with TLS or without |
 //! | `error.rs` | failures in words |
 //!
-//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+//! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 
 #![forbid(unsafe_code)]
 

@@ -98,7 +98,7 @@ fn read_pem(file: &str) -> Result<String, TlsError> {
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     #[allow(
         deprecated,
-        reason = "it has no post-quantum key exchange, but seals faster: engine/DECISIONS.md"
+        reason = "it has no post-quantum key exchange, but seals faster: engine/docs/internals/runtime.md"
     )]
     let mut provider = ring::default_provider();
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);

@@ -4,7 +4,8 @@
 //! calls it with the same arguments and must get the same bytes. It never decides order, and it never learns which
 //! shard or replica it runs on.
 //!
-//! Most authors let `shards/typed/` implement these traits: see `engine/template/`. `shards/domain/README.md` says
+//! Most authors let `shards/typed/` implement these traits: see `engine/template/`.
+//! `engine/docs/coding/domain-by-hand.md` says
 //! how to do it by hand.
 #![no_std]
 #![forbid(unsafe_code)]

@@ -38,7 +38,7 @@
 //! }
 //! ```
 //!
-//! `engine/template/README.md` is the guide, and `shards/typed/README.md` has the bytes.
+//! `engine/docs/coding/domain.md` is the guide, and `engine/docs/reference/typed-bytes.md` has the bytes.
 #![no_std]
 #![forbid(unsafe_code)]
 

@@ -10,7 +10,7 @@ use crate::engine::DEADLINE;
 use crate::rng::Rng;
 use crate::site::{assizectl, program_with_trial_version, text};
 
-/// EngineOrdered, EngineLacking (V4, V6). How long nobody was answered is printed: `engine/OPERATING.md`
+/// EngineOrdered, EngineLacking (V4, V6). How long nobody was answered is printed: `engine/docs/README.md`
 /// has the command.
 #[test]
 fn v6_a_cluster_goes_to_the_next_version_and_back_under_load() {

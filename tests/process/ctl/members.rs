@@ -89,7 +89,7 @@ fn what_cannot_be_done_safely_is_refused_with_the_way_forward() {
     adjust(&machines.http(0), 1, 0);
 }
 
-/// The steps of `engine/operating/lost-majority.md`.
+/// The steps of `engine/docs/operating/lost-majority.md`.
 #[test]
 fn a_learner_serves_and_its_backup_is_a_way_out_of_a_lost_majority() {
     let mut machines =

@@ -1,4 +1,4 @@
-//! The steps of `engine/operating/security.md`, one replica after the other, while no call fails.
+//! The steps of `engine/docs/operating/security.md`, one replica after the other, while no call fails.
 
 use std::fs;
 

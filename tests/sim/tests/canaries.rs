@@ -98,7 +98,7 @@ const CAUGHT_IN_A_CLUSTER: &[(Canary, &[&str])] = &[
     (Canary::GivenUpClears, &["outputs", "checkpoint", "copies", "assertion"]),
 ];
 
-/// The same while the members change. `engine/RULES.md` names each beside its rule.
+/// The same while the members change. `engine/docs/internals/rules.md` names each beside its rule.
 const CAUGHT_AMID_CHANGES: &[(Canary, &[&str])] = &[
     (Canary::AdoptedWhenExecuted, &["members", "agreement", "liveness", "assertion", "copies", "reads"]),
     (Canary::AdoptedUnchosen, &["members", "agreement"]),

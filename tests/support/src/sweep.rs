@@ -1,4 +1,5 @@
-//! How many cases a long test runs. Every test runs each time, and `tests/README.md` has the table.
+//! How many cases a long test runs. Every test runs each time.
+//! `engine/docs/internals/contributing.md` has the table.
 
 /// Whether directed tests run all their cases: with `CI` or `ASSIZE_SWEEP` set.
 #[must_use]

@@ -23,7 +23,7 @@
 //! DIR/pinned/log-00003/…                segments that a backup keeps while it is taken
 //! ```
 //!
-//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+//! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 #![warn(missing_docs)]
 
 pub mod dax;

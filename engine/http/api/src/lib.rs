@@ -6,7 +6,7 @@
 //!
 //! The comments of the types and their members are the descriptions in the schemas.
 //!
-//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+//! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 #![forbid(unsafe_code)]
 
 mod cluster;

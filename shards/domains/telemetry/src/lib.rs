@@ -2,7 +2,7 @@
 //! with hysteresis; devices take commands, which expire in stream time.
 //!
 //! It keeps no state, reads no clock and allocates nothing while it evaluates. All numbers are whole: a reading is an
-//! `i32` in its sensor's smallest unit. The byte layouts are in the crate's `README.md`; the rules, in words, in
+//! `i32` in its sensor's smallest unit. The byte layouts are in the manual; the rules, in words, in
 //! `telemetry.allium`.
 //!
 //! | module | is |

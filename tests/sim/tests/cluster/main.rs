@@ -1,4 +1,4 @@
-//! Several replicas, simulated: see `README.md` beside this crate's manifest.
+//! Several replicas, simulated: see `engine/docs/internals/simulator.md`.
 
 mod copies;
 mod hand_over;

@@ -11,7 +11,7 @@
 //! | `replicas.rs` | the cluster |
 //! | `check.rs`, `moving.rs` | the commands `check` and `move` |
 //!
-//! This crate is internal, and may change in any commit. `engine/STABLE.md` lists what does not.
+//! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 #![cfg(feature = "kafka")]
 #![deny(unsafe_code)]
 

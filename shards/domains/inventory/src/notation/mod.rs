@@ -1,4 +1,4 @@
-//! The domain in JSON: its events, states and answers. Examples of each are in the crate's `README.md`. All versions of
+//! The domain in JSON: its events, states and answers. Examples of each are in the manual. All versions of
 //! the logic share this notation.
 
 mod events;

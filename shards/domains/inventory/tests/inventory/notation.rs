@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::properties::{Ask, ask_of};
 
-const PAGE: &str = include_str!("../../README.md");
+const PAGE: &str = include_str!("../../../../../engine/docs/reference/inventory.md");
 
 fn notation() -> &'static dyn Notation {
     InventoryDomain.notation().expect("the inventory has one")

@@ -1,4 +1,4 @@
-//! The domain in JSON: its events and entities. Examples of each are in the crate's `README.md`.
+//! The domain in JSON: its events and entities. Examples of each are in the manual.
 
 mod schema;
 mod shown;

@@ -12,7 +12,7 @@ use crate::answers::{a_command, a_sensor};
 use crate::asks::any_ask;
 use crate::books::encoded;
 
-const PAGE: &str = include_str!("../../README.md");
+const PAGE: &str = include_str!("../../../../../engine/docs/reference/telemetry.md");
 
 fn notation() -> &'static dyn Notation {
     TelemetryDomain.notation().expect("the telemetry has one")
