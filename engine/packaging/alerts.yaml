@@ -27,6 +27,8 @@ groups:
         for: 5m
       - alert: CheckpointsFail
         expr: increase(assize_checkpoints_failed_total[1h]) > 0
+      - alert: BadBlock
+        expr: assize_scrub_bad_blocks_total > 0
       - alert: KeysFillUp
         expr: assize_shard_live_keys / assize_shard_keys_capacity > 0.8
       - alert: EntitiesFillUp
