@@ -6,14 +6,13 @@ use std::process::ExitCode;
 
 use assize_domain::DomainRegistry;
 use assize_typed::{Logic, Typed, TypedError};
-use clap::{Command, CommandFactory};
 
-use crate::cli::Cli;
 use crate::exit::{Exit, complain};
+use crate::run::{called, run_as};
 
 /// Writes `fn main` for a program with these typed domains: `assize::main!(bank::Bank);`.
 ///
-/// The program has the commands of `assize`, and also `ctl` and `load`. If its crate has the feature `kafka` and the
+/// The program has all commands of `assize`, `ctl` and `load` among them. If its crate has the feature `kafka` and the
 /// dependency `assize-kafka`, the command `kafka` is the connector itself.
 #[macro_export]
 macro_rules! main {
@@ -57,28 +56,12 @@ pub fn main(name: &'static str, registers: &[Register], kafka: Option<Tool>) -> 
     if let Err(error) = registers.iter().try_for_each(|register| register(&mut domains)) {
         return complain(&error, Exit::Usage).into();
     }
-    let word: String = std::env::args_os().nth(1).unwrap_or_default().to_string_lossy().into_owned();
-    let arguments: Vec<OsString> =
-        [format!("{name} {word}").into()].into_iter().chain(std::env::args_os().skip(2)).collect();
-    match (word.as_str(), kafka) {
-        ("ctl", _) => assize_ctl::run_with(domains, arguments),
-        ("load", _) => assize_tools::load::main(&domains, arguments),
-        ("kafka", Some(kafka)) => kafka(domains, arguments),
-        ("kafka", None) => {
+    match (called(name), kafka) {
+        ((word, arguments), Some(kafka)) if word == "kafka" => kafka(domains, arguments),
+        ((word, _), None) if word == "kafka" => {
             complain(&"this program has no Kafka connector; build it with `--features kafka`", Exit::Usage)
                 .into()
         }
-        _ => {
-            let line: Command = Cli::command()
-                .name(name)
-                .subcommand(
-                    Command::new("ctl").about("Submit, read, and operate a cluster, as assizectl does"),
-                )
-                .subcommand(
-                    Command::new("load")
-                        .about("Send random events and report latencies, as assize-load does"),
-                );
-            crate::run::run_as(line, domains)
-        }
+        _ => run_as(name, domains),
     }
 }
