@@ -260,6 +260,27 @@ fn every_command_and_option_of_assize_load_is_on_its_page() {
     report(findings);
 }
 
+#[test]
+fn the_architecture_says_which_crate_uses_which() {
+    let text = page("engine/docs/internals/architecture.md");
+    let manifests: Vec<Table> =
+        tree::files("Cargo.toml").iter().map(|file| file.text.parse().unwrap()).collect();
+    let (_, layers) = text.split_once("## Layers").unwrap();
+    let rows: Vec<&str> = layers.lines().filter(|line| line.starts_with("| `")).collect();
+    assert!(!rows.is_empty());
+    for row in rows {
+        let cells: Vec<&str> = row.split('|').map(str::trim).collect();
+        let name = format!("assize-{}", ticked(cells[1]));
+        let is_named =
+            |manifest: &&Table| manifest.get("package").is_some_and(|it| it["name"].as_str() == Some(&name));
+        let used =
+            manifests.iter().find(is_named).expect(&name).get("dependencies").and_then(|it| it.as_table());
+        let own: BTreeSet<&str> =
+            used.into_iter().flatten().filter_map(|(used, _)| used.strip_prefix("assize-")).collect();
+        assert_eq!(cells[2], Vec::from_iter(own).join(", "), "{name}");
+    }
+}
+
 /// Pages that link to others, and the files that they name, are there.
 #[test]
 fn the_pages_name_files_that_are_there() {

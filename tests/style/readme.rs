@@ -49,6 +49,21 @@ fn every_link_of_every_page_leads_somewhere() {
 }
 
 #[test]
+fn every_page_is_in_the_manual_and_in_its_index() {
+    let index = fs::read_to_string(tree::top().join("engine/docs/README.md")).expect("the index");
+    let is_found = |path: &str| match path.strip_prefix("engine/docs/") {
+        Some(page) => page == "README.md" || index.contains(&format!("]({page})")),
+        // The clients are packages, and take their pages along.
+        None => path == "README.md" || path.starts_with("tools/client"),
+    };
+    let lost = tree::files(".md").into_iter().filter(|page| !is_found(&page.path));
+    report(
+        lost.map(|page| format!("{}: put it into engine/docs/, and into the index there", page.path))
+            .collect(),
+    );
+}
+
+#[test]
 fn every_rule_that_a_comment_cites_is_written_down() {
     let text =
         fs::read_to_string(tree::top().join("engine/docs/internals/rules.md")).expect("the page of rules");

@@ -1,6 +1,5 @@
-//! The page that takes an author from an empty folder to three replicas of a domain of their own
-//! (`engine/docs/coding/domain.md`), carried out as it stands: its commands are run in a folder outside of this
-//! workspace, and what they print is compared with what it shows.
+//! The page for authors of domains, the recipes and the README's event, carried out as they stand. Their commands run
+//! in a folder outside of this workspace, and what they print is compared with what the pages show.
 //!
 //! What is not as on the page: ports, which are free ones; and nothing is fetched, so that dependencies have the
 //! versions that this workspace has.
@@ -23,11 +22,12 @@ use page::{Step, matches, steps};
 use terminal::{Demo, run};
 
 const TEMPLATE: &str = "engine/template";
+const DOMAIN_PAGE: &str = "engine/docs/coding/domain.md";
 
 /// Whoever reads the page and whoever reads the folder see the same.
 #[test]
 fn the_page_has_the_files_of_the_template() {
-    let page = read_page();
+    let page = read_page(DOMAIN_PAGE);
     let sources = [".rs", ".toml"].into_iter().flat_map(tree::files);
     let in_folder: BTreeMap<String, String> = sources
         .filter_map(|source| {
@@ -38,7 +38,7 @@ fn the_page_has_the_files_of_the_template() {
     for path in in_folder.keys() {
         assert!(page.contains(&format!("`{path}`")), "the page does not name {path}");
     }
-    for step in steps(&page) {
+    for step in steps(&(page + &read_page("README.md"))) {
         if let Step::Excerpt { path, text } = step {
             assert!(in_folder[&path].contains(&text), "the page shows other text than {path} has");
         }
@@ -47,8 +47,27 @@ fn the_page_has_the_files_of_the_template() {
 
 #[test]
 fn an_empty_folder_becomes_three_replicas_of_a_domain_of_its_own() {
-    let place = Place::new();
-    let port = free_ports();
+    carry_out(steps(&read_page(DOMAIN_PAGE)), &Place::new("domain"), free_ports(FREE_FROM));
+}
+
+#[test]
+fn the_recipes_and_the_readme_show_what_their_commands_print() {
+    let mut recipes = steps(&read_page("engine/docs/coding/recipes.md"));
+    let shown = steps(&read_page("README.md"))
+        .into_iter()
+        .find(|step| matches!(step, Step::Run { output: Some(_), .. }));
+    recipes.insert(1, shown.expect("the README shows an answer"));
+    // The pages rely on the default port, which may be taken here.
+    let assize = r#"assize() { [ $1 = demo ] && exec target/debug/assize "$@"; target/debug/assize "$@" --http 127.0.0.1:7600; }"#;
+    for step in &mut recipes {
+        if let Step::Run { script, .. } | Step::Demo { script } = step {
+            *script = format!("{assize}\n{script}");
+        }
+    }
+    carry_out(recipes, &Place::new("recipes"), free_ports(FREE_FROM + 500));
+}
+
+fn carry_out(steps: Vec<Step>, place: &Place, port: u16) {
     let here = |text: &str| {
         (0..REPLICAS).fold(text.to_owned(), |text, replica| {
             text.replace(&(PAGE_PORT + replica).to_string(), &(port + replica).to_string())
@@ -56,7 +75,7 @@ fn an_empty_folder_becomes_three_replicas_of_a_domain_of_its_own() {
     };
     let mut demo: Option<Demo> = None;
     let mut differences: Vec<String> = Vec::new();
-    for step in steps(&read_page()) {
+    for step in steps {
         let (shown, printed) = match step {
             Step::Excerpt { .. } => continue,
             Step::Edit { hunks } => {
@@ -92,8 +111,8 @@ fn an_empty_folder_becomes_three_replicas_of_a_domain_of_its_own() {
     assert!(demo.is_none(), "the page stops its demo");
 }
 
-fn read_page() -> String {
-    let path = tree::top().join("engine/docs/coding/domain.md");
+fn read_page(path: &str) -> String {
+    let path = tree::top().join(path);
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
@@ -104,13 +123,13 @@ struct Place {
 }
 
 impl Place {
-    fn new() -> Place {
+    fn new(name: &str) -> Place {
         // Not below this workspace, to which the crate would else belong; on a disk; and the same each time, so that
         // what was built before is built.
         let top = tree::top().canonicalize().expect("the top of the tree");
         let mut hasher = DefaultHasher::new();
         top.hash(&mut hasher);
-        let both = Path::new("/var/tmp").join(format!("assize-walkthrough-{:016x}", hasher.finish()));
+        let both = Path::new("/var/tmp").join(format!("assize-{name}-{:016x}", hasher.finish()));
         // What a run left that was killed.
         let _ = fs::remove_dir_all(&both);
         fs::create_dir_all(&both).expect("a temporary folder");
@@ -154,9 +173,9 @@ fn profiles(top: &Path) -> String {
 }
 
 /// The first of as many neighbouring ports as there are replicas, on which nothing listens.
-fn free_ports() -> u16 {
+fn free_ports(from: u16) -> u16 {
     let free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let first = (FREE_FROM..).step_by(REPLICAS.into());
+    let first = (from..).step_by(REPLICAS.into());
     first.into_iter().find(|first| (0..REPLICAS).all(|replica| free(first + replica))).expect("free ports")
 }
 

@@ -1,4 +1,4 @@
-//! RDMA as a second carrier for the bytes of a link between replicas (Q1 to Q8 of `engine/docs/operating/rdma.md`).
+//! RDMA as a second carrier for the bytes of a link between replicas (Q1 to Q8).
 //!
 //! | file | holds |
 //! |---|---|
