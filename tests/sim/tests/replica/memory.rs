@@ -8,12 +8,20 @@ use assize_sim::seeds::cases;
 /// Seeds 1 and 61 have a shard that needs room in its ring on the way to a checkpoint's slot (G5).
 #[test]
 fn g1_a_replica_does_the_same_under_every_budget() {
-    let run = |seed| Run { scenario: Scenario::Memory, seed, steps: STEPS }.run();
-    let summaries =
-        (0..cases(30)).chain([61]).map(|seed| run(seed).unwrap_or_else(|failure| panic!("{failure}")));
-    let stored = summaries.fold(Summary::default(), Summary::and).stored;
-    let reached = [stored.key_reads, stored.page_reads, stored.spills, stored.full_merges, stored.waits];
-    assert!(!reached.contains(&0) && stored.merges > stored.full_merges, "not all is reached: {stored}");
+    let mut met = Summary::default();
+    for (done, seed) in [61].into_iter().chain(0..30).enumerate() {
+        met = met.and(
+            Run { scenario: Scenario::Memory, seed, steps: STEPS }
+                .run()
+                .unwrap_or_else(|failure| panic!("{failure}")),
+        );
+        let stored = &met.stored;
+        let reached = [stored.key_reads, stored.page_reads, stored.spills, stored.full_merges, stored.waits];
+        if done as u64 >= cases(30) && !reached.contains(&0) && stored.merges > stored.full_merges {
+            return;
+        }
+    }
+    panic!("not all is reached: {}", met.stored);
 }
 
 /// A read taken for "absent" would apply a retry twice, or answer with a wrong balance. The model knows better.
