@@ -290,6 +290,15 @@ impl MemoryDevice {
             Operation::PrepareSegment { .. } | Operation::HandOver { .. } | Operation::Read { .. } => None,
         }
     }
+
+    /// A copy of the superblock, for a checker. A start's read would flush it, and so hide a missing flush.
+    #[must_use]
+    pub fn peek_superblock(&self, copy: u8) -> Option<Vec<Block>> {
+        let file = self.superblocks[usize::from(copy)].as_ref()?;
+        let mut blocks = vec![Block::ZERO; file.visible.len() / BLOCK_BYTES];
+        blocks.as_mut_slice().as_mut_bytes().copy_from_slice(&file.visible);
+        Some(blocks)
+    }
 }
 
 impl Device for MemoryDevice {
@@ -369,13 +378,10 @@ impl SegmentReader for MemoryDevice {
     }
 
     fn read_superblock(&mut self, copy: u8) -> Result<Option<Vec<Block>>, DeviceError> {
-        let file = self.superblocks[usize::from(copy)].as_mut();
-        Ok(file.map(|file| {
+        if let Some(file) = &mut self.superblocks[usize::from(copy)] {
             file.flush();
-            let mut blocks = vec![Block::ZERO; file.visible.len() / BLOCK_BYTES];
-            blocks.as_mut_slice().as_mut_bytes().copy_from_slice(&file.visible);
-            blocks
-        }))
+        }
+        Ok(self.peek_superblock(copy))
     }
 }
 

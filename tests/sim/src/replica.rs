@@ -148,8 +148,8 @@ pub(crate) struct ForPeers {
     pub(crate) links: Vec<(usize, LinkId)>,
     /// What cores were told is chosen.
     pub(crate) told: Vec<(Slot, Hash)>,
-    /// Checkpoints whose digest was reported, or, without one, that are active.
-    pub(crate) checkpoints: Vec<(Slot, Option<Hash>)>,
+    /// Checkpoints with their digests, and whether each is active or only reported.
+    pub(crate) checkpoints: Vec<(Slot, Hash, bool)>,
 }
 
 /// The replica.

@@ -9,8 +9,8 @@ use super::hold;
 use super::lists::Lists;
 
 pub(super) struct Compared {
-    /// By slot and replica; with whether it is made wrong on purpose.
-    reported: BTreeMap<Slot, BTreeMap<usize, (Hash, bool)>>,
+    /// By slot: who reported which digest, and whether it is made wrong on purpose. A later start may report another.
+    reported: BTreeMap<Slot, Vec<(usize, (Hash, bool))>>,
 }
 
 impl Compared {
@@ -28,16 +28,20 @@ impl Compared {
             other.is_none(),
             "D1: after slot {slot} replica {replica} has {digest}, and {other:?} another"
         );
-        of_slot.insert(replica, (digest, wrong));
+        if !of_slot.contains(&(replica, (digest, wrong))) {
+            of_slot.push((replica, (digest, wrong)));
+        }
     }
 
     /// A replica relies on the checkpoint after this slot from now on.
-    pub(super) fn active(&self, replica: usize, slot: Slot, lists: &Lists) {
+    pub(super) fn active(&self, replica: usize, slot: Slot, digest: Hash, lists: &Lists) {
         let reported = self.reported.get(&slot);
+        let agrees =
+            |voter| reported.into_iter().flatten().any(|(who, (told, _))| (*who, *told) == (voter, digest));
         hold!(
             "compared",
-            lists.has_copies(slot, |voter| reported.is_some_and(|reported| reported.contains_key(&voter))),
-            "C7: replica {replica} relies on the checkpoint after slot {slot}, which too few voters have reported: \
+            lists.has_copies(slot, agrees),
+            "C7: replica {replica} relies on {digest} after slot {slot}, which too few voters have reported: \
              {reported:?}"
         );
     }

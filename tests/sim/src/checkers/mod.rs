@@ -166,13 +166,12 @@ impl Checkers {
         self.agreement.told(replica, slot, hash);
     }
 
-    /// What a replica says of a checkpoint: it is whole and has this digest, or it is relied upon from now on.
-    pub fn checkpoint(&mut self, replica: usize, slot: Slot, digest: Option<Hash>) {
-        match digest {
-            Some(digest) => {
-                self.compared.reported(replica, slot, digest, self.wrong[replica] || self.rehearses[replica])
-            }
-            None => self.compared.active(replica, slot, &self.agreement.lists),
+    /// A replica reports the digest of its checkpoint, or its superblock names a checkpoint with that digest.
+    pub fn checkpoint(&mut self, replica: usize, slot: Slot, digest: Hash, is_active: bool) {
+        if is_active {
+            self.compared.active(replica, slot, digest, &self.agreement.lists);
+        } else {
+            self.compared.reported(replica, slot, digest, self.wrong[replica] || self.rehearses[replica]);
         }
     }
 

@@ -186,8 +186,8 @@ impl ClusterWorld {
         for (slot, hash) in replica.for_peers.told.drain(..) {
             self.checkers.told_chosen(at, slot, hash);
         }
-        for (slot, digest) in replica.for_peers.checkpoints.drain(..) {
-            self.checkers.checkpoint(at, slot, digest);
+        for (slot, digest, is_active) in replica.for_peers.checkpoints.drain(..) {
+            self.checkers.checkpoint(at, slot, digest, is_active);
         }
     }
 

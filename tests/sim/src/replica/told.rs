@@ -10,7 +10,7 @@ impl Replica {
         match end.result {
             Ok(_) => {
                 self.seen.checkpoints += 1;
-                self.for_peers.checkpoints.push((end.slot, None));
+                self.relies_on(end.slot);
             }
             Err(reason @ CheckpointFailure::SentWrong { .. }) => {
                 trace!("replica {}, checkpoint {}: {reason}", self.shape.replica, end.slot);
@@ -34,13 +34,26 @@ impl Replica {
         }
     }
 
+    /// The digest comes from the disk, because the next start believes that one.
+    fn relies_on(&mut self, slot: Slot) {
+        let found = assize_wal::superblock::find([0, 1].map(|copy| self.disk.device.peek_superblock(copy)));
+        let named =
+            found.ok().and_then(|found| found.superblock.checkpoint).filter(|named| named.slot == slot);
+        hold!(
+            "checkpoint",
+            named.is_some(),
+            "L6: the superblock does not name the checkpoint after slot {slot}"
+        );
+        self.for_peers.checkpoints.extend(named.map(|named| (slot, named.digest, true)));
+    }
+
     /// It cannot go on as it is.
     pub(super) fn told_to_start_again(&mut self, why: StartAgain) {
         trace!("replica {} is to start again: {why:?}", self.shape.replica);
         self.start_again = true;
         if let StartAgain::From(slot) = why {
             self.seen.taken_over += 1;
-            self.for_peers.checkpoints.push((slot, None));
+            self.relies_on(slot);
         }
     }
 
@@ -51,7 +64,7 @@ impl Replica {
             Notice::Rejoin(notice) => self.told_rejoin(&notice),
             Notice::CheckpointReported { slot, digest } => {
                 trace!("replica {} reports {digest} after slot {slot}", self.shape.replica);
-                self.for_peers.checkpoints.push((slot, Some(digest)));
+                self.for_peers.checkpoints.push((slot, digest, false));
             }
             Notice::TakingOver { from, slot } => {
                 trace!("replica {} takes over the checkpoint {slot} of {from}", self.shape.replica);

@@ -64,6 +64,12 @@ fn with_changing_members_nothing_is_found_broken() {
     run(Kind::Members, 0..50, |met, share| met.lists * share > 150 && met.other_voters * share > 30);
 }
 
+/// O8 to O16, T1 to T3: transactions and timers, whatever else goes wrong.
+#[test]
+fn with_transactions_and_timers_nothing_is_found_broken() {
+    run(Kind::Transactions, 0..20, |met, share| met.events * share > 2_000 && met.downs * share > 10);
+}
+
 /// A seed is the whole story: whatever happened happens again, to the last byte.
 #[test]
 fn a_seed_does_the_same_again() {
