@@ -16,15 +16,10 @@ pub(crate) const DEADLINE: Duration = Duration::from_secs(90);
 pub(crate) struct Engine {
     child: Child,
     /// Lines of both outputs, as they come.
-    lines: Receiver<Line>,
+    lines: Receiver<String>,
     /// All that was said, for messages.
     said: Arc<Mutex<String>>,
     address: String,
-}
-
-enum Line {
-    Out(String),
-    Error,
 }
 
 impl Engine {
@@ -37,15 +32,13 @@ impl Engine {
 
     /// Starts it.
     pub(crate) fn spawn(mut command: Command) -> Engine {
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().expect("starting assize");
+        // With a pipe for each output, a test could see a line before an earlier one of the other output.
+        let (out, into) = std::io::pipe().expect("a pipe");
+        command.stdin(Stdio::null()).stdout(into.try_clone().expect("a second handle")).stderr(into);
+        let child = command.spawn().expect("starting assize");
         let (sender, lines) = channel();
         let said = Arc::new(Mutex::new(String::new()));
-        let out = child.stdout.take().expect("piped");
-        let error = child.stderr.take().expect("piped");
-        let errors = sender.clone();
-        follow(out, Arc::clone(&said), move |line| drop(sender.send(Line::Out(line))));
-        follow(error, Arc::clone(&said), move |_| drop(errors.send(Line::Error)));
+        follow(out, Arc::clone(&said), move |line| drop(sender.send(line)));
         Engine { child, lines, said, address: String::new() }
     }
 
@@ -82,14 +75,13 @@ impl Engine {
     /// Nothing if it has ended, and all it said was read.
     fn next_line(&mut self, until: Instant) -> Option<()> {
         match self.lines.recv_timeout(until.saturating_duration_since(Instant::now())) {
-            Ok(Line::Out(line)) => {
+            Ok(line) => {
                 // Whoever waits for something else reads over it.
                 if let Some(address) = line.strip_prefix("serving ") {
                     self.address = address.to_owned();
                 }
                 Some(())
             }
-            Ok(Line::Error) => Some(()),
             Err(RecvTimeoutError::Disconnected) => None,
             Err(RecvTimeoutError::Timeout) => {
                 panic!("nothing more came for {DEADLINE:?}; it said:\n{}", self.said())
