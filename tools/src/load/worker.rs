@@ -301,13 +301,13 @@ impl<'a> Worker<'a> {
         let last_interval = self.context.stats.end_interval(self.context.shared.now());
         // The receiver is gone only when the run was given up.
         let _ = self.intervals.send(last_interval);
-        let lost = self.connections.iter().filter(|connection| !connection.last.is_empty());
+        let lost = self.connections.iter().rfind(|connection| !connection.last.is_empty());
         Ok(WorkerReport {
             unanswered: self.connections.iter().map(Connection::unanswered).sum::<u64>()
                 + self.context.source.left(),
             requests_unsent,
             never_welcomed: self.connections.iter().filter(|connection| !connection.welcomed_once).count(),
-            last: lost.last().map_or(self.scouts.last, |connection| connection.last.clone()),
+            last: lost.map_or(self.scouts.last, |connection| connection.last.clone()),
             finder: self.context.finder.counts(),
             roster: self.context.finder.roster().clone(),
             sent_for_ns: stopped - begin,
