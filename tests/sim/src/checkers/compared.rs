@@ -10,7 +10,7 @@ use super::lists::Lists;
 
 pub(super) struct Compared {
     /// By slot: who reported which digest, and whether it is made wrong on purpose. A later start may report another.
-    reported: BTreeMap<Slot, Vec<(usize, (Hash, bool))>>,
+    reported: BTreeMap<Slot, Vec<(usize, Hash, bool)>>,
 }
 
 impl Compared {
@@ -21,15 +21,15 @@ impl Compared {
     /// A replica's own checkpoint is whole, and it tells its peers the digest.
     pub(super) fn reported(&mut self, replica: usize, slot: Slot, digest: Hash, wrong: bool) {
         let of_slot = self.reported.entry(slot).or_default();
-        let differs = |(other, of_wrong): &(Hash, bool)| !wrong && !of_wrong && *other != digest;
-        let other = of_slot.iter().find(|(_, other)| differs(other));
+        let differs = |(_, other, of_wrong): &&(usize, Hash, bool)| !wrong && !of_wrong && *other != digest;
+        let other = of_slot.iter().find(differs);
         hold!(
             "compared",
             other.is_none(),
             "D1: after slot {slot} replica {replica} has {digest}, and {other:?} another"
         );
-        if !of_slot.contains(&(replica, (digest, wrong))) {
-            of_slot.push((replica, (digest, wrong)));
+        if !of_slot.contains(&(replica, digest, wrong)) {
+            of_slot.push((replica, digest, wrong));
         }
     }
 
@@ -37,7 +37,7 @@ impl Compared {
     pub(super) fn active(&self, replica: usize, slot: Slot, digest: Hash, lists: &Lists) {
         let reported = self.reported.get(&slot);
         let agrees =
-            |voter| reported.into_iter().flatten().any(|(who, (told, _))| (*who, *told) == (voter, digest));
+            |voter| reported.into_iter().flatten().any(|(who, told, _)| (*who, *told) == (voter, digest));
         hold!(
             "compared",
             lists.has_copies(slot, agrees),
