@@ -1,9 +1,10 @@
 //! The Allium specs beside the components: each one parses, holds together, and is bound to the tests. Every rule
-//! and every invariant is named by at least one test, so a rule that nobody checks is found here.
+//! and every invariant names its test or is named by one, so a rule that nobody checks is found here.
 //!
 //! A spec's warning that must stay is listed, with its reason, in `accepted.rs`.
 
 mod accepted;
+mod coverage;
 mod names;
 use assize_test_support::tree;
 
@@ -94,7 +95,9 @@ fn every_rule_and_invariant_is_named_by_a_test() {
     for spec in specs() {
         let parsed = allium_parser::parse(&spec.text);
         for named in names::of(&parsed.module) {
-            if !names::is_mentioned(&named.name, &tests) {
+            if !coverage::names_its_test(&spec.text, named.span.start)
+                && !names::is_mentioned(&named.name, &tests)
+            {
                 missing.push(format!(
                     "{}: {} {} is named by no test: write '{}' in the name or the comment of the test that shows it",
                     spec.place(named.span.start),
