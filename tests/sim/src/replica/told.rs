@@ -36,9 +36,11 @@ impl Replica {
 
     /// The digest comes from the disk, because the next start believes that one.
     fn relies_on(&mut self, slot: Slot) {
-        let found = assize_wal::superblock::find([0, 1].map(|copy| self.disk.device.peek_superblock(copy)));
-        let named =
-            found.ok().and_then(|found| found.superblock.checkpoint).filter(|named| named.slot == slot);
+        let copies = (0..2).filter_map(|copy| self.disk.device.peek_superblock(copy));
+        let newest = copies
+            .filter_map(|blocks| assize_wal::superblock::Superblock::decode(&blocks).ok())
+            .max_by_key(|copy| copy.sequence);
+        let named = newest.and_then(|copy| copy.checkpoint).filter(|named| named.slot == slot);
         hold!(
             "checkpoint",
             named.is_some(),
