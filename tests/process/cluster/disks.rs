@@ -85,7 +85,8 @@ fn survive_full_disk(test: &str, of_leader: bool) {
         // It starts again with what it has, however full the disk is.
         running.kill(replica);
         running.spawn(replica);
-        running.engine(replica).wait_until_said("the disk has no space", 1);
+        running.engine(replica).wait_until_said("recovered", 1);
+        load.until_said(running.engine(replica), "the disk has no space", 1);
         load.wait_for(20, &mut rng);
         disks[replica].relieve();
         if !running.engine(replica).is_running() {
