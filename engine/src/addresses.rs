@@ -20,7 +20,7 @@ pub(crate) fn wait(
     [Some(("[listen] client", &listen.client)), peers, http].into_iter().flatten().all(|(key, address)| {
         wait_until_there(
             || missing(&address.host),
-            |why| tracing::warn!("{why}: waiting for it. If it is wrong, correct {key} in the configuration"),
+            |why| tracing::warn!(code = %"name-unresolved", "{why}: waiting for it. If it is wrong, correct {key} in the configuration"),
             || pause(LOOKED_EVERY),
         )
     })

@@ -187,7 +187,7 @@ pub(crate) fn post(bulletin: &Bulletin, notice: &Notice) {
         Notice::Peer(PeerNotice::Refused(refused)) if needs_an_operator(refused.refused.code) => {
             bulletin.alarm(refusal(refused), refused.peer.map(|peer| Passing::Peer(peer.0)));
         }
-        Notice::Told(notice) => crate::reactor::notices::post(bulletin, notice),
+        Notice::Told(notice) => crate::alarms::notices::post(bulletin, notice),
         Notice::ClockContradicted(true) => {
             let text = "the clocks of a majority contradict this host's".to_owned();
             bulletin.alarm(text, Some(Passing::Clocks));

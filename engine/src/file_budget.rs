@@ -61,7 +61,7 @@ impl FileBudget {
         let allowed = self.clients_per_core.min((rest - http) / self.cores);
         if allowed < self.clients_per_core || http < self.http {
             tracing::warn!(
-                wanted = self.clients_per_core,
+                code = %"few-open-files", wanted = self.clients_per_core,
                 allowed,
                 http,
                 "fewer clients a core than configured: raise ulimit -n (LimitNOFILE)"

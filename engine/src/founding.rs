@@ -61,7 +61,7 @@ impl Founding {
             _ => Ok(()),
         };
         if let Err(error) = noted {
-            tracing::error!(%error, "cannot note whether the peers take this disk");
+            tracing::error!(code = %"refusal-not-noted", %error, "cannot note whether the peers take this disk");
         }
     }
 

@@ -19,29 +19,23 @@
 #![warn(missing_docs)]
 
 mod addresses;
+mod alarms;
 pub mod boot;
 mod certificates;
 pub mod cli;
 mod demo;
-mod disk_alarm;
 pub mod doctor;
-mod entity_alarm;
 pub mod exit;
 mod faces;
 mod file_budget;
 mod founding;
-mod gate_watch;
 mod hold;
 mod huge_pages;
-mod key_alarm;
 mod last_event;
 mod leader_probe;
 pub mod logging;
-mod lookout;
 mod membership;
-mod missing_lanes;
 mod new;
-mod peer_log;
 #[doc(hidden)]
 pub mod program;
 mod rdma;

@@ -148,7 +148,7 @@ pub(crate) fn follow(file: &ConfigFile, replica: &mut Replica, bulletin: &Bullet
         "the list of members has changed"
     );
     if let Err(error) = replica.handle_list(file, list) {
-        tracing::error!(%error, "this replica cannot reach all members of the new list");
+        tracing::error!(code = %"members-unreached", %error, "this replica cannot reach all members of the new list");
     }
     bulletin.set_members(hosts(&file.config, replica), replica.list.clone());
 }

@@ -24,11 +24,11 @@ use crate::config::{Agreed, ConfigFile};
 use crate::exit::{Exit, complain};
 use crate::faces::{self, Asked};
 use crate::file_budget::FileBudget;
-use crate::gate_watch;
+
+use crate::alarms::{Alarms, PeerLog, security};
 use crate::logging;
-use crate::lookout::Lookout;
 use crate::membership;
-use crate::peer_log::PeerLog;
+
 use crate::reactor::{Failure, Notice, StageHistograms};
 use crate::rings::{Claim, RingError, Started};
 use crate::standby::Standby;
@@ -99,11 +99,11 @@ impl Life {
                     file.source.refuse("rehearsal.allow_faults", "false".to_owned(), accepted.to_owned());
                 return Err(self.complain(&error, Exit::Usage));
             }
-            tracing::warn!(%fault, "this replica is going to be wrong on purpose");
+            tracing::warn!(code = %"fault-rehearsed", %fault, "this replica is going to be wrong on purpose");
         }
         // Before the wait for an address that would be refused anyway. The start checks late names again.
         let list = boot::list_in(&file.config.data_directory);
-        let warn = |text: &String| tracing::warn!("{text}");
+        let warn = |text: &String| tracing::warn!(code = %"open-to-all", "{text}");
         let warned = boot::check_exposed(file, list.as_deref())
             .map_err(|error| self.refuse(&error))?
             .inspect(warn)
@@ -187,7 +187,7 @@ impl Life {
         asked: Option<&Asked>,
         started: Instant,
     ) -> Result<Next, RingError> {
-        let (mut lookout, seconds) = (Lookout::new(&file.config, &replica), tick(Duration::from_secs(1)));
+        let (mut alarms, seconds) = (Alarms::new(&file.config, &replica), tick(Duration::from_secs(1)));
         // `end` is set once the cores were asked to stop.
         let (mut end, mut serving, mut halted) = (None, 0, 0);
         let mut stages = StageHistograms::default();
@@ -196,7 +196,7 @@ impl Life {
         let (orders, mut removed) = (asked.map_or_else(never, |asked| asked.orders.clone()), never());
         while halted < replica.mailboxes.len() {
             select! {
-                recv(seconds) -> _ => lookout.look(&replica, bulletin),
+                recv(seconds) -> _ => alarms.look(&replica, bulletin),
                 recv(removed) -> _ => return Err(self.refuse(&BootError::Removed(file.config.data_directory.clone()))),
                 recv(orders) -> order => order.into_iter().zip(asked).for_each(|((ask, wanted), asked)| {
                     match membership::order(file, &mut replica, wanted) {
@@ -213,7 +213,7 @@ impl Life {
                     }
                     Err(_) => return Err(self.complain(&"the signal thread has ended without a word", Exit::Internal)),
                 },
-                recv(replica.notices) -> notice => match notice.inspect(|it| post(it, &mut replica, bulletin, asked, &mut lookout)) {
+                recv(replica.notices) -> notice => match notice.inspect(|it| post(it, &mut replica, bulletin, asked, &mut alarms)) {
                     Ok(Notice::Serving(_)) => {
                         serving += 1;
                         if serving == replica.mailboxes.len() {
@@ -232,13 +232,13 @@ impl Life {
                     }
                     Ok(Notice::List(list)) => {
                         membership::follow(file, &mut replica, bulletin, list);
-                        lookout.follow(&file.config, &replica);
+                        alarms.follow(&file.config, &replica);
                     }
                     Ok(Notice::ListOrdered(ask, end)) => asked.iter().for_each(|at| at.changing.answer(ask, membership::answer(&end))),
                     Ok(Notice::ListWaits(waits)) => waits.iter().for_each(|why| tracing::info!("the members wait to change: {why}")),
                     Ok(Notice::Removed) => removed = after(LAST_WORDS),
                     Ok(Notice::Peer(notice)) => peers.log(&notice, &replica.agreed.members(replica.list.as_deref())),
-                    Ok(Notice::Told(notice)) => crate::reactor::notices::log(&notice),
+                    Ok(Notice::Told(notice)) => crate::alarms::notices::log(&notice),
                     Ok(Notice::Denied(_) | Notice::PeerTls(_) | Notice::DialFailed(_)) => {}
                     Ok(Notice::ClockContradicted(contradicted)) => log_clock(contradicted),
                     Ok(Notice::Quarantined(quarantine)) => log_quarantine(&quarantine),
@@ -330,13 +330,13 @@ fn post(
     replica: &mut Replica,
     bulletin: &Bulletin,
     asked: Option<&Asked>,
-    lookout: &mut Lookout,
+    alarms: &mut Alarms,
 ) {
     replica.founding.take(notice, bulletin);
     faces::post(bulletin, notice);
     asked.inspect(|asked| asked.probe.take(notice));
-    gate_watch::post(&replica.gate, notice);
-    lookout.lanes.take(notice, bulletin);
+    security::post(&replica.gate, notice);
+    alarms.lanes.take(notice, bulletin);
 }
 
 fn log_recovered(file: &ConfigFile, replica: &Replica) {
@@ -358,17 +358,19 @@ fn log_checkpoint(end: &CheckpointEnd) {
     match &end.result {
         Ok((entities, keys)) => tracing::info!(slot, entities, keys, "a checkpoint is active"),
         Err(reason @ CheckpointFailure::Unreported { .. }) => {
-            tracing::warn!(slot, %reason, "a checkpoint came to nothing; the one before it stays active");
+            tracing::warn!(code = %"checkpoint-dropped", slot, %reason, "a checkpoint came to nothing; the one before it stays active");
         }
-        Err(reason) => tracing::error!(slot, %reason, "a checkpoint failed; the one before it stays active"),
+        Err(reason) => {
+            tracing::error!(code = %"checkpoint-failed", slot, %reason, "a checkpoint failed; the one before it stays active")
+        }
     }
 }
 
 fn log_clock(contradicted: bool) {
     if contradicted {
-        tracing::error!("the clocks of a majority contradict this host's: check time synchronisation");
+        tracing::error!(code = %"clock-contradicted", "the clocks of a majority contradict this host's: check time synchronisation");
     } else {
-        tracing::warn!("this host's clock agrees with a majority again");
+        tracing::warn!(code = %"clock-agrees", "this host's clock agrees with a majority again");
     }
 }
 
@@ -380,22 +382,24 @@ fn log_hand_over(end: HandOverEnd) {
         HandOverEnd::Refused(HandOverRefused::LeadsAlready) => {
             tracing::info!("leadership was not handed over: the replica that was named leads already");
         }
-        end => tracing::warn!(reason = %end, "leadership was not handed over as it was to be"),
+        end => {
+            tracing::warn!(code = %"hand-over-failed", reason = %end, "leadership was not handed over as it was to be")
+        }
     }
 }
 
 /// What an operator is to do about a quarantined replica (C5).
 fn log_quarantine(quarantine: &Quarantine) {
     if quarantine.is_rebuild() {
-        tracing::warn!("{quarantine}: until that has come this replica publishes nothing and answers nobody");
+        tracing::warn!(code = %"rebuilding", "{quarantine}: until that has come this replica publishes nothing and answers nobody");
         return;
     }
-    tracing::error!("quarantined: {quarantine}");
+    tracing::error!(code = %"quarantined", "quarantined: {quarantine}");
     if quarantine.keeps_disk() {
         return;
     }
     tracing::error!(
-        "this replica publishes nothing and answers nobody any more; it still accepts, so that the others go on. Test this \
+        code = %"quarantined", "this replica publishes nothing and answers nobody any more; it still accepts, so that the others go on. Test this \
          machine's memory, CPU and disk, replace what is broken, copy the data directory away, then rebuild the replica"
     );
 }
@@ -408,7 +412,7 @@ fn log_missing(slot: Slot, logic: LogicVersion, agreed: &Agreed) {
         _ => domain.map(|domain| domain.name.as_str()),
     };
     tracing::error!(
-        slot = slot.0,
+        code = %"logic-missing", slot = slot.0,
         domain = name.map_or_else(|| logic.domain.to_string(), str::to_owned),
         version = logic.version,
         "the cluster has switched to logic that this program does not have; the replica stops there. Start a program that \
@@ -421,10 +425,10 @@ fn log_missing(slot: Slot, logic: LogicVersion, agreed: &Agreed) {
 fn start_again(why: StartAgain) -> Next {
     match why {
         StartAgain::From(Slot(slot)) => {
-            tracing::warn!(slot, "starting again from the checkpoint that was taken over");
+            tracing::warn!(code = %"taken-over", slot, "starting again from the checkpoint that was taken over");
         }
         StartAgain::Rebuild => {
-            tracing::error!("starting again, to be rebuilt: nothing that is stored here counts any more");
+            tracing::error!(code = %"starting-over", "starting again, to be rebuilt: nothing that is stored here counts any more");
         }
     }
     Next::Start
@@ -441,7 +445,7 @@ fn fail(core: u16, failure: &Failure) -> Exit {
         Failure::Diverged { .. } | Failure::Damaged(..) => Exit::DataDirectory,
         Failure::Io(_) => Exit::Host,
     };
-    tracing::error!(core, %failure, "the replica stops");
+    tracing::error!(code = %"replica-stops", core, %failure, "the replica stops");
     exit
 }
 

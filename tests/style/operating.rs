@@ -43,7 +43,7 @@ fn every_message_is_in_the_guide() {
     report(findings);
 }
 
-/// A core's notices are found by their codes.
+/// Monitors match on codes, since texts may change.
 #[test]
 fn every_warning_and_alarm_has_its_code_in_the_guide() {
     let pages = tree::files(".md").into_iter().filter(|page| page.path.starts_with(GUIDE));
@@ -54,7 +54,18 @@ fn every_warning_and_alarm_has_its_code_in_the_guide() {
         std::fs::read_to_string(tree::top().join("engine/node/src/notices/codes.rs")).expect("the codes");
     let arms = source.split("(\"").skip(1).filter_map(|arm| arm.split_once("\", "));
     let needs_advice = |level: &str| !level.starts_with("Level::Info") && !level.starts_with("Level::Over");
-    let codes: BTreeSet<&str> = arms.filter(|(_, level)| needs_advice(level)).map(|(code, _)| code).collect();
+    let mut codes: BTreeSet<&str> =
+        arms.filter(|(_, level)| needs_advice(level)).map(|(code, _)| code).collect();
+    let sources = tree::files(".rs");
+    for source in sources.iter().filter(|source| !source.path.starts_with("tests/")) {
+        for call in
+            ["tracing::error!(", "tracing::warn!("].iter().flat_map(|call| source.text.split(call).skip(1))
+        {
+            let (fields, rest) = call.split_once('"').expect("a text");
+            assert!(fields.contains("code"), "{}: give a code to \"{rest:.60}", source.path);
+            codes.extend(rest.split('"').next().filter(|_| fields.ends_with("code = %")));
+        }
+    }
     assert!(codes.contains("disk-full"), "{codes:?}");
     assert_eq!(codes, in_guide, "each code has a row that says what to do, and each row's code exists");
 }

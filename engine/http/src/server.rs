@@ -135,7 +135,7 @@ async fn accept(
             Ok((stream, from)) => (stream, from.ip().to_canonical()),
             Err(error) => {
                 // A connection that broke before it was accepted, or no descriptor left for another one.
-                tracing::warn!(%error, "an HTTP connection cannot be accepted");
+                tracing::warn!(code = %"http-accept-failed", %error, "an HTTP connection cannot be accepted");
                 sleep(ACCEPTED_AGAIN_AFTER).await;
                 continue;
             }

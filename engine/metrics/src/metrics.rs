@@ -471,6 +471,12 @@ pub const METRICS: &[Metric] = &[
         "Stripes, which are batches of events, that a shard evaluated",
     ),
     counter(
+        "assize_shard_stripes_divided_total",
+        BY_SHARD,
+        Value::Shard(|shard| shard.stripes_divided),
+        "Stripes that a shard divided into independent groups while they waited for entities",
+    ),
+    counter(
         "assize_shard_entities_borrowed_total",
         BY_SHARD,
         Value::Shard(|shard| shard.entities_borrowed),

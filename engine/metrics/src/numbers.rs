@@ -196,7 +196,9 @@ numbers! {
         invalid,
         /// Stripes that ran.
         stripes,
-        /// Entities that it borrowed from other shards.
+        /// Of those, stripes that were divided into groups while they waited for entities.
+stripes_divided,
+/// Entities that it borrowed from other shards.
         entities_borrowed,
         /// Entities that it lent to other shards.
         entities_lent,

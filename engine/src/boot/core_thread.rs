@@ -86,7 +86,7 @@ impl CoreThread {
             if let Some(cpu) = cpu
                 && !core_affinity::set_for_current(core_affinity::CoreId { id: cpu as usize })
             {
-                tracing::warn!(cpu, "the thread cannot be pinned: it runs wherever the kernel puts it");
+                tracing::warn!(code = %"not-pinned", cpu, "the thread cannot be pinned: it runs wherever the kernel puts it");
             }
             let _stack = crate::last_event::SignalStack::widen();
             let others = peers.len() as u32 - 1;

@@ -129,7 +129,8 @@ impl Replica {
         let mut with_peer: List = list.clone();
         with_peer.members.push(Member { votes: false, ..list.members[0].clone() });
         file.validate_under(&doctor::allowed_cpus(), Some(&self.agreed), Some(&with_peer))?;
-        check_exposed(file, Some(&with_peer))?.inspect(|text| tracing::warn!("{text}"));
+        check_exposed(file, Some(&with_peer))?
+            .inspect(|text| tracing::warn!(code = %"open-to-all", "{text}"));
         self.gate.take_secret()?;
         self.to_peers.open(&file.config)
     }
@@ -166,7 +167,7 @@ impl Replica {
             Ok(true) => self.tell_all(&CoreMessage::HoldOutcomes(self.hold.after())),
             Ok(false) => {}
             Err(error) => {
-                tracing::error!(%error, "cannot note which outcomes Kafka has, so all of them stay")
+                tracing::error!(code = %"kafka-hold-failed", %error, "cannot note which outcomes Kafka has, so all of them stay")
             }
         }
     }
@@ -242,7 +243,7 @@ fn check_host(file: &ConfigFile) -> Result<doctor::HostFacts, BootError> {
     for finding in doctor::judge(&host, &doctor::Needs::of(config)) {
         if finding.check == "cpu quota" && finding.verdict == doctor::Verdict::Warning {
             tracing::warn!(
-                "the CPU quota is too low: with {}, {}; {}",
+                code = %"cpu-quota", "the CPU quota is too low: with {}, {}; {}",
                 finding.found,
                 finding.wrong,
                 finding.mend
@@ -284,7 +285,9 @@ fn recover_and_run(
     check(file, &found.superblock, &agreed)?;
     match check_tables(&in_effect, &config.memory, domains.state_bytes_max()) {
         Err(tables) if tables.at_once => return Err(BootError::Tables(tables)),
-        Err(tables) => tracing::warn!("the memory runs out before the tables are full: {tables}"),
+        Err(tables) => {
+            tracing::warn!(code = %"memory-short", "the memory runs out before the tables are full: {tables}")
+        }
         Ok(()) => {}
     }
     tracing::info!("{}", assize_setup::carried(&in_effect, config, domains.state_bytes_max()));
@@ -328,9 +331,13 @@ fn recover_and_run(
 /// A backup that was killed leaves segments pinned, which take space for as long as nobody takes another one.
 fn give_up_pins(directory: &DataDirectory) {
     match directory.remove_pins() {
-        Ok(true) => tracing::warn!("segments that an interrupted backup kept are given up"),
+        Ok(true) => {
+            tracing::warn!(code = %"backup-interrupted", "segments that an interrupted backup kept are given up")
+        }
         Ok(false) => {}
-        Err(error) => tracing::warn!(%error, "what an interrupted backup kept cannot be removed"),
+        Err(error) => {
+            tracing::warn!(code = %"backup-pins-stay", %error, "what an interrupted backup kept cannot be removed")
+        }
     }
 }
 
@@ -338,12 +345,12 @@ fn give_up_pins(directory: &DataDirectory) {
 fn warn_of_damage(recovered: &Recovered, superblock: &Superblock) {
     for log in &recovered.logs {
         let identity = LogIdentity { log: log.log, ..log_identity(superblock) };
-        log.gaps.iter().for_each(|gap| tracing::warn!("{}", GapIn(gap, identity)));
+        log.gaps.iter().for_each(|gap| tracing::warn!(code = %"log-gap", "{}", GapIn(gap, identity)));
     }
     if let (Some(first), Some(last)) = (recovered.damaged.first(), recovered.damaged.last()) {
         let (first, last) = (first.slot.0, last.slot.0);
         tracing::warn!(
-            first,
+            code = %"slots-damaged", first,
             last,
             "slots are damaged and repaired from peers: check the disk (dmesg, SMART)"
         );
@@ -351,7 +358,7 @@ fn warn_of_damage(recovered: &Recovered, superblock: &Superblock) {
     if let (Some(first), Some(last)) = (recovered.doubtful.first(), recovered.doubtful.last()) {
         let (first, last) = (first.slot.0, last.slot.0);
         tracing::warn!(
-            first,
+            code = %"slots-in-doubt", first,
             last,
             "slots may be missing that a power cut tore: nobody leads without this replica or with it alone until all \
              replicas were asked"

@@ -112,7 +112,7 @@ fn try_direct(directory: &Path, measure: bool) -> Tried {
     // What could not be created need not be removed; what was is ours alone.
     let created = !matches!(&result, Err((step, _)) if *step == "open");
     if created && let Err(error) = fs::remove_file(&path) {
-        tracing::warn!(path = %path.display(), %error, "the host check could not remove its file");
+        tracing::warn!(code = %"doctor-file-left", path = %path.display(), %error, "the host check could not remove its file");
     }
     match result {
         Ok(tried) => tried,

@@ -9,8 +9,8 @@ use assize_gate::{Gate, crew};
 use assize_wire::limits::MEMBERS_MAX;
 use crossbeam_channel::{Sender, unbounded};
 
+use super::fallback::Pauses;
 use super::passage::{Done, Job};
-use super::pauses::Pauses;
 use super::stream::{Completion, Queues};
 use super::verbs::{CompletionQueue, Device, Pair};
 use crate::config::Config;

@@ -7,14 +7,14 @@
 //! | `passage.rs` | how a link moves from TCP to a stream, or stays; pure |
 //! | `verbs/` | libibverbs: a device, a completion queue, a queue pair |
 //! | `fitter.rs` | the thread that makes, connects and destroys queue pairs |
-//! | `pauses.rs` | which peers get TCP for a while, and the lines that say so |
+//! | `fallback.rs` | which peers get TCP for a while, and the lines that say so |
 //!
 //! `reactor/sockets/rdma.rs` drives them.
 
+mod fallback;
 mod fitter;
 mod note;
 mod passage;
-mod pauses;
 mod stream;
 #[cfg(test)]
 mod tests;

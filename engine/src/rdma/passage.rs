@@ -119,7 +119,7 @@ impl<Q: Queues> Passage<Q> {
             // It crossed this end's `Stays`, and its next bytes go to a queue pair that is gone.
             (Note::Moved, _) => self.end(),
             (Note::Stays, Stage::Tcp { heard, .. }) => *heard = false,
-            (Note::Stays, _) => self.give_up(),
+            (Note::Stays, _) => self.fall_back_to_tcp(),
             // Of an attempt that this end has given up.
             (Note::Willing | Note::At(_) | Note::Ready, _) => {}
         }
@@ -266,10 +266,10 @@ impl<Q: Queues> Passage<Q> {
     fn fail(&mut self, why: String) {
         self.failure = Some(why);
         self.notes.push(Note::Stays);
-        self.give_up();
+        self.fall_back_to_tcp();
     }
 
-    fn give_up(&mut self) {
+    fn fall_back_to_tcp(&mut self) {
         if self.sending != Sending::Tcp || self.has_peer_moved || self.has_ended() {
             return self.end();
         }

@@ -167,6 +167,7 @@ fn of_shard(shard: &ShardGauges<'_>) -> ShardNumbers {
         expired: counters.endings.of(Status::Expired),
         invalid: counters.endings.of(Status::Invalid),
         stripes: counters.stripes,
+        stripes_divided: counters.stripes_divided,
         entities_borrowed: counters.entities_borrowed,
         entities_lent: counters.entities_lent,
         copies_matched: shard.copies_matched,

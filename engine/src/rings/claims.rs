@@ -62,7 +62,7 @@ impl Claim {
         drop(taken);
         if let Some(memory) = assize_setup::memory().filter(|memory| all > bytes && all > *memory) {
             let (needed, memory) = (show_bytes(all), show_bytes(memory));
-            tracing::warn!(needed, memory, "the memory runs out before the tables of all rings are full");
+            tracing::warn!(code = %"rings-memory-short", needed, memory, "the memory runs out before the tables of all rings are full");
         }
     }
 

@@ -133,7 +133,7 @@ impl Watched {
                 self.ask(Request::Stop(HANGUP));
             }
             Err(error) => {
-                tracing::error!(ring = %self.claim.ring(), "the ring stays as it is, because its configuration is refused: {error}");
+                tracing::error!(code = %"ring-unchanged", ring = %self.claim.ring(), "the ring stays as it is, because its configuration is refused: {error}");
                 // The operator may mend the cause in another file, and ask again.
                 (self.held, self.modified) = before;
             }
@@ -141,7 +141,7 @@ impl Watched {
     }
 
     fn hold(&mut self) {
-        tracing::warn!(ring = %self.claim.ring(), "a stop file keeps the ring from running");
+        tracing::warn!(code = %"ring-stopped", ring = %self.claim.ring(), "a stop file keeps the ring from running");
         self.start_at = None;
         self.ask(Request::Stop(HANGUP));
     }

@@ -207,7 +207,7 @@ impl Keeper {
     fn tell_if_unreadable(&self) {
         if let Err(error) = &self.archive {
             tracing::error!(
-                ?error,
+                code = %"outcomes-unreadable", ?error,
                 "the stored outcomes cannot be read: nobody can follow them until the next start"
             );
         }

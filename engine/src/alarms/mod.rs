@@ -1,34 +1,42 @@
-//! What a replica's own thread looks at once a second.
+//! What a running replica tells its operator. Each line of the log has a `code`, which stays when its text changes.
+//!
+//! The cores send notices. For all else the replica's own thread looks once a second, with [`Alarms`].
+
+mod disk;
+mod filling;
+mod missing_lanes;
+pub(crate) mod notices;
+mod peers;
+pub(crate) mod security;
+mod tables;
 
 use assize_http::{Bulletin, Passing};
 use assize_wire::EngineVersion;
 
 use crate::boot::Replica;
 use crate::config::Config;
-use crate::disk_alarm::DiskAlarm;
-use crate::entity_alarm::EntityAlarm;
-use crate::gate_watch::GateWatch;
-use crate::key_alarm::KeyAlarm;
-use crate::missing_lanes::MissingLanes;
+use disk::DiskAlarm;
+use missing_lanes::MissingLanes;
+pub(crate) use peers::PeerLog;
+use security::GateWatch;
+use tables::TableAlarm;
 
 /// What the operator and the cores were told.
-pub(crate) struct Lookout {
+pub(crate) struct Alarms {
     pub(crate) lanes: MissingLanes,
     gate: GateWatch,
-    entities: EntityAlarm,
-    keys: KeyAlarm,
+    tables: TableAlarm,
     disk: DiskAlarm,
     bad_certificate: bool,
     stuck: bool,
 }
 
-impl Lookout {
-    pub(crate) fn new(config: &Config, replica: &Replica) -> Lookout {
-        Lookout {
+impl Alarms {
+    pub(crate) fn new(config: &Config, replica: &Replica) -> Alarms {
+        Alarms {
             lanes: MissingLanes::new(config, &replica.layout, replica.list.as_deref()),
             gate: GateWatch::default(),
-            entities: EntityAlarm::default(),
-            keys: KeyAlarm::new(replica.ttl_ns()),
+            tables: TableAlarm::new(),
             disk: DiskAlarm::new(config.data_directory.clone()),
             bad_certificate: false,
             stuck: false,
@@ -38,7 +46,6 @@ impl Lookout {
     /// The replica has another list.
     pub(crate) fn follow(&mut self, config: &Config, replica: &Replica) {
         self.lanes.follow(config, replica.list.as_deref());
-        self.keys.set_ttl(replica.ttl_ns());
     }
 
     pub(crate) fn look(&mut self, replica: &Replica, bulletin: &Bulletin) {
@@ -61,8 +68,7 @@ impl Lookout {
         if std::mem::replace(&mut self.bad_certificate, is_bad) != is_bad {
             replica.note_certificate(is_bad);
         }
-        self.entities.look(&replica.board, bulletin);
-        self.keys.look(&readings, bulletin);
+        self.tables.look(&readings, replica.ttl_ns(), bulletin);
         self.disk.look(&readings, replica.ttl_ns(), bulletin);
         if let Some(kafka) = bulletin.read().kafka {
             replica.release_outcomes(assize_wire::StreamTime(kafka.written_ns));

@@ -25,7 +25,7 @@ impl GateWatch {
         for text in alarms {
             self.raised.entry(text).or_insert_with_key(|text| {
                 self.count += 1;
-                tracing::error!("{text}");
+                tracing::error!(code = %"security", "{text}");
                 bulletin.alarm(text.clone(), Some(Passing::Gate(self.count)));
                 Passing::Gate(self.count)
             });

@@ -35,7 +35,7 @@ impl PeerLog {
                 let connected = self.connected.entry(*peer).or_default();
                 if *connected == self.lanes && members.all.has(*peer) {
                     tracing::warn!(
-                        peer = peer.0,
+                        code = %"peer-lost", peer = peer.0,
                         ?why,
                         "the connection to a replica is lost: it is made again"
                     );
@@ -44,14 +44,14 @@ impl PeerLog {
             }
             PeerNotice::BadEvent { peer, shard } => {
                 tracing::error!(
-                    peer = peer.0,
+                    code = %"peer-bad-bytes", peer = peer.0,
                     shard = shard.0,
                     "a replica sent bytes as an evaluated event which are none"
                 );
             }
             PeerNotice::BadStripe { peer, shard } => {
                 tracing::error!(
-                    peer = peer.0,
+                    code = %"peer-bad-bytes", peer = peer.0,
                     shard = shard.0,
                     "a replica sent bytes as a stripe which are none"
                 );

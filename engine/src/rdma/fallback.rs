@@ -33,7 +33,7 @@ impl Pauses {
 
     pub(crate) fn note_failure(&self, peer: ReplicaId, why: &str) {
         if !matches!(self.peers().insert(peer, Known::FailedAt(Instant::now())), Some(Known::FailedAt(_))) {
-            tracing::warn!(
+            tracing::warn!(code = %"rdma-failed",
                 peer = peer.0,
                 why,
                 "RDMA to a replica failed: TCP takes over, and RDMA is tried each minute"
