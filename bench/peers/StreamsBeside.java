@@ -10,7 +10,6 @@ final class StreamsBeside {
     private final String name, topic;
     private final KafkaProducer<String, String> producer;
     private final KafkaConsumer<String, String> outcomes;
-    private final List<double[]> rounds = new ArrayList<>();
     private final int[] stock = new int[ITEMS];
 
     private StreamsBeside(Site site, String name, String in, String out) {
@@ -48,13 +47,9 @@ final class StreamsBeside {
             for (var side : sides) {
                 double rate = events * 1e9 / side.latencies(events, 0)[events - 1];
                 long[] paced = side.latencies(40_000, 100_000);
-                side.rounds.add(new double[] {rate, paced[20_000] / 1e6, paced[39_600] / 1e6});
-                System.err.printf("%s: %,.0f/s, p50 %.1f ms%n", side.name, rate, paced[20_000] / 1e6);
+                System.out.println(side.name + "\t" + rate + "\t" + paced[20_000] / 1e6 + "\t" + paced[39_600] / 1e6);
             }
         }
-        System.out.println("| | events/s | p50 at 10,000/s | p99 |\n|---|---|---|---|");
-        sides.forEach(side ->
-            System.out.printf("| %s | %,.0f | %.0f ms | %.0f ms |%n", side.name, side.median(0), side.median(1), side.median(2)));
         System.exit(0);
     }
 
@@ -81,9 +76,5 @@ final class StreamsBeside {
         }
         Arrays.sort(latencies);
         return latencies;
-    }
-
-    private double median(int figure) {
-        return rounds.stream().mapToDouble(round -> round[figure]).sorted().toArray()[rounds.size() / 2];
     }
 }

@@ -3,7 +3,6 @@ the replica that serves the page. Nothing may complain meanwhile, and no state m
 
 import argparse
 import pathlib
-import sys
 import tempfile
 import time
 
@@ -92,7 +91,7 @@ def empty(test, cluster):
 
 def running(test, cluster):
     page = test.page
-    cluster.start_load()
+    cluster.start_load("--seconds 600 --rate 1500 --batch 8 --connections 4 --duplicates 3 --workload both")
     page.until(f"{number_of('tile-rate')} > 0", "events a second")
     for tile in ("tile-p50", "tile-p99", "tile-p999"):
         page.until(f"/[µm]?s$/.test({text_of(tile)})", f"{tile} is a time")
@@ -166,7 +165,7 @@ def killed(test, cluster):
 def quarantined(test, cluster):
     page, wrong = test.page, 2
     cluster.kill(wrong)
-    slot = cluster.status(0)["slots"]["published"] + 50
+    slot = cluster.get(0)["slots"]["published"] + 50
     cluster.start(wrong, "--fault", f"wrong-outcome@{slot}")
     page.until(card(wrong, "quarantined"), f"replica {wrong} is shown as quarantined")
     test.banner_spans(f"Replica {wrong} is quarantined")
@@ -254,15 +253,12 @@ def main():
         try:
             test = Test(browser.page(), options.screens)
             with Cluster(options.programs, folder / "three", 3) as cluster:
-                try:
-                    empty(test, cluster)
-                    pure(test)
-                    running(test, cluster)
-                    killed(test, cluster)
-                    quarantined(test, cluster)
-                    lost(test, cluster)
-                except AssertionError as error:
-                    sys.exit(f"{error}\n{cluster.said()}")
+                empty(test, cluster)
+                pure(test)
+                running(test, cluster)
+                killed(test, cluster)
+                quarantined(test, cluster)
+                lost(test, cluster)
             with Cluster(options.programs, folder / "one", 1) as cluster:
                 single(test, cluster)
             with Cluster(options.programs, folder / "closed", 1) as cluster:

@@ -47,12 +47,13 @@ final class Shop {
         return this;
     }
 
-    String configuration() {
-        return """
+    String configuration() throws Exception {
+        return site.example(command("config").get(0), """
             data_directory = "%s"
-            cores = { assignments = [{ cpu = 0, shards = [0, 1] }], pin = false, idle = "park" }
+            cores = { assignments = [{ cpu = 0, shards = [0, 1] }], pin = false }
             listen = { client = "%s", http = "%s" }
             log = { segment_bytes = "16MiB", bytes_max = "2GiB", checkpoint_bytes = "512MiB" }
+            """.formatted(data, site.address(name + "-client"), http())) + """
             [kafka]
             %s
             bad_records = "%s"
@@ -66,7 +67,7 @@ final class Shop {
             positions = "%s"
             %s
             %s
-            """.formatted(data, site.address(name + "-client"), http(), site.plainBrokers(), bad, kafka, in, domain, input, outcomes,
+            """.formatted(site.plainBrokers(), bad, kafka, in, domain, input, outcomes,
                 positions, states == null ? "" : "states = \"" + states + "\"", out);
     }
 

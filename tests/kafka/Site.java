@@ -113,14 +113,16 @@ final class Site {
             """);
         String same = "", peers = joined(3, n -> '"' + address("peer" + n) + '"');
         for (int n = 0; n < 3; n++) {
-            write(n + ".toml", """
+            write(n + ".toml", example(assize("config").get(0), """
                 replica = %d
                 data_directory = "replica%1$d"
                 cores = { assignments = [{ cpu = 0, shards = [0, 1] }], pin = false }
                 listen = { client = "%s", federation = "%s", http = "%s", without_certificate = "loopback" }
                 federation = { replicas = [%s], secret_file = "tls/assize-secret", election_timeout = "1s" }
-                tls.identity = "tls/replica-%1$d.pem"
+                tls.identity = "%s"
                 log = { segment_bytes = "16MiB", bytes_max = "2GiB", checkpoint_bytes = "%s" }
+                """.formatted(n, address("client" + n), address("peer" + n), address("http" + n), peers,
+                    tls ? "tls/replica-" + n + ".pem" : "", checkpoint)) + """
                 [kafka]
                 identity = "tls/kafka.pem"
                 %s
@@ -132,14 +134,18 @@ final class Site {
                 outcomes = "outcomes"
                 positions = "positions"
                 %s
-                """.formatted(n, address("client" + n), address("peer" + n), address("http" + n), peers, checkpoint, kafka, out)
-                .replaceAll(".*identity = .*", tls ? "$0" : ""));
+                """.formatted(kafka, out).replaceAll(".*identity = .*", tls ? "$0" : ""));
             String printed = run(0, assize("format --config " + n + ".toml --replicas 3 --warden-ttl 2s " + same)).strip();
             same = n == 0 ? printed.substring(printed.lastIndexOf("--cluster")) : same;
             start("replica" + n, assize("serve --config " + n + ".toml"));
             commands.put("bridge" + n, assize("kafka serve --config " + n + ".toml"));
         }
         whose("\"leads\":true");
+    }
+
+    /** The program's example configuration with these changes, as every script has it. */
+    String example(String program, String changes) throws Exception {
+        return run(0, List.of("python3", Path.of("tests/launcher/configuration.py").toAbsolutePath().toString(), program, changes));
     }
 
     String plainBrokers() {

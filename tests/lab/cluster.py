@@ -11,13 +11,13 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+from launcher.replicas import Replicas
+
 BIN = Path(os.environ["ASSIZE_BIN"]).resolve()
 OLD = Path(os.environ["ASSIZE_OLD"]).resolve() if os.environ.get("ASSIZE_OLD") else None
 PMEM = Path("/pmem")
 FOLDER = Path("/disk/cluster")
 PATIENCE_S = 120
-AGREED = ["--replicas", "3", "--warden-capacity", "400000", "--entity-capacity", "20000", "--cluster", "c" * 32]
-SEEDS = ["--routing-seed", "1" * 16, "--body-seed", "2" * 16]
 OPERATOR = ["--http", "127.0.0.1:7600,127.0.0.1:7601", "--identity", f"{FOLDER}/tls/operator.pem"]
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -70,64 +70,40 @@ def wait_for_links(links: dict[int, int]) -> None:
     )
 
 
-class Cluster:
+class Cluster(Replicas):
     """Replicas with the device that `devices` names for each; "" is TCP. The first three found it."""
 
     def __init__(self, devices: Sequence[str], tls: bool, old: int | None) -> None:
-        self.devices, self.tls, self.old = devices, tls, old
-        self.journals = True
-        self.processes: list[subprocess.Popen[bytes]] = []
-        self.replicas: dict[int, subprocess.Popen[bytes]] = {}
+        log = 'log = { segment_bytes = "16MiB", bytes_max = "256MiB", checkpoint_bytes = "64MiB" }'
+        super().__init__(BIN, FOLDER, log, 'listen.without_certificate = "loopback"')
+        self.devices, self.tls, self.journals = devices, tls, True
+        self.old = [] if old is None else [old]
+        # The earlier release must run what is in force.
+        self.changes += ["logic.inventory = 2"] if self.old else []
 
-    def configure(self, replica: int, is_old: bool = False) -> Path:
-        peers = [f"127.0.0.1:{7500 + 10 * peer}" for peer in range(3 if replica < 3 else 0)]
-        text = f"""
-            replica = {replica}
-            data_directory = "{FOLDER}/data-{replica}"
-            failure_domain = "host-{replica}"
-            [cores]
-            pin = false
-            [listen]
-            client = "127.0.0.1:{7400 + 10 * replica}"
-            federation = "127.0.0.1:{7500 + 10 * replica}"
-            http = "127.0.0.1:{7600 + replica}"
-            without_certificate = "loopback"
-            [log]
-            segment_bytes = "16MiB"
-            bytes_max = "256MiB"
-            checkpoint_bytes = "64MiB"
-        """
-        if self.journals and not is_old:
-            text += f'journal_directory = "{PMEM}/replica-{replica}"\njournal_bytes = "4MiB"\n'
+    def port(self, at: int, kind: str = "http") -> int:
+        """The lab is a machine of its own, so they are fixed."""
+        return {"client": 7400 + 10 * at, "federation": 7500 + 10 * at, "http": 7600 + at}[kind]
+
+    def program_of(self, at: int) -> Path:
+        return (OLD if OLD and at in self.old else BIN) / "assize"
+
+    def changes_of(self, at: int) -> list[str]:
+        changes = list(self.changes)
         if self.tls:
-            text += f'[tls]\nidentity = "{FOLDER}/tls/replica-{replica}.pem"\naccess = "{FOLDER}/tls/access.toml"\n'
-        text += f'[federation]\nreplicas = {json.dumps(peers)}\nsecret_file = "{FOLDER}/tls/assize-secret"\n'
-        if self.devices[replica] and not is_old:
-            text += f'transport = "rdma"\nrdma_device = "{self.devices[replica]}"\nrdma_gid_index = 1\n'
-        path = FOLDER / f"replica-{replica}.toml"
-        path.write_text(text)
-        return path
+            changes += [f'tls = {{ identity = "{FOLDER}/tls/replica-{at}.pem", access = "{FOLDER}/tls/access.toml" }}']
+        if self.journals and at not in self.old:
+            changes += [f'log = {{ journal_directory = "{PMEM}/replica-{at}", journal_bytes = "4MiB" }}']
+        if self.devices[at] and at not in self.old:
+            changes += [f'federation = {{ transport = "rdma", rdma_device = "{self.devices[at]}", rdma_gid_index = 1 }}']
+        return changes
 
-    def found(self) -> None:
-        hosts = ",".join(f"{replica}=127.0.0.1" for replica in range(len(self.devices)))
-        run(BIN / "assize", "certificates", FOLDER / "tls", "--replicas", hosts)
+    def format(self, options: str = "") -> None:
+        self.command("certificates", "tls", "--replicas", ",".join(f"{at}=127.0.0.1" for at in range(len(self.devices))))
         # An upgrade begins with directories of the earlier release.
-        programs = OLD if OLD and self.old is not None else BIN
-        for replica in range(3):
-            run(programs / "assize", "format", "--config", self.configure(replica, programs != BIN), *AGREED, *SEEDS)
-        for replica in range(3):
-            self.start(replica)
-        until("all are ready", lambda: all(ask(replica, "/readyz") for replica in range(3)))
-
-    def spawn(self, name: str, *command: Word) -> subprocess.Popen[bytes]:
-        with (FOLDER / f"{name}.log").open("ab") as log:
-            self.processes.append(subprocess.Popen(command, stdout=log, stderr=log))
-        return self.processes[-1]
-
-    def start(self, replica: int) -> None:
-        is_old = replica == self.old
-        program, config = (OLD if OLD and is_old else BIN) / "assize", self.configure(replica, is_old)
-        self.replicas[replica] = self.spawn(f"replica-{replica}", program, "serve", "--config", config)
+        old, self.old = self.old, [0, 1, 2] if self.old else []
+        super().format(options)
+        self.old = old
 
     def lines(self, replica: int, text: str) -> list[str]:
         return [line for line in (FOLDER / f"replica-{replica}.log").read_text().splitlines() if text in line]
@@ -166,7 +142,7 @@ class Cluster:
         until("all are level", lambda: min(map(slot, members)) >= reached)
 
     def stop(self) -> None:
-        for replica, process in self.replicas.items():
+        for replica, process in self.running.items():
             if process.poll() is None:
                 process.terminate()
                 expect(process.wait(PATIENCE_S) == 0, f"replica {replica} did not stop in good order")
@@ -174,20 +150,11 @@ class Cluster:
 
 @contextmanager
 def prepared(*devices: str, tls: bool = True, old: int | None = None) -> Iterator[Cluster]:
-    FOLDER.mkdir()
-    it = Cluster(devices, tls, old)
     try:
-        yield it
-        it.stop()
-    except BaseException:
-        for log in sorted(FOLDER.glob("*.log")):
-            lines = [line for line in log.read_text().splitlines() if not re.search('"login"|leader is|leads', line)]
-            print(f"--- {log.name}", *lines[-20:], sep="\n")
-        raise
+        with Cluster(devices, tls, old) as it:
+            yield it
+            it.stop()
     finally:
-        for process in it.processes:
-            process.kill()
-            process.wait()
         for folder in [FOLDER, *PMEM.glob("replica-*")]:
             shutil.rmtree(folder)
 
@@ -196,5 +163,5 @@ def prepared(*devices: str, tls: bool = True, old: int | None = None) -> Iterato
 def cluster(*devices: str, tls: bool = True, old: int | None = None, journals: bool = True) -> Iterator[Cluster]:
     with prepared(*devices, tls=tls, old=old) as it:
         it.journals = journals
-        it.found()
+        it.found("--warden-capacity 400000 --entity-capacity 20000")
         yield it

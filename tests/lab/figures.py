@@ -38,7 +38,7 @@ def measure(it: Cluster) -> list[float]:
     with it.load(4, *one_by_one):
         pass
     latency = json.loads(report.read_text())["latency_us"]
-    threads = [task.name for process in it.replicas.values() for task in Path(f"/proc/{process.pid}/task").iterdir()]
+    threads = [task.name for process in it.running.values() for task in Path(f"/proc/{process.pid}/task").iterdir()]
     (TRACING / "set_event_pid").write_text(" ".join(threads))
     switch = TRACING / "events/raw_syscalls/sys_enter/enable"
     switch.write_text("1")

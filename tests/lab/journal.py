@@ -27,8 +27,6 @@ from cluster import (
 def dax() -> None:
     """The doctor accepts persistent memory, and a start on the disk says what is missing."""
     with prepared("", tls=False) as it:
-        (FOLDER / "tls").mkdir()
-        run(BIN / "assize", "secret", FOLDER / "tls/assize-secret")
         config = it.configure(0)
         said = run(BIN / "assize", "doctor", "--config", config)
         expect("✓ journals" in said, said)
@@ -55,10 +53,10 @@ def kills() -> None:
 
         for _ in range(5):
             with it.load(6):
-                for process in it.replicas.values():
+                for process in it.running.values():
                     process.kill()
                 for replica in range(3):
-                    it.replicas[replica].wait()
+                    it.running[replica].wait()
                     it.start(replica)
             if found():
                 break
@@ -86,8 +84,8 @@ def deleted() -> None:
     with cluster("rxe0", "rxe1", "rxe0") as it:
         config = it.configure(2)
         with it.load(10):
-            it.replicas[2].kill()
-            it.replicas[2].wait()
+            it.running[2].kill()
+            it.running[2].wait()
             next(Path(PMEM, "replica-2").iterdir()).unlink()
             said = run(BIN / "assize", "serve", "--config", config, code=4)
             expect("is missing" in said and "lost disk" in said, said)
@@ -96,7 +94,7 @@ def deleted() -> None:
         it.start(2)
         until("it votes again", lambda: bool(ask(2, "/readyz")))
         # Now every answer needs it.
-        it.replicas[1].kill()
+        it.running[1].kill()
         it.serves(0, 2)
 
 
@@ -105,16 +103,17 @@ def back() -> None:
     assert OLD
     with cluster("rxe0", "", "rxe1", old=1) as it:
         it.serves(0, 1, 2)
-        it.replicas[2].kill()
-        it.replicas[2].wait()
-        said = run(OLD / "assize", "serve", "--config", it.configure(2, is_old=True), code=2)
+        it.running[2].kill()
+        it.running[2].wait()
+        it.old = [2]
+        said = run(OLD / "assize", "serve", "--config", it.configure(2), code=2)
         expect("layout version 3" in said, said)
-        it.journals = False
+        it.journals, it.old = False, []
         it.start(2)
         until("it is ready", lambda: bool(ask(2, "/readyz")))
-        it.replicas[2].terminate()
-        expect(it.replicas[2].wait(PATIENCE_S) == 0, "it did not stop in good order")
-        it.old = 2
+        it.running[2].terminate()
+        expect(it.running[2].wait(PATIENCE_S) == 0, "it did not stop in good order")
+        it.old = [2]
         it.start(2)
         until("the earlier release is ready", lambda: bool(ask(2, "/readyz")))
         it.serves(0, 1, 2)

@@ -45,8 +45,6 @@ def cable(*fault: str) -> Iterator[None]:
 def doctor() -> None:
     """The doctor names what is missing."""
     with prepared("rxe0", "mlx5_9", tls=False) as it:
-        (FOLDER / "tls").mkdir()
-        run(BIN / "assize", "secret", FOLDER / "tls/assize-secret")
         good, missing = it.configure(0), it.configure(1)
         said = run(BIN / "assize", "doctor", "--config", good)
         expect("GID 1 is ::ffff:10.0.0.1" in said and "links may lock" in said, said)
@@ -68,7 +66,7 @@ def carries(tls: bool) -> None:
         expect(sent > 1 << 20, f"RDMA carried only {sent} bytes")
         expect(not any(it.lines(replica, FAILED) or it.lines(replica, LOST) for replica in range(3)), "a link ended")
         with it.load(10):
-            it.replicas[2].kill()
+            it.running[2].kill()
             wait_for_links({0: 2, 1: 2})
             it.start(2)
         wait_for_links({0: 4, 1: 4, 2: 4})
@@ -155,7 +153,7 @@ def members() -> None:
             run(control, "members", "replace", "2", "127.0.0.1:7530", *OPERATOR)
             run(control, "join", "--config", it.configure(3), "--agreed", agreed, *OPERATOR)
             it.start(3)
-        expect(it.replicas[2].wait(PATIENCE_S) == 8, "the old machine did not hear that it was removed")
+        expect(it.running[2].wait(PATIENCE_S) == 8, "the old machine did not hear that it was removed")
         wait_for_links({0: 4, 1: 4, 3: 4})
         it.serves(0, 1, 3)
 
@@ -168,7 +166,7 @@ def beside_tcp(it: Cluster) -> None:
     troubles = [it.lines(replica, text) for replica in range(3) for text in (FAILED, LOST, "was refused")]
     expect(not any(troubles), f"they said {troubles}")
     # Now every answer needs it.
-    it.replicas[2].kill()
+    it.running[2].kill()
     it.serves(0, 1)
 
 

@@ -87,10 +87,8 @@ fn h3_a_shortage_of_files_is_named_and_is_no_damage() {
 #[test]
 fn h7_neither_sighup_nor_missing_rdma_keeps_a_replica_from_serving() {
     let site = Site::formatted(Settings::small());
-    let command = site.command("serve");
-    let rdma = "[federation]\ntransport = 'rdma'\nrdma_device = 'no_such_card'\n";
-    std::fs::write(site.config(), site.config_text().replace("[federation]\n", rdma)).unwrap();
-    let mut engine = Engine::start(command);
+    site.more.replace("[federation]\ntransport = 'rdma'\nrdma_device = 'no_such_card'\n".to_owned());
+    let mut engine = site.start();
     engine.wait_until_said("links stay on TCP", 1);
     engine.signal("HUP");
     assert_eq!(post(&engine, None, &adjust_body(1, 1)).status, 200);

@@ -8,6 +8,7 @@ use std::process::{Command, Output};
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 use tempfile::TempDir;
+use toml::{Table, Value};
 
 use crate::engine::Engine;
 
@@ -204,7 +205,7 @@ impl Site {
         self.folder.path().join("data")
     }
 
-    /// The configuration's text.
+    /// The example configuration, with what this site changes.
     pub(crate) fn config_text(&self) -> String {
         let Settings {
             cores,
@@ -243,7 +244,7 @@ impl Site {
                 .get()
                 .map(|who| format!("without_certificate = {who:?}\n"))
                 .unwrap_or_default();
-        format!(
+        let own = format!(
             "{replica}data_directory = {data:?}\n\
              [cores]\nassignments = [{assignments}]\npin = false\n{control}\
              [listen]\nclient = \"{host}:{port}\"\nhttp = \"{host}:{http_port}\"\n{listen}\
@@ -252,12 +253,24 @@ impl Site {
              connections_max = {connections_max}\ncredit_events = {credit_events}\n\
              [log]\nsegment_bytes = {segment_bytes:?}\nbytes_max = {bytes_max:?}\nsegments_ahead = {segments_ahead}\n\
              checkpoint_bytes = {checkpoint_bytes:?}\n{log}\n\
-             [rehearsal]\nallow_faults = {allow_faults}\nvolatile_journals = {volatile_journals}\n{logic}[http]\n{http}\n{more}",
-            more = self.more.borrow(),
+             [rehearsal]\nallow_faults = {allow_faults}\nvolatile_journals = {volatile_journals}\n{logic}[http]\n{http}",
             data = self.data(),
             assignments = assignments.join(", "),
-        )
+        );
+        example_with(&[&own, &self.more.borrow()])
     }
+}
+
+/// Each change is TOML. Its keys replace those before it.
+fn example_with(changes: &[&str]) -> String {
+    let mut whole: Table = assize::config::EXAMPLE.parse().expect("the example");
+    for (name, value) in changes.iter().flat_map(|change| change.parse::<Table>().expect(change)) {
+        match (whole.get_mut(&name), value) {
+            (Some(Value::Table(section)), Value::Table(keys)) => section.extend(keys),
+            (_, value) => drop(whole.insert(name, value)),
+        }
+    }
+    whole.to_string()
 }
 
 impl Peers {

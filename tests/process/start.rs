@@ -69,7 +69,11 @@ fn a_start_gives_up_what_an_interrupted_backup_kept() {
 #[test]
 fn a_configuration_that_cannot_be_is_refused_with_its_line() {
     let site = Site::formatted(Settings::small());
-    let good = site.config_text();
+    let good = format!(
+        "data_directory = {:?}\n[cores]\nassignments = [{{ cpu = 0, shards = [0] }}]\npin = false\n\
+         [listen]\nclient = \"127.0.0.1:0\"\n[log]\nbytes_max = \"1GiB\"\n",
+        site.data()
+    );
     let cases: [(&str, String, &[&str]); 7] = [
         ("an unknown key", format!("replicas = 3\n{good}"), &["replica.toml:1", "replicas"]),
         ("another type", good.replace("pin = false", "pin = 7"), &["replica.toml:4", "pin"]),
@@ -80,7 +84,7 @@ fn a_configuration_that_cannot_be_is_refused_with_its_line() {
             good.replace("cpu = 0", "cpu = 999").replace("false", "true"),
             &["replica.toml:3", "999"],
         ),
-        ("a size without sense", good.replace("\"1GiB\"", "\"much\""), &["replica.toml:19", "bytes_max"]),
+        ("a size without sense", good.replace("\"1GiB\"", "\"much\""), &["replica.toml:8", "bytes_max"]),
         ("an address without sense", good.replace("127.0.0.1:0", "nowhere"), &["replica.toml:6", "nowhere"]),
     ];
     for (what, text, words) in cases {

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Only the Redis clients. bench/clients/run copies them, and compiles Callers.java by itself. -->
+<!-- Only the Redis clients. bench/run callers copies them, and compiles Callers.java by itself. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>assize</groupId>

@@ -1,4 +1,4 @@
-//! `board`: what writing to the board costs a core, for counting under callgrind (`bench/board` does that and prints
+//! `board`: what writing to the board costs a core, for counting under callgrind (`bench/run board` does that and prints
 //! the table): a write of all its numbers, and the record of a stripe that was published.
 
 use std::hint::black_box;

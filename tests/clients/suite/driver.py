@@ -7,8 +7,8 @@ import threading
 from contextlib import suppress
 from pathlib import Path
 
-from . import processes
-from .checks import PATIENCE_S, Failure, Json, brief, equal, require
+from launcher import processes
+from launcher.checks import PATIENCE_S, Failure, Json, brief, equal, require
 
 
 class Driver:

@@ -4,7 +4,8 @@ import itertools
 import json
 import threading
 
-from .checks import PATIENCE_S, require
+from launcher.checks import PATIENCE_S, require
+
 from .proxy import Exchange, Reply, Rule
 
 STRANGER = Reply(404, {"content-type": "text/html"}, b"<h1>Not Found</h1>")

@@ -13,10 +13,11 @@ from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import TypeVar
 
-from . import processes
+from launcher import processes
+from launcher.checks import Failure
+
 from .cases import LANES, load
 from .cases.retries import lost_answers
-from .checks import Failure
 from .cluster import Cluster, Programs, Shape, running
 from .trial import INSTALL_LIMIT_S, TOP, Case, Client, Meeting, Trial
 

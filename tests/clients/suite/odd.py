@@ -2,7 +2,8 @@
 
 import json
 
-from .checks import Json, equal
+from launcher.checks import Json, equal
+
 from .proxy import Exchange, Reply
 
 WIDE = 2**63 + 1

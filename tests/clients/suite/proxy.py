@@ -15,7 +15,8 @@ from http.server import BaseHTTPRequestHandler
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
-from .checks import PATIENCE_S, Failure, Json
+from launcher.checks import PATIENCE_S, Failure, Json
+
 from .cluster import HOST, Cluster
 
 # These describe one connection, so a proxy does not pass them on.

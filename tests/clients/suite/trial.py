@@ -8,7 +8,8 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from .checks import PATIENCE_S, Failure, Json, equal, has, require
+from launcher.checks import PATIENCE_S, Failure, Json, equal, has, require
+
 from .cluster import Cluster, Shape, running
 from .driver import Driver
 from .proxy import Proxy
@@ -102,7 +103,7 @@ class Trial:
         return self._proxies[-1]
 
     def own_replica(self, *, tls: bool) -> AbstractContextManager[Cluster]:
-        return running(self.cluster.programs, Shape(replicas=1, shards=1, tls=tls), self.cluster.folder / self.name())
+        return running(self.cluster.built, Shape(replicas=1, shards=1, tls=tls), self.cluster.folder / self.name())
 
     def start(self, client: Client) -> Driver:
         self._drivers.append(Driver(client.driver, self.log()))

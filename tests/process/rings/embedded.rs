@@ -14,8 +14,8 @@ use crate::site::{Settings, Site};
 fn a_program_starts_stops_and_waits_for_each_ring_by_itself() {
     let domains = Arc::new(assize_client::bundled_domains());
     let start = |site: &Site| {
-        let config = site.config_text() + "[logging]\nlevel = \"error\"\n";
-        std::fs::write(site.config(), config).expect("writing the configuration");
+        site.more.replace("[logging]\nlevel = \"error\"\n".to_owned());
+        std::fs::write(site.config(), site.config_text()).expect("writing the configuration");
         Ring::start(site.config(), Arc::clone(&domains))
     };
     let (first, second) = (single(), Site::formatted(Settings::small()));

@@ -25,8 +25,8 @@ fn a_start_refuses_what_rings_cannot_share_and_starts_none_of_them() {
             &*format!("port {next_port}, which the ring"),
         ),
         (data.to_str().unwrap(), link.to_str().unwrap(), "a directory that no other ring has"),
-        ("pin = false", "pin = false\nidle = \"spin\"", "spins on every CPU"),
-        ("[http]", "[logging]\nformat = \"json\"\n[http]", "all rings of a process write one log"),
+        ("idle = \"park\"", "idle = \"spin\"", "spins on every CPU"),
+        ("format = \"text\"", "format = \"json\"", "all rings of a process write one log"),
     ] {
         let command = serve(&[&first, &second]);
         edit(&second, from, to);

@@ -2,7 +2,8 @@
 
 import random
 
-from ..checks import Json, applied, brief, equal, has, require
+from launcher.checks import Json, applied, brief, equal, has, require
+
 from ..proxy import Exchange, Reply
 from ..trial import Trial, bank, deposit, transfer
 

@@ -1,6 +1,7 @@
 """Once a copy of an event may have left, only the log ends the doubt."""
 
-from ..checks import Json, applied, equal, has, require, wait_until
+from launcher.checks import Json, applied, equal, has, require, wait_until
+
 from ..driver import Driver
 from ..faults import after_effect, end_each_as, lose_answer, on_events, refuse
 from ..proxy import Exchange, Rule

@@ -3,7 +3,8 @@
 import json
 from datetime import datetime, timedelta
 
-from ..checks import Failure, applied, equal, has, require, wait_until
+from launcher.checks import Failure, applied, equal, has, require, wait_until
+
 from ..driver import Driver
 from ..proxy import Exchange, Reply
 from ..trial import Trial, bank, deposit

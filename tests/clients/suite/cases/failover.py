@@ -3,7 +3,8 @@
 import json
 import threading
 
-from ..checks import PATIENCE_S, applied, equal, has, require, wait_until
+from launcher.checks import PATIENCE_S, applied, equal, has, require, wait_until
+
 from ..faults import STRANGER, Gate, at_first_door, lose_answer, lose_request, on_events, refuse
 from ..proxy import Exchange, Reply, Rule
 from ..trial import Trial, deposit

@@ -5,7 +5,8 @@ import gzip
 import itertools
 from pathlib import Path
 
-from ..checks import PATIENCE_S, Failure, Json, applied, equal, has, require
+from launcher.checks import PATIENCE_S, Failure, Json, applied, equal, has, require
+
 from ..cluster import Shape
 from ..faults import Gate, lose_answer, on_events
 from ..proxy import Exchange

@@ -3,7 +3,8 @@
 import threading
 import time
 
-from ..checks import PATIENCE_S, applied, equal, has, require, wait_until
+from launcher.checks import PATIENCE_S, applied, equal, has, require, wait_until
+
 from ..driver import Driver
 from ..faults import STRANGER, at_door, lose_request
 from ..proxy import Exchange, Proxy, Rule

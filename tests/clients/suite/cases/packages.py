@@ -6,8 +6,10 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from .. import odd, processes
-from ..checks import PATIENCE_S, applied, equal, require
+from launcher import processes
+from launcher.checks import PATIENCE_S, applied, equal, require
+
+from .. import odd
 from ..trial import INSTALL_LIMIT_S, TOP, Client, Trial, deposit
 
 DOMAINS = ["inventory", "telemetry", "bank", "post", "odd"]
@@ -23,7 +25,7 @@ def _build_programs(trial: Trial) -> Path:
     for domain in DOMAINS:
         log = trial.log()
         generate = ["generate", client.language, domain, "--http", trial.proxy.urls[0], "--timeout", str(PATIENCE_S), "--json"]
-        processes.run([trial.cluster.ctl, *generate], log, PATIENCE_S)
+        processes.run([trial.cluster.built.ctl, *generate], log, PATIENCE_S)
         generated = json.loads(log.read_text(encoding="utf-8"))
         (client.folder / "types" / generated["file"]).write_text(generated["source"], encoding="utf-8")
     processes.run([client.script, "programs", client.folder], trial.log(), INSTALL_LIMIT_S)

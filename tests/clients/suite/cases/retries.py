@@ -1,6 +1,7 @@
 """A request fails on its way, and the client's retry leads to exactly one effect."""
 
-from ..checks import applied, equal, has, require
+from launcher.checks import applied, equal, has, require
+
 from ..faults import after_effect, end_each_as, lose_answer, lose_request, on_events, problem, refuse
 from ..proxy import Exchange, Reply, Rule
 from ..trial import Trial, deposit

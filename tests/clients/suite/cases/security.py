@@ -4,8 +4,9 @@ import socket
 import threading
 from contextlib import suppress
 
-from .. import processes
-from ..checks import PATIENCE_S, Json, applied, equal, has, require
+from launcher import processes
+from launcher.checks import PATIENCE_S, Json, applied, equal, has, require
+
 from ..cluster import HOST
 from ..trial import Trial, deposit
 

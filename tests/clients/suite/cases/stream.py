@@ -5,7 +5,8 @@ import re
 import time
 from collections import deque
 
-from ..checks import Json, applied, equal, has, require, wait_until
+from launcher.checks import Json, applied, equal, has, require, wait_until
+
 from ..faults import problem, refuse
 from ..proxy import Exchange, Reply, Rule
 from ..trial import Trial, bank, deposit

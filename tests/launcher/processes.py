@@ -1,5 +1,6 @@
-"""Starts the suite's processes, and ends all that are left when the suite ends."""
+"""Starts a script's processes, and ends all that are left when it ends."""
 
+import atexit
 import os
 import signal
 import subprocess
@@ -20,7 +21,7 @@ _ending = threading.Event()
 def start(words: Sequence[str | Path], log: Path, *, piped: bool = False, group: bool = True) -> Process:
     """Runs in the log's folder. A script needs a `group` of its own, so that its children end with it."""
     with _lock, open(log, "ab") as file:
-        require(not _ending.is_set(), "the suite is ending")
+        require(not _ending.is_set(), "the script is ending")
         try:
             process = subprocess.Popen(
                 words,
@@ -45,6 +46,7 @@ def end(process: Process) -> None:
     process.wait()
 
 
+@atexit.register
 def end_all() -> None:
     with _lock:
         _ending.set()
@@ -62,6 +64,14 @@ def run(words: Sequence[str | Path], log: Path, limit_s: float) -> None:
         raise Failure(f"{command} did not end within {limit_s} s\n{tail(log)}") from None
     finally:
         end(process)
+
+
+def output(words: Sequence[object], folder: Path | None = None, given: bytes = b"") -> str:
+    """What a command prints, which must exit with 0."""
+    ended = subprocess.run(list(map(str, words)), cwd=folder, input=given, capture_output=True, check=False)
+    said = (ended.stdout[-1500:] + ended.stderr[-1500:]).decode(errors="replace")
+    require(ended.returncode == 0, f"{' '.join(map(str, words))} exited with {ended.returncode}\n{said}")
+    return ended.stdout.decode()
 
 
 def tail(log: Path) -> str:

@@ -44,8 +44,10 @@ def applied(what: str, ending: Json) -> None:
     has(what, ending, ending="answer", applied=True)
 
 
-def wait_until(what: str, is_so: Callable[[], object]) -> None:
-    limit = time.monotonic() + PATIENCE_S
+def wait_until(what: str, is_so: Callable[[], object], patience_s: float = PATIENCE_S) -> None:
+    began = time.monotonic()
     while not is_so():
-        require(time.monotonic() < limit, f"waited {PATIENCE_S} s in vain until {what}")
-        time.sleep(0.03)
+        waited = time.monotonic() - began
+        require(waited < patience_s, f"waited {patience_s} s in vain until {what}")
+        # Asking takes CPU time from the replicas, so a long wait asks less often.
+        time.sleep(min(0.03 + waited / 50, 0.5))

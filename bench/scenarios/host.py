@@ -1,0 +1,73 @@
+"""What a record says of the machine, and control groups that make it a smaller one."""
+
+import os
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from launcher.checks import Json, require
+from launcher.processes import output
+
+from .round import CPUS, TOP
+
+GROUPS = Path("/sys/fs/cgroup")
+
+
+def describe(folder: Path) -> Json:
+    cache = disk_of(folder) / "queue/write_cache"
+    return {
+        "commit": output(["git", "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*"], TOP).strip(),
+        "cpu": "".join(re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())[:1]),
+        "cpus": len(CPUS),
+        "kernel": os.uname().release,
+        "filesystem": output(["stat", "-f", "-c", "%T", folder]).strip(),
+        "write_cache": cache.read_text().strip() if cache.exists() else "unknown",
+    }
+
+
+def ticks() -> tuple[int, int]:
+    """Of CPU time so far: those that the hypervisor stole, and all."""
+    counts = [int(word) for word in Path("/proc/stat").read_text().split()[1:9]]
+    return counts[7], sum(counts)
+
+
+def disk_of(folder: Path) -> Path:
+    """The kernel takes limits for whole disks only, so a partition stands for its disk."""
+    number = folder.stat().st_dev
+    device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").resolve()
+    return device.parent if (device / "partition").exists() else device
+
+
+@contextmanager
+def control_group(first: dict[str, str], second: dict[str, str]) -> Iterator[Path]:
+    """A group with these files, by the version of control groups. Whoever writes a pid into the path moves it there."""
+    require(os.geteuid() == 0, "only root can set this limit")
+    is_first = not (GROUPS / "cgroup.controllers").exists()
+    files = first if is_first else second
+    controller = next(iter(files)).split(".")[0]
+    own = re.findall(rf"\d+:{controller if is_first else ''}:/(.*)", Path("/proc/self/cgroup").read_text())[0]
+    home = GROUPS / (controller if is_first else "") / own
+    if not is_first:
+        (GROUPS / "cgroup.subtree_control").write_text(f"+{controller}")
+    # Under version 2 a group that has processes can have no limited children.
+    group = (home if is_first else GROUPS) / f"assize-{controller}-{os.getpid()}"
+    group.mkdir()
+    try:
+        for name, value in files.items():
+            (group / name).write_text(value)
+        yield group / "cgroup.procs"
+    finally:
+        for pid in (group / "cgroup.procs").read_text().split():
+            (home / "cgroup.procs").write_text(pid)
+        group.rmdir()
+
+
+@contextmanager
+def slow_disk(folder: Path, megabytes: int) -> Iterator[None]:
+    """Limits the direct writes of this process and its children."""
+    require(disk_of(folder).exists(), f"{folder} is on no disk that can be limited")
+    disk, rate = (disk_of(folder) / "dev").read_text().strip(), megabytes * 10**6
+    with control_group({"blkio.throttle.write_bps_device": f"{disk} {rate}"}, {"io.max": f"{disk} wbps={rate}"}) as members:
+        members.write_text(str(os.getpid()))
+        yield
