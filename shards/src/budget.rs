@@ -84,7 +84,7 @@ impl Budget {
     /// that wait to be written.
     #[must_use]
     pub fn entity_bytes(state_bytes_max: usize) -> u64 {
-        (crate::registrar::record_bytes(state_bytes_max) + 20 + (ENTITY_HEAD_BYTES + state_bytes_max) / 4)
+        (crate::lsm::memtable::record_bytes(state_bytes_max) + 20 + (ENTITY_HEAD_BYTES + state_bytes_max) / 4)
             as u64
     }
 }

@@ -8,57 +8,40 @@ use assize_wire::source::words;
 use assize_wire::version::ENGINE;
 use assize_wire::{EntityId, List, StreamTime};
 
-use crate::Shard;
-use crate::warden::KeyLifetime;
+use crate::budget::Budget;
+use crate::warden::{KeyLifetime, Warden};
 
-impl Shard {
+/// What the last list that was examined says. The Warden keeps what it says of keys.
+#[derive(Default)]
+pub(crate) struct Parameters {
+    /// It counts once the list's slot is finished. None before the first list.
+    pub(crate) entity_capacity: Option<u32>,
+}
+
+impl Parameters {
     /// The slot of a list was examined, and none above it.
-    pub(crate) fn take_parameters(&mut self, list: &List, time: StreamTime) {
-        self.warden.change_ttl(list.parameters.ttl_ns, time);
-        self.warden.raise_capacity(list.parameters.warden_capacity);
-        self.listed_entity_capacity = Some(list.parameters.entity_capacity);
+    pub(crate) fn handle_list(&mut self, list: &List, time: StreamTime, warden: &mut Warden) {
+        warden.change_ttl(list.parameters.ttl_ns, time);
+        warden.raise_capacity(list.parameters.warden_capacity);
+        self.entity_capacity = Some(list.parameters.entity_capacity);
     }
 
-    /// What a checkpoint stores beside the domains' entities: the sources, and the parameters once a list has come.
-    pub(crate) fn engine_entities(&self) -> Vec<Vec<u8>> {
-        let mut saved = self.sources.saved();
-        if let Some(entities) = self.listed_entity_capacity {
-            let KeyLifetime { ttl_ns, kept_ns, kept_until } = self.warden.lifetime();
-            let state = [ttl_ns, kept_ns, kept_until.0, self.warden.capacity(), entities.into()]
-                .map(u64::to_le_bytes);
-            let mut bytes = Vec::new();
-            SavedEntity { domain: ENGINE, id: PARAMETERS, state: state.as_flattened() }.encode(&mut bytes);
-            saved.push(bytes);
-        }
-        saved
+    /// The entity that a checkpoint stores, once a list has come.
+    pub(crate) fn saved(&self, warden: &Warden) -> Option<Vec<u8>> {
+        let entities = self.entity_capacity?;
+        let KeyLifetime { ttl_ns, kept_ns, kept_until } = warden.lifetime();
+        let state = [ttl_ns, kept_ns, kept_until.0, warden.capacity(), entities.into()].map(u64::to_le_bytes);
+        let mut bytes = Vec::new();
+        SavedEntity { domain: ENGINE, id: PARAMETERS, state: state.as_flattened() }.encode(&mut bytes);
+        Some(bytes)
     }
 
-    /// Takes one of [`Shard::engine_entities`] back. False if it is none, or is there already.
-    pub(crate) fn restore_engine_entity(&mut self, id: EntityId, state: &[u8]) -> bool {
-        if id != PARAMETERS {
-            return self.sources.restore(id, state);
-        }
+    /// Takes that entity back. False if it is none, or is there already.
+    pub(crate) fn restore(&mut self, state: &[u8], warden: &mut Warden, budget: &Budget) -> bool {
         let Some(([ttl_ns, kept_ns, kept_until, keys, entities], [])) = words(state) else { return false };
-        self.warden.restore_lifetime(KeyLifetime { ttl_ns, kept_ns, kept_until: StreamTime(kept_until) });
-        self.warden.restore_capacity(&self.budget, keys as u32);
-        self.entity_capacity = self.entity_capacity.max(entities);
-        self.listed_entity_capacity.replace(entities as u32).is_none()
-    }
-
-    /// Raises the capacities for a checkpoint that founds another cluster. Only a restore may: all replicas must do it
-    /// at one slot.
-    pub fn raise_capacities(&mut self, keys: u32, entities: u32) {
-        self.raise_entity_capacity(entities.into());
-        if let Some(listed) = &mut self.listed_entity_capacity {
-            *listed = entities.max(*listed);
-            self.warden.raise_capacity(keys);
-        }
-    }
-
-    /// How long keys live after the last slot that was examined.
-    #[must_use]
-    pub fn key_lifetime(&self) -> KeyLifetime {
-        self.warden.lifetime()
+        warden.restore_lifetime(KeyLifetime { ttl_ns, kept_ns, kept_until: StreamTime(kept_until) });
+        warden.restore_capacity(budget, keys as u32);
+        self.entity_capacity.replace(entities as u32).is_none()
     }
 }
 

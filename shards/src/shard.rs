@@ -7,7 +7,7 @@
 //! 3. *running*: the own stripe runs on the rows that it was granted, whole or in groups, and gives them back.
 //! 4. *composed*: its outcomes and their digest are put together; own stripes do so in slot order.
 //!
-//! The only shard of a replica lends nothing. It takes a few events at a time through all stages (`alone.rs`).
+//! The only shard of a replica lends nothing. It takes a few events at a time through all stages (`own.rs`).
 //!
 //! A slot is finished here when every stripe has given back what it had of this home. A slot is not examined before
 //! the one [`WINDOW_SLOTS_MAX`] below it is finished, which bounds everything and fixes its room for new entities (D5).
@@ -21,7 +21,7 @@
 //! 3. A late row waits for an earlier stripe, which has given everything back. So all rows come, and the stripe runs.
 //! 4. Own stripes of shard s in slots below n are composed, so this one is, too.
 //!
-//! A shard may also wait for its disk, before it examines a slot or opens a turn (`storage.rs`). Such a wait ends
+//! A shard may also wait for its disk, before it examines a slot or opens a turn (`waits.rs`). Such a wait ends
 //! whatever other shards do.
 //!
 //! No step waits for room in a channel (X3): what is sent is queued at the sender.
@@ -30,12 +30,10 @@
 //! * `executed <= turned <= examined <= chosen`, each at most [`WINDOW_SLOTS_MAX`] above `executed`, but for `chosen`;
 //! * own stripes wait in slot order; an entity has at most one holder (see the Registrar).
 
-mod alone;
 mod lend;
 mod own;
 mod reads;
-mod scrub;
-pub(crate) mod storage;
+mod waits;
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
@@ -46,23 +44,25 @@ use assize_domain::{DomainRegistry, Entities as EntityList};
 use assize_wire::annex::Detail;
 use assize_wire::canary::{self, Canary};
 use assize_wire::routing::Routing;
-use assize_wire::{EngineVersion, EventKey, Hash, LogicVersions, Members, ReplicaId, ShardId, Slot};
+use assize_wire::version::ENGINE;
+use assize_wire::{
+    DomainId, EngineVersion, EventKey, Hash, LogicVersions, Members, ReplicaId, ShardId, Slot, StreamTime,
+};
 
 use crate::arbiter::{Arbiter, Composer, PanicGuard, Plan, Rules, Sheet};
 use crate::budget::Budget;
-use crate::checkpoint::{Intake, Taking};
+use crate::checkpoint::Taking;
 use crate::clerk::{Clerk, CopyFate, Finding};
-use crate::disk::Disk;
 use crate::endings::{DomainEndings, Endings};
 use crate::exchange::{Buffers, Claim, Exchange};
 use crate::limits::{STEP_EVENTS, WINDOW_SLOTS_MAX};
-use crate::registrar::{Entities, ReadAnswer, ReadRequest, Turns};
+use crate::parameters::Parameters;
+use crate::registrar::{ReadAnswer, ReadRequest, Turns};
 use crate::rehearsal::Rehearsal;
-use crate::runs::Snapshot;
-use crate::scan::Scans;
 use crate::sources::Sources;
 use crate::timers::TimerIndex;
-use crate::warden::Warden;
+use crate::warden::{KeyLifetime, Warden};
+use crate::{DueEvent, Store};
 use crate::{Effort, OrderedSlot, Published, StripeBytes};
 
 /// What a shard is started with. All but `replica`, `members` and `budget` is agreed (D2).
@@ -144,16 +144,16 @@ pub struct Shard {
     pub(crate) rules: Rules,
     pub(crate) warden: Warden,
     pub(crate) sources: Sources,
-    pub(crate) entities: Entities,
-    pub(crate) timers: TimerIndex,
+    /// Its entities. Whoever drives the shard does the disk work that this asks for.
+    pub store: Store,
+    /// Which of them are due.
+    pub timers: TimerIndex,
     pub(crate) turns: Turns,
     arbiter: Arbiter,
     composer: Composer,
     clerk: Clerk,
     pub(crate) entity_capacity: u64,
-    /// What the last list that was examined says of that. It counts once its slot is finished.
-    pub(crate) listed_entity_capacity: Option<u32>,
-    pub(crate) state_bytes_max: usize,
+    pub(crate) parameters: Parameters,
     /// What evaluates the next slot to be examined (P12, R5).
     pub(crate) logic: LogicVersions,
 
@@ -171,10 +171,7 @@ pub struct Shard {
     own: VecDeque<Plan>,
     /// The turn that is being opened.
     opening: Option<lend::Opening>,
-    /// Reads that would see half a turn, or half a stripe.
-    reads: Vec<ReadRequest>,
-    /// Those that wait for loads, and their records.
-    reads_loading: Vec<(ReadRequest, Vec<u32>)>,
+    reads: reads::Reads,
     /// Claims of each shard that came before their turn, by slot.
     claims: Vec<VecDeque<Claim>>,
     /// Entities after slot `executed`, and room by slot modulo the window, fixed when the slot below it finished (D5).
@@ -184,23 +181,13 @@ pub struct Shard {
     /// The checkpoint's part that is being taken.
     pub(crate) taking: Option<Taking>,
 
-    pub(crate) budget: Budget,
-    pub(crate) disk: Disk,
     /// Whether it may write runs and tables, which no program before version 7 of the engine reads.
     may_spill: bool,
     /// Why the next slot cannot begin, until something has changed.
-    pub(crate) waits: Option<storage::Wait>,
+    waits: Option<waits::Wait>,
     /// Slots that had to wait for room, and the last of them.
     slots_held: u64,
     held_slot: u64,
-    /// Entities of its checkpoint that a start had no room for.
-    pub(crate) intake: Option<Intake>,
-    /// The runs of the last checkpoint that it took or started from.
-    pub(crate) listed: Option<Snapshot>,
-    /// Entities that were loaded or newly changed, and full merges, when the last checkpoint began (G21).
-    pub(crate) checkpointed: (u64, u64),
-    pub(crate) scans: Scans,
-    scrub: scrub::Cursor,
 
     /// A fault that is still to be committed.
     rehearsal: Option<Rehearsal>,
@@ -272,12 +259,7 @@ impl Shard {
                 detail: Detail::None,
             },
             warden: Warden::within(&config.budget, config.warden_capacity, config.ttl_ns, config.body_seed),
-            entities: Entities::new(
-                config.entity_capacity,
-                state_bytes_max,
-                config.body_seed,
-                &config.budget,
-            ),
+            store: Store::new(config.entity_capacity, state_bytes_max, config.body_seed, config.budget),
             sources: Sources::default(),
             timers: TimerIndex::default(),
             turns: Turns::default(),
@@ -285,8 +267,7 @@ impl Shard {
             arbiter: Arbiter::new(),
             clerk: Clerk::new(config.replica, config.members, executed),
             entity_capacity: config.entity_capacity.into(),
-            listed_entity_capacity: None,
-            state_bytes_max,
+            parameters: Parameters::default(),
             logic: config.logic,
             slots: VecDeque::new(),
             executed,
@@ -296,23 +277,15 @@ impl Shard {
             examining: None,
             own: VecDeque::new(),
             opening: None,
-            reads: Vec::new(),
-            reads_loading: Vec::new(),
+            reads: reads::Reads::default(),
             claims: vec![VecDeque::new(); routing.shards.into()],
             entities_executed: 0,
             room: [config.entity_capacity > 0; WINDOW_SLOTS_MAX as usize],
             taking: None,
-            budget: config.budget,
-            disk: Disk::default(),
             may_spill: false,
             waits: None,
             slots_held: 0,
             held_slot: 0,
-            intake: None,
-            listed: None,
-            checkpointed: (0, 0),
-            scans: Scans::default(),
-            scrub: scrub::Cursor::default(),
             rehearsal: None,
             outbox: VecDeque::new(),
             counters: Counters::default(),
@@ -367,15 +340,42 @@ impl Shard {
             let home = self.rules.routing.home_of(wanted.domain, wanted.entity);
             assert!(home == self.rules.shard, "a read of entity {}, at home in shard {home}", wanted.entity);
         }
-        self.reads.push(read);
+        self.reads.new.push(read);
         self.serve_reads();
+    }
+
+    #[inline]
+    fn serve_reads(&mut self) {
+        if !self.reads.is_empty() && !self.store.is_starting() {
+            let is_between = self.opening.is_none() && !(self.is_alone() && self.examining.is_some());
+            self.reads.serve(is_between.then_some(self.last_turn), &mut self.turns, &mut self.store.entities);
+        }
+    }
+
+    /// Asks for the next entities of a domain; a walk begins at 0. The entities of domain 0 are the ordered sources.
+    pub fn handle_scan(&mut self, ask: u64, domain: DomainId, from: u32) {
+        if domain == ENGINE {
+            self.store.answer_scan(ask, self.sources.states().map(|(id, state)| (id, Some(state))).collect());
+        } else {
+            self.store.handle_scan(ask, domain, from, &self.logic);
+        }
+    }
+
+    /// Brings the index of timers up to date for so many records. True if more wait.
+    pub fn index_timers(&mut self, records: u32) -> bool {
+        self.timers.update(records, &self.logic, &mut self.store, &self.rules)
+    }
+
+    /// The events of at most so many entities that are due. `elsewhere`: the last ones failed by no fault of theirs.
+    pub fn fire_timers(&mut self, now: StreamTime, most: usize, elsewhere: bool) -> Vec<DueEvent> {
+        self.timers.fire(now, most, elsewhere, &self.store, &self.rules)
     }
 
     /// What the next step would do, once [`Shard::poll_exchange`] has nothing more.
     #[must_use]
     pub fn due(&self) -> Option<Work> {
         let composes = self.own.front().is_some_and(|plan| plan.sheet.has_run().is_some());
-        let has_room: bool = !(canary::armed(Canary::WaitsForRoomInVain) && self.entities.is_full());
+        let has_room: bool = !(canary::armed(Canary::WaitsForRoomInVain) && self.store.entities.is_full());
         let others = [
             (has_room && self.opening.as_ref().is_some_and(|opening| !opening.is_joined()), Work::Turn),
             (composes, Work::Compose),
@@ -522,6 +522,22 @@ impl Shard {
         }
     }
 
+    /// Raises the capacities for a checkpoint that founds another cluster. Only a restore may: all replicas must do it
+    /// at one slot.
+    pub fn raise_capacities(&mut self, keys: u32, entities: u32) {
+        self.raise_entity_capacity(entities.into());
+        if let Some(listed) = &mut self.parameters.entity_capacity {
+            *listed = entities.max(*listed);
+            self.warden.raise_capacity(keys);
+        }
+    }
+
+    /// How long keys live after the last slot that was examined.
+    #[must_use]
+    pub fn key_lifetime(&self) -> KeyLifetime {
+        self.warden.lifetime()
+    }
+
     /// Stands after a later slot, as if those between had been empty. Only a checkpoint may follow.
     ///
     /// # Panics
@@ -553,16 +569,16 @@ impl Shard {
         assert!(examined as u64 <= WINDOW_SLOTS_MAX, "{examined} slots are examined and not finished");
         let slots = self.own.iter().map(|own| own.slot());
         assert!(slots.is_sorted(), "own stripes wait out of order");
-        if self.slots.is_empty() && self.intake.is_none() {
+        if self.slots.is_empty() && self.store.intake.is_none() {
             assert!(
-                self.entities_executed == self.entities.present(),
+                self.entities_executed == self.store.entities.present(),
                 "{} entities after slot {}, {} counted",
-                self.entities.present(),
+                self.store.entities.present(),
                 self.executed,
                 self.entities_executed
             );
-            let is_tidy: bool =
-                self.entities.cache.is_on || self.entities.records() as u64 == self.entities.present();
+            let is_tidy: bool = self.store.entities.cache.is_on
+                || self.store.entities.records() as u64 == self.store.entities.present();
             assert!(
                 self.turns.under_way() == 0 && is_tidy,
                 "nothing is under way, and {} turns are open",
@@ -570,8 +586,9 @@ impl Shard {
             );
         }
         self.warden.check_invariants();
-        self.entities.check_invariants();
-        self.turns.check_invariants(&self.entities);
+        self.store.check_invariants();
+        self.timers.check_invariants(&self.store);
+        self.turns.check_invariants(&self.store.entities);
         self.clerk.check_invariants();
     }
 
@@ -604,7 +621,7 @@ impl Shard {
     pub(crate) fn count(&mut self) {
         self.counters.events = self.counters.endings.sum();
         self.counters.live_keys = self.warden.live_keys();
-        self.counters.entities = self.entities.present();
+        self.counters.entities = self.store.entities.present();
     }
 
     /// The next slot is examined: its own stripe, if it has one.
@@ -619,7 +636,7 @@ impl Shard {
             self.warden.sum_from_here(0);
         }
         if let Some(list) = manifest.list().cloned() {
-            self.take_parameters(&list, time);
+            self.parameters.handle_list(&list, time, &mut self.warden);
         }
         self.examined += 1;
         if checkpoint {
@@ -650,9 +667,9 @@ impl Shard {
         self.room[(self.executed.0 % WINDOW_SLOTS_MAX) as usize] =
             self.entities_executed < self.entity_capacity;
         self.checkpoint_finished(self.executed);
-        self.entities.look_again();
+        self.store.entities.look_again();
         let committed = match self.rehearsal.filter(|fault| self.executed >= fault.slot()) {
-            Some(Rehearsal::FlipBit(_)) => self.entities.flip_bit(),
+            Some(Rehearsal::FlipBit(_)) => self.store.entities.flip_bit(),
             Some(Rehearsal::FlipResponse(_)) => self.warden.flip_response(),
             _ => false,
         };
@@ -674,7 +691,7 @@ impl Shard {
             self.executed
         );
         if canary::armed(Canary::RoomFromNow) {
-            return self.entities.present() < self.entity_capacity;
+            return self.store.entities.present() < self.entity_capacity;
         }
         self.room[(slot.0 % WINDOW_SLOTS_MAX) as usize]
     }

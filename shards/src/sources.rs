@@ -200,4 +200,11 @@ mod tests {
             assert_eq!(ended, if count < SOURCES_MAX { DONE } else { invalid(SourceReason::TooMany) });
         }
     }
+
+    #[test]
+    fn k5_the_partitions_of_a_topic_spread_over_the_shards() {
+        let mut shards = ["till/0", "till/1", "till/2"].map(|name| SourceId::of(name).shard(3).0);
+        shards.sort_unstable();
+        assert_eq!(shards, [0, 1, 2]);
+    }
 }

@@ -1,14 +1,11 @@
 //! One core of a replica is made of parts that own their state, and `core.rs` is where they meet. What crosses two
 //! parts stands there, so that a behaviour is found without looking through all of them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{report, tree};
 
 const NODE: &str = "engine/node/src/";
-
-/// Files with methods of the whole core.
-const WHOLE_CORE: [&str; 5] = ["core.rs", "core/roles.rs", "gauges.rs", "inputs.rs", "start.rs"];
 
 /// Which parts each part knows: whose types it takes, or whom it is lent. None knows the core.
 const KNOWS: [(&str, &[&str]); 7] = [
@@ -20,24 +17,6 @@ const KNOWS: [(&str, &[&str]); 7] = [
     ("federation", &[]),
     ("storage", &[]),
 ];
-
-#[test]
-fn few_files_reach_across_all_parts_of_a_core() {
-    let sources = tree::files(".rs");
-    let reach = |text: &str| text.lines().any(|line| line.starts_with("impl Core {"));
-    let found: Vec<&str> = sources
-        .iter()
-        .filter(|source| reach(&source.text))
-        .filter_map(|source| source.path.strip_prefix(NODE))
-        .collect();
-    let new = found.iter().filter(|path| !WHOLE_CORE.contains(path)).map(|path| {
-        format!("{NODE}{path}: give these methods to the part that owns what they change, or write them in core.rs")
-    });
-    let gone = WHOLE_CORE.iter().filter(|path| !found.contains(path));
-    let gone = gone
-        .map(|path| format!("{NODE}{path} no longer has methods of the whole core: take it off the list"));
-    report(new.chain(gone).collect());
-}
 
 #[test]
 fn parts_of_a_core_know_only_those_that_they_may() {
@@ -70,4 +49,23 @@ fn parts_of_a_core_know_only_those_that_they_may() {
 fn begins_with_word(text: &str, word: &str) -> bool {
     text.strip_prefix(word)
         .is_some_and(|rest| !rest.starts_with(|next: char| next.is_alphanumeric() || next == '_'))
+}
+
+/// The Docket is one protocol, whose files follow its phases.
+#[test]
+fn no_type_of_the_engine_has_methods_in_more_than_five_files() {
+    let (sources, mut files) = (tree::files(".rs"), BTreeMap::<_, BTreeSet<&str>>::new());
+    for source in sources.iter().filter(|source| !source.path.contains("tests")) {
+        for line in source.text.lines().filter(|line| line.starts_with("impl") && !line.contains(" for ")) {
+            let name = line
+                .split_once(if line.starts_with("impl<") { "> " } else { " " })
+                .map_or("", |(_, rest)| rest);
+            files
+                .entry((source.path.split("/src/").next(), name.split([' ', '<']).next()))
+                .or_default()
+                .insert(&source.path);
+        }
+    }
+    files.retain(|_, files| files.len() > 5);
+    assert!(files.keys().map(|(_, name)| *name).eq([Some("Docket")]), "give a part its own type: {files:#?}");
 }

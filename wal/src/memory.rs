@@ -160,6 +160,13 @@ impl MemoryDevice {
         Ok(())
     }
 
+    /// Writes and flushes blocks of a segment at once, as a start does with what a journal holds.
+    pub fn write_durably(&mut self, log: LogId, segment: SegmentId, offset: u64, blocks: &[Block]) {
+        let file = self.segments.get_mut(&(log, segment)).expect("J6: the segment is not recycled");
+        file.write(offset, blocks.as_bytes());
+        file.flush();
+    }
+
     /// Moves one operation in flight, chosen at random, one step on.
     fn step(&mut self) {
         if self.in_flight.is_empty() {

@@ -131,7 +131,7 @@ impl Core {
     #[must_use]
     pub fn gauges(&self) -> CoreGauges {
         let quarantined = self.standing.quarantine.is_some();
-        let is_starting: bool = self.execution.shards.iter().any(assize_shards::Shard::is_starting);
+        let is_starting: bool = self.execution.shards.iter().any(|shard| shard.store.is_starting());
         let serves = self.standing.told_serving && !quarantined && !self.standing.stopping && !is_starting;
         CoreGauges {
             ready: serves && self.standing.ailment.is_none(),
@@ -202,7 +202,7 @@ impl Core {
             let (keys_capacity, entities_capacity) = shard.capacities();
             let (id, executed) = (shard.id(), shard.executed());
             let published = self.execution.published_through(seat);
-            let (timers, first_due) = shard.timers();
+            let (timers, first_due) = shard.timers.summary();
             ShardGauges {
                 storage: shard.storage_counts(),
                 run_bytes: self.storage.shelves[seat].log.bytes_used(),

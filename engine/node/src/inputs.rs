@@ -4,6 +4,7 @@
 use alloc::vec::Vec;
 
 use assize_shards::Shard;
+use assize_shards::disk::Place;
 use assize_wire::ReplicaId;
 use assize_wire::peer::Lane;
 
@@ -199,8 +200,14 @@ impl Core {
     pub fn check_invariants(&self) {
         self.execution.shards.iter().for_each(Shard::check_invariants);
         self.storage.check_invariants();
-        self.control.iter().for_each(|control| control.docket.check_invariants());
+        self.control.iter().for_each(|control| control.check_invariants());
         self.federation.check_invariants();
         self.clients.check_invariants();
+    }
+
+    /// The same for the rows of its shards. `read` gives blocks of the disk.
+    pub fn check_rows(&self, mut read: impl FnMut(Place) -> Option<Vec<u8>>) {
+        let shards = self.execution.shards.iter().filter(|_| self.standing.quarantine.is_none());
+        shards.for_each(|shard| shard.store.check_rows(&mut read));
     }
 }

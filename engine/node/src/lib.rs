@@ -44,6 +44,7 @@ mod inputs;
 mod layout;
 mod lifetimes;
 mod limits;
+mod list_order;
 mod messages;
 mod notices;
 mod outbox;
@@ -59,8 +60,7 @@ mod timers;
 pub use boot::CoreStart;
 pub use checkpoint::{Founded, Founding, FoundingError};
 pub use clients::Again;
-pub use control::{CoordinatorStart, ElectionTimes, LeaseUse, LogicStart, Program};
-pub use control::{ListChange, ListOrder, ParameterChange, survives};
+pub use control::{CoordinatorStart, ElectionTimes, LeaseUse, LogicStart, Program, survives};
 pub use core::Core;
 pub use effort::Effort;
 pub use execution::StripePayload;
@@ -68,6 +68,7 @@ pub use federation::{Dial, FederationConfig, Landing, LinkId, LinkProofs, PeerNo
 pub use gauges::{ControlGauges, CoreGauges, LogGauges, ShardGauges};
 pub use layout::Layout;
 pub use limits::{INSIDE_EVENTS_MIN, KEYS_TOGETHER, PEERS_WAIT_NS, UsherLimits};
+pub use list_order::{ListChange, ListOrder, ParameterChange};
 pub use messages::{
     ActiveCheckpoint, CheckpointReport, ConnectionId, ConnectionRef, CoreMessage, PartFailure, ReplayedSlot,
     ToControl,

@@ -16,7 +16,7 @@ use assize_wire::{
     Ballot, CoreId, DomainId, EngineVersion, Hash, ReplicaId, ReplicaSet, ShardId, Slot, StreamTime, StripeId,
 };
 
-use crate::control::ListOrder;
+use crate::list_order::ListOrder;
 use crate::notices::Ailment;
 
 /// One message. Between two cores they arrive in the order they were sent.

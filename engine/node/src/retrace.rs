@@ -79,6 +79,7 @@ impl Retrace {
         let shards: Vec<Shard> = shards.map_err(RetraceError::Read)?;
         for shard in &shards {
             shard
+                .store
                 .audit(|place| disk.read(place, false))
                 .map_err(|damage| RetraceError::Damaged { shard: shard.id(), damage })?;
         }

@@ -18,8 +18,8 @@ use crate::boot::CoreStart;
 use crate::checkpoint::Checkpoints;
 use crate::clients::Clients;
 use crate::control::{
-    Clocks, Control, ControlParts, Coordinator, CoordinatorStart, Election, ElectionTimes, Lease, LeaseUse,
-    Logic, LogicStart, Meetings, Replay, SuperblockWriter,
+    Clocks, Control, ControlParts, Coordinator, CoordinatorStart, Election, ElectionTimes, Leadership, Lease,
+    LeaseUse, Logic, LogicStart, Meetings, Replay, SuperblockWriter,
 };
 use crate::core::Core;
 use crate::execution::Execution;
@@ -131,7 +131,7 @@ impl Core {
         let own = (greeting.replica, federation.identity.failure_domain);
         for shard in &mut shards {
             shard.handle_failure_domain(own.0, own.1);
-            shard.number_runs_above(storage.log.incarnation().0 << RUNS_OF_A_START_BITS);
+            shard.store.number_runs_above(storage.log.incarnation().0 << RUNS_OF_A_START_BITS);
             shard.handle_members(if canary::armed(Canary::OldVotersCompare) { first } else { members });
         }
         let ttl_ns = list.as_ref().map_or(greeting.warden_ttl_ns, |list| list.parameters.ttl_ns);
@@ -209,8 +209,10 @@ impl ControlStart {
             tip: Chosen { slot: start.tip.slot, hash: start.tip.hash },
             coordinator: Coordinator::new(&coordinator, members, domain),
             superblock: SuperblockWriter::new(coordinator.superblock),
-            election: Election::new(times, seed, members.is_sole_voter(docket.replica)),
-            lease: Lease::new(leases, docket.lease_ns, members),
+            leadership: Leadership::new(
+                Election::new(times, seed, members.is_sole_voter(docket.replica)),
+                Lease::new(leases, docket.lease_ns, members),
+            ),
             clocks: Clocks::new(docket.replica, members.voters, clock_skew_ns),
             logic: Logic::new(self.logic, (docket.replica, members.all, start.lock), logic, accepted()),
             replay: Replay::through(accepted().next_back().map_or(Slot::ZERO, |last| last.slot)),

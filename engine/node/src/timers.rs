@@ -4,6 +4,7 @@
 use alloc::vec::Vec;
 
 use assize_shards::{DueEvent, Shard};
+use assize_wire::canary::{self, Canary};
 use assize_wire::event::encode_event;
 use assize_wire::submitters::Submitter;
 use assize_wire::{EventKey, Hash, ShardId, StreamTime};
@@ -43,7 +44,7 @@ impl Firing {
         for (seat, shard) in shards.iter_mut().enumerate().filter(|_| at.quarantine.is_none()) {
             more |= shard.index_timers(INDEXED_TOGETHER);
             self.tell_trouble(shard, at, out);
-            let Some(next) = shard.next_timer() else { continue };
+            let Some(next) = shard.timers.next() else { continue };
             if next > at.time_to_come() || !may_fire(admission, seat, at) {
                 continue;
             }
@@ -73,14 +74,14 @@ impl Firing {
             return;
         }
         if at.time_to_come() <= self.compared.1 {
-            shards.iter_mut().for_each(|shard| shard.shorten_pauses(passed_ns));
+            shards.iter_mut().for_each(|shard| shard.timers.shorten_pauses(passed_ns));
         }
         self.compared = (at.now.monotonic_ns, at.time_to_come());
     }
 
     /// When [`Firing::step`] has something to do though nothing came.
     pub(crate) fn next_due(shards: &[Shard], admission: &Usher, at: &Standing) -> Option<u64> {
-        let nexts = shards.iter().enumerate().filter_map(|(seat, shard)| Some((seat, shard.next_timer()?)));
+        let nexts = shards.iter().enumerate().filter_map(|(seat, shard)| Some((seat, shard.timers.next()?)));
         let next: StreamTime =
             nexts.filter(|(seat, _)| may_fire(admission, *seat, at)).map(|(_, next)| next).min()?;
         // The wall clock may be set meanwhile.
@@ -110,7 +111,7 @@ impl Firing {
     fn tell_trouble(&mut self, shard: &mut Shard, at: &Standing, out: &mut Outbox) {
         let now: u64 = at.now.monotonic_ns;
         if let Some(trouble) =
-            shard.take_timer_trouble().filter(|_| self.told.is_none_or(|told| now >= told + FULL_AGAIN_NS))
+            shard.timers.take_trouble().filter(|_| self.told.is_none_or(|told| now >= told + FULL_AGAIN_NS))
         {
             self.told = Some(now);
             out.notify(Notice::TimerStuck(trouble));
@@ -126,7 +127,9 @@ fn deadline(chosen: StreamTime, to_come: StreamTime, ttl_ns: u64) -> StreamTime 
 
 /// One batch of a shard is under way at a time, so that timers leave room for clients.
 fn may_fire(admission: &Usher, seat: usize, at: &Standing) -> bool {
-    at.is_admitting() && !admission.seats[seat].owed().any(|(to, _)| to.connection == NOBODY)
+    at.is_admitting()
+        && !(canary::armed(Canary::OneShardFired) && seat > 0)
+        && !admission.seats[seat].owed().any(|(to, _)| to.connection == NOBODY)
 }
 
 /// No connection has this index.

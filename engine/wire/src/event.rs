@@ -279,4 +279,15 @@ mod tests {
         bytes[28..32].copy_from_slice(&u32::MAX.to_le_bytes());
         assert!(matches!(Event::parse(&bytes), Err(EventError::PayloadTooLong { .. })));
     }
+
+    #[test]
+    fn k1_o18_the_top_bits_of_the_length_mark_all_that_is_not_plain() {
+        for (bits, expected) in [(0, (true, None)), (0x80, (false, Some(7))), (0x40, (false, None))] {
+            let mut bytes = Vec::new();
+            encode_event(&mut bytes, EventKey(1), StreamTime(7), DomainId(0), 1, &[1, 0, 0, 0]).unwrap();
+            bytes[31] |= bits;
+            let (event, _) = Event::parse(&bytes).unwrap();
+            assert_eq!((event.is_plain(), event.number()), expected);
+        }
+    }
 }

@@ -17,8 +17,8 @@ use super::loans::Loans;
 use super::plan::Step;
 use super::transaction::Copies;
 use super::{Logic, Rules};
+use crate::lsm::memtable::Entities;
 use crate::prefetch::prefetch;
-use crate::registrar::Entities;
 use crate::state::{ABSENT, State};
 use crate::{Name, OrderedSlot};
 

@@ -7,15 +7,12 @@
 //! 2. its *turns* are open: an entity that a later turn acquires keeps its pre-image;
 //! 3. the slot is *finished*: everything is back, room and counts are those after the slot, and steps may be taken.
 //!
-//! A shard that has turned to runs writes only what has changed, and lists its runs behind its head (`rows.rs`).
+//! A shard that has turned to runs writes only what has changed, and lists its runs behind its head (`lsm/`).
 //!
 //! It never does I/O, and it does not know whether what it gave out became durable until it is told.
 
-mod intake;
 mod restore;
-mod rows;
 
-pub(crate) use intake::Intake;
 pub use restore::{RestoreError, ShardRestore};
 
 use alloc::vec::Vec;
@@ -26,12 +23,13 @@ use assize_wire::checkpoint::{
 use assize_wire::{Hash, LogicVersions, ShardId, Slot, StreamTime};
 
 use crate::Shard;
-use crate::disk::Damage;
 use crate::limits::{
     CHECKPOINT_RECORD_BYTES_MIN, CHECKPOINT_STEP_ENTITIES, CHECKPOINT_STEP_KEYS,
     CHECKPOINT_STEP_PRE_IMAGE_BYTES, WINDOW_SLOTS_MAX,
 };
-use crate::runs::Total;
+use crate::lsm::disk::Damage;
+use crate::lsm::export::{Export, Waits};
+use crate::lsm::runs::Total;
 use crate::warden::{KeyNumbers, SavedKeys};
 
 /// One record of a part, its payload given apart. In this order: keys, entities, the head.
@@ -91,9 +89,7 @@ pub(crate) struct Taking {
     /// Nobody wants it: its steps only bring the shard to its end.
     is_given_up: bool,
     /// It is to stand where none of the shard's runs are, so it has all entities.
-    is_whole: bool,
-    /// The runs, while such a one reads them.
-    export: Option<rows::Export>,
+    export: Option<Export>,
 }
 
 /// What a shard's entities come to.
@@ -141,16 +137,17 @@ impl Shard {
     /// change meanwhile is not in it.
     #[must_use]
     pub fn part_size(&self, bytes_max: usize) -> PartSize {
-        let entity_bytes = ENTITY_HEAD_BYTES + self.state_bytes_max;
+        let entity_bytes = ENTITY_HEAD_BYTES + self.store.state_bytes_max;
         let together = CHECKPOINT_STEP_ENTITIES.min((bytes_max / entity_bytes) as u32);
-        let bytes = self.entities.present() * ENTITY_HEAD_BYTES as u64 + self.entities.state_bytes();
+        let bytes =
+            self.store.entities.present() * ENTITY_HEAD_BYTES as u64 + self.store.entities.state_bytes();
         // Each step of the walk gives a record, and so do the pre-images that are kept together.
-        let walked = u64::from(self.entities.fresh_records().div_ceil(together));
-        let (bytes, walked) = if self.has_runs() { (0, 0) } else { (bytes, walked) };
+        let walked = u64::from(self.store.entities.fresh_records().div_ceil(together));
+        let (bytes, walked) = if self.store.has_runs() { (0, 0) } else { (bytes, walked) };
         let pre_images = bytes / CHECKPOINT_STEP_PRE_IMAGE_BYTES as u64 + 1;
         let keys = self.warden.unwritten();
         let keys_together = CHECKPOINT_STEP_KEYS.min((bytes_max / SAVED_KEY_BYTES) as u64);
-        let sources = self.sources.len() + usize::from(self.listed_entity_capacity.is_some());
+        let sources = self.sources.len() + usize::from(self.parameters.entity_capacity.is_some());
         let (bytes, walked) =
             (bytes + (sources * SOURCE_BYTES_MAX) as u64, walked + sources.div_ceil(SOURCES_TOGETHER) as u64);
         PartSize {
@@ -192,8 +189,8 @@ impl Shard {
             self.taking.as_mut().filter(|taking| taking.finished.is_some() && !taking.is_given_up)
         {
             (taking.is_given_up, taking.waits) = (true, false);
-            self.warden.end_saving(&mut self.disk);
-            self.entities.give_up_saving();
+            self.warden.end_saving(&mut self.store.disk);
+            self.store.entities.give_up_saving();
         }
     }
 
@@ -206,11 +203,11 @@ impl Shard {
     ) -> Option<CheckpointStep> {
         let keys = CHECKPOINT_STEP_KEYS.min((bytes_max / SAVED_KEY_BYTES) as u64);
         if self.warden.wants_keys() {
-            let saved: Option<SavedKeys> = self.warden.write_rest(keys, out, &mut self.disk);
+            let saved: Option<SavedKeys> = self.warden.write_rest(keys, out, &mut self.store.disk);
             let record = |SavedKeys { first, next }| CheckpointStep::Record(PartRecord::Keys { first, next });
             return Some(saved.map_or(CheckpointStep::Idle, record));
         }
-        match self.warden.digest_next(keys, &mut taking.keys_digest, &mut self.disk) {
+        match self.warden.digest_next(keys, &mut taking.keys_digest, &mut self.store.disk) {
             None => Some(CheckpointStep::Idle),
             Some(more) => more.then_some(CheckpointStep::Walked),
         }
@@ -224,16 +221,18 @@ impl Shard {
         out: &mut Vec<u8>,
     ) -> Option<CheckpointStep> {
         let from = out.len();
-        let entity_bytes = ENTITY_HEAD_BYTES + self.state_bytes_max;
+        let entity_bytes = ENTITY_HEAD_BYTES + self.store.state_bytes_max;
         let entities = CHECKPOINT_STEP_ENTITIES.min((bytes_max / entity_bytes) as u32);
         let sources = taking.sources.0.len().min(SOURCES_TOGETHER);
         out.extend(taking.sources.0.drain(..sources).flatten());
         let saved: u64 = match sources {
-            0 if self.has_runs() => match self.step_rows(taking, bytes_max, out)? {
-                Ok(saved) => saved,
-                Err(rows::Waits) => return Some(CheckpointStep::Idle),
-            },
-            0 => self.entities.save_next(entities, out)?,
+            0 if self.store.has_runs() => {
+                match self.store.step_rows(taking.is_given_up, taking.export.as_mut(), bytes_max, out)? {
+                    Ok(saved) => saved,
+                    Err(Waits) => return Some(CheckpointStep::Idle),
+                }
+            }
+            0 => self.store.entities.save_next(entities, out)?,
             sources => sources as u64,
         };
         if saved == 0 || taking.is_given_up {
@@ -248,20 +247,21 @@ impl Shard {
 
     /// Appends the head, and the list of the runs if the part has any.
     fn end_taking(&mut self, mut taking: Taking, out: &mut Vec<u8>) -> CheckpointStep {
-        let sum: SumDigest = self.entities.end_saving();
+        let sum: SumDigest = self.store.entities.end_saving();
         let Some((rooms, count)) = taking.finished.filter(|_| !taking.is_given_up) else {
             return CheckpointStep::Walked;
         };
         let mut list: Vec<u8> = Vec::new();
-        self.listed = None;
-        if self.has_runs() {
+        self.store.listed = None;
+        if self.store.has_runs() {
             let total = Total { count: count - taking.sources.1, sum };
-            if taking.is_whole {
-                if taking.export.is_some_and(|export| export.total != total) {
-                    self.disk.damage.get_or_insert(Damage::Sum);
+            if let Some(export) = taking.export {
+                if export.total != total {
+                    self.store.disk.damage.get_or_insert(Damage::Sum);
                 }
             } else {
-                self.listed = Some(self.entities.runs.list(total, &mut list, &mut self.disk));
+                self.store.listed =
+                    Some(self.store.entities.runs.list(total, &mut list, &mut self.store.disk));
                 taking.entities_digest.join(sum);
             }
         } else {
@@ -290,7 +290,11 @@ impl Shard {
     /// How many entities a checkpoint looks at.
     #[must_use]
     pub fn checkpoint_entities(&self) -> u64 {
-        if self.has_runs() { self.entities.fresh_records().into() } else { self.entities.present() }
+        if self.store.has_runs() {
+            self.store.entities.fresh_records().into()
+        } else {
+            self.store.entities.present()
+        }
     }
 
     /// How many keys the next checkpoint wants that were not given out yet.
@@ -303,7 +307,7 @@ impl Shard {
     /// while there are fewer, or while a checkpoint has not got all of its own. Whoever takes them writes them, or says
     /// so with [`Shard::write_keys_again`].
     pub fn write_keys_ahead(&mut self, count: u64, out: &mut Vec<u8>) -> Option<SavedKeys> {
-        self.warden.write_ahead(count, out, &mut self.disk).inspect(|_| self.effort.keys += count)
+        self.warden.write_ahead(count, out, &mut self.store.disk).inspect(|_| self.effort.keys += count)
     }
 
     /// What was given out of the keys from this number on, since the last active checkpoint, is not to be relied on: it
@@ -320,7 +324,7 @@ impl Shard {
     #[must_use]
     pub fn state_digest(&self) -> StateDigest {
         let (shard, slot) = (self.rules.shard, self.executed());
-        if let Some(intake) = &self.intake {
+        if let Some(intake) = &self.store.intake {
             return StateDigest {
                 shard,
                 slot,
@@ -328,11 +332,11 @@ impl Shard {
                 digest: intake.expected.sum,
             };
         }
-        let mut digest: SumDigest = self.entities.cache.sum;
-        let changed = self.entities.iter().filter(|at| self.entities.is_changed(*at));
-        changed.for_each(|at| digest.join(self.entities.hash_of_state(at)));
+        let mut digest: SumDigest = self.store.entities.cache.sum;
+        let changed = self.store.entities.iter().filter(|at| self.store.entities.is_changed(*at));
+        changed.for_each(|at| digest.join(self.store.entities.hash_of_state(at)));
         add_entities(&mut digest, &self.engine_entities().concat());
-        StateDigest { shard, slot, entities: self.entities.present(), digest }
+        StateDigest { shard, slot, entities: self.store.entities.present(), digest }
     }
 
     /// Whether a checkpoint's part is being taken.
@@ -366,14 +370,14 @@ impl Shard {
     pub fn begin_whole_checkpoint(&mut self, time: StreamTime) -> bool {
         let slot = self.executed();
         assert!(!self.has_slots_under_way(), "a checkpoint of all after slot {slot} with others under way");
-        if self.intake.is_some() || !self.warden.expire_cold(time, &mut self.disk) {
+        if self.store.intake.is_some() || !self.warden.expire_cold(time, &mut self.store.disk) {
             return false;
         }
         let keys = self.warden.begin_saving_all(time);
         self.begin_taking(slot, keys);
         self.checkpoint_turned(slot);
         self.checkpoint_finished(slot);
-        self.taking.iter_mut().for_each(|taking| taking.is_whole = true);
+        self.taking.iter_mut().for_each(|taking| taking.export = Some(Export::new()));
         true
     }
 
@@ -381,6 +385,11 @@ impl Shard {
     pub(crate) fn checkpoint_examined(&mut self, slot: Slot, time: StreamTime) {
         let keys = self.warden.begin_saving(time);
         self.begin_taking(slot, keys);
+    }
+
+    /// What a checkpoint stores beside the domains' entities.
+    fn engine_entities(&self) -> Vec<Vec<u8>> {
+        self.sources.saved().into_iter().chain(self.parameters.saved(&self.warden)).collect()
     }
 
     fn begin_taking(&mut self, slot: Slot, keys: KeyNumbers) {
@@ -399,10 +408,9 @@ impl Shard {
             keys_digest: ListDigest::default(),
             waits: false,
             is_given_up: false,
-            is_whole: false,
             export: None,
         });
-        self.checkpointed = self.since_start();
+        self.store.checkpointed = self.store.since_start();
     }
 
     /// A flagged slot was examined, and none above it: see [`crate::warden::Warden::note_flagged`].
@@ -413,7 +421,7 @@ impl Shard {
     /// All turns of a slot are open, and none of a slot above it.
     pub(crate) fn checkpoint_turned(&mut self, slot: Slot) {
         if self.taking.as_ref().is_some_and(|taking| taking.slot == slot) {
-            self.entities.begin_saving(slot);
+            self.store.entities.begin_saving(slot);
         }
     }
 

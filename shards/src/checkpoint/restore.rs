@@ -10,10 +10,10 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::{CheckpointError, ListedRun, PartHead, SavedEntity, SumDigest};
 use assize_wire::{DomainId, EntityId, ShardId, Slot, StreamTime};
 
-use super::Intake;
-use crate::disk::{Damage, Place};
 use crate::limits::WINDOW_SLOTS_MAX;
-use crate::runs::{Run, Total};
+use crate::lsm::disk::{Damage, Place};
+use crate::lsm::intake::Intake;
+use crate::lsm::runs::{Run, Total};
 use crate::warden::KeysAt;
 use crate::warden::KeysError;
 use crate::{PanicGuard, Shard, ShardConfig};
@@ -79,15 +79,21 @@ impl ShardRestore {
             self.entities += 1;
             let (domain, id) = (saved.domain, saved.id);
             if domain == assize_wire::version::ENGINE {
-                if !self.shard.restore_engine_entity(id, saved.state) {
+                let Shard { parameters, sources, warden, store, entity_capacity, .. } = &mut self.shard;
+                let is_new = match id {
+                    crate::PARAMETERS => parameters.restore(saved.state, warden, &store.budget),
+                    _ => sources.restore(id, saved.state),
+                };
+                *entity_capacity = (*entity_capacity).max(parameters.entity_capacity.unwrap_or(0).into());
+                if !is_new {
                     return Err(RestoreError::EntityTwice { domain, entity: id });
                 }
                 continue;
             }
-            if saved.state.len() > self.shard.state_bytes_max {
+            if saved.state.len() > self.shard.store.state_bytes_max {
                 return Err(RestoreError::StateTooLong { domain, entity: id, bytes: saved.state.len() });
             }
-            if !self.shard.entities.restore(&crate::Name::new(domain, id), saved.state) {
+            if !self.shard.store.entities.restore(&crate::Name::new(domain, id), saved.state) {
                 return Err(RestoreError::EntityTwice { domain, entity: id });
             }
         }
@@ -98,7 +104,7 @@ impl ShardRestore {
     /// Otherwise it is to be taken up now. The engine's own entities come first in every part.
     pub fn leaves(&mut self, place: Place) -> bool {
         self.shard.turn_to_runs_when_due();
-        if self.shard.has_runs() && self.shard.entities.present() > 0 {
+        if self.shard.store.has_runs() && self.shard.store.entities.present() > 0 {
             self.unread.push_back(place);
         }
         !self.unread.is_empty()
@@ -116,7 +122,7 @@ impl ShardRestore {
     ) -> Result<Result<(), RestoreError>, E> {
         self.has_runs = true;
         let run: Result<Run, Damage> = Run::restore(listed, records, read)?;
-        Ok(run.map(|run| self.shard.entities.runs.push(run)).map_err(RestoreError::Damage))
+        Ok(run.map(|run| self.shard.store.entities.runs.push(run)).map_err(RestoreError::Damage))
     }
 
     /// Where the next of the records lies that cover its keys.
@@ -170,17 +176,17 @@ impl ShardRestore {
             });
         }
         self.shard.warden.sum_from_here(head.keys_sum());
-        self.shard.entities_executed = self.shard.entities.present() + (head.entities - entities);
+        self.shard.entities_executed = self.shard.store.entities.present() + (head.entities - entities);
         if self.has_runs {
             // The rows themselves are compared with the head by each full merge and each backup (G18).
-            let entities = &mut self.shard.entities;
+            let entities = &mut self.shard.store.entities;
             entities.restore_count(self.shard.entities_executed);
             entities.cache.sum = expected.sum;
             entities.cache.sum.remove(found.sum);
-            self.shard.listed = Some(entities.runs.unpinned());
+            self.shard.store.listed = Some(entities.runs.unpinned());
             self.shard.turn_to_runs();
         } else if is_partial {
-            self.shard.intake =
+            self.shard.store.intake =
                 Some(Intake { unread: self.unread, reading: VecDeque::new(), expected, found });
         }
         self.shard.turn_to_runs_when_due();

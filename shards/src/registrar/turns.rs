@@ -15,9 +15,10 @@ use alloc::vec::Vec;
 use assize_wire::canary::{self, Canary};
 use assize_wire::{ShardId, Slot};
 
-use super::{Entities, NOBODY, ReadAnswer, ReadRequest};
+use super::{ReadAnswer, ReadRequest};
 use crate::Name;
 use crate::exchange::{Buffers, Columns, Head, ROW_BITS, Rows, RowsWriter};
+use crate::lsm::memtable::{Entities, NOBODY};
 use crate::prefetch::AHEAD;
 
 /// All turns under way at one home.

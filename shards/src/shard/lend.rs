@@ -4,6 +4,7 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::{ShardId, Slot};
 
 use super::Shard;
+use crate::Store;
 use crate::exchange::{Claim, ClaimWriter, Columns, Exchange};
 use crate::registrar::TurnId;
 
@@ -39,7 +40,7 @@ impl Shard {
         self.send_returns();
         while let Some(slot) = self.turns.granting() {
             let room = self.room_in(slot);
-            let (claimant, rows) = self.turns.grant(room, &self.entities, &mut self.buffers);
+            let (claimant, rows) = self.turns.grant(room, &self.store.entities, &mut self.buffers);
             self.send(claimant, Exchange::Grant(rows));
         }
     }
@@ -121,8 +122,8 @@ impl Shard {
         let rest = &claim.names()[*joined..];
         // A miss costs several times what a hit does.
         let count =
-            rest.len().min(if self.entities.cache.is_on { names.div_ceil(4) } else { names } as usize);
-        self.turns.join(*turn, &rest[..count], &mut self.entities);
+            rest.len().min(if self.store.entities.cache.is_on { names.div_ceil(4) } else { names } as usize);
+        self.turns.join(*turn, &rest[..count], &mut self.store.entities);
         *joined += count;
         self.end_opening();
         count as u32
@@ -130,7 +131,7 @@ impl Shard {
 
     /// The turn that is being opened gets its first grant, once it has all its rows and those are loaded (G10).
     pub(super) fn end_opening(&mut self) {
-        let Shard { opening, turns, entities, .. } = self;
+        let Shard { opening, turns, store: Store { entities, .. }, .. } = self;
         let is_open = |opening: &mut Opening| {
             let is_resident: bool = !entities.cache.is_on || canary::armed(Canary::LoadNotAwaited);
             opening.is_joined()
@@ -145,7 +146,7 @@ impl Shard {
 
     /// A stripe has had its last use of some entities. Whoever is next has them.
     fn take_return(&mut self, from: ShardId, returned: &Columns<'_>) {
-        let (change, is_over) = self.turns.take_return(from, returned, &mut self.entities);
+        let (change, is_over) = self.turns.take_return(from, returned, &mut self.store.entities);
         let work = self.work_of(returned.slot);
         work.turns_open -= u32::from(is_over);
         work.entities_change += change;

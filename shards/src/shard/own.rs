@@ -2,9 +2,10 @@
 
 use assize_wire::ShardId;
 
-use super::storage::Wait;
+use super::waits::Wait;
 use super::{Shard, Work};
-use crate::arbiter::{Books, Examiner, Plan, Rules, homes_in};
+use crate::Store;
+use crate::arbiter::{Books, Examiner, Plan, Records, Rules, homes_in};
 use crate::exchange::{Columns, Exchange};
 use crate::rehearsal::Rehearsal;
 use crate::warden::Preparing;
@@ -25,7 +26,7 @@ impl Shard {
             (&work.ordered.manifest, work.stripe.as_ref().expect("the slot has a stripe"));
         let count: u32 = manifest.stripe_of(self.rules.shard).map_or(0, |stripe| stripe.events);
         let events: &[u8] = Rules::events_of((**bytes).as_ref(), count).0;
-        match self.warden.prepare((manifest.slot, manifest.time), events, count, &mut self.disk) {
+        match self.warden.prepare((manifest.slot, manifest.time), events, count, &mut self.store.disk) {
             Preparing::Ready => {}
             Preparing::Moved => return false,
             waits => {
@@ -133,3 +134,47 @@ impl Shard {
             if from == self.rules.shard { 0 } else { u64::from(grant.claimed) };
     }
 }
+
+/// The only shard of a replica. Nobody else wants its entities, so a stripe runs on the records themselves (X7). A few
+/// events at a time go from their bytes to their digest, while all that they need is in the nearest cache.
+impl Shard {
+    /// Takes so many events of the next stripe through all stages. Every slot before it is finished.
+    pub(super) fn step_alone(&mut self, events: u32) -> u32 {
+        let mut plan = self.take_examining();
+        let (slot, before, entities_before) = (plan.slot(), plan.examined, self.store.entities.present());
+        self.last_turn = slot;
+        self.begin_composing(&mut plan);
+        let through = plan.events.min(before.saturating_add(events));
+        while plan.examined < through {
+            let block = BLOCK_EVENTS.min(through - plan.examined);
+            self.examine(&mut plan, block);
+            self.run_examined(&mut plan);
+        }
+        self.work_of(slot).entities_change += self.store.entities.present() as i64 - entities_before as i64;
+        let done: u32 = plan.examined - before;
+        if plan.examined < plan.events {
+            self.examining = Some(plan);
+        } else {
+            self.hand_over(plan);
+            self.end_examining();
+        }
+        done
+    }
+
+    fn run_examined(&mut self, plan: &mut Plan) {
+        let (slot, room, sheet) = (plan.slot(), self.room_in(plan.slot()), &mut plan.sheet);
+        let Shard { rules, warden, counters, composer, arbiter, store: Store { entities, .. }, .. } = self;
+        entities.look_up(&sheet.names, |entities, record| {
+            entities.acquire(record, slot);
+            sheet.places.push(record);
+        });
+        composer.run(plan, arbiter, Records { entities, room }, &mut Books { rules, warden, counters });
+        // Most blocks leave nothing absent.
+        if u64::from(entities.records()) > entities.present() {
+            plan.sheet.places.iter().for_each(|record| entities.tidy(*record));
+        }
+        plan.sheet.forget_steps();
+    }
+}
+
+const BLOCK_EVENTS: u32 = 64;

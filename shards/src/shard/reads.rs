@@ -2,33 +2,38 @@
 
 use alloc::vec::Vec;
 
-use super::Shard;
-use crate::Name;
-use crate::registrar::{Entities, ReadRequest};
+use assize_wire::Slot;
 
-impl Shard {
-    #[inline]
-    pub(super) fn serve_reads(&mut self) {
-        if !(self.reads.is_empty() && self.reads_loading.is_empty()) && self.intake.is_none() {
-            self.serve_waiting_reads();
-        }
+use crate::Name;
+use crate::lsm::memtable::Entities;
+use crate::registrar::{ReadRequest, Turns};
+
+/// Reads that wait.
+#[derive(Default)]
+pub(super) struct Reads {
+    /// Those that would see half a turn, or half a stripe.
+    pub(super) new: Vec<ReadRequest>,
+    /// Those that wait for loads, and their records.
+    loading: Vec<(ReadRequest, Vec<u32>)>,
+}
+
+impl Reads {
+    pub(super) fn is_empty(&self) -> bool {
+        self.new.is_empty() && self.loading.is_empty()
     }
 
-    fn serve_waiting_reads(&mut self) {
-        let is_between: bool = self.opening.is_none() && !(self.is_alone() && self.examining.is_some());
-        let Shard { reads, reads_loading, entities, turns, last_turn, .. } = self;
+    /// Begins their loads. Between two turns, of which the last was of this slot, it serves those that are loaded.
+    pub(super) fn serve(&mut self, last_turn: Option<Slot>, turns: &mut Turns, entities: &mut Entities) {
         if entities.cache.is_on {
-            reads_loading.extend(reads.drain(..).map(|read| pinned(read, entities)));
+            self.loading.extend(self.new.drain(..).map(|read| pinned(read, entities)));
         }
-        if !is_between {
-            return;
-        }
-        reads.drain(..).for_each(|read| turns.read(&read, *last_turn, entities));
-        reads_loading.retain(|(read, records)| {
+        let Some(last_turn) = last_turn else { return };
+        self.new.drain(..).for_each(|read| turns.read(&read, last_turn, entities));
+        self.loading.retain(|(read, records)| {
             if !records.iter().rev().all(|at| !entities.is_loading(*at) && entities.verify(*at)) {
                 return true;
             }
-            turns.read(read, *last_turn, entities);
+            turns.read(read, last_turn, entities);
             records.iter().for_each(|at| entities.unpin(*at));
             false
         });

@@ -17,7 +17,7 @@ use super::entry::Entry;
 use super::records::{KeysAt, Reader, Records};
 use super::table::Table;
 use crate::budget::Grain;
-use crate::disk::Disk;
+use crate::lsm::disk::Disk;
 use crate::pieces;
 use crate::prefetch::AHEAD;
 
@@ -92,6 +92,24 @@ impl Warden {
     /// Bytes of memory that they take.
     pub(crate) fn cold_bytes(&self) -> u64 {
         self.cold.tables.iter().chain(&self.cold.spare).map(Table::bytes).sum()
+    }
+
+    /// Panics when the promise at the head of this file is broken.
+    pub(super) fn check_cold(&self) {
+        let (mut tabled, mut stored) = (self.live, self.live);
+        for table in self.cold.tables.iter().filter(|table| table.shape.next > self.live) {
+            assert!(table.shape.first <= tabled, "cold key {tabled} is in no table (G6)");
+            tabled = table.shape.next;
+        }
+        assert!(tabled >= self.first, "cold key {tabled} is in no table (G6)");
+        while stored < self.first {
+            stored = self
+                .cold
+                .records
+                .of(stored)
+                .unwrap_or_else(|| panic!("cold key {stored} is in no record (G5)"))
+                .next;
+        }
     }
 
     /// The oldest entries leave the ring, up to the number `end`; the live ones must be stored. It stops where a new

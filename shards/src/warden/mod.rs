@@ -385,6 +385,7 @@ impl Warden {
         assert!(is_held && live <= next, "{first} <= {live} <= {next}");
         assert!(next - first <= self.ring.len() as u64, "{} entries in the ring", next - first);
         assert!(next - live <= self.capacity, "{} live keys of {}", next - live, self.capacity);
+        self.check_cold();
         let mut before = StreamTime(0);
         let mut pointed = 0;
         for number in first..next {

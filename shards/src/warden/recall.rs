@@ -14,7 +14,7 @@ use assize_wire::{EventKey, Slot, StreamTime};
 use super::Warden;
 use super::entry::Entry;
 use super::records::KeysAt;
-use crate::disk::{Disk, Ticket};
+use crate::lsm::disk::{Disk, Ticket};
 
 /// What a stripe that has not run refers to.
 #[derive(Debug, Default)]

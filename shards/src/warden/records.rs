@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use assize_wire::checkpoint::SAVED_KEY_BYTES;
 
-use crate::disk::{Damage, Disk, Place, Ticket};
+use crate::lsm::disk::{Damage, Disk, Place, Ticket};
 
 /// A durable record of the keys `first .. next`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -17,7 +17,7 @@ use assize_wire::{Slot, StreamTime};
 use super::checks::{Check, is_intact};
 use super::entry::{ENTRY_WORDS, Entry};
 use super::{KeyLifetime, KeysAt, Warden};
-use crate::disk::{Damage, Disk};
+use crate::lsm::disk::{Damage, Disk};
 
 /// A checkpoint of a Warden that is being taken.
 ///

@@ -10,7 +10,7 @@ use assize_wire::Hash;
 use assize_wire::checkpoint::ListDigest;
 
 use crate::FirstResponse;
-use crate::disk::{Damage, Disk};
+use crate::lsm::disk::{Damage, Disk};
 
 const TTL: u64 = 10;
 

@@ -1,4 +1,4 @@
-//! What a transfer costs in the template's bank, and in the same bank written by hand. `bench/typed` counts it.
+//! What a transfer costs in the template's bank, and in the same bank written by hand. `bench/run typed` counts it.
 //!
 //! Usage: `transfers typed|by-hand ID_BYTES TIMES`
 

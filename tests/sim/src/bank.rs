@@ -3,6 +3,7 @@
 use assize_domain::{
     Domain, DomainId, Entities, EntityId, Event, InvalidEvent, Response, States, StreamTime, Verdict,
 };
+use assize_wire::canary::{self, Canary};
 
 /// Accounts, in a version of their logic: [`VERSION`], or [`NEXT_VERSION`], which ends the response to what it applied
 /// with a byte of its own.
@@ -179,7 +180,10 @@ impl Domain for Bank {
                 response.extend_from_slice(&(to + amount).to_le_bytes());
                 extra
             }
-            Op::Mature { .. } if due_at(balance(states, 0)).is_none_or(|due| now.0 < due) => {
+            Op::Mature { .. }
+                if due_at(balance(states, 0)).is_none_or(|due| now.0 < due)
+                    && !canary::armed(Canary::FiredUnchecked) =>
+            {
                 return Verdict::Rejected(NOT_DUE);
             }
             Op::Mature { .. } => {

@@ -11,6 +11,7 @@ use assize_wal::{
 };
 use assize_wire::LogId;
 
+use crate::journals::Journals;
 use crate::outward::note_operation;
 use crate::recorder::Recorder;
 use crate::seeds::trace;
@@ -43,12 +44,20 @@ pub struct DiskHabits {
     pub stall_one_in: u64,
     /// Moves that a stall takes at most; then all that waited comes in a burst.
     pub stall_moves: u64,
+    /// The size of a journal in front of each log of stripes.
+    pub journal_bytes: Option<usize>,
 }
 
 impl DiskHabits {
     /// Nothing out of the ordinary.
-    pub const CALM: DiskHabits =
-        DiskHabits { weight: 6, slow_log: None, slow_one_in: 1, stall_one_in: 0, stall_moves: 1 };
+    pub const CALM: DiskHabits = DiskHabits {
+        weight: 6,
+        slow_log: None,
+        slow_one_in: 1,
+        stall_one_in: 0,
+        stall_moves: 1,
+        journal_bytes: None,
+    };
 }
 
 /// How a replica goes down.
@@ -75,6 +84,7 @@ pub struct Disk {
     pub stuck_log: Option<LogId>,
     /// The first blocks of the records that were damaged for a scrubber to find.
     pub(crate) spoiled: Vec<RecordLocation>,
+    pub(crate) journals: Journals,
     honesty: Honesty,
     random: Random,
     /// Operations of the slow log that have not begun.
@@ -103,6 +113,7 @@ impl Disk {
             hung: false,
             stuck_log: None,
             spoiled: Vec::new(),
+            journals: Journals::default(),
             honesty,
             random: Random(seed ^ 0xd15c),
             held: Vec::new(),
@@ -163,7 +174,7 @@ impl Disk {
                 self.device.submit(self.held.swap_remove(at));
             }
         }
-        let completion = self.device.poll()?;
+        let completion = self.journals.poll(&mut self.device)?;
         self.recorder.note_completed(&completion);
         if self.told.remove(&completion.id) {
             return None;
@@ -241,6 +252,7 @@ impl Disk {
             Down::Power => self.device.crash(seed),
             Down::Process => self.device.kill(seed),
         }
+        self.journals.drain(&mut self.device, Random(seed));
         self.recorder.note_down();
         self.told.clear();
         self.early.clear();
@@ -249,13 +261,14 @@ impl Disk {
     }
 
     fn begin(&mut self, shape: &Shape, operation: Operation) {
+        self.recorder.note_submitted(shape, &operation);
+        let Some(operation) = self.journals.take(operation, self.habits.journal_bytes) else { return };
         if let Operation::HandOver { id } = operation {
             // One that is held begins without zeros.
             self.held.iter_mut().for_each(|held| held.hand_over(id));
             self.device.submit(operation);
             return;
         }
-        self.recorder.note_submitted(shape, &operation);
         if self.habits.slow_log == Some(operation.id().log) {
             self.held.push(operation);
         } else {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use assize_node::boot::{recover_by, scan_at_start};
 use assize_wal::log::check_record;
-use assize_wal::memory::MemoryDevice;
+use assize_wal::memory::{MemoryDevice, Random};
 use assize_wal::recovery::{
     AcceptRead, Recovered, RecoveredPart, RecoveredSlot, RecoveryError, flush_logs, judge, recover,
 };
@@ -16,6 +16,7 @@ use assize_wire::accept::Accept;
 use assize_wire::checkpoint::{ENTITY_HEAD_BYTES, SavedEntity};
 use assize_wire::manifest::Ordered;
 use assize_wire::{LogId, ShardId, Slot, StreamTime};
+use zerocopy::IntoBytes;
 
 use crate::replica::Replica;
 use crate::shape::Shape;
@@ -77,6 +78,7 @@ impl Replica {
     pub fn left_after_crash(&self, seed: u64) -> Left {
         let mut device = self.disk.device.clone();
         device.crash(seed);
+        self.disk.journals.clone().drain(&mut device, Random(seed));
         let copies = [0, 1].map(|copy| device.read_superblock(copy).unwrap());
         let superblock = find(copies).unwrap().superblock;
         let recovered = match recover_logs(&mut device, &superblock, self.shape.replicas) {
@@ -93,6 +95,17 @@ impl Replica {
             LoggedSlot { ordered: Ordered { manifest, hash: slot.manifest }, stripes }
         };
         Left { checkpoint, log: recovered.accepted.iter().map(logged).collect() }
+    }
+
+    /// Panics unless the rows on its disk fit what its shards have in memory.
+    pub(crate) fn check_rows(&mut self) {
+        let mut read = |place| {
+            let RecordLocation { log, segment, offset, bytes } =
+                assize_node::location_of(&self.shape.identity(LogId(0)), place);
+            let mut blocks = vec![Block::ZERO; bytes as usize / BLOCK_BYTES];
+            self.disk.device.read(log, segment, offset, &mut blocks).ok().map(|()| blocks.as_bytes().to_vec())
+        };
+        self.cores.iter().for_each(|core| core.check_rows(&mut read));
     }
 
     /// The slots above the checkpoint that a start after a crash would find now.

@@ -88,6 +88,8 @@ pub struct Seen {
     pub keys_full: u64,
     /// Stripes whose digests too few peers keep any more.
     pub copies_gone: u64,
+    /// Alarms about a timer that stays due.
+    pub timers_stuck: u64,
     /// Alarms of its scrubber.
     pub bad_blocks: u64,
     /// Records that decayed while it ran.

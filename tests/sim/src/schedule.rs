@@ -49,6 +49,9 @@ impl Replica {
         let every = self.invariants_every_steps;
         if every > 0 && self.steps.is_multiple_of(every) {
             self.cores.iter().for_each(Core::check_invariants);
+            if self.shape.draws_budget && self.steps.is_multiple_of(8 * every) {
+                self.check_rows();
+            }
         }
         let io_errors = self.faults.io_error_one_in;
         if io_errors > 0 && self.random.below(io_errors) == 0 {
@@ -80,6 +83,7 @@ impl Replica {
                     self.misread(&mut completion);
                     self.complete(completion);
                 }
+                self.failed |= self.disk.journals.has_failed;
             }
             Choice::Bytes(socket) => self.arrive(socket),
             Choice::Close(socket) => {

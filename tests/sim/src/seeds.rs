@@ -3,11 +3,10 @@
 
 use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::process::Command;
 use std::sync::Once;
 
 pub use assize_test_support::sweep::{cases, is_thorough, share};
-
-use crate::runner::replay_line;
 
 /// Runs `test` with the [`cases`] of these seeds, or with the one that `ASSIZE_SEED` names.
 pub fn each_seed(name: &str, seeds: std::ops::Range<u64>, mut test: impl FnMut(u64)) {
@@ -113,4 +112,25 @@ pub fn until_enough<Met: Default + std::fmt::Debug>(
         }
     }
     panic!("{} seeds met too few faults: {met:?}", 10 * count);
+}
+
+/// The name of the checker that said this, or `assertion`.
+#[must_use]
+pub fn caught_by(said: &str) -> &str {
+    let named = said.split_once("[").and_then(|(_, rest)| rest.split_once("]"));
+    named.map_or("assertion", |(name, _)| name)
+}
+
+/// The one line that shows a failure again.
+#[must_use]
+pub fn replay_line(command: &str) -> String {
+    let git = |arguments: &[&str]| {
+        let output =
+            Command::new("git").args(arguments).current_dir(env!("CARGO_MANIFEST_DIR")).output().ok()?;
+        output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    };
+    let commit = git(&["rev-parse", "--short=12", "HEAD"]).unwrap_or_else(|| "<commit>".to_owned());
+    let changed = git(&["status", "--porcelain", "--untracked-files=no"]).is_some_and(|all| !all.is_empty());
+    let also = if changed { " # with uncommitted changes" } else { "" };
+    format!("replay: git checkout {commit} && {command}{also}")
 }

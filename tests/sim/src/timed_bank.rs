@@ -10,8 +10,14 @@ use crate::bank::{Bank, Op, VERSION, due_at};
 /// A [`Bank`] whose accounts the leader looks after.
 pub(crate) struct TimedBank(pub(crate) Bank);
 
+/// An account that is always due, as by a mistake of the domain. No drawn event names it.
+pub(crate) const STUCK: u128 = 1 << 100;
+
 impl Timers for TimedBank {
-    fn due(&self, _: EntityId, state: &[u8]) -> Option<StreamTime> {
+    fn due(&self, entity: EntityId, state: &[u8]) -> Option<StreamTime> {
+        if entity.0 == STUCK {
+            return Some(StreamTime(0));
+        }
         due_at(u64::from_le_bytes(state.try_into().ok()?)).map(StreamTime)
     }
 

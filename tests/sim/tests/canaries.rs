@@ -6,227 +6,159 @@ use std::sync::Mutex;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
-use assize_sim::cluster::ClusterWorld;
+use Runs::{Drawn, Script};
+use assize_shards::Rehearsal;
 use assize_sim::cluster::options::ClusterOptions;
-use assize_sim::cluster::runner as cluster;
-use assize_sim::options::Options;
-use assize_sim::runner::{Run, caught_by};
-use assize_sim::scenario::Scenario;
-use assize_sim::seeds::caught;
+use assize_sim::cluster::runner::{Kind, STEPS};
+use assize_sim::cluster::{ClusterWorld as World, scenario};
+use assize_sim::seeds::{caught, caught_by};
 use assize_wal::memory::Random;
+use assize_wire::Slot;
 use assize_wire::canary::{Canary, arm};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// A fault, the runs that find it out, and the checkers that may: which does in the first seed caught is chance.
-/// `assertion` is one of the engine's own, which stops a replica before anything wrong is told.
-type Row = (Canary, Scenario, &'static [&'static str]);
+enum Runs {
+    Drawn(Kind),
+    Script(fn(u64) -> World),
+}
 
-const CAUGHT: &[Row] = &[
-    (Canary::AnswerBeforeFlush, Scenario::Load, &["watermarks"]),
-    (Canary::IgnoreCut, Scenario::Crash, &["durability"]),
-    (Canary::SkipRecoveryFlush, Scenario::Crash, &["durability"]),
-    (Canary::MarkTooHigh, Scenario::Crash, &["durability"]),
-    (Canary::TailRewritten, Scenario::Crash, &["durability"]),
-    (Canary::OlderSuperblock, Scenario::Crash, &["ballots", "durability"]),
-    (Canary::BallotAgain, Scenario::Crash, &["ballots"]),
-    (Canary::TtlOffByOne, Scenario::Load, &["outputs"]),
-    (Canary::RenewOnDuplicate, Scenario::Load, &["outputs", "assertion"]),
-    (Canary::DeadlineIgnored, Scenario::Load, &["outputs"]),
-    (Canary::ConflictAsDuplicate, Scenario::Load, &["outputs"]),
-    (Canary::WrongFirstResponse, Scenario::Load, &["assertion"]),
-    (Canary::EvictLive, Scenario::Load, &["outputs"]),
-    (Canary::GrantOutOfOrder, Scenario::Load, &["outputs"]),
-    (Canary::RoomFromNow, Scenario::Load, &["outputs"]),
-    (Canary::PublishOutOfOrder, Scenario::Load, &["assertion"]),
-    (Canary::ReadBeforePublished, Scenario::Load, &["reads"]),
-    (Canary::NoPreImage, Scenario::Crash, &["assertion", "checkpoint"]),
-    (Canary::RoomNotRestored, Scenario::Crash, &["assertion", "outputs"]),
-    (Canary::PartGarbled, Scenario::Load, &["assertion"]),
-    (Canary::ActivateUnflushed, Scenario::Crash, &["assertion", "durability"]),
-    (Canary::OutcomesNotAwaited, Scenario::Crash, &["checkpoint"]),
-    (Canary::StripesGivenUp, Scenario::Crash, &["durability"]),
-    (Canary::OutcomesGivenUp, Scenario::Crash, &["checkpoint"]),
-    (Canary::KeysGivenUp, Scenario::Crash, &["durability"]),
-    (Canary::TurnForgotten, Scenario::Load, &["liveness"]),
-    (Canary::WaitsForRoomInVain, Scenario::Memory, &["liveness"]),
-    (Canary::HeldKeyCooled, Scenario::Memory, &["assertion"]),
-    (Canary::CooledWhileExamined, Scenario::Memory, &["assertion", "outputs"]),
-    (Canary::ColdExpiresByGroup, Scenario::Memory, &["assertion", "outputs", "checkpoint"]),
-    (Canary::LoadNotAwaited, Scenario::Memory, &["assertion"]),
-    (Canary::EvictedUnwritten, Scenario::Memory, &["outputs", "checkpoint"]),
-    (Canary::SpillInCheckpoint, Scenario::Memory, &["outputs", "checkpoint"]),
-    (Canary::TombstoneDropped, Scenario::Memory, &["outputs", "checkpoint", "reads"]),
-    (Canary::RunsGivenUp, Scenario::Memory, &["durability"]),
-    (Canary::SumBookedEarly, Scenario::Memory, &["outputs", "checkpoint"]),
-];
-
-/// The same in a cluster.
-const CAUGHT_IN_A_CLUSTER: &[(Canary, &[&str])] = &[
-    (Canary::LogicNotRestored, &["outputs", "copies", "assertion"]),
-    (Canary::ActivateUncompared, &["compared"]),
-    (Canary::KeyWrittenUnchecked, &["compared"]),
-    (Canary::NameNotHashed, &["outputs"]),
-    (Canary::SharedKeyMissed, &["outputs"]),
-    (Canary::GapTaken, &["outputs"]),
-    (Canary::OldSenderTaken, &["outputs"]),
-    (Canary::TakenNotRestored, &["outputs", "copies", "compared", "exactly once", "assertion", "liveness"]),
-    (Canary::CopyTooFew, &["copies"]),
-    (Canary::ServeUnready, &["reads", "linearizable", "assertion"]),
-    (Canary::StripeByPosition, &["outputs", "assertion"]),
-    (Canary::StripesDroppedEarly, &["assertion", "liveness"]),
-    (Canary::OwnClock, &["clock"]),
-    (Canary::ReadUnconfirmed, &["reads"]),
-    (Canary::LeaseFromArrival, &["reads"]),
-    (Canary::LeaseBroken, &["reads"]),
-    (Canary::LeadsAfterHandover, &["reads"]),
-    (Canary::CorrectedAtOnce, &["outputs", "copies", "assertion"]),
-    (Canary::SwitchAlone, &["versions", "assertion"]),
-    (Canary::BallotAgain, &["ballots", "assertion"]),
-    (Canary::AcceptUnwritten, &["watermarks", "agreement"]),
-    (Canary::AcceptAgainUnwritten, &["agreement"]),
-    (Canary::AcceptAbove, &["agreement", "watermarks", "assertion"]),
-    (Canary::RoomToldOnce, &["assertion"]),
-    (Canary::DamageHidden, &["agreement", "assertion", "reads"]),
-    (Canary::ChosenWithoutHash, &["agreement", "assertion", "outputs"]),
-    (Canary::VoteUncounted, &["agreement", "assertion"]),
-    (Canary::ChainIgnored, &["agreement", "assertion"]),
-    (Canary::RepairedByAccept, &["agreement", "assertion"]),
-    (Canary::VoteAfterEmptyDisk, &["agreement", "assertion", "durability", "reads"]),
-    (Canary::KeysByWallClock, &["copies", "outputs", "assertion", "liveness"]),
-    (Canary::GivenUpClears, &["outputs", "checkpoint", "copies", "assertion"]),
-];
-
-/// The same while the members change. `engine/docs/internals/rules.md` names each beside its rule.
-const CAUGHT_AMID_CHANGES: &[(Canary, &[&str])] = &[
-    (Canary::AdoptedWhenExecuted, &["members", "agreement", "liveness", "assertion", "copies", "reads"]),
-    (Canary::AdoptedUnchosen, &["members", "agreement"]),
-    (Canary::ListUntold, &["liveness"]),
-    (Canary::OlderListReplayed, &["members"]),
-    (Canary::StrangerRefused, &["liveness"]),
-    (Canary::VoterDroppedAtOnce, &["liveness"]),
-    (Canary::VoteByIdAlone, &["agreement"]),
-    (Canary::UnfitPromoted, &["clock"]),
-    (Canary::OldVotersCompare, &["liveness"]),
-    (Canary::LearnerCounted, &["outputs", "copies"]),
-    (Canary::AloneForEver, &["reads", "linearizable"]),
-    (Canary::FormedAboveList, &["members", "agreement", "assertion"]),
-    (Canary::StandsBelowList, &["members", "agreement", "assertion"]),
-    (Canary::LongerTtlRevives, &["outputs"]),
-    (Canary::ShorterTtlAtOnce, &["outputs"]),
-];
-
-/// The same among transactions.
-const CAUGHT_IN_TRANSACTIONS: &[(Canary, &[&str])] = &[
-    (Canary::HalfTransactionKept, &["outputs", "copies"]),
-    (Canary::MemberSeesNoChange, &["outputs", "copies"]),
-    (Canary::OnlyHeadHashed, &["outputs", "copies"]),
+/// A fault, the runs that find it out, a seed that did, and the checkers that may. `assertion` is one of the engine's
+/// own. After a miss the test searches for another seed, and prints it.
+#[rustfmt::skip]
+const CAUGHT: &[(Canary, Runs, u64, &str)] = &[
+    (Canary::AnswerBeforeFlush, Drawn(Kind::SingleLoad), 0, "watermarks"),
+    (Canary::IgnoreCut, Drawn(Kind::SingleCrash), 77, "durability"),
+    (Canary::SkipRecoveryFlush, Drawn(Kind::SingleCrash), 2, "durability"),
+    (Canary::MarkTooHigh, Drawn(Kind::SingleCrash), 0, "durability"),
+    (Canary::TailRewritten, Drawn(Kind::SingleCrash), 0, "durability"),
+    (Canary::OlderSuperblock, Drawn(Kind::SingleCrash), 154, "ballots, durability"),
+    (Canary::BallotAgain, Drawn(Kind::SingleCrash), 0, "ballots"),
+    (Canary::TtlOffByOne, Drawn(Kind::SingleLoad), 2, "outputs"),
+    (Canary::RenewOnDuplicate, Drawn(Kind::SingleLoad), 1, "outputs, assertion"),
+    (Canary::DeadlineIgnored, Drawn(Kind::SingleLoad), 0, "outputs"),
+    (Canary::ConflictAsDuplicate, Drawn(Kind::SingleLoad), 1, "outputs"),
+    (Canary::WrongFirstResponse, Drawn(Kind::SingleLoad), 1, "assertion"),
+    (Canary::EvictLive, Drawn(Kind::SingleLoad), 2, "outputs"),
+    (Canary::GrantOutOfOrder, Drawn(Kind::SingleLoad), 1, "outputs"),
+    (Canary::RoomFromNow, Drawn(Kind::SingleLoad), 1, "outputs"),
+    (Canary::PublishOutOfOrder, Drawn(Kind::SingleLoad), 5, "assertion"),
+    (Canary::ReadBeforePublished, Drawn(Kind::SingleLoad), 1, "reads"),
+    (Canary::NoPreImage, Drawn(Kind::SingleCrash), 2, "assertion, checkpoint"),
+    (Canary::RoomNotRestored, Drawn(Kind::SingleCrash), 1, "assertion, outputs"),
+    (Canary::PartGarbled, Drawn(Kind::SingleLoad), 0, "assertion"),
+    (Canary::ActivateUnflushed, Drawn(Kind::SingleCrash), 5, "assertion, durability"),
+    (Canary::OutcomesNotAwaited, Drawn(Kind::SingleCrash), 87, "checkpoint"),
+    (Canary::StripesGivenUp, Drawn(Kind::SingleCrash), 0, "durability"),
+    (Canary::OutcomesGivenUp, Drawn(Kind::SingleCrash), 10, "checkpoint"),
+    (Canary::KeysGivenUp, Drawn(Kind::SingleCrash), 3, "durability"),
+    (Canary::TurnForgotten, Drawn(Kind::SingleLoad), 0, "liveness"),
+    (Canary::WaitsForRoomInVain, Drawn(Kind::SingleMemory), 2, "liveness"),
+    (Canary::HeldKeyCooled, Drawn(Kind::SingleMemory), 30, "assertion"),
+    (Canary::CooledWhileExamined, Drawn(Kind::SingleMemory), 1, "assertion, outputs"),
+    (Canary::ColdExpiresByGroup, Drawn(Kind::SingleMemory), 354, "assertion, outputs, checkpoint"),
+    (Canary::LoadNotAwaited, Drawn(Kind::SingleMemory), 0, "assertion"),
+    (Canary::EvictedUnwritten, Drawn(Kind::SingleMemory), 3, "outputs, checkpoint"),
+    (Canary::SpillInCheckpoint, Drawn(Kind::SingleMemory), 10, "outputs, checkpoint"),
+    (Canary::TombstoneDropped, Drawn(Kind::SingleMemory), 0, "outputs, checkpoint, reads"),
+    (Canary::RunsGivenUp, Drawn(Kind::SingleMemory), 0, "durability"),
+    (Canary::SumBookedEarly, Drawn(Kind::SingleMemory), 10, "outputs, checkpoint"),
+    (Canary::LogicNotRestored, Drawn(Kind::Checkpoints), 2, "outputs, copies, assertion"),
+    (Canary::ActivateUncompared, Drawn(Kind::Checkpoints), 0, "compared"),
+    (Canary::KeyWrittenUnchecked, Script(World::damaged_beside_one_peer), 0, "compared"),
+    (Canary::NameNotHashed, Drawn(Kind::Swarm), 15, "outputs"),
+    (Canary::SharedKeyMissed, Drawn(Kind::Swarm), 3, "outputs"),
+    (Canary::GapTaken, Drawn(Kind::Swarm), 1, "outputs"),
+    (Canary::OldSenderTaken, Drawn(Kind::Swarm), 1, "outputs"),
+    (Canary::TakenNotRestored, Drawn(Kind::Checkpoints), 1, "outputs, copies, compared, exactly once, assertion, liveness"),
+    (Canary::CopyTooFew, Drawn(Kind::Swarm), 0, "copies"),
+    (Canary::ServeUnready, Drawn(Kind::Swarm), 36, "reads, linearizable, assertion"),
+    (Canary::StripeByPosition, Drawn(Kind::Swarm), 0, "outputs, assertion"),
+    (Canary::StripesDroppedEarly, Drawn(Kind::Swarm), 0, "assertion, liveness"),
+    (Canary::OwnClock, Drawn(Kind::Swarm), 5, "clock"),
+    (Canary::ReadUnconfirmed, Drawn(Kind::Swarm), 90, "reads"),
+    (Canary::LeaseFromArrival, Script(World::deposed_before_its_answers), 0, "reads"),
+    (Canary::LeaseBroken, Script(World::deposed_by_a_restart), 1, "reads"),
+    (Canary::LeadsAfterHandover, Script(World::deposed_by_itself), 0, "reads"),
+    (Canary::CorrectedAtOnce, Drawn(Kind::Swarm), 5, "outputs, copies, assertion"),
+    (Canary::SwitchAlone, Drawn(Kind::Swarm), 5, "versions, assertion"),
+    (Canary::BallotAgain, Drawn(Kind::Swarm), 15, "ballots, assertion"),
+    (Canary::AcceptUnwritten, Drawn(Kind::Swarm), 0, "watermarks, agreement"),
+    (Canary::AcceptAgainUnwritten, Drawn(Kind::Swarm), 19, "agreement"),
+    (Canary::AcceptAbove, Drawn(Kind::Swarm), 19, "agreement, watermarks, assertion"),
+    (Canary::RoomToldOnce, Drawn(Kind::Swarm), 0, "assertion"),
+    (Canary::DamageHidden, Drawn(Kind::Swarm), 8, "agreement, assertion, reads"),
+    (Canary::ChosenWithoutHash, Drawn(Kind::Swarm), 26, "agreement, assertion, outputs"),
+    (Canary::VoteUncounted, Drawn(Kind::Swarm), 32, "agreement, assertion"),
+    (Canary::ChainIgnored, Script(World::deposed_twice), 5, "agreement, assertion"),
+    (Canary::RepairedByAccept, Drawn(Kind::Swarm), 3, "agreement, assertion"),
+    (Canary::VoteAfterEmptyDisk, Drawn(Kind::Rejoin), 28, "agreement, assertion, durability, reads"),
+    (Canary::KeysByWallClock, Drawn(Kind::Swarm), 0, "copies, outputs, assertion, liveness"),
+    (Canary::GivenUpClears, Drawn(Kind::Checkpoints), 37, "outputs, checkpoint, copies, assertion"),
+    (Canary::AdoptedWhenExecuted, Drawn(Kind::Members), 0, "members, agreement, liveness, assertion, copies, reads"),
+    (Canary::AdoptedUnchosen, Drawn(Kind::Members), 0, "members, agreement"),
+    (Canary::ListUntold, Drawn(Kind::Members), 0, "liveness"),
+    (Canary::OlderListReplayed, Drawn(Kind::Members), 0, "members"),
+    (Canary::StrangerRefused, Drawn(Kind::Members), 247, "liveness"),
+    (Canary::VoterDroppedAtOnce, Drawn(Kind::Members), 21, "liveness"),
+    (Canary::VoteByIdAlone, Script(World::joined_twice), 2, "agreement"),
+    (Canary::UnfitPromoted, Drawn(Kind::Members), 0, "clock"),
+    (Canary::OldVotersCompare, Drawn(Kind::Members), 3, "liveness"),
+    (Canary::LearnerCounted, Drawn(Kind::Members), 1, "outputs, copies"),
+    (Canary::AloneForEver, Script(World::deposed_after_growing), 0, "reads, linearizable"),
+    (Canary::FormedAboveList, Drawn(Kind::Members), 0, "members, agreement, assertion"),
+    (Canary::StandsBelowList, Script(World::told_of_its_vote_alone), 1, "members, agreement, assertion"),
+    (Canary::LongerTtlRevives, Drawn(Kind::Members), 56, "outputs"),
+    (Canary::ShorterTtlAtOnce, Drawn(Kind::Members), 0, "outputs"),
+    (Canary::HalfTransactionKept, Drawn(Kind::Transactions), 2, "outputs, copies"),
+    (Canary::MemberSeesNoChange, Drawn(Kind::Transactions), 0, "outputs, copies"),
+    (Canary::OnlyHeadHashed, Drawn(Kind::Transactions), 3, "outputs, copies"),
+    (Canary::UnequalReportsCounted, Drawn(Kind::Checkpoints), 0, "compared"),
+    (Canary::DurableBeforeFence, Drawn(Kind::Journal), 2, "durability"),
+    (Canary::HeadMovesBeforeFlush, Drawn(Kind::Journal), 2, "assertion"),
+    (Canary::TimersNotRebuilt, Script(World::beside_a_stuck_timer), 0, "liveness"),
+    (Canary::OneShardFired, Script(World::beside_a_stuck_timer), 0, "liveness"),
+    (Canary::FiredUnchecked, Script(World::beside_a_stuck_timer), 0, "outputs"),
+    (Canary::TimerNotPaused, Script(World::beside_a_stuck_timer), 0, "timers"),
+    (Canary::StuckTimerUntold, Script(World::beside_a_stuck_timer), 0, "timers"),
 ];
 
 /// Seeds in which each must be found out.
-const SEEDS: u64 = 1000;
-
-/// The same of a cluster, where some faults need more to go wrong at once.
-const CLUSTER_SEEDS: u64 = 1500;
+const SEEDS: u64 = 1500;
 
 /// One test for all: a fault is armed for the whole process.
 #[test]
 fn each_canary_is_found_out_by_its_checker() {
-    let sound = (0..sound_seeds(20)).filter_map(|seed| run(Scenario::Crash, seed).err()).count();
-    assert_eq!(sound, 0, "nothing is armed, and a run fails");
     let mut wrong = Vec::new();
-    println!("{:<24}{:<10}{:<8}caught by", "canary", "scenario", "seed");
-    for (canary, scenario, checkers) in CAUGHT.iter().filter(|(canary, ..)| is_wanted(*canary)) {
-        arm(Some(*canary));
-        let caught =
-            first_caught(last_caught_by(*canary, scenario.name()), SEEDS, |seed| run(*scenario, seed).err());
-        arm(None);
-        let (seed, by) = caught.map_or((SEEDS, "nobody".to_owned()), |(seed, by)| (seed, by));
-        println!("{:<24}{:<10}{seed:<8}{by}", format!("{canary:?}"), scenario.name());
-        if !checkers.iter().any(|checker| by.starts_with(checker)) {
-            wrong.push(format!("{canary:?}: caught by {by}, not by one of {checkers:?}"));
-        }
-    }
-    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
-    each_canary_of_clusters_is_found_out();
-}
-
-/// Of the same test: a fault is armed for the whole process.
-fn each_canary_of_clusters_is_found_out() {
-    let swarm = cluster::Kind::Swarm;
-    let damaged = |seed| provoke(Canary::DamageHidden, swarm.options(seed));
-    let sound =
-        (0..sound_seeds(20)).filter_map(|seed| run_cluster_with(swarm, seed, swarm.options(seed)).err());
-    let sound_damaged =
-        (0..sound_seeds(60)).filter_map(|seed| run_cluster_with(swarm, seed, damaged(seed)).err());
-    let sound = sound.chain(sound_damaged).collect::<Vec<_>>();
-    assert!(sound.is_empty(), "nothing is armed, and a run fails: {sound:?}");
-    let mut wrong = Vec::new();
-    let all = CAUGHT_IN_A_CLUSTER.iter().chain(CAUGHT_AMID_CHANGES).chain(CAUGHT_IN_TRANSACTIONS);
-    for (canary, checkers) in all.filter(|(canary, _)| is_wanted(*canary)) {
-        let kind = match canary {
-            Canary::ActivateUncompared
-            | Canary::LogicNotRestored
-            | Canary::TakenNotRestored
-            | Canary::GivenUpClears => cluster::Kind::Checkpoints,
-            Canary::VoteAfterEmptyDisk => cluster::Kind::Rejoin,
-            _ if CAUGHT_AMID_CHANGES.iter().any(|(other, _)| other == canary) => cluster::Kind::Members,
-            _ if CAUGHT_IN_TRANSACTIONS.iter().any(|(other, _)| other == canary) => {
-                cluster::Kind::Transactions
-            }
-            _ => cluster::Kind::Swarm,
+    for (canary, runs, likely, checkers) in CAUGHT.iter().filter(|(canary, ..)| is_wanted(*canary)) {
+        let run = |seed| {
+            caught(|| match runs {
+                Drawn(kind) => scenario::run(&provoke(*canary, kind.options(seed)), seed, STEPS),
+                Script(script) => script(seed),
+            })
+            .err()
         };
         arm(Some(*canary));
-        let provoked = |seed| provoke(*canary, kind.options(seed));
         // Another checker may stumble over the fault in an earlier seed. That says nothing of these.
-        let is_theirs = |by: &String| checkers.iter().any(|checker| by.starts_with(checker));
-        let run = |seed| match canary {
-            Canary::LeaseBroken => run_case(ClusterWorld::deposed_by_a_restart, seed).err().filter(is_theirs),
-            Canary::LeadsAfterHandover => {
-                run_case(ClusterWorld::deposed_by_itself, seed).err().filter(is_theirs)
-            }
-            Canary::LeaseFromArrival => {
-                run_case(ClusterWorld::deposed_before_its_answers, seed).err().filter(is_theirs)
-            }
-            Canary::ChainIgnored => run_case(ClusterWorld::deposed_twice, seed).err().filter(is_theirs),
-            Canary::StandsBelowList => {
-                run_case(ClusterWorld::told_of_its_vote_alone, seed).err().filter(is_theirs)
-            }
-            Canary::AloneForEver => {
-                run_case(ClusterWorld::deposed_after_growing, seed).err().filter(is_theirs)
-            }
-            Canary::KeyWrittenUnchecked => {
-                run_case(ClusterWorld::damaged_beside_one_peer, seed).err().filter(is_theirs)
-            }
-            Canary::VoteByIdAlone => run_case(ClusterWorld::joined_twice, seed).err().filter(is_theirs),
-            _ => run_cluster_with(kind, seed, provoked(seed)).err().filter(is_theirs),
-        };
-        let caught = first_caught(last_caught_by(*canary, "cluster"), CLUSTER_SEEDS, run);
+        let found = first_caught(*likely, |seed| {
+            run(seed).filter(|said| checkers.split(", ").any(|name| name == caught_by(said)))
+        });
         arm(None);
-        let (seed, by) = caught.map_or((CLUSTER_SEEDS, "nobody".to_owned()), |(seed, by)| (seed, by));
-        println!("{:<24}{:<10}{seed:<8}{by}", format!("{canary:?}"), "cluster");
-        if !checkers.iter().any(|checker| by.starts_with(checker)) {
-            wrong.push(format!("{canary:?}: caught by {by}, not by one of {checkers:?}"));
-        }
+        let Some((seed, said)) = found else {
+            wrong.push(format!("{canary:?} is not caught by {checkers}"));
+            continue;
+        };
+        println!("{canary:?} {seed} {:.200}", said.replace('\n', " "));
+        wrong.extend(run(seed).map(|said| format!("seed {seed} fails without {canary:?}, too: {said}")));
     }
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
-/// The seed that caught it when `canary-seeds.txt` was written. It only saves the search.
-fn last_caught_by(canary: Canary, scenario: &str) -> Option<u64> {
-    let begin = format!("{canary:?} {scenario} ");
-    include_str!("../canary-seeds.txt").lines().find_map(|line| line.strip_prefix(&begin)?.parse().ok())
-}
-
-/// A seed that is caught, and by whom: `likely`, or else the first below `seeds`. Several are run side by side.
-fn first_caught(
-    likely: Option<u64>,
-    seeds: u64,
-    run: impl Fn(u64) -> Option<String> + Sync,
-) -> Option<(u64, String)> {
-    if let Some(caught) = likely.and_then(|seed| Some((seed, run(seed)?))) {
-        return Some(caught);
+/// A seed that is caught, and by whom: `likely`, or else the first below `SEEDS`. Several are run side by side.
+fn first_caught(likely: u64, run: impl Fn(u64) -> Option<String> + Sync) -> Option<(u64, String)> {
+    if let Some(by) = run(likely) {
+        return Some((likely, by));
     }
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let (next, caught) = (AtomicU64::new(0), Mutex::new(None::<(u64, String)>));
@@ -234,7 +166,7 @@ fn first_caught(
         |seed: u64, caught: &Option<(u64, String)>| caught.as_ref().is_none_or(|(first, _)| seed < *first);
     let search = || loop {
         let seed = next.fetch_add(1, Relaxed);
-        if seed >= seeds || !is_first(seed, &caught.lock().expect("nobody panicked")) {
+        if seed >= SEEDS || !is_first(seed, &caught.lock().expect("nobody panicked")) {
             return;
         }
         let Some(by) = run(seed) else { continue };
@@ -253,13 +185,10 @@ fn is_wanted(canary: Canary) -> bool {
     names.split(',').any(|name| name == format!("{canary:?}"))
 }
 
-/// Who asks for some canaries alone does not wait for the runs without any.
-fn sound_seeds(usually: u64) -> u64 {
-    if std::env::var_os("ASSIZE_CANARY").is_some() { 0 } else { usually }
-}
-
 /// What a fault needs to show is made likely.
 fn provoke(canary: Canary, mut options: ClusterOptions) -> ClusterOptions {
+    // The engine's own invariants are another net: what is shown here is that the one around it holds, too.
+    options.invariants_every_steps = 0;
     options.identities = matches!(canary, Canary::NameNotHashed | Canary::SharedKeyMissed);
     options.senders = matches!(canary, Canary::GapTaken | Canary::OldSenderTaken | Canary::TakenNotRestored);
     if canary == Canary::DamageHidden {
@@ -269,6 +198,9 @@ fn provoke(canary: Canary, mut options: ClusterOptions) -> ClusterOptions {
     if canary == Canary::GivenUpClears {
         options = options.with_budgets(&mut Random(0));
         options.faults.full_disk_one_in = 300;
+    }
+    if canary == Canary::UnequalReportsCounted {
+        (options.shapes[0].rehearsal, options.mix.accounts) = (Some(Rehearsal::FlipBit(Slot(5))), 200);
     }
     if canary == Canary::OwnClock {
         (options.faults.skew_one_in, options.faults.skew_ns) = (300, 5_000_000_000);
@@ -283,27 +215,4 @@ fn provoke(canary: Canary, mut options: ClusterOptions) -> ClusterOptions {
         _ => {}
     }
     options
-}
-
-fn run_cluster_with(kind: cluster::Kind, seed: u64, options: ClusterOptions) -> Result<(), String> {
-    let run = cluster::Run { kind, seed, steps: cluster::STEPS };
-    let options = ClusterOptions { invariants_every_steps: 0, ..options };
-    run.run_with(options).map(|_| ()).map_err(|failure| said(failure.caught_by(), &failure.said))
-}
-
-fn run_case(case: fn(u64) -> ClusterWorld, seed: u64) -> Result<(), String> {
-    caught(|| drop(case(seed))).map_err(|text| said(caught_by(&text), &text))
-}
-
-/// `Err` says who caught it.
-fn run(scenario: Scenario, seed: u64) -> Result<(), String> {
-    let run = Run { scenario, seed, steps: 2000 };
-    // The engine's own invariants are another net: what is shown here is that the one around it holds, too.
-    let options = Options { invariants_every_steps: 0, ..scenario.options(seed) };
-    run.run_with(options).map(|_| ()).map_err(|failure| said(failure.caught_by(), &failure.said))
-}
-
-fn said(by: &str, said: &str) -> String {
-    let said = said.replace('\n', " ");
-    format!("{by:<12} {}", said.chars().take(160).collect::<String>())
 }

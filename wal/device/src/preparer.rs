@@ -368,3 +368,30 @@ const DISK_SHARE: u32 = 4;
 
 /// Zeros go on once the disk was not busy for so long.
 const BUSY_REST: Duration = Duration::from_millis(100);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Beside so many other preparers, it rests for hours after one piece of zeros.
+    #[test]
+    fn b5_b6_a_needed_segment_goes_before_zeros() {
+        let root = tempfile::tempdir_in(std::env::current_exe().unwrap().parent().unwrap()).unwrap();
+        let preparer = Preparer::start(
+            root.path(),
+            Arc::new(|| ()),
+            &DeviceOptions { others: 1 << 20, ..DeviceOptions::default() },
+        );
+        for (log, zeros) in [(0, Zeros::AtLeisure), (4, Zeros::AtOnce)] {
+            let id = OperationId { log: assize_wire::LogId(log), number: 1 };
+            preparer.request(Request::Prepare(Wanted {
+                id,
+                segment: SegmentId(0),
+                bytes: 8 << 20,
+                recycled: None,
+                zeros,
+            }));
+        }
+        assert_eq!(preparer.wait().unwrap().id.log.0, 4);
+    }
+}

@@ -15,7 +15,7 @@ use crate::operation::{Completion, DeviceError, Done, Operation, OperationId, Se
 ///
 /// Every operation goes to [`Journaled::take`] and every completion of the disk to [`Journaled::handle_completion`].
 /// [`Journaled::poll_operation`] gives what else the disk is to do.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Journaled<M> {
     journal: Journal<M>,
     log: LogId,
@@ -29,7 +29,7 @@ pub struct Journaled<M> {
     waiting: VecDeque<Operation>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Group {
     segment: SegmentId,
     offset: u64,
@@ -139,6 +139,7 @@ impl<M: Persistent> Journaled<M> {
         if completion.id != self.write_id() {
             return Ok(Some(completion));
         }
+        assert!(self.writing > 0, "a write behind completes that was not begun");
         completion.result?;
         self.journal.release(self.groups[self.writing - 1].position);
         let written = self.groups.drain(..core::mem::take(&mut self.writing));
@@ -161,6 +162,19 @@ impl<M: Persistent> Journaled<M> {
     /// Its journal.
     pub fn journal(&self) -> &Journal<M> {
         &self.journal
+    }
+
+    /// Panics unless the journal holds exactly the groups that the disk lacks, in the order of their log (J4).
+    pub fn check_invariants(&self) {
+        let (groups, cell) = (&self.groups, self.journal.cell);
+        assert!(
+            groups.iter().is_sorted_by(|a, b| (a.segment, a.end) <= (b.segment, b.offset)),
+            "groups overlap"
+        );
+        assert_eq!(self.padded_bytes, groups.iter().map(|group| group.end - group.offset).sum::<u64>());
+        assert!(groups.iter().all(|group| group.position > cell.head), "a group has left before its flush");
+        assert_eq!(groups.back().map_or(cell.head, |last| last.position), cell.tail, "the journal's tail");
+        assert!(self.writing <= groups.len() && cell.tail - cell.head <= cell.ring_bytes(), "{cell:?}");
     }
 
     /// J6. Another core reads this log only where an earlier start wrote it.

@@ -71,7 +71,7 @@ pub fn owner_of(superblock: &Superblock, log: LogId) -> u64 {
 }
 
 /// A journal that takes appends.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Journal<M> {
     memory: M,
     /// The selected cell, and its number.

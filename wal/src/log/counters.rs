@@ -1,6 +1,5 @@
-//! What a log has written and how full it is, for whoever watches it.
+//! What a log has written, for whoever watches it.
 
-use super::Log;
 use super::segments::Preparation;
 use crate::operation::Zeros;
 
@@ -48,32 +47,5 @@ impl LogCounters {
         self.bytes_written += bytes;
         self.writes += 1;
         self.flushes += u64::from(flushed);
-    }
-}
-
-impl Log {
-    /// What was written since this start.
-    #[must_use]
-    pub fn counters(&self) -> LogCounters {
-        LogCounters { preparations: self.segments.preparations(), ..self.counters }
-    }
-
-    /// Bytes between the begin of the first kept segment and the end of what was appended.
-    #[must_use]
-    pub fn bytes_used(&self) -> u64 {
-        self.planned_through.saturating_sub(self.identity.start_of(self.segments.first()))
-    }
-
-    /// Bytes that were appended and are not durable.
-    #[must_use]
-    pub fn unwritten_bytes(&self) -> u64 {
-        self.planned_through - self.durable_through
-    }
-
-    /// What [`Log::bytes_used`] may come to by the configuration, if that says; a device without space ends it earlier.
-    #[must_use]
-    pub fn bytes_max(&self) -> Option<u64> {
-        let max = self.config.segments_max.saturating_mul(self.identity.segment_bytes);
-        (!self.config.on_demand).then_some(max)
     }
 }

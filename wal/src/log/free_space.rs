@@ -5,6 +5,25 @@ use crate::limits::BLOCK_BYTES;
 use crate::operation::SegmentId;
 
 impl Log {
+    /// Bytes between the begin of the first kept segment and the end of what was appended.
+    #[must_use]
+    pub fn bytes_used(&self) -> u64 {
+        self.planned_through.saturating_sub(self.identity.start_of(self.segments.first()))
+    }
+
+    /// Bytes that were appended and are not durable.
+    #[must_use]
+    pub fn unwritten_bytes(&self) -> u64 {
+        self.planned_through - self.durable_through
+    }
+
+    /// What [`Log::bytes_used`] may come to by the configuration, if that says; a device without space ends it earlier.
+    #[must_use]
+    pub fn bytes_max(&self) -> Option<u64> {
+        let max = self.config.segments_max.saturating_mul(self.identity.segment_bytes);
+        (!self.config.on_demand).then_some(max)
+    }
+
     /// Whether a record of so many bytes, header and padding included, could be written at once.
     #[must_use]
     pub fn space_for(&self, bytes: usize) -> LogSpace {

@@ -12,7 +12,7 @@
 //! | `export.rs` | its runs, merged into records for a peer |
 //! | `incoming.rs` | a peer's, coming in |
 //! | `skipping.rs` | what of it is here already |
-//! | `take_over.rs` | the core's part of both |
+//! | `state_transfer.rs` | the core's part of both |
 //! | `founding.rs` | one that is no replica's work, written to an empty device for a replica to begin from |
 //!
 //! Nothing waits for a checkpoint, so a turn of the core takes its steps after everything else.
@@ -26,7 +26,7 @@ mod part;
 mod reservation;
 mod send;
 mod skipping;
-mod take_over;
+mod state_transfer;
 
 pub use founding::{Founded, Founding, FoundingError};
 

@@ -254,7 +254,7 @@ impl Part {
                 (&mut *parts, Entry::Entities { slot, shard: id, number })
             }
             PartRecord::Head { head, records } => {
-                (self.head, self.runs) = (Some(head), shard.take_listed_runs());
+                (self.head, self.runs) = (Some(head), shard.store.take_listed_runs());
                 (&mut *parts, Entry::Part { slot, shard: id, records })
             }
         };

@@ -119,8 +119,8 @@ fn space_for<T: Copy>(shards: &[Shard], storage: &mut Storage<T>) -> LogSpace {
         let record_bytes_max = BlockBuffer::record_bytes(payload_bytes);
         log.demand_in_all(records, bytes + records * RECORD_OVERHEAD_BYTES, record_bytes_max)
     };
-    let with_runs = shelves.iter_mut().zip(shards).filter(|(_, shard)| shard.has_runs());
-    let of_runs = with_runs.map(|(shelf, shard)| shelf.space_for(shard.unwritten_row_bytes()));
+    let with_runs = shelves.iter_mut().zip(shards).filter(|(_, shard)| shard.store.has_runs());
+    let of_runs = with_runs.map(|(shelf, shard)| shelf.space_for(shard.store.unwritten_row_bytes()));
     let worse = |worst: LogSpace, space: LogSpace| {
         if worst == LogSpace::None || space == LogSpace::Prepared { worst } else { space }
     };

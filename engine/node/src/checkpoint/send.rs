@@ -114,7 +114,10 @@ impl Offered {
 
     /// The shards have taken up the runs of what a start found.
     pub(super) fn add_runs(&mut self, shards: &mut [Shard]) {
-        self.parts.iter_mut().zip(shards).for_each(|(part, shard)| part.runs = shard.take_listed_runs());
+        self.parts
+            .iter_mut()
+            .zip(shards)
+            .for_each(|(part, shard)| part.runs = shard.store.take_listed_runs());
     }
 
     /// One that has become active.

@@ -1,6 +1,6 @@
 //! When an operator hears of wrong clocks, and that they are right again (P13).
 
-use super::Control;
+use super::clocks::Clocks;
 use crate::limits::{CLOCKS_APART_TOLD_NS, TIME_AHEAD_TOLD_NS};
 use crate::notices::Notice;
 use crate::outbox::Outbox;
@@ -29,21 +29,23 @@ impl ClockAlarms {
             out.tell(Output::ClockContradicted(contradicted));
         }
     }
-}
 
-impl Control {
     /// All clocks were ahead for a while: keys live longer than they should until that is made up for.
-    pub(super) fn watch_stream_time(&mut self, at: &Standing, out: &mut Outbox) -> bool {
-        let Now { wall_ns, monotonic_ns: now } = at.now;
-        let clock = wall_ns.saturating_add_signed(self.told.clock_ahead_ns);
-        let ahead_ns = self.docket.tip_time().0.saturating_sub(clock);
-        if ahead_ns <= 2 * self.clocks.skew_ns() {
-            if let Some((_, Some(_told))) = self.clock_alarms.time_ahead.take() {
+    pub(super) fn watch_stream_time(
+        &mut self,
+        ahead_ns: u64,
+        clocks: &Clocks,
+        at: &Standing,
+        out: &mut Outbox,
+    ) -> bool {
+        let now = at.now.monotonic_ns;
+        if ahead_ns <= 2 * clocks.skew_ns() {
+            if let Some((_, Some(_told))) = self.time_ahead.take() {
                 out.notify(Notice::StreamTimeRight);
             }
             return false;
         }
-        let (since, told) = self.clock_alarms.time_ahead.get_or_insert((now, None));
+        let (since, told) = self.time_ahead.get_or_insert((now, None));
         if now < told.unwrap_or(*since) + TIME_AHEAD_TOLD_NS {
             return false;
         }
@@ -54,16 +56,22 @@ impl Control {
 
     /// While no majority of clocks agrees nothing is ordered, and nobody else would say why (P13). A message that was
     /// held up makes a clock look wrong for a moment.
-    pub(super) fn watch_clocks(&mut self, at: &Standing, out: &mut Outbox) -> bool {
+    pub(super) fn watch_clocks(
+        &mut self,
+        clocks: &Clocks,
+        timeout_ns: u64,
+        at: &Standing,
+        out: &mut Outbox,
+    ) -> bool {
         let Now { wall_ns, monotonic_ns: now } = at.now;
-        let Some(clocks) = self.clocks.apart(wall_ns, now) else {
-            if let Some((_, Some(_told))) = self.clock_alarms.apart.take() {
+        let Some(clocks) = clocks.apart(wall_ns, now) else {
+            if let Some((_, Some(_told))) = self.apart.take() {
                 out.notify(Notice::ClocksTogether);
             }
             return false;
         };
-        let (since, told) = self.clock_alarms.apart.get_or_insert((now, None));
-        let due = told.map_or(*since + 2 * self.election.timeout_ns(), |told| told + CLOCKS_APART_TOLD_NS);
+        let (since, told) = self.apart.get_or_insert((now, None));
+        let due = told.map_or(*since + 2 * timeout_ns, |told| told + CLOCKS_APART_TOLD_NS);
         if now < due {
             return false;
         }

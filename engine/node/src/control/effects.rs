@@ -6,7 +6,7 @@ use alloc::sync::Arc;
 use assize_consensus::{Effect, Proposal};
 use assize_wal::{BlockBuffer, Entry};
 use assize_wire::accept::{ACCEPT_HEADER_BYTES, Accept};
-use assize_wire::manifest::{Manifest, Ordered};
+use assize_wire::manifest::{ChosenList, Manifest, Ordered};
 use assize_wire::peer::{ControlMessage, DocketMessage};
 use assize_wire::{Ballot, ReplicaId, Slot};
 
@@ -16,6 +16,7 @@ use crate::limits::CHECKPOINT_NEEDED_TOLD_NS;
 use crate::messages::CoreMessage;
 use crate::notices::Notice;
 use crate::outbox::{Outbox, To};
+use crate::output::Output;
 use crate::standing::Standing;
 
 /// What is to be done with the log of stripes.
@@ -40,7 +41,7 @@ impl Control {
             // What is lost is said again with the next heartbeat, or after the next election timeout.
             Effect::Send { to, message } => {
                 if let DocketMessage::Heartbeat { ballot, sequence, .. } = message {
-                    self.lease.handle_sent(ballot, sequence);
+                    self.leadership.lease.handle_sent(ballot, sequence);
                 }
                 self.say(to, message, at, out);
             }
@@ -60,17 +61,17 @@ impl Control {
                 let message = CoreMessage::WantStripe { id: stripe.id, bytes: stripe.bytes, from };
                 out.send(at.layout.owner(stripe.id.shard), message);
             }
-            Effect::ResetElectionTimer => self.election.reset(at.now.monotonic_ns),
+            Effect::ResetElectionTimer => self.leadership.election.reset(at.now.monotonic_ns),
             // Events are admitted once all that was inherited is executed: see `tell_leading`.
             Effect::Lead { .. } => {}
             Effect::Unlead { named } => {
                 let named = Arc::new(named);
                 self.told.lead = Ballot::NONE;
-                self.forget_leading_watchers();
+                self.leadership.forget_leading_watchers();
                 self.told.open = false;
                 out.send_all(at, || CoreMessage::Unlead { named: Arc::clone(&named) });
             }
-            Effect::HandedOver { to } => self.handed_over(to, at),
+            Effect::HandedOver { to } => self.leadership.handed_over(to, at),
             Effect::Voided(stripes) => {
                 let stripes = Arc::new(stripes);
                 out.send_all(at, || CoreMessage::Voided(Arc::clone(&stripes)));
@@ -86,6 +87,26 @@ impl Control {
             Effect::Alarm(alarm) => self.take_alarm(alarm, at, out),
         }
         None
+    }
+
+    /// The Docket goes by a newer list: so does everything else.
+    fn adopt(&mut self, list: ChosenList, at: &Standing, out: &mut Outbox) {
+        let (own, members) = (at.greeting.replica, list.summary());
+        self.superblock.write(Change::List(list.clone()));
+        for gone in self.meetings.handle_members(&members).iter() {
+            self.logic.handle_disconnected(gone);
+            self.part_from(gone);
+            self.membership.survey.failure_domains.remove(&gone);
+            self.forget_set_back(gone, out);
+        }
+        self.leadership.handle_members(&members, own);
+        self.clocks.voters = members.voters;
+        self.logic.others = members.all.without(own);
+        self.coordinator.handle_members(&members);
+        self.write_checkpoint();
+        out.send_all(at, || CoreMessage::List(list.clone()));
+        out.tell(Output::List(list.clone()));
+        self.membership.handle_list(list, out);
     }
 
     /// A slot is accepted here once its record is durable.

@@ -358,4 +358,12 @@ mod tests {
         both[0].handle_refused(ReplicaId(1));
         assert_eq!(both[0].refused_by(), None);
     }
+
+    #[test]
+    fn m16_a_start_does_not_wait_for_a_learner() {
+        let (mut both, mut members) = (connected([7, 6]), Members::first(3, 2));
+        members.voters = members.voters.without(ReplicaId(2));
+        both.iter_mut().for_each(|one| assert_eq!(one.handle_members(&members).count(), 0));
+        assert_eq!(talk(&mut both, 0), ([9, 9], true));
+    }
 }

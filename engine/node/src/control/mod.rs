@@ -6,19 +6,15 @@
 //! | `mod.rs` | [`Control`]: what cores and peers say to it, and what follows as time goes on |
 //! | `effects.rs` | what the Docket wants done |
 //! | `telling.rs` | what other cores are told |
-//! | `election_timer.rs` | when this replica stands for election |
-//! | `lease.rs` | until when a leader may answer reads without asking anybody |
 //! | `clocks.rs` | what is known of the other replicas' clocks |
 //! | `run_on.rs` | stream time while it is ahead of the clocks |
 //! | `versions.rs` | which versions of the domains' logic are in force |
 //! | `replay.rs` | slots that recovery found |
-//! | `hand_over.rs` | another replica is made the leader |
-//! | `read_permits.rs` | reads that wait until what they read may be told |
 //! | `readiness.rs` | whether the replica can still serve |
 //! | `meetings.rs` | how a disk is noticed that was set back to an older copy |
 //! | `set_back.rs` | what follows from that |
-//! | `rejoin.rs` | what operators read of a replica whose disk was lost |
-//! | `list/` | the members and the parameters change |
+//! | `leadership/` | elections, leases, read permits and hand-overs |
+//! | `membership/` | the members and the parameters change |
 //! | `switch.rs` | an operator orders another version of the engine |
 //! | `clock_alarms.rs` | when an operator hears of wrong clocks |
 //! | `superblock.rs` | the one writer of the superblock: promises, disks, quarantine, the active checkpoint |
@@ -28,14 +24,10 @@ mod checkpoints;
 mod clock_alarms;
 mod clocks;
 mod effects;
-mod election_timer;
-mod hand_over;
-mod lease;
-mod list;
+mod leadership;
 mod meetings;
-mod read_permits;
+mod membership;
 mod readiness;
-mod rejoin;
 mod replay;
 mod run_on;
 mod set_back;
@@ -44,15 +36,15 @@ mod switch;
 mod telling;
 mod versions;
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
-use alloc::vec::Vec;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::sync::Arc;
 
-use assize_consensus::{CheckpointAfter, Docket, Role};
+use assize_consensus::{CheckpointAfter, Docket, Heir, Role};
 use assize_shards::Finding;
 use assize_wal::{Mark, Quarantine, QuarantineKind};
 use assize_wire::canary::{self, Canary};
 use assize_wire::peer::{Chosen, ControlMessage, DocketMessage, Generation, Generations};
-use assize_wire::{Ballot, CoreId, EngineVersion, Members, ReplicaId, Slot, StreamTime};
+use assize_wire::{Ballot, EngineVersion, ReplicaId, Slot, StreamTime};
 
 use checkpoints::Activated;
 pub(crate) use checkpoints::Coordinator;
@@ -61,30 +53,23 @@ use clock_alarms::ClockAlarms;
 use clocks::Agreement;
 pub(crate) use clocks::Clocks;
 pub(crate) use effects::DiskWork;
-use election_timer::Due;
-pub(crate) use election_timer::Election;
-pub use election_timer::ElectionTimes;
-use hand_over::Handing;
-pub(crate) use hand_over::HandingToStop;
-pub(crate) use lease::Lease;
-pub use lease::LeaseUse;
-use list::Changes;
-pub use list::{ListChange, ListOrder, ParameterChange, survives};
+pub(crate) use leadership::{Election, HandingToStop, Leadership, Lease, LogState};
+pub use leadership::{ElectionTimes, LeaseUse};
 pub(crate) use meetings::Meetings;
-use read_permits::Watcher;
-use readiness::Readiness;
+pub use membership::survives;
+use membership::{Membership, NextSlot, View};
+use readiness::{GiveWay, Readiness, Signs};
 pub(crate) use replay::Replay;
 use run_on::RunOn;
 use superblock::Change;
 pub(crate) use superblock::SuperblockWriter;
-use switch::Switching;
+use switch::Switch;
 use telling::Told;
 pub(crate) use versions::Logic;
 pub use versions::{LogicStart, Program};
 
 use crate::limits::SHORT_OF_ROOM_NS;
 use crate::messages::{CoreMessage, ToControl};
-use crate::notices::Notice;
 use crate::outbox::{Outbox, To};
 use crate::output::{Output, StartAgain};
 use crate::standing::{Now, Standing};
@@ -95,19 +80,14 @@ pub(crate) struct Control {
     pub(crate) coordinator: Coordinator,
     pub(crate) superblock: SuperblockWriter,
     own: ReplicaId,
-    changes: Changes,
-    election: Election,
-    lease: Lease,
+    membership: Membership,
+    pub(crate) leadership: Leadership,
     clocks: Clocks,
     logic: Logic,
     replay: Replay,
     meetings: Meetings,
     /// Peers that said that their disks were set back, and whether they may have voted since.
     peers_set_back: BTreeMap<ReplicaId, bool>,
-    /// Reads that wait for a published slot, and for a lease or a majority.
-    watchers: Vec<Watcher>,
-    /// Cores that have drained.
-    drained_cores: Vec<CoreId>,
     /// Accepted through here, durably: what every record says from now on (L5). Never moves back.
     mark: Mark,
     /// Stripes that may go once the cores were told of all that was chosen when the Docket said so: what they were not
@@ -121,14 +101,7 @@ pub(crate) struct Control {
     short_at: Option<u64>,
     /// This replica is quarantined (C5).
     doubted: bool,
-    /// What each replica shares with others when it fails, as it said last (C1).
-    failure_domains: BTreeMap<ReplicaId, u64>,
-    /// Leadership is being handed over, for an operator or for want of space.
-    handing: Option<Handing>,
-    /// While stopping: another replica has until then to take over.
-    hand_over_until: Option<u64>,
-    /// An operator's order of another version of the engine.
-    switching: Option<Switching>,
+    switch: Switch,
 }
 
 /// What the control core's part is made of.
@@ -136,8 +109,7 @@ pub(crate) struct ControlParts {
     pub(crate) docket: Docket,
     pub(crate) coordinator: Coordinator,
     pub(crate) superblock: SuperblockWriter,
-    pub(crate) election: Election,
-    pub(crate) lease: Lease,
+    pub(crate) leadership: Leadership,
     pub(crate) clocks: Clocks,
     pub(crate) logic: Logic,
     pub(crate) replay: Replay,
@@ -154,20 +126,9 @@ pub(crate) struct ControlParts {
     pub(crate) quarantined: bool,
 }
 
-/// How the log of stripes stands, as far as it matters to the Docket.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct LogState {
-    /// The logical offset below which it is durable.
-    pub(crate) durable_through: u64,
-    /// Something is under way to the disk.
-    pub(crate) has_unwritten: bool,
-    /// It takes the accept record of a slot that is formed without a stripe.
-    pub(crate) takes_flag: bool,
-}
-
 impl Control {
     pub(crate) fn new(start: ControlParts) -> Control {
-        let ControlParts { mut docket, coordinator, election, lease, clocks, logic, replay, .. } = start;
+        let ControlParts { mut docket, coordinator, leadership, clocks, logic, replay, .. } = start;
         let ControlParts { tip, mark, failure_domain, quarantined, .. } = start;
         if start.superblock.latest().guards {
             docket.guard();
@@ -176,20 +137,17 @@ impl Control {
             docket.quarantine();
         }
         Control {
-            changes: Changes::new(docket.list(), start.memory),
+            membership: Membership::new(docket.list(), start.memory, failure_domain),
             docket,
             coordinator,
             superblock: start.superblock,
             own: failure_domain.0,
-            election,
-            lease,
+            leadership,
             clocks,
             logic,
             replay,
             meetings: start.meetings,
             peers_set_back: BTreeMap::new(),
-            watchers: Vec::new(),
-            drained_cores: Vec::new(),
             mark,
             releases: VecDeque::new(),
             told: Told::through(tip),
@@ -198,10 +156,7 @@ impl Control {
             run_on: RunOn::default(),
             short_at: None,
             doubted: quarantined,
-            failure_domains: BTreeMap::from([failure_domain]),
-            handing: None,
-            hand_over_until: None,
-            switching: None,
+            switch: Switch::default(),
         }
     }
 
@@ -235,7 +190,7 @@ impl Control {
             }
             ToControl::Doubt(quarantine) => self.take_doubt(quarantine, at, out),
             ToControl::WatchRead { slot, core, watch, ballot } => {
-                self.watch_read(slot, core, watch, ballot, self.docket.members().is_alone());
+                self.leadership.watch_read(slot, core, watch, ballot, &mut self.docket);
             }
             ToControl::Replay(slot) => {
                 // Nothing is executed any more (C5).
@@ -243,13 +198,20 @@ impl Control {
                     self.replay.push(slot);
                 }
             }
-            ToControl::HandOver { ask, to } => self.take_hand_over(ask, to, at, out),
-            ToControl::Switch { ask, to } => self.take_switch(ask, to, out),
-            ToControl::Order { ask, order } => self.take_order(ask, order, at, out),
-            ToControl::Lanes { core, reached } => drop(self.changes.survey.lanes.insert(core, reached)),
+            ToControl::HandOver { ask, to } => {
+                self.leadership.take_hand_over(ask, to, &mut self.docket, at, out)
+            }
+            ToControl::Switch { ask, to } => {
+                self.switch.handle_order(ask, to, &self.docket, &mut self.logic, out)
+            }
+            ToControl::Order { ask, order } => {
+                let (membership, view) = self.membership(at);
+                membership.handle_order(ask, order, &view, out);
+            }
+            ToControl::Lanes { core, reached } => drop(self.membership.survey.lanes.insert(core, reached)),
             ToControl::Health { core, ailment } => self.readiness.handle_core(core, ailment),
             ToControl::BadCertificate(is_bad) => self.readiness.bad_certificate = is_bad,
-            ToControl::Drained(core) => self.drained_cores.push(core),
+            ToControl::Drained(core) => self.leadership.drained_cores.push(core),
         }
     }
 
@@ -267,11 +229,12 @@ impl Control {
             ControlMessage::List(list) => self.docket.handle_list(from, &list),
             _ if !self.meetings.is_open(from) => {}
             ControlMessage::FitnessWanted => {
-                out.say_control(To::One(from), ControlMessage::Fitness(self.fitness(at)))
+                let (membership, view) = self.membership(at);
+                out.say_control(To::One(from), ControlMessage::Fitness(membership.survey.fitness(&view)));
             }
             ControlMessage::Fitness(told) => {
                 self.clocks.handle_clock(from, told.clock_ns, at.now.monotonic_ns);
-                self.changes.survey.handle_told(from, told, at.now.monotonic_ns);
+                self.membership.survey.handle_told(from, told, at.now.monotonic_ns);
             }
             ControlMessage::Docket { clock_ns, generations, message } => {
                 self.docket.handle_generations(&generations);
@@ -298,13 +261,8 @@ impl Control {
         self.clocks.handle_clock(from, clock_ns, monotonic_ns);
         // Stream time that is ahead of the clocks runs on.
         let time_max = self.clocks.time_max(wall_ns.max(self.docket.tip_time().0));
-        if let DocketMessage::HeartbeatAnswer { ballot, sequence, lease_ns, .. } = message {
-            self.lease.handle_answered(from, ballot, sequence, lease_ns);
-        }
-        if matches!(message, DocketMessage::Heartbeat { ballot, .. } if ballot == self.docket.promised()) {
-            self.election.handle_heartbeat(monotonic_ns);
-        }
-        self.note_for_readiness(from, &message, at);
+        self.leadership.handle_message(from, &message, self.docket.promised(), monotonic_ns);
+        self.readiness.handle_message(from, &message, self.docket.promised(), at);
         self.docket.handle_message(from, message, time_max);
     }
 
@@ -330,7 +288,8 @@ impl Control {
         self.meetings.handle_connected(peer, generation);
         self.step_meetings(at, out);
         self.logic.handle_connected(peer, has);
-        self.take_failure_domain(peer, failure_domain, out);
+        self.coordinator.handle_failure_domain(peer, failure_domain);
+        self.membership.survey.handle_failure_domain(peer, failure_domain, self.docket.members(), out);
     }
 
     /// It cannot any more.
@@ -343,41 +302,16 @@ impl Control {
 
     /// The Dockets talk no more.
     fn part_from(&mut self, peer: ReplicaId) {
-        if self.docket.leader() == Some(peer) {
-            let behind = |id: ReplicaId| id.0.wrapping_sub(peer.0);
-            let before =
-                self.docket.members().voters.without(peer).iter().filter(|id| behind(*id) < behind(self.own));
-            self.election.handle_leader_gone(before.count() as u8);
-        }
-        self.changes.survey.forget(peer);
+        self.leadership.handle_disconnected(peer, self.own, &self.docket);
+        self.membership.survey.forget(peer);
         self.docket.handle_disconnected(peer);
         self.clocks.forget(peer);
         self.coordinator.handle_disconnected(peer);
     }
 
-    /// A peer says what it shares with others when it fails. Once every peer has, the operator is told if too few
-    /// domains are left to compare outcomes between (C1).
-    fn take_failure_domain(&mut self, peer: ReplicaId, domain: u64, out: &mut Outbox) {
-        let Members { voters, copies, .. } = *self.docket.members();
-        self.coordinator.handle_failure_domain(peer, domain);
-        let before = self.failure_domains.insert(peer, domain);
-        let mut domains = self.failure_domains.clone();
-        domains.retain(|replica, _| voters.has(*replica));
-        if before == Some(domain) || domains.len() < voters.count() || !voters.has(peer) {
-            return;
-        }
-        let shared = |replica, domain| domains.iter().any(|(other, of)| *other != replica && *of == domain);
-        let sharing = domains.iter().filter(|(replica, domain)| shared(**replica, **domain));
-        let sharing: Vec<ReplicaId> = sharing.map(|(replica, _)| *replica).collect();
-        let distinct = domains.values().collect::<BTreeSet<_>>().len() as u8;
-        if distinct <= copies && voters.count() > 1 {
-            out.notify(Notice::FailureDomains { distinct, copies, sharing });
-        }
-    }
-
     /// The clock was looked at.
     pub(crate) fn handle_now(&mut self, monotonic_ns: u64) {
-        self.lease.handle_now(monotonic_ns);
+        self.leadership.lease.handle_now(monotonic_ns);
     }
 
     /// An accept record is durable, with everything before it. Returns how far this replica has accepted.
@@ -396,8 +330,8 @@ impl Control {
         let mut any = self.take_superblock_updates(at, out);
         any |= self.step_meetings(at, out);
         any |= self.step_election(log, at, out);
-        any |= self.watch_readiness(at, out);
-        any |= self.step_list(at, out);
+        any |= self.step_readiness(at, out);
+        any |= self.step_membership(at, out);
         any | self.form_slot(log.takes_flag, at, out)
     }
 
@@ -444,29 +378,8 @@ impl Control {
 
     fn step_election(&mut self, log: LogState, at: &Standing, out: &mut Outbox) -> bool {
         let Now { wall_ns, monotonic_ns: now } = at.now;
-        let Control { docket, election, lease, clocks, .. } = self;
-        let mut any = false;
-        if docket.poll_lease_given() {
-            lease.handle_given();
-        }
-        while let Some(over) = lease.poll_over() {
-            any = true;
-            docket.handle_lease_over(over);
-        }
-        election.handle_ballot(docket.promised(), now);
-        let (written, outstanding) = (log.durable_through, docket.is_outstanding() || log.has_unwritten);
-        while let Some(due) = election.poll(docket.role(), docket.watermarks(), written, outstanding, now) {
-            any = true;
-            match due {
-                Due::Silence => docket.handle_silence(),
-                Due::Timeout => docket.handle_election_timeout(),
-                Due::Heartbeat => docket.handle_heartbeat_due(),
-                Due::Stalled => {
-                    out.notify(Notice::LeaderStalled);
-                    docket.handle_stalled();
-                }
-            }
-        }
+        let Control { docket, leadership, clocks, clock_alarms: alarms, .. } = self;
+        let mut any = leadership.step(docket, log, now, out);
         // P13: a leader whose clock a majority contradicts abdicates and says so.
         let agreement = clocks.agreement(wall_ns, now);
         let contradicted = agreement == Agreement::Contradicted && !canary::armed(Canary::OwnClock);
@@ -474,8 +387,57 @@ impl Control {
             docket.handle_stalled();
             any = true;
         }
-        self.clock_alarms.note_contradicted(contradicted, out);
-        any | self.watch_clocks(at, out) | self.watch_stream_time(at, out)
+        alarms.note_contradicted(contradicted, out);
+        any |= alarms.watch_clocks(clocks, leadership.election.timeout_ns(), at, out);
+        let ahead_ns =
+            docket.tip_time().0.saturating_sub(wall_ns.saturating_add_signed(self.told.clock_ahead_ns));
+        any | alarms.watch_stream_time(ahead_ns, clocks, at, out)
+    }
+
+    fn step_readiness(&mut self, at: &Standing, out: &mut Outbox) -> bool {
+        let gave_way = self.readiness.poll_give_way(&self.docket, at).is_some_and(|how| match how {
+            GiveWay::Abdicate => {
+                self.docket.handle_stalled();
+                true
+            }
+            GiveWay::HandOver => {
+                self.leadership.begin_hand_over(Heir::Anybody, None, &mut self.docket, at).is_ok()
+            }
+        });
+        let signs = Signs {
+            clocks_apart: self.clock_alarms.are_apart(),
+            refused_by: self.meetings.refused_by(),
+            quarantined: self.doubted,
+        };
+        gave_way | self.readiness.step(&self.docket, signs, at, out)
+    }
+
+    fn step_membership(&mut self, at: &Standing, out: &mut Outbox) -> bool {
+        let (membership, view) = self.membership(at);
+        let has_looked = membership.step(&view, out);
+        // Only a checkpoint's flag can form a slot that orders nothing.
+        if has_looked && membership.survey.is_idle_beside_doubt(&view) {
+            self.coordinator.handle_wish(at.now.monotonic_ns);
+        }
+        has_looked
+    }
+
+    /// Membership, and what it may read of the rest.
+    fn membership<'a>(&'a mut self, at: &'a Standing) -> (&'a mut Membership, View<'a>) {
+        let Control { membership, docket, leadership, clocks, logic, meetings, told, readiness, .. } = self;
+        let (election, published, is_unfit) = (&leadership.election, told.published, readiness.is_unfit());
+        (membership, View { at, docket, election, clocks, logic, meetings, published, is_unfit })
+    }
+
+    /// Whether the list has open wishes, or an order is under way here.
+    pub(crate) fn changes_list(&self) -> bool {
+        self.membership.is_busy()
+    }
+
+    /// Panics when a promise of one of its parts is broken.
+    pub(crate) fn check_invariants(&self) {
+        self.docket.check_invariants();
+        self.membership.check_invariants(&self.docket);
     }
 
     /// As leader: forms the next slot, if it is time.
@@ -501,8 +463,19 @@ impl Control {
             true => self.run_on.next(tip, clock, monotonic_ns, skew_ns),
             false => clock,
         };
-        let of_list = self.form_list(time.max(tip), takes_flag, at, out);
-        let formed = of_list.unwrap_or_else(|| self.docket.form(time, flag, &controls));
+        let (membership, view) = self.membership(at);
+        let formed = match membership.next_slot(time.max(tip), takes_flag, &view, out) {
+            NextSlot::Events => self.docket.form(time, flag, &controls),
+            NextSlot::Nothing => false,
+            NextSlot::List(list) => {
+                let event = assize_wire::Control::List(Arc::clone(&list));
+                let formed = self.docket.form(time.max(tip), CheckpointAfter::NoSlot, &[event]);
+                if formed {
+                    self.membership.handle_formed(list);
+                }
+                formed
+            }
+        };
         if formed {
             self.run_on.handle_formed(time.max(tip), monotonic_ns);
         }
@@ -512,13 +485,11 @@ impl Control {
     /// When there is something to do even if nothing arrives. `has_unwritten` as in [`LogState`].
     pub(crate) fn next_due(&self, has_unwritten: bool, at: &Standing) -> Option<u64> {
         let role = self.docket.role();
-        if at.members.is_alone() && role == Role::Leader && !self.changes.is_busy() {
+        if at.members.is_alone() && role == Role::Leader && !self.membership.is_busy() {
             return None;
         }
-        let election = self.election.next_due(role, self.docket.is_outstanding() || has_unwritten);
-        let handing = [self.handing.as_ref().map(Handing::until), self.hand_over_until];
-        let others = [self.lease.next_due(), self.coordinator.next_due(), self.meetings.next_due()];
-        others.into_iter().chain(handing).flatten().chain([election]).min()
+        let others = [self.coordinator.next_due(), self.meetings.next_due()];
+        others.into_iter().flatten().chain([self.leadership.next_due(&self.docket, has_unwritten)]).min()
     }
 
     /// A core lacks room. A checkpoint makes some where logs are at their limit. On a full disk there may be none for
@@ -537,7 +508,7 @@ impl Control {
         }
         if disk_full && !at.is_sole_voter() {
             // One that does not lead has nothing to hand over, and one that is refused is told of its full disk again.
-            let _ = self.begin_hand_over(assize_consensus::Heir::Anybody, None, at);
+            let _ = self.leadership.begin_hand_over(Heir::Anybody, None, &mut self.docket, at);
         }
     }
 

@@ -5,11 +5,10 @@
 
 use alloc::collections::BTreeMap;
 
-use assize_consensus::{Heir, Role};
+use assize_consensus::{Docket, Role};
 use assize_wire::peer::DocketMessage;
-use assize_wire::{CoreId, ReplicaId, Slot};
+use assize_wire::{Ballot, CoreId, ReplicaId, Slot};
 
-use super::Control;
 use crate::messages::CoreMessage;
 use crate::notices::{Ailment, Notice};
 use crate::outbox::Outbox;
@@ -39,6 +38,21 @@ pub(super) struct Readiness {
     told: Option<Ailment>,
 }
 
+/// What the other parts of the control core have found.
+#[derive(Clone, Copy)]
+pub(super) struct Signs {
+    pub(super) clocks_apart: bool,
+    /// A voter that knows another disk of this replica (R8).
+    pub(super) refused_by: Option<ReplicaId>,
+    pub(super) quarantined: bool,
+}
+
+/// How a leader that cannot serve makes room for another one.
+pub(super) enum GiveWay {
+    Abdicate,
+    HandOver,
+}
+
 impl Readiness {
     pub(super) fn handle_core(&mut self, core: CoreId, ailment: Option<Ailment>) {
         self.of_cores.remove(&core);
@@ -49,40 +63,39 @@ impl Readiness {
     pub(super) fn is_unfit(&self) -> bool {
         self.bad_certificate || !self.of_cores.is_empty()
     }
-}
 
-impl Control {
     /// What a peer's message says of the leader and its majority.
-    pub(super) fn note_for_readiness(&mut self, from: ReplicaId, message: &DocketMessage, at: &Standing) {
-        let promised = self.docket.promised();
+    pub(super) fn handle_message(
+        &mut self,
+        from: ReplicaId,
+        message: &DocketMessage,
+        promised: Ballot,
+        at: &Standing,
+    ) {
         match message {
-            DocketMessage::Heartbeat { ballot, formed, .. } if *ballot >= promised => {
-                self.readiness.goal = *formed
-            }
+            DocketMessage::Heartbeat { ballot, formed, .. } if *ballot >= promised => self.goal = *formed,
             DocketMessage::Accept { ballot, chosen, .. } if *ballot >= promised => {
-                self.readiness.goal = self.readiness.goal.max(chosen.slot);
+                self.goal = self.goal.max(chosen.slot);
             }
             DocketMessage::HeartbeatAnswer { .. } => {
-                self.readiness.answered.insert(from, at.watch.watched_ns);
+                self.answered.insert(from, at.watch.watched_ns);
             }
             _ => {}
         }
     }
 
     /// Tells the cores and the operator when the replica stops being ready, and when it is again.
-    pub(super) fn watch_readiness(&mut self, at: &Standing, out: &mut Outbox) -> bool {
-        let gave_way = self.give_way(at);
-        let ailment = self.find_ailment(at).filter(|_| at.told_serving);
-        let ailment = self
-            .meetings
-            .refused_by()
+    pub(super) fn step(&mut self, docket: &Docket, signs: Signs, at: &Standing, out: &mut Outbox) -> bool {
+        let ailment = self.find_ailment(docket, signs.clocks_apart, at).filter(|_| at.told_serving);
+        let ailment = signs
+            .refused_by
             .map(Ailment::OtherDisk)
             .or(ailment)
-            .filter(|_| !self.doubted && !at.stopping);
-        if core::mem::replace(&mut self.readiness.told, ailment) == ailment {
-            return gave_way;
+            .filter(|_| !signs.quarantined && !at.stopping);
+        if core::mem::replace(&mut self.told, ailment) == ailment {
+            return false;
         }
-        if !self.doubted && !at.stopping {
+        if !signs.quarantined && !at.stopping {
             out.notify(ailment.map_or(Notice::ReadyAgain, Notice::NotReady));
         }
         out.send_all(at, || CoreMessage::Ailing(ailment));
@@ -90,62 +103,59 @@ impl Control {
     }
 
     /// A leader that is idle has nothing that could stand still (P9), so it would go on leading for ever.
-    fn give_way(&mut self, at: &Standing) -> bool {
-        let (now, patience, voters) =
-            (at.watch.watched_ns, at.watch.patience_ns, self.docket.members().voters);
-        if self.docket.role() != Role::Leader
-            || (self.docket.connected() & voters).count() >= voters.count() / 2
-        {
-            self.readiness.connected_at = now;
-        } else if now >= self.readiness.connected_at + patience / 3 {
-            self.docket.handle_stalled();
-            return true;
+    pub(super) fn poll_give_way(&mut self, docket: &Docket, at: &Standing) -> Option<GiveWay> {
+        let (now, patience, voters) = (at.watch.watched_ns, at.watch.patience_ns, docket.members().voters);
+        if docket.role() != Role::Leader || (docket.connected() & voters).count() >= voters.count() / 2 {
+            self.connected_at = now;
+        } else if now >= self.connected_at + patience / 3 {
+            return Some(GiveWay::Abdicate);
         }
-        let due = self.readiness.is_unfit() && now >= self.readiness.handed_at + patience / 8;
-        if due && voters.count() > 1 && self.docket.role() == Role::Leader {
-            self.readiness.handed_at = now;
-            return self.begin_hand_over(Heir::Anybody, None, at).is_ok();
+        let due = self.is_unfit() && now >= self.handed_at + patience / 8;
+        if due && voters.count() > 1 && docket.role() == Role::Leader {
+            self.handed_at = now;
+            return Some(GiveWay::HandOver);
         }
-        false
+        None
     }
 
-    fn find_ailment(&mut self, at: &Standing) -> Option<Ailment> {
-        let Control { readiness: it, docket, .. } = self;
+    fn find_ailment(&mut self, docket: &Docket, clocks_apart: bool, at: &Standing) -> Option<Ailment> {
         let (watch, now, marks) = (&at.watch, at.watch.watched_ns, docket.watermarks());
         if docket.role() == Role::Leader {
-            it.goal = marks.formed;
+            self.goal = marks.formed;
             let voters = docket.members().voters;
-            let lately =
-                it.answered.iter().filter(|(id, at)| voters.has(**id) && now < **at + watch.patience_ns / 8);
+            let lately = self
+                .answered
+                .iter()
+                .filter(|(id, at)| voters.has(**id) && now < **at + watch.patience_ns / 8);
             if lately.count() >= voters.count() / 2 {
-                it.led_at = now;
+                self.led_at = now;
             }
         } else if docket.leader().is_some() {
-            it.led_at = now;
+            self.led_at = now;
         }
-        if !self.clock_alarms.are_apart() {
-            it.clocks_at = now;
+        if !clocks_apart {
+            self.clocks_at = now;
         }
         let causes = [
-            it.of_cores.values().min().copied(),
-            it.bad_certificate.then_some(Ailment::Certificate),
-            watch.is_over(it.clocks_at).then_some(Ailment::Clocks),
-            watch.is_over(it.led_at).then_some(Ailment::NoLeader),
+            self.of_cores.values().min().copied(),
+            self.bad_certificate.then_some(Ailment::Certificate),
+            watch.is_over(self.clocks_at).then_some(Ailment::Clocks),
+            watch.is_over(self.led_at).then_some(Ailment::NoLeader),
         ];
         let cause = causes.into_iter().flatten().min();
-        if core::mem::replace(&mut it.blind, cause.is_some()) || cause.is_some() || !at.told_serving {
-            it.sample = (it.goal, now);
+        if core::mem::replace(&mut self.blind, cause.is_some()) || cause.is_some() || !at.told_serving {
+            self.sample = (self.goal, now);
         }
         if cause.is_some() {
             return cause;
         }
         // A later leader may have dropped the sampled slot.
-        let (reached, since) = (marks.published >= it.sample.0.min(it.goal), it.sample.1);
+        let (reached, since) = (marks.published >= self.sample.0.min(self.goal), self.sample.1);
         if !reached {
-            return watch.is_over(since).then_some(Ailment::Behind).or(it.told);
+            return watch.is_over(since).then_some(Ailment::Behind).or(self.told);
         }
-        it.sample = (it.goal, now);
+        self.sample = (self.goal, now);
         // It has caught up once it reaches a goal soon after it heard of it.
-        it.told.filter(|_| now > since + watch.patience_ns / 8)
+        self.told.filter(|_| now > since + watch.patience_ns / 8)
     }
 }

@@ -13,7 +13,7 @@ use super::checkpoints::{Say, TakeOver};
 use super::effects::log_bytes;
 use super::replay::Brought;
 use crate::messages::CoreMessage;
-use crate::notices::Notice;
+use crate::notices::{Notice, RejoinNotice};
 use crate::outbox::{Outbox, To};
 use crate::output::Output;
 use crate::standing::{Now, Standing};
@@ -59,7 +59,8 @@ impl Told {
 impl Control {
     /// Tells whatever is new. True if there was anything.
     pub(crate) fn tell(&mut self, at: &Standing, out: &mut Outbox) -> bool {
-        let mut any = self.step_hand_over(at, out) | self.step_switch(out);
+        let mut any = self.leadership.step_hand_over(&mut self.docket, at, out);
+        any |= self.switch.step(&self.docket, &mut self.logic, out);
         any |= self.tell_chosen_slots(at, out);
         any |= self.tell_published(out);
         any |= self.step_checkpoints(at, out);
@@ -146,7 +147,22 @@ impl Control {
         if advanced && !self.replay.is_over() {
             out.tell(Output::Replayed(published));
         }
-        advanced | self.allow_reads(published, out)
+        advanced | self.leadership.allow_reads(published, &mut self.docket, out)
+    }
+
+    /// Tells the operator when a rejoin begins, when a replica has told, and when it is over.
+    fn tell_rejoin(&mut self, out: &mut Outbox) -> bool {
+        let status = self.docket.rejoining();
+        let told = |status: &Option<RejoinStatus>| status.as_ref().map(|status| status.told.clone());
+        if told(&status) == told(&self.told.rejoin) {
+            return false;
+        }
+        self.told.rejoin.clone_from(&status);
+        // One that has lost its vote meanwhile waits for nothing, and has gained nothing.
+        if status.is_some() || self.docket.members().voters.has(self.own) {
+            out.notify(Notice::Rejoin(status.map_or(RejoinNotice::Ended, RejoinNotice::Waits)));
+        }
+        true
     }
 
     /// What comparing checkpoints wants said, and how they ended.

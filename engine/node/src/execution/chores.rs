@@ -55,12 +55,13 @@ impl Execution {
             } else if storage.keys.has_no_space() && shard.keys_awaited().is_some() {
                 storage.holds_slots_back = Some(storage.keys.identity().log);
             }
-            while let Some((ask, scanned)) = shard.poll_scanned() {
+            while let Some((ask, scanned)) = shard.store.poll_scanned() {
                 out.tell(Output::Scanned(ask, scanned));
             }
         }
         // A merge that waits for the disk is woken by that.
-        self.chores.is_merging = (any || !at_leisure) && self.shards.iter().any(Shard::has_leisure_work);
+        self.chores.is_merging =
+            (any || !at_leisure) && self.shards.iter().any(|shard| shard.store.has_leisure_work());
         if at_leisure && self.chores.is_merging {
             self.chores.leisure_at = now + LEISURE_NS;
         }
@@ -84,13 +85,13 @@ impl Execution {
 
     /// What a shard cannot go on after.
     pub(crate) fn poll_damage(&mut self) -> Option<(ShardId, Damage)> {
-        self.shards.iter_mut().find_map(|shard| Some((shard.id(), shard.poll_damage()?)))
+        self.shards.iter_mut().find_map(|shard| Some((shard.id(), shard.store.poll_damage()?)))
     }
 
     /// A stripe is on its way to the log, or is replayed: the homes of its entities begin to load them (G11).
     pub(crate) fn hint(&mut self, shard: ShardId, stripe: &[u8], at: &Standing, out: &mut Outbox) {
         let seat: usize = self.seat_of(shard);
-        if !self.shards[seat].gives_hints() || at.quarantine.is_some() {
+        if !self.shards[seat].store.gives_hints() || at.quarantine.is_some() {
             return;
         }
         let mut homes: Vec<Vec<Name>> = vec![Vec::new(); at.layout.shards().into()];
@@ -105,7 +106,7 @@ impl Execution {
         if storage.holds_slots_back.is_some() {
             storage.room.want();
         }
-        let waiting = |(shard, _): &(&Shard, _)| shard.has_run_record(true);
+        let waiting = |(shard, _): &(&Shard, _)| shard.store.has_run_record(true);
         let merge_waits: bool = self
             .shards
             .iter()

@@ -80,10 +80,10 @@ impl Execution {
                 if tell {
                     *told = *slot;
                 }
-                self.ask_old(seat, from, *slot, Question { found: Some(*digest), tell });
+                self.old_digests[seat].ask(from, *slot, Question { found: Some(*digest), tell });
             }
         }
-        self.answer_old(seat, outcomes, at, out);
+        self.old_digests[seat].answer(&mut self.shards[seat], outcomes, at, out);
     }
 
     /// A peer lacks copies of ours.
@@ -105,7 +105,7 @@ impl Execution {
         let mut copies: Vec<(Slot, Hash)> = Vec::new();
         for slot in (first.0..=through.0).map(Slot) {
             if slot <= published {
-                self.ask_old(seat, from, slot, Question { found: None, tell: true });
+                self.old_digests[seat].ask(from, slot, Question { found: None, tell: true });
             } else if let Some(digest) = self.shards[seat].clerk().own_digest(slot) {
                 copies.push((slot, digest));
             }
@@ -113,7 +113,21 @@ impl Execution {
         if !copies.is_empty() {
             out.say_shard(To::One(from), shard, ShardMessage::Copies(copies));
         }
-        self.answer_old(seat, outcomes, at, out);
+        self.old_digests[seat].answer(&mut self.shards[seat], outcomes, at, out);
+    }
+
+    /// A chunk of the outcome stream was read.
+    pub(crate) fn take_old_digests<T: Copy>(
+        &mut self,
+        shard: ShardId,
+        chunk: Vec<(Slot, Hash)>,
+        outcomes: &mut OutcomeStream<T>,
+        at: &Standing,
+        out: &mut Outbox,
+    ) {
+        let seat = self.seat_of(shard);
+        self.old_digests[seat].handle_chunk(chunk);
+        self.old_digests[seat].answer(&mut self.shards[seat], outcomes, at, out);
     }
 
     /// A peer has given up the digests of this shard's slots below `below`. If too few others have that of the oldest

@@ -3,7 +3,6 @@
 use assize_shards::Shard;
 use assize_wire::outcome::Status;
 
-use super::Execution;
 use crate::limits::FULL_AGAIN_NS;
 use crate::notices::Notice;
 use crate::outbox::Outbox;
@@ -11,25 +10,25 @@ use crate::standing::Standing;
 
 /// What an operator was told of shards that refused keys.
 #[derive(Debug, Default)]
-pub(super) struct KeysFull {
+pub(crate) struct KeysFull {
     /// Events that were refused by the shards of this core when it was last looked.
     refused: u64,
     told: Option<u64>,
 }
 
-impl Execution {
+impl KeysFull {
     /// Now and then, while new keys are refused: tells the operator, for a cluster that takes no new event is in good
     /// health otherwise. What was refused long ago and is replayed now is no news.
-    pub(crate) fn tell_keys_full(&mut self, at: &Standing, out: &mut Outbox) {
-        let refused = self.shards.iter().map(|shard| shard.counters().endings.of(Status::Full)).sum();
-        let (before, now) = (core::mem::replace(&mut self.keys_full.refused, refused), at.now.monotonic_ns);
-        let due = self.keys_full.told.is_none_or(|told| now >= told + FULL_AGAIN_NS);
+    pub(crate) fn tell(&mut self, shards: &[Shard], at: &Standing, out: &mut Outbox) {
+        let refused = shards.iter().map(|shard| shard.counters().endings.of(Status::Full)).sum();
+        let (before, now) = (core::mem::replace(&mut self.refused, refused), at.now.monotonic_ns);
+        let due = self.told.is_none_or(|told| now >= told + FULL_AGAIN_NS);
         if refused == before || !at.told_serving || !due {
             return;
         }
         let is_full = |shard: &&Shard| shard.counters().live_keys >= shard.capacities().0;
-        let Some(full) = self.shards.iter().find(is_full) else { return };
-        self.keys_full.told = Some(now);
+        let Some(full) = shards.iter().find(is_full) else { return };
+        self.told = Some(now);
         let (shard, capacity, ttl_ns) = (full.id(), full.capacities().0, at.ttl_ns());
         out.notify(Notice::KeysFull { shard, capacity, ttl_ns });
     }

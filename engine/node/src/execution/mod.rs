@@ -66,7 +66,7 @@ pub(crate) struct Execution {
     /// As `shards`.
     old_digests: Vec<OldDigests>,
     reads: Reads,
-    keys_full: KeysFull,
+    pub(crate) keys_full: KeysFull,
     chores: chores::Chores,
     rehearsal: Option<Rehearsal>,
     /// Of the shard of this index, the slot of the stripes that ran since the time was last told: they were evaluated

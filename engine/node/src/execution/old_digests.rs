@@ -5,10 +5,10 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use assize_shards::Shard;
 use assize_wire::peer::ShardMessage;
-use assize_wire::{Hash, ReplicaId, ShardId, Slot};
+use assize_wire::{Hash, ReplicaId, Slot};
 
-use super::Execution;
 use crate::limits::OLD_DIGESTS_WANTED_MAX;
 use crate::outbox::{Outbox, To};
 use crate::standing::Standing;
@@ -46,10 +46,10 @@ enum Known {
     Stored,
 }
 
-impl Execution {
-    /// A peer's question about a slot that this shard has published. [`Execution::answer_old`] answers it.
-    pub(super) fn ask_old(&mut self, seat: usize, peer: ReplicaId, slot: Slot, question: Question) {
-        let questions = &mut self.old_digests[seat].questions;
+impl OldDigests {
+    /// A peer's question about a slot that this shard has published. [`OldDigests::answer`] answers it.
+    pub(super) fn ask(&mut self, peer: ReplicaId, slot: Slot, question: Question) {
+        let questions = &mut self.questions;
         if questions.len() >= OLD_DIGESTS_WANTED_MAX && !questions.contains_key(&(slot, peer)) {
             return;
         }
@@ -58,39 +58,29 @@ impl Execution {
         asked.tell |= question.tell;
     }
 
-    /// A chunk of the outcome stream was read.
-    pub(crate) fn take_old_digests<T: Copy>(
-        &mut self,
-        shard: ShardId,
-        chunk: Vec<(Slot, Hash)>,
-        outcomes: &mut OutcomeStream<T>,
-        at: &Standing,
-        out: &mut Outbox,
-    ) {
-        let seat = self.seat_of(shard);
-        self.old_digests[seat].chunk = chunk;
-        self.old_digests[seat].reading = false;
-        self.answer_old(seat, outcomes, at, out);
+    /// The chunk that was wanted has come.
+    pub(super) fn handle_chunk(&mut self, chunk: Vec<(Slot, Hash)>) {
+        (self.chunk, self.reading) = (chunk, false);
     }
 
     /// Answers what is known, and begins to read what is not.
-    pub(super) fn answer_old<T: Copy>(
+    pub(super) fn answer<T: Copy>(
         &mut self,
-        seat: usize,
+        own: &mut Shard,
         outcomes: &mut OutcomeStream<T>,
         at: &Standing,
         out: &mut Outbox,
     ) {
-        let shard = self.shards[seat].id();
+        let shard = own.id();
         let mut answers: BTreeMap<ReplicaId, Vec<(Slot, Hash)>> = BTreeMap::new();
         let mut gone: BTreeMap<ReplicaId, Slot> = BTreeMap::new();
         let mut unread = None;
-        let questions = core::mem::take(&mut self.old_digests[seat].questions);
+        let questions = core::mem::take(&mut self.questions);
         for ((slot, peer), question) in questions {
-            match self.known_digest(seat, slot, outcomes) {
+            match self.known_digest(own, slot, outcomes) {
                 Known::Digest(published) => {
                     if let Some(found) = question.found.filter(|found| *found != published) {
-                        self.shards[seat].handle_outside(peer, slot, published, found);
+                        own.handle_outside(peer, slot, published, found);
                     }
                     if question.tell {
                         answers.entry(peer).or_default().push((slot, published));
@@ -102,7 +92,7 @@ impl Execution {
                 }
                 Known::Stored => {
                     unread.get_or_insert(slot);
-                    self.old_digests[seat].questions.insert((slot, peer), question);
+                    self.questions.insert((slot, peer), question);
                 }
             }
         }
@@ -112,18 +102,18 @@ impl Execution {
         for (peer, below) in gone {
             out.say_shard(To::One(peer), shard, ShardMessage::CopiesGone { below });
         }
-        if let Some(slot) = unread.filter(|_| !self.old_digests[seat].reading && !at.stopping) {
-            self.old_digests[seat].reading = outcomes.want_digests(shard, slot);
+        if let Some(slot) = unread.filter(|_| !self.reading && !at.stopping) {
+            self.reading = outcomes.want_digests(shard, slot);
         }
     }
 
-    fn known_digest<T: Copy>(&self, seat: usize, slot: Slot, outcomes: &OutcomeStream<T>) -> Known {
-        let shard = self.shards[seat].id();
-        let clerk = self.shards[seat].clerk();
+    fn known_digest<T: Copy>(&self, own: &Shard, slot: Slot, outcomes: &OutcomeStream<T>) -> Known {
+        let shard = own.id();
+        let clerk = own.clerk();
         if let Some(digest) = clerk.published_digest(slot) {
             return Known::Digest(digest);
         }
-        let chunk = &self.old_digests[seat].chunk;
+        let chunk = &self.chunk;
         match chunk.binary_search_by_key(&slot, |(slot, _)| *slot) {
             Ok(at) => return Known::Digest(chunk[at].1),
             Err(at) if at > 0 && at < chunk.len() => return Known::Nothing,

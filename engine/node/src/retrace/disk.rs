@@ -60,8 +60,10 @@ impl OfflineDisk {
             shard.handle_disk_read(&read, self.read(read.place, read.is_record).as_deref());
             any = true;
         }
-        while let Some(record) = shard.poll_run_record(false).or_else(|| shard.poll_run_record(true)) {
-            shard.handle_run_written(record.ticket, Ok(self.write(&record.payload)?));
+        while let Some(record) =
+            shard.store.poll_run_record(false).or_else(|| shard.store.poll_run_record(true))
+        {
+            shard.store.handle_run_written(record.ticket, Ok(self.write(&record.payload)?));
             any = true;
         }
         let (count, mut payload) = (shard.keys_awaited().unwrap_or(0).min(KEYS_TOGETHER), Vec::new());
@@ -71,7 +73,10 @@ impl OfflineDisk {
             shard.handle_keys_stored(KeysAt { first, next, place: self.write(&payload)? });
             any = true;
         }
-        shard.poll_damage().map_or(Ok(any), |damage| Err(RetraceError::Damaged { shard: shard.id(), damage }))
+        shard
+            .store
+            .poll_damage()
+            .map_or(Ok(any), |damage| Err(RetraceError::Damaged { shard: shard.id(), damage }))
     }
 
     /// A record's payload, or blocks.

@@ -40,6 +40,7 @@ use assize_wal::{BlockBuffer, Completion, Durable, Entry, Log, LogFailure, Mark,
 use assize_wire::{Ballot, EngineVersion, LogId, ReplicaId, Slot, StripeId};
 
 use crate::messages::ActiveCheckpoint;
+use crate::outbox::Outbox;
 use crate::standing::Standing;
 
 use accept_records::AcceptRecords;
@@ -139,6 +140,16 @@ impl<T: Copy> Storage<T> {
     fn logs_mut(&mut self) -> impl Iterator<Item = &mut Log> {
         let own = [&mut self.log, &mut self.outcomes.log, &mut self.parts, &mut self.keys];
         own.into_iter().chain(self.shelves.iter_mut().map(|shelf| &mut shelf.log))
+    }
+
+    /// A step of the scrubber, over all logs but that of stripes.
+    pub(crate) fn scrub(&mut self, at: &Standing, out: &mut Outbox) {
+        let own = [&mut self.outcomes.log, &mut self.parts, &mut self.keys];
+        self.scrubber.step(
+            own.into_iter().chain(self.shelves.iter_mut().map(|shelf| &mut shelf.log)),
+            at,
+            out,
+        );
     }
 
     /// The device completed an operation of one of the logs.

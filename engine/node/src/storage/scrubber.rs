@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use assize_wal::{Log, ReadFault, RecordLocation, SegmentId};
 use assize_wire::LogId;
 
-use super::{LogIds, Storage};
+use super::LogIds;
 use crate::notices::Notice;
 use crate::outbox::Outbox;
 use crate::standing::Standing;
@@ -37,31 +37,31 @@ struct Pass {
     told: Option<(LogId, SegmentId)>,
 }
 
-impl<T: Copy> Storage<T> {
+impl Scrubber {
     /// Tells what the last read has found, and asks for the next one if that is due.
-    pub(crate) fn scrub(&mut self, at: &Standing, out: &mut Outbox) {
-        let Some(period_ns) = self.scrubber.period_ns else { return };
+    pub(super) fn step<'a>(
+        &mut self,
+        logs: impl Iterator<Item = &'a mut Log>,
+        at: &Standing,
+        out: &mut Outbox,
+    ) {
+        let Some(period_ns) = self.period_ns else { return };
         let now: u64 = at.now.monotonic_ns;
-        let due: u64 = *self.scrubber.due.get_or_insert(now + period_ns.min(FIRST_PASS_AFTER_NS));
-        if now < due && !self.scrubber.is_reading {
+        let due: u64 = *self.due.get_or_insert(now + period_ns.min(FIRST_PASS_AFTER_NS));
+        if now < due && !self.is_reading {
             return;
         }
-        let mut scrubber: Scrubber = core::mem::take(&mut self.scrubber);
-        let mut logs: Vec<&mut Log> =
-            self.logs_mut().filter(|log| !LogIds::are_stripes(log.identity().log)).collect();
+        let mut logs: Vec<&mut Log> = logs.collect();
         while let Some(fault) = logs.iter_mut().find_map(|log| log.poll_decayed()) {
-            scrubber.tell(&fault, at, out);
+            self.tell(&fault, at, out);
         }
-        scrubber.is_reading = logs.iter().any(|log| log.is_scrubbing());
-        if now >= due && !scrubber.is_reading {
-            scrubber.read_on(&mut logs, period_ns, at);
+        self.is_reading = logs.iter().any(|log| log.is_scrubbing());
+        if now >= due && !self.is_reading {
+            self.read_on(&mut logs, period_ns, at);
         }
-        self.scrubber = scrubber;
     }
-}
 
-impl Scrubber {
-    /// When [`Storage::scrub`] has something to do, unless it waits for the disk.
+    /// When [`Scrubber::step`] has something to do, unless it waits for the disk.
     pub(crate) fn next_due(&self) -> Option<u64> {
         self.due.filter(|_| !self.is_reading)
     }

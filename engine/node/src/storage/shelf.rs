@@ -58,7 +58,7 @@ impl Shelf {
             if let Some(read) = self.reading.remove(&id) {
                 shard.handle_disk_read(&read, record.as_ref().ok().map(|record| record.buffer.payload()));
             } else if let Some((ticket, place)) = self.checking.remove(&id) {
-                shard.handle_run_written(ticket, record.map(|_| place).map_err(|_| place));
+                shard.store.handle_run_written(ticket, record.map(|_| place).map_err(|_| place));
             }
             any = true;
         }
@@ -75,8 +75,8 @@ impl Shelf {
         }
         let has_space: bool = self.write(shard, false, 0);
         // A merge leaves the space that the changes will take (G15).
-        if shard.has_run_record(true) {
-            self.write(shard, true, shard.unwritten_row_bytes());
+        if shard.store.has_run_record(true) {
+            self.write(shard, true, shard.store.unwritten_row_bytes());
         }
         has_space
     }
@@ -90,18 +90,18 @@ impl Shelf {
 
     /// The first segment with a record that the shard wants, or has not heard of yet.
     pub(crate) fn first_wanted(&self, shard: &Shard) -> Option<SegmentId> {
-        let places = self.checking.values().map(|(_, place)| *place).chain(shard.first_run_place());
+        let places = self.checking.values().map(|(_, place)| *place).chain(shard.store.first_run_place());
         places.min().map(|place| self.log.identity().segment_of(place.offset))
     }
 
     fn write(&mut self, shard: &mut Shard, of_merge: bool, spared: u64) -> bool {
-        while shard.has_run_record(of_merge) {
+        while shard.store.has_run_record(of_merge) {
             match self.space_for(spared) {
                 LogSpace::Prepared => {}
                 space => return space == LogSpace::Unprepared,
             }
             let RunRecord { ticket, run, number, flush, payload } =
-                shard.poll_run_record(of_merge).expect("it has one");
+                shard.store.poll_run_record(of_merge).expect("it has one");
             let mut buffer = BlockBuffer::for_record(payload.len());
             buffer.extend_from_slice(&payload);
             if let Err(full) = self.log.append(Entry::Run { shard: shard.id(), run, number }, buffer) {

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::ConfigFile;
 use super::error::ConfigError;
+use super::error::Source;
 use super::units::{self, show_duration_ns};
 
 /// `[http]`: bounds of the HTTP server. Of use where `[listen] http` says that there is one.
@@ -54,37 +54,36 @@ impl Default for HttpSection {
     }
 }
 
-impl ConfigFile {
+impl HttpSection {
     /// What the server cannot work with.
-    pub(super) fn check_http(&self) -> Result<(), ConfigError> {
-        let http = &self.config.http;
+    pub(super) fn check(&self, source: &Source) -> Result<(), ConfigError> {
         let numbers = [
-            ("http.body_bytes_max", http.body_bytes_max, BODY_BYTES),
-            ("http.headers_max", http.headers_max.into(), HEADERS),
-            ("http.head_bytes_max", http.head_bytes_max, HEAD_BYTES),
-            ("http.connections_max", http.connections_max.into(), CONNECTIONS),
-            ("http.waiting_max", http.waiting_max.into(), WAITING),
+            ("http.body_bytes_max", self.body_bytes_max, BODY_BYTES),
+            ("http.headers_max", self.headers_max.into(), HEADERS),
+            ("http.head_bytes_max", self.head_bytes_max, HEAD_BYTES),
+            ("http.connections_max", self.connections_max.into(), CONNECTIONS),
+            ("http.waiting_max", self.waiting_max.into(), WAITING),
         ];
         for (key, found, (min, max)) in numbers {
             if !(min..=max).contains(&found) {
-                return Err(self.source.refuse(key, found.to_string(), format!("{min} to {max}")));
+                return Err(source.refuse(key, found.to_string(), format!("{min} to {max}")));
             }
         }
         let (min, max) = TIMEOUT_NS;
         for (key, found) in
-            [("http.request_timeout", http.request_timeout), ("http.idle_timeout", http.idle_timeout)]
+            [("http.request_timeout", self.request_timeout), ("http.idle_timeout", self.idle_timeout)]
         {
             if !(min..=max).contains(&found) {
                 let accepted = format!("{} to {}", show_duration_ns(min), show_duration_ns(max));
-                return Err(self.source.refuse(key, show_duration_ns(found), accepted));
+                return Err(source.refuse(key, show_duration_ns(found), accepted));
             }
         }
         let is_name = |name: &String| {
             !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c))
         };
-        if let Some(found) = http.hosts.iter().find(|name| !is_name(name)) {
+        if let Some(found) = self.hosts.iter().find(|name| !is_name(name)) {
             let accepted = "names without a port, such as \"assize.example\"".to_owned();
-            return Err(self.source.refuse("http.hosts", found.clone(), accepted));
+            return Err(source.refuse("http.hosts", found.clone(), accepted));
         }
         Ok(())
     }

@@ -39,6 +39,7 @@ impl ExactlyOnce {
                 let event = event.unwrap();
                 let position = Position { slot: number, shard: *shard, index: index as u32 };
                 let left = self.submitted.get_mut(&(by, event.bytes().to_vec())).filter(|left| **left > 0);
+                // `timers.rs` bounds these.
                 let is_timer: bool =
                     by.is_nobody() && matches!(Op::decode(event.payload()), Some(Op::Mature { .. }));
                 hold!(

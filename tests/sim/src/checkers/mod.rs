@@ -16,6 +16,7 @@ mod liveness;
 mod outputs;
 pub(crate) mod owed;
 mod reads;
+mod timers;
 mod watermarks;
 
 use std::sync::Arc;
@@ -64,6 +65,7 @@ pub struct Checkers {
     outputs: Outputs,
     ballots: Ballots,
     told: Told,
+    timers: timers::Timers,
     clock: Clock,
     copies: Copies,
     compared: Compared,
@@ -91,6 +93,7 @@ impl Checkers {
             outputs: Outputs::default(),
             ballots: Ballots::default(),
             told: Told::default(),
+            timers: timers::Timers::default(),
             clock: Clock::default(),
             copies: Copies::new(),
             compared: Compared::new(),
@@ -146,6 +149,7 @@ impl Checkers {
             self.clock.chosen(&slot);
             self.model.push(&slot);
             self.exactly_once.slot(&slot, &self.model);
+            self.timers.slot(&slot, &self.model, self.clock.now_ns);
             books::slot(&self.model);
         }
         while let Some(stored) = recorder.poll_stored() {

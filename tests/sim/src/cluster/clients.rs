@@ -22,15 +22,17 @@ use crate::options::Mix;
 use crate::shape::EPOCH_NS;
 
 /// All clients together.
-pub(super) struct Clients {
+pub struct Clients {
     clients: Vec<Client>,
-    pub(super) mix: Mix,
+    /// What they do.
+    pub mix: Mix,
     pub(super) patience_ns: u64,
-    pub(super) random: Random,
+    /// What they draw from.
+    pub random: Random,
     /// Events that are to be submitted again, with the same key.
     pub(super) again: Vec<Vec<u8>>,
     /// Whether they misbehave now and then.
-    pub(super) rude: bool,
+    pub rude: bool,
     /// They only read.
     pub(super) quiet: bool,
     /// Every other one reads from this replica, whatever it hears of others; nobody else uses it.
@@ -45,6 +47,10 @@ pub(super) struct Clients {
     pub(super) last_read: BTreeMap<u128, Option<u64>>,
     pub(super) ttl_ns: u64,
     identities: bool,
+    /// Events that heard `busy` after the log had refused an earlier one of their request (N17).
+    pub busy_behind_refusal: u64,
+    /// How often an event or a whole request was told to come again.
+    pub busy: u64,
 }
 
 struct Client {
@@ -99,6 +105,8 @@ impl Clients {
             last_read: BTreeMap::new(),
             ttl_ns,
             identities,
+            busy_behind_refusal: 0,
+            busy: 0,
         }
     }
 
@@ -157,7 +165,7 @@ impl Clients {
             self.resubmit(at, cluster, checkers);
         } else {
             let count = 1 + self.random.below(self.mix.batch_max);
-            let events: Vec<_> = (0..count).map(|_| self.draw_event(cluster.now_ns)).collect();
+            let events: Vec<_> = (0..count).map(|_| self.draw_event(cluster)).collect();
             self.submit(at, events, cluster, checkers);
         }
     }
@@ -172,9 +180,15 @@ impl Clients {
 
     /// The first client reads these accounts, if it can.
     pub(super) fn read_all(&mut self, accounts: &[u128], cluster: &mut Cluster, checkers: &mut Checkers) {
-        if self.is_connected(0, cluster) {
+        // A single replica may have places for two connections only.
+        let at = self
+            .clients
+            .iter()
+            .position(|client| cluster.is_single() && client.connection.is_some())
+            .unwrap_or(0);
+        if self.is_connected(at, cluster) {
             self.last_read.clear();
-            self.read(0, accounts, cluster, checkers);
+            self.read(at, accounts, cluster, checkers);
         }
     }
 
@@ -204,8 +218,8 @@ impl Clients {
 
     fn is_late(&self, at: usize, now: u64) -> bool {
         let client = &self.clients[at];
-        let sent = client.submits.values().map(|(sent, _)| *sent);
-        let sent = sent.chain(client.reads.values().map(|read| read.sent_ns)).min();
+        let sent = client.submits.values().take(1).map(|(sent, _)| *sent);
+        let sent = sent.chain(client.reads.values().take(1).map(|read| read.sent_ns)).min();
         sent.is_some_and(|sent| now > sent + self.patience_ns)
     }
 
@@ -227,7 +241,7 @@ impl Clients {
     }
 
     /// Connects if it is not. Whoever is not there is tried again later, or another is.
-    fn is_connected(&mut self, at: usize, cluster: &mut Cluster) -> bool {
+    pub(super) fn is_connected(&mut self, at: usize, cluster: &mut Cluster) -> bool {
         let leader = self.clients[at].leader;
         if self.clients[at].connection.is_some_and(|(replica, _)| replica == leader) {
             return true;
@@ -242,11 +256,17 @@ impl Clients {
             return false;
         }
         let core = listening[self.random.below(listening.len() as u64) as usize];
+        self.connect(at, core, cluster);
+        true
+    }
+
+    pub(super) fn connect(&mut self, at: usize, core: usize, cluster: &mut Cluster) {
+        self.leave(at, cluster);
+        let leader = self.clients[at].leader;
         let caller = Caller { by: self.identity(at, leader), ..Caller::trusted([127, 0, 0, 1].into()) };
         let socket = cluster.replicas[leader].connect_as(core, caller);
         cluster.replicas[leader].send(socket, &hello());
         self.clients[at].connection = Some((leader, socket));
-        true
     }
 
     /// Clients retry each other's events. Replica 1 still trusts its network, so it makes no key private.
@@ -270,7 +290,13 @@ impl Clients {
         }
     }
 
-    fn submit(&mut self, at: usize, events: Vec<Vec<u8>>, cluster: &mut Cluster, checkers: &mut Checkers) {
+    pub(super) fn submit(
+        &mut self,
+        at: usize,
+        events: Vec<Vec<u8>>,
+        cluster: &mut Cluster,
+        checkers: &mut Checkers,
+    ) {
         let Some((replica, socket)) = self.clients[at].connection else { return };
         let from = self.history.events.len();
         events.iter().for_each(|event| checkers.submitted_by(self.identity(at, replica), event));
@@ -310,6 +336,7 @@ impl Clients {
                 self.note_states(at, published, (request, slot), states, checkers);
             }
             Said::Refused { request, code } => {
+                self.busy += u64::from(matches!(code, RefusedCode::Busy | RefusedCode::NotServing));
                 let client = &mut self.clients[at];
                 client.reads.remove(&request);
                 let events =
@@ -336,6 +363,13 @@ impl Clients {
         };
         if events.iter().all(Option::is_none) {
             self.clients[at].submits.remove(&request);
+        }
+        if ended.status == Status::Busy {
+            let mut earlier =
+                self.history.events[event - index..event].iter().flat_map(|event| &event.answers);
+            self.busy += 1;
+            self.busy_behind_refusal +=
+                u64::from(earlier.any(|told| matches!(told.status, Status::Full | Status::Expired)));
         }
         let submitted = &mut self.history.events[event];
         let parsed = Event::parse(&submitted.bytes).unwrap().0;
@@ -375,15 +409,16 @@ impl Clients {
         }
     }
 
-    fn draw_event(&mut self, now_ns: u64) -> Vec<u8> {
-        let (ttl, now) = (self.ttl_ns, EPOCH_NS + now_ns);
+    fn draw_event(&mut self, cluster: &Cluster) -> Vec<u8> {
+        let tight_ns = if cluster.is_single() { 200_000 } else { 20_000_000 };
+        let (ttl, now) = (self.ttl_ns, EPOCH_NS + cluster.now_ns);
         let mix = self.mix;
         let mut percent = |percent: u64| self.random.below(100) < percent;
         let (again, conflict) = (percent(mix.duplicate_percent), percent(mix.conflict_percent));
         let (tight, odd) = (percent(mix.tight_percent), percent(mix.odd_percent));
         let deadline = match (odd, tight) {
             (true, _) => [1, now - 1_000_000, now + 3 * ttl][self.random.below(3) as usize],
-            (false, true) => now + self.random.below(ttl.min(20_000_000)),
+            (false, true) => now + self.random.below(ttl.min(tight_ns)),
             (false, false) => now + ttl / 2,
         };
         let known = self.history.events.len() as u64;

@@ -118,6 +118,8 @@ pub(super) struct Faults {
     /// Nobody starts again.
     pub(super) keep_down: bool,
     pub(super) downs: u64,
+    /// The step at which a single replica goes down once more.
+    pub(super) crashes_again_at: Option<u64>,
     pub(super) partitions: u64,
     pub(super) lost_disks: u64,
 }
@@ -142,6 +144,7 @@ impl Faults {
             first_damaged,
             keep_down: false,
             downs: 0,
+            crashes_again_at: None,
             partitions: 0,
             lost_disks: 0,
         }
@@ -178,6 +181,9 @@ impl ClusterWorld {
     pub(super) fn go_wrong(&mut self) {
         let now = self.cluster.now_ns;
         let habits = self.faults.habits;
+        if self.cluster.is_single() {
+            self.perhaps_crash_single();
+        }
         if self.faults.comes(habits.stop_one_in) {
             let at = self.any();
             if self.cluster.replicas[at].is_up() {
@@ -190,9 +196,7 @@ impl ClusterWorld {
             let one = self.any();
             for at in 0..self.cluster.replicas.len() {
                 if (all || at == one) && self.cluster.replicas[at].is_up() {
-                    let power = self.faults.draws_power();
-                    self.down(at, if power { Down::Power } else { Down::Process });
-                    self.faults.restart_later(at, now);
+                    self.bounce(at);
                 }
             }
         }
@@ -230,6 +234,9 @@ impl ClusterWorld {
         self.faults.habits = FaultHabits { down_ns: 1, ..FaultHabits::NONE };
         (self.clients.mix.rude_percent, self.faults.is_calm) = (0, true);
         self.depose_nobody();
+        if self.cluster.is_single() {
+            self.calm_single();
+        }
         let now = self.cluster.now_ns;
         self.cluster.network.heal(now);
         // In a long run clocks drift further apart than the bound, and then the leader is right to promote nobody.

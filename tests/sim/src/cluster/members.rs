@@ -19,7 +19,7 @@ use assize_wire::{EngineVersion, List, ReplicaId, ReplicaSet, Slot, StreamTime};
 use super::faults::DAY_NS;
 use super::options::{ClusterOptions, IDS_MAX, REPLICAS_MAX};
 use super::world::ClusterWorld;
-use crate::checkers::{Budget, hold};
+use crate::checkers::hold;
 use crate::disk::Down;
 use crate::seeds::trace;
 use crate::shape::{EPOCH_NS, Shape};
@@ -273,32 +273,24 @@ impl ClusterWorld {
 
     /// All is calm: every wish must come true. Then whoever is no member is switched off, whether it knows or not.
     pub(super) fn fulfil_wishes(&mut self) {
-        let mut budget = Budget::new("every wish is fulfilled", FULFILLED_STEPS);
-        let (mut number, mut published): (u32, u64) = (0, 0);
-        while let Some(list) = self.list() {
-            // Learners that replay the log are at work, and that has an end.
-            let all: u64 = self.cluster.replicas.iter().map(|replica| replica.watermarks().published.0).sum();
-            if std::mem::replace(&mut number, list.number) != number || all > published {
-                published = published.max(all);
-                budget = Budget::new("every wish is fulfilled", FULFILLED_STEPS);
-            }
+        self.wait_within("every wish is fulfilled", FULFILLED_STEPS, |world| {
+            let Some(list) = world.list() else { return true };
             let wishing: ReplicaSet = list.those(|member| member.wish == Wish::Vote);
             let goes: bool = list.members.iter().any(|member| member.wish == Wish::Go);
-            if wishing == list.summary().voters && !goes && self.has_no_list_under_way() {
-                break;
+            if wishing == list.summary().voters && !goes && world.has_no_list_under_way() {
+                return true;
             }
-            if wishing.count().is_multiple_of(2) && self.cluster.steps.is_multiple_of(ORDERED_EVERY_STEPS) {
-                let one = wishing.iter().max_by_key(|id| self.is_of_the_minority(id.0.into()));
-                self.order(match list.parameters.copies {
+            if wishing.count().is_multiple_of(2) && world.cluster.steps.is_multiple_of(ORDERED_EVERY_STEPS) {
+                let one = wishing.iter().max_by_key(|id| world.is_of_the_minority(id.0.into()));
+                world.order(match list.parameters.copies {
                     Some(_) => {
                         ListChange::Set(ParameterChange { copies: Some(None), ..ParameterChange::default() })
                     }
                     None => ListChange::Remove(one.into_iter().collect()),
                 });
             }
-            budget.spend(|| self.state());
-            self.step();
-        }
+            false
+        });
         let members: Vec<usize> = self.members();
         (0..self.cluster.replicas.len()).filter(|at| !members.contains(at)).for_each(|at| self.retire(at));
     }
@@ -314,7 +306,7 @@ impl ClusterWorld {
     }
 }
 
-/// Steps in which the next list must come.
+/// Wishes take several lists, each with its election.
 const FULFILLED_STEPS: u64 = 400_000;
 
 const ORDERED_EVERY_STEPS: u64 = 100;

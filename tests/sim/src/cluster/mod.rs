@@ -17,6 +17,9 @@
 //! | `health.rs` | a replica that runs and cannot serve, and whether it says so |
 //! | `set_back.rs` | a disk that is replaced by an older copy |
 //! | `depose.rs` | leaders that are deposed without knowing it |
+//! | `single.rs` | a cluster of one, and what a test does to it by hand |
+//! | `liveness.rs` | how long anything may take once all is calm, and who is excused |
+//! | `timer_cases.rs` | a timer that stays due |
 //! | `options.rs` | what a seed draws |
 //! | `scenario.rs` | a run from its beginning to its end |
 //! | `runner.rs` | one seed, and what became of it |
@@ -28,6 +31,7 @@ mod faults;
 mod hand_overs;
 pub mod health;
 mod library;
+mod liveness;
 mod member_cases;
 pub mod members;
 mod network;
@@ -37,7 +41,9 @@ pub mod runner;
 pub mod scenario;
 mod senders;
 mod set_back;
+mod single;
 mod spoil;
+mod timer_cases;
 pub mod world;
 
 use assize_wal::memory::Random;
@@ -125,6 +131,11 @@ impl Cluster {
     /// Time passes and one thing happens. Returns the replica it happened to.
     pub fn step(&mut self) -> Option<usize> {
         self.steps += 1;
+        if self.is_single() {
+            self.replicas[0].step();
+            self.set_clock(0);
+            return Some(0);
+        }
         self.now_ns += 1 + self.random.below(self.step_ns_max);
         self.set_clocks();
         let choices = self.choices();
@@ -201,7 +212,15 @@ impl Cluster {
         (0..self.replicas.len()).for_each(|at| self.set_clock(at));
     }
 
+    pub(crate) fn is_single(&self) -> bool {
+        !self.replicas[0].driven
+    }
+
     pub(crate) fn set_clock(&mut self, at: usize) {
+        if self.is_single() {
+            self.now_ns = self.replicas[0].now().monotonic_ns;
+            return;
+        }
         let shown = self.clocks[at].shows(self.now_ns);
         let wall: u64 = match self.synchronised {
             true => self.clocks[at].at_rate(self.now_ns, 0),
@@ -248,7 +267,10 @@ const LEAP_NS_MAX: u64 = 2_000_000_000;
 fn machine(options: &ClusterOptions, shape: Shape, seed: u64) -> Replica {
     let at = usize::from(shape.replica.0);
     let of_one = Options {
-        shape: Shape { scrub_every_ns: (seed % 8 == 5).then_some(500_000_000), ..shape },
+        shape: Shape {
+            scrub_every_ns: (seed % 8 == 5 && !options.is_single).then_some(500_000_000),
+            ..shape
+        },
         schedule: options.schedules[at % options::REPLICAS_MAX],
         disk: options.disks[at % options::REPLICAS_MAX],
         clock: options.clock,
@@ -257,7 +279,7 @@ fn machine(options: &ClusterOptions, shape: Shape, seed: u64) -> Replica {
         invariants_every_steps: options.invariants_every_steps,
     };
     let mut replica = Replica::format(&of_one, seed ^ (at as u64 + 1).wrapping_mul(0x51ed_270b));
-    replica.driven = true;
+    replica.driven = !options.is_single;
     let goes_wrong = |wrong: usize| {
         let is_wrong_founder = options.shapes.get(wrong).is_some_and(|shape| shape.rehearsal.is_some());
         wrong != at && (is_wrong_founder || options.members.is_some_and(|habits| habits.is_wrong(wrong)))

@@ -17,6 +17,8 @@ use crate::shape::Shape;
 pub struct ClusterOptions {
     /// How many there are.
     pub replicas: u8,
+    /// Whether it is one that keeps its own time, as `single.rs` has it.
+    pub is_single: bool,
     /// What each is made of, beyond the last one unused.
     pub shapes: [Shape; REPLICAS_MAX],
     /// Which message comes next in each.
@@ -70,6 +72,7 @@ impl ClusterOptions {
         }
         ClusterOptions {
             replicas,
+            is_single: false,
             shapes,
             schedules: [Schedule::Fair; REPLICAS_MAX],
             disks: [DiskHabits::CALM; REPLICAS_MAX],

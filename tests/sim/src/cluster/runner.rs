@@ -8,8 +8,8 @@ use super::world::ClusterWorld;
 use crate::bank::VERSION;
 use crate::memory::Stored;
 use crate::replica::Replica;
-use crate::runner::replay_line;
 use crate::seeds::caught;
+use crate::seeds::replay_line;
 
 /// A kind of run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,38 +34,60 @@ pub enum Kind {
     Transactions,
     /// Any of these, with replicas that have another budget of memory at each start.
     Memory,
+    /// A cluster or a single replica, with journals in front of the logs of stripes.
+    Journal,
+    /// A single replica, and everything at once.
+    SingleSwarm,
+    /// The same without faults.
+    SingleLoad,
+    /// It goes down all the time.
+    SingleCrash,
+    /// It is stopped in good order now and then.
+    SingleStop,
+    /// It has another budget of memory at each start.
+    SingleMemory,
 }
 
 impl Kind {
-    /// All of them.
-    pub const ALL: [Kind; 10] = [
-        Kind::Swarm,
-        Kind::Load,
-        Kind::Checkpoints,
-        Kind::Wrong,
-        Kind::Spoiled,
-        Kind::Rejoin,
-        Kind::RejoinCheckpoints,
-        Kind::Members,
-        Kind::Transactions,
-        Kind::Memory,
+    /// All of them, as they are named on the command line.
+    pub const NAMED: [(Kind, &str); 16] = [
+        (Kind::Swarm, "cluster"),
+        (Kind::Load, "cluster-load"),
+        (Kind::Checkpoints, "cluster-checkpoints"),
+        (Kind::Wrong, "cluster-wrong"),
+        (Kind::Spoiled, "cluster-spoiled"),
+        (Kind::Rejoin, "cluster-rejoin"),
+        (Kind::RejoinCheckpoints, "cluster-rejoin-checkpoints"),
+        (Kind::Members, "cluster-members"),
+        (Kind::Transactions, "cluster-transactions"),
+        (Kind::Memory, "cluster-memory"),
+        (Kind::Journal, "journal"),
+        (Kind::SingleSwarm, "swarm"),
+        (Kind::SingleLoad, "load"),
+        (Kind::SingleCrash, "crash"),
+        (Kind::SingleStop, "stop"),
+        (Kind::SingleMemory, "memory"),
     ];
 
-    /// As it is named on the command line.
+    /// The one with this name.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Kind> {
+        Kind::NAMED.iter().find(|(_, known)| *known == name).map(|(kind, _)| *kind)
+    }
+
+    /// Its name.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Kind::Swarm => "cluster",
-            Kind::Load => "cluster-load",
-            Kind::Checkpoints => "cluster-checkpoints",
-            Kind::Wrong => "cluster-wrong",
-            Kind::Spoiled => "cluster-spoiled",
-            Kind::Rejoin => "cluster-rejoin",
-            Kind::RejoinCheckpoints => "cluster-rejoin-checkpoints",
-            Kind::Members => "cluster-members",
-            Kind::Transactions => "cluster-transactions",
-            Kind::Memory => "cluster-memory",
-        }
+        Kind::NAMED.iter().find(|(kind, _)| *kind == self).expect("all are named").1
+    }
+
+    /// Runs a seed.
+    ///
+    /// # Panics
+    /// With the line that runs it again, if anything is found broken.
+    #[must_use]
+    pub fn pass(self, seed: u64) -> Summary {
+        Run { kind: self, seed, steps: STEPS }.run().unwrap_or_else(|failure| panic!("{failure}"))
     }
 
     /// What a seed draws for it.
@@ -131,6 +153,8 @@ pub struct Summary {
     pub ballots: u64,
     /// Times that the network was parted.
     pub partitions: u64,
+    /// Records that a start found in a journal.
+    pub from_journal: u64,
     /// Connections that were cut.
     pub resets: u64,
     /// Bit s: an event ended as the status with number s.
@@ -221,6 +245,7 @@ impl Summary {
                 .count() as u64,
             ballots: world.checkers.ballots(),
             partitions: world.faults.partitions,
+            from_journal: world.cluster.replicas.iter().map(|replica| replica.disk.journals.drained).sum(),
             resets: world.cluster.network.resets,
             statuses: world.statuses().keys().fold(0, |all, status| all | 1 << status),
             stored: world.cluster.replicas.iter().map(Replica::stored).fold(Stored::default(), Stored::and),
@@ -253,6 +278,7 @@ impl Summary {
             other_voters: self.other_voters + other.other_voters,
             ballots: self.ballots + other.ballots,
             partitions: self.partitions + other.partitions,
+            from_journal: self.from_journal + other.from_journal,
             resets: self.resets + other.resets,
             statuses: self.statuses | other.statuses,
             stored: self.stored.and(other.stored),
@@ -265,7 +291,7 @@ impl Failure {
     /// Who found it: the checker's name, or `assertion` for the engine's own.
     #[must_use]
     pub fn caught_by(&self) -> &str {
-        crate::runner::caught_by(&self.said)
+        crate::seeds::caught_by(&self.said)
     }
 }
 

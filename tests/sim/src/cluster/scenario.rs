@@ -13,6 +13,15 @@ use crate::options::Faults;
 /// What a seed draws.
 #[must_use]
 pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
+    if let Some(options) = super::single::options(seed, kind) {
+        return options;
+    }
+    if kind == Kind::Journal {
+        let mut options =
+            options(seed, [Kind::SingleSwarm, Kind::Checkpoints, Kind::SingleCrash][seed as usize % 3]);
+        options.disks.iter_mut().for_each(|disk| disk.journal_bytes = Some(16 << (10 + seed % 5)));
+        return options;
+    }
     if kind == Kind::Transactions {
         return options(seed, Kind::Members).with_transactions(&mut Random(seed ^ 0x000a_110d));
     }
@@ -26,7 +35,6 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
     let mut random = Random(seed ^ 0xc1b5_7e20);
     let mut options = ClusterOptions::draw(&mut random);
     match kind {
-        Kind::Swarm | Kind::Memory => {}
         Kind::Load => (options.faults, options.of_replica) = (FaultHabits::NONE, Faults::NONE),
         Kind::Checkpoints => options = options.with_checkpoints(&mut random),
         Kind::Wrong => options = options.with_a_wrong_replica(&mut random),
@@ -36,6 +44,7 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
         Kind::RejoinCheckpoints => {
             options = options.with_checkpoints(&mut random).with_lost_disks(&mut random)
         }
+        _ => {}
     }
     // Drawn apart, so that what a seed drew before stays what it was.
     let mut apart = Random(seed ^ 0x105f_d15c);
@@ -86,7 +95,13 @@ pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     let mut world = ClusterWorld::format(options, seed);
     let mut copy = None;
     // A change of the members takes several lists, and a new machine its checkpoint.
-    let steps = if options.members.is_some() { 2 * steps } else { steps };
+    let steps = if options.members.is_some() {
+        2 * steps
+    } else if options.is_single {
+        steps / 2
+    } else {
+        steps
+    };
     while world.cluster.steps < steps {
         if let Some((at, _)) = options.set_back.filter(|(_, step)| *step == world.cluster.steps) {
             copy = Some((at, world.copy_disk(at)));
@@ -112,6 +127,9 @@ pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     world.submit_one_more();
     world.expect_all_ready();
     world.count();
+    if options.is_single {
+        world.check_disk();
+    }
     world.stop_all();
     world
 }

@@ -9,10 +9,11 @@ use super::Cluster;
 use super::clients::Clients;
 use super::faults::Faults;
 use super::library::Library;
+use super::liveness::WAIT_STEPS;
 use super::members::Operator;
 use super::options::{ClusterOptions, IDS_MAX};
 use super::senders::Senders;
-use crate::checkers::{Budget, Checkers, hold, owed};
+use crate::checkers::{Checkers, hold, owed};
 use crate::disk::Down;
 use crate::history::History;
 use crate::seeds::trace;
@@ -24,9 +25,10 @@ pub struct ClusterWorld {
     pub cluster: Cluster,
     /// What must hold.
     pub checkers: Checkers,
-    pub(super) clients: Clients,
-    library: Library,
-    senders: Option<Senders>,
+    /// Those who use it.
+    pub clients: Clients,
+    pub(super) library: Library,
+    pub(super) senders: Option<Senders>,
     pub(super) faults: Faults,
     pub(super) operator: Option<Box<Operator>>,
     marks: Vec<assize_consensus::Watermarks>,
@@ -110,7 +112,12 @@ impl ClusterWorld {
         touched.into_iter().for_each(|at| self.observe(at));
         self.follow_list();
         self.clients.take(&mut self.cluster, &mut self.checkers);
-        self.library.step(&mut self.cluster, &mut self.checkers);
+        // The library sends nothing before it has connected.
+        if !self.cluster.is_single() {
+            self.library.step(&mut self.cluster, &mut self.checkers);
+        } else if self.faults.keep_down {
+            return;
+        }
         for at in 0..self.cluster.replicas.len() {
             self.recover_from_itself(at);
         }
@@ -120,11 +127,20 @@ impl ClusterWorld {
     fn recover_from_itself(&mut self, at: usize) {
         let replica = &self.cluster.replicas[at];
         let halted = !replica.cores.is_empty() && replica.is_halted();
-        if replica.failed || halted || replica.start_again {
-            let power = self.faults.draws_power();
-            self.down(at, if power { Down::Power } else { Down::Process });
-            self.faults.restart_later(at, self.cluster.now_ns);
+        if halted && self.cluster.is_single() {
+            let unanswered = replica.unanswered_at_halt();
+            hold!("liveness", unanswered == 0, "{unanswered} events were taken and not answered at a stop");
         }
+        if replica.failed || halted || replica.start_again {
+            self.bounce(at);
+        }
+    }
+
+    /// A replica goes down one way or another, and starts again later.
+    pub(super) fn bounce(&mut self, at: usize) {
+        let power = self.faults.draws_power();
+        self.down(at, if power { Down::Power } else { Down::Process });
+        self.faults.restart_later(at, self.cluster.now_ns);
     }
 
     /// A replica goes down.
@@ -191,115 +207,6 @@ impl ClusterWorld {
         }
     }
 
-    /// Steps until it is so.
-    ///
-    /// # Panics
-    /// When it never comes.
-    pub fn run_until(&mut self, what: &'static str, steps: u64, done: impl Fn(&ClusterWorld) -> bool) {
-        let mut budget = Budget::new(what, steps);
-        // A ring of two keys takes a flush for each event. Such a replica gets its time while it catches up.
-        let mut chosen: u64 = self.checkers.log().len() as u64;
-        let (mut ended, mut caught_up): (u64, u64) = (self.ended(), 0);
-        while !done(self) {
-            // Events that were under way add slots, which it must go through as well.
-            if self.ended() > ended {
-                (ended, chosen) = (self.ended(), self.checkers.log().len() as u64);
-            }
-            let replicas = self.cluster.replicas.iter();
-            let published: u64 = replicas.map(|replica| replica.watermarks().published.0.min(chosen)).sum();
-            if published > caught_up {
-                (caught_up, budget) = (published, Budget::new(what, steps));
-            }
-            budget.spend(|| self.state());
-            self.step();
-        }
-    }
-
-    /// Clients act until it is so.
-    ///
-    /// # Panics
-    /// When it never comes.
-    pub fn run_until_acting(&mut self, what: &'static str, steps: u64, done: impl Fn(&ClusterWorld) -> bool) {
-        let mut budget = Budget::new(what, steps);
-        while !done(self) {
-            budget.spend(|| self.state());
-            self.run(1);
-        }
-    }
-
-    /// Until every event has an end that the log decided, every replica has published all of it, and who was stopped in
-    /// good order is there again.
-    pub fn finish(&mut self) {
-        self.finish_without(None);
-    }
-
-    /// The same, but for one replica of which nothing is expected.
-    pub fn finish_without(&mut self, out: Option<usize>) {
-        self.senders.iter_mut().for_each(|senders| senders.hang_up(&mut self.cluster));
-        self.clients.rude = false;
-        // Who sends the same again before it can be answered may do so for ever.
-        self.clients.patience_ns = self.clients.patience_ns.max(PATIENCE_NS);
-        let mut budget = Budget::new("every event ends, and every replica has published all", FINISH_STEPS);
-        let mut ended = self.ended();
-        // If every copy is needed, no event can end while a replica replays the log. That is work with an end, too.
-        let (mut to_replay, mut replayed) = (self.checkers.log().len() as u64, 0);
-        loop {
-            let under_way = self.library.unanswered() > 0 || self.clients.has_unanswered();
-            // A sender's last events may still be on their way, and would change the books while they are counted.
-            let sent = self.senders.is_some()
-                && self.cluster.replicas.iter().enumerate().any(|(at, replica)| {
-                    out != Some(at)
-                        && replica
-                            .cores
-                            .iter()
-                            .any(|core| core.leads() != assize_wire::Ballot::NONE && core.inside() > 0)
-                });
-            // T2: every timer fires, whoever has led.
-            let is_timed = |balance: &u64| crate::bank::due_at(*balance).is_some();
-            let timers: bool = self.cluster.replicas[0].shape.has_timers
-                && (self.checkers.model.balances().values().any(is_timed)
-                    || self.cluster.leader().is_some_and(|at| {
-                        self.cluster.replicas[at].cores.iter().any(|core| core.inside() > 0)
-                    }));
-            let open = !self.clients.again.is_empty() || under_way || sent || timers;
-            let chosen = self.checkers.log().len() as u64;
-            let behind = self.cluster.replicas.iter().enumerate().any(|(at, replica)| {
-                let behind = replica.watermarks().published.0 < chosen;
-                // It waits for `assize rebuild`: it must not take a checkpoint over (C5), and may have withdrawn (N12).
-                let is_excused: bool =
-                    replica.quarantined.is_some() && (!self.votes(at) || self.is_left_behind(at));
-                (behind && !is_excused || replica.rejoins && self.votes(at) || replica.stopping)
-                    && out != Some(at)
-                    && !replica.retired
-            });
-            if !open && !behind {
-                return self.library.check(&self.checkers.model);
-            }
-            if !self.clients.again.is_empty() && self.clients.random.below(8) == 0 {
-                self.clients.act_again(&mut self.cluster, &mut self.checkers);
-            }
-            budget.spend(|| self.state());
-            self.step();
-            // So is a slow replica's way through the slots of the events that have ended since.
-            if self.ended() > ended {
-                to_replay = self.checkers.log().len() as u64;
-            }
-            let published =
-                self.cluster.replicas.iter().map(|of| of.watermarks().published.0.min(to_replay)).sum();
-            if self.ended() > ended || published > replayed {
-                (ended, replayed) = (self.ended(), replayed.max(published));
-                budget = Budget::new("every event ends, and every replica has published all", FINISH_STEPS);
-            }
-        }
-    }
-
-    /// Whether the leader has given up the next slot of this replica. Only a checkpoint is sure to bring it on then.
-    fn is_left_behind(&self, at: usize) -> bool {
-        let next: Slot = self.cluster.replicas[at].watermarks().chosen.next();
-        let cores = self.cluster.replicas.iter().flat_map(|peer| &peer.cores);
-        cores.filter_map(assize_node::Core::control_gauges).any(|peer| peer.leads && peer.checkpoint >= next)
-    }
-
     /// Whatever was wrong before, clocks among it: a program that goes on using its client is served.
     pub fn submit_one_more(&mut self) {
         if self.faults.clocks_were_wrong && !self.library.knows_the_time(&self.cluster) {
@@ -318,11 +225,7 @@ impl ClusterWorld {
     /// The program submits one event, and waits for its end.
     pub(super) fn submit_and_wait(&mut self) -> Option<assize_client::Ticket> {
         let ticket = self.library.submit_one_more(&self.cluster)?;
-        let mut budget = Budget::new("the client library is answered", FINISH_STEPS);
-        while self.library.unanswered() > 0 {
-            budget.spend(|| self.state());
-            self.step();
-        }
+        self.wait("the client library is answered", |world| world.library.unanswered() == 0);
         Some(ticket)
     }
 
@@ -332,14 +235,13 @@ impl ClusterWorld {
         let mut balances = BTreeMap::new();
         for part in accounts.chunks(COUNTED_AT_ONCE) {
             self.clients.last_read.clear();
-            let mut budget = Budget::new("accounts are read", FINISH_STEPS);
-            while self.clients.last_read.keys().len() < part.len() {
-                if !self.clients.has_unanswered() {
-                    self.clients.read_all(part, &mut self.cluster, &mut self.checkers);
+            self.wait("accounts are read", |world| {
+                let is_read = world.clients.last_read.len() >= part.len();
+                if !is_read && !world.clients.has_unanswered() {
+                    world.read(part);
                 }
-                budget.spend(|| self.state());
-                self.step();
-            }
+                is_read
+            });
             balances.append(&mut self.clients.last_read);
         }
         self.checkers.counted(balances.into_values().flatten());
@@ -352,7 +254,7 @@ impl ClusterWorld {
             self.cluster.replicas.iter().map(|replica| replica.watermarks().published).collect();
         self.faults.keep_down = true;
         self.cluster.replicas.iter_mut().for_each(crate::replica::Replica::stop);
-        let mut budget = Budget::new("all replicas halt", FINISH_STEPS);
+        let mut budget = self.budget("all replicas halt", WAIT_STEPS);
         let mut digests = vec![Vec::new(); marks.len()];
         let is_out = |replica: &crate::replica::Replica| replica.quarantined.is_some() || replica.retired;
         let mut out: Vec<bool> = self.cluster.replicas.iter().map(is_out).collect();
@@ -397,56 +299,12 @@ impl ClusterWorld {
     /// the last slot was published is where it belongs.
     fn quieten(&mut self) {
         let mut rest: Vec<usize> = (0..self.cluster.replicas.len()).collect();
-        let mut budget = Budget::new("cores hear what they were told", FINISH_STEPS);
-        loop {
-            rest.retain(|at| !self.cluster.replicas[*at].is_quiet());
-            if rest.is_empty() {
-                return;
-            }
-            budget.spend(|| self.state());
-            self.step();
-        }
-    }
-
-    /// For whoever looks at what never came.
-    pub(super) fn state(&self) -> String {
-        let replicas = self.cluster.replicas.iter().map(|replica| {
-            let (up, leads, marks) = (replica.is_up(), replica.leads(), replica.watermarks());
-            let (rejoins, quarantined) = (replica.rejoins, replica.quarantined.is_some());
-            let (serving, overdue, steps) = (&replica.serving, replica.seen.overdue, replica.steps);
-            format!(
-                "up {up}, leads {leads:?}, rejoins {rejoins}, quarantined {quarantined}, serving {serving:?}, {marks:?}, \
-                 {overdue} of {steps} steps overdue"
-            )
+        self.wait("cores hear what they were told", |world| {
+            rest.retain(|at| !world.cluster.replicas[*at].is_quiet());
+            rest.is_empty()
         });
-        let replicas: Vec<String> = replicas.collect();
-        let (under_way, again) = (self.clients.unanswered(), self.clients.again.len());
-        let (chosen, now, statuses) =
-            (self.checkers.log().len(), self.cluster.now_ns, &self.clients.statuses);
-        format!(
-            "{under_way} events under way, {again} to be sent again, {chosen} slots chosen, {} ms, {statuses:?}\n{:?}\n{}",
-            now / 1_000_000,
-            self.list(),
-            replicas.join("\n")
-        )
-    }
-
-    fn ended(&self) -> u64 {
-        let open = [Status::Busy as u8, Status::NotLeader as u8];
-        self.clients
-            .statuses
-            .iter()
-            .filter(|(status, _)| !open.contains(status))
-            .map(|(_, count)| count)
-            .sum()
     }
 }
-
-/// Steps in which something must end once nothing goes wrong, while there is anything under way.
-const FINISH_STEPS: u64 = 200_000;
-
-/// How long a client that wants an end waits for an answer.
-const PATIENCE_NS: u64 = 20_000_000_000;
 
 /// Accounts read in one request: states of all of them fit a connection's credit and a frame.
 const COUNTED_AT_ONCE: usize = 50;

@@ -88,7 +88,10 @@ impl Replica {
                 );
                 self.stored_before.damaged += 1;
             }
-            Notice::TimerStuck(trouble) => hold!("timers", !trouble.panicked, "T5: {trouble:?}"),
+            Notice::TimerStuck(trouble) => {
+                hold!("timers", !trouble.panicked, "T5: {trouble:?}");
+                self.seen.timers_stuck += 1;
+            }
             Notice::KeysFull { .. } => self.seen.keys_full += 1,
             Notice::RecordDecayed { .. } => self.seen.decayed += 1,
             Notice::BadBlock { location, fault, .. } => {

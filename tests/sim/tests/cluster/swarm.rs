@@ -1,7 +1,7 @@
 //! The cluster swarm on some seeds, and on those that found something once.
 
 use assize_sim::cluster::ClusterWorld;
-use assize_sim::cluster::runner::{Kind, Run, STEPS, Summary};
+use assize_sim::cluster::runner::{Kind, Run, Summary};
 use assize_sim::cluster::scenario;
 use assize_sim::seeds::{cases, until_enough};
 
@@ -50,9 +50,9 @@ fn what_comes_of_a_checkpoint_with_wrong_bits_is_never_relied_upon() {
 /// all have their votes again. RejoinBegun, RejoinTold, LostDiskForgotten, VoteRegained.
 #[test]
 fn with_lost_disks_nothing_is_found_broken() {
-    let both = |met, seed| match seed % 3 {
-        2 => add(met, Kind::RejoinCheckpoints, seed / 3),
-        rest => add(met, Kind::Rejoin, seed / 3 * 2 + rest),
+    let both = |met: Summary, seed| match seed % 3 {
+        2 => met.and(Kind::RejoinCheckpoints.pass(seed / 3)),
+        rest => met.and(Kind::Rejoin.pass(seed / 3 * 2 + rest)),
     };
     until_enough(0..90, both, |met, share| met.lost_disks * share > 50 && met.rejoined * share > 30);
 }
@@ -70,11 +70,23 @@ fn with_transactions_and_timers_nothing_is_found_broken() {
     run(Kind::Transactions, 0..20, |met, share| met.events * share > 2_000 && met.downs * share > 10);
 }
 
+/// J2, J4 to J6: groups complete in a journal, and the power fails before the disk has them.
+#[test]
+fn with_journals_nothing_is_found_broken() {
+    run(Kind::Journal, 0..45, |met, share| met.from_journal * share > 200 && met.checkpoints * share > 20);
+}
+
+/// T1 to T5.
+#[test]
+fn a_timer_that_stays_due_pauses_and_is_named_while_the_others_fire() {
+    (0..cases(10)).for_each(|seed| drop(ClusterWorld::beside_a_stuck_timer(seed)));
+}
+
 /// A seed is the whole story: whatever happened happens again, to the last byte.
 #[test]
 fn a_seed_does_the_same_again() {
-    for seed in 0..cases(6) {
-        let options = Kind::Swarm.options(seed);
+    for (seed, kind) in (0..cases(12)).flat_map(|seed| [(seed, Kind::Swarm), (seed, Kind::SingleSwarm)]) {
+        let options = kind.options(seed);
         let [first, second] = [(); 2].map(|()| scenario::run(&options, seed, 2000));
         let told = |world: &ClusterWorld| {
             let events = world.history().events.iter();
@@ -93,7 +105,7 @@ fn a_seed_does_the_same_again() {
 #[test]
 fn seeds_that_failed_once_pass() {
     let lines = include_str!("../../seeds.txt").lines().rev();
-    let lines: Vec<&str> = lines.filter(|line| !line.starts_with('#') && line.contains(" cluster")).collect();
+    let lines: Vec<&str> = lines.filter(|line| !line.starts_with('#')).collect();
     let lines = &lines[..cases(lines.len() as u64) as usize];
     std::thread::scope(|scope| lines.chunks(8).for_each(|some| drop(scope.spawn(|| pass(some)))));
 }
@@ -103,7 +115,7 @@ fn pass(lines: &[&str]) {
         let mut words = line.split_whitespace();
         let mut word = || words.next().unwrap_or_else(|| panic!("seed scenario steps reason: '{line}'"));
         let (seed, name, steps) = (word(), word(), word());
-        let kind = Kind::ALL.into_iter().find(|kind| kind.name() == name);
+        let kind = Kind::named(name);
         let kind = kind.unwrap_or_else(|| panic!("no scenario: '{line}'"));
         assert!(words.count() >= 3, "say what it found: '{line}'");
         let (seed, steps) = (seed.parse().expect("a seed"), steps.parse().expect("steps"));
@@ -114,9 +126,5 @@ fn pass(lines: &[&str]) {
 }
 
 fn run(kind: Kind, seeds: std::ops::Range<u64>, is_enough: impl Fn(&Summary, u64) -> bool) {
-    until_enough(seeds, |met, seed| add(met, kind, seed), is_enough);
-}
-
-fn add(met: Summary, kind: Kind, seed: u64) -> Summary {
-    met.and(Run { kind, seed, steps: STEPS }.run().unwrap_or_else(|failure| panic!("{failure}")))
+    until_enough(seeds, |met: Summary, seed| met.and(kind.pass(seed)), is_enough);
 }

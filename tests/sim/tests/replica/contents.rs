@@ -1,10 +1,10 @@
 //! Starts that read the contents of old segments (G20), and the scrubber that reads the rest (G19).
 
+use assize_sim::cluster::ClusterWorld;
 use assize_sim::left::{recover_at_start, recover_logs};
 use assize_sim::replica::Replica;
 use assize_sim::seeds::{all_seeds, each_seed};
 use assize_sim::shape::Shape;
-use assize_sim::world::World;
 use assize_wal::SegmentReader;
 use assize_wal::memory::Random;
 use assize_wal::recovery::Recovered;
@@ -18,16 +18,16 @@ fn g20_under_version_7_a_start_skips_old_segments_and_finds_the_same() {
     each_seed("g20_under_version_7", 0..10, |seed| {
         let mut random = Random(seed ^ 0xc0de);
         let shape = Shape { segment_bytes: 64 << 10, checkpoint_bytes: 100 << 10, ..Shape::smallest() };
-        let mut world = World::serving(Shape { shards: 2, cores: 1 + seed as u16 % 2, ..shape }, seed);
+        let mut world = ClusterWorld::serving(Shape { shards: 2, cores: 1 + seed as u16 % 2, ..shape }, seed);
         world.run(2_000);
         assert_eq!(restart(&mut world), 0, "an older program must be able to read all of it");
-        world.replicas[0].order_version(EngineVersion::V7);
+        world.replica().order_version(EngineVersion::V7);
         for _ in 0..4 {
             world.run(300 + random.below(1_000));
             skipped += restart(&mut world);
         }
         world.finish();
-        world.check();
+        world.check_disk();
     });
     assert!(skipped > 20 || !all_seeds(), "{skipped} segments were skipped");
 }
@@ -36,10 +36,11 @@ fn g20_under_version_7_a_start_skips_old_segments_and_finds_the_same() {
 #[test]
 fn g19_the_scrubber_finds_what_a_start_skips_and_the_replica_goes_on() {
     let shape = Shape { segment_bytes: 64 << 10, checkpoint_bytes: 100 << 10, ..Shape::smallest() };
-    let mut world = World::serving(Shape { ttl_ns: 1_000_000_000_000, ..shape }, 1);
-    world.replicas[0].order_version(EngineVersion::V7);
-    let oldest =
-        |world: &World| world.replicas[0].left_after_crash(0).checkpoint.outcomes.iter().next().unwrap();
+    let mut world = ClusterWorld::serving(Shape { ttl_ns: 1_000_000_000_000, ..shape }, 1);
+    world.replica().order_version(EngineVersion::V7);
+    let oldest = |world: &ClusterWorld| {
+        world.cluster.replicas[0].left_after_crash(0).checkpoint.outcomes.iter().next().unwrap()
+    };
     for round in 0.. {
         assert!(round < 50, "no segment gets contents");
         world.run(1_000);
@@ -50,7 +51,7 @@ fn g19_the_scrubber_finds_what_a_start_skips_and_the_replica_goes_on() {
     }
     let location = oldest(&world).location;
     world.crash();
-    let replica: &mut Replica = &mut world.replicas[0];
+    let replica: &mut Replica = world.replica();
     replica.disk.spoil(location);
     replica.shape.scrub_every_ns = Some(1_000_000_000);
     replica.start().unwrap();
@@ -59,9 +60,9 @@ fn g19_the_scrubber_finds_what_a_start_skips_and_the_replica_goes_on() {
 }
 
 /// Returns how many segments the start skips.
-fn restart(world: &mut World) -> u64 {
+fn restart(world: &mut ClusterWorld) -> u64 {
     world.crash();
-    let mut device = world.replicas[0].disk.device.clone();
+    let mut device = world.replica().disk.device.clone();
     let superblock = find([0, 1].map(|copy| device.read_superblock(copy).unwrap())).unwrap().superblock;
     let whole: Recovered = recover_logs(&mut device, &superblock, 1).unwrap();
     let skimmed: Recovered = recover_at_start(&mut device, &superblock, 1).unwrap();
@@ -69,7 +70,6 @@ fn restart(world: &mut World) -> u64 {
         |found: &Recovered| format!("{:?}", (&found.checkpoint, &found.keys, &found.accepted, found.mark));
     assert_eq!((told(&skimmed), skimmed.cuts(&[])), (told(&whole), whole.cuts(&[])));
     assert!(skimmed.outcomes.iter().eq(whole.outcomes.iter()));
-    world.replicas[0].start().unwrap();
-    world.replicas[0].run_until("it serves again", Replica::is_serving);
+    world.serve();
     skimmed.logs.iter().map(|log| log.segments_skipped).sum()
 }

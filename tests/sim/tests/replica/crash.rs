@@ -3,32 +3,32 @@
 
 use assize_wal::memory::Random;
 
+use assize_sim::cluster::ClusterWorld;
 use assize_sim::disk::Honesty;
 use assize_sim::replica::{Replica, Seen};
 use assize_sim::seeds::{all_seeds, cases, caught, each_seed, silently};
 use assize_sim::shape::Shape;
-use assize_sim::world::World;
 
 /// Some load, a crash, a start that may be cut short by another one; again; then everything gets its end.
-fn crash_and_go_on(seed: u64, honesty: Honesty) -> World {
+fn crash_and_go_on(seed: u64, honesty: Honesty) -> ClusterWorld {
     let mut random = Random(seed ^ 0xc4a5);
     let shape = Shape { honesty, ..Shape::random(&mut random) };
-    let mut world = World::serving(shape, seed);
+    let mut world = ClusterWorld::serving(shape, seed);
     for _ in 0..1 + random.below(3) {
         world.run(50 + random.below(500));
         world.crash();
-        world.check();
-        world.replicas[0].start().unwrap();
+        world.check_disk();
+        world.replica().start().unwrap();
         while random.below(3) == 0 {
             (0..random.below(60)).for_each(|_| world.step());
             world.crash();
-            world.replicas[0].start().unwrap();
+            world.replica().start().unwrap();
         }
-        world.replicas[0].run_until("it serves again", Replica::is_serving);
+        world.replica().run_until("it serves again", Replica::is_serving);
     }
     world.run(random.below(200));
     world.finish();
-    world.check();
+    world.check_disk();
     world
 }
 
@@ -41,10 +41,10 @@ fn crash_and_go_on(seed: u64, honesty: Honesty) -> World {
 fn nothing_answered_is_lost_or_doubled_by_crashes() {
     let mut seen = Seen::default();
     each_seed("nothing_answered_is_lost", 0..150, |seed| {
-        let world = crash_and_go_on(seed, Honesty::Honest);
-        seen.replayed += world.replicas[0].seen.replayed;
-        seen.digests_compared += world.replicas[0].seen.digests_compared;
-        seen.superblocks_halved += world.replicas[0].seen.superblocks_halved;
+        let mut world = crash_and_go_on(seed, Honesty::Honest);
+        seen.replayed += world.replica().seen.replayed;
+        seen.digests_compared += world.replica().seen.digests_compared;
+        seen.superblocks_halved += world.replica().seen.superblocks_halved;
     });
     if all_seeds() {
         assert!(seen.replayed > 1000 && seen.digests_compared > 100, "{seen:?}");
@@ -67,17 +67,17 @@ fn a_lie_about_durability_is_found_out() {
 /// C4: a digest of the outcome stream that is not what the replay computes is reported, and nothing is published.
 #[test]
 fn a_replay_that_contradicts_a_stored_digest_is_reported() {
-    let mut world = World::serving(Shape::smallest(), 3);
+    let mut world = ClusterWorld::serving(Shape::smallest(), 3);
     world.run(400);
     world.finish();
-    world.replicas[0].pass(1_000_000_000);
-    world.replicas[0].settle();
+    world.replica().pass(1_000_000_000);
+    world.replica().settle();
     world.crash();
-    world.replicas[0].falsify_digests = true;
-    world.replicas[0].start().unwrap();
-    let served = silently(|| world.replicas[0].run_until("it serves", Replica::is_serving));
-    assert!(served.is_none() && !world.replicas[0].is_serving());
-    assert!(world.replicas[0].seen.diverged > 0);
+    world.replica().falsify_digests = true;
+    world.replica().start().unwrap();
+    let served = silently(|| world.replica().run_until("it serves", Replica::is_serving));
+    assert!(served.is_none() && !world.replica().is_serving());
+    assert!(world.replica().seen.diverged > 0);
 }
 
 /// X3, X4: whoever waits for a message that is lost waits for ever; that is found out by the budgets of steps, if
@@ -88,8 +88,8 @@ fn a_lost_message_is_found_out() {
     for seed in 0..cases(20) {
         let shape = Shape { cores: 3, shards: 6, ..Shape::random(&mut Random(seed)) };
         let lost = caught(|| {
-            let mut world = World::serving(shape, seed);
-            world.replicas[0].lose_one_in = 100;
+            let mut world = ClusterWorld::serving(shape, seed);
+            world.replica().lose_one_in = 100;
             world.run(2000);
             world.finish();
         });

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use assize_sim::cluster::ClusterWorld;
 use assize_sim::left::recover_logs;
 use assize_sim::shape::{Shape, build_core};
-use assize_sim::world::World;
 use assize_wal::log::check_record;
 use assize_wal::memory::MemoryDevice;
 use assize_wal::recovery::{Recovered, RecoveryError};
@@ -122,22 +122,22 @@ impl Rest {
             entity_capacity: 64,
             ..Shape::smallest()
         };
-        let mut world = World::serving(shape, 3);
+        let mut world = ClusterWorld::serving(shape, 3);
         let mut rounds = 0;
-        while world.replicas[0].seen.checkpoints < 3 {
+        while world.replica().seen.checkpoints < 3 {
             world.run(100);
             rounds += 1;
-            assert!(rounds < 5_000, "{:?}", world.replicas[0].seen);
+            assert!(rounds < 5_000, "{:?}", world.replica().seen);
         }
         world.finish();
-        world.replicas[0].pass(1_000_000_000);
-        world.replicas[0].settle();
+        world.replica().pass(1_000_000_000);
+        world.replica().settle();
         world.crash();
         if cores == 1 {
-            world.replicas[0].start().unwrap();
+            world.replica().start().unwrap();
             world.crash();
         }
-        let device = world.replicas[0].disk.device.clone();
+        let device = world.replica().disk.device.clone();
         let copies = [0, 1].map(|copy| device.clone().read_superblock(copy).unwrap());
         let superblock = find(copies).unwrap().superblock;
         assert!(superblock.checkpoint.is_some());

@@ -3,10 +3,10 @@
 use assize_wal::memory::Random;
 use assize_wire::outcome::Status;
 
+use assize_sim::cluster::ClusterWorld;
 use assize_sim::replica::Seen;
-use assize_sim::seeds::{all_seeds, each_seed};
+use assize_sim::seeds::{all_seeds, caught, each_seed};
 use assize_sim::shape::Shape;
-use assize_sim::world::World;
 
 /// D1, C3, C8, W1, W2, P4: each event is answered once, as the serial model says; reads are linearizable; the log is
 /// a chain; stream time never moves back though the wall clock does.
@@ -21,19 +21,21 @@ fn answers_and_reads_are_those_of_the_serial_model() {
     let (mut long_fills, mut reads) = (0, 0);
     each_seed("answers_and_reads", 0..200, |seed| {
         let shape = Shape::random(&mut Random(seed));
-        let mut world = World::serving(shape, seed);
+        let mut world = ClusterWorld::serving(shape, seed);
         world.run(600);
         world.finish();
-        world.check();
+        world.check_disk();
         // N16 turns other requests away with the one that N17 cuts off, so not each `busy` has a refusal of its own.
-        let busy = world.statuses.get(&(Status::Busy as u8));
-        assert!(busy.is_none_or(|busy| *busy > world.busy_without_refusal), "nothing was refused");
-        let replica = &world.replicas[0].seen;
+        let busy = world.statuses().get(&(Status::Busy as u8));
+        assert!(busy.is_none_or(|_| world.clients.busy_behind_refusal > 0), "nothing was refused");
+        let replica = &world.replica().seen;
         seen.forwarded += replica.forwarded;
         seen.stages += replica.stages;
-        long_fills += world.long_fills;
-        reads += world.history.reads;
-        world.statuses.iter().for_each(|(status, count)| *statuses.entry(*status).or_default() += count);
+        let answers = world.history().events.iter().flat_map(|event| &event.answers);
+        long_fills +=
+            answers.filter(|told| told.status == Status::Duplicate && told.response.len() > 16).count();
+        reads += world.history().reads;
+        world.statuses().iter().for_each(|(status, count)| *statuses.entry(*status).or_default() += count);
     });
     if !all_seeds() {
         return;
@@ -50,11 +52,24 @@ fn answers_and_reads_are_those_of_the_serial_model() {
 #[test]
 fn load_alone_makes_nobody_busy() {
     each_seed("load_alone", 0..100, |seed| {
-        let mut world = World::serving(Shape::random(&mut Random(seed)), seed);
-        (world.mix.odd_percent, world.mix.tight_percent) = (0, 0);
+        let mut world = ClusterWorld::serving(Shape::random(&mut Random(seed)), seed);
+        (world.clients.mix.odd_percent, world.clients.mix.tight_percent) = (0, 0);
         world.run(600);
         world.finish();
-        world.check();
-        assert!(!world.statuses.contains_key(&(Status::Busy as u8)), "{:?}", world.statuses);
+        world.check_disk();
+        assert!(!world.statuses().contains_key(&(Status::Busy as u8)), "{:?}", world.statuses());
     });
+}
+
+/// Slots come steadily, but each takes a hundred times what it should.
+#[test]
+fn a_crawl_is_found_out() {
+    let mut world = ClusterWorld::serving(
+        Shape { stripe_events: 1, window: 1, ttl_ns: u64::MAX / 8, ..Shape::smallest() },
+        1,
+    );
+    (world.replica().disk.habits.stall_one_in, world.replica().disk.habits.stall_moves) = (2, 5_000);
+    world.run(400);
+    let said = caught(|| world.finish()).unwrap_err();
+    assert!(said.contains("[liveness]") && world.checkers.log().len() > 10, "{said}");
 }

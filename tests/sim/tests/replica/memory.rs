@@ -1,20 +1,14 @@
 //! One replica whose memory is another at each start (G1).
 
+use assize_sim::cluster::runner::{Kind, Run, STEPS, Summary};
 use assize_sim::options::Faults;
-use assize_sim::runner::{Run, STEPS, Summary};
-use assize_sim::scenario::Scenario;
 use assize_sim::seeds::cases;
 
-/// Seeds 1 and 61 have a shard that needs room in its ring on the way to a checkpoint's slot (G5).
 #[test]
 fn g1_a_replica_does_the_same_under_every_budget() {
     let mut met = Summary::default();
-    for (done, seed) in [61].into_iter().chain(0..30).enumerate() {
-        met = met.and(
-            Run { scenario: Scenario::Memory, seed, steps: STEPS }
-                .run()
-                .unwrap_or_else(|failure| panic!("{failure}")),
-        );
+    for (done, seed) in (0..60).enumerate() {
+        met = met.and(Kind::SingleMemory.pass(seed));
         let stored = &met.stored;
         let reached = [stored.key_reads, stored.page_reads, stored.spills, stored.full_merges, stored.waits];
         if done as u64 >= cases(30) && !reached.contains(&0) && stored.merges > stored.full_merges {
@@ -27,7 +21,7 @@ fn g1_a_replica_does_the_same_under_every_budget() {
 /// A read taken for "absent" would apply a retry twice, or answer with a wrong balance. The model knows better.
 #[test]
 fn g3_no_outcome_follows_from_a_damaged_read() {
-    let run = |seed| Run { scenario: Scenario::Memory, seed, steps: STEPS }.run();
+    let run = |seed| Run { kind: Kind::SingleMemory, seed, steps: STEPS }.run();
     let summaries = (6..100).step_by(8).map(|seed| run(seed).unwrap_or_else(|failure| panic!("{failure}")));
     let stored = summaries.fold(Summary::default(), Summary::and).stored;
     assert!(stored.damaged >= 10, "too few reads were damaged: {stored}");
@@ -36,9 +30,10 @@ fn g3_no_outcome_follows_from_a_damaged_read() {
 #[test]
 fn g15_a_power_cut_in_a_merge_loses_nothing() {
     let run = |seed| {
-        let mut options = Scenario::Memory.options(seed);
-        options.faults = Faults { down_one_in: 500, power_percent: 100, ..Faults::NONE };
-        Run { scenario: Scenario::Memory, seed, steps: STEPS }.run_with(options)
+        let mut options = Kind::SingleMemory.options(seed);
+        options.faults.power_percent = 100;
+        options.of_replica = Faults { down_one_in: 500, ..Faults::NONE };
+        Run { kind: Kind::SingleMemory, seed, steps: STEPS }.run_with(options)
     };
     let summaries = (0..16).map(|seed| run(seed).unwrap_or_else(|failure| panic!("{failure}")));
     let stored = summaries.fold(Summary::default(), Summary::and).stored;

@@ -6,28 +6,28 @@ use assize_wire::outcome::Status;
 use assize_wire::{EventKey, LogId, ShardId, Slot};
 
 use assize_sim::bank::Op;
+use assize_sim::cluster::ClusterWorld;
 use assize_sim::frames::event;
 use assize_sim::replica::Replica;
 use assize_sim::seeds::each_seed;
 use assize_sim::shape::{EPOCH_NS, Shape, TTL_NS};
-use assize_sim::world::World;
 
 /// SealedAtPace, WindowKept, PlacelessWait, PlacelessAdmitted: what finds the window full has its place later.
 #[test]
 fn b15_a_full_window_makes_nobody_busy() {
     let shape = Shape { window: 1, stripe_events: 2, ..Shape::smallest() };
-    let mut world = World::serving(shape, 4);
-    world.rude = false;
+    let mut world = ClusterWorld::serving(shape, 4);
+    world.clients.rude = false;
     world.connect(0);
     let deadline = EPOCH_NS + TTL_NS / 2;
     let op = Op::Deposit { account: 1, amount: 1, extra: 0 };
     let events: Vec<_> = (0..10).map(|key| event(key, deadline, &op)).collect();
     world.submit(&events);
     world.finish();
-    assert_eq!(world.busy, 0);
-    let applied = world.history.events.iter().flat_map(|event| &event.answers);
+    assert_eq!(world.clients.busy, 0);
+    let applied = world.history().events.iter().flat_map(|event| &event.answers);
     assert_eq!(applied.filter(|answer| answer.status == Status::Applied).count(), 10);
-    world.check();
+    world.check_disk();
 }
 
 /// RoomPromised, LogFullIsBusy, BusyWhenStuck: logs fill in the middle of a window, the outcome stream's with long
@@ -80,99 +80,91 @@ fn the_outcome_stream_fills_before_the_log_and_is_busy() {
 fn logs_that_are_larger_than_allowed_now_are_used() {
     each_seed("logs_larger_than_allowed", 0..8, |seed| {
         let shape = Shape { segment_bytes: 64 << 10, stripe_events: 8, ..Shape::random(&mut Random(seed)) };
-        let mut world = World::serving(shape, seed);
-        world.rude = false;
+        let mut world = ClusterWorld::serving(shape, seed);
+        world.clients.rude = false;
         let mut key = 0;
-        let mut submit = |world: &mut World, events: u128| {
+        let mut submit = |world: &mut ClusterWorld, events: u128| {
             world.connect(0);
-            let deadline = EPOCH_NS + world.replicas[0].now().monotonic_ns + TTL_NS / 2;
+            let deadline = EPOCH_NS + world.replica().now().monotonic_ns + TTL_NS / 2;
             let op = Op::Deposit { account: key % 5, amount: 1, extra: 240 };
             let events: Vec<_> = (key..key + events).map(|key| event(key, deadline, &op)).collect();
             key += events.len() as u128;
             let from = world.submit(&events)[0];
-            while world.unanswered() > 0 {
-                world.step();
-            }
-            let answers = world.history.events[from..].iter().flat_map(|event| &event.answers);
+            world.await_answers();
+            let answers = world.history().events[from..].iter().flat_map(|event| &event.answers);
             answers.filter(|answer| answer.status == Status::Applied).count()
         };
         for _ in 0..400 {
             submit(&mut world, 20);
         }
         world.crash();
-        world.replicas[0].shape.segments_max = 1;
-        world.replicas[0].start().unwrap();
-        world.replicas[0].run_until("it serves again", Replica::is_serving);
+        world.replica().shape.segments_max = 1;
+        world.serve();
         let mut budget = 2000;
         while submit(&mut world, 20) == 0 {
             budget -= 1;
             assert!(budget > 0, "nothing is admitted any more");
-            world.replicas[0].pass(10_000_000);
+            world.replica().pass(10_000_000);
         }
-        world.check();
+        world.check_disk();
     });
 }
 
 /// Submits small events with long responses until hardly any is admitted.
 fn fill(shape: Shape, seed: u64, batch: usize, wanted: impl Fn(ShardId) -> bool) {
-    let mut world = World::serving(shape, seed);
-    world.rude = false;
+    let mut world = ClusterWorld::serving(shape, seed);
+    world.clients.rude = false;
     let mut key = 0;
     let (mut applied, mut idle) = (0, 0);
     while idle < 10 {
-        let core = world.random.below(world.replicas[0].core_count() as u64) as usize;
+        let core = world.clients.random.below(shape.cores() as u64) as usize;
         world.connect(core);
         let mut events = Vec::new();
         while events.len() < batch {
             key += 1;
-            if wanted(world.replicas[0].routing().shard_of_key(EventKey(key))) {
-                let deadline = EPOCH_NS + world.replicas[0].now().monotonic_ns + TTL_NS / 2;
+            if wanted(world.replica().routing().shard_of_key(EventKey(key))) {
+                let deadline = EPOCH_NS + world.replica().now().monotonic_ns + TTL_NS / 2;
                 events.push(event(key, deadline, &Op::Deposit { account: key % 5, amount: 1, extra: 240 }));
             }
         }
         let from = world.submit(&events)[0];
-        while world.unanswered() > 0 {
-            world.step();
-        }
-        let answers = world.history.events[from..].iter().flat_map(|event| &event.answers);
+        world.await_answers();
+        let answers = world.history().events[from..].iter().flat_map(|event| &event.answers);
         let now = answers.filter(|answer| answer.status == Status::Applied).count();
         idle = if now < batch / 2 { idle + 1 } else { 0 };
         applied += now;
         assert!(applied < 200_000, "the logs never fill");
     }
     assert!(applied > 50, "{applied} events filled the logs");
-    world.check();
+    world.check_disk();
     world.crash();
-    world.replicas[0].start().unwrap();
-    world.replicas[0].run_until("it serves again", Replica::is_serving);
+    world.serve();
     world.read(&[1, 2]);
-    while world.unanswered() > 0 {
-        world.step();
-    }
-    world.replicas[0].stop();
-    world.replicas[0].run_until("it halts", Replica::is_halted);
-    world.check();
+    world.await_answers();
+    world.replica().stop();
+    world.replica().run_until("it halts", Replica::is_halted);
+    world.check_disk();
 }
 
 /// IdleLeavesMark (L5): a log that falls idle holds the mark of what was accepted, also when its last write was slow.
 #[test]
 fn an_idle_log_holds_the_mark_of_the_last_slot() {
     for slow_ns in [0, 6_000_000] {
-        let mut world = World::serving(Shape::smallest(), 6);
-        world.rude = false;
+        let mut world = ClusterWorld::serving(Shape::smallest(), 6);
+        world.clients.rude = false;
         world.connect(0);
         let op = Op::Deposit { account: 1, amount: 1, extra: 0 };
         world.submit(&[event(1, EPOCH_NS + TTL_NS / 2, &op)]);
-        while world.replicas[0].disk.under_way() == 0 {
+        while world.replica().disk.under_way() == 0 {
             world.step();
         }
-        world.replicas[0].pass(slow_ns);
+        world.replica().pass(slow_ns);
         world.finish();
         for _ in 0..2 {
-            world.replicas[0].pass(20_000_000);
-            world.replicas[0].settle();
+            world.replica().pass(20_000_000);
+            world.replica().settle();
         }
-        assert_eq!(world.replicas[0].highest_mark(LogId(0)), Slot(1), "after a write of {slow_ns} ns");
+        assert_eq!(world.replica().highest_mark(LogId(0)), Slot(1), "after a write of {slow_ns} ns");
     }
 }
 
@@ -183,20 +175,20 @@ fn l6_space_that_comes_in_pieces_is_enough_for_a_checkpoint() {
     each_seed("space_in_pieces", 0..2, |seed| {
         let (mut world, mut load) = full(seed);
         let before = segments(&mut world);
-        world.replicas[0].set_segments_left(None);
+        world.replica().set_segments_left(None);
         load.until_checkpoint(&mut world, 60);
         let takes: usize =
             segments(&mut world).iter().zip(before).skip(2).map(|(now, then)| now - then).sum();
         let (mut world, mut load) = full(seed);
         for piece in 1.. {
-            world.replicas[0].set_segments_left(Some(takes.div_ceil(4) as u64));
+            world.replica().set_segments_left(Some(takes.div_ceil(4) as u64));
             if load.until_checkpoint(&mut world, 30) {
                 break;
             }
             assert!(piece < 10, "{piece} quarters of {takes} segments do not do: {:?}", segments(&mut world));
         }
         assert!(load.submit(&mut world) > 0, "it takes no events");
-        world.check();
+        world.check_disk();
     });
 }
 
@@ -206,19 +198,18 @@ fn l6_space_that_comes_in_pieces_is_enough_for_a_checkpoint() {
 fn l6_a_full_log_gets_room_once_the_disk_has_space_again() {
     each_seed("space_again", 0..2, |seed| {
         let (mut world, mut load) = full(seed);
-        let failed = world.replicas[0].seen.checkpoints_failed;
+        let failed = world.replica().seen.checkpoints_failed;
         assert!(!load.until_checkpoint(&mut world, 600), "there is no space for one");
-        let failed = world.replicas[0].seen.checkpoints_failed - failed;
+        let failed = world.replica().seen.checkpoints_failed - failed;
         assert!(failed <= 2, "{failed} checkpoints were begun that did not fit");
         if seed % 2 == 0 {
             world.crash();
-            world.replicas[0].start().unwrap();
-            world.replicas[0].run_until("it serves again", Replica::is_serving);
+            world.serve();
         }
-        world.replicas[0].set_segments_left(None);
+        world.replica().set_segments_left(None);
         assert!(load.until_checkpoint(&mut world, 60), "it takes no checkpoint");
         assert!(load.submit(&mut world) > 0, "it takes no events");
-        world.check();
+        world.check_disk();
     });
 }
 
@@ -227,28 +218,26 @@ struct Load(u128);
 
 impl Load {
     /// How many of 600 are applied.
-    fn submit(&mut self, world: &mut World) -> usize {
+    fn submit(&mut self, world: &mut ClusterWorld) -> usize {
         world.connect(0);
-        let deadline = EPOCH_NS + world.replicas[0].now().monotonic_ns + LONG_TTL_NS / 2;
+        let deadline = EPOCH_NS + world.replica().now().monotonic_ns + LONG_TTL_NS / 2;
         let deposit = |key| event(key, deadline, &Op::Deposit { account: key, amount: 1, extra: 0 });
         let events: Vec<_> = (self.0..self.0 + 600).map(deposit).collect();
         self.0 += 600;
         let from = world.submit(&events)[0];
-        while world.unanswered() > 0 {
-            world.step();
-        }
-        let answers = world.history.events[from..].iter().flat_map(|event| &event.answers);
+        world.await_answers();
+        let answers = world.history().events[from..].iter().flat_map(|event| &event.answers);
         answers.filter(|answer| answer.status == Status::Applied).count()
     }
 
     /// Whether a checkpoint becomes active within so many seconds.
-    fn until_checkpoint(&mut self, world: &mut World, seconds: u64) -> bool {
-        let active = world.replicas[0].seen.checkpoints;
+    fn until_checkpoint(&mut self, world: &mut ClusterWorld, seconds: u64) -> bool {
+        let active = world.replica().seen.checkpoints;
         (0..seconds / 6).any(|_| {
-            world.replicas[0].pass(6_000_000_000);
-            world.replicas[0].settle();
+            world.replica().pass(6_000_000_000);
+            world.replica().settle();
             self.submit(world);
-            world.replicas[0].seen.checkpoints > active
+            world.replica().seen.checkpoints > active
         })
     }
 }
@@ -256,7 +245,7 @@ impl Load {
 const LONG_TTL_NS: u64 = 3_600_000_000_000;
 
 /// A replica whose log is full, and whose disk is, too.
-fn full(seed: u64) -> (World, Load) {
+fn full(seed: u64) -> (ClusterWorld, Load) {
     let shape = Shape {
         window: 3,
         stripe_bytes: 40_000,
@@ -271,12 +260,12 @@ fn full(seed: u64) -> (World, Load) {
         ttl_ns: LONG_TTL_NS,
         ..Shape::smallest()
     };
-    let (mut world, mut load) = (World::serving(shape, seed), Load(0));
-    world.rude = false;
+    let (mut world, mut load) = (ClusterWorld::serving(shape, seed), Load(0));
+    world.clients.rude = false;
     while segments(&mut world)[0] < shape.segments_max as usize {
         load.submit(&mut world);
     }
-    world.replicas[0].set_segments_left(Some(0));
+    world.replica().set_segments_left(Some(0));
     let mut idle = 0;
     while idle < 10 {
         idle = if load.submit(&mut world) == 0 { idle + 1 } else { 0 };
@@ -285,7 +274,7 @@ fn full(seed: u64) -> (World, Load) {
 }
 
 /// Of stripes, outcomes, parts and keys.
-fn segments(world: &mut World) -> [usize; 4] {
-    let device = &mut world.replicas[0].disk.device;
+fn segments(world: &mut ClusterWorld) -> [usize; 4] {
+    let device = &mut world.replica().disk.device;
     [0, 1, 2, 3].map(|log| device.segments(LogId(log)).map_or(0, |segments| segments.len()))
 }

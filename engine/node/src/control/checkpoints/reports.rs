@@ -79,6 +79,9 @@ impl Reports {
             own: match own {
                 None => Own::Unknown,
                 Some(own) if self.group(&seen, own) >= self.copies => Own::Agreed,
+                Some(_) if canary::armed(Canary::UnequalReportsCounted) && seen.len() >= self.copies => {
+                    Own::Agreed
+                }
                 Some(_) => Own::Short,
             },
             others: match others {

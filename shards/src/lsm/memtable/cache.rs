@@ -1,0 +1,389 @@
+//! The memtable as a cache of the runs (G10 to G14, G17).
+//!
+//! A shard begins with all its entities in memory, and a checkpoint writes all of them: that costs less than sorting
+//! some. Once they fill half of its budget, it *turns to runs* for good. From then on a record is
+//! * *changed*, until its row is taken by a spill or a checkpoint;
+//! * *clean*, and may go once that row is in a run;
+//! * or *loading*, from when somebody wants it until the runs have answered.
+//!
+//! Absent is a state here, too: such a record stays until it is evicted, and its row is a tombstone.
+//!
+//! Invariants, which `Store::check_rows` checks:
+//! * `sum` is over every entity that exists and has no changed record;
+//! * an entity without a record has its newest row in a run, or none.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+
+use assize_wire::canary::{self, Canary};
+use assize_wire::checkpoint::{ENTITY_HEAD_BYTES, SumDigest};
+use assize_wire::routing::hash_of_body;
+
+use super::entities::{CHANGED, CLEAN, Entities, FLAGS, HAS_ROW, IN_USE, NOBODY, TIMED, USED};
+use crate::Name;
+use crate::lsm::disk::{Damage, Disk, DiskRead, Ticket};
+use crate::lsm::runs::{Row, Search, Sought};
+use crate::state::{ABSENT, LOADING, State};
+
+/// What the memtable knows beside its records, once it has turned to runs.
+#[derive(Debug, Default)]
+pub(crate) struct Cache {
+    pub(crate) is_on: bool,
+    /// Records that it may have, beside those with timers.
+    limit: u32,
+    /// Records at which it turns to runs.
+    turns_at: u32,
+    pub(crate) timed: u32,
+    pub(super) clean: u32,
+    pub(crate) sum: SumDigest,
+    /// By record.
+    pub(super) notes: Vec<Note>,
+    /// Records that so many reads wait for.
+    pins: BTreeMap<u32, u32>,
+    /// Records whose loads have not begun, the most urgent first.
+    pub(crate) wanted: VecDeque<u32>,
+    loading: BTreeMap<Ticket, (u32, Search)>,
+    /// The clock hand, and the records that it has passed in vain since something changed.
+    hand: u32,
+    passed: u32,
+    /// The same of spills, and the records that the one under way still looks at.
+    spill_hand: u32,
+    pub(super) spill_left: u32,
+    spills_in_vain: bool,
+    pub(crate) counts: CacheCounts,
+    pub(crate) damage: Option<Damage>,
+}
+
+impl Cache {
+    pub(super) fn of(limit: u32, capacity: u32) -> Cache {
+        // Where all that the capacity allows fits, nothing is to go to the disk.
+        Cache { limit, turns_at: if limit >= capacity { limit } else { limit / 2 }, ..Cache::default() }
+    }
+}
+
+/// Counts that only grow.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CacheCounts {
+    pub(crate) loads: u64,
+    /// Those that a replay would repeat: reads and timers are not among them.
+    pub(crate) claimed_loads: u64,
+    pub(crate) pages_read: u64,
+    pub(crate) newly_changed: u64,
+    pub(crate) spills: u64,
+}
+
+/// What is kept beside a clean record.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Note {
+    /// The batch that has its last row.
+    batch: u32,
+    /// Of its name and state (G19).
+    check: u32,
+}
+
+/// Loads.
+impl Entities {
+    /// From now on it is a cache. Every record that is there counts as changed.
+    pub(crate) fn turn_to_runs(&mut self) {
+        self.cache.is_on = true;
+        self.cache.notes.resize(self.fresh as usize, Note::default());
+    }
+
+    /// A record was just added. The runs may know its entity.
+    #[inline(never)]
+    pub(super) fn begin_load(&mut self, at: u32, hash: u64) {
+        self.record_mut(at)[FLAGS] |= CLEAN;
+        self.cache.clean += 1;
+        if self.runs.now().may_have(hash) {
+            self.set_mark(at, LOADING);
+            self.cache.wanted.push_front(at);
+        }
+        self.cache.notes[at as usize] = Note { batch: 0, check: self.check_of(at) };
+    }
+
+    /// Loads entities that nobody waits for yet, after all others (G11).
+    pub(crate) fn warm(&mut self, names: &[Name]) {
+        let before: usize = self.cache.wanted.len();
+        self.look_up(names, |entities, at| entities.record_mut(at)[FLAGS] |= USED);
+        let new: usize = self.cache.wanted.len() - before;
+        self.cache.wanted.rotate_left(new);
+        self.cache.counts.claimed_loads += new as u64;
+    }
+
+    /// Whether a hint would find room, and the disk time for it.
+    pub(crate) fn takes_hints(&self) -> bool {
+        self.cache.is_on && !self.is_full() && self.cache.wanted.len() as u32 <= self.cache.limit / 16
+    }
+
+    /// Whether the loads that are wanted keep the disk busy for a moment only.
+    pub(crate) fn has_few_loads(&self) -> bool {
+        self.cache.wanted.len() <= LOADS_MAX
+    }
+
+    pub(crate) fn is_loading(&self, at: u32) -> bool {
+        self.load(at).mark == LOADING
+    }
+
+    /// Begins as many loads as may be under way. True if one has ended at once: a merge has replaced the runs whose
+    /// filters matched.
+    pub(crate) fn begin_loads(&mut self, disk: &mut Disk) -> bool {
+        let mut has_ended: bool = false;
+        while self.cache.loading.len() < LOADS_MAX
+            && let Some(at) = self.cache.wanted.pop_front()
+        {
+            self.cache.counts.loads += 1;
+            let under_way: usize = self.cache.loading.len();
+            self.go_on_loading(at, Search::new(self.runs.now(), *self.name(at)), disk);
+            has_ended |= self.cache.loading.len() == under_way;
+        }
+        has_ended
+    }
+
+    /// Takes in a page, if a load has asked for it.
+    pub(crate) fn handle_page(&mut self, read: &DiskRead, block: Option<&[u8]>, disk: &mut Disk) -> bool {
+        let Some((at, mut search)) = self.cache.loading.remove(&read.ticket) else { return false };
+        self.cache.counts.pages_read += 1;
+        let sought = block.ok_or(Damage::Disk(read.place)).and_then(|block| search.take(read.place, block));
+        match disk.unless_damaged(sought) {
+            Some(Sought::Found(row)) => self.install(at, row.state()),
+            Some(Sought::Elsewhere) => self.go_on_loading(at, search, disk),
+            None => {}
+        }
+        true
+    }
+
+    fn go_on_loading(&mut self, at: u32, mut search: Search, disk: &mut Disk) {
+        match search.next_page() {
+            Some(place) => drop(self.cache.loading.insert(disk.ask(place, false), (at, search))),
+            None => self.install(at, State { mark: ABSENT, bytes: &[] }),
+        }
+    }
+
+    /// A load changes no count: the entity existed all the while.
+    fn install(&mut self, at: u32, state: State<'_>) {
+        assert!(self.is_loading(at), "record {at} has changed while it was loaded (G10)");
+        self.put_loaded(at, state);
+        self.record_mut(at)[FLAGS] |= USED | if state.is_present() { HAS_ROW } else { 0 };
+        self.cache.notes[at as usize].check = self.check_of(at);
+        // A record that a turn holds cannot go yet. The hand would circle in vain for as long as that turn loads.
+        if self.queue(at) == NOBODY {
+            self.cache.passed = 0;
+        }
+    }
+
+    /// A read waits for this record, so it stays.
+    pub(crate) fn pin(&mut self, at: u32) {
+        *self.cache.pins.entry(at).or_default() += 1;
+    }
+
+    pub(crate) fn unpin(&mut self, at: u32) {
+        let pins: &mut u32 = self.cache.pins.get_mut(&at).expect("it was pinned");
+        *pins -= 1;
+        if *pins == 0 {
+            self.cache.pins.remove(&at);
+        }
+        self.record_mut(at)[FLAGS] |= USED;
+        self.cache.passed = 0;
+    }
+}
+
+/// Changed and clean.
+impl Entities {
+    /// How many records are changed.
+    pub(crate) fn changed_records(&self) -> u32 {
+        self.records() - self.cache.clean
+    }
+
+    pub(crate) fn is_changed(&self, at: u32) -> bool {
+        self.record(at)[FLAGS] & (IN_USE | CLEAN) == IN_USE
+    }
+
+    /// A clean record is about to change: its hash leaves the sums (G17).
+    #[inline(never)]
+    pub(super) fn soil(&mut self, at: u32) {
+        assert!(self.record(at)[FLAGS] & IN_USE != 0, "record {at} is not in use");
+        self.verify(at);
+        let hash: SumDigest = self.hash_of_state(at);
+        self.cache.sum.remove(hash);
+        // Only a slot of the checkpoint changes a record that the checkpoint still wants.
+        if self.is_wanted(at) || canary::armed(Canary::SumBookedEarly) {
+            self.saving.iter_mut().for_each(|saving| saving.sum.remove(hash));
+        }
+        self.record_mut(at)[FLAGS] &= !CLEAN;
+        self.cache.clean -= 1;
+        self.cache.counts.newly_changed += 1;
+    }
+
+    /// Takes the row of a changed record, which is clean then. Returns its hash.
+    pub(super) fn take_row(&mut self, at: u32) -> SumDigest {
+        let (hash, is_present) = (self.hash_of_state(at), self.load(at).is_present());
+        let had_row: bool = self.record(at)[FLAGS] & HAS_ROW != 0;
+        if is_present || had_row {
+            self.cache.notes[at as usize].batch = self.give_row(at);
+        }
+        self.mark_clean(at);
+        let flags: &mut u8 = &mut self.record_mut(at)[FLAGS];
+        *flags = *flags & !HAS_ROW | if is_present { HAS_ROW } else { 0 };
+        self.cache.sum.join(hash);
+        hash
+    }
+
+    pub(super) fn mark_clean(&mut self, at: u32) {
+        self.record_mut(at)[FLAGS] |= CLEAN;
+        self.cache.notes[at as usize].check = self.check_of(at);
+        self.cache.clean += 1;
+    }
+
+    /// What a record adds to a sum.
+    pub(crate) fn hash_of_state(&self, at: u32) -> SumDigest {
+        let Some(state) = self.state(at) else { return SumDigest::EMPTY };
+        let mut row = [0; ENTITY_HEAD_BYTES + u8::MAX as usize];
+        row[..ENTITY_HEAD_BYTES].copy_from_slice(&Row::head(self.name(at), state.len() as u8));
+        row[ENTITY_HEAD_BYTES..][..state.len()].copy_from_slice(state);
+        SumDigest::of(&row[..ENTITY_HEAD_BYTES + state.len()])
+    }
+
+    /// Notes the damage if a clean record is not what it was (G19). No digest would show it while nothing changes it.
+    pub(crate) fn verify(&mut self, at: u32) -> bool {
+        let is_intact: bool = self.is_intact(at);
+        if !is_intact {
+            let name: Name = *self.name(at);
+            self.cache.damage.get_or_insert(Damage::Record(name));
+        }
+        is_intact
+    }
+
+    pub(crate) fn is_intact(&self, at: u32) -> bool {
+        self.record(at)[FLAGS] & CLEAN == 0 || self.cache.notes[at as usize].check == self.check_of(at)
+    }
+
+    /// Panics when the notes, loads or pins do not fit the records.
+    pub(crate) fn check_cache(&self) {
+        let Cache { is_on, notes, wanted, loading, pins, .. } = &self.cache;
+        assert_eq!(notes.len(), if *is_on { self.fresh as usize } else { 0 }, "notes");
+        let mut loads: Vec<u32> = wanted.iter().chain(loading.values().map(|(at, _)| at)).copied().collect();
+        loads.sort_unstable();
+        assert!(loads.is_sorted_by(|a, b| a < b), "a record is loaded twice");
+        assert!(
+            loads.iter().all(|at| self.is_loading(*at) && !self.is_changed(*at)),
+            "a load would overwrite a state (G10)"
+        );
+        assert!(
+            pins.keys().all(|at| self.record(*at)[FLAGS] & IN_USE != 0),
+            "a pinned record was evicted (G12)"
+        );
+    }
+
+    fn check_of(&self, at: u32) -> u32 {
+        let state: State<'_> = self.load(at);
+        hash_of_body(&state.bytes[..state.len()], self.hash(self.name(at)) ^ u64::from(state.mark)) as u32
+    }
+}
+
+/// Room.
+impl Entities {
+    /// Whether it is to turn to runs now.
+    pub(crate) fn outgrow(&self) -> bool {
+        !self.cache.is_on && self.records() >= self.cache.turns_at && self.saving.is_none()
+    }
+
+    /// Whether one more entity of a checkpoint has room.
+    pub(crate) fn takes_more(&self) -> bool {
+        !self.cache.is_on || !self.must_wait(true)
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.records() >= self.cache.limit.saturating_add(self.cache.timed)
+    }
+
+    /// Whether no further slot may begin (G4). It waits only for what its own disk brings about: records that turns
+    /// hold may come back only after another shard has gone on.
+    pub(crate) fn must_wait(&self, may_evict: bool) -> bool {
+        let makes_room = || {
+            self.runs.sealed() > 0
+                || self.saving.is_some()
+                || self.is_spill_due()
+                || may_evict && self.is_eviction_due()
+        };
+        self.is_full() && makes_room() || self.runs.are_too_many()
+    }
+
+    /// Turns have ended or rows are written, so the hands may find something again.
+    pub(crate) fn look_again(&mut self) {
+        (self.cache.passed, self.cache.spills_in_vain) = (0, false);
+    }
+
+    fn is_spill_due(&self) -> bool {
+        let begins: bool = self.changed_records() >= self.cache.limit / 2 && !self.cache.spills_in_vain;
+        let may: bool = self.saving.is_none() || canary::armed(Canary::SpillInCheckpoint);
+        self.cache.is_on && may && (self.cache.spill_left > 0 || begins && self.runs.sealed() < 2)
+    }
+
+    /// One step of a spill, which takes one batch of changed records that nobody has (G14). False if none is due.
+    pub(crate) fn spill(&mut self) -> bool {
+        if !self.is_spill_due() {
+            return false;
+        }
+        if self.cache.spill_left == 0 {
+            (self.cache.spill_left, self.cache.spills_in_vain) = (self.fresh, true);
+            self.cache.counts.spills += 1;
+        }
+        let sealed: usize = self.runs.sealed();
+        for _ in 0..self.cache.spill_left.min(STEP_RECORDS) {
+            let at: u32 = self.cache.spill_hand % self.fresh;
+            (self.cache.spill_hand, self.cache.spill_left) = (at + 1, self.cache.spill_left - 1);
+            if self.is_changed(at) && self.queue(at) == NOBODY {
+                self.take_row(at);
+                self.look_again();
+            }
+            if self.runs.sealed() > sealed {
+                self.cache.spill_left = 0;
+                break;
+            }
+        }
+        if self.cache.spill_left == 0 {
+            self.runs.seal();
+        }
+        true
+    }
+
+    fn is_eviction_due(&self) -> bool {
+        let Cache { limit, timed, clean, passed, .. } = self.cache;
+        self.records() > (limit - limit.div_ceil(8)).saturating_add(timed)
+            && (clean > self.runs.unwritten().0 || canary::armed(Canary::EvictedUnwritten))
+            && passed / 2 <= self.fresh
+    }
+
+    /// One step of the clock hand (G12). False if none is due.
+    pub(crate) fn evict(&mut self) -> bool {
+        if !self.cache.is_on || !self.is_eviction_due() {
+            return false;
+        }
+        // A small cache must not lose all that it has in one step.
+        for _ in 0..STEP_RECORDS.min(self.cache.limit / 16 + 1) {
+            let at: u32 = self.cache.hand % self.fresh;
+            (self.cache.hand, self.cache.passed) = (at + 1, self.cache.passed + 1);
+            self.prefetch_record(at + 8);
+            let flags: u8 = self.record(at)[FLAGS];
+            if flags & USED != 0 {
+                self.record_mut(at)[FLAGS] = flags & !USED;
+            } else if flags & (IN_USE | CLEAN | CHANGED | TIMED) == IN_USE | CLEAN && self.may_go(at) {
+                self.give_up(at);
+                (self.cache.clean, self.cache.passed) = (self.cache.clean - 1, 0);
+            }
+        }
+        true
+    }
+
+    fn may_go(&self, at: u32) -> bool {
+        let is_written: bool = self.runs.has_landed(self.cache.notes[at as usize].batch)
+            || canary::armed(Canary::EvictedUnwritten);
+        is_written && self.queue(at) == NOBODY && !self.is_loading(at) && !self.cache.pins.contains_key(&at)
+    }
+}
+
+/// Pages that the loads of one shard read at once.
+const LOADS_MAX: usize = 128;
+
+/// Records that a hand passes in one step (X12).
+const STEP_RECORDS: u32 = 2048;

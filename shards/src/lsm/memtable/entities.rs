@@ -1,0 +1,443 @@
+//! The records of a shard's entities: an index by (domain, id) over a slab of records of one fixed size.
+//!
+//! A record is id 16, domain 2, length (or that it is absent) 1, flags 1, queue 4, then the state: one cache line for a
+//! small state, and never more of them than its size needs. The slab grows by chunks, so that growing never copies.
+//! What a checkpoint takes of them is in `saving.rs`.
+//!
+//! Invariants, until the records become a cache (`cache.rs`):
+//! * `present` records are present;
+//! * a record is in use while it is present or someone has it or waits for it (outside of a stripe that is running);
+//! * the index has exactly the records in use, but for those that it is yet to get while it grows (`growth.rs`).
+
+use alloc::boxed::Box;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
+
+use super::cache::{Cache, Note};
+use super::growth::{Growth, first_positions};
+use super::saving::Saving;
+use crate::Name;
+use crate::budget::Budget;
+use crate::index::Index;
+use crate::lsm::runs::{Order, Runs};
+use crate::prefetch::{AHEAD, prefetch};
+use crate::state::{ABSENT, State};
+
+/// The records.
+pub(crate) struct Entities {
+    chunks: Vec<Box<[CacheLine]>>,
+    stride: usize,
+    pub(super) index: Index,
+    pub(super) growth: Growth,
+    /// That of the runs, so that a range of hashes is a range of the index, too.
+    order: Order,
+    pub(crate) cache: Cache,
+    pub(crate) runs: Runs,
+    /// Records that were in use and are not.
+    free: Vec<u32>,
+    /// Records at or above this one were never in use.
+    pub(super) fresh: u32,
+    present: u64,
+    /// Bytes of all states, until it turns to runs.
+    state_bytes: u64,
+    /// What the flag [`SAVED`] of a record is when no checkpoint wants it any more.
+    pub(super) saved_flag: u8,
+    /// The checkpoint that is being taken.
+    pub(super) saving: Option<Saving>,
+    /// By the top byte of an id: whether its entity may have a timer.
+    pub(crate) watched: [bool; 256],
+    /// Records of such entities that have changed. One that has the flag [`CHANGED`] is among them.
+    changed: Vec<u32>,
+}
+
+impl Entities {
+    /// None yet. Stripes under way may overshoot the `capacity` (D5).
+    pub(crate) fn new(capacity: u32, state_bytes_max: usize, seed: u64, budget: &Budget) -> Entities {
+        let (order, limit) = (Order { seed, mask: budget.grain.hash_mask }, budget.entities);
+        let records: u32 = capacity.min(limit.saturating_add(limit / 4));
+        Entities {
+            chunks: Vec::new(),
+            stride: record_bytes(state_bytes_max),
+            index: Index::new(first_positions(records)),
+            growth: Growth::default(),
+            order,
+            cache: Cache::of(limit, capacity),
+            runs: Runs::new(order, limit / 8, budget.grain),
+            free: Vec::new(),
+            fresh: 0,
+            present: 0,
+            state_bytes: 0,
+            saved_flag: 0,
+            saving: None,
+            watched: [false; 256],
+            changed: Vec::new(),
+        }
+    }
+
+    /// How many entities exist.
+    pub(crate) fn present(&self) -> u64 {
+        self.present
+    }
+
+    /// How many records were ever in use.
+    pub(crate) fn fresh_records(&self) -> u32 {
+        self.fresh
+    }
+
+    /// Bytes of the states of all that exist.
+    pub(crate) fn state_bytes(&self) -> u64 {
+        self.state_bytes
+    }
+
+    /// How many records are in use.
+    pub(crate) fn records(&self) -> u32 {
+        self.fresh - self.free.len() as u32
+    }
+
+    #[inline]
+    pub(super) fn hash(&self, name: &Name) -> u64 {
+        self.order.hash(name)
+    }
+
+    /// Announces the use of a record, if there is such a one.
+    #[inline]
+    pub(crate) fn prefetch_record(&self, at: u32) {
+        if at < self.fresh {
+            prefetch(&self.record(at)[FLAGS]);
+        }
+    }
+
+    /// Tells `found` the record of each name in turn, a new one if it has none. A new one is absent, and goes with
+    /// [`Entities::tidy`]. The misses of a block overlap: first in the index, then in the records.
+    #[inline]
+    pub(crate) fn look_up(&mut self, names: &[Name], mut found: impl FnMut(&mut Entities, u32)) {
+        let (mut hashes, mut guesses) = ([0; 2 * AHEAD], [0; 2 * AHEAD]);
+        for names in names.chunks(2 * AHEAD) {
+            for (hash, name) in hashes.iter_mut().zip(names) {
+                *hash = self.hash(name);
+                self.index.prefetch(*hash);
+            }
+            for (guess, hash) in guesses.iter_mut().zip(&hashes[..names.len()]) {
+                *guess = self.index.guess(*hash);
+                self.prefetch_record(*guess);
+            }
+            for (name, guess) in names.iter().zip(guesses) {
+                let at = if self.is_of(guess, name) { guess } else { self.find_or_add(name) };
+                found(self, at);
+            }
+        }
+    }
+
+    /// The record of an entity, if it has one.
+    pub(crate) fn find(&self, name: &Name) -> Option<u32> {
+        let (hash, is_it) = (self.hash(name), |at| self.is_of(at, name));
+        self.index.find(hash, is_it).or_else(|| self.growth.old.as_ref()?.0.find(hash, is_it))
+    }
+
+    #[inline]
+    fn is_of(&self, at: u32, name: &Name) -> bool {
+        at < self.fresh && {
+            let record = self.record(at);
+            name_in(record) == name && record[FLAGS] & IN_USE != 0
+        }
+    }
+
+    /// The record of an entity, a new one if it has none.
+    pub(crate) fn find_or_add(&mut self, name: &Name) -> u32 {
+        self.find(name).unwrap_or_else(|| self.add(name))
+    }
+
+    fn add(&mut self, name: &Name) -> u32 {
+        let hash: u64 = self.hash(name);
+        let at: u32 = self.add_absent(name, hash);
+        if self.cache.is_on {
+            self.begin_load(at, hash);
+        }
+        at
+    }
+
+    /// Adds an entity of a checkpoint, of which no run knows. False if it is here already.
+    pub(crate) fn restore(&mut self, name: &Name, state: &[u8]) -> bool {
+        let is_new: bool = self.find(name).is_none();
+        if is_new {
+            let at: u32 = self.add_absent(name, self.hash(name));
+            self.store(at, State::of(Some(state)));
+        }
+        is_new
+    }
+
+    /// So many entities lie in the runs of a checkpoint.
+    pub(crate) fn restore_count(&mut self, present: u64) {
+        self.present = present;
+    }
+
+    #[inline]
+    fn add_absent(&mut self, name: &Name, hash: u64) -> u32 {
+        let at = self.free.pop().unwrap_or_else(|| self.add_fresh());
+        self.index.insert(hash, at);
+        // A checkpoint begins when every record that its slot needs is there: it does not want a new one.
+        let saved_flag = self.saved_flag;
+        let record = self.record_mut(at);
+        record[..MARK].copy_from_slice(name.as_bytes());
+        record[MARK] = ABSENT;
+        record[FLAGS] = IN_USE | saved_flag;
+        record[QUEUE..STATE].copy_from_slice(&NOBODY.to_le_bytes());
+        at
+    }
+
+    pub(super) fn set_mark(&mut self, at: u32, mark: u8) {
+        self.record_mut(at)[MARK] = mark;
+    }
+
+    /// The state has come from the disk.
+    pub(super) fn put_loaded(&mut self, at: u32, state: State<'_>) {
+        state.copy_to(&mut self.record_mut(at)[STATE..]);
+        self.set_mark(at, state.mark);
+        if state.is_present() && self.watched[usize::from(self.record(at)[TAG])] {
+            self.note_changed(at);
+        }
+    }
+
+    /// Adds a record's row to the open batch, and returns the number of that.
+    pub(super) fn give_row(&mut self, at: u32) -> u32 {
+        let from = at as usize % CHUNK_RECORDS * self.stride;
+        let record: &[u8] = &self.chunks[at as usize / CHUNK_RECORDS].as_bytes()[from..from + self.stride];
+        self.runs.take(name_in(record), State { mark: record[MARK], bytes: &record[STATE..] })
+    }
+
+    /// Whether a record has a timer. Such a one stays in the cache (T1).
+    pub(crate) fn set_timed(&mut self, at: u32, is_timed: bool) {
+        let flags: &mut u8 = &mut self.record_mut(at)[FLAGS];
+        *flags = *flags & !TIMED | if is_timed { TIMED } else { 0 };
+    }
+
+    /// The state, or nothing if the entity is absent.
+    #[inline]
+    pub(crate) fn state(&self, at: u32) -> Option<&[u8]> {
+        self.load(at).get()
+    }
+
+    /// The state, to be copied.
+    #[inline]
+    pub(crate) fn load(&self, at: u32) -> State<'_> {
+        let (head, bytes) = self.record(at).split_at(STATE);
+        assert!(head[FLAGS] & IN_USE != 0, "record {at} is not in use");
+        State { mark: head[MARK], bytes }
+    }
+
+    /// Sets the state and returns by how much the number of entities changed.
+    #[inline(always)]
+    pub(crate) fn store(&mut self, at: u32, state: State<'_>) -> i64 {
+        let mut record: &mut [u8] = self.record_mut(at);
+        if record[FLAGS] & (IN_USE | CLEAN) != IN_USE {
+            self.soil(at);
+            record = self.record_mut(at);
+        }
+        let (head, bytes) = record.split_at_mut(STATE);
+        state.copy_to(bytes);
+        let before = State { mark: core::mem::replace(&mut head[MARK], state.mark), bytes: &[] };
+        let tag: u8 = head[TAG];
+        if self.watched[usize::from(tag)] {
+            self.note_changed(at);
+        }
+        if before.mark == state.mark {
+            return 0;
+        }
+        let change = i64::from(state.is_present()) - i64::from(before.is_present());
+        self.present = self.present.checked_add_signed(change).expect("entities are counted");
+        self.state_bytes = (self.state_bytes + state.len() as u64).saturating_sub(before.len() as u64);
+        change
+    }
+
+    #[inline(never)]
+    fn note_changed(&mut self, at: u32) {
+        let flags: &mut u8 = &mut self.record_mut(at)[FLAGS];
+        if core::mem::replace(flags, *flags | CHANGED) & CHANGED == 0 {
+            self.changed.push(at);
+        }
+    }
+
+    /// From now on it notes changes of entities whose ids have these top bytes.
+    pub(crate) fn watch(&mut self, tags: [bool; 256]) {
+        self.watched = tags;
+    }
+
+    /// The next record that has changed. It may be free by now, or another entity's.
+    pub(crate) fn take_changed(&mut self) -> Option<u32> {
+        let at: u32 = self.changed.pop()?;
+        self.record_mut(at)[FLAGS] &= !CHANGED;
+        Some(at)
+    }
+
+    /// The entity of a record, if it is present and watched.
+    pub(crate) fn watched(&self, at: u32) -> Option<(Name, &[u8])> {
+        let record: &[u8] = self.record(at);
+        let is_watched: bool = record[FLAGS] & IN_USE != 0 && self.watched[usize::from(record[TAG])];
+        Some((*name_in(record), is_watched.then(|| self.state(at))??))
+    }
+
+    /// A bit turns over in the state of an entity that is here and that nobody uses, if there is one: a rehearsed
+    /// fault.
+    pub(crate) fn flip_bit(&mut self) -> bool {
+        let at_rest =
+            |at: &u32| self.queue(*at) == NOBODY && self.state(*at).is_some_and(|state| !state.is_empty());
+        let found = self.iter().find(at_rest);
+        if let Some(at) = found {
+            self.record_mut(at)[STATE] ^= 1;
+        }
+        found.is_some()
+    }
+
+    /// The last row that claimed this entity and has not come back, or [`NOBODY`].
+    #[inline]
+    pub(crate) fn queue(&self, at: u32) -> u32 {
+        u32::from_le_bytes(self.record(at)[QUEUE..STATE].try_into().expect("four bytes"))
+    }
+
+    #[inline]
+    pub(crate) fn set_queue(&mut self, at: u32, last: u32) {
+        self.record_mut(at)[QUEUE..STATE].copy_from_slice(&last.to_le_bytes());
+    }
+
+    /// Gives up the record if the entity is absent and nobody has it or waits for it.
+    #[inline]
+    pub(crate) fn tidy(&mut self, at: u32) {
+        let record = self.record(at);
+        if record[MARK] == ABSENT
+            && record[FLAGS] & IN_USE != 0
+            && self.queue(at) == NOBODY
+            && !self.cache.is_on
+        {
+            self.give_up(at);
+        }
+    }
+
+    pub(super) fn give_up(&mut self, at: u32) {
+        let name = *self.name(at);
+        let was_indexed = self.index.remove(self.hash(&name), at);
+        assert!(was_indexed || self.find(&name) == Some(at), "record {at} of {name:?} is in no index");
+        self.record_mut(at)[FLAGS] = 0;
+        self.free.push(at);
+    }
+
+    #[inline]
+    pub(crate) fn name(&self, at: u32) -> &Name {
+        name_in(self.record(at))
+    }
+
+    /// Every record in use.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = u32> {
+        self.in_use(0..self.fresh)
+    }
+
+    /// Those of these records that are in use.
+    pub(crate) fn in_use(&self, records: core::ops::Range<u32>) -> impl Iterator<Item = u32> {
+        records.filter(|at| self.record(*at)[FLAGS] & IN_USE != 0)
+    }
+
+    /// Panics when a promise at the head of this file is broken.
+    pub(crate) fn check_invariants(&self) {
+        let present = self.iter().filter(|at| self.state(*at).is_some()).count() as u64;
+        let bytes = self.iter().filter_map(|at| self.state(at)).map(|state| state.len() as u64).sum::<u64>();
+        if self.cache.is_on {
+            assert!(present <= self.present, "{present} entities are here, {} are counted", self.present);
+        } else {
+            assert_eq!(
+                (present, bytes),
+                (self.present, self.state_bytes),
+                "entities, and the bytes of their states"
+            );
+        }
+        assert_eq!(self.iter().filter(|at| self.is_changed(*at)).count() as u32, self.changed_records());
+        for at in self.iter() {
+            let id = self.name(at).id();
+            assert!(self.find(self.name(at)) == Some(at), "record {at} of entity {id} is not in the index");
+            assert!(
+                self.state(at).is_some() || self.queue(at) != NOBODY || self.cache.is_on,
+                "record {at} of entity {id} is neither present nor wanted"
+            );
+        }
+        self.check_saving();
+        let (in_use, indexed) = (self.iter().count() as u32, self.index.used());
+        assert_eq!(in_use, self.records(), "of {} records", self.fresh);
+        assert!(indexed == in_use || self.growth.old.is_some(), "{indexed} of {in_use} records are indexed");
+    }
+
+    fn add_fresh(&mut self) -> u32 {
+        self.grow();
+        let at = self.fresh;
+        if at as usize == self.chunks.len() * CHUNK_RECORDS {
+            let lines = CHUNK_RECORDS * self.stride / CACHE_LINE_BYTES;
+            self.chunks.push(vec![CacheLine([0; CACHE_LINE_BYTES]); lines].into_boxed_slice());
+        }
+        self.fresh += 1;
+        if self.cache.is_on {
+            self.cache.notes.push(Note::default());
+        }
+        at
+    }
+
+    #[inline]
+    pub(super) fn record(&self, at: u32) -> &[u8] {
+        let from = at as usize % CHUNK_RECORDS * self.stride;
+        &self.chunks[at as usize / CHUNK_RECORDS].as_bytes()[from..from + self.stride]
+    }
+
+    #[inline]
+    pub(super) fn record_mut(&mut self, at: u32) -> &mut [u8] {
+        let from = at as usize % CHUNK_RECORDS * self.stride;
+        &mut self.chunks[at as usize / CHUNK_RECORDS].as_mut_bytes()[from..from + self.stride]
+    }
+}
+
+/// What one entity takes, beside the index.
+pub(crate) fn record_bytes(state_bytes_max: usize) -> usize {
+    stride(STATE + state_bytes_max)
+}
+
+/// Bytes from one record to the next: a part of a cache line or whole ones, so that none begins in the middle of one
+/// and ends in the next.
+fn stride(record_bytes: usize) -> usize {
+    match record_bytes <= CACHE_LINE_BYTES {
+        true => record_bytes.next_power_of_two(),
+        false => record_bytes.next_multiple_of(CACHE_LINE_BYTES),
+    }
+}
+
+/// What the processor reads at once.
+#[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable)]
+#[repr(C, align(64))]
+struct CacheLine([u8; CACHE_LINE_BYTES]);
+
+const CACHE_LINE_BYTES: usize = 64;
+
+#[inline]
+fn name_in(record: &[u8]) -> &Name {
+    Name::ref_from_prefix(record).expect("a record begins with a name").0
+}
+
+/// In place of a row: the entity is here and nobody wants it.
+pub(crate) const NOBODY: u32 = u32::MAX;
+
+const CHUNK_RECORDS: usize = 1024;
+
+/// Where the fields of a record begin.
+const TAG: usize = 15;
+const MARK: usize = size_of::<Name>();
+pub(super) const FLAGS: usize = 19;
+const QUEUE: usize = 20;
+const STATE: usize = 24;
+
+pub(super) const IN_USE: u8 = 1;
+/// Its state is that of its last row.
+pub(super) const CLEAN: u8 = 2;
+pub(super) const SAVED: u8 = 4;
+/// The index of timers has not seen its state.
+pub(super) const CHANGED: u8 = 8;
+/// Somebody has used it since the clock hand passed.
+pub(super) const USED: u8 = 16;
+pub(super) const TIMED: u8 = 32;
+/// Its last row has a state, which only a tombstone hides.
+pub(super) const HAS_ROW: u8 = 64;

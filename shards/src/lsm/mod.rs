@@ -1,0 +1,215 @@
+//! The [`Store`] of one shard: a log-structured merge tree (LSM) of its entities.
+//!
+//! | file | is |
+//! |---|---|
+//! | `memtable/` | the records in memory: loads, spills and eviction |
+//! | `runs/` | the sorted runs on the disk, and their compaction |
+//! | `disk.rs` | requests to the disk, also those for the Warden's cold keys |
+//! | `intake.rs` | a checkpoint that is larger than memory comes in |
+//! | `export.rs` | the entities go into a checkpoint |
+//! | `scan.rs` | a walk over all entities |
+//! | `scrub.rs` | the search for damage in memory, and the comparison of rows with their sum |
+//!
+//! It knows no slots. `shard/waits.rs` decides when a slot waits for it.
+
+pub mod disk;
+pub(crate) mod export;
+pub(crate) mod intake;
+pub(crate) mod memtable;
+pub(crate) mod runs;
+mod scan;
+mod scrub;
+
+use crate::Name;
+use crate::budget::Budget;
+use disk::{Damage, Disk, Place, RunRecord, Ticket};
+use intake::Intake;
+use memtable::Entities;
+use runs::Snapshot;
+pub use scan::Scanned;
+
+/// The entities whose home is one shard, wherever they lie.
+pub struct Store {
+    pub(crate) entities: Entities,
+    pub(crate) disk: Disk,
+    pub(crate) budget: Budget,
+    pub(crate) state_bytes_max: usize,
+    /// Entities of its checkpoint that a start had no room for.
+    pub(crate) intake: Option<Intake>,
+    /// The runs of the last checkpoint that it took or started from.
+    pub(crate) listed: Option<Snapshot>,
+    /// Entities that were loaded or newly changed, and full merges, when the last checkpoint began (G21).
+    pub(crate) checkpointed: (u64, u64),
+    scans: scan::Scans,
+    scrub: scrub::Cursor,
+}
+
+/// What a shard has on its disk, and how often it needed that since this start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StorageCounts {
+    /// Live keys that have left the ring.
+    pub cold_keys: u64,
+    /// Records that were read to look for such keys.
+    pub key_reads: u64,
+    /// Records of entities in memory.
+    pub cached: u64,
+    /// Entities that were looked for in the runs.
+    pub loads: u64,
+    /// Pages that were read for them.
+    pub page_reads: u64,
+    /// Runs.
+    pub runs: u64,
+    /// Spills that were begun.
+    pub spills: u64,
+    /// Merges that have ended.
+    pub merges: u64,
+    /// The full ones of them.
+    pub full_merges: u64,
+    /// Whether a merge is under way.
+    pub is_merging: bool,
+    /// Times that a slot had to wait for room in the ring or the cache.
+    pub waits: u64,
+    /// Bytes of memory for summaries and tables of cold keys.
+    pub summary_bytes: u64,
+}
+
+impl Store {
+    pub(crate) fn new(capacity: u32, state_bytes_max: usize, seed: u64, budget: Budget) -> Store {
+        let (disk, intake, listed, checkpointed, scans, scrub) = Default::default();
+        let entities = Entities::new(capacity, state_bytes_max, seed, &budget);
+        Store { entities, disk, budget, state_bytes_max, intake, listed, checkpointed, scans, scrub }
+    }
+
+    /// One step each of eviction, spilling, writing and compaction. True if any did something.
+    pub(crate) fn make_room(&mut self, may_evict: bool, at_leisure: bool) -> bool {
+        let Store { entities, disk, .. } = self;
+        let has_moved = (may_evict && entities.evict()) | entities.spill();
+        let has_written = entities.runs.write(disk) | entities.runs.merge(at_leisure, disk);
+        if has_written {
+            entities.runs.plan_merges();
+            entities.look_again();
+        }
+        has_moved || has_written
+    }
+
+    /// The next record for its log of runs: of changes, or else `of_merge`. A merge may wait for space for ever.
+    pub fn poll_run_record(&mut self, of_merge: bool) -> Option<RunRecord> {
+        self.disk.writes[usize::from(of_merge)].pop_front()
+    }
+
+    /// Whether there is one.
+    #[must_use]
+    pub fn has_run_record(&self, of_merge: bool) -> bool {
+        !self.disk.writes[usize::from(of_merge)].is_empty()
+    }
+
+    /// Such a record is durable, and was read back (G18); or it cannot be read there.
+    pub fn handle_run_written(&mut self, ticket: Ticket, place: Result<Place, Place>) {
+        if let Some(place) = self.disk.unless_damaged(place.map_err(Damage::Disk)) {
+            self.disk.handle_written(ticket, place);
+        }
+    }
+
+    /// Its runs get ids above this one. No two starts may use the same.
+    pub fn number_runs_above(&mut self, id: u64) {
+        self.entities.runs.next_id = id;
+    }
+
+    /// Where the first record lies that it still wants of its log of runs (G16).
+    #[must_use]
+    pub fn first_run_place(&self) -> Option<Place> {
+        self.entities.runs.first_place(&self.disk)
+    }
+
+    /// The runs of the last checkpoint that it took or started from, if that has any.
+    pub fn take_listed_runs(&mut self) -> Option<Snapshot> {
+        self.listed.take()
+    }
+
+    /// What it cannot go on after, told once.
+    pub fn poll_damage(&mut self) -> Option<Damage> {
+        self.disk.damage.take().or_else(|| self.entities.cache.damage.take())
+    }
+
+    /// Whether it may do more at leisure.
+    #[must_use]
+    pub fn has_leisure_work(&self) -> bool {
+        self.entities.runs.is_merging()
+    }
+
+    /// Whether its entities have turned to runs.
+    #[must_use]
+    pub fn has_runs(&self) -> bool {
+        self.entities.cache.is_on
+    }
+
+    /// Entities that slots have loaded or newly changed, and full merges.
+    pub(crate) fn since_start(&self) -> (u64, u64) {
+        let counts = self.entities.cache.counts;
+        (counts.claimed_loads.max(counts.newly_changed), self.entities.runs.merged[1])
+    }
+
+    /// Bytes of rows that are not written yet, at most.
+    #[must_use]
+    pub fn unwritten_row_bytes(&self) -> u64 {
+        let row_bytes = (assize_wire::checkpoint::ENTITY_HEAD_BYTES + self.state_bytes_max) as u64;
+        let changed: u64 = if self.has_runs() { self.entities.changed_records().into() } else { 0 };
+        changed * row_bytes + self.entities.runs.unwritten().1
+    }
+
+    /// Whether the entities of its stripes are worth guessing. Homes turn to runs at about the same time.
+    #[must_use]
+    pub fn gives_hints(&self) -> bool {
+        self.has_runs() && self.budget.prewarm
+    }
+
+    /// Begins to load entities that are at home here, as far as there is room for them.
+    pub fn warm(&mut self, names: &[Name]) {
+        for names in names.chunks(64).filter(|_| self.intake.is_none()) {
+            if self.entities.takes_hints() {
+                self.entities.warm(names);
+            }
+        }
+    }
+
+    /// Whether it is still taking in the entities of its checkpoint.
+    #[must_use]
+    pub fn is_starting(&self) -> bool {
+        self.intake.is_some()
+    }
+
+    /// Whether it asks for a checkpoint: to bound the reads of a replay (G21), or to free its log (G16).
+    pub(crate) fn wants_checkpoint(&self) -> bool {
+        if !self.has_runs() || self.intake.is_some() {
+            return false;
+        }
+        let ((touched, merged), now) = (self.checkpointed, self.since_start());
+        now.0 - touched >= self.budget.grain.checkpoint_entities.into()
+            || now.1 > merged
+            || now.0 > touched && self.entities.runs.wants_full_merge(self.entities.present())
+    }
+
+    /// What it has on its disk.
+    pub(crate) fn counts(&self) -> StorageCounts {
+        let (counts, runs) = (self.entities.cache.counts, &self.entities.runs);
+        StorageCounts {
+            cached: self.entities.records().into(),
+            loads: counts.loads,
+            page_reads: counts.pages_read,
+            runs: runs.all().len() as u64,
+            spills: counts.spills,
+            merges: runs.merged[0],
+            full_merges: runs.merged[1],
+            is_merging: runs.is_merging(),
+            summary_bytes: runs.summary_bytes(),
+            ..StorageCounts::default()
+        }
+    }
+
+    /// Panics when a promise of the memtable or of the runs is broken. [`Store::check_rows`] reads the disk, too.
+    pub(crate) fn check_invariants(&self) {
+        self.entities.check_invariants();
+        self.entities.check_cache();
+        self.entities.runs.check_invariants();
+    }
+}

@@ -1,0 +1,223 @@
+//! The entities of a range of hashes, as some runs have them. Merges, lists, timers, take-overs and backups all read
+//! so.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::ops::RangeInclusive;
+
+use assize_wire::checkpoint::SumDigest;
+
+use super::row::{Order, Row};
+use super::run::Run;
+use crate::lsm::disk::{BLOCK_BYTES, Damage, Disk, Place, Ticket};
+
+/// A shard's runs at one moment, the oldest first. They never change, so anybody may read them while their segments
+/// are kept.
+#[derive(Clone, Debug)]
+pub struct Snapshot {
+    pub(super) runs: Arc<[Arc<Run>]>,
+    pub(super) order: Order,
+    pub(super) range_pages: u32,
+}
+
+impl Snapshot {
+    /// Where the first of its records lies.
+    #[must_use]
+    pub fn first_place(&self) -> Option<Place> {
+        self.runs.iter().map(|run| run.records[0]).min()
+    }
+
+    /// Ranges of a few pages each, which together have all hashes.
+    pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<u64>> {
+        let first: RangeInclusive<u64> = self.range_from(0);
+        core::iter::successors(Some(first), |before| Some(self.range_from(before.end().checked_add(1)?)))
+    }
+
+    /// A range that begins at this hash. Each run has its share of the pages in it, and at most two more.
+    pub(crate) fn range_from(&self, from: u64) -> RangeInclusive<u64> {
+        let all: u64 = self.runs.iter().map(|run| run.shape.pages).sum::<u64>().max(1);
+        let ends = self.runs.iter().filter_map(|run| {
+            let share = (u64::from(self.range_pages) * run.shape.pages / all) as usize;
+            run.firsts.get(run.firsts.partition_point(|first| *first <= from) + share)
+        });
+        from..=ends.min().map_or(u64::MAX, |end| end - 1)
+    }
+
+    /// What is to be read for a range.
+    #[must_use]
+    pub fn read(&self, hashes: RangeInclusive<u64>) -> RangeRead {
+        let mut spans: Vec<Span> = Vec::new();
+        for (run, of) in self.runs.iter().enumerate() {
+            let mut pages = of.pages_of(&hashes);
+            while !pages.is_empty() {
+                let place: Place = of.place_of(&pages);
+                spans.push(Span { run, page: pages.start, place, blocks: Vec::new() });
+                pages.start += place.bytes as usize / BLOCK_BYTES;
+            }
+        }
+        RangeRead { missing: spans.len(), spans, hashes, snapshot: self.clone() }
+    }
+
+    /// Reads all entities, and tells `take` those of each range as a checkpoint holds them. `read` gives blocks.
+    ///
+    /// # Errors
+    /// [`Damage`] when a page is not what its summary says.
+    pub fn read_all(
+        &self,
+        mut read: impl FnMut(Place) -> Option<Vec<u8>>,
+        mut take: impl FnMut(&[u8]),
+    ) -> Result<(), Damage> {
+        for hashes in self.ranges() {
+            let mut range: RangeRead = self.read(hashes);
+            for (number, place) in range.places().enumerate().collect::<Vec<_>>() {
+                range.fill(number, read(place).ok_or(Damage::Disk(place))?)?;
+            }
+            take(&range.entities());
+        }
+        Ok(())
+    }
+}
+
+/// How many entities there are, and the sum of their hashes (G18).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Total {
+    pub(crate) count: u64,
+    pub(crate) sum: SumDigest,
+}
+
+impl Total {
+    pub(crate) fn add(&mut self, row: Row<'_>) {
+        self.count += 1;
+        self.sum.add(row.0);
+    }
+}
+
+/// A range that is being read.
+#[derive(Debug)]
+pub struct RangeRead {
+    snapshot: Snapshot,
+    hashes: RangeInclusive<u64>,
+    spans: Vec<Span>,
+    missing: usize,
+}
+
+/// Pages of one record.
+#[derive(Debug)]
+struct Span {
+    run: usize,
+    page: usize,
+    place: Place,
+    blocks: Vec<u8>,
+}
+
+impl RangeRead {
+    /// The blocks that it needs.
+    pub fn places(&self) -> impl Iterator<Item = Place> {
+        self.spans.iter().map(|span| span.place)
+    }
+
+    /// The blocks of the place with this number have come.
+    ///
+    /// # Errors
+    /// [`Damage`] when they are not what was written.
+    pub fn fill(&mut self, number: usize, blocks: Vec<u8>) -> Result<(), Damage> {
+        let span: &mut Span = &mut self.spans[number];
+        self.snapshot.runs[span.run].check(span.page, span.place, &blocks)?;
+        span.blocks = blocks;
+        self.missing -= 1;
+        Ok(())
+    }
+
+    /// Whether all have come.
+    #[must_use]
+    pub fn is_whole(&self) -> bool {
+        self.missing == 0
+    }
+
+    /// The entities that exist in it, as a checkpoint holds them.
+    #[must_use]
+    pub fn entities(&self) -> Vec<u8> {
+        let mut encoded: Vec<u8> = Vec::new();
+        let rows = self.rows().into_iter().filter(|(_, row)| row.state().is_present());
+        rows.for_each(|(_, row)| encoded.extend_from_slice(row.0));
+        encoded
+    }
+
+    /// The newest row of each entity with its hash, in order. Tombstones are among them.
+    pub(crate) fn rows(&self) -> Vec<(u64, Row<'_>)> {
+        assert!(self.is_whole(), "{} reads of a range have not come", self.missing);
+        let mut rows: Vec<(u64, Row<'_>)> = Vec::new();
+        for block in self.spans.iter().flat_map(|span| span.blocks.chunks_exact(BLOCK_BYTES)) {
+            let hashed = Row::all_of_block(block).map(|row| (self.snapshot.order.hash(&row.name()), row));
+            rows.extend(hashed.filter(|(hash, _)| self.hashes.contains(hash)));
+        }
+        Order::newest(&mut rows);
+        rows
+    }
+}
+
+/// A range that the shard reads itself.
+#[derive(Debug)]
+pub(crate) struct Reading {
+    pub(crate) range: RangeRead,
+    tickets: Vec<(usize, Ticket)>,
+}
+
+impl Reading {
+    pub(crate) fn begin(range: RangeRead, disk: &mut Disk) -> Reading {
+        Reading { tickets: range.places().map(|place| disk.read(place, false)).enumerate().collect(), range }
+    }
+
+    /// Takes in what has come. True once all has.
+    pub(crate) fn poll(&mut self, disk: &mut Disk) -> bool {
+        while let Some((number, ticket)) = self.tickets.last().copied()
+            && let Some(blocks) = disk.take(ticket)
+        {
+            self.tickets.pop();
+            disk.unless_damaged(self.range.fill(number, blocks));
+        }
+        self.range.is_whole()
+    }
+
+    pub(crate) fn give_up(&self, disk: &mut Disk) {
+        self.tickets.iter().for_each(|(_, ticket)| disk.forget(*ticket));
+    }
+}
+
+/// A walk over all hashes, which reads one range ahead.
+#[derive(Debug)]
+pub(crate) struct Walk {
+    next: Option<u64>,
+    reading: Vec<Reading>,
+}
+
+impl Walk {
+    pub(crate) fn new() -> Walk {
+        Walk { next: Some(0), reading: Vec::new() }
+    }
+
+    /// The next range, once it is read. A range has the runs that there were when it was asked for.
+    pub(crate) fn poll(&mut self, of: &Snapshot, disk: &mut Disk) -> Option<RangeRead> {
+        self.read_ahead(of, disk);
+        self.reading.first_mut()?.poll(disk).then_some(())?;
+        let range: RangeRead = self.reading.remove(0).range;
+        self.read_ahead(of, disk);
+        Some(range)
+    }
+
+    pub(crate) fn is_over(&self) -> bool {
+        self.next.is_none() && self.reading.is_empty()
+    }
+
+    pub(crate) fn give_up(&self, disk: &mut Disk) {
+        self.reading.iter().for_each(|reading| reading.give_up(disk));
+    }
+
+    fn read_ahead(&mut self, of: &Snapshot, disk: &mut Disk) {
+        while let Some(from) = self.next.filter(|_| self.reading.len() < 2) {
+            let hashes: RangeInclusive<u64> = of.range_from(from);
+            self.next = hashes.end().checked_add(1);
+            self.reading.push(Reading::begin(of.read(hashes), disk));
+        }
+    }
+}

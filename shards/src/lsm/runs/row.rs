@@ -1,0 +1,103 @@
+//! Rows and pages.
+//!
+//! A row is an entity as a checkpoint holds it: domain 2, id 16, length 1, state. A *tombstone* has 254 for its length,
+//! and no state. A page is a block without its first 128 bytes, which in a record's first block are the header. It has
+//! the bytes of its rows (2), the rows, and zeros.
+
+use alloc::vec::Vec;
+
+use assize_wire::checkpoint::ENTITY_HEAD_BYTES;
+use assize_wire::routing::{hash_of_body, hash_of_name};
+use assize_wire::{DomainId, EntityId};
+
+use crate::Name;
+use crate::lsm::disk::{BLOCK_BYTES, HEADER_BYTES};
+use crate::state::State;
+
+/// Bytes of a page.
+pub(super) const PAGE_BYTES: usize = BLOCK_BYTES - HEADER_BYTES;
+
+/// The bytes of one row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Row<'a>(pub(crate) &'a [u8]);
+
+impl<'a> Row<'a> {
+    /// The head of the row of this entity.
+    #[inline]
+    pub(crate) fn head(name: &Name, mark: u8) -> [u8; ENTITY_HEAD_BYTES] {
+        let mut head = [mark; ENTITY_HEAD_BYTES];
+        head[..2].copy_from_slice(&name.domain().0.to_le_bytes());
+        head[2..18].copy_from_slice(&name.id().0.to_le_bytes());
+        head
+    }
+
+    #[inline]
+    pub(crate) fn encode(name: &Name, state: State<'_>, out: &mut Vec<u8>) {
+        out.extend_from_slice(&Row::head(name, state.mark));
+        out.extend_from_slice(&state.bytes[..state.len()]);
+    }
+
+    /// The rows in these bytes, which a shard has encoded.
+    #[inline]
+    pub(crate) fn all_in(mut bytes: &'a [u8]) -> impl Iterator<Item = Row<'a>> {
+        core::iter::from_fn(move || {
+            let length: usize = State { mark: *bytes.get(ENTITY_HEAD_BYTES - 1)?, bytes: &[] }.len();
+            bytes.split_off(..ENTITY_HEAD_BYTES + length).map(Row)
+        })
+    }
+
+    /// The rows of the page in a block that has passed its check.
+    pub(super) fn all_of_block(block: &'a [u8]) -> impl Iterator<Item = Row<'a>> {
+        let (length, rows) = block[HEADER_BYTES..].split_first_chunk().expect("a block has a page");
+        Row::all_in(&rows[..u16::from_le_bytes(*length).into()])
+    }
+
+    #[inline]
+    pub(crate) fn name(self) -> Name {
+        let [low, high, id @ .., _] = *self.0.first_chunk::<ENTITY_HEAD_BYTES>().expect("a row has a head");
+        Name::new(DomainId(u16::from_le_bytes([low, high])), EntityId(u128::from_le_bytes(id)))
+    }
+
+    #[inline]
+    pub(crate) fn state(self) -> State<'a> {
+        State { mark: self.0[ENTITY_HEAD_BYTES - 1], bytes: &self.0[ENTITY_HEAD_BYTES..] }
+    }
+}
+
+/// Whether the page has room for as many bytes of rows as it names.
+pub(super) fn has_its_rows(page: &[u8]) -> bool {
+    page.split_first_chunk()
+        .is_some_and(|(length, rows)| usize::from(u16::from_le_bytes(*length)) <= rows.len())
+}
+
+/// What a summary keeps of a page, so that a page of another run or place never passes for it.
+pub(super) fn check_of_page(page: &[u8]) -> u32 {
+    hash_of_body(page, 1) as u32
+}
+
+/// The order of rows. Clients do not know its seed, so they cannot crowd a page (G3).
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Order {
+    pub(crate) seed: u64,
+    pub(crate) mask: u64,
+}
+
+impl Order {
+    #[inline]
+    pub(crate) fn hash(self, name: &Name) -> u64 {
+        hash_of_name(name.domain(), name.id(), self.seed) & self.mask
+    }
+
+    /// Sorts rows, the oldest first as they come, and keeps the newest of each entity.
+    pub(super) fn newest(rows: &mut Vec<(u64, Row<'_>)>) {
+        // Stable, and quick on sorted pieces.
+        rows.sort_by(|one, other| one.0.cmp(&other.0).then_with(|| one.1.name().cmp(&other.1.name())));
+        rows.dedup_by(|later, kept| {
+            let is_same: bool = later.0 == kept.0 && later.1.name() == kept.1.name();
+            if is_same {
+                *kept = *later;
+            }
+            is_same
+        });
+    }
+}

@@ -1,0 +1,157 @@
+//! A run on its way to the disk: rows into pages, pages into records, and then the summary.
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+use super::filter::Filter;
+use super::row::{PAGE_BYTES, Row, check_of_page};
+use super::run::{Run, Shape};
+use crate::budget::Grain;
+use crate::lsm::disk::{BLOCK_BYTES, Disk, Place, Ticket};
+use crate::pieces;
+
+/// Writes one run.
+#[derive(Debug)]
+pub(super) struct Writer {
+    run: Run,
+    of_merge: bool,
+    page_rows: u32,
+    /// The record that is filled. Its last page begins at `page`, and has so many rows.
+    record: Vec<u8>,
+    page: usize,
+    rows: u32,
+    /// Records that are given out and not in `run` yet.
+    under_way: VecDeque<Ticket>,
+    is_closed: bool,
+}
+
+/// What a step of a writer came to.
+pub(super) enum Finishing {
+    Waits,
+    Moved,
+    Done(Box<Run>),
+}
+
+impl Writer {
+    /// For so many rows at most.
+    pub(super) fn new(id: u64, rows: u64, of_merge: bool, grain: &Grain) -> Writer {
+        let shape = Shape { record_pages: grain.record_pages.into(), ..Shape::default() };
+        Writer {
+            run: Run { id, shape, filter: Filter::for_rows(rows), ..Run::default() },
+            of_merge,
+            page_rows: grain.page_rows,
+            record: Vec::new(),
+            page: 0,
+            rows: 0,
+            under_way: VecDeque::new(),
+            is_closed: false,
+        }
+    }
+
+    /// Whether more may be given to it now. What waits for the disk is bounded so.
+    pub(super) fn has_room(&mut self, disk: &mut Disk) -> bool {
+        while let Some(place) = self.under_way.front().and_then(|ticket| disk.take_written(*ticket)) {
+            self.under_way.pop_front();
+            self.run.records.push(place);
+        }
+        self.under_way.len() < 3 * FLUSHED_TOGETHER
+    }
+
+    /// Where its first record lies, once that is known here.
+    pub(super) fn first_place(&self) -> Option<Place> {
+        self.run.records.first().copied()
+    }
+
+    /// The next row, whose hash is not below any before it.
+    pub(super) fn push(&mut self, hash: u64, row: Row<'_>, disk: &mut Disk) {
+        if self.rows > 0
+            && (self.rows == self.page_rows || self.record.len() + row.0.len() > self.page + PAGE_BYTES)
+        {
+            self.end_page();
+        }
+        if self.rows == 0 {
+            self.begin_page(hash, disk);
+        }
+        self.record.extend_from_slice(row.0);
+        self.rows += 1;
+        self.run.filter.add(hash);
+        let (shape, tag) = (&mut self.run.shape, (row.name().id().0 >> 120) as usize);
+        (shape.rows, shape.row_bytes) = (shape.rows + 1, shape.row_bytes + row.0.len() as u64);
+        shape.tags[tag / 64] |= 1 << (tag % 64);
+    }
+
+    /// One step behind the last row.
+    pub(super) fn finish(&mut self, disk: &mut Disk) -> Finishing {
+        if !self.has_room(disk) {
+            return Finishing::Waits;
+        }
+        if !core::mem::replace(&mut self.is_closed, true) {
+            if self.rows > 0 {
+                self.end_page();
+                self.give_record(disk);
+            }
+            self.run.filter.finish();
+            self.run.shape.filter_lines = self.run.filter.lines.len() as u64;
+            self.run.firsts.shrink_to_fit();
+            self.run.checks.shrink_to_fit();
+        }
+        let (given, all) = (self.run.piece_checks.len(), self.run.pieces());
+        if given < all {
+            let piece: Vec<u8> = self.run.piece(given);
+            self.run.piece_checks.push(pieces::check_of(&piece));
+            self.give(piece, given + 1 == all, disk);
+            return Finishing::Moved;
+        }
+        if self.under_way.is_empty() {
+            Finishing::Done(Box::new(core::mem::take(&mut self.run)))
+        } else {
+            Finishing::Waits
+        }
+    }
+
+    /// The run is not wanted any more.
+    pub(super) fn give_up(&self, disk: &mut Disk) {
+        disk.writes[usize::from(self.of_merge)].retain(|record| record.run != self.run.id);
+        self.under_way.iter().for_each(|ticket| disk.forget(*ticket));
+    }
+
+    fn begin_page(&mut self, hash: u64, disk: &mut Disk) {
+        let together = self.run.shape.record_pages as usize;
+        if self.record.len().div_ceil(BLOCK_BYTES) == together {
+            self.give_record(disk);
+        }
+        self.record.reserve_exact(together * BLOCK_BYTES - self.record.len());
+        self.page = self.record.len().next_multiple_of(BLOCK_BYTES);
+        self.record.resize(self.page + 2, 0);
+        assert!(
+            !self.is_closed && self.run.firsts.last() <= Some(&hash),
+            "a row of run {} is late",
+            self.run.id
+        );
+        self.run.firsts.push(hash);
+    }
+
+    fn end_page(&mut self) {
+        let length = (self.record.len() - self.page - 2) as u16;
+        self.record[self.page..][..2].copy_from_slice(&length.to_le_bytes());
+        self.record.resize(self.page + PAGE_BYTES, 0);
+        self.run.checks.push(check_of_page(&self.record[self.page..]));
+        self.run.shape.pages += 1;
+        self.rows = 0;
+    }
+
+    fn give_record(&mut self, disk: &mut Disk) {
+        let record: Vec<u8> = core::mem::take(&mut self.record);
+        self.give(record, false, disk);
+    }
+
+    fn give(&mut self, payload: Vec<u8>, is_last: bool, disk: &mut Disk) {
+        let number: usize = self.run.records.len() + self.under_way.len();
+        let flush: bool = is_last || (number + 1).is_multiple_of(FLUSHED_TOGETHER);
+        self.under_way.push_back(disk.write(self.of_merge, (self.run.id, number as u64), flush, payload));
+    }
+}
+
+/// Records of one flush.
+const FLUSHED_TOGETHER: usize = 16;
