@@ -90,7 +90,7 @@ fn no_spec_silences_the_analysis_from_within() {
 
 #[test]
 fn every_rule_and_invariant_is_named_by_a_test() {
-    let tests = test_text();
+    let tests = heads_of_functions(&test_text());
     let mut missing = Vec::new();
     for spec in specs() {
         let parsed = allium_parser::parse(&spec.text);
@@ -115,6 +115,16 @@ fn every_rule_and_invariant_is_named_by_a_test() {
 fn there_are_specs_and_tests_to_compare() {
     assert!(!specs().is_empty(), "no .allium file was found");
     assert!(!test_text().is_empty(), "no test source was found");
+}
+
+/// The first line of each function, and the comment on it. Any other comment names no test.
+fn heads_of_functions(text: &str) -> String {
+    let mut is_head = false;
+    let heads = text.lines().rev().map(str::trim).filter(|line| {
+        is_head = if line.starts_with(['/', '#']) { is_head } else { line.contains("fn ") };
+        is_head
+    });
+    heads.collect::<Vec<&str>>().join("\n")
 }
 
 fn describe(spec: &Source, found: &Diagnostic) -> String {
