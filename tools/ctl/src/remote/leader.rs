@@ -15,6 +15,8 @@ pub(super) enum Said {
     Answer(Value),
     /// It does not lead, in its words.
     NotLeading(String),
+    /// It leads, and refuses for a reason that often passes within a moment.
+    NotYet(String),
     /// It was not reached, or hangs, or is no replica: it was told nothing.
     Nothing(String),
 }
@@ -48,17 +50,12 @@ fn ask_leader(
     ask_one: impl Fn(&str) -> Result<Said, Ended>,
 ) -> Result<Result<Value, String>, Ended> {
     let (mut not_leading, mut nothing) = (None, Vec::new());
-    let mut ask = |address: &str| -> Result<Option<Value>, Ended> {
-        match ask_one(address)? {
-            Said::Answer(answer) => return Ok(Some(answer)),
-            Said::NotLeading(words) => not_leading = Some(words),
-            Said::Nothing(words) => nothing.push((address.to_owned(), words)),
-        }
-        Ok(None)
-    };
     for address in &cluster.addresses {
-        if let Some(answer) = ask(address)? {
-            return Ok(Ok(answer));
+        match ask_one(address)? {
+            Said::Answer(answer) => return Ok(Ok(answer)),
+            Said::NotYet(words) => return Ok(Err(words)),
+            Said::NotLeading(words) => not_leading = Some(words),
+            Said::Nothing(words) => nothing.push((address.clone(), words)),
         }
     }
     if let Ok(seen) = cluster.read("/v1/cluster")
@@ -67,7 +64,7 @@ fn ask_leader(
     {
         match ask_one(address)? {
             Said::Answer(answer) => return Ok(Ok(answer)),
-            Said::NotLeading(words) => not_leading = Some(words),
+            Said::NotLeading(words) | Said::NotYet(words) => not_leading = Some(words),
             Said::Nothing(words) => {
                 not_leading = Some(format!(
                     "the replica that leads is at {address}, says {}, and cannot be asked there: {words}. Give where it \
@@ -101,6 +98,7 @@ fn ask(
     match problem_in(&ended) {
         None => Err(ended),
         Some(problem) if problem.title == "Not leading" => Ok(Said::NotLeading(ended.to_string())),
+        Some(problem) if PASSING.contains(&&*problem.title) => Ok(Said::NotYet(ended.to_string())),
         Some(_) => judge(ended).map(Said::Answer),
     }
 }
@@ -111,8 +109,11 @@ pub(super) fn address_of_leader(seen: &ClusterStatus) -> Option<&str> {
     seen.replica(leader)?.http.as_deref()
 }
 
+/// A successor that has just started is ready before the leader has heard so.
+const PASSING: [&str; 4] = ["Not answering", "Too far behind", "Not able to lead", "Nobody able to lead"];
+
 /// So often somebody is looked for who leads.
-const ASKED_MAX: u32 = 5;
+const ASKED_MAX: u32 = 10;
 
 /// An election takes about as long.
 const ASKED_AGAIN_AFTER: Duration = Duration::from_millis(400);
