@@ -399,7 +399,8 @@ fn log_quarantine(quarantine: &Quarantine) {
         return;
     }
     tracing::error!(
-        code = %"quarantined", "this replica publishes nothing and answers nobody any more; it still accepts, so that the others go on. Test this \
+        code = %"quarantined",
+        "this replica publishes nothing and answers nobody any more; it still accepts, so that the others go on. Test this \
          machine's memory, CPU and disk, replace what is broken, copy the data directory away, then rebuild the replica"
     );
 }

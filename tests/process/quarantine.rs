@@ -43,6 +43,7 @@ fn leader<'a>(
     }
 }
 
+/// UnreliableRefused
 #[test]
 fn c5_a_follower_that_computes_wrongly_is_named_and_quarantined_and_the_others_go_on() {
     let cluster = Cluster::of(&Settings { allow_faults: true, ..Settings::small() }, 16 << 10, |_| {});

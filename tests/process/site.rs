@@ -122,7 +122,7 @@ pub(crate) struct Site {
     pub deadly: Cell<bool>,
     /// Whether it is started with the program that has two typed domains as well.
     pub more_domains: Cell<bool>,
-    /// That key of `[listen]`.
+    /// That key of `[listen]`. Old configurations have none.
     pub without_certificate: Cell<Option<&'static str>>,
     /// Further sections of its configuration.
     pub more: RefCell<String>,
@@ -142,7 +142,7 @@ impl Site {
             trial_version: Cell::new(false),
             deadly: Cell::new(false),
             more_domains: Cell::new(false),
-            without_certificate: Cell::default(),
+            without_certificate: Cell::new(Some("auto")),
             more: RefCell::default(),
         }
     }
@@ -257,7 +257,14 @@ impl Site {
             data = self.data(),
             assignments = assignments.join(", "),
         );
-        example_with(&[&own, &self.more.borrow()])
+        // The smallest segments have no room for changes.
+        let outcomes =
+            format!("log.outcome_bytes_max = {bytes_max:?}\noutcomes.changes = {}", *segment_bytes != "1MiB");
+        let text = example_with(&[&outcomes, &own, &self.more.borrow()]);
+        match self.without_certificate.get() {
+            Some(_) => text,
+            None => text.replace("without_certificate = \"auto\"\n", ""),
+        }
     }
 }
 

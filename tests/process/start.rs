@@ -101,15 +101,21 @@ fn a_configuration_that_cannot_be_is_refused_with_its_line() {
 
 #[test]
 fn what_was_formatted_otherwise_is_refused_with_its_line() {
+    let place = |site: &Site, key| {
+        format!(
+            "replica.toml:{}:",
+            site.config_text().lines().position(|line| line.starts_with(key)).unwrap() + 1
+        )
+    };
     let mut site = Site::formatted(Settings::small());
     (site.settings.segment_bytes, site.settings.checkpoint_bytes) = ("8MiB", "8MiB");
     refused(
         &site.run("serve", &[]),
         2,
-        &["replica.toml:18", "log.segment_bytes", "as the data directory was formatted"],
+        &[&place(&site, "segment_bytes"), "log.segment_bytes", "as the data directory was formatted"],
     );
     site.settings = Settings { cores: vec![vec![0, 1]], ..Settings::small() };
-    refused(&site.run("serve", &[]), 2, &["replica.toml:3", "shard 1", "as formatted"]);
+    refused(&site.run("serve", &[]), 2, &[&place(&site, "shards"), "shard 1", "as formatted"]);
     site.settings = Settings::small();
     site.start().stop();
 }
@@ -207,4 +213,21 @@ fn the_example_configuration_serves_once_it_says_where() {
     let engine = crate::engine::Engine::start(line("serve"));
     assert_eq!(engine.client().submit(&[adjust(1, 1)]).expect("an answer")[0].status, Status::Applied);
     engine.stop();
+}
+
+#[test]
+fn the_one_program_loads_and_asks_a_replica() {
+    let site = Site::formatted(Settings::small());
+    let engine = site.start();
+    let load = assize()
+        .args(["load", &engine.address().to_string(), "--seconds", "0.2", "--warmup", "0", "--rate", "500"])
+        .output()
+        .unwrap();
+    assert!(load.status.success(), "{}", text(&load));
+    let status = assize().args(["ctl", "status", "--http", &engine.http()]).output().unwrap();
+    assert!(status.status.success() && text(&status).contains("leading"), "{}", text(&status));
+    assert!(
+        crate::faces::ask_until(&engine, "/v1/status", |_| true).json()["slots"]["published"].as_u64()
+            > Some(1)
+    );
 }

@@ -1,5 +1,5 @@
-//! `board`: what writing to the board costs a core, for counting under callgrind (`bench/run board` does that and prints
-//! the table): a write of all its numbers, and the record of a stripe that was published.
+//! `board`: what writing to the board costs a core, for counting under callgrind (`bench/run board` does that and
+//! prints the table): a write of all its numbers, and the record of a stripe that was published.
 
 use std::hint::black_box;
 use std::process::ExitCode;

@@ -1,4 +1,4 @@
-//! `scale`: what so many cores do, all in this one thread. `bench/run scale` and `bench/run forecast` print tables of it.
+//! `scale`: what so many cores do, all in one thread. `bench/run scale` and `bench/run forecast` print its tables.
 //!
 //! By count: what one event costs in messages and writes, and under callgrind in instructions. Nothing waits there.
 //! With `--virtual-time` each core has a clock, and the result is a forecast of the rate.

@@ -111,7 +111,10 @@ fn dial_all(
                 tracing::info!(peer = peer.0, %address, "the replica can be reached again")
             }
             Err(error) if unreachable.insert((nth, dial.core_offset)) => {
-                tracing::warn!(code = %"dial-failed", peer = peer.0, %address, %error, "a replica cannot be reached: it is tried until it can");
+                tracing::warn!(
+                    code = %"dial-failed", peer = peer.0, %address, %error,
+                    "a replica cannot be reached: it is tried until it can"
+                );
             }
             _ => {}
         }

@@ -91,7 +91,10 @@ async fn accept(listener: TcpListener, port: Port, gate: Arc<Gate>, lobby: Arc<L
             // The core has shut the listener down.
             Err(error) if error.raw_os_error() == Some(libc::EINVAL) => return,
             Err(error) if is_shortage(&error) => {
-                tracing::warn!(code = %"accept-failed", %error, ?port, "no more connections can be accepted: raise the limit on open files (ulimit -n)");
+                tracing::warn!(
+                    code = %"accept-failed", %error, ?port,
+                    "no more connections can be accepted: raise the limit on open files (ulimit -n)"
+                );
                 // It would fail again at once: others wait in the backlog until something is free.
                 tokio::time::sleep(SHORTAGE_PAUSE).await;
                 continue;

@@ -133,7 +133,10 @@ impl Watched {
                 self.ask(Request::Stop(HANGUP));
             }
             Err(error) => {
-                tracing::error!(code = %"ring-unchanged", ring = %self.claim.ring(), "the ring stays as it is, because its configuration is refused: {error}");
+                tracing::error!(
+                    code = %"ring-unchanged", ring = %self.claim.ring(),
+                    "the ring stays as it is, because its configuration is refused: {error}"
+                );
                 // The operator may mend the cause in another file, and ask again.
                 (self.held, self.modified) = before;
             }

@@ -62,6 +62,7 @@ impl Switch {
                      && ip -n r{replica} addr add {host}/24 dev port && ip -n r{replica} link set port up \
                      && ip -n r{replica} link set lo up"
                 ));
+                cluster.sites[replica].without_certificate.set(Some("everybody"));
                 let settings = &mut cluster.sites[replica].settings;
                 settings.network = Some(format!("r{replica}"));
                 settings.host.clone_from(&host);

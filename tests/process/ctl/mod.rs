@@ -55,6 +55,7 @@ pub(crate) fn ctl_document(arguments: &[&str], code: i32) -> Value {
     documents.remove(0)
 }
 
+/// RunningRefused
 #[test]
 fn what_cannot_be_is_refused_in_words() {
     let refused = |arguments: &[&str], code, words: &str| {

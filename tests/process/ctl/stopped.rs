@@ -116,6 +116,7 @@ fn a_byte_that_changed_is_found_and_left_as_it_is() {
     assert!(bytes_below(&data) == before, "something was written to the directory");
 }
 
+/// SlotNotKeptRefused
 #[test]
 fn a_checkpoint_is_listed_and_read_back() {
     let site = Site::formatted(Settings::with_checkpoints(vec![vec![0, 1]]));

@@ -38,6 +38,7 @@ fn every_metric_is_moved_by_something() {
     three_replicas_of_which_one_is_killed_one_is_wrong_and_one_loses_its_disk(&mut seen);
     three_replicas_that_all_must_agree(&mut seen);
     one_replica_that_is_full(&mut seen);
+    two_cores_that_wait_for_each_other(&mut seen);
     one_replica_that_gets_a_learner(&mut seen);
     one_replica_with_a_timer_that_never_ends(&mut seen);
     one_replica_that_outgrows_its_memory(&mut seen);
@@ -53,6 +54,19 @@ fn one_replica_that_outgrows_its_memory(seen: &mut Seen) {
     shop.age(&mut engine.client(), 140_000);
     shop.check(&mut engine.client());
     seen.until(&engine, "cold keys were read", |it| it.sum("assize_shard_key_reads_total", &[]) > 0.0);
+    engine.kill();
+}
+
+fn two_cores_that_wait_for_each_other(seen: &mut Seen) {
+    let site = Site::formatted(Settings { cores: vec![vec![0], vec![1]], ..Settings::small() });
+    let engine = site.start();
+    let (mut client, until) = (engine.client(), Instant::now() + DEADLINE);
+    // Independent pairs, each of which both shards want.
+    let pairs: Vec<NewEvent> = (0..4_000).map(|at| transfer(at % 500 * 2)).collect();
+    while seen.scrape(&engine).sum("assize_shard_stripes_divided_total", &[]) == 0.0 {
+        assert!(Instant::now() < until, "no stripe is divided");
+        client.submit(&pairs).expect("answers");
+    }
     engine.kill();
 }
 

@@ -24,6 +24,7 @@ fn done(operation: &Operation) -> Completion {
 }
 
 /// DurableInOrder, WriteCompleted, FlushCompleted: group 2 completes before group 1 and is not reported before it (L3).
+/// GroupFormed
 #[test]
 fn l3_a_later_group_waits_for_an_earlier_one() {
     let start = LogStart { prepared_end: SegmentId(8), ..LogStart::fresh(Incarnation(1)) };

@@ -112,7 +112,7 @@ impl ClusterWorld {
 
     fn has_finished(&self, at: usize) -> bool {
         let replica = &self.cluster.replicas[at];
-        // Nobody waits for the last events of a sender or a timer, but they would change the books while those are counted.
+        // Nobody waits for the last events of a sender or a timer, but they would change the books during the count.
         let has_inside = replica.cores.iter().any(|core| core.leads() != Ballot::NONE && core.inside() > 0);
         let has_all = replica.watermarks().published.0 >= self.checkers.log().len() as u64;
         let is_changing = replica.stopping || replica.rejoins && self.votes(at);

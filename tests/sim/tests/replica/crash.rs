@@ -80,11 +80,10 @@ fn a_replay_that_contradicts_a_stored_digest_is_reported() {
     assert!(world.replica().seen.diverged > 0);
 }
 
-/// X3, X4: whoever waits for a message that is lost waits for ever; that is found out by the budgets of steps, if
-/// nothing finds it out before.
+/// X3, X4: whoever waits for a message that is lost waits for ever. The count of owed answers or the bound finds that.
 #[test]
 fn a_lost_message_is_found_out() {
-    let mut by_budget = 0;
+    let mut by_checkers = 0;
     for seed in 0..cases(20) {
         let shape = Shape { cores: 3, shards: 6, ..Shape::random(&mut Random(seed)) };
         let lost = caught(|| {
@@ -94,7 +93,7 @@ fn a_lost_message_is_found_out() {
             world.finish();
         });
         let said = lost.expect_err("messages were lost");
-        by_budget += u64::from(said.contains("[liveness]"));
+        by_checkers += u64::from(said.contains("[liveness]") || said.contains("[owed]"));
     }
-    assert!(by_budget >= cases(5), "only {by_budget} runs came to a standstill");
+    assert!(by_checkers >= cases(5), "only {by_checkers} runs were stopped by a checker");
 }
