@@ -93,6 +93,10 @@ def arrivals(chunks: list[tuple[float, bytes]]) -> dict[str, float]:
     return found
 
 
+def await_line(cluster: Replicas, chunks: list[list[tuple[float, bytes]]], key: str) -> None:
+    cluster.wait_until("all readers have the last outcome", lambda: all(key in arrivals(list(each)) for each in chunks))
+
+
 def outcomes(run: Round, *, seconds: int = 20) -> Cases:
     """From an event's answer to its line in /v1/outcomes, on each of three replicas. A line that comes first counts as 0."""
     for rate in (20, 10_000):
@@ -109,7 +113,7 @@ def outcomes(run: Round, *, seconds: int = 20) -> Cases:
                 _, answer = send(cluster, connection, prepared([{"adjust": {"item": "item:999:1", "delta": 1, "reason": 0}}]))
                 answered[json.loads(answer)[0]["key"]] = time.monotonic()
                 time.sleep(0.05)
-            time.sleep(1)
+            await_line(cluster, chunks, list(answered)[-1])
         for at, came in enumerate(map(arrivals, chunks)):
             waits = sorted(max(0.0, came[key] - then) * 1000 for key, then in answered.items())
             yield f"{rate}/s, {'leader' if at == leader else 'follower'}", {f"p{at} ms": waits[len(waits) * at // 100] for at in (50, 99)}
