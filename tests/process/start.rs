@@ -220,16 +220,7 @@ fn the_one_program_loads_and_asks_a_replica() {
     let site = Site::formatted(Settings::small());
     let engine = site.start();
     let load = assize()
-        .args([
-            "load",
-            &engine.address().to_string(),
-            "--seconds",
-            "0.2",
-            "--warmup",
-            "0",
-            "--connections",
-            "2",
-        ])
+        .args(["load", engine.address(), "--seconds", "0.2", "--warmup", "0", "--connections", "2"])
         .output()
         .unwrap();
     assert!(load.status.success(), "{}", text(&load));

@@ -28,6 +28,8 @@ impl ClusterWorld {
         // This balance is due after 1.99 s.
         world.submit(&(1..9).map(|account| deposit(account, 199)).collect::<Vec<_>>());
         world.await_answers();
+        // Its slot brings the checkpoint about.
+        world.submit(&[deposit(100, 1)]);
         world.pass(500_000_000);
         world.crash();
         world.serve();
