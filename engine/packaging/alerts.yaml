@@ -28,7 +28,12 @@ groups:
       - alert: CheckpointsFail
         expr: increase(assize_checkpoints_failed_total[1h]) > 0
       - alert: BadBlock
-        expr: assize_scrub_bad_blocks_total > 0
+        expr: increase(assize_scrub_bad_blocks_total[1d]) > 0 or increase(assize_repaired_records_total[1d]) > 0
+      - alert: RecordStaysDamaged
+        expr: assize_damaged_records > 0
+        for: 1m
+      - alert: TimersOverdue
+        expr: assize_shard_timers_overdue_seconds > 30
       - alert: KeysFillUp
         expr: assize_shard_live_keys / assize_shard_keys_capacity > 0.8
       - alert: EntitiesFillUp

@@ -390,8 +390,8 @@ fn log_hand_over(end: HandOverEnd) {
 
 /// What an operator is to do about a quarantined replica (C5).
 fn log_quarantine(quarantine: &Quarantine) {
-    if quarantine.is_rebuild() {
-        tracing::warn!(code = %"rebuilding", "{quarantine}: until that has come this replica publishes nothing and answers nobody");
+    if quarantine.ends_by_take_over() {
+        tracing::warn!(code = %"rebuilding", "{quarantine}: until a checkpoint has come this replica publishes nothing and answers nobody");
         return;
     }
     tracing::error!(code = %"quarantined", "quarantined: {quarantine}");

@@ -236,6 +236,11 @@ impl Shard {
         self
     }
 
+    /// From now on it publishes the new states of the entities of each event.
+    pub fn publish_changes(&mut self) {
+        self.rules.detail = Detail::States;
+    }
+
     /// An empty shard that expects the slot after `executed`.
     pub(crate) fn begin_after(
         config: ShardConfig,
@@ -340,7 +345,7 @@ impl Shard {
             let home = self.rules.routing.home_of(wanted.domain, wanted.entity);
             assert!(home == self.rules.shard, "a read of entity {}, at home in shard {home}", wanted.entity);
         }
-        self.reads.new.push(read);
+        self.reads.new.push_back(read);
         self.serve_reads();
     }
 
@@ -367,8 +372,8 @@ impl Shard {
     }
 
     /// The events of at most so many entities that are due. `elsewhere`: the last ones failed by no fault of theirs.
-    pub fn fire_timers(&mut self, now: StreamTime, most: usize, elsewhere: bool) -> Vec<DueEvent> {
-        self.timers.fire(now, most, elsewhere, &self.store, &self.rules)
+    pub fn fire_timers(&mut self, now: (StreamTime, u64), most: usize, elsewhere: bool) -> Vec<DueEvent> {
+        self.timers.fire(now, most, elsewhere, &mut self.store, &self.rules)
     }
 
     /// What the next step would do, once [`Shard::poll_exchange`] has nothing more.
@@ -587,7 +592,7 @@ impl Shard {
         }
         self.warden.check_invariants();
         self.store.check_invariants();
-        self.timers.check_invariants(&self.store);
+        self.timers.check_invariants();
         self.turns.check_invariants(&self.store.entities);
         self.clerk.check_invariants();
     }

@@ -34,7 +34,7 @@ final class Mistakes {
             {"\"outcomes\"", "\"thin\"", "thin: too few in-sync replicas"},
             {"\"outcomes\"", "\"sealed\"", "sealed: not allowed"},
             {"\"positions\"", "\"uncreated\"", "give this user Create"},
-            {"tls/kafka.pem", "tls/idle.pem", "it lacks `follow`, `operate`, `sources`, `submit inventory`"},
+            {"tls/kafka.pem", "tls/idle.pem", "it lacks `follow`, `report`, `sources`, `submit inventory`"},
             {"\"password\"", "\"guess\"", "refuses the user or the password"},
             {"ca_file = \"broker.pem\"", "", "another name or authority"},
         };

@@ -106,7 +106,7 @@ final class Site {
         write("tls/access.toml", """
             [kafka]
             certificates = ["kafka.client.assize"]
-            may = ["submit inventory", "sources", "follow", "watch", "operate"]
+            may = ["submit inventory", "sources", "follow", "watch", "report"]
             [idle]
             certificates = ["idle.client.assize"]
             may = ["watch"]

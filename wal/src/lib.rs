@@ -43,6 +43,7 @@ pub mod operation;
 pub mod outcome_index;
 mod packing;
 pub mod recovery;
+pub mod salvage;
 pub mod superblock;
 
 pub use block::{Block, BlockBuffer, BufferPool};

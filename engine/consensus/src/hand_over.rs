@@ -182,6 +182,16 @@ impl Docket {
         self.may_begin_to_lead() && self.may_promise(self.promised) && !self.lags()
     }
 
+    /// On a leader: whether a peer has accepted nearly all, and says that it has executed that if it votes.
+    #[must_use]
+    pub fn has_caught_up(&self, peer: ReplicaId) -> bool {
+        let State::Leading(leading) = &self.state else { return false };
+        let Peer { acked, could_lead, .. } = &leading.peers[peer];
+        let is_near =
+            self.intake_tip().slot.0.saturating_sub(acked.0) <= HEIR_WINDOWS * u64::from(self.config.window);
+        is_near && (*could_lead || !self.members.voters.has(peer))
+    }
+
     /// Whether it is of use as a leader, and its own promise is of use to itself.
     pub(crate) fn may_begin_to_lead(&self) -> bool {
         !self.quarantined && !self.is_damaged() && self.can_lead() && !self.short_of_room

@@ -70,11 +70,15 @@ impl Docket {
     /// that is not chosen or not published.
     #[must_use]
     pub fn is_outstanding(&self) -> bool {
+        self.is_ordering() || self.published < self.chosen
+    }
+
+    /// The same without evaluation.
+    pub(crate) fn is_ordering(&self) -> bool {
         !self.writing.is_empty()
             || !self.intake.is_empty()
             || !self.offers.is_empty()
             || self.chosen < self.written
-            || self.published < self.chosen
     }
 
     /// Whether this replica has published what a leader that was elected or joined since the start knew chosen: only

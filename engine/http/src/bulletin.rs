@@ -78,6 +78,14 @@ pub enum Passing {
     StreamTime,
     /// This peer's disk was set back.
     SetBack(u8),
+    /// A leap of the clock is held back.
+    ClockLeapt,
+    /// This core has damaged records.
+    BadBlocks(u16),
+    /// The disk fills up.
+    Disk,
+    /// An outcome stream fills up.
+    Outcomes,
     /// A table of entities fills up.
     Entities,
     /// A table of keys fills up.
@@ -165,6 +173,8 @@ impl Bulletin {
                     | Passing::StreamTime
                     | Passing::Entities
                     | Passing::Keys
+                    | Passing::Disk
+                    | Passing::Outcomes
                     | Passing::NotReady
                     | Passing::LeaderPort
                     | Passing::Unreached(_)

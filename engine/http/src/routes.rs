@@ -38,7 +38,7 @@ pub const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/engine", "POST", Needs::Right(Right::Operate)),
     ("/v1/members", "GET", Needs::Right(Right::Watch)),
     ("/v1/members", "POST", Needs::Right(Right::Operate)),
-    ("/v1/kafka", "POST", Needs::Right(Right::Operate)),
+    ("/v1/kafka", "POST", Needs::Right(Right::Report)),
     ("/v1/events", "POST", Needs::Identity),
     ("/v1/events/check", "POST", Needs::Identity),
     ("/v1/entities/{domain}", "GET", Needs::Right(Right::Read)),

@@ -76,6 +76,7 @@ fn status(about: &About, readings: &Readings, news: News) -> Status {
         stream_time_ns: readings.stream_time_ns(),
         stream_time: moment::to_text(readings.stream_time_ns()),
         divergences: readings.divergences(),
+        troubles: troubles(readings),
         checkpoints: Checkpoints {
             taken: control.checkpoints_taken,
             failed: control.checkpoints_failed,
@@ -157,6 +158,26 @@ fn stage_status((stage, readings): (&&'static str, &StageReadings)) -> StageStat
         max_us: us(readings.max_ns),
         counts: readings.occupied().collect(),
     }
+}
+
+fn troubles(readings: &Readings) -> Vec<String> {
+    let sum = |of: fn(&assize_metrics::CoreNumbers) -> u64| readings.cores.iter().map(of).sum::<u64>();
+    let (damaged, copied, all) =
+        (sum(|core| core.damaged_records), sum(|core| core.copied_bytes), sum(|core| core.copy_bytes));
+    let overdue_s = readings.shards.iter().map(|shard| shard.timers_overdue_s).max().unwrap_or(0);
+    let left = all.saturating_sub(copied);
+    let troubles = [
+        (damaged > 0).then(|| format!("damaged records without a copy: {damaged}")),
+        (overdue_s > 30).then(|| format!("a timer is {overdue_s} s overdue")),
+        (all > 0).then(|| {
+            format!(
+                "it copies a peer's checkpoint: {} MiB are done, and {} MiB are left",
+                copied >> 20,
+                left >> 20
+            )
+        }),
+    ];
+    troubles.into_iter().flatten().collect()
 }
 
 #[cfg(test)]
@@ -246,5 +267,25 @@ mod tests {
         });
         assert_eq!(stages[5], whole_way);
         assert_eq!(stages.as_array().map(Vec::len), Some(6));
+    }
+
+    #[test]
+    fn e16_damage_overdue_timers_and_a_copy_are_told() {
+        let mut readings = Readings {
+            cores: vec![Default::default()],
+            shards: vec![Default::default()],
+            ..Readings::default()
+        };
+        assert!(troubles(&readings).is_empty());
+        let core = &mut readings.cores[0];
+        (core.damaged_records, core.copied_bytes, core.copy_bytes, readings.shards[0].timers_overdue_s) =
+            (2, 3 << 20, 8 << 20, 31);
+        let told = troubles(&readings);
+        assert!(
+            told[0].ends_with('2')
+                && told[1].contains("31 s")
+                && told[2].contains("3 MiB are done, and 5 MiB"),
+            "{told:?}"
+        );
     }
 }

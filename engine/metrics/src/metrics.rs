@@ -320,6 +320,18 @@ pub const METRICS: &[Metric] = &[
         Value::Core(|core| core.bad_blocks),
         "Damaged places that those checks found; each check counts them again",
     ),
+    counter(
+        "assize_repaired_records_total",
+        BY_CORE,
+        Value::Core(|core| core.repaired_records),
+        "Damaged records that a core has made whole",
+    ),
+    gauge(
+        "assize_damaged_records",
+        BY_CORE,
+        Value::Core(|core| core.damaged_records),
+        "Damaged records of which a core has found no copy",
+    ),
     gauge(
         "assize_rdma_links",
         BY_CORE,

@@ -112,6 +112,14 @@ numbers! {
         scrubbed_at_s,
         /// Damaged places that its scrubber has found since this start.
         bad_blocks,
+        /// Records that it has repaired since this start.
+        repaired_records,
+        /// Records that stay damaged.
+        damaged_records,
+        /// Bytes that it has of a peer's checkpoint which it takes over.
+        copied_bytes,
+        /// All bytes of that.
+        copy_bytes,
         /// Its links to peers that RDMA carries in both directions.
         rdma_links,
         /// Bytes that it sent by RDMA since this start.
@@ -197,7 +205,7 @@ numbers! {
         /// Stripes that ran.
         stripes,
         /// Of those, stripes that were divided into groups while they waited for entities.
-stripes_divided,
+        stripes_divided,
 /// Entities that it borrowed from other shards.
         entities_borrowed,
         /// Entities that it lent to other shards.

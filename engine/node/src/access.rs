@@ -26,6 +26,8 @@ pub enum Right {
     Follow,
     /// See status and metrics.
     Watch,
+    /// Report how the Kafka connector gets on. Whoever may operate has it, too.
+    Report,
     /// Give orders to the cluster.
     Operate,
     /// Take part as a replica. No list can grant it.
@@ -34,8 +36,15 @@ pub enum Right {
 
 impl Right {
     /// All that a client can have.
-    pub const OF_CLIENTS: [Right; 6] =
-        [Right::SubmitAll, Right::Sources, Right::Read, Right::Follow, Right::Watch, Right::Operate];
+    pub const OF_CLIENTS: [Right; 7] = [
+        Right::SubmitAll,
+        Right::Sources,
+        Right::Read,
+        Right::Follow,
+        Right::Watch,
+        Right::Report,
+        Right::Operate,
+    ];
 
     /// As the access list spells it.
     #[must_use]
@@ -50,6 +59,7 @@ impl Right {
             Right::Read => "read",
             Right::Follow => "follow",
             Right::Watch => "watch",
+            Right::Report => "report",
             Right::Operate => "operate",
             Right::Replicate => "replicate",
         }
@@ -91,8 +101,13 @@ impl Caller {
     /// # Errors
     /// It has not.
     pub fn check(&self, right: Right) -> Result<(), Denied> {
-        let grants =
-            |has: &Right| *has == right || matches!((has, right), (Right::SubmitAll, Right::Submit(_)));
+        let grants = |has: &Right| {
+            *has == right
+                || matches!(
+                    (has, right),
+                    (Right::SubmitAll, Right::Submit(_)) | (Right::Operate, Right::Report)
+                )
+        };
         if self.may.iter().any(grants) {
             Ok(())
         } else {

@@ -43,6 +43,12 @@ pub struct CoreGauges {
     pub scrubbed_wall_ns: u64,
     /// Damaged places that its scrubber has found since this start.
     pub bad_blocks: u64,
+    /// Records that it has repaired since this start (E6).
+    pub repaired: u64,
+    /// Records that stay damaged.
+    pub damaged: u64,
+    /// Of a checkpoint that it takes over: the bytes that are done, and those in all.
+    pub copied: [u64; 2],
 }
 
 /// What the control core knows of the replica.
@@ -134,7 +140,9 @@ impl Core {
         let is_starting: bool = self.execution.shards.iter().any(|shard| shard.store.is_starting());
         let serves = self.standing.told_serving && !quarantined && !self.standing.stopping && !is_starting;
         CoreGauges {
-            ready: serves && self.standing.ailment.is_none(),
+            ready: serves
+                && !self.execution.shards.iter().any(|shard| shard.timers.is_starting())
+                && self.standing.ailment.is_none(),
             readable: serves && !self.standing.is_stale(),
             quarantined,
             stopping: self.standing.stopping,
@@ -148,6 +156,9 @@ impl Core {
             divergences: self.out.tally.divergences,
             scrubbed_wall_ns: self.storage.scrubber.finished_wall_ns,
             bad_blocks: self.storage.scrubber.bad_blocks,
+            repaired: self.repair.repaired,
+            damaged: self.repair.damaged(),
+            copied: self.checkpoints.progress(),
         }
     }
 

@@ -49,6 +49,8 @@ pub(crate) struct Health {
     lanes: Vec<(ShardId, ReplicaSet)>,
     /// Since when a shard reaches too few.
     short_since: Option<u64>,
+    /// Since when it refuses events for want of room.
+    full_since: Option<u64>,
     told: Option<Ailment>,
 }
 
@@ -56,7 +58,13 @@ impl Health {
     pub(crate) fn new(at: &Standing) -> Health {
         let lanes =
             at.layout.owned_by(at.id).into_iter().map(|shard| (shard, ReplicaSet::default())).collect();
-        let mut health = Health { at_disk: Vec::with_capacity(64), lanes, short_since: None, told: None };
+        let mut health = Health {
+            at_disk: Vec::with_capacity(64),
+            lanes,
+            short_since: None,
+            full_since: None,
+            told: None,
+        };
         health.count_lanes(at);
         health
     }
@@ -110,10 +118,13 @@ impl Health {
     }
 
     /// Tells the control core when something begins or ends.
-    pub(crate) fn look(&mut self, at: &Standing, out: &mut Outbox) {
+    pub(crate) fn look(&mut self, is_full: bool, at: &Standing, out: &mut Outbox) {
+        self.full_since = self.full_since.or(Some(at.watch.watched_ns)).filter(|_| is_full);
+        let full = self.full_since.filter(|since| at.watch.is_over(*since)).map(|_| Ailment::Full(at.id));
         let hangs = self.at_disk.first().is_some_and(|(_, since)| at.watch.is_over(*since));
         let short = self.short_since.is_some_and(|since| at.watch.is_over(since));
-        let ailment = hangs.then_some(Ailment::Disk(at.id)).or(short.then_some(Ailment::Lanes(at.id)));
+        let ailment =
+            hangs.then_some(Ailment::Disk(at.id)).or(short.then_some(Ailment::Lanes(at.id))).or(full);
         if core::mem::replace(&mut self.told, ailment) != ailment {
             out.send_control(at, ToControl::Health { core: at.id, ailment });
         }
@@ -121,6 +132,6 @@ impl Health {
 
     pub(crate) fn next_due(&self, at: &Standing) -> Option<u64> {
         let waits = !self.at_disk.is_empty() || self.short_since.is_some();
-        (waits && self.told.is_none()).then(|| at.watch.next_look())
+        (waits && self.told.is_none() || self.full_since.is_some()).then(|| at.watch.next_look())
     }
 }

@@ -20,8 +20,9 @@ impl Core {
     /// The time of what follows, as a clock just showed it that runs on while the machine is suspended (P11). Never
     /// moves back on the monotonic clock.
     pub fn handle_now(&mut self, now: Now) {
-        let before = core::mem::replace(&mut self.standing.now, now);
+        let before = self.standing.now;
         assert!(now.monotonic_ns >= before.monotonic_ns, "{now:?} is before {before:?}");
+        (self.standing.now, self.standing.leap_ns) = (self.clock.steadied(now), self.clock.leap_ns());
         self.standing.watch.handle_now(now.monotonic_ns);
         for (seat, slot) in self.execution.take_just_ran() {
             self.admission.seats[seat].held.handle_evaluated(slot, now.monotonic_ns);
@@ -35,6 +36,16 @@ impl Core {
     pub fn scrub_every(&mut self, period_ns: u64) {
         assert!(period_ns > 0, "a pass takes time");
         self.storage.scrubber.period_ns = Some(period_ns);
+    }
+
+    /// From now on it holds leaps of the wall clock back (E10).
+    pub fn guard_clock(&mut self, guard: crate::LeapGuard) {
+        self.clock.guard = guard;
+    }
+
+    /// It neither asks these domains about timers nor fires any (T7). Comes before the first step.
+    pub fn hold_timers(&mut self, domains: &[assize_wire::DomainId]) {
+        self.execution.shards.iter_mut().for_each(|shard| shard.timers.hold(domains));
     }
 
     /// A client connected. One too many is told so and closed.
@@ -191,7 +202,13 @@ impl Core {
         own.into_iter()
             .chain(of_peers)
             .chain(others)
-            .chain([timers, execution.chores_due(at), storage.scrubber.next_due()])
+            .chain([
+                timers,
+                execution.chores_due(at),
+                storage.scrubber.next_due(),
+                self.repair.next_due(),
+                checkpoints.sending_due(at),
+            ])
             .flatten()
             .min()
     }

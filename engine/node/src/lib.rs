@@ -50,10 +50,12 @@ mod notices;
 mod outbox;
 mod output;
 mod quarantine;
+mod repair;
 pub mod retrace;
 mod stages;
 mod standing;
 mod start;
+mod steady_clock;
 mod storage;
 mod timers;
 
@@ -82,4 +84,5 @@ pub use output::{Output, StartAgain};
 pub use stages::StripeStages;
 pub use standing::{Greeting, Now};
 pub use start::{ControlStart, CoreConfig};
+pub use steady_clock::LeapGuard;
 pub use storage::{CoreLogs, Fresh, LogIds, location_of, place_of, segments_ahead_min};

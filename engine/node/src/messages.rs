@@ -154,6 +154,10 @@ pub enum CoreMessage {
     Leader(Option<ReplicaId>),
     /// From the control core: the clock that clients are told is so many nanoseconds ahead of this replica's own.
     ClockAhead(i64),
+    /// From the control core: a majority has the time to which the wall clock has leapt (E10).
+    LeapConfirmed,
+    /// From the control core: the rate of clients is halved so often (E5).
+    Throttle(u32),
     /// From the Docket: the slots that named these stripes are void (P4).
     Voided(Arc<Vec<StripeId>>),
     /// From the Docket: stripes that were sealed under lower ballots and that no chosen slot names may go (P8).
@@ -211,6 +215,13 @@ pub enum ToControl {
     },
     /// A shard has so many changes in its cache that it asks for a checkpoint (G21).
     CheckpointWanted,
+    /// Slots wait for a disk that gets on: this replica's own, or that of a peer whose copies they need (E15).
+    Working {
+        /// Which of the two.
+        is_own: bool,
+    },
+    /// Timers wait, and only a slot moves stream time that is ahead of the clocks (E11).
+    TimeWanted,
     /// A shard published its stripe of this slot.
     Published {
         /// The slot.

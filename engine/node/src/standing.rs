@@ -31,6 +31,8 @@ pub(crate) struct Standing {
     pub(crate) client_ports: ByReplica<u16>,
     pub(crate) lifetimes: Lifetimes,
     pub(crate) now: Now,
+    /// How far the wall clock has leapt from `now`, while that is held back (E10).
+    pub(crate) leap_ns: i64,
     pub(crate) watch: Watch,
     /// Why the replica cannot serve now, though it did (R6).
     pub(crate) ailment: Option<Ailment>,

@@ -7,12 +7,12 @@ use assize_shards::{DueEvent, Shard};
 use assize_wire::canary::{self, Canary};
 use assize_wire::event::encode_event;
 use assize_wire::submitters::Submitter;
-use assize_wire::{EventKey, Hash, ShardId, StreamTime};
+use assize_wire::{Ballot, EngineVersion, Hash, ShardId, StreamTime};
 
 use crate::admission::{Epoch, Piece, Usher};
 use crate::clients::Clients;
 use crate::limits::FULL_AGAIN_NS;
-use crate::messages::ConnectionId;
+use crate::messages::{ConnectionId, ToControl};
 use crate::notices::Notice;
 use crate::outbox::Outbox;
 use crate::standing::Standing;
@@ -26,8 +26,10 @@ pub(crate) struct Firing {
     /// Batches so far. With the ballot that makes their keys unique.
     batches: u64,
     told: Option<u64>,
-    /// The monotonic clock and stream time, when it last compared them.
-    compared: (u64, StreamTime),
+    /// The ballot that pauses began under.
+    ballot: Ballot,
+    /// When it next asks for a slot, while stream time is ahead of the clocks.
+    tick_at: u64,
 }
 
 impl Firing {
@@ -40,19 +42,30 @@ impl Firing {
         out: &mut Outbox,
     ) -> bool {
         let mut more: bool = false;
-        self.count_standstill(shards, at);
+        let now: u64 = at.now.monotonic_ns;
+        if core::mem::replace(&mut self.ballot, at.ballot) != at.ballot {
+            shards.iter_mut().for_each(|shard| shard.timers.resume(u64::MAX));
+        }
         for (seat, shard) in shards.iter_mut().enumerate().filter(|_| at.quarantine.is_none()) {
             more |= shard.index_timers(INDEXED_TOGETHER);
             self.tell_trouble(shard, at, out);
-            let Some(next) = shard.timers.next() else { continue };
-            if next > at.time_to_come() || !may_fire(admission, seat, at) {
+            if shard.timers.is_empty() || !may_fire(admission, seat, at) {
                 continue;
             }
-            // Keys run out only when a stripe comes, so one event goes on trying while the table is full.
-            let is_full: bool = shard.counters().live_keys >= shard.capacities().0;
+            if at.chosen_time.0 > at.now.wall_ns + LOOK_AGAIN_NS && now >= self.tick_at {
+                self.tick_at = now + LOOK_AGAIN_NS;
+                out.send_control(at, ToControl::TimeWanted);
+            }
+            if shard.timers.wait_ns(at.time_to_come(), now) > 0 {
+                more |= shard.timers.load_due(at.time_to_come(), &mut shard.store);
+                continue;
+            }
+            // Before version 8 a timer needs a key (T6). Keys run out only when a stripe comes, so one event goes on trying.
+            let is_full: bool = shard.logic().engine() < EngineVersion::V8
+                && shard.counters().live_keys >= shard.capacities().0;
             let epoch: Epoch = admission.epoch(at);
             let elsewhere: bool = core::mem::replace(&mut self.epoch, epoch) != epoch || is_full;
-            let due: Vec<DueEvent> = shard.fire_timers(at.time_to_come(), FIRED_TOGETHER, elsewhere);
+            let due: Vec<DueEvent> = shard.fire_timers((at.time_to_come(), now), FIRED_TOGETHER, elsewhere);
             let (events, count) =
                 self.encode(shard.id(), &due[..if is_full { due.len().min(1) } else { due.len() }], at);
             more = true;
@@ -67,25 +80,16 @@ impl Firing {
         more
     }
 
-    /// Stream time stands still after clocks that were ahead are set right. A pause must end all the same (T4).
-    fn count_standstill(&mut self, shards: &mut [Shard], at: &Standing) {
-        let passed_ns: u64 = at.now.monotonic_ns.saturating_sub(self.compared.0);
-        if passed_ns < COMPARE_EVERY_NS {
-            return;
-        }
-        if at.time_to_come() <= self.compared.1 {
-            shards.iter_mut().for_each(|shard| shard.timers.shorten_pauses(passed_ns));
-        }
-        self.compared = (at.now.monotonic_ns, at.time_to_come());
-    }
-
     /// When [`Firing::step`] has something to do though nothing came.
     pub(crate) fn next_due(shards: &[Shard], admission: &Usher, at: &Standing) -> Option<u64> {
-        let nexts = shards.iter().enumerate().filter_map(|(seat, shard)| Some((seat, shard.timers.next()?)));
-        let next: StreamTime =
-            nexts.filter(|(seat, _)| may_fire(admission, *seat, at)).map(|(_, next)| next).min()?;
-        // The wall clock may be set meanwhile.
-        Some(at.now.monotonic_ns + next.0.saturating_sub(at.time_to_come().0).min(LOOK_AGAIN_NS))
+        let firing = shards
+            .iter()
+            .enumerate()
+            .filter(|(seat, shard)| !shard.timers.is_empty() && may_fire(admission, *seat, at));
+        let wait_ns =
+            firing.map(|(_, shard)| shard.timers.wait_ns(at.time_to_come(), at.now.monotonic_ns)).min()?;
+        // The wall clock may be set meanwhile, or a cold timer become due.
+        Some(at.now.monotonic_ns + wait_ns.min(LOOK_AGAIN_NS))
     }
 
     /// The events under new keys of this shard, and how many they are. One that is too long is left out: it stays due.
@@ -93,10 +97,10 @@ impl Firing {
         self.batches += 1;
         let unique: [u64; 5] =
             [at.routing.seed, at.ballot.to_raw(), shard.0.into(), self.batches, at.now.wall_ns];
-        let first: u128 = u128::from_le_bytes(
+        let first: u64 = u64::from_le_bytes(
             *Hash::of(unique.map(u64::to_le_bytes).as_flattened()).0.first_chunk().expect("32 bytes"),
         );
-        let keys = (0..).map(|step: u128| EventKey(first.wrapping_add(step)));
+        let keys = (0..).map(|step: u64| at.routing.timer_key(first.wrapping_add(step)));
         let keys = keys.filter(|key| at.routing.shard_of_key(*key) == shard);
         let deadline: StreamTime = deadline(at.chosen_time, at.time_to_come(), at.ttl_ns());
         let (mut events, mut count): (Vec<u8>, u32) = (Vec::new(), 0);
@@ -141,8 +145,6 @@ const FIRED_TOGETHER: usize = 1000;
 const INDEXED_TOGETHER: u32 = 512;
 
 const LOOK_AGAIN_NS: u64 = 100_000_000;
-
-const COMPARE_EVERY_NS: u64 = 1_000_000_000;
 
 #[cfg(test)]
 mod tests {

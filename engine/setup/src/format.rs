@@ -48,6 +48,8 @@ pub enum FormatError {
     AlreadyFormatted(PathBuf),
     /// A single replica has nobody to tell it what it promised and accepted.
     NobodyToRejoin,
+    /// A clock that agrees with the others could expire every key.
+    TtlBelowSkew,
     /// A read or write failed.
     Device(DeviceError),
     /// The operating system refused something else.
@@ -75,6 +77,10 @@ pub fn format(
     {
         return Err(FormatError::Replicas { addresses, replicas: agreed.replicas });
     }
+    // Clusters that have such a TTL must still get new disks.
+    if disk == NewDisk::First && list.is_none() && agreed.warden_ttl_ns < agreed.clock_skew_ns_max {
+        return Err(FormatError::TtlBelowSkew);
+    }
     let members = agreed.members(list.map(|list| &**list));
     let is_sole_voter = members.is_alone() || members.is_sole_voter(config.config.replica_id());
     if disk == NewDisk::Rejoins && is_sole_voter {
@@ -100,7 +106,11 @@ pub fn format(
     let mut generations = Generations::default();
     generations.learn(replica, generation_now(disk)?);
     // A cluster of the release before may have to take this disk in, and may go back to its program.
-    let lock = if disk == NewDisk::Rejoins && list.is_none() { EngineVersion::V6 } else { EngineVersion::V7 };
+    let lock = match (disk, &list) {
+        (_, Some(_)) => EngineVersion::V7,
+        (NewDisk::Rejoins, None) => EngineVersion::V6,
+        _ => EngineVersion::NEWEST,
+    };
     let mut first = Superblock {
         generations,
         rejoins: disk == NewDisk::Rejoins,
@@ -144,7 +154,7 @@ impl fmt::Display for FormatError {
                  one yourself if you are sure",
                 path.display()
             ),
-            FormatError::NobodyToRejoin => f.write_str(
+            FormatError::TtlBelowSkew => f.write_str("--warden-ttl is below --clock-skew, so a change of the leader could expire every key: raise it"), FormatError::NobodyToRejoin => f.write_str(
                 "the only replica of its cluster has nobody to tell it what it promised and accepted: restore a backup as a \
                  new cluster, or format without --rejoin",
             ),

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use assize_http::Bulletin;
+use assize_http::{Bulletin, Passing};
 use assize_metrics::{LOGS, LogNumbers, Readings};
 
 use super::filling::{Filling, LEVELS, News};
@@ -30,11 +30,15 @@ impl DiskAlarm {
         let free: Option<u64> = free_bytes(&self.directory);
         if let Some(text) = free.and_then(|free| self.of_disk(readings, free, ttl_s)) {
             tracing::warn!(code = %"disk-filling", "{text}");
-            bulletin.alarm(text, None);
+            bulletin.alarm(text, Some(Passing::Disk));
+        } else if self.disk.is_calm() {
+            bulletin.over(Passing::Disk);
         }
         if let Some(text) = self.of_outcomes(readings, ttl_s) {
             tracing::warn!(code = %"outcomes-filling", "{text}");
-            bulletin.alarm(text, None);
+            bulletin.alarm(text, Some(Passing::Outcomes));
+        } else if self.outcomes.is_calm() {
+            bulletin.over(Passing::Outcomes);
         }
     }
 
@@ -111,5 +115,12 @@ mod tests {
     fn a_disk_that_another_program_fills_is_told_of() {
         let told: Vec<String> = told((0..900).map(|second| (10, 100_000 - 100 * second)));
         assert!(told.len() == 1 && told[0].contains("full in 9 minutes"), "{told:?}");
+    }
+
+    #[test]
+    fn an_alarm_ends_when_there_is_space_again() {
+        let mut filling = DiskAlarm::new("data".into()).disk;
+        let calm = [85, 78, 40].map(|used| (filling.look(used, 100 - used, DAY_S), filling.is_calm()).1);
+        assert_eq!(calm, [false, false, true]);
     }
 }

@@ -39,6 +39,11 @@ impl Filling {
         self.seen.clear();
     }
 
+    /// Whether nothing that was told still holds.
+    pub(super) fn is_calm(&self) -> bool {
+        self.told == 0 && !self.told_soon
+    }
+
     /// A level is told again only after the use has fallen well below it, so that the alarm does not flap. What came a
     /// TTL ago is given up, so a longer forecast says nothing.
     pub(super) fn look(&mut self, used: u64, free: u64, ttl_s: u64) -> Option<News> {

@@ -31,6 +31,8 @@ fn passing(condition: Condition) -> Passing {
     match condition {
         Condition::ClocksApart => Passing::ClocksApart,
         Condition::StreamTimeAhead => Passing::StreamTime,
+        Condition::ClockLeapt => Passing::ClockLeapt,
+        Condition::BadBlocks(core) => Passing::BadBlocks(core.0),
         Condition::NotReady => Passing::NotReady,
         Condition::SetBack(peer) => Passing::SetBack(peer.0),
     }

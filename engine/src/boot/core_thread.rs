@@ -93,11 +93,22 @@ impl CoreThread {
             let device = DirectDevice::new(&data, DISK_TAG, DeviceOptions { others, ..device }, waker)
                 .with_journal(journal);
             let scrub_every_ns: u64 = plan.config.log.scrub_every_ns;
+            let guard = assize_node::LeapGuard {
+                leap_ns: plan.agreed.clock_skew_ns_max,
+                hold_ns: plan.config.time.leap_hold,
+            };
+            let held = plan
+                .domains
+                .iter()
+                .filter(|domain| plan.config.time.hold_timers.iter().any(|name| name == domain.name()));
+            let held: Vec<_> = held.map(|domain| domain.id()).collect();
             let mut core = match plan.build() {
                 Ok(core) => core,
                 Err(error) => return drop(notices.send(Notice::Failed(id, Failure::Read(error)))),
             };
             core.scrub_every(scrub_every_ns);
+            core.guard_clock(guard);
+            core.hold_timers(&held);
             let idle = IdlePolicy { spin };
             reactor::run(ReactorParts {
                 core,

@@ -95,7 +95,10 @@ impl BootError {
             | BootError::Agreed(_)
             | BootError::Listen { .. }
             | BootError::Format(
-                FormatError::Config(_) | FormatError::Replicas { .. } | FormatError::NobodyToRejoin,
+                FormatError::Config(_)
+                | FormatError::Replicas { .. }
+                | FormatError::NobodyToRejoin
+                | FormatError::TtlBelowSkew,
             )
             | BootError::RejoinWithout(_) => Exit::Usage,
             BootError::Host(_)

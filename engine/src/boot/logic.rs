@@ -82,6 +82,7 @@ pub(super) fn tell_of_others(logic: &Logic, recovered: &Recovered, domains: &Dom
 
 /// What `[logic]` asks for.
 pub(super) fn wanted(file: &ConfigFile, domains: &DomainRegistry) -> Result<LogicVersions, BootError> {
+    check_held_timers(file, domains)?;
     let mut wanted = LogicVersions::NONE;
     for (name, version) in &file.config.logic {
         let found = domains.iter().find(|domain| domain.name() == name && domain.version() == *version);
@@ -98,4 +99,16 @@ pub(super) fn wanted(file: &ConfigFile, domains: &DomainRegistry) -> Result<Logi
         wanted.set(LogicVersion { domain: domain.id(), version: *version });
     }
     Ok(wanted)
+}
+
+/// Checks the domains that `[time] hold_timers` names.
+fn check_held_timers(file: &ConfigFile, domains: &DomainRegistry) -> Result<(), BootError> {
+    for name in &file.config.time.hold_timers {
+        if !domains.iter().any(|domain| domain.name() == name) {
+            let accepted = "names of this program's domains".to_owned();
+            return Err(BootError::Config(file.source.refuse("time.hold_timers", name.clone(), accepted)));
+        }
+        tracing::warn!(code = %"timers-held", domain = name, "this replica fires no timer of that domain");
+    }
+    Ok(())
 }

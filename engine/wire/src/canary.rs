@@ -212,6 +212,16 @@ pub enum Canary {
     OneShardFired,
     /// T3: the event of a timer does not check that its entity is due.
     FiredUnchecked,
+    /// E1: a newer checkpoint replaces the one that is being copied.
+    CopyReplaced,
+    /// E6: a damaged record is reported, and not repaired.
+    NothingRepaired,
+    /// E10: a leap of the wall clock counts at once.
+    LeapBelieved,
+    /// E12: an entity with a timer stays in the cache.
+    TimersStayCached,
+    /// E15: finished reads are no progress.
+    ReadsUncounted,
     /// T4: a timer that stays due is fired again at once.
     TimerNotPaused,
     /// T5: no alarm names a timer that stays due.

@@ -21,8 +21,10 @@ impl EngineVersion {
     pub const V6: EngineVersion = EngineVersion(6);
     /// Lists of members.
     pub const V7: EngineVersion = EngineVersion(7);
+    /// Repair from peers, and timers at a full table of keys.
+    pub const V8: EngineVersion = EngineVersion(8);
     /// The newest one that this program has.
-    pub const NEWEST: EngineVersion = EngineVersion::V7;
+    pub const NEWEST: EngineVersion = EngineVersion::V8;
     /// A version that only tests have, so that a way to the next one exists from the first day. It says, and digests,
     /// more than the newest.
     pub const TRIAL: EngineVersion = EngineVersion(EngineVersion::NEWEST.0 + 1);

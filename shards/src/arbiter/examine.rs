@@ -16,7 +16,7 @@ use assize_wire::stripe::{STRIPE_HEADER_BYTES, Stripe};
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::transaction::Transaction;
 use assize_wire::version::ENGINE;
-use assize_wire::{DomainId, LogicVersion, LogicVersions, ShardId, Slot};
+use assize_wire::{DomainId, EngineVersion, LogicVersion, LogicVersions, ShardId, Slot};
 
 use super::plan::{Seeds, Step};
 use super::{Decision, Logic, Plan, Rules, Sheet};
@@ -122,6 +122,7 @@ pub(crate) struct Examiner<'a> {
 pub(super) struct Examined<'a> {
     pub(super) sheet: &'a mut Sheet,
     logic: Logic<'a>,
+    engine: EngineVersion,
     pub(super) slot: Slot,
     mask: u64,
     /// The homes of the entities that were named last.
@@ -134,8 +135,9 @@ impl Examiner<'_> {
         let (slot, through) = (plan.slot(), plan.events.min(plan.examined.saturating_add(events)));
         let Plan { bytes, logic, events: all, examined, mask, unread, ahead, sheet, .. } = plan;
         let mut rest = (**bytes).as_ref().get(unread.clone()).unwrap_or_default();
-        let logic = Logic::new(self.rules, logic);
-        let mut stripe = Examined { sheet, logic, slot, mask: *mask, homes: [0; WIDE_EVENT_ENTITIES_MAX] };
+        let (engine, logic) = (logic.engine(), Logic::new(self.rules, logic));
+        let mut stripe =
+            Examined { sheet, logic, engine, slot, mask: *mask, homes: [0; WIDE_EVENT_ENTITIES_MAX] };
         let mut announced = (**bytes).as_ref().get(*ahead..unread.end).unwrap_or_default();
         if *examined == 0 {
             (0..AHEAD as u32).for_each(|index| self.announce(index, &mut announced, stripe.sheet));
@@ -249,7 +251,7 @@ impl Examiner<'_> {
         let index = stripe.sheet.first + stripe.sheet.steps.len() as u32;
         match self.warden.admit(vacancy, read.hash, event.key(), read.body, event.deadline(), index) {
             Err(Refusal::Expired) => Err(Decision::Expired),
-            Err(Refusal::Full) => Err(Decision::Full),
+            Err(Refusal::Full) => Err(self.decide_at_full_table(*event, named.is_ok(), stripe)),
             Ok(seen) if named.is_err() || self.rules.declared.contains(&(stripe.slot, event.key())) => {
                 Err(Decision::Fault(seen))
             }
@@ -258,6 +260,17 @@ impl Examiner<'_> {
                 Ok(seen)
             }
         }
+    }
+
+    /// T6: nobody retries the event of a timer, so it runs without a place for its key.
+    #[cold]
+    fn decide_at_full_table(&self, event: Event<'_>, is_named: bool, stripe: &mut Examined<'_>) -> Decision {
+        let is_timer = stripe.engine >= EngineVersion::V8 && self.rules.routing.is_timer_key(event.key());
+        if !is_timer || !is_named || self.rules.declared.contains(&(stripe.slot, event.key())) {
+            return Decision::Full;
+        }
+        self.note_entities(event.domain(), stripe);
+        Decision::Next
     }
 
     /// An event of an ordered source. The Warden, the deadline and the TTL play no part (K2).

@@ -36,6 +36,8 @@ pub struct DiskRead {
     pub place: Place,
     /// A whole record, whose checked payload is wanted. Otherwise the blocks are wanted as they are.
     pub is_record: bool,
+    /// These blocks have failed once. Whoever can repair them does that first (E6).
+    pub is_suspect: bool,
 }
 
 /// A record of a run that a shard wants written.
@@ -104,7 +106,7 @@ impl Disk {
     /// Asks for a read whose answer the caller takes from the driver itself.
     pub(crate) fn ask(&mut self, place: Place, is_record: bool) -> Ticket {
         let ticket: Ticket = self.ticket();
-        self.reads.push_back(DiskRead { ticket, place, is_record });
+        self.reads.push_back(DiskRead { ticket, place, is_record, is_suspect: false });
         ticket
     }
 
@@ -113,6 +115,12 @@ impl Disk {
         let ticket: Ticket = self.ask(place, is_record);
         self.awaited.insert(ticket, None);
         ticket
+    }
+
+    /// What [`Disk::take`] brought has failed its check.
+    pub(crate) fn read_again(&mut self, read: DiskRead) {
+        self.awaited.insert(read.ticket, None);
+        self.reads.push_back(read);
     }
 
     /// An answer has come. One that nobody wants any more may have failed: its segment is not kept for it.

@@ -80,10 +80,10 @@ impl Store {
         Store { entities, disk, budget, state_bytes_max, intake, listed, checkpointed, scans, scrub }
     }
 
-    /// One step each of eviction, spilling, writing and compaction. True if any did something.
-    pub(crate) fn make_room(&mut self, may_evict: bool, at_leisure: bool) -> bool {
+    /// One step each of spilling, writing and compaction. True if any did something.
+    pub(crate) fn make_room(&mut self, at_leisure: bool) -> bool {
         let Store { entities, disk, .. } = self;
-        let has_moved = (may_evict && entities.evict()) | entities.spill();
+        let has_moved = entities.spill();
         let has_written = entities.runs.write(disk) | entities.runs.merge(at_leisure, disk);
         if has_written {
             entities.runs.plan_merges();
@@ -124,6 +124,12 @@ impl Store {
     /// The runs of the last checkpoint that it took or started from, if that has any.
     pub fn take_listed_runs(&mut self) -> Option<Snapshot> {
         self.listed.take()
+    }
+
+    /// Whether memory knows that this is not the payload of a run's record (E8).
+    #[must_use]
+    pub fn refutes(&self, run: u64, number: u64, payload: &[u8]) -> bool {
+        self.entities.runs.refutes(run, number, payload)
     }
 
     /// What it cannot go on after, told once.

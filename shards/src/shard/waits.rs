@@ -93,7 +93,8 @@ impl Shard {
         let may_evict: bool = self.timers.has_seen_all();
         let mut any: bool = self.store.take_in() | self.store.serve_scans(&self.logic);
         any |= self.timers.walk(&mut self.store, &self.rules);
-        any |= self.store.make_room(may_evict, at_leisure);
+        any |= (may_evict && self.store.entities.evict(|at, name, hash| self.timers.release(at, name, hash)))
+            | self.store.make_room(at_leisure);
         any |= self.begin_loads();
         // A loan that came back may have removed an entity. That makes room without any chore.
         any |= self.waits == Some(Wait::Room) && !self.store.entities.must_wait(self.timers.has_seen_all());
@@ -113,6 +114,18 @@ impl Shard {
     #[must_use]
     pub fn waits_for_room(&self) -> bool {
         matches!(self.waits, Some(Wait::Keys | Wait::Room))
+    }
+
+    /// Whether a slot or the start waits for what the disk does (E15).
+    #[must_use]
+    pub fn waits_for_disk(&self) -> bool {
+        self.waits.is_some() || self.opening.is_some() || self.store.is_starting()
+    }
+
+    /// Whether this is a piece of the table of the cold keys `first .. next`.
+    #[must_use]
+    pub fn vouches_for_table(&self, keys: (u64, u64), piece: u32, payload: &[u8]) -> bool {
+        self.warden.vouches_for_table(keys, piece as usize, payload)
     }
 
     /// Whether it asks for a checkpoint.

@@ -237,6 +237,11 @@ impl Warden {
         None
     }
 
+    pub(crate) fn vouches_for_table(&self, keys: (u64, u64), piece: usize, payload: &[u8]) -> bool {
+        let table = self.cold.tables.iter().find(|table| (table.shape.first, table.shape.next) == keys);
+        table.is_some_and(|table| table.piece_checks.get(piece) == Some(&pieces::check_of(payload)))
+    }
+
     /// Takes up a stored table, which has the next key of the checkpoint. `read` gives each of its pieces. False if it
     /// is no such table: then its keys are to be read.
     pub(crate) fn restore_table(

@@ -32,7 +32,7 @@ fn message(version: EngineVersion, data: &[u8]) -> Option<()> {
     let (&[kind, tail_bytes], data) = data.split_first_chunk()?;
     let kind = PeerKind::ALL.into_iter().find(|known| *known as u16 == u16::from(kind))?;
     // The frame's parser refuses a tail for any other kind.
-    let has_tail = matches!(kind, PeerKind::Stripe | PeerKind::Part);
+    let has_tail = matches!(kind, PeerKind::Stripe | PeerKind::Part | PeerKind::Record);
     let (tail, payload) = data.split_at_checked(if has_tail { tail_bytes.into() } else { 0 })?;
     let message = PeerMessage::parse(&PeerFrame { version, kind, payload, tail }).ok()?;
     let again = written(|out| message.encode(version, out));
@@ -124,7 +124,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let mut seeds = Vec::new();
     for message in messages {
         // Version 6 knows no lists.
-        let first = u8::from(matches!(message.kind(), PeerKind::List | PeerKind::Fitness));
+        let first = (message.kind().since().0 - VERSIONS[0].0) as u8;
         for (parser, version) in (0..).zip(VERSIONS).skip(first.into()) {
             let bytes = written(|out| message.encode(version, out));
             let PeerFrame { kind, payload, tail, .. } = frame_in(&bytes, version);
@@ -138,4 +138,5 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     seeds
 }
 
-const VERSIONS: [EngineVersion; 3] = [EngineVersion::V6, EngineVersion::V7, EngineVersion::TRIAL];
+const VERSIONS: [EngineVersion; 4] =
+    [EngineVersion::V6, EngineVersion::V7, EngineVersion::V8, EngineVersion::TRIAL];

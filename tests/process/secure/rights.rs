@@ -16,7 +16,8 @@ use crate::faces::{adjust_body, ask_with};
 use crate::load::{adjust, item_of, quantities_of};
 use crate::site::{Settings, Site, assize_load, assizectl, text};
 
-const RIGHTS: [&str; 6] = ["submit inventory", "submit telemetry", "read", "follow", "watch", "operate"];
+const RIGHTS: [&str; 7] =
+    ["submit inventory", "submit telemetry", "read", "follow", "watch", "report", "operate"];
 
 /// Written down a second time, apart from `ROUTES`. "" is any identity, and none is anybody.
 fn right_of(method: &str, path: &str) -> Option<&'static str> {
@@ -27,7 +28,8 @@ fn right_of(method: &str, path: &str) -> Option<&'static str> {
         "/v1/whoami" => "",
         "/v1/members" if method == "GET" => "watch",
         "/metrics" | "/v1/status" | "/v1/cluster" | "/v1/sources" => "watch",
-        "/v1/leadership" | "/v1/engine" | "/v1/kafka" | "/v1/members" => "operate",
+        "/v1/leadership" | "/v1/engine" | "/v1/members" => "operate",
+        "/v1/kafka" => "report",
         "/v1/events" | "/v1/events/check" => "submit inventory",
         "/v1/entities/{domain}" | "/v1/entities/{domain}/{entity}" => "read",
         "/v1/outcomes" => "follow",
@@ -58,7 +60,9 @@ fn s4_s25_each_route_needs_its_right_and_no_secret_is_written_down() {
         }
         for (has, name, token) in &identities {
             for answer in [name, token].map(|who| authority.ask(&engine, who, &request, &body)) {
-                match needs.filter(|needs| !needs.is_empty() && needs != has) {
+                match needs.filter(|needs| {
+                    !needs.is_empty() && needs != has && (*needs, *has) != ("report", "operate")
+                }) {
                     Some(needs) => assert!(
                         answer.status == 403
                             && answer.body.contains(&format!("{name} lacks the right `{needs}`")),

@@ -86,6 +86,9 @@ impl Replica {
         let device = &mut self.disk.device;
         let build = |core| build_core(&self.shape, core, &recovered, &superblock, device);
         self.cores = (0..cores).map(build).collect();
+        let guard =
+            assize_node::LeapGuard { leap_ns: self.shape.clock_skew_ns, hold_ns: self.shape.leap_hold_ns };
+        self.cores.iter_mut().for_each(|core| core.guard_clock(guard));
         if let Some(period_ns) = self.shape.scrub_every_ns {
             self.cores.iter_mut().for_each(|core| core.scrub_every(period_ns));
         }

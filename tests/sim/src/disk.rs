@@ -85,6 +85,8 @@ pub struct Disk {
     /// The first blocks of the records that were damaged for a scrubber to find.
     pub(crate) spoiled: Vec<RecordLocation>,
     pub(crate) journals: Journals,
+    /// While it is slow: reads that wait for [`Disk::let_read`].
+    pub slow_reads: Option<VecDeque<Operation>>,
     honesty: Honesty,
     random: Random,
     /// Operations of the slow log that have not begun.
@@ -111,6 +113,7 @@ impl Disk {
             recorder: Recorder::default(),
             habits,
             hung: false,
+            slow_reads: None,
             stuck_log: None,
             spoiled: Vec::new(),
             journals: Journals::default(),
@@ -188,6 +191,11 @@ impl Disk {
         self.honesty
     }
 
+    /// One slow read begins. False if none waits.
+    pub fn let_read(&mut self) -> bool {
+        self.slow_reads.as_mut().and_then(VecDeque::pop_front).map(|read| self.device.submit(read)).is_some()
+    }
+
     /// Operations that cores wait for.
     pub fn under_way(&self) -> usize {
         self.under_way
@@ -233,10 +241,10 @@ impl Disk {
         }
     }
 
-    /// A bit of this record turns over, where only a scrubber is to find it.
-    pub fn spoil(&mut self, record: RecordLocation) {
-        self.device.flip_bit(record.log, record.segment, record.offset + u64::from(record.bytes) - 1, 0);
-        self.spoiled.push(RecordLocation { bytes: BLOCK_BYTES as u32, ..record });
+    /// A bit turns over in this byte of a record.
+    pub fn spoil(&mut self, record: RecordLocation, byte: u64) {
+        self.device.flip_bit(record.log, record.segment, record.offset + byte, (byte % 8) as u8);
+        self.spoiled.push(record);
     }
 
     /// A bit turns over.
@@ -255,6 +263,7 @@ impl Disk {
         self.journals.drain(&mut self.device, Random(seed));
         self.recorder.note_down();
         self.told.clear();
+        self.slow_reads.iter_mut().for_each(VecDeque::clear);
         self.early.clear();
         self.at_leisure.clear();
         (self.under_way, self.stalled) = (0, 0);
@@ -269,7 +278,9 @@ impl Disk {
             self.device.submit(operation);
             return;
         }
-        if self.habits.slow_log == Some(operation.id().log) {
+        if let (Some(reads), Operation::Read { .. }) = (&mut self.slow_reads, &operation) {
+            reads.push_back(operation);
+        } else if self.habits.slow_log == Some(operation.id().log) {
             self.held.push(operation);
         } else {
             self.device.submit(operation);

@@ -372,7 +372,8 @@ impl Model {
             return nothing(Status::Expired, 0);
         }
         if warden.live.len() >= self.agreed.warden_capacity as usize {
-            return nothing(Status::Full, 0);
+            let is_timer = self.engine >= EngineVersion::V8.0 && matches!(op, Op::Mature { .. });
+            return if is_timer { self.apply(key, &op, position) } else { nothing(Status::Full, 0) };
         }
         let (ended, changes) = self.apply(key, &op, position);
         let recorded = Recorded { body: event.body().to_vec(), by, time, ended: ended.clone() };

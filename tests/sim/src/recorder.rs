@@ -73,6 +73,8 @@ pub struct AcceptDurable {
 /// The account of one replica's disk.
 #[derive(Clone, Default)]
 pub struct Recorder {
+    /// Of the record at each offset of each log.
+    checksums: BTreeMap<(LogId, u64), u32>,
     logs: BTreeMap<LogId, Track>,
     /// The bytes of every stripe that ever went to the disk.
     known: HashMap<StripeId, Arc<BlockBuffer>>,
@@ -161,12 +163,22 @@ impl Recorder {
             Operation::Write { id, segment, offset, buffers, flush } => {
                 let identity = shape.identity(id.log);
                 let start = identity.start_of(*segment) + offset;
+                if let [record] = &buffers[..]
+                    && let Some(checksum) = self.checksums.get(&(id.log, start))
+                {
+                    let found = check_record(&identity, start, record.as_blocks().to_vec());
+                    if found.is_ok_and(|found| found.header.checksum == *checksum) {
+                        // E6: a repair writes the very bytes that were there.
+                        return;
+                    }
+                }
                 hold!("durability", start >= track.end, "L4: {id:?} writes at {start}, below {}", track.end);
                 let mut records = Vec::new();
                 let mut at = start;
                 for buffer in buffers {
                     let header = RecordHeader::decode(&identity, at, buffer.as_blocks_bytes());
                     let header = header.expect("what is written is a record");
+                    self.checksums.insert((id.log, at), header.checksum);
                     at += buffer.as_blocks_bytes().len() as u64;
                     if header.copy == 0 {
                         records.push((header, Arc::clone(buffer)));

@@ -92,6 +92,12 @@ pub struct Seen {
     pub timers_stuck: u64,
     /// Alarms of its scrubber.
     pub bad_blocks: u64,
+    /// Records that it has repaired.
+    pub repaired: u64,
+    /// Leaps of its clock that it has held back.
+    pub leaps: u64,
+    /// How often it has slowed its clients down.
+    pub throttled: u64,
     /// Records that decayed while it ran.
     pub decayed: u64,
     /// Times that it said that it is quarantined.

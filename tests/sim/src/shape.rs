@@ -108,6 +108,8 @@ pub struct Shape {
     pub has_next_logic: bool,
     /// The period of its scrubber, if that runs (G19).
     pub scrub_every_ns: Option<u64>,
+    /// For how long a leap of the wall clock is held back.
+    pub leap_hold_ns: u64,
     /// Whether its bank has timers.
     pub has_timers: bool,
     /// The versions of the engine that its program has (V1).
@@ -169,6 +171,7 @@ impl Shape {
             rehearsal: None,
             has_next_logic: false,
             scrub_every_ns: None,
+            leap_hold_ns: 0,
             has_timers: false,
             speaks: Speaks::THIS,
         }

@@ -122,6 +122,11 @@ const CAUGHT: &[(Canary, Runs, u64, &str)] = &[
     (Canary::FiredUnchecked, Script(World::beside_a_stuck_timer), 0, "outputs"),
     (Canary::TimerNotPaused, Script(World::beside_a_stuck_timer), 0, "timers"),
     (Canary::StuckTimerUntold, Script(World::beside_a_stuck_timer), 0, "timers"),
+    (Canary::CopyReplaced, Script(World::slow_disk_rejoins), 0, "liveness"),
+    (Canary::NothingRepaired, Script(World::damaged_everywhere), 0, "healing, outputs"),
+    (Canary::LeapBelieved, Script(World::clock_leaps), 0, "clock, healing"),
+    (Canary::TimersStayCached, Script(World::timers_beyond_memory), 0, "healing"),
+    (Canary::ReadsUncounted, Script(World::all_disks_are_slow), 0, "healing"),
 ];
 
 /// Seeds in which each must be found out.

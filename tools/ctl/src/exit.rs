@@ -156,7 +156,9 @@ impl Ended {
             | Ended::SlotNotKept { .. }
             | Ended::Config(_)
             | Ended::AgreedFile(..)
-            | Ended::Format(FormatError::Config(_) | FormatError::NobodyToRejoin) => Exit::Usage,
+            | Ended::Format(
+                FormatError::Config(_) | FormatError::NobodyToRejoin | FormatError::TtlBelowSkew,
+            ) => Exit::Usage,
             Ended::Unanswered(_) => Exit::Unanswered,
             Ended::Problem { status: 400..=403 | 405..=407 | 411..=499, .. } => Exit::Usage,
             Ended::No(_) | Ended::Problem { status: 404 | 410, .. } => Exit::No,

@@ -1,13 +1,14 @@
 //! What a log reads back while it runs: whole records, which it checks, and blocks within records, which it cannot.
 
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::Log;
 use super::record::{ReadFault, ReadRecord, check_record};
-use crate::block::Block;
+use crate::block::{Block, BlockBuffer};
 use crate::header::{LogIdentity, RecordLocation};
-use crate::operation::{Completion, Done, OperationId};
+use crate::operation::{Completion, Done, Operation, OperationId};
 
 /// The reads of one log, by the numbers of their operations.
 #[derive(Debug, Default)]
@@ -16,12 +17,22 @@ pub(super) struct Reads {
     under_way: BTreeMap<u64, Read>,
     records: VecDeque<(OperationId, Result<ReadRecord, ReadFault>)>,
     blocks: VecDeque<(OperationId, Result<Vec<Block>, ReadFault>)>,
+    /// Whether somebody repairs what fails. Those reads wait for that.
+    is_repaired: bool,
+    parked: Vec<(u64, Read)>,
+    suspects: Vec<RecordLocation>,
+    for_repair: VecDeque<(OperationId, Vec<Block>)>,
+    /// A repaired record on its way to its place, and the number of that write once it has begun.
+    rewrite: Option<(RecordLocation, BlockBuffer)>,
+    pub(super) rewriting: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Read {
     location: RecordLocation,
     purpose: Purpose,
+    /// A repair was tried for it.
+    is_repeated: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -29,6 +40,7 @@ enum Purpose {
     Record,
     Blocks,
     Scrub,
+    Repair,
 }
 
 impl Reads {
@@ -43,6 +55,16 @@ impl Reads {
         !self.queued.is_empty()
     }
 
+    /// Keeps a read that has failed until a repair was tried, unless one was.
+    fn park(&mut self, number: u64, read: Read) -> bool {
+        let waits = self.is_repaired && !read.is_repeated;
+        if waits {
+            self.parked.push((number, Read { is_repeated: true, ..read }));
+            self.suspects.push(read.location);
+        }
+        waits
+    }
+
     pub(super) fn is_idle(&self) -> bool {
         self.queued.is_empty() && self.under_way.is_empty()
     }
@@ -52,13 +74,13 @@ impl Log {
     /// Asks for a record to be read back while running, of this log or of another one of the replica: what a shard
     /// stored before it moved to this core lies there. The answer comes from [`Log::poll_read`].
     pub fn read(&mut self, location: RecordLocation) -> OperationId {
-        self.ask(Read { location, purpose: Purpose::Record })
+        self.ask(location, Purpose::Record)
     }
 
     /// The same for some blocks of a record. Whoever asks has checksums of them. The answer comes from
     /// [`Log::poll_blocks`].
     pub fn read_blocks(&mut self, location: RecordLocation) -> OperationId {
-        self.ask(Read { location, purpose: Purpose::Blocks })
+        self.ask(location, Purpose::Blocks)
     }
 
     /// The next answer to [`Log::read`].
@@ -72,12 +94,13 @@ impl Log {
     }
 
     pub(super) fn read_for_scrub(&mut self, location: RecordLocation) {
-        self.ask(Read { location, purpose: Purpose::Scrub });
+        self.ask(location, Purpose::Scrub);
     }
 
     /// Takes in the completion of a read, and gives any other one back.
     pub(super) fn handle_read(&mut self, completion: Completion) -> Option<Completion> {
-        let Some(Read { location, purpose }) = self.reads.under_way.remove(&completion.id.number) else {
+        let Some(read @ Read { location, purpose, .. }) = self.reads.under_way.remove(&completion.id.number)
+        else {
             return Some(completion);
         };
         let blocks: Result<Vec<Block>, ReadFault> = match completion.result {
@@ -93,17 +116,100 @@ impl Log {
                     check_record(&identity, offset, blocks)
                         .map_err(|fault| ReadFault::Record { location, fault })
                 };
-                self.reads.records.push_back((completion.id, blocks.and_then(check)));
+                let record = blocks.and_then(check);
+                if record.is_ok() || !self.reads.park(completion.id.number, read) {
+                    self.reads.records.push_back((completion.id, record));
+                }
             }
+            Purpose::Blocks if blocks.is_err() && self.reads.park(completion.id.number, read) => {}
             Purpose::Blocks => self.reads.blocks.push_back((completion.id, blocks)),
+            Purpose::Repair => self.reads.for_repair.push_back((completion.id, blocks.unwrap_or_default())),
             Purpose::Scrub => self.handle_scrubbed(location, blocks),
         }
         None
     }
 
-    fn ask(&mut self, read: Read) -> OperationId {
+    fn ask(&mut self, location: RecordLocation, purpose: Purpose) -> OperationId {
         let number: u64 = self.next_operation();
-        self.reads.queued.push_back((number, read));
+        self.reads.queued.push_back((number, Read { location, purpose, is_repeated: false }));
         self.id(number)
+    }
+}
+
+/// For whoever repairs records (E6).
+impl Log {
+    /// From now on a read that fails comes from [`Log::poll_suspect`], and waits for [`Log::resume`].
+    pub fn await_repairs(&mut self) {
+        self.reads.is_repaired = true;
+    }
+
+    /// As [`Log::read_blocks`], for blocks that have failed their reader's own check.
+    pub fn read_suspect(&mut self, location: RecordLocation) -> OperationId {
+        let (number, read) =
+            (self.next_operation(), Read { location, purpose: Purpose::Blocks, is_repeated: false });
+        if self.reads.park(number, read) { self.id(number) } else { self.read_blocks(location) }
+    }
+
+    /// Where a read has failed.
+    pub fn poll_suspect(&mut self) -> Option<RecordLocation> {
+        self.reads.suspects.pop()
+    }
+
+    /// Those reads get this copy of the record, or are tried once more.
+    pub fn resume(&mut self, location: RecordLocation, copy: Option<&ReadRecord>) {
+        let Reads { parked, queued, records, .. } = &mut self.reads;
+        for (number, read) in parked.extract_if(.., |(_, read)| read.location == location) {
+            match (copy, read.purpose) {
+                (Some(copy), Purpose::Record) => {
+                    records.push_back((OperationId { log: self.identity.log, number }, Ok(copy.clone())))
+                }
+                _ => queued.push_back((number, read)),
+            }
+        }
+    }
+
+    /// Reads blocks as they are. The answer comes from [`Log::poll_unchecked`].
+    pub fn read_unchecked(&mut self, location: RecordLocation) -> OperationId {
+        self.ask(location, Purpose::Repair)
+    }
+
+    /// The next such answer: no blocks, if the device has failed.
+    pub fn poll_unchecked(&mut self) -> Option<(OperationId, Vec<Block>)> {
+        self.reads.for_repair.pop_front()
+    }
+
+    /// Writes a durable record over its damaged self. These are the bytes that belong there, so a torn write harms
+    /// nothing (L4).
+    pub fn rewrite(&mut self, location: RecordLocation, record: BlockBuffer) {
+        let end = self.identity.start_of(location.segment) + location.offset + u64::from(location.bytes);
+        assert!(
+            location.log == self.identity.log && end <= self.durable_through,
+            "{location} is not durable here"
+        );
+        assert!(
+            !self.is_rewriting() && record.as_blocks_bytes().len() == location.bytes as usize,
+            "rewriting {location}"
+        );
+        self.reads.rewrite = Some((location, record));
+    }
+
+    /// Whether that is not durable yet.
+    #[must_use]
+    pub fn is_rewriting(&self) -> bool {
+        self.reads.rewrite.is_some() || self.reads.rewriting.is_some()
+    }
+
+    pub(super) fn form_rewrite(&mut self) -> Option<Operation> {
+        let (RecordLocation { segment, offset, .. }, record) = self.reads.rewrite.take()?;
+        (segment >= self.segments.first()).then_some(())?;
+        let number = self.next_operation();
+        self.reads.rewriting = Some(number);
+        Some(Operation::Write {
+            id: self.id(number),
+            segment,
+            offset,
+            buffers: [Arc::new(record)].into(),
+            flush: true,
+        })
     }
 }

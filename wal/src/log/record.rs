@@ -30,7 +30,7 @@ pub struct Durable {
 }
 
 /// A record that was read back and checked.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ReadRecord {
     /// Its header.
     pub header: RecordHeader,

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use assize_wire::Incarnation;
 
 use crate::contents::Contents;
-use crate::header::Mark;
+use crate::header::{Mark, RecordLocation};
 use crate::limits::GROUP_BYTES_MAX;
 use crate::operation::SegmentId;
 
@@ -97,6 +97,8 @@ pub struct LogStart {
     pub previous: Vec<(SegmentId, u32)>,
     /// The contents of the segments that have none in the log, ascending.
     pub unlisted: Vec<Contents>,
+    /// Where the contents of the others lie.
+    pub listed: Vec<(SegmentId, RecordLocation)>,
     /// Accepted-through as recovered.
     pub mark: Mark,
 }
@@ -113,6 +115,7 @@ impl LogStart {
             free: Vec::new(),
             previous: Vec::new(),
             unlisted: Vec::new(),
+            listed: Vec::new(),
             mark: Mark::default(),
         }
     }

@@ -199,6 +199,8 @@ pub struct RecoveredLog {
     pub previous: Vec<(SegmentId, u32)>,
     /// The contents of the segments that have none in the log, ascending. Only after [`skim_log`].
     pub unlisted: Vec<Contents>,
+    /// Where the contents of the others lie.
+    pub listed: Vec<(SegmentId, RecordLocation)>,
     /// Segments of which only the contents were read.
     pub segments_skipped: u64,
     /// Whole records read, or listed in those contents.
@@ -240,6 +242,7 @@ impl Recovered {
             free: found.free.clone(),
             previous: found.previous.clone(),
             unlisted: found.unlisted.clone(),
+            listed: found.listed.clone(),
             mark: self.mark,
         })
     }

@@ -121,6 +121,14 @@ impl LogScan {
             free: self.found.iter().copied().filter(|found| *found < self.first_segment).collect(),
             previous: self.previous(),
             unlisted: self.unlisted(),
+            listed: self
+                .records
+                .iter()
+                .filter_map(|record| match record.header.entry {
+                    Entry::Contents { segment } => Some((segment, record.location)),
+                    _ => None,
+                })
+                .collect(),
             segments_skipped: self.skipped.len() as u64,
             records: self.records.len() as u64,
             twins_damaged: self.twins_damaged,
@@ -142,6 +150,7 @@ impl LogScan {
             free: self.found.clone(),
             previous: Vec::new(),
             unlisted: Vec::new(),
+            listed: Vec::new(),
             ..self.summary()
         }
     }

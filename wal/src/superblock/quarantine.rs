@@ -83,6 +83,18 @@ impl Quarantine {
         self.kind == QuarantineKind::Rebuild
     }
 
+    /// The same, where it is the disk that is damaged. Older programs ignore the digest that says so.
+    #[must_use]
+    pub fn on_disk(self) -> Quarantine {
+        Quarantine { expected: ON_DISK, found: ON_DISK, ..self }
+    }
+
+    /// Whether it ends with a peer's checkpoint. A bad block needs no operator for that, and bad memory does (E9).
+    #[must_use]
+    pub fn ends_by_take_over(&self) -> bool {
+        self.is_rebuild() || self.kind == QuarantineKind::Damage && self.found == ON_DISK
+    }
+
     /// Whether the log is in question and not the machine: then the disk must stay as it is (N13).
     #[must_use]
     pub fn keeps_disk(&self) -> bool {
@@ -165,3 +177,5 @@ pub(super) const QUARANTINE_BYTES: usize = 80;
 
 /// In place of a shard.
 const NO_SHARD: u16 = u16::MAX;
+
+const ON_DISK: Hash = Hash([0xd1; 32]);

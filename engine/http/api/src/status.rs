@@ -60,6 +60,9 @@ pub struct Status {
     pub stream_time: String,
     /// Results found to differ that ought to be the same, of this replica or of another.
     pub divergences: u64,
+    /// What is amiss though it may be ready, in words: damaged records, overdue timers, or a copy under way.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub troubles: Vec<String>,
     /// Its checkpoints.
     pub checkpoints: Checkpoints,
     /// Why it is quarantined, in words.

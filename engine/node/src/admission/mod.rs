@@ -166,6 +166,11 @@ impl Usher {
         self.seats.iter().any(|seat| !seat.queue.is_empty())
     }
 
+    /// Whether a shard has told events `busy` for want of a place, and has placed none since.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.seats.iter().any(|seat| seat.queue.is_stuck())
+    }
+
     /// When the next of them are to be told `busy`.
     pub(crate) fn queue_due(&self) -> Option<u64> {
         self.seats.iter().filter_map(|seat| seat.queue.gives_up_at()).min()

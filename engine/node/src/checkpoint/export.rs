@@ -21,6 +21,8 @@ struct Export {
     range: RangeRead,
     /// The numbers of its places.
     reads: BTreeMap<OperationId, usize>,
+    /// Those that were read a second time.
+    repeated: Vec<usize>,
 }
 
 impl Exports {
@@ -29,15 +31,13 @@ impl Exports {
         if range.is_whole() {
             return Some(record_of(&range));
         }
-        // The peer asks again for what does not come soon; it is read once.
-        if self.0.iter().all(|export| export.asked != asked) {
-            let reads = range
-                .places()
-                .map(|place| log.read_blocks(location_of(log.identity(), place)))
-                .zip(0..)
-                .collect();
-            self.0.push(Export { asked, range, reads });
-        }
+
+        let reads = range
+            .places()
+            .map(|place| log.read_blocks(location_of(log.identity(), place)))
+            .zip(0..)
+            .collect();
+        self.0.push(Export { asked, range, reads, repeated: Vec::new() });
         None
     }
 
@@ -46,11 +46,18 @@ impl Exports {
         &mut self,
         id: OperationId,
         blocks: Option<Vec<Block>>,
+        log: &mut Log,
     ) -> Option<(Asked, Option<BlockBuffer>)> {
         let at: usize = self.0.iter().position(|export| export.reads.contains_key(&id))?;
-        let Export { range, reads, .. } = &mut self.0[at];
+        let Export { range, reads, repeated, .. } = &mut self.0[at];
         let is_sound: bool =
             blocks.is_some_and(|blocks| range.fill(reads[&id], blocks.as_bytes().to_vec()).is_ok());
+        let number = reads[&id];
+        if !is_sound && !repeated.contains(&number) {
+            repeated.push(number);
+            reads.insert(log.read_suspect(location_of(log.identity(), range.places().nth(number)?)), number);
+            return None;
+        }
         (!is_sound || range.is_whole()).then_some(())?;
         let Export { asked, range, .. } = self.0.swap_remove(at);
         Some((asked, is_sound.then(|| record_of(&range))))

@@ -1,8 +1,7 @@
-//! A peer's checkpoint on its way into this core's logs. One record of each shard's part is under way at a time.
+//! A peer's checkpoint on its way into this core's logs. Each shard asks for a window of records at once (E2).
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use core::ops::Range;
 
 use assize_wal::{Entry, Log, LogSpace};
 use assize_wire::peer::PartItem;
@@ -20,34 +19,65 @@ pub(super) struct Incoming {
     pub(super) from: ReplicaId,
     /// By seat.
     parts: Vec<IncomingPart>,
-    /// The peer does not have it any more.
+    /// The peer does not have it any more, or does not answer.
     pub(super) gone: bool,
 }
 
 #[derive(Debug, Default)]
 struct IncomingPart {
-    /// The record that is wanted next.
+    /// The record that is to be taken up next.
     next: u64,
-    /// When it was asked for.
-    asked_at: Option<u64>,
-    /// It has come and is not taken up yet.
-    came: Option<PartReceived>,
+    /// So many records behind it may be asked for. It grows by one with each record, so it doubles with each round trip.
+    window: u64,
+    asked_below: u64,
+    /// Since when nothing has come, and how often it has asked again since.
+    silent_since: Option<u64>,
+    repeats: u32,
+    /// Records that have come and are not taken up yet, and their bytes.
+    came: BTreeMap<u64, PartReceived>,
+    came_bytes: usize,
     complete: bool,
     /// While it searches for the end of what is here already.
     skipping: Option<Skipping>,
     /// Whether a record of keys has come.
     has_met_keys: bool,
+    /// Bytes done and in all, as the peer says.
+    progress: [u64; 2],
 }
 
-/// Which keys of a shard this replica has.
-pub(super) type KeysHeld<'a> = &'a dyn Fn(ShardId) -> Option<Range<u64>>;
+/// Tells a part which keys of its shard this replica has. The peer's first one has this number.
+pub(super) type KeysHeld<'a> = &'a dyn Fn(&mut Part, ShardId, u64);
 
 impl IncomingPart {
-    /// The wanted record is dealt with. The next one follows it, unless a search says otherwise.
+    /// Forgets its window, and goes where a search says.
+    fn skip(&mut self, skipping: Skipping) {
+        let IncomingPart { has_met_keys, progress, .. } = *self;
+        let (next, skipping) = (skipping.wanted(), Some(skipping).filter(|skipping| !skipping.is_over()));
+        *self = IncomingPart { next, skipping, has_met_keys, progress, ..IncomingPart::default() };
+    }
+
+    /// The next record is taken up.
     fn go_on(&mut self) {
-        self.next = self.skipping.map_or(self.next + 1, |skipping| skipping.wanted());
-        self.skipping = self.skipping.filter(|skipping| !skipping.is_over());
-        (self.came, self.asked_at) = (None, None);
+        let bytes = self.came.remove(&self.next).map_or(0, |came| came.bytes.as_blocks_bytes().len());
+        (self.next, self.came_bytes, self.silent_since) = (self.next + 1, self.came_bytes - bytes, None);
+        self.window = (self.window + 1).min(WINDOW_RECORDS).min((WINDOW_BYTES / bytes.max(1)) as u64);
+    }
+
+    /// When it asks again for all that has not come. Never while it waits for its own disk.
+    fn repeats_at(&self) -> Option<u64> {
+        let waits = !self.complete && !self.came.contains_key(&self.next);
+        waits.then(|| self.silent_since.map_or(0, |since| since + (PART_ASK_AGAIN_NS << self.repeats)))
+    }
+
+    fn poll_wanted(&mut self, now: u64) -> Option<u64> {
+        self.silent_since.get_or_insert(now);
+        if self.repeats_at().is_some_and(|at| now >= at) {
+            (self.asked_below, self.repeats, self.window) = (0, self.repeats + 1, self.window / 2);
+        }
+        let index = (self.asked_below.max(self.next)..=self.next + self.window)
+            .find(|index| !self.came.contains_key(index))?;
+        self.asked_below = index + 1;
+        (!self.complete).then_some(index)
     }
 }
 
@@ -57,49 +87,60 @@ impl Incoming {
         Incoming { from, parts, gone: false }
     }
 
-    /// The rest comes from another peer, which has cut its records otherwise: a part that is not complete begins anew.
+    /// The rest comes from another peer. That one has cut its entities otherwise, so only outcomes and keys stay (E3).
     pub(super) fn change_peer(&mut self, from: ReplicaId, parts: &mut [Part]) {
         (self.from, self.gone) = (from, false);
         for (incoming, part) in self.parts.iter_mut().zip(parts).filter(|(incoming, _)| !incoming.complete) {
             *incoming = IncomingPart::default();
-            *part = Part::default();
+            *part = core::mem::take(part).keys_alone();
         }
     }
 
     /// A record has come.
     pub(super) fn handle_part(&mut self, from: ReplicaId, seat: usize, received: PartReceived) {
-        let incoming = &mut self.parts[seat];
-        if from != self.from || received.index != incoming.next || incoming.complete {
+        let (incoming, index) = (&mut self.parts[seat], received.index);
+        let has_room =
+            index > incoming.next && incoming.skipping.is_none() && incoming.came_bytes < WINDOW_BYTES;
+        if from != self.from || incoming.complete || !(index == incoming.next || has_room) {
             return;
         }
-        if let Some(skipping) = &mut incoming.skipping {
+        (incoming.silent_since, incoming.repeats) = (None, 0);
+        if let Some(mut skipping) = incoming.skipping {
             skipping.handle_item(received.item);
-            incoming.go_on();
-        } else if received.item == PartItem::Gone {
-            self.gone = true;
-        } else {
-            incoming.came = Some(received);
+            incoming.skip(skipping);
+        } else if !incoming.came.contains_key(&index) {
+            incoming.came_bytes += received.bytes.as_blocks_bytes().len();
+            incoming.came.insert(index, received);
         }
+    }
+
+    pub(super) fn handle_progress(&mut self, from: ReplicaId, seat: usize, progress: [u64; 2]) {
+        if from == self.from && self.parts[seat].skipping.is_none() {
+            self.parts[seat].progress = progress;
+        }
+    }
+
+    /// Bytes that are done, and those in all.
+    pub(super) fn progress(&self) -> [u64; 2] {
+        [0, 1].map(|at| self.parts.iter().fold(0, |sum, part| part.progress[at].saturating_add(sum)))
     }
 
     /// What is to be asked for now: the seat, and the record's number.
     pub(super) fn poll_wanted(&mut self, now: u64) -> Option<(usize, u64)> {
-        let due = |part: &IncomingPart| {
-            let waits = part.came.is_none() && !part.complete;
-            waits && part.asked_at.is_none_or(|asked| now >= asked + PART_ASK_AGAIN_NS)
-        };
-        let at = self.parts.iter().position(due).filter(|_| !self.gone)?;
-        self.parts[at].asked_at = Some(now);
-        Some((at, self.parts[at].next))
+        self.gone |= self.parts.iter().any(|part| part.repeats > REPEATS_MAX);
+        self.parts
+            .iter_mut()
+            .enumerate()
+            .filter(|_| !self.gone)
+            .find_map(|(seat, part)| Some((seat, part.poll_wanted(now)?)))
     }
 
     /// When [`Incoming::poll_wanted`] has something to do.
     pub(super) fn next_due(&self) -> Option<u64> {
-        let waiting = self.parts.iter().filter(|part| part.came.is_none() && !part.complete && !self.gone);
-        waiting.map(|part| part.asked_at.map_or(0, |asked| asked + PART_ASK_AGAIN_NS)).min()
+        self.parts.iter().filter_map(IncomingPart::repeats_at).min().filter(|_| !self.gone)
     }
 
-    /// Takes up what has come, as far as there is space.
+    /// Takes up the next record of each part, as far as there is space. True if it took any.
     pub(super) fn take_up(
         &mut self,
         slot: Slot,
@@ -110,21 +151,28 @@ impl Incoming {
     ) -> Result<bool, PartFault> {
         let mut any = false;
         for ((incoming, part), shard) in self.parts.iter_mut().zip(parts).zip(shards) {
-            let Some(came) = &incoming.came else { continue };
+            let Some(came) = incoming.came.get(&incoming.next).filter(|_| !incoming.complete) else {
+                continue;
+            };
             let held: Option<Held> = match came.item {
+                PartItem::Gone => {
+                    self.gone = true;
+                    continue;
+                }
                 PartItem::Outcomes { first, .. } => {
                     known.around(shard, first, incoming.next == 0).map(|(_, through)| Held::Outcomes(through))
                 }
-                PartItem::Keys { .. } if !core::mem::replace(&mut incoming.has_met_keys, true) => {
-                    part.keys_held = keys_held(shard);
-                    part.keys_held.as_ref().map(|held| Held::Keys(held.end))
+                PartItem::Keys { first, .. } if !core::mem::replace(&mut incoming.has_met_keys, true) => {
+                    keys_held(part, shard, first);
+                    part.keys_end().map(Held::Keys)
                 }
                 _ => None,
             };
-            let held: Option<Held> = held.filter(|held| held.has(came.item));
-            incoming.skipping = held.map(|held| Skipping::after(incoming.next, held));
+            if let Some(held) = held.filter(|held| held.has(came.item)) {
+                incoming.skip(Skipping::after(incoming.next, held));
+                continue;
+            }
             let progress = match came.item {
-                _ if held.is_some() => Progress::Moved,
                 PartItem::Outcomes { .. } => known.take(shard, came, incoming.next == 0, outcomes)?,
                 item => part.receive(slot, shard, (item, &came.bytes), of_parts, keys)?,
             };
@@ -137,6 +185,13 @@ impl Incoming {
         Ok(any)
     }
 }
+
+/// At a round trip of 50 ms these allow 640 MB, or 20,000 records, a second.
+const WINDOW_BYTES: usize = 32 << 20;
+const WINDOW_RECORDS: u64 = 1024;
+
+/// Then the peer has been silent for 6.4 s.
+const REPEATS_MAX: u32 = 5;
 
 /// Which outcomes of peers are in this replica's logs, its own or since it started theirs, by shard: from the first to
 /// the last slot, all that the peers had. They are the same whoever sends them, so that a checkpoint that is taken over
@@ -196,6 +251,11 @@ impl OutcomesTaken {
             LogSpace::None => return Err(PartFault::Full(shard)),
             LogSpace::Unprepared => {
                 log.demand(bytes);
+                return Ok(Progress::Waits);
+            }
+            // A fast network must not fill the memory beside a slow disk.
+            LogSpace::Prepared if log.unwritten_bytes() >= WINDOW_BYTES as u64 / 2 => {
+                log.request_flush();
                 return Ok(Progress::Waits);
             }
             LogSpace::Prepared => {}
@@ -276,7 +336,10 @@ mod tests {
             while let Some((seat, index)) = incoming.poll_wanted(0) {
                 asked += 1;
                 incoming.handle_part(peer, seat, record(index));
-                let held = (&mut taken, &(|_| Some(0..5_000 - lacking)) as KeysHeld<'_>);
+                let held = (
+                    &mut taken,
+                    &(|part: &mut Part, _, _| part.keys_held = Some(0..5_000 - lacking)) as KeysHeld<'_>,
+                );
                 incoming
                     .take_up(Slot(5_000), [SHARD].into_iter(), &mut parts, held, logs.each_mut())
                     .unwrap();
@@ -323,5 +386,48 @@ mod tests {
         assert_eq!([stores(true, &[30, 31]), stores(false, &[40])], [true, true]);
         assert_eq!([stores(true, &[20]), stores(false, &[30, 40])], [true, true]);
         assert!(!stores(true, &[20, 30]));
+    }
+
+    /// One round trip, with a peer whose records have so many keys each.
+    fn round_trip(incoming: &mut Incoming, parts: &mut [Part], logs: &mut [Log; 3], together: u64) {
+        let asked: Vec<(usize, u64)> = core::iter::from_fn(|| incoming.poll_wanted(0)).collect();
+        for (seat, index) in asked.into_iter().rev() {
+            let bytes = assize_wal::salvage::copy(&[0; SAVED_KEY_BYTES].repeat(together as usize));
+            let item = PartItem::Keys { first: index * together, next: (index + 1) * together };
+            incoming.handle_part(incoming.from, seat, PartReceived { slot: Slot(1), index, item, bytes });
+        }
+        let taken = &mut OutcomesTaken::default();
+        while incoming
+            .take_up(Slot(1), [SHARD].into_iter(), parts, (taken, &|_, _, _| {}), logs.each_mut())
+            .unwrap()
+        {
+            while let Some(operation) = logs[2].poll_operation() {
+                logs[2]
+                    .handle_completion(Completion { id: operation.id(), result: Ok(Done::Complete) })
+                    .unwrap();
+            }
+        }
+    }
+
+    #[test]
+    fn e2_e3_a_copy_doubles_with_each_round_trip_and_another_peer_goes_on_where_it_was() {
+        let (mut incoming, mut parts, mut logs) =
+            (Incoming::new(ReplicaId(1), 1), [Part::default()], [log(), log(), log()]);
+        (0..8).for_each(|_| round_trip(&mut incoming, &mut parts, &mut logs, 2));
+        assert_eq!(parts[0].keys_end(), Some(2 * 255));
+        incoming.change_peer(ReplicaId(2), &mut parts);
+        while logs[2].last_sequence().0 == 255 {
+            round_trip(&mut incoming, &mut parts, &mut logs, 3);
+        }
+        assert_eq!(parts[0].keys_end(), Some(3 * 170), "one record is written twice");
+    }
+
+    #[test]
+    fn e1_a_silent_peer_is_asked_again_and_then_given_up() {
+        let (mut incoming, mut asked_ms) = (Incoming::new(ReplicaId(1), 1), Vec::new());
+        while let Some(now) = incoming.next_due() {
+            asked_ms.extend(core::iter::from_fn(|| incoming.poll_wanted(now)).map(|_| now / 1_000_000));
+        }
+        assert_eq!((incoming.gone, &asked_ms[..]), (true, &[0, 200, 400, 800, 1600, 3200, 6400][..]));
     }
 }

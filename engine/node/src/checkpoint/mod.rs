@@ -61,6 +61,8 @@ pub(crate) struct Checkpoints {
     taking: Option<Taking>,
     /// Outcomes that were taken up from peers by this start.
     outcomes_taken: OutcomesTaken,
+    /// The take-over is the first of this start, so it may go on with keys that an earlier start received.
+    may_resume: bool,
     /// The own one, after this slot, instead of which a peer's was taken over: the shards are not at its end yet.
     given_up: Option<Slot>,
     /// The active one, for peers.
@@ -155,6 +157,7 @@ impl Checkpoints {
             taking: None,
             outcomes_taken: OutcomesTaken::default(),
             given_up: None,
+            may_resume: false,
             offered,
             reported: None,
             sending: Sending::default(),
@@ -219,7 +222,13 @@ impl Checkpoints {
         storage.outcomes.ends().for_each(|(shard, through)| self.outcomes_taken.know(shard, through));
         // What comes from the peer lies beside what was written here.
         self.keys_ahead.spoil();
-        let parts = (0..shards).map(|_| Part::default()).collect();
+        let is_sound = |before: &Taking| before.failed.as_ref().is_none_or(|failed| failed.no_space);
+        let before = self.taking.take().filter(|before| before.incoming.is_some());
+        self.may_resume = before.is_none();
+        let parts = match before.filter(|before| before.slot <= slot && is_sound(before)) {
+            Some(before) => before.parts.into_iter().map(Part::keys_alone).collect(),
+            None => (0..shards).map(|_| Part::default()).collect(),
+        };
         self.taking = Some(Taking::new(slot, time, parts, Some(Incoming::new(from, shards))));
     }
 
@@ -249,7 +258,7 @@ impl Checkpoints {
             }
         }
         while let Some((id, blocks)) = parts.poll_blocks() {
-            sending.handle_blocks(id, blocks.ok());
+            sending.handle_blocks(id, blocks.ok(), parts);
         }
         for log in [parts, keys] {
             while let Some((id, read)) = log.poll_read() {

@@ -122,6 +122,23 @@ impl Part {
         self.records.into_iter().filter(|written| matches!(written.record, PartRecord::Keys { .. }))
     }
 
+    /// What stays of a peer's part that comes no further (E3). Its last record may reach above the checkpoint, where
+    /// nobody has compared the keys.
+    pub(super) fn keys_alone(self) -> Part {
+        let keys_held = self.keys_held.clone();
+        let mut keys: Vec<Written> = self.into_keys().collect();
+        keys.pop();
+        Part { keys_held, ..Part::after(keys) }
+    }
+
+    /// The number behind the last key of a peer's part that is here.
+    pub(super) fn keys_end(&self) -> Option<u64> {
+        match self.records.last().map(|written| written.record) {
+            Some(PartRecord::Keys { next, .. }) => Some(next),
+            _ => self.keys_held.as_ref().map(|held| held.end),
+        }
+    }
+
     /// Where the first of them lies.
     pub(super) fn first_keys(&self) -> Option<RecordLocation> {
         self.records.first().filter(|written| matches!(written.record, PartRecord::Keys { .. }))?.location
@@ -317,10 +334,17 @@ impl Part {
                 log.demand(bytes);
                 return Ok(Progress::Waits);
             }
-            LogSpace::Prepared if self.unflushed_bytes >= UNFLUSHED_BYTES_MAX => return Ok(Progress::Waits),
+            LogSpace::Prepared if self.unflushed_bytes >= 4 * UNFLUSHED_BYTES_MAX => {
+                keys.request_flush();
+                return Ok(Progress::Waits);
+            }
             LogSpace::Prepared => {}
         }
-        let sequence = match log.append(entry, buffer.clone()) {
+        let appended = match entry {
+            Entry::Keys { .. } => log.append_packed(entry, payload),
+            _ => log.append(entry, buffer.clone()),
+        };
+        let sequence = match appended {
             Ok(sequence) => sequence,
             Err(LogFull { entry, .. }) => panic!("no space for {entry:?}, which was looked for before"),
         };
@@ -331,9 +355,12 @@ impl Part {
         Ok(Progress::Moved)
     }
 
+    /// A peer sends them in order, behind the keys.
     fn entity_records(&self) -> u64 {
-        let records = self.records.iter();
-        records.filter(|written| matches!(written.record, PartRecord::Entities { .. })).count() as u64
+        match self.records.last().map(|written| written.record) {
+            Some(PartRecord::Entities { number }) => number + 1,
+            _ => 0,
+        }
     }
 
     /// Whether the keys that are held and those that came are all that this head needs.

@@ -5,16 +5,17 @@
 //! nothing more for a while: else a transfer that takes longer than the time between two checkpoints would never end.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
 use assize_shards::{Shard, Snapshot};
 use assize_wal::recovery::{KeysRecord, RecoveredCheckpoint, cover_keys};
 use assize_wal::{
-    BlockBuffer, Log, OperationId, OutcomeIndex, ReadFault, ReadRecord, RecordLocation, SegmentId,
+    BLOCK_BYTES, BlockBuffer, Log, OperationId, OutcomeIndex, ReadFault, ReadRecord, RecordLocation,
+    SegmentId,
 };
 use assize_wire::checkpoint::PartHead;
-use assize_wire::peer::PartItem;
+use assize_wire::peer::{PartItem, ShardNews};
 use assize_wire::{LogId, ReplicaId, ShardId, Slot, StreamTime};
 
 use super::export::Exports;
@@ -59,7 +60,12 @@ pub(super) struct Sending {
     /// Records that are being read for a peer.
     reading: BTreeMap<OperationId, Asked>,
     exports: Exports,
-    ready: Vec<(Asked, PartItem, Option<BlockBuffer>)>,
+    ready: VecDeque<(Asked, PartItem, Option<BlockBuffer>)>,
+    /// What is asked for and not sent, with its bytes once it is being read. A peer asks again for what does not come soon.
+    open: BTreeMap<Asked, u64>,
+    open_bytes: u64,
+    /// Those that are not being read yet.
+    queue: VecDeque<Asked>,
 }
 
 /// A part that is being sent to a peer.
@@ -72,6 +78,9 @@ struct SendingTo {
     runs: Option<Snapshot>,
     /// The first segment of each log in which one of them lies.
     first_segments: BTreeMap<LogId, SegmentId>,
+    /// Bytes before every [`TOLD_EVERY`]th item, and those of all.
+    bytes_before: Vec<u64>,
+    total: u64,
     /// When it was last asked for.
     asked_at: u64,
 }
@@ -85,13 +94,29 @@ enum Source {
 }
 
 /// A record that a peer asked for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Asked {
     pub(crate) peer: ReplicaId,
     pub(crate) shard: ShardId,
     pub(crate) slot: Slot,
     pub(crate) index: u64,
 }
+
+impl Source {
+    fn bytes(&self) -> u64 {
+        match self {
+            Source::Log(location) => location.bytes.into(),
+            Source::Range(_) => u64::from(assize_shards::Grain::USUAL.range_pages) * BLOCK_BYTES as u64,
+            Source::Head(_) => 0,
+        }
+    }
+}
+
+/// Bytes that are read for peers and not sent.
+const OPEN_BYTES_MAX: u64 = 4 << 20;
+/// More than the windows of all peers' shards.
+const QUEUED_MAX: usize = 1 << 18;
+const TOLD_EVERY: usize = 32;
 
 impl Offered {
     /// What a start found.
@@ -129,15 +154,14 @@ impl Offered {
         self.slot
     }
 
-    /// The head of a shard's part.
-    pub(super) fn head(&self, shard: ShardId) -> Option<&PartHead> {
-        self.parts.iter().map(|part| &part.head).find(|head| head.shard == shard)
+    pub(super) fn part(&self, shard: ShardId) -> Option<&OfferedPart> {
+        self.parts.iter().find(|part| part.head.shard == shard)
     }
 
     /// The records of a shard's part in the order in which they are sent, and first the outcomes that a duplicate may
     /// ask for (W2): those younger than the TTL.
     fn items(&self, shard: ShardId, keys: &[KeysRecord], ttl_ns: u64) -> Option<Vec<(PartItem, Source)>> {
-        let part = self.parts.iter().find(|part| part.head.shard == shard)?;
+        let part = self.part(shard)?;
         let oldest = StreamTime(self.time.0.saturating_sub(ttl_ns));
         let young =
             part.outcomes.of_shard(shard).filter(|chunk| chunk.time > oldest && chunk.first <= self.slot);
@@ -180,8 +204,7 @@ impl Sending {
             && let Some(items) = offered.items(shard, keys, ttl_ns)
         {
             self.to.retain(|to| (to.peer, to.shard) != (peer, shard));
-            let runs =
-                offered.parts.iter().find(|part| part.head.shard == shard).and_then(|part| part.runs.clone());
+            let runs = offered.part(shard).and_then(|part| part.runs.clone());
             let mut first_segments: BTreeMap<LogId, SegmentId> = BTreeMap::new();
             for (_, source) in &items {
                 if let Source::Log(RecordLocation { log, segment, .. }) = *source {
@@ -189,27 +212,44 @@ impl Sending {
                     *first = segment.min(*first);
                 }
             }
-            self.to.push(SendingTo { peer, shard, slot, items, runs, first_segments, asked_at: now });
+            let (mut bytes_before, mut total) = (Vec::new(), 0);
+            for some in items.chunks(TOLD_EVERY) {
+                bytes_before.push(total);
+                total += some.iter().map(|(_, source)| source.bytes()).sum::<u64>();
+            }
+            self.to.push(SendingTo {
+                peer,
+                shard,
+                slot,
+                items,
+                bytes_before,
+                total,
+                runs,
+                first_segments,
+                asked_at: now,
+            });
         }
         let to = self.to.iter_mut().find(|to| known(to));
         let item = to.and_then(|to| {
             to.asked_at = now;
             usize::try_from(index).ok().and_then(|at| to.items.get(at)).cloned()
         });
+        let bytes = item.as_ref().map_or(0, |(_, source)| source.bytes());
+        self.open_bytes += bytes;
+        self.open.insert(asked, bytes);
         match item {
-            None => self.ready.push((asked, PartItem::Gone, None)),
+            None => self.ready.push_back((asked, PartItem::Gone, None)),
             Some((item, Source::Head(head))) => {
                 let mut buffer = BlockBuffer::for_record(0);
                 buffer.extend_from_slice(&head.encode());
-                self.ready.push((asked, item, Some(buffer)));
+                self.ready.push_back((asked, item, Some(buffer)));
             }
             Some((item, Source::Range(hashes))) => {
                 let runs = self.to.iter().find(|to| known(to)).and_then(|to| to.runs.as_ref());
                 let record = self.exports.begin(asked, runs.expect("ranges are of runs").read(hashes), log);
                 self.ready.extend(record.map(|record| (asked, item, Some(record))));
             }
-            // The peer asks again for what does not come soon; it is read once.
-            Some(_) if self.reading.values().any(|reading| *reading == asked) => {}
+
             Some((_, Source::Log(location))) => {
                 self.reading.insert(log.read(location), asked);
             }
@@ -224,8 +264,13 @@ impl Sending {
     }
 
     /// Takes in blocks of runs, which only peers want of this log.
-    pub(super) fn handle_blocks(&mut self, id: OperationId, blocks: Option<Vec<assize_wal::Block>>) {
-        if let Some((asked, record)) = self.exports.handle_blocks(id, blocks) {
+    pub(super) fn handle_blocks(
+        &mut self,
+        id: OperationId,
+        blocks: Option<Vec<assize_wal::Block>>,
+        log: &mut Log,
+    ) {
+        if let Some((asked, record)) = self.exports.handle_blocks(id, blocks, log) {
             self.answer(asked, record);
         }
     }
@@ -242,14 +287,45 @@ impl Sending {
         let item = to.and_then(|to| to.items.get(index as usize));
         // Its segment may have been given up, where it is another core's that does not know who reads there.
         match (read, item) {
-            (Some(record), Some((item, _))) => self.ready.push((asked, *item, Some(record))),
-            _ => self.ready.push((asked, PartItem::Gone, None)),
+            (Some(record), Some((item, _))) => self.ready.push_back((asked, *item, Some(record))),
+            _ => self.ready.push_back((asked, PartItem::Gone, None)),
         }
     }
 
+    pub(super) fn enqueue(&mut self, asked: Asked) {
+        if self.queue.len() < QUEUED_MAX && !self.open.contains_key(&asked) {
+            self.open.insert(asked, 0);
+            self.queue.push_back(asked);
+        }
+    }
+
+    /// The next question for [`Sending::handle_wanted`], while the answers take little memory (E13).
+    pub(super) fn dequeue(&mut self) -> Option<Asked> {
+        self.queue.pop_front_if(|_| self.open_bytes < OPEN_BYTES_MAX)
+    }
+
+    pub(super) fn has_ready(&self) -> bool {
+        !self.ready.is_empty()
+    }
+
     /// The next record for a peer; none if it is not here any more.
-    pub(super) fn poll_ready(&mut self) -> Option<(Asked, PartItem, Option<BlockBuffer>)> {
-        self.ready.pop()
+    pub(super) fn poll_ready(
+        &mut self,
+        mut has_room: impl FnMut(&Asked) -> bool,
+    ) -> Option<(Asked, PartItem, Option<BlockBuffer>)> {
+        let ready = self.ready.pop_front_if(|(asked, ..)| has_room(asked))?;
+        self.open_bytes -= self.open.remove(&ready.0).unwrap_or(0);
+        Some(ready)
+    }
+
+    /// With some of its records a peer hears how far it is.
+    pub(super) fn progress(&self, Asked { peer, shard, slot, index }: Asked) -> Option<ShardNews> {
+        let to = self.to.iter().find(|to| (to.peer, to.shard, to.slot) == (peer, shard, slot))?;
+        let done = to
+            .bytes_before
+            .get(index as usize / TOLD_EVERY)
+            .filter(|_| (index as usize).is_multiple_of(TOLD_EVERY))?;
+        Some(ShardNews::Sent { done: *done, total: to.total })
     }
 
     /// The first segment of a log that somebody is being sent from.
@@ -348,17 +424,17 @@ mod tests {
         let asked = |slot, index| Asked { peer: ReplicaId(1), shard: SHARD, slot: Slot(slot), index };
         sending.handle_wanted(asked(4, 0), &offered(4, 3), &[], 100, &mut log, 10);
         assert_eq!(sending.first_of(PARTS), Some(SegmentId(3)));
-        assert!(sending.poll_ready().is_none(), "it is read first");
+        assert!(sending.poll_ready(|_| true).is_none(), "it is read first");
         // Slot 8's is active now.
         sending.handle_wanted(asked(4, 1), &offered(8, 5), &[], 100, &mut log, 20);
-        let (_, item, buffer) = sending.poll_ready().expect("the head needs no reading");
+        let (_, item, buffer) = sending.poll_ready(|_| true).expect("the head needs no reading");
         assert_eq!((item, buffer.is_some()), (PartItem::Head { records: 1 }, true));
         sending.handle_time(19 + SENDING_IDLE_NS);
         assert_eq!(sending.first_of(PARTS), Some(SegmentId(3)));
         sending.handle_time(20 + SENDING_IDLE_NS);
         assert_eq!(sending.first_of(PARTS), None);
         sending.handle_wanted(asked(4, 1), &offered(8, 5), &[], 100, &mut log, 30 + SENDING_IDLE_NS);
-        assert_eq!(sending.poll_ready().map(|(_, item, _)| item), Some(PartItem::Gone));
+        assert_eq!(sending.poll_ready(|_| true).map(|(_, item, _)| item), Some(PartItem::Gone));
     }
 
     #[test]

@@ -6,15 +6,17 @@
 //! checkpoint, and nothing else has to. What this replica promised and accepted is in its logs as before (R3).
 
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 use core::ops::Range;
 
-use assize_shards::Shard;
-use assize_wal::recovery::KeysRecord;
-use assize_wal::{BlockBuffer, Log, OutcomeIndex};
+use assize_shards::{PartRecord, Shard, Snapshot};
+use assize_wal::recovery::{KeysRecord, cover_keys};
+use assize_wal::{BlockBuffer, Log, OutcomeIndex, RecordLocation, RecordSequence};
 use assize_wire::peer::{PartItem, ShardMessage};
 use assize_wire::{ReplicaId, ShardId, Slot, StreamTime};
 
-use super::part::Part;
+use super::incoming::Incoming;
+use super::part::{Part, Progress, Written};
 use super::send::{Asked, Offered, OfferedPart};
 use super::{Checkpoints, Taking};
 use crate::federation::PartReceived;
@@ -49,20 +51,62 @@ impl Checkpoints {
     }
 
     /// A peer asks for a record of this replica's checkpoint.
-    pub(crate) fn give_part(&mut self, asked: Asked, parts: &mut Log, at: &Standing) {
-        if at.quarantine.is_some() {
-            // What lies here is worth nothing to anybody (C5).
-            self.offered = Offered::default();
-        }
-        let ttl_ns = at.lifetimes.at(self.offered.time);
-        let keys: &[KeysRecord] = self.known_keys.make_contiguous();
-        self.sending.handle_wanted(asked, &self.offered, keys, ttl_ns, parts, at.now.monotonic_ns);
+    pub(crate) fn give_part(&mut self, asked: Asked) {
+        self.sending.enqueue(asked);
     }
 
-    /// The next record that was read for a peer. What does not go out is asked for again.
-    pub(crate) fn poll_part(&mut self, at: &Standing) -> Option<(Asked, PartItem, Option<BlockBuffer>)> {
+    /// The record that has a key, for a peer that repairs its own.
+    pub(crate) fn record_of_key(&self, shard: ShardId, number: u64) -> Option<RecordLocation> {
+        let has_it = |keys: &&KeysRecord| keys.shard == shard && (keys.first..keys.next).contains(&number);
+        self.known_keys.iter().rfind(has_it).map(|keys| keys.location)
+    }
+
+    /// Whether all keys below this number had expired at the active checkpoint.
+    pub(crate) fn have_expired(&self, shard: ShardId, next: u64) -> bool {
+        self.live.iter().any(|(of, live)| *of == shard && next <= *live)
+    }
+
+    /// The runs of the active checkpoint.
+    pub(crate) fn runs(&self, shard: ShardId) -> Option<&Snapshot> {
+        self.offered.part(shard)?.runs.as_ref()
+    }
+
+    /// A peer says how many bytes of its part are sent, and how many there are.
+    pub(crate) fn handle_progress(&mut self, from: ReplicaId, seat: usize, progress: [u64; 2]) {
+        self.taking
+            .iter_mut()
+            .flat_map(|taking| &mut taking.incoming)
+            .for_each(|it| it.handle_progress(from, seat, progress));
+    }
+
+    /// The same of all shards of this core.
+    pub(crate) fn progress(&self) -> [u64; 2] {
+        self.taking.as_ref().and_then(|taking| taking.incoming.as_ref()).map_or([0; 2], Incoming::progress)
+    }
+
+    /// Reads what peers have asked for. Returns the next record for whose peer `has_room`.
+    pub(crate) fn poll_part(
+        &mut self,
+        parts: &mut Log,
+        has_room: impl FnMut(&Asked) -> bool,
+        at: &Standing,
+        out: &mut Outbox,
+    ) -> Option<(Asked, PartItem, Option<BlockBuffer>)> {
+        while let Some(asked) = self.sending.dequeue() {
+            if at.quarantine.is_some() {
+                // What lies here is worth nothing to anybody (C5).
+                self.offered = Offered::default();
+            }
+            let ttl_ns = at.lifetimes.at(self.offered.time);
+            let keys: &[KeysRecord] = self.known_keys.make_contiguous();
+            self.sending.handle_wanted(asked, &self.offered, keys, ttl_ns, parts, at.now.monotonic_ns);
+        }
         self.sending.handle_time(at.now.monotonic_ns);
-        self.sending.poll_ready()
+        let (asked, item, buffer) = self.sending.poll_ready(has_room)?;
+        if let Some(news) = self.sending.progress(asked) {
+            out.say_shard(To::One(asked.peer), asked.shard, ShardMessage::News(news));
+        }
+        Some((asked, item, buffer))
     }
 
     /// The control core says whose checkpoint is to be taken over: anew, or the rest of it of another peer.
@@ -93,21 +137,11 @@ impl Checkpoints {
     }
 
     /// A record of a peer's checkpoint, of the shard of this index.
-    pub(crate) fn take_part(
-        &mut self,
-        from: ReplicaId,
-        seat: usize,
-        received: PartReceived,
-        at: &Standing,
-        out: &mut Outbox,
-    ) {
-        let Some(Taking { slot, incoming: Some(incoming), .. }) = &mut self.taking else { return };
-        if *slot != received.slot {
-            return;
-        }
-        incoming.handle_part(from, seat, received);
-        if incoming.gone {
-            out.send_control(at, ToControl::PartGone { from, slot: *slot });
+    pub(crate) fn take_part(&mut self, from: ReplicaId, seat: usize, received: PartReceived) {
+        if let Some(Taking { slot, incoming: Some(incoming), .. }) = &mut self.taking
+            && *slot == received.slot
+        {
+            incoming.handle_part(from, seat, received);
         }
     }
 
@@ -119,21 +153,30 @@ impl Checkpoints {
         at: &Standing,
         out: &mut Outbox,
     ) -> bool {
-        let Checkpoints { taking, outcomes_taken, offered, known_keys, .. } = self;
+        let Checkpoints { taking, outcomes_taken, offered, known_keys, may_resume, .. } = self;
         let Some(taking) = taking.as_mut().filter(|taking| taking.incoming.is_some()) else { return false };
         let (slot, Some(incoming)) = (taking.slot, &mut taking.incoming) else { return false };
         if taking.reported {
             return true;
         }
         let Storage { outcomes, parts: of_parts, keys, .. } = storage;
-        let logs = [&mut outcomes.log, &mut *of_parts, &mut *keys];
-        let ids = shards.iter().map(Shard::id);
-        let trusts_own: bool = at.quarantine.is_none() && offered.slot() < slot;
-        let keys_held = |shard| trusts_own.then(|| keys_held(offered, known_keys, shard)).flatten();
-        let mut taken =
-            incoming.take_up(slot, ids, &mut taking.parts, (outcomes_taken, &keys_held), logs).map(drop);
-        for part in &mut taking.parts {
-            taken = taken.and_then(|()| part.read_back(false, of_parts, keys).map(drop));
+        let (trusts_own, was_gone) = (at.quarantine.is_none() && offered.slot() < slot, incoming.gone);
+        let keys_held = |part: &mut Part, shard, first| match part.keys_end() {
+            // A replica that has executed nothing has all its keys from peers.
+            None if trusts_own && *may_resume && at.chosen == Slot::ZERO => {
+                *part = keys_received(known_keys, shard, first)
+            }
+            None if trusts_own => part.keys_held = keys_held(offered, known_keys, shard),
+            _ => {}
+        };
+        let mut taken = Ok(true);
+        while let Ok(true) = taken {
+            let (ids, logs) = (shards.iter().map(Shard::id), [&mut outcomes.log, &mut *of_parts, &mut *keys]);
+            taken = incoming.take_up(slot, ids, &mut taking.parts, (outcomes_taken, &keys_held), logs);
+            for part in &mut taking.parts {
+                taken = taken
+                    .and_then(|any| Ok(any | (part.read_back(false, of_parts, keys)? == Progress::Moved)));
+            }
         }
         if let Err(fault) = taken {
             taking.failed.get_or_insert(fault.failure(true));
@@ -141,6 +184,9 @@ impl Checkpoints {
         let (to, failed) = (To::One(incoming.from), taking.failed.is_some());
         while let Some((seat, index)) = incoming.poll_wanted(at.now.monotonic_ns).filter(|_| !failed) {
             out.say_shard(to, shards[seat].id(), ShardMessage::PartWanted { slot, index });
+        }
+        if incoming.gone && !was_gone {
+            out.send_control(at, ToControl::PartGone { from: incoming.from, slot });
         }
         let complete = taking.parts.iter().all(Part::is_over);
         if complete && !taking.outcomes_asked {
@@ -161,6 +207,11 @@ impl Checkpoints {
         let reads = taking.parts.iter().any(Part::is_read_due).then_some(at.now.monotonic_ns);
         reads.or(incoming.next_due())
     }
+
+    /// When a record that waits for room on its link is tried again.
+    pub(crate) fn sending_due(&self, at: &Standing) -> Option<u64> {
+        self.sending.has_ready().then_some(at.now.monotonic_ns + 1_000_000)
+    }
 }
 
 /// The keys of a shard in this replica's own checkpoint. A later one digests none of them, so no peer need send them
@@ -169,7 +220,22 @@ impl Checkpoints {
 /// None if a record reaches across their end. An earlier take-over that failed may have left it, and a start would
 /// prefer its keys to those that come now.
 fn keys_held(own: &Offered, known: &VecDeque<KeysRecord>, shard: ShardId) -> Option<Range<u64>> {
-    let held: Range<u64> = own.head(shard).map(|head| head.keys_from..head.keys_next)?;
+    let held: Range<u64> = own.part(shard).map(|part| part.head.keys_from..part.head.keys_next)?;
     let crosses = |keys: &KeysRecord| keys.shard == shard && keys.first < held.end && held.end < keys.next;
     (!known.iter().any(crosses)).then_some(held)
+}
+
+/// A part with the keys from this number on that an earlier start received (E3). They are read back like all others.
+fn keys_received(known: &VecDeque<KeysRecord>, shard: ShardId, from: u64) -> Part {
+    let known: Vec<KeysRecord> = known.iter().copied().collect();
+    let covering =
+        cover_keys(&known, shard, from, u64::MAX).or_else(|end| cover_keys(&known, shard, from, end));
+    let written =
+        covering.unwrap_or_default().into_iter().map(|KeysRecord { first, next, location, .. }| Written {
+            record: PartRecord::Keys { first, next },
+            sequence: RecordSequence::default(),
+            bytes: location.bytes as usize,
+            location: Some(location),
+        });
+    Part::after(written.collect()).keys_alone()
 }

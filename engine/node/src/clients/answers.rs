@@ -11,7 +11,7 @@ use assize_wire::transaction::Summary;
 use assize_wire::{Position, ShardId};
 
 use super::Clients;
-use crate::admission::Run;
+use crate::admission::{Run, Turned, write_turned};
 use crate::messages::{ConnectionId, ConnectionRef, CoreMessage};
 use crate::outbox::Outbox;
 use crate::standing::Standing;
@@ -155,6 +155,18 @@ impl Unfilled {
     pub(crate) fn contradiction(&self, response: &[u8]) -> Option<(Position, [u64; 2])> {
         let checks = [self.check, FirstResponse::check_of(response)];
         (self.check != 0 && checks[0] != checks[1]).then_some((self.answer.position, checks))
+    }
+
+    /// No replica has the first response. `busy` claims nothing about the key, and a peer may come back with a copy.
+    pub(crate) fn refuse(self, at: &Standing, out: &mut Outbox) {
+        let Unfilled { connection, request, answer, summary, .. } = self;
+        let answered: u32 = 1 + summary.map_or(0, |summary| u32::from(summary.count));
+        let turned: Vec<Turned> = (answer.index..answer.index + answered)
+            .map(|index| Turned { index, status: Status::Busy, reason: 0 })
+            .collect();
+        let mut bytes = Vec::new();
+        write_turned(&mut bytes, request, &turned, at.stream_time);
+        out.send(connection.core, CoreMessage::Frames { connection, answered, bytes });
     }
 
     /// Sends the answer with what was read from the outcome stream: its response, or its members' outcomes.

@@ -118,6 +118,11 @@ impl Clients {
         self.turns.end();
     }
 
+    /// See [`Turns::throttle`].
+    pub(crate) fn throttle(&mut self, halvings: u32, now: u64) {
+        self.turns.throttle(halvings, now);
+    }
+
     /// A connection that may bring more events. `refused`: none are admitted, and each is to hear that.
     pub(crate) fn next_turn(&mut self, refused: bool) -> Option<ConnectionId> {
         loop {
@@ -164,6 +169,7 @@ impl Clients {
     /// Closes connections that stand still, now and then.
     pub(crate) fn handle_time(&mut self, at: &Standing) {
         let now = at.now.monotonic_ns;
+        self.turns.handle_time(now);
         if now >= self.stalled_checked + STALLED_CHECK_NS {
             self.stalled_checked = now;
             self.connections.close_stalled(now);
@@ -172,7 +178,9 @@ impl Clients {
 
     /// When [`Clients::handle_time`] has something to do.
     pub(crate) fn next_due(&self) -> Option<u64> {
-        (self.connections.len() > 0).then_some(self.stalled_checked + STALLED_CHECK_NS)
+        self.turns
+            .next_due()
+            .or((self.connections.len() > 0).then_some(self.stalled_checked + STALLED_CHECK_NS))
     }
 
     /// How many are connected.

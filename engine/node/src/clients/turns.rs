@@ -30,6 +30,17 @@ pub(crate) struct Turns {
     bounds: (u32, u32),
     /// How many were given.
     count: u64,
+    bucket: Option<Bucket>,
+}
+
+/// A token bucket, while clients are slowed down for a peer (E5).
+#[derive(Debug)]
+struct Bucket {
+    /// Events a second before that began, and now.
+    full_rate: u32,
+    rate: u32,
+    tokens: u32,
+    filled_at: u64,
 }
 
 impl Turns {
@@ -45,6 +56,7 @@ impl Turns {
             published: Pace::default(),
             bounds: (least, most.max(least)),
             count: 0,
+            bucket: None,
         }
     }
 
@@ -53,6 +65,36 @@ impl Turns {
     fn limit(&self) -> u32 {
         let best = self.answered.best().max(self.published.best());
         best.clamp(self.bounds.0, self.bounds.1)
+    }
+
+    /// The rate that clients had is halved so often.
+    pub(crate) fn throttle(&mut self, halvings: u32, now: u64) {
+        let full_rate = self
+            .bucket
+            .take()
+            .map_or(self.answered.best().max(self.published.best()), |bucket| bucket.full_rate);
+        self.bucket = (halvings > 0).then(|| Bucket {
+            full_rate,
+            rate: (full_rate >> halvings).max(100),
+            tokens: 0,
+            filled_at: now,
+        });
+    }
+
+    pub(crate) fn handle_time(&mut self, now: u64) {
+        if let Some(bucket) = self.bucket.as_mut().filter(|bucket| now >= bucket.filled_at + REFILL_NS) {
+            let new = u64::from(bucket.rate) * (now - bucket.filled_at).min(10 * REFILL_NS) / 1_000_000_000;
+            (bucket.tokens, bucket.filled_at) = ((bucket.tokens + new as u32).min(bucket.rate / 10), now);
+        }
+    }
+
+    /// When those who wait get more tokens.
+    pub(crate) fn next_due(&self) -> Option<u64> {
+        self.bucket.as_ref().filter(|_| !self.ring.is_empty()).map(|bucket| bucket.filled_at + REFILL_NS)
+    }
+
+    fn tokens(&self) -> u32 {
+        self.bucket.as_ref().map_or(u32::MAX, |bucket| bucket.tokens)
     }
 
     pub(crate) fn note_answered(&mut self, events: u32, now: u64) {
@@ -67,13 +109,19 @@ impl Turns {
     pub(crate) fn allowed(&self, id: ConnectionId, events: u32, inside: u32) -> u32 {
         match self.given {
             Some((of, left)) if of == id => events.min(left),
-            _ if self.ring.is_empty() && inside.saturating_add(events) <= self.limit() => events,
+            _ if self.ring.is_empty()
+                && inside.saturating_add(events) <= self.limit()
+                && events <= self.tokens() =>
+            {
+                events
+            }
             _ => 0,
         }
     }
 
     /// It has brought so many.
     pub(crate) fn note_taken(&mut self, id: ConnectionId, events: u32) {
+        self.bucket.iter_mut().for_each(|bucket| bucket.tokens = bucket.tokens.saturating_sub(events));
         if let Some((of, left)) = &mut self.given
             && *of == id
         {
@@ -97,12 +145,12 @@ impl Turns {
         let part = (limit / waiting).max(TURN_MIN);
         let free = limit.saturating_sub(inside);
         // Not each time that a few events have left: a turn costs a look at the request, and its answers a frame.
-        if !all && free < part.min(limit / TURNS_MAX).max(1) {
+        if !all && (free < part.min(limit / TURNS_MAX).max(1) || self.tokens() == 0) {
             return None;
         }
         let id = self.ring.pop_front()?;
         self.count += 1;
-        self.given = Some((id, if all { u32::MAX } else { part.min(free) }));
+        self.given = Some((id, if all { u32::MAX } else { part.min(free).min(self.tokens()) }));
         Some(id)
     }
 
@@ -145,6 +193,8 @@ impl Pace {
 
 /// How many seconds are remembered.
 const PACE_SECONDS: usize = 10;
+
+const REFILL_NS: u64 = 10_000_000;
 
 /// Events of one turn at least.
 const TURN_MIN: u32 = 32;

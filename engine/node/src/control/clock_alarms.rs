@@ -1,7 +1,8 @@
 //! When an operator hears of wrong clocks, and that they are right again (P13).
 
-use super::clocks::Clocks;
-use crate::limits::{CLOCKS_APART_TOLD_NS, TIME_AHEAD_TOLD_NS};
+use super::clocks::{Agreement, Clocks};
+use crate::limits::{CLOCK_PERIOD_NS, CLOCKS_APART_TOLD_NS, TIME_AHEAD_TOLD_NS};
+use crate::messages::CoreMessage;
 use crate::notices::Notice;
 use crate::outbox::Outbox;
 use crate::output::Output;
@@ -12,6 +13,8 @@ use crate::standing::{Now, Standing};
 pub(super) struct ClockAlarms {
     /// The clocks of a majority contradict this replica's.
     contradicted: bool,
+    /// Since when a leap is held back, and whether the operator was told.
+    leap: Option<(u64, bool)>,
     /// Since when no majority of clocks agrees, and when an operator was last told.
     apart: Option<(u64, Option<u64>)>,
     /// Since when stream time is too far ahead of the clocks, and when an operator was last told.
@@ -27,6 +30,32 @@ impl ClockAlarms {
         if contradicted != self.contradicted {
             self.contradicted = contradicted;
             out.tell(Output::ClockContradicted(contradicted));
+        }
+    }
+
+    /// E10: peers tell the time that they go by, so a leap of all clocks at once confirms nothing.
+    pub(super) fn watch_leap(&mut self, clocks: &Clocks, at: &Standing, out: &mut Outbox) {
+        let Now { wall_ns, monotonic_ns: now } = at.now;
+        if at.leap_ns == 0 {
+            return self
+                .leap
+                .take()
+                .filter(|(_, is_told)| *is_told)
+                .into_iter()
+                .for_each(|_| out.notify(Notice::ClockSteady));
+        }
+        let (since, is_told) = self.leap.get_or_insert((now, false));
+        // A thread that loses its CPU between the two clocks sees a leap, too.
+        if now < *since + CLOCK_PERIOD_NS {
+            return;
+        }
+        if !core::mem::replace(is_told, true) {
+            out.notify(Notice::ClockLeapt { ahead_ns: at.leap_ns });
+        }
+        let is_agreed = |wall_ns| clocks.agreement(wall_ns, now) == Agreement::Agreed;
+        if !is_agreed(wall_ns) && is_agreed(wall_ns.saturating_add_signed(at.leap_ns)) {
+            *since = now;
+            out.send_all(at, || CoreMessage::LeapConfirmed);
         }
     }
 

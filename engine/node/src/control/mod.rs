@@ -8,6 +8,7 @@
 //! | `telling.rs` | what other cores are told |
 //! | `clocks.rs` | what is known of the other replicas' clocks |
 //! | `run_on.rs` | stream time while it is ahead of the clocks |
+//! | `throttle.rs` | when clients are slowed down for a peer |
 //! | `versions.rs` | which versions of the domains' logic are in force |
 //! | `replay.rs` | slots that recovery found |
 //! | `readiness.rs` | whether the replica can still serve |
@@ -34,6 +35,7 @@ mod set_back;
 mod superblock;
 mod switch;
 mod telling;
+mod throttle;
 mod versions;
 
 use alloc::collections::{BTreeMap, VecDeque};
@@ -70,6 +72,7 @@ pub use versions::{LogicStart, Program};
 
 use crate::limits::SHORT_OF_ROOM_NS;
 use crate::messages::{CoreMessage, ToControl};
+use crate::notices::Notice;
 use crate::outbox::{Outbox, To};
 use crate::output::{Output, StartAgain};
 use crate::standing::{Now, Standing};
@@ -97,6 +100,9 @@ pub(crate) struct Control {
     clock_alarms: ClockAlarms,
     readiness: Readiness,
     run_on: RunOn,
+    throttle: throttle::Throttle,
+    /// Timers wait for a slot (E11).
+    wants_time: bool,
     /// When a core last said that its logs have no room.
     short_at: Option<u64>,
     /// This replica is quarantined (C5).
@@ -154,6 +160,8 @@ impl Control {
             clock_alarms: ClockAlarms::default(),
             readiness: Readiness::default(),
             run_on: RunOn::default(),
+            throttle: Default::default(),
+            wants_time: false,
             short_at: None,
             doubted: quarantined,
             switch: Switch::default(),
@@ -187,6 +195,17 @@ impl Control {
                 if at.quarantine.is_none() && self.coordinator.handle_wish(at.now.monotonic_ns) {
                     self.ask_for_checkpoint(at, out);
                 }
+            }
+            ToControl::Working { is_own } => {
+                self.leadership.election.handle_working(now);
+                self.readiness.handle_working(&self.docket, at);
+                if is_own {
+                    self.coordinator.handle_working();
+                }
+            }
+            ToControl::TimeWanted => {
+                self.wants_time =
+                    self.logic.engine() >= EngineVersion::V8 && self.docket.tip_time().0 > at.now.wall_ns
             }
             ToControl::Doubt(quarantine) => self.take_doubt(quarantine, at, out),
             ToControl::WatchRead { slot, core, watch, ballot } => {
@@ -244,6 +263,7 @@ impl Control {
             ControlMessage::Checkpoint(told)
                 if told.active.is_some_and(|offer| offer.ballot.list() > self.docket.members().number) => {}
             ControlMessage::Checkpoint(told) => {
+                self.throttle.handle_told(from, &told, at.now.monotonic_ns);
                 self.coordinator.handle_told(from, told);
                 self.write_checkpoint();
             }
@@ -332,6 +352,12 @@ impl Control {
         any |= self.step_election(log, at, out);
         any |= self.step_readiness(at, out);
         any |= self.step_membership(at, out);
+        let is_done =
+            |peer| at.ballot == Ballot::NONE || !at.members.all.has(peer) || self.docket.has_caught_up(peer);
+        if let Some(halvings) = self.throttle.poll(is_done, at.now.monotonic_ns) {
+            out.notify(Notice::Throttled(halvings));
+            out.send_all(at, || CoreMessage::Throttle(halvings));
+        }
         any | self.form_slot(log.takes_flag, at, out)
     }
 
@@ -388,6 +414,7 @@ impl Control {
             any = true;
         }
         alarms.note_contradicted(contradicted, out);
+        alarms.watch_leap(clocks, at, out);
         any |= alarms.watch_clocks(clocks, leadership.election.timeout_ns(), at, out);
         let ahead_ns =
             docket.tip_time().0.saturating_sub(wall_ns.saturating_add_signed(self.told.clock_ahead_ns));
@@ -455,7 +482,9 @@ impl Control {
         }
         let flag = match (self.coordinator.wants_flag(), alone) {
             (_, true) => CheckpointAfter::NextSlot,
+            (true, false) if self.wants_time && takes_flag => CheckpointAfter::NextSlot,
             (true, false) => CheckpointAfter::NextFilledSlot,
+            (false, false) if self.wants_time && takes_flag => CheckpointAfter::NoSlotButTime,
             (false, false) => CheckpointAfter::NoSlot,
         };
         let (clock, tip, skew_ns) = (StreamTime(wall_ns), self.docket.tip_time(), self.clocks.skew_ns());
@@ -477,6 +506,7 @@ impl Control {
             }
         };
         if formed {
+            self.wants_time = false;
             self.run_on.handle_formed(time.max(tip), monotonic_ns);
         }
         formed
@@ -535,6 +565,9 @@ impl Control {
         out.tell(Output::Quarantined(quarantine));
         self.superblock.write(Change::Quarantine(quarantine));
         self.coordinator.handle_quarantine();
+        if quarantine.ends_by_take_over() {
+            self.coordinator.begin_rebuilding();
+        }
         // Before they hear that this replica leads no more: nobody is to be answered.
         out.send_all(at, || CoreMessage::Quarantined(quarantine));
         self.docket.quarantine();

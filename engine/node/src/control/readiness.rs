@@ -59,9 +59,18 @@ impl Readiness {
         self.of_cores.extend(ailment.map(|ailment| (core, ailment)));
     }
 
-    /// Whether any other replica had better lead.
+    /// Whether any other replica had better lead. Logs fill everywhere at once.
     pub(super) fn is_unfit(&self) -> bool {
-        self.bad_certificate || !self.of_cores.is_empty()
+        self.bad_certificate || self.of_cores.values().any(|ailment| !matches!(ailment, Ailment::Full(_)))
+    }
+
+    /// E15: a replica that works on the slots under way is slow, and not behind.
+    pub(super) fn handle_working(&mut self, docket: &Docket, at: &Standing) {
+        if self.told.is_none()
+            && self.goal.0 <= docket.watermarks().published.0 + assize_shards::limits::WINDOW_SLOTS_MAX
+        {
+            self.sample.1 = at.watch.watched_ns;
+        }
     }
 
     /// What a peer's message says of the leader and its majority.

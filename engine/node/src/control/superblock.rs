@@ -75,7 +75,7 @@ impl Change {
                     superblock.promised = superblock.promised.max(ballot);
                     // R3: it ends by rebuilding, and only so.
                     superblock.quarantine =
-                        superblock.quarantine.filter(|quarantine| !quarantine.is_rebuild());
+                        superblock.quarantine.filter(|quarantine| !quarantine.ends_by_take_over());
                     at.ballot = superblock.promised;
                 }
                 superblock.checkpoint = Some(at);

@@ -1,6 +1,7 @@
 //! What this replica is to others: it leads, follows, has other members, or is in doubt.
 
 use assize_shards::Finding;
+use assize_shards::disk::Damage;
 use assize_wal::Quarantine;
 use assize_wire::canary::{self, Canary};
 use assize_wire::manifest::ChosenList;
@@ -85,7 +86,8 @@ impl Core {
         }
         out.notify(Notice::StateDamaged { shard, damage });
         let (slot, logic) = (execution.shard(shard).executed(), execution.shard(shard).logic());
-        self.doubt(Quarantine::of_damage(slot, shard, logic.engine()));
+        let quarantine = Quarantine::of_damage(slot, shard, logic.engine());
+        self.doubt(if matches!(damage, Damage::Disk(_)) { quarantine.on_disk() } else { quarantine });
         true
     }
 

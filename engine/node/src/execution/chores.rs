@@ -5,12 +5,14 @@ use alloc::vec::Vec;
 
 use assize_shards::disk::Damage;
 use assize_shards::{Name, Shard};
+use assize_wire::canary::{self, Canary};
+use assize_wire::peer::{ShardMessage, ShardNews};
 use assize_wire::{Ballot, ShardId};
 
 use super::Execution;
 use crate::limits::SHORT_OF_ROOM_NS;
 use crate::messages::{CoreMessage, ToControl};
-use crate::outbox::Outbox;
+use crate::outbox::{Outbox, To};
 use crate::output::Output;
 use crate::standing::Standing;
 use crate::storage::Storage;
@@ -28,13 +30,37 @@ pub(super) struct Chores {
     space_at: Option<u64>,
     /// Asking for a checkpoint.
     ask_at: Option<u64>,
+    /// Saying that the disk gets on (E15).
+    working_at: u64,
 }
 
 impl Execution {
     /// Brings the shards what their disk has done. True if there was anything.
-    pub(crate) fn take_from_disk<T: Copy>(&mut self, storage: &mut Storage<T>) -> bool {
-        let shelves = storage.shelves.iter_mut().zip(&mut self.shards);
-        shelves.fold(false, |any, (shelf, shard)| shelf.bring(shard) | any)
+    pub(crate) fn take_from_disk<T: Copy>(
+        &mut self,
+        storage: &mut Storage<T>,
+        at: &Standing,
+        out: &mut Outbox,
+    ) -> bool {
+        let (mut any, mut is_working) = (false, false);
+        for (shelf, shard) in storage.shelves.iter_mut().zip(&mut self.shards) {
+            let (waited, has_come) = (shard.waits_for_disk(), shelf.bring(shard));
+            (any, is_working) = (any || has_come, is_working || waited && has_come);
+        }
+        if is_working
+            && at.now.monotonic_ns >= self.chores.working_at
+            && !canary::armed(Canary::ReadsUncounted)
+        {
+            self.chores.working_at = at.now.monotonic_ns + WORKING_NS;
+            out.send_control(at, ToControl::Working { is_own: true });
+            if let Some(leader) = at.leader {
+                // A stripe of any shard may wait for these entities.
+                self.shards.iter().for_each(|shard| {
+                    out.say_shard(To::One(leader), shard.id(), ShardMessage::News(ShardNews::Working))
+                });
+            }
+        }
+        any
     }
 
     /// A short step of each shard's chores; then the disk gets what they want of it. True if there may be more to do.
@@ -160,5 +186,7 @@ const LEISURE_NS: u64 = 2_000_000;
 
 /// Between two passes over a shard's memory.
 const SCRUB_PASS_NS: u64 = 600_000_000_000;
+
+const WORKING_NS: u64 = 25_000_000;
 
 const FOLLOWER_ASKS_NS: u64 = 1_000_000_000;

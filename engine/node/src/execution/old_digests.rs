@@ -58,8 +58,11 @@ impl OldDigests {
         asked.tell |= question.tell;
     }
 
-    /// The chunk that was wanted has come.
+    /// The chunk that was wanted has come. If it is damaged, whoever waits asks again, and asks the others.
     pub(super) fn handle_chunk(&mut self, chunk: Vec<(Slot, Hash)>) {
+        if chunk.is_empty() {
+            self.questions.clear();
+        }
         (self.chunk, self.reading) = (chunk, false);
     }
 

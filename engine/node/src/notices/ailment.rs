@@ -19,6 +19,8 @@ pub enum Ailment {
     NoLeader,
     /// A shard of this core reaches too few peers to publish anything.
     Lanes(CoreId),
+    /// A log of this core is full, so it answers every event with `busy` (E16).
+    Full(CoreId),
     /// It does not publish what the leader has ordered.
     Behind,
 }
@@ -54,7 +56,11 @@ impl fmt::Display for Ailment {
                 f,
                 "core {core} reaches too few replicas. Each core has a federation port of its own: open all of them"
             ),
-            Ailment::Behind => f.write_str(
+            Ailment::Full(core) => write!(
+                f,
+                "no event gets through: a log of core {core} is full. Free space on the disk, or raise `outcome_bytes_max` \
+                 or `bytes_max` in `[log]`. Old outcomes also go by themselves, after one TTL"
+            ), Ailment::Behind => f.write_str(
                 "it has not published what the leader ordered some seconds ago. It is ready again when it has caught up",
             ),
         }

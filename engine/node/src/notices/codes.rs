@@ -1,7 +1,7 @@
 //! What each notice is called, and how much it matters.
 
 use assize_consensus::Alarm;
-use assize_wire::{Ballot, Hash, ReplicaId, Slot};
+use assize_wire::{Ballot, CoreId, Hash, ReplicaId, Slot};
 
 use super::{Notice, RejoinNotice};
 
@@ -27,6 +27,10 @@ pub enum Condition {
     StreamTimeAhead,
     /// This peer's disk was set back.
     SetBack(ReplicaId),
+    /// A leap of the wall clock is held back.
+    ClockLeapt,
+    /// This core has damaged records.
+    BadBlocks(CoreId),
     /// This replica cannot serve.
     NotReady,
 }
@@ -68,7 +72,12 @@ impl Notice {
             Notice::TimerStuck(_) => ("timer-stuck", ALARM),
             Notice::StateDamaged { .. } => ("state-damaged", ALARM),
             Notice::RecordDecayed { .. } => ("record-decayed", ALARM),
-            Notice::BadBlock { .. } => ("bad-block", ALARM),
+            Notice::BadBlock { core, .. } => ("bad-block", Level::Alarm(Some(Condition::BadBlocks(*core)))),
+            Notice::BlocksWhole(core) => ("blocks-whole", Level::Over(Condition::BadBlocks(*core))),
+            Notice::BlockRepaired { .. } => ("block-repaired", Level::Warning),
+            Notice::ClockLeapt { .. } => ("clock-leapt", Level::Alarm(Some(Condition::ClockLeapt))),
+            Notice::ClockSteady => ("clock-steady", Level::Over(Condition::ClockLeapt)),
+            Notice::Throttled(_) => ("throttled", Level::Warning),
             Notice::ClocksApart(_) => ("clocks-apart", Level::Alarm(Some(Condition::ClocksApart))),
             Notice::ClocksTogether => ("clocks-together", Level::Over(Condition::ClocksApart)),
             Notice::StreamTimeAhead { .. } => {

@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 
 use assize_consensus::Alarm;
 use assize_wal::RecordLocation;
-use assize_wire::{Ballot, Hash, LogId, ReplicaId, ShardId, Slot};
+use assize_wire::{Ballot, CoreId, Hash, LogId, ReplicaId, ShardId, Slot};
 
 pub use ailment::Ailment;
 pub use checkpoint::{CheckpointEnd, CheckpointFailure};
@@ -115,13 +115,33 @@ pub enum Notice {
         /// What stands there, and where.
         fault: String,
     },
-    /// The scrubber found a record damaged that nothing has needed yet (G19).
+    /// The wall clock has leapt, and the replica goes on by the time that it had (E10).
+    ClockLeapt {
+        /// By how much, in nanoseconds.
+        ahead_ns: i64,
+    },
+    /// That is over.
+    ClockSteady,
+    /// The rate of clients is halved so often for a peer that cannot catch up otherwise (E5).
+    Throttled(u32),
+    /// A damaged record is whole again (E6).
+    BlockRepaired {
+        /// Where it lies.
+        location: RecordLocation,
+        /// What that log holds, in a word.
+        holds: &'static str,
+    },
+    /// This core has no damaged record any more.
+    BlocksWhole(CoreId),
+    /// A record is damaged, and no copy of it was found (G19).
     BadBlock {
+        /// Whose log it is in.
+        core: CoreId,
         /// Where it begins.
         location: RecordLocation,
         /// What that log holds, in a word.
         holds: &'static str,
-        /// What is wrong with it.
+        /// What it held.
         fault: String,
         /// Whether other replicas have the same data.
         has_peers: bool,

@@ -21,17 +21,43 @@ impl fmt::Display for Notice {
 fn of_bad_block(location: &RecordLocation, holds: &str, fault: &str, has_peers: bool) -> String {
     let RecordLocation { log, segment, offset, .. } = location;
     let cure: &str = match has_peers {
-        true => "stop this replica, run `assize rebuild` and start it",
-        false => "restore a backup with `assizectl restore`: this replica has no peers",
+        true => {
+            "Its peers are asked for a copy again and again. `assize rebuild` replaces all that it stores"
+        }
+        false => "This replica has no peers: take a backup of what is whole, or restore a backup that has it",
     };
     format!(
-        "the scrubber found a bad block in log {log} ({holds}), segment {segment}, offset {offset}: {fault}. The replica \
-         serves until it needs that record. Check the disk (dmesg, SMART), then {cure}"
+        "a bad block in log {log} ({holds}), segment {segment}, offset {offset} cannot be repaired. It held {fault}. Only what \
+         needs that fails. Check the disk (dmesg, SMART). {cure}"
     )
 }
 
 fn of_damage(shard: ShardId, damage: &Damage) -> String {
-    format!("shard {shard} is damaged: {damage}. Check the disk and the memory, then rebuild this replica")
+    let cure: &str = match damage {
+        Damage::Disk(_) => {
+            "Check the disk. From version 7 on the replica takes a peer's checkpoint over by itself"
+        }
+        _ => "Check the disk and the memory, then rebuild this replica",
+    };
+    format!("shard {shard} is damaged: {damage}. {cure}")
+}
+
+fn of_leap(ahead_ns: i64) -> String {
+    format!(
+        "this host's clock has leapt by {:+.1} s. The replica keeps the time that it had, until the leap has lasted for \
+         `[time] leap_hold` or most replicas have the new time. If the new time is right, a restart takes it at once",
+        ahead_ns as f64 / 1e9
+    )
+}
+
+fn of_throttle(halvings: u32) -> String {
+    match halvings {
+        0 => "clients have their full rate again".into(),
+        _ => format!(
+            "a replica cannot catch up with this load, so clients get 1/{} of their rate until it has",
+            1 << halvings
+        ),
+    }
 }
 
 fn of_timer(TimerTrouble { domain, entity, panicked }: &TimerTrouble) -> String {
@@ -88,9 +114,16 @@ fn text_of(notice: &Notice) -> String {
                  SMART)"
             )
         }
-        Notice::BadBlock { location, holds, fault, has_peers } => {
+        Notice::BadBlock { location, holds, fault, has_peers, .. } => {
             of_bad_block(location, holds, fault, *has_peers)
         }
+        Notice::BlockRepaired { location, holds } => {
+            format!("a bad block of {holds} is repaired, at {location}. Check the disk")
+        }
+        Notice::BlocksWhole(core) => format!("core {core} has no bad block any more"),
+        Notice::ClockLeapt { ahead_ns } => of_leap(*ahead_ns),
+        Notice::ClockSteady => "this replica goes by its host's clock again".into(),
+        Notice::Throttled(halvings) => of_throttle(*halvings),
         Notice::CheckpointNeeded { from, chosen } => {
             format!(
                 "replica {from} is at slot {chosen} and its log does not reach back to what is missing here; if no \

@@ -40,7 +40,6 @@ use assize_wal::{BlockBuffer, Completion, Durable, Entry, Log, LogFailure, Mark,
 use assize_wire::{Ballot, EngineVersion, LogId, ReplicaId, Slot, StripeId};
 
 use crate::messages::ActiveCheckpoint;
-use crate::outbox::Outbox;
 use crate::standing::Standing;
 
 use accept_records::AcceptRecords;
@@ -112,7 +111,7 @@ impl<T: Copy> Storage<T> {
         room: Room,
         accepts: BTreeMap<Slot, RecordLocation>,
     ) -> Storage<T> {
-        Storage {
+        let mut storage = Storage {
             log,
             outcomes,
             parts,
@@ -129,7 +128,10 @@ impl<T: Copy> Storage<T> {
             short_told: 0,
             disk_full_told: None,
             holds_slots_back: None,
-        }
+        };
+        // A stripe is fetched again by its hash.
+        storage.logs_mut().skip(1).for_each(Log::await_repairs);
+        storage
     }
 
     /// The core's own logs, in the order of their ids.
@@ -137,19 +139,31 @@ impl<T: Copy> Storage<T> {
         [&self.log, &self.outcomes.log, &self.parts, &self.keys]
     }
 
-    fn logs_mut(&mut self) -> impl Iterator<Item = &mut Log> {
+    pub(crate) fn logs_mut(&mut self) -> impl Iterator<Item = &mut Log> {
         let own = [&mut self.log, &mut self.outcomes.log, &mut self.parts, &mut self.keys];
         own.into_iter().chain(self.shelves.iter_mut().map(|shelf| &mut shelf.log))
     }
 
+    /// A log of this core.
+    pub(crate) fn log_mut(&mut self, id: LogId) -> Option<&mut Log> {
+        self.logs_mut().find(|log| log.identity().log == id)
+    }
+
+    /// See [`Log::leave`]. It takes no room that is promised.
+    pub(crate) fn leave(&mut self, RecordLocation { log, segment, .. }: RecordLocation) -> bool {
+        let spare_bytes = match log == self.outcomes.log.identity().log {
+            true => self.room.outcomes_spare(&self.outcomes.log, self.outcomes.open_bytes()),
+            false => u64::MAX,
+        };
+        let has_left = self.log_mut(log).is_none_or(|log| log.leave(segment, spare_bytes));
+        self.measure_room();
+        has_left
+    }
+
     /// A step of the scrubber, over all logs but that of stripes.
-    pub(crate) fn scrub(&mut self, at: &Standing, out: &mut Outbox) {
+    pub(crate) fn scrub(&mut self, at: &Standing) {
         let own = [&mut self.outcomes.log, &mut self.parts, &mut self.keys];
-        self.scrubber.step(
-            own.into_iter().chain(self.shelves.iter_mut().map(|shelf| &mut shelf.log)),
-            at,
-            out,
-        );
+        self.scrubber.step(own.into_iter().chain(self.shelves.iter_mut().map(|shelf| &mut shelf.log)), at);
     }
 
     /// The device completed an operation of one of the logs.

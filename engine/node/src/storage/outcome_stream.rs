@@ -31,6 +31,8 @@ pub(crate) struct Wanted<T> {
 pub(crate) enum Found<'a, T> {
     /// A first response.
     Response(Wanted<T>, &'a [u8]),
+    /// No replica has that response whole.
+    Lost(Wanted<T>),
     /// The digest of every stripe of the shard that is in one chunk, in slot order (C4).
     Digests(ShardId, Vec<(Slot, Hash)>),
 }
@@ -59,13 +61,19 @@ pub(crate) struct OutcomeStream<T> {
     wanted: RecordSequence,
     /// Look-ups whose chunk is not durable yet.
     waiting: Vec<Wanted<T>>,
+    /// Those whose chunk was damaged in the backup that this cluster began from.
+    lost: Vec<Wanted<T>>,
     /// Look-ups whose chunk is being read, and where that lies. A chunk is read once for all that want something of it
     /// meanwhile: a client that sends again what it sent before a crash wants all of a chunk, event by event.
-    reading: BTreeMap<OperationId, (RecordLocation, Vec<Sought<T>>)>,
+    reading: BTreeMap<u64, (RecordLocation, Vec<Sought<T>>)>,
     /// The same reads, by chunk.
-    read_by_chunk: BTreeMap<RecordLocation, OperationId>,
+    read_by_chunk: BTreeMap<RecordLocation, u64>,
+    /// They are numbered as they are asked for, and a few at a time go to the disk (E13).
+    reads_asked: u64,
+    reads_begun: u64,
+    at_disk: BTreeMap<OperationId, u64>,
     /// Reads up to this one a checkpoint waits for, where they are of another core's log.
-    reads_wanted: Option<OperationId>,
+    reads_wanted: Option<u64>,
     /// The first outcomes that the log had no room for. Nothing is appended after them.
     full: Option<(ShardId, Slot)>,
     full_told: bool,
@@ -142,9 +150,13 @@ impl<T: Copy> OutcomeStream<T> {
             wanted: RecordSequence::default(),
             shards: shards.map(|(shard, through)| ShardStream::new(shard, through)).collect(),
             waiting: Vec::new(),
+            lost: Vec::new(),
             reading: BTreeMap::new(),
             read_by_chunk: BTreeMap::new(),
             reads_wanted: None,
+            reads_asked: 0,
+            reads_begun: 0,
+            at_disk: BTreeMap::new(),
             full: None,
             full_told: false,
         }
@@ -322,6 +334,9 @@ impl<T: Copy> OutcomeStream<T> {
     /// Looks a first response up; [`OutcomeStream::poll_found`] brings it.
     pub(crate) fn want(&mut self, wanted: Wanted<T>) {
         let Some(location) = self.index.locate(wanted.shard, wanted.slot) else {
+            if self.index.last(wanted.shard) > Some(wanted.slot) {
+                return self.lost.push(wanted);
+            }
             // Its chunk is open or being written: it is read once it is durable, so that there is one path only.
             self.close_chunk(wanted.shard);
             self.log.request_flush();
@@ -340,9 +355,19 @@ impl<T: Copy> OutcomeStream<T> {
     }
 
     fn read_for(&mut self, location: RecordLocation, what: Sought<T>) {
-        let log = &mut self.log;
-        let id = *self.read_by_chunk.entry(location).or_insert_with(|| log.read(location));
-        self.reading.entry(id).or_insert_with(|| (location, Vec::new())).1.push(what);
+        let number = *self.read_by_chunk.entry(location).or_insert(self.reads_asked);
+        self.reads_asked = self.reads_asked.max(number + 1);
+        self.reading.entry(number).or_insert_with(|| (location, Vec::new())).1.push(what);
+        self.begin_reads();
+    }
+
+    fn begin_reads(&mut self) {
+        while self.at_disk.len() < READS_MAX
+            && let Some((location, _)) = self.reading.get(&self.reads_begun)
+        {
+            self.at_disk.insert(self.log.read(*location), self.reads_begun);
+            self.reads_begun += 1;
+        }
     }
 
     /// Whether a durable chunk spans a slot.
@@ -386,29 +411,33 @@ impl<T: Copy> OutcomeStream<T> {
             Sought::Response(wanted) => Some(wanted),
             Sought::Digests(_) => None,
         });
-        self.waiting.iter().chain(responses)
+        self.waiting.iter().chain(&self.lost).chain(responses)
     }
 
     /// What was looked up next, all that was of one chunk: calls `found` with each.
-    ///
-    /// # Panics
-    /// When the record cannot be read back: the log was scanned at the start and written since by this process, so
-    /// the disk has decayed under a running replica, which must stop (L3).
     pub(crate) fn poll_found(&mut self, mut found: impl FnMut(Found<'_, T>)) -> bool {
+        self.lost.drain(..).for_each(|wanted| found(Found::Lost(wanted)));
         let Some((id, read)) = self.log.poll_read() else { return false };
-        let record = match read {
-            Ok(record) => record,
-            Err(fault) => panic!("the outcome stream cannot be read back: {fault}"),
+        let Some((location, sought)) =
+            self.at_disk.remove(&id).and_then(|number| self.reading.remove(&number))
+        else {
+            return true;
         };
-        let Some((location, sought)) = self.reading.remove(&id) else { return true };
         self.read_by_chunk.remove(&location);
-        let payload = record.buffer.payload();
+        self.begin_reads();
+        let payload = read.as_ref().map_or(&[][..], |record| record.buffer.payload());
         let (mut responses, mut digests_of) = (Vec::new(), None);
         for sought in sought {
             match sought {
                 Sought::Response(wanted) => responses.push(wanted),
                 Sought::Digests(shard) => digests_of = Some(shard),
             }
+        }
+        if let Some(Wanted { shard, .. }) = responses.first() {
+            let slots: Vec<Slot> = stripes_of(*shard, payload).map(|stripe| stripe.slot).collect();
+            responses
+                .extract_if(.., |wanted| slots.binary_search(&wanted.slot).is_err())
+                .for_each(|wanted| found(Found::Lost(wanted)));
         }
         find_all(payload, responses, |wanted, response| found(Found::Response(wanted, response)));
         if let Some(shard) = digests_of {
@@ -439,6 +468,9 @@ impl<T: Copy> OutcomeStream<T> {
         self.shard(shard).spare = buffer;
     }
 }
+
+/// A chunk has up to 4 MB.
+const READS_MAX: usize = 8;
 
 /// The stripes of a chunk, which this replica wrote.
 fn stripes_of(shard: ShardId, mut rest: &[u8]) -> impl Iterator<Item = PublishedStripe<'_>> {

@@ -3,15 +3,10 @@
 //! A pass begins with the oldest segments, which a start does not read (G20). The log of stripes is left out: each
 //! start reads all of it, and each checkpoint gives it up.
 
-use alloc::string::ToString;
 use alloc::vec::Vec;
 
-use assize_wal::{Log, ReadFault, RecordLocation, SegmentId};
-use assize_wire::LogId;
+use assize_wal::{Log, ReadFault, RecordLocation};
 
-use super::LogIds;
-use crate::notices::Notice;
-use crate::outbox::Outbox;
 use crate::standing::Standing;
 
 /// The scrubber of one core.
@@ -27,24 +22,19 @@ pub(crate) struct Scrubber {
     pub(crate) finished_wall_ns: u64,
     /// Places that passes found damaged since this start.
     pub(crate) bad_blocks: u64,
+    /// Those that nobody has begun to repair.
+    pub(crate) suspects: Vec<RecordLocation>,
 }
 
 #[derive(Debug)]
 struct Pass {
     began: u64,
     bytes_per_second: u64,
-    /// The segment that the last alarm named. One alarm a segment is enough.
-    told: Option<(LogId, SegmentId)>,
 }
 
 impl Scrubber {
-    /// Tells what the last read has found, and asks for the next one if that is due.
-    pub(super) fn step<'a>(
-        &mut self,
-        logs: impl Iterator<Item = &'a mut Log>,
-        at: &Standing,
-        out: &mut Outbox,
-    ) {
+    /// Notes what the last read has found, and asks for the next one if that is due.
+    pub(super) fn step<'a>(&mut self, logs: impl Iterator<Item = &'a mut Log>, at: &Standing) {
         let Some(period_ns) = self.period_ns else { return };
         let now: u64 = at.now.monotonic_ns;
         let due: u64 = *self.due.get_or_insert(now + period_ns.min(FIRST_PASS_AFTER_NS));
@@ -53,7 +43,9 @@ impl Scrubber {
         }
         let mut logs: Vec<&mut Log> = logs.collect();
         while let Some(fault) = logs.iter_mut().find_map(|log| log.poll_decayed()) {
-            self.tell(&fault, at, out);
+            let (ReadFault::Device { location, .. } | ReadFault::Record { location, .. }) = fault;
+            self.suspects.push(location);
+            self.bad_blocks += 1;
         }
         self.is_reading = logs.iter().any(|log| log.is_scrubbing());
         if now >= due && !self.is_reading {
@@ -74,7 +66,7 @@ impl Scrubber {
             // Half of the period, so that a pass ends in time on a busy disk, too.
             let needed: u128 = 2 * u128::from(bytes) * u128::from(SECOND_NS) / u128::from(period_ns);
             let bytes_per_second: u64 = u64::try_from(needed).unwrap_or(u64::MAX).max(BYTES_PER_SECOND_MIN);
-            Pass { began: now, bytes_per_second, told: None }
+            Pass { began: now, bytes_per_second }
         });
         // Runs and keys first: a start cannot do without them.
         if let Some(bytes) = logs.iter_mut().rev().find_map(|log| log.scrub()) {
@@ -83,19 +75,6 @@ impl Scrubber {
         } else {
             self.due = Some((pass.began + period_ns).max(now + period_ns / 4));
             (self.pass, self.finished_wall_ns) = (None, at.now.wall_ns);
-        }
-    }
-
-    fn tell(&mut self, fault: &ReadFault, at: &Standing, out: &mut Outbox) {
-        self.bad_blocks += 1;
-        let (location, fault): (RecordLocation, _) = match fault {
-            ReadFault::Device { location, error } => (*location, error.to_string()),
-            ReadFault::Record { location, fault } => (*location, fault.to_string()),
-        };
-        let place: (LogId, SegmentId) = (location.log, location.segment);
-        if self.pass.as_mut().is_none_or(|pass| pass.told.replace(place) != Some(place)) {
-            let holds: &'static str = LogIds::purpose(location.log);
-            out.notify(Notice::BadBlock { location, holds, fault, has_peers: !at.members.is_alone() });
         }
     }
 }

@@ -69,8 +69,13 @@ impl Shelf {
     pub(crate) fn take(&mut self, shard: &mut Shard) -> bool {
         while let Some(read) = shard.poll_disk_read() {
             let location: RecordLocation = location_of(self.log.identity(), read.place);
-            let id: OperationId =
-                if read.is_record { self.log.read(location) } else { self.log.read_blocks(location) };
+            let id: OperationId = if read.is_record {
+                self.log.read(location)
+            } else if read.is_suspect {
+                self.log.read_suspect(location)
+            } else {
+                self.log.read_blocks(location)
+            };
             self.reading.insert(id, read);
         }
         let has_space: bool = self.write(shard, false, 0);

@@ -263,6 +263,21 @@ impl Room {
         self.is_stale
     }
 
+    /// Whether a log is at its limit and takes no event. Room is wanted then, also once clients stay away.
+    pub(crate) fn is_full(&mut self) -> bool {
+        let nothing = Promised::default();
+        let is_full = self.log_at_limit && self.log < self.log_wanted(nothing) + SPARE_BYTES
+            || self.outcomes_at_limit && self.outcomes < self.outcomes_wanted(nothing, 1);
+        self.wanted |= is_full;
+        is_full
+    }
+
+    /// The events of a stripe for whose changes it has room, if it keeps changes.
+    pub(crate) fn events_with_changes(&self) -> Option<u32> {
+        (self.event_bytes >= OUTCOME_BYTES_MAX + assize_wire::annex::Detail::States.bytes_max())
+            .then_some(self.events_max)
+    }
+
     /// Whether the log and the outcome stream surely take so many bytes.
     fn has(&mut self, log: u64, outcomes: u64) -> bool {
         let (log_short, outcomes_short) = (log > self.log, outcomes > self.outcomes);

@@ -140,6 +140,8 @@ pub struct Config {
     pub memory: Memory,
     /// What the published outcomes hold.
     pub outcomes: Outcomes,
+    /// The wall clock, and timers.
+    pub time: Time,
     /// What is written to standard error.
     pub logging: Logging,
     /// Faults on purpose.
@@ -189,6 +191,7 @@ impl Default for Config {
             log: Log::default(),
             memory: Memory::default(),
             outcomes: Outcomes::default(),
+            time: Time::default(),
             logging: Logging::default(),
             rehearsal: Rehearsal::default(),
             logic: BTreeMap::new(),
@@ -445,6 +448,26 @@ pub struct Rehearsal {
 pub struct Outcomes {
     /// Each names the entities that its event changed, and their new states.
     pub changes: bool,
+}
+
+/// `[time]`: the wall clock, and timers.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Time {
+    /// For how long a leap of the wall clock is held back, in nanoseconds (rule E10).
+    #[serde(
+        deserialize_with = "units::deserialize_duration_ns",
+        serialize_with = "units::serialize_duration_ns"
+    )]
+    pub leap_hold: u64,
+    /// The domains whose timers this replica leaves alone (rule T7).
+    pub hold_timers: Vec<String>,
+}
+
+impl Default for Time {
+    fn default() -> Time {
+        Time { leap_hold: 600_000_000_000, hold_timers: Vec::new() }
+    }
 }
 
 /// `[logging]`: what is written to standard error.

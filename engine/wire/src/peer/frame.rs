@@ -64,11 +64,17 @@ pub enum PeerKind {
     PartWanted = 40,
     /// Shard lane: a record of a part.
     Part = 41,
+    /// Shard lane: send me your record that has this key, or these outcomes.
+    RecordWanted = 42,
+    /// Shard lane: that record.
+    Record = 43,
+    /// Shard lane: how the sender gets on.
+    News = 44,
 }
 
 impl PeerKind {
     /// All of them.
-    pub const ALL: [PeerKind; 23] = [
+    pub const ALL: [PeerKind; 26] = [
         PeerKind::Hello,
         PeerKind::Welcome,
         PeerKind::Proof,
@@ -92,7 +98,20 @@ impl PeerKind {
         PeerKind::EventDiffers,
         PeerKind::PartWanted,
         PeerKind::Part,
+        PeerKind::RecordWanted,
+        PeerKind::Record,
+        PeerKind::News,
     ];
+
+    /// The first version that has it.
+    #[must_use]
+    pub fn since(self) -> EngineVersion {
+        match self {
+            PeerKind::List | PeerKind::Fitness => EngineVersion::V7,
+            PeerKind::RecordWanted | PeerKind::Record | PeerKind::News => EngineVersion::V8,
+            _ => EngineVersion::V6,
+        }
+    }
 
     /// Whether it is part of the greeting, or of what is understood before it is over: these have one layout forever.
     #[must_use]
@@ -118,6 +137,7 @@ impl PeerKind {
             | PeerKind::Copies
             | PeerKind::EventDigests
             | PeerKind::Part
+            | PeerKind::Record
             | PeerKind::EventDiffers => PEER_PAYLOAD_BYTES_MAX,
             _ => PEER_HANDSHAKE_BYTES_MAX,
         }

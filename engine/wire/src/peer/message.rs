@@ -11,7 +11,8 @@ use rkyv::ser::allocator::SubAllocator;
 use super::checkpoint::{CheckpointRecord, CheckpointTold};
 use super::frame::{Said, write_message_frame};
 use super::{
-    DocketMessage, Fitness, Generations, Meeting, PeerFrame, PeerKind, PeerMessageError, trial, v6, v7,
+    Datum, DocketMessage, Fitness, Generations, Meeting, PeerFrame, PeerKind, PeerMessageError, RecordCopy,
+    ShardNews, trial, v6, v7, v8,
 };
 use crate::limits::{PEER_PART_BYTES_MAX, PEER_SLOTS_MAX, STRIPE_BYTES_MAX};
 use crate::manifest::ChosenList;
@@ -109,6 +110,12 @@ pub enum ShardMessage<B> {
     },
     /// The record that was asked for.
     Part(CheckpointRecord<B>),
+    /// Send me your record that has this. From version 8 on, as are the following.
+    RecordWanted(Datum),
+    /// The answer.
+    Record(RecordCopy<B>),
+    /// How the sender gets on.
+    News(ShardNews),
 }
 
 impl ControlMessage {
@@ -138,6 +145,9 @@ impl<B> ShardMessage<B> {
             ShardMessage::EventDiffers { .. } => PeerKind::EventDiffers,
             ShardMessage::PartWanted { .. } => PeerKind::PartWanted,
             ShardMessage::Part(_) => PeerKind::Part,
+            ShardMessage::RecordWanted(_) => PeerKind::RecordWanted,
+            ShardMessage::Record(_) => PeerKind::Record,
+            ShardMessage::News(_) => PeerKind::News,
         }
     }
 
@@ -148,6 +158,11 @@ impl<B> ShardMessage<B> {
             Self::Part(CheckpointRecord { slot, index, item, bytes }) => {
                 ShardMessage::Part(CheckpointRecord { slot, index, item, bytes: hold(bytes) })
             }
+            Self::Record(RecordCopy { of, is_guess, bytes }) => {
+                ShardMessage::Record(RecordCopy { of, is_guess, bytes: hold(bytes) })
+            }
+            Self::RecordWanted(datum) => ShardMessage::RecordWanted(datum),
+            Self::News(news) => ShardMessage::News(news),
             Self::StripeWanted(hash) => ShardMessage::StripeWanted(hash),
             Self::StripeMissing(hash) => ShardMessage::StripeMissing(hash),
             Self::Copies(copies) => ShardMessage::Copies(copies),
@@ -175,6 +190,7 @@ impl<'a> PeerMessage<'a> {
     pub fn tail(&self) -> &'a [u8] {
         match self {
             PeerMessage::Shard(ShardMessage::Stripe { bytes })
+            | PeerMessage::Shard(ShardMessage::Record(RecordCopy { bytes, .. }))
             | PeerMessage::Shard(ShardMessage::Part(CheckpointRecord { bytes, .. })) => bytes,
             _ => &[],
         }
@@ -191,7 +207,8 @@ impl<'a> PeerMessage<'a> {
         let parts = v7::Parts::of(self);
         write_message_frame(out, Said { version, kind, tail }, |out| match version {
             EngineVersion::V7 => archive(&v7::Message::of(self, &parts), out),
-            EngineVersion::TRIAL => archive(&trial::Message::of(v7::Message::of(self, &parts)), out),
+            EngineVersion::V8 => archive(&v8::Message::of(self, &parts), out),
+            EngineVersion::TRIAL => archive(&trial::Message::of(v8::Message::of(self, &parts)), out),
             _ => archive(&v6::Message::of(self, &parts.as_before), out),
         });
     }
@@ -208,6 +225,7 @@ impl<'a> PeerMessage<'a> {
         let read = |archive: &[u8]| {
             let message = match version {
                 EngineVersion::V7 => v7::access(archive).map(|message| message.read(tail)),
+                EngineVersion::V8 => v8::access(archive).map(|message| message.read(tail)),
                 EngineVersion::TRIAL => trial::access(archive).map(|message| message.read(tail)),
                 _ => v6::access(archive).map(|message| message.read(tail)),
             };
@@ -246,7 +264,7 @@ type Archiver<'w> = Serializer<&'w mut Vec<u8>, SubAllocator<'w>, ()>;
 pub(super) fn tail_bytes_max(kind: PeerKind) -> usize {
     match kind {
         PeerKind::Stripe => STRIPE_BYTES_MAX,
-        PeerKind::Part => PEER_PART_BYTES_MAX,
+        PeerKind::Part | PeerKind::Record => PEER_PART_BYTES_MAX,
         _ => 0,
     }
 }

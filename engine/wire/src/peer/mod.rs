@@ -13,9 +13,11 @@ mod hello;
 mod meeting;
 mod message;
 mod refused;
+mod repair;
 mod trial;
 mod v6;
 mod v7;
+mod v8;
 
 pub use checkpoint::{CheckpointOffer, CheckpointRecord, CheckpointTold, PartItem};
 pub use docket::{Chosen, DocketMessage, Promised};
@@ -30,3 +32,4 @@ pub use hello::{Lane, PeerHello, PeerIdentity, PeerPorts, PeerProof, PeerWelcome
 pub use meeting::Meeting;
 pub use message::{ControlMessage, PeerMessage, ShardMessage};
 pub use refused::{PeerRedirect, PeerRefusal, PeerRefused};
+pub use repair::{Datum, RecordCopy, ShardNews};

@@ -310,6 +310,9 @@ impl<'a> Message<'a> {
             PeerMessage::Control(ControlMessage::ShortOfRoom) => Message::ShortOfRoom,
             PeerMessage::Control(
                 ControlMessage::List(_) | ControlMessage::FitnessWanted | ControlMessage::Fitness(_),
+            )
+            | PeerMessage::Shard(
+                ShardMessage::RecordWanted(_) | ShardMessage::Record(_) | ShardMessage::News(_),
             ) => panic!("version 6 has no {:?} (V2)", message.kind()),
             &PeerMessage::Control(ControlMessage::Meeting(Meeting {
                 number,

@@ -29,7 +29,7 @@ use crate::state::{ABSENT, LOADING, State};
 #[derive(Debug, Default)]
 pub(crate) struct Cache {
     pub(crate) is_on: bool,
-    /// Records that it may have, beside those with timers.
+    /// Records that it may have, beside those whose timers pause.
     limit: u32,
     /// Records at which it turns to runs.
     turns_at: u32,
@@ -115,9 +115,9 @@ impl Entities {
         self.cache.is_on && !self.is_full() && self.cache.wanted.len() as u32 <= self.cache.limit / 16
     }
 
-    /// Whether the loads that are wanted keep the disk busy for a moment only.
-    pub(crate) fn has_few_loads(&self) -> bool {
-        self.cache.wanted.len() <= LOADS_MAX
+    /// Whether reads leave room for those of one more.
+    pub(crate) fn takes_pins(&self) -> bool {
+        self.cache.pins.len() as u32 <= self.cache.limit / 8
     }
 
     pub(crate) fn is_loading(&self, at: u32) -> bool {
@@ -144,6 +144,11 @@ impl Entities {
         let Some((at, mut search)) = self.cache.loading.remove(&read.ticket) else { return false };
         self.cache.counts.pages_read += 1;
         let sought = block.ok_or(Damage::Disk(read.place)).and_then(|block| search.take(read.place, block));
+        if sought.is_err() && !read.is_suspect {
+            disk.reads.push_back(DiskRead { is_suspect: true, ..*read });
+            self.cache.loading.insert(read.ticket, (at, search));
+            return true;
+        }
         match disk.unless_damaged(sought) {
             Some(Sought::Found(row)) => self.install(at, row.state()),
             Some(Sought::Elsewhere) => self.go_on_loading(at, search, disk),
@@ -354,8 +359,8 @@ impl Entities {
             && passed / 2 <= self.fresh
     }
 
-    /// One step of the clock hand (G12). False if none is due.
-    pub(crate) fn evict(&mut self) -> bool {
+    /// One step of the clock hand (G12). False if none is due. `release` is asked about each record with a timer.
+    pub(crate) fn evict(&mut self, mut release: impl FnMut(u32, Name, u64) -> bool) -> bool {
         if !self.cache.is_on || !self.is_eviction_due() {
             return false;
         }
@@ -367,7 +372,10 @@ impl Entities {
             let flags: u8 = self.record(at)[FLAGS];
             if flags & USED != 0 {
                 self.record_mut(at)[FLAGS] = flags & !USED;
-            } else if flags & (IN_USE | CLEAN | CHANGED | TIMED) == IN_USE | CLEAN && self.may_go(at) {
+            } else if flags & (IN_USE | CLEAN | CHANGED) == IN_USE | CLEAN
+                && self.may_go(at)
+                && (flags & TIMED == 0 || release(at, *self.name(at), self.hash(self.name(at))))
+            {
                 self.give_up(at);
                 (self.cache.clean, self.cache.passed) = (self.cache.clean - 1, 0);
             }

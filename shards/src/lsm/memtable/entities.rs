@@ -21,7 +21,7 @@ use super::saving::Saving;
 use crate::Name;
 use crate::budget::Budget;
 use crate::index::Index;
-use crate::lsm::runs::{Order, Runs};
+use crate::lsm::runs::{Order, Row, Runs};
 use crate::prefetch::{AHEAD, prefetch};
 use crate::state::{ABSENT, State};
 
@@ -50,6 +50,8 @@ pub(crate) struct Entities {
     pub(crate) watched: [bool; 256],
     /// Records of such entities that have changed. One that has the flag [`CHANGED`] is among them.
     changed: Vec<u32>,
+    /// The rows of such entities as they were loaded, until the index of timers has seen them.
+    pub(crate) loaded: Vec<u8>,
 }
 
 impl Entities {
@@ -73,6 +75,7 @@ impl Entities {
             saving: None,
             watched: [false; 256],
             changed: Vec::new(),
+            loaded: Vec::new(),
         }
     }
 
@@ -97,7 +100,7 @@ impl Entities {
     }
 
     #[inline]
-    pub(super) fn hash(&self, name: &Name) -> u64 {
+    pub(crate) fn hash(&self, name: &Name) -> u64 {
         self.order.hash(name)
     }
 
@@ -196,6 +199,7 @@ impl Entities {
         state.copy_to(&mut self.record_mut(at)[STATE..]);
         self.set_mark(at, state.mark);
         if state.is_present() && self.watched[usize::from(self.record(at)[TAG])] {
+            Row::encode(&{ *self.name(at) }, state, &mut self.loaded);
             self.note_changed(at);
         }
     }
@@ -207,7 +211,7 @@ impl Entities {
         self.runs.take(name_in(record), State { mark: record[MARK], bytes: &record[STATE..] })
     }
 
-    /// Whether a record has a timer. Such a one stays in the cache (T1).
+    /// Whether a record has a timer. The index of timers decides when such a one leaves the cache.
     pub(crate) fn set_timed(&mut self, at: u32, is_timed: bool) {
         let flags: &mut u8 = &mut self.record_mut(at)[FLAGS];
         *flags = *flags & !TIMED | if is_timed { TIMED } else { 0 };
@@ -262,6 +266,7 @@ impl Entities {
     /// From now on it notes changes of entities whose ids have these top bytes.
     pub(crate) fn watch(&mut self, tags: [bool; 256]) {
         self.watched = tags;
+        self.loaded.clear();
     }
 
     /// The next record that has changed. It may be free by now, or another entity's.

@@ -233,6 +233,11 @@ impl Runs {
         (0..256).any(|tag| tags[tag] && has(tag))
     }
 
+    pub(crate) fn refutes(&self, id: u64, number: u64, payload: &[u8]) -> bool {
+        let mut writers = self.merges.iter().map(|merge| &merge.writer).chain(&self.writer);
+        self.now.refutes(id, number, payload) || writers.any(|writer| writer.run.refutes(id, number, payload))
+    }
+
     /// Rows of all runs.
     pub(crate) fn rows(&self) -> u64 {
         self.all().iter().map(|run| run.shape.rows).sum()

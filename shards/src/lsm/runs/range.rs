@@ -9,7 +9,7 @@ use assize_wire::checkpoint::SumDigest;
 
 use super::row::{Order, Row};
 use super::run::Run;
-use crate::lsm::disk::{BLOCK_BYTES, Damage, Disk, Place, Ticket};
+use crate::lsm::disk::{BLOCK_BYTES, Damage, Disk, DiskRead, Place, Ticket};
 
 /// A shard's runs at one moment, the oldest first. They never change, so anybody may read them while their segments
 /// are kept.
@@ -25,6 +25,12 @@ impl Snapshot {
     #[must_use]
     pub fn first_place(&self) -> Option<Place> {
         self.runs.iter().map(|run| run.records[0]).min()
+    }
+
+    /// Whether its summaries know that this is not the payload of a run's record (E8).
+    #[must_use]
+    pub fn refutes(&self, run: u64, number: u64, payload: &[u8]) -> bool {
+        self.runs.iter().any(|listed| listed.refutes(run, number, payload))
     }
 
     /// Ranges of a few pages each, which together have all hashes.
@@ -134,6 +140,15 @@ impl RangeRead {
         self.missing == 0
     }
 
+    pub(crate) fn is_of(&self, runs: &Snapshot) -> bool {
+        Arc::ptr_eq(&self.snapshot.runs, &runs.runs)
+    }
+
+    /// Where the next range begins, unless this is the last one.
+    pub(crate) fn next_hash(&self) -> Option<u64> {
+        self.hashes.end().checked_add(1)
+    }
+
     /// The entities that exist in it, as a checkpoint holds them.
     #[must_use]
     pub fn entities(&self) -> Vec<u8> {
@@ -161,11 +176,17 @@ impl RangeRead {
 pub(crate) struct Reading {
     pub(crate) range: RangeRead,
     tickets: Vec<(usize, Ticket)>,
+    /// The last span that was asked for a second time.
+    repeated: Option<usize>,
 }
 
 impl Reading {
     pub(crate) fn begin(range: RangeRead, disk: &mut Disk) -> Reading {
-        Reading { tickets: range.places().map(|place| disk.read(place, false)).enumerate().collect(), range }
+        Reading {
+            tickets: range.places().map(|place| disk.read(place, false)).enumerate().collect(),
+            range,
+            repeated: None,
+        }
     }
 
     /// Takes in what has come. True once all has.
@@ -174,7 +195,13 @@ impl Reading {
             && let Some(blocks) = disk.take(ticket)
         {
             self.tickets.pop();
-            disk.unless_damaged(self.range.fill(number, blocks));
+            match self.range.fill(number, blocks) {
+                Err(Damage::Disk(place)) if self.repeated.replace(number) != Some(number) => {
+                    disk.read_again(DiskRead { ticket, place, is_record: false, is_suspect: true });
+                    self.tickets.push((number, ticket));
+                }
+                filled => _ = disk.unless_damaged(filled),
+            }
         }
         self.range.is_whole()
     }

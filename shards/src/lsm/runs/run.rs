@@ -108,6 +108,22 @@ impl Run {
         pieces::check_of(&self.piece(number)) == self.piece_checks[number]
     }
 
+    /// Whether this is the run `id`, and its record of this number has another payload.
+    pub(super) fn refutes(&self, id: u64, number: u64, payload: &[u8]) -> bool {
+        self.id == id
+            && match number.checked_sub(self.shape.pages.div_ceil(self.shape.record_pages)) {
+                Some(piece) => self.piece_checks.get(piece as usize) != Some(&pieces::check_of(payload)),
+                None => {
+                    let mut pages = payload
+                        .chunks(BLOCK_BYTES)
+                        .zip(&self.checks[(number * self.shape.record_pages) as usize..]);
+                    pages.any(|(block, check)| {
+                        block.get(..BLOCK_BYTES - HEADER_BYTES).map(check_of_page) != Some(*check)
+                    })
+                }
+            }
+    }
+
     pub(super) fn summary_bytes(&self) -> u64 {
         (self.arrays().iter().map(|array| array.len()).sum::<usize>() + size_of_val(&self.records[..])) as u64
     }

@@ -65,8 +65,8 @@ impl Search {
 
     /// That page has come.
     pub(crate) fn take<'a>(&mut self, place: Place, block: &'a [u8]) -> Result<Sought<'a>, Damage> {
+        self.snapshot.runs[self.run].check(self.pages.end - 1, place, block)?;
         self.pages.end -= 1;
-        self.snapshot.runs[self.run].check(self.pages.end, place, block)?;
         const NAME: usize = ENTITY_HEAD_BYTES - 1;
         let head: [u8; ENTITY_HEAD_BYTES] = Row::head(&self.name, 0);
         Ok(Row::all_of_block(block)

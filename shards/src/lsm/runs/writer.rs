@@ -14,7 +14,7 @@ use crate::pieces;
 /// Writes one run.
 #[derive(Debug)]
 pub(super) struct Writer {
-    run: Run,
+    pub(super) run: Run,
     of_merge: bool,
     page_rows: u32,
     /// The record that is filled. Its last page begins at `page`, and has so many rows.

@@ -29,6 +29,7 @@ mod decay;
 mod depose;
 mod faults;
 mod hand_overs;
+mod healing;
 pub mod health;
 mod library;
 mod liveness;
@@ -268,7 +269,9 @@ fn machine(options: &ClusterOptions, shape: Shape, seed: u64) -> Replica {
     let at = usize::from(shape.replica.0);
     let of_one = Options {
         shape: Shape {
-            scrub_every_ns: (seed % 8 == 5 && !options.is_single).then_some(500_000_000),
+            scrub_every_ns: options.shapes[0]
+                .scrub_every_ns
+                .or((seed % 8 == 5 && !options.is_single).then_some(500_000_000)),
             ..shape
         },
         schedule: options.schedules[at % options::REPLICAS_MAX],

@@ -174,7 +174,7 @@ impl ClusterOptions {
         let election = ElectionTimes { timeout_ns: 40_000_000, heartbeat_ns: 7_000_000 };
         (self.mix.act_one_in, self.network.slow_one_in) =
             (self.mix.act_one_in * 3, self.network.slow_one_in * 5);
-        let lock = if random.below(4) == 0 { EngineVersion::V6 } else { EngineVersion::V7 };
+        let lock = if random.below(4) == 0 { EngineVersion::V6 } else { EngineVersion::NEWEST };
         let (keys, entities) = [(10_000, 1000), (10_000, 1000), (40, 3)][random.below(3) as usize];
         for shape in &mut self.shapes {
             (shape.changes_members, shape.lock, shape.replicas) = (true, lock, self.replicas);
@@ -209,7 +209,7 @@ impl ClusterOptions {
         for shape in &mut self.shapes {
             shape.draws_budget = true;
             if !shape.changes_members {
-                shape.lock = EngineVersion::V7;
+                shape.lock = EngineVersion::NEWEST;
             }
         }
         self.mix = self.mix.beyond_memory(random);

@@ -34,6 +34,7 @@ fn parse(bytes: &[u8]) -> PeerParsed<'_> {
     let of = |version| PeerFrame::parse(bytes, PEER_PAYLOAD_BYTES_MAX, version);
     of(EngineVersion::V6)
         .or_else(|_| of(EngineVersion::V7))
+        .or_else(|_| of(EngineVersion::V8))
         .or_else(|_| of(EngineVersion::TRIAL))
         .expect("a replica sends frames")
 }

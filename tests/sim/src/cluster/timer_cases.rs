@@ -17,7 +17,7 @@ impl ClusterWorld {
     /// When a checker finds something.
     #[must_use]
     pub fn beside_a_stuck_timer(seed: u64) -> ClusterWorld {
-        let (lock, ttl_ns) = (EngineVersion::V7, 100_000_000_000);
+        let (lock, ttl_ns) = (EngineVersion::NEWEST, 100_000_000_000);
         let mut world = ClusterWorld::serving(
             Shape { shards: 2, has_timers: true, checkpoint_bytes: 1, lock, ttl_ns, ..Shape::smallest() },
             seed,

@@ -72,7 +72,14 @@ impl Replica {
                 trace!("replica {} takes over the checkpoint {slot} of {from}", self.shape.replica);
                 self.seen.taking_over += 1;
             }
-            Notice::ClocksTogether | Notice::StreamTimeRight | Notice::PeerReplaced(_) => {}
+            Notice::Throttled(halvings) => self.seen.throttled += u64::from(halvings > 0),
+            Notice::ClockLeapt { .. } => self.seen.leaps += 1,
+            Notice::BlockRepaired { .. } => self.seen.repaired += 1,
+            Notice::ClockSteady
+            | Notice::BlocksWhole(_)
+            | Notice::ClocksTogether
+            | Notice::StreamTimeRight
+            | Notice::PeerReplaced(_) => {}
             Notice::PeerSetBack(peer) => hold!("set back", self.expected.lost_disks, "N9: replica {peer}"),
             Notice::ClocksApart(_) => self.seen.clocks_apart += 1,
             Notice::StreamTimeAhead { .. } => self.seen.time_ahead += 1,

@@ -2,6 +2,7 @@
 
 mod copies;
 mod hand_over;
+mod healing;
 mod health;
 mod leases;
 mod liveness;

@@ -52,10 +52,11 @@ fn g19_the_scrubber_finds_what_a_start_skips_and_the_replica_goes_on() {
     let location = oldest(&world).location;
     world.crash();
     let replica: &mut Replica = world.replica();
-    replica.disk.spoil(location);
+    replica.disk.spoil(location, 200);
     replica.shape.scrub_every_ns = Some(1_000_000_000);
     replica.start().unwrap();
-    replica.run_until("two passes find it", |replica| replica.seen.bad_blocks == 2);
+    replica.run_until("two passes find it", |replica| replica.gauges().bad_blocks == 2);
+    assert_eq!((replica.seen.bad_blocks, replica.gauges().damaged), (1, 1));
     assert!(replica.is_serving());
 }
 

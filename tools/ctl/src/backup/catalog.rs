@@ -43,6 +43,9 @@ pub(super) struct Catalog {
     pub bytes: u64,
     /// Of those, how many an earlier backup has as well, so that they take space once.
     pub shared_bytes: u64,
+    /// Outcomes that were damaged on the replica, in words.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lacks: Vec<String>,
 }
 
 impl Catalog {
@@ -127,6 +130,7 @@ mod tests {
     fn when_it_was_taken_is_told_in_utc() {
         let taken_at = |seconds: u64| {
             let catalog = Catalog {
+                lacks: Vec::new(),
                 version: Catalog::VERSION,
                 cluster: String::new(),
                 replica: 0,

@@ -22,7 +22,7 @@ use assize_node::agreed::Agreed;
 use assize_node::boot::peers_of;
 use assize_wal::header::{Mark, RecordHeader};
 use assize_wal::operation::DeviceError;
-use assize_wal::recovery::{LogScan, Recovered, RecoveryError, flush_logs, scan_log};
+use assize_wal::recovery::{LogScan, Recovered, RecoveryError, flush_logs};
 use assize_wal::superblock::Superblock;
 use assize_wal::{Entry, SegmentId, SegmentReader};
 use assize_wire::LogId;
@@ -211,7 +211,9 @@ fn of_one_moment(
         // Logs that nobody writes are of one moment as they are, and their last accepts may be the only copy (N12).
         let end = scan.end.offset;
         let kept = if pins.is_some() { kept_through(headers, end, through) } else { end };
-        wanted.push((log, wanted_of(&scan, &sizes, kept)));
+        let of_log = wanted_of(&scan, &sizes, kept);
+        of_log.iter().try_for_each(|wanted| copier.check_earlier(*wanted, &scan))?;
+        wanted.push((log, of_log));
     }
     let all: u64 = wanted.iter().flat_map(|(_, wanted)| wanted).map(|wanted| wanted.kept).sum();
     copier.make_sure_of_space(wanted.iter().flat_map(|(_, wanted)| wanted).copied())?;
@@ -233,7 +235,12 @@ fn of_one_moment(
 
 fn scan(from: &mut ReadOnlyDirectory, superblock: &Superblock, log: LogId) -> Result<LogScan, Interrupted> {
     let agreed = Agreed::decode(&superblock.parameters).map_err(Ended::from)?;
-    Ok(scan_log(from, superblock, log, peers_of(agreed.replicas, superblock))?)
+    Ok(crate::stopped::scan_without_old_outcomes(
+        from,
+        superblock,
+        log,
+        peers_of(agreed.replicas, superblock),
+    )?)
 }
 
 /// The logical offset up to which a log of these records, in their order, says nothing of what was accepted beyond a

@@ -10,10 +10,11 @@ use assize_node::agreed::Agreed;
 use assize_node::retrace::Retrace;
 use assize_node::{Founded, Founding};
 use assize_shards::Published;
+use assize_wal::LogIdentity;
 use assize_wal::recovery::Recovered;
 use assize_wal::superblock::{Superblock, SuperblockStore};
-use assize_wal::{LogIdentity, follow::read_record};
 use assize_wire::annex::Annex;
+use assize_wire::limits::PEER_PART_BYTES_MAX;
 use assize_wire::peer::{Generation, Generations};
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{Ballot, EngineVersion, Hash, LogId, ReplicaId, ShardId, Slot, StreamTime};
@@ -54,11 +55,16 @@ pub(super) fn write(
     let mut founding = Founding::new(&mut device, identity);
     let mut stored = copy_outcomes(backup, recovered, to, &mut founding, progress)?;
     let first = states.slot();
+    // Nothing in a backup says whether its readers need the changes.
+    states.shards_mut().iter_mut().for_each(|shard| shard.publish_changes());
+    let stripe_bytes_max = (segment_bytes as usize)
+        .min(PEER_PART_BYTES_MAX)
+        .saturating_sub(CHUNK_BYTES + 2 * assize_wal::BLOCK_BYTES);
     let mut chunks: BTreeMap<ShardId, Chunk> = BTreeMap::new();
     backup.retrace(recovered, states, Some(to.0), |_, published| {
         if stored.get(&published.shard).is_none_or(|stored| *stored < published.slot) {
             let chunk = chunks.entry(published.shard).or_insert_with(|| Chunk::of(published.shard));
-            chunk.add(published);
+            chunk.add(published, stripe_bytes_max);
             stored.insert(published.shard, published.slot);
             if chunk.payload.len() >= CHUNK_BYTES {
                 chunk.write(&mut founding)?;
@@ -106,8 +112,7 @@ fn copy_outcomes(
     let all = chunks.len() as u64;
     for (done, chunk) in (0..).zip(chunks) {
         progress(Doing::OutcomesWritten, done, all)?;
-        let read = read_record(&mut backup.directory.clone(), backup.identity(), chunk.location);
-        let read = read.map_err(|fault| Ended::Unreadable(fault.to_string()))?;
+        let Ok(read) = backup.read_outcomes(&chunk)? else { continue };
         let mut kept = Chunk::of(chunk.shard);
         let mut rest = read.buffer.payload();
         while !rest.is_empty() {
@@ -139,9 +144,11 @@ impl Chunk {
         Chunk { shard, slots: None, payload: Vec::new() }
     }
 
-    fn add(&mut self, published: &Published) {
+    fn add(&mut self, published: &Published, bytes_max: usize) {
         self.add_bytes(published.slot, published.time, &[]);
-        published.entry().encode(&mut self.payload);
+        let mut stripe = published.entry();
+        stripe.shrink_to(bytes_max);
+        stripe.encode(&mut self.payload);
     }
 
     fn add_bytes(&mut self, slot: Slot, time: StreamTime, bytes: &[u8]) {

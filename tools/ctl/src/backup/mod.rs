@@ -76,6 +76,9 @@ struct Unusable {
     why: Ended,
 }
 
+/// A later take writes this file into a backup that it finds damaged.
+const DAMAGED: &str = "damaged";
+
 /// A backup that is whole.
 #[derive(Clone, Debug)]
 struct Kept {
@@ -92,6 +95,8 @@ impl Backups {
             let path = entry.map_err(failed)?.path();
             if path.file_name().is_some_and(|name| name != INCOMPLETE) && path.join(BACKUP_FILE).exists() {
                 match Catalog::read(&path) {
+                    _ if let Ok(fault) = fs::read_to_string(path.join(DAMAGED)) => unusable
+                        .push(Unusable { why: Ended::Unreadable(format!("it is damaged: {fault}")), path }),
                     Ok(catalog) => kept.push(Kept { path, catalog }),
                     Err(why) => unusable.push(Unusable { path, why }),
                 }

@@ -7,7 +7,10 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use assize_device::{Place, ReadOnlyDirectory};
-use assize_wal::{BLOCK_BYTES, Block, SegmentId, SegmentReader};
+use assize_tools::aside;
+use assize_wal::follow::read_record;
+use assize_wal::recovery::LogScan;
+use assize_wal::{BLOCK_BYTES, Block, ReadFault, SegmentId, SegmentReader};
 use assize_wire::LogId;
 use zerocopy::IntoBytes;
 
@@ -18,13 +21,15 @@ use crate::exit::Ended;
 /// Copies segments into a folder.
 ///
 /// A segment is done with once its log goes on in the next one: until its file is recycled, under another name, its
-/// bytes stay. So a copy of one that has the length and the time of change of its source is as good as the source. It
+/// bytes stay. So a copy of one that has the length and the time of change of its source is taken if it is whole. It
 /// gets that time when it is whole and durable; all others are copied anew.
 pub(super) struct Copier {
     from: ReadOnlyDirectory,
     into: PathBuf,
     /// Earlier backups of the same replica.
     earlier: Vec<PathBuf>,
+    /// Segments whose copies have decayed.
+    decayed: Vec<(LogId, SegmentId)>,
     /// What is still to be written, as it was found before copying.
     left_bytes: u64,
     pub(super) copied_bytes: u64,
@@ -56,7 +61,7 @@ impl Copier {
     /// Into a folder, from nowhere yet.
     pub(super) fn new(into: PathBuf, earlier: Vec<PathBuf>) -> Copier {
         let from = ReadOnlyDirectory::unlocked(&into);
-        Copier { from, into, earlier, left_bytes: 0, copied_bytes: 0, shared_bytes: 0 }
+        Copier { from, into, earlier, decayed: Vec::new(), left_bytes: 0, copied_bytes: 0, shared_bytes: 0 }
     }
 
     /// From these segments.
@@ -98,13 +103,50 @@ impl Copier {
             let found = fs::metadata(path);
             found.is_ok_and(|found| found.len() == meta.len() && found.modified().ok() == Some(changed))
         };
-        let whole = wanted.kept == wanted.bytes;
+        let whole = wanted.kept == wanted.bytes && !self.decayed.contains(&(wanted.log, wanted.segment));
         if whole && is_same(&copy) {
             return Ok(Origin::There);
         }
         let mut earlier = self.earlier.iter().map(|earlier| place.path(earlier)).filter(|_| whole);
         let earlier = earlier.find(|earlier| is_same(earlier));
         Ok(earlier.map_or(Origin::Copied(changed), Origin::Earlier))
+    }
+
+    /// A copy with a record that has decayed is made anew, and each backup that shares it is marked.
+    pub(super) fn check_earlier(&mut self, wanted: Wanted, scan: &LogScan) -> Result<(), Interrupted> {
+        let place = Place::Segment(wanted.log, wanted.segment);
+        let copy = match self.origin(wanted)? {
+            Origin::Copied(_) => return Ok(()),
+            Origin::There => place.path(&self.into),
+            Origin::Earlier(copy) => copy,
+        };
+        let inode = |path: &Path| fs::metadata(path).ok().map(|found| found.ino());
+        let sharing: Vec<&PathBuf> =
+            self.earlier.iter().filter(|backup| inode(&place.path(backup)) == inode(&copy)).collect();
+        let mut holder = ReadOnlyDirectory::unlocked(sharing.first().copied().unwrap_or(&self.into));
+        let first = scan.records.partition_point(|record| record.location.segment < wanted.segment);
+        for record in
+            scan.records[first..].iter().take_while(|record| record.location.segment == wanted.segment)
+        {
+            let fault = match read_record(&mut holder, scan.identity, record.location) {
+                Err(ReadFault::Device { error, .. }) if error.is_shortage() || error.is_denied() => {
+                    return Err(error.into());
+                }
+                Err(fault) if read_record(&mut self.from, scan.identity, record.location).is_ok() => fault,
+                _ => continue,
+            };
+            for backup in sharing {
+                aside::say(format_args!(
+                    "assizectl: the backup {} is damaged, and the replica is not: {fault}",
+                    backup.display()
+                ));
+                let marked = fs::write(backup.join(super::DAMAGED), fault.to_string());
+                marked.map_err(|error| Ended::Io(format!("marking {}", backup.display()), error))?;
+            }
+            self.decayed.push((wanted.log, wanted.segment));
+            break;
+        }
+        Ok(())
     }
 
     /// Sees to it that the copy is there. `progress` is told of each piece.

@@ -87,6 +87,8 @@ fn take_held(
     let mut progress = Progress::default();
     let mut on_step = |step| tell_step(&mut progress, printer, step);
     let (copied, backup, recovered) = copy(&from, &incomplete, &earlier, signals, &mut on_step)?;
+    // Copying may have found some of them damaged.
+    let backups = Backups::look(&command.backups)?;
     let mut states = backup.restore(&recovered, domains)?;
     let first_slot = states.slot().0;
     let (chosen, last) =
@@ -102,7 +104,13 @@ fn take_held(
         return Err(BackupError::Nothing.into());
     }
     let (entities, live_keys) = states.counts();
+    let mut lacks = Vec::new();
+    for chunk in recovered.outcomes.iter() {
+        signals.check()?;
+        lacks.extend(backup.read_outcomes(&chunk)?.err());
+    }
     let catalog = Catalog {
+        lacks,
         version: Catalog::VERSION,
         cluster: source.cluster.to_string(),
         replica,
@@ -140,9 +148,20 @@ fn take_held(
         return Ok(Exit::Success);
     }
     let path = keep(&backups, &catalog)?;
+    tell_kept(&path, &catalog, ballot, &copied, printer)
+}
+
+fn tell_kept(
+    path: &std::path::Path,
+    catalog: &Catalog,
+    ballot: assize_wire::Ballot,
+    copied: &super::copying::Copied,
+    printer: &mut Printer<'_>,
+) -> Result<Exit, Ended> {
+    let Catalog { first_slot, slot, replica, entities, live_keys, ref digest, .. } = *catalog;
     let mut value =
         json!({"path": path, "new": true, "copied_bytes": copied.copied_bytes, "ballot": ballot.to_string()});
-    let members = serde_json::to_value(&catalog).expect("a catalog is JSON");
+    let members = serde_json::to_value(catalog).expect("a catalog is JSON");
     value.as_object_mut().expect("an object").extend(members.as_object().expect("an object").clone());
     printer.answer(&value, || {
         format!(
@@ -153,7 +172,7 @@ fn take_held(
             first_slot.max(1),
             mib(copied.copied_bytes),
             mib(copied.shared_bytes),
-            catalog.undecided(slot.0).map_or(String::new(), |words| format!("\n{words}")),
+            catalog.undecided(slot).map_or(String::new(), |words| format!("\n{words}")),
         )
     })?;
     Ok(Exit::Success)

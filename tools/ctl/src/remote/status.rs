@@ -44,13 +44,13 @@ pub(crate) fn status(command: &StatusCommand, printer: &mut Printer<'_>) -> Resu
 
 fn is_well(seen: &ClusterStatus) -> bool {
     let is_well =
-        |status: &Status| status.ready && status.unreached.is_empty() && lacks_of_room(status).is_empty();
+        |status: &Status| status.ready && status.unreached.is_empty() && troubles(status).is_empty();
     seen.replicas.iter().all(|replica| replica.current().is_some_and(is_well))
 }
 
-/// Shards that refuse new keys or entities, or are about to refuse keys, in words.
-fn lacks_of_room(status: &Status) -> Vec<String> {
-    let mut lacks = Vec::new();
+/// What the replica names, and shards that refuse new keys or entities, or are about to refuse keys.
+fn troubles(status: &Status) -> Vec<String> {
+    let mut lacks = status.troubles.clone();
     for &ShardStatus {
         shard,
         live_keys: keys,
@@ -164,7 +164,7 @@ fn notes_of(replica: &ReplicaSeen) -> Vec<String> {
     if let Some(reason) = &last.quarantine {
         notes.push(format!("replica {number} is QUARANTINED: {reason}"));
     }
-    let lacks = replica.current().into_iter().flat_map(lacks_of_room);
+    let lacks = replica.current().into_iter().flat_map(troubles);
     notes.extend(lacks.map(|lack| format!("replica {number}: {lack}")));
     if let Some(kafka) = replica.current().and_then(|status| status.kafka.as_ref()) {
         if kafka.silent {
@@ -260,7 +260,7 @@ mod tests {
         }
         let nearly = json!({"shards": [{"shard": 0, "live_keys": 95, "keys_capacity": 100, "entities": 0, "entities_capacity": 9}]});
         assert_eq!(
-            lacks_of_room(&Status::deserialize(nearly).expect("a status")),
+            troubles(&Status::deserialize(nearly).expect("a status")),
             ["shard 0 is NEARLY FULL: 95 of 100 keys are live"]
         );
     }

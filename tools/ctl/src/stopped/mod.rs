@@ -32,11 +32,13 @@ use assize_node::boot::{SlotReader, peers_of};
 use assize_node::retrace::{OfflineDisk, Retrace};
 use assize_setup::config::Memory;
 use assize_shards::{PanicGuard, Published};
+use assize_wal::follow::read_record;
 use assize_wal::formatted::{Formatted, formatted};
+use assize_wal::outcome_index::OutcomeChunk;
 use assize_wal::recovery::{
-    AcceptRead, DamagedSlot, LogScan, Recovered, RecoveryError, flush_logs, judge, scan_log,
+    AcceptRead, DamagedSlot, LogScan, Peers, Recovered, RecoveryError, flush_logs, judge, scan_log, skim_log,
 };
-use assize_wal::{LogIdentity, Superblock};
+use assize_wal::{LogIdentity, ReadFault, ReadRecord, SegmentReader, Superblock};
 use assize_wire::stripe::Stripe;
 use assize_wire::{LogId, ShardId, Slot};
 
@@ -49,6 +51,19 @@ pub(crate) use wal::wal;
 use crate::backup::BackupError;
 use crate::exit::{Ended, Exit};
 use crate::superblock::find_directory;
+
+type Scan = fn(&mut dyn SegmentReader, &Superblock, LogId, Peers) -> Result<LogScan, RecoveryError>;
+
+/// Reads a log whole, but old outcomes by their contents as a start does: no state depends on those.
+pub(crate) fn scan_without_old_outcomes(
+    reader: &mut dyn SegmentReader,
+    superblock: &Superblock,
+    log: LogId,
+    peers: Peers,
+) -> Result<LogScan, RecoveryError> {
+    let scan: Scan = if assize_node::LogIds::purpose(log) == "outcomes" { skim_log } else { scan_log };
+    scan(reader, superblock, log, peers)
+}
 
 /// A replica that does not run.
 pub(crate) struct Replica {
@@ -73,6 +88,10 @@ impl Replica {
 
     /// All logs, read to their ends.
     fn scan(&self) -> Result<Vec<LogScan>, Ended> {
+        self.scan_by(scan_log)
+    }
+
+    fn scan_by(&self, scan_log: Scan) -> Result<Vec<LogScan>, Ended> {
         let mut directory = self.directory.clone();
         let peers = peers_of(self.agreed.replicas, &self.superblock);
         let logs = flush_logs(&mut directory, &self.superblock)?;
@@ -83,7 +102,8 @@ impl Replica {
     /// What a start would rely on.
     pub(crate) fn recover(&self) -> Result<Recovered, Ended> {
         let peers = peers_of(self.agreed.replicas, &self.superblock);
-        let recovered = judge(self.scan()?, &self.superblock, &mut AcceptRead::parse, peers);
+        let recovered =
+            judge(self.scan_by(scan_without_old_outcomes)?, &self.superblock, &mut AcceptRead::parse, peers);
         recovered.map_err(|error| match error {
             // What a replica is told to do about it does not mend a backup.
             RecoveryError::Lost { losses } | RecoveryError::Rebuild { losses } if self.is_backup() => {
@@ -91,6 +111,24 @@ impl Replica {
             }
             error => error.into(),
         })
+    }
+
+    /// Reads a chunk of outcomes. Of a damaged one it tells the operator, and returns the same words.
+    pub(crate) fn read_outcomes(&self, chunk: &OutcomeChunk) -> Result<Result<ReadRecord, String>, Ended> {
+        match read_record(&mut self.directory.clone(), self.identity(), chunk.location) {
+            Ok(record) => Ok(Ok(record)),
+            Err(ReadFault::Device { error, .. }) => Err(error.into()),
+            Err(ReadFault::Record { .. }) => {
+                let lacking = format!(
+                    "the outcomes of shard {} in slots {} to {}",
+                    chunk.shard, chunk.first, chunk.last
+                );
+                assize_tools::aside::say(format_args!(
+                    "assizectl: the backup lacks {lacking}, which are damaged. No entity or key is lost"
+                ));
+                Ok(Err(lacking))
+            }
+        }
     }
 
     /// Nobody starts on it, so nothing of it is ever repaired.

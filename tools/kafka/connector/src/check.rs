@@ -109,9 +109,13 @@ fn check_group(bridge: &Bridge, group: &str, topic: &str) -> Result<String, Fail
 fn check_rights(bridge: &Bridge) -> Result<String, Failure> {
     let (rights, config) = (bridge.replicas.rights()?, &bridge.config);
     let has = |right: &str| {
-        rights.iter().any(|had| had == right || had == "submit *" && right.starts_with("submit "))
+        rights.iter().any(|had| {
+            had == right
+                || had == "operate" && right == "report"
+                || had == "submit *" && right.starts_with("submit ")
+        })
     };
-    let mut needed = vec!["watch".to_owned(), "operate".to_owned()];
+    let mut needed = vec!["watch".to_owned(), "report".to_owned()];
     needed.extend(config.out.iter().map(|_| "follow".to_owned()));
     for input in &config.inputs {
         let domain = bridge.domains.newest_of(Reading::of(input, &bridge.domains)?.domain);

@@ -72,6 +72,11 @@ impl SpaceForAll {
         self.away.entry(peer).or_insert(self.log_from);
     }
 
+    /// E4: a peer copies a checkpoint or replays, and needs the log above its own.
+    pub(super) fn handle_behind(&mut self, peer: ReplicaId, its_checkpoint: Option<Slot>) {
+        self.away.insert(peer, its_checkpoint.unwrap_or_default().max(self.log_from));
+    }
+
     /// It takes the checkpoints again that are taken here.
     pub(super) fn forget_away(&mut self, peer: ReplicaId) {
         self.away.remove(&peer);

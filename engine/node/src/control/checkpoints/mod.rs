@@ -133,7 +133,7 @@ impl Coordinator {
     pub(crate) fn new(start: &CoordinatorStart, members: &Members, domain: u64) -> Coordinator {
         let CoordinatorStart { ref superblock, checkpoint_bytes, put_off_bytes_max, cores } = *start;
         let replica = superblock.replica;
-        let rebuilds = superblock.quarantine.is_some_and(|quarantine| quarantine.is_rebuild());
+        let rebuilds = superblock.quarantine.is_some_and(|quarantine| quarantine.ends_by_take_over());
         let ended = superblock.quarantine.is_some();
         let mut reports = Reports::new(replica, members);
         reports.handle_failure_domain(replica, domain);
@@ -349,6 +349,9 @@ impl Coordinator {
         if digest.is_some_and(|_| slot >= self.active_slot()) {
             self.space.forget_away(from);
         }
+        if self.offers.is_behind(from, self.active_slot()) {
+            self.space.handle_behind(from, active.map(|active| active.slot));
+        }
         if self.ended {
             return;
         }
@@ -434,6 +437,17 @@ impl Coordinator {
     /// Whether what was evaluated here is to be replaced.
     pub(crate) fn rebuilds(&self) -> bool {
         self.rebuilds
+    }
+
+    /// A quarantine has begun that a peer's checkpoint ends (E9).
+    pub(crate) fn begin_rebuilding(&mut self) {
+        // Cores may still report the checkpoint that they were taking.
+        (self.rebuilds, self.has_fetched) = (true, true);
+    }
+
+    /// Its slots wait for its own disk, so it lacks nothing that a peer's checkpoint would bring.
+    pub(crate) fn handle_working(&mut self) {
+        self.offers.note_working();
     }
 
     /// This replica is quarantined: its checkpoints are worth nothing to anybody (C5).

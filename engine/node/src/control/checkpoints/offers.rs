@@ -76,6 +76,15 @@ impl Offers {
         there.chain(left).any(|peer| self.taken.get(peer).is_none_or(|taken| *taken < active))
     }
 
+    /// Whether a peer has not taken the checkpoint after this slot itself.
+    pub(super) fn is_behind(&self, peer: ReplicaId, active: Slot) -> bool {
+        self.taken.get(&peer).copied().unwrap_or_default() < active
+    }
+
+    pub(super) fn note_working(&mut self) {
+        self.since = self.since.max(self.now);
+    }
+
     /// This replica has published through here.
     pub(super) fn note_published(&mut self, published: Slot, now: u64) {
         self.now = now;

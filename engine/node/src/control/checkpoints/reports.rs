@@ -109,12 +109,6 @@ impl Reports {
         self.distinct(reported.chain(silent)) >= self.copies
     }
 
-    /// Whether enough replicas reported this digest, not counting this one (C7): it is to be rebuilt.
-    pub(super) fn others_agree(&self, slot: Slot, digest: Hash) -> bool {
-        let seen = self.seen(slot);
-        self.distinct(same(&seen, digest).filter(|who| *who != self.replica)) >= self.copies
-    }
-
     /// A digest other than `own` that enough replicas reported.
     pub(super) fn agreed_against(&self, slot: Slot, own: Hash) -> Option<Hash> {
         let seen = self.seen(slot);
@@ -207,9 +201,6 @@ mod tests {
             shared(of).can_agree(Slot(7), present.iter().map(|who| ReplicaId(*who)))
         };
         assert!(!can(&[(0, Some(A))], &[1]) && can(&[(0, Some(A))], &[1, 2]));
-        assert!(!shared(&[(0, Some(A)), (1, Some(A))]).others_agree(Slot(7), A), "0 is to be rebuilt");
-        assert!(shared(&[(1, Some(A)), (2, Some(A))]).others_agree(Slot(7), A));
-        assert!(!shared(&[(1, Some(A)), (2, Some(B))]).others_agree(Slot(7), A));
     }
 
     /// CheckpointUnreported.

@@ -3,6 +3,7 @@
 use crate::messages::PartFailure;
 use alloc::format;
 
+use assize_wire::canary::{self, Canary};
 use assize_wire::peer::CheckpointOffer;
 use assize_wire::{ReplicaId, Slot};
 
@@ -65,9 +66,9 @@ impl Coordinator {
         let next = now_ns + FETCH_AGAIN_NS;
         self.give_way();
         match &mut self.stage {
-            // Cores told of the same peer again begin anew what is not complete: what takes long never would be.
-            Stage::Fetching { offer, from, again_at, lost: false, .. }
-                if (offer.digest, *from) == (found.digest, peer) =>
+            // E1: the sender keeps what it sends. A copy that takes longer than two checkpoints would else never end.
+            Stage::Fetching { offer, again_at, lost: false, .. }
+                if offer.slot == found.slot || !canary::armed(Canary::CopyReplaced) =>
             {
                 *again_at = next;
                 return;
@@ -108,14 +109,10 @@ impl Coordinator {
         is_due
     }
 
-    /// C7, R3: `copies` replicas, not counting the one to be rebuilt, have reported it; and this replica's log reaches
-    /// back to it, so that what was accepted here goes on from there.
-    ///
-    /// 1. Replica 2 is wrong, and only replica 1 is there. Both reported the same digest before replica 2 was found
-    ///    out.
-    /// 2. Were replica 2 to count, it would be rebuilt from a state for which nobody but replica 1 can speak.
+    /// E9: a peer offers only what `copies` replicas have reported (C7), so one peer is enough. This replica's log must
+    /// reach back to it, so that what was accepted here goes on from there (R3).
     fn may_rebuild_from(&self, offer: &CheckpointOffer) -> bool {
-        self.reports.others_agree(offer.slot, offer.digest) && offer.slot >= self.active_slot()
+        offer.slot >= self.active_slot()
     }
 
     /// What the cores are to take over, and from whom.

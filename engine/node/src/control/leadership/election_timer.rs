@@ -130,6 +130,11 @@ impl Election {
         }
     }
 
+    /// Slots wait for a disk that gets on. That is progress, too (E15).
+    pub(crate) fn handle_working(&mut self, now: u64) {
+        self.progress_since = now;
+    }
+
     /// The ballot that this replica goes by.
     ///
     /// A leader that nobody hears, or under whom nothing moves, may be slow because the machine or the disk of all is.

@@ -76,7 +76,7 @@ impl Survey {
         let sharing = domains.iter().filter(|(replica, domain)| shared(**replica, **domain));
         let sharing: Vec<ReplicaId> = sharing.map(|(replica, _)| *replica).collect();
         let distinct = domains.values().collect::<BTreeSet<_>>().len() as u8;
-        if distinct <= copies && voters.count() > 1 {
+        if distinct <= copies && !sharing.is_empty() {
             out.notify(Notice::FailureDomains { distinct, copies, sharing });
         }
     }

@@ -72,7 +72,7 @@ impl Stored {
         self.entities.look_again();
         loop {
             let Stored { entities, disk, .. } = self;
-            let moved = entities.evict()
+            let moved = entities.evict(|_, _, _| true)
                 | entities.spill()
                 | entities.runs.write(disk)
                 | entities.runs.merge(true, disk);

@@ -8,10 +8,12 @@
 mod options;
 mod view;
 
+use std::io::IsTerminal;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use assize_api::{Member, Members, Received};
+use assize_tools::aside;
 use serde_json::{Value, json};
 
 use options::Change;
@@ -29,6 +31,9 @@ pub(crate) fn members(command: &MembersCommand, printer: &mut Printer<'_>) -> Re
     let mut viewer = Viewer::at(&command.at)?;
     let mut view: View = viewer.look()?;
     if let Some(change) = &command.change {
+        if !command.confirm {
+            ask_before_weakening(change, &view.list)?;
+        }
         view.list = order(&mut viewer, change, command.confirm, view.list)?;
     }
     let removes: bool = matches!(command.change, Some(Change::Remove { .. }));
@@ -48,6 +53,27 @@ pub(crate) fn members(command: &MembersCommand, printer: &mut Printer<'_>) -> Re
         )));
     }
     Ok(Exit::Success)
+}
+
+/// Fewer copies and a shorter TTL weaken what the cluster promises. A person is asked, and a script is warned.
+fn ask_before_weakening(change: &Change, list: &Members) -> Result<(), Ended> {
+    let Change::Set { warden_ttl, copies, .. } = change else { return Ok(()) };
+    let copies = copies.as_ref().and_then(Value::as_u64).filter(|copies| *copies < list.copies.into());
+    let ttl_ms = warden_ttl.map(|ns| ns / 1_000_000).filter(|ms| *ms < list.keys_live_ms);
+    let warnings = [
+        copies
+            .map(|copies| format!("with copies = {copies}, so many faulty replicas can give a wrong answer")),
+        ttl_ms.map(|ms| format!("with that TTL, a retry after more than {} s is applied again", ms / 1000)),
+    ];
+    warnings.iter().flatten().for_each(|warning| aside::say(format_args!("assizectl: warning: {warning}")));
+    if warnings == [None, None] || !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
+        return Ok(());
+    }
+    aside::say(format_args!("Go ahead? Type yes, or add --confirm:"));
+    match std::io::stdin().lines().next() {
+        Some(Ok(answer)) if ["y", "yes"].contains(&answer.trim()) => Ok(()),
+        _ => Err(Ended::No("nothing was changed".to_owned())),
+    }
 }
 
 /// Tells what a new member waits for, until it is ready and has the role that is wished for it.

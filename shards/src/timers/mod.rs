@@ -1,0 +1,307 @@
+//! Which entities of a shard are due, and when (T1 to T5).
+//!
+//! A timer is a function of a state, so this index is only a cache. No digest and no checkpoint covers it. The
+//! memtable notes each record that changes, and the index asks the domain later, in steps. At a start, and after a
+//! switch of logic, it asks about every record. `cold.rs` looks after the entities that have none.
+
+mod cold;
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::ops::Range;
+
+use assize_domain::{Payload, Timers};
+use assize_wire::canary::{self, Canary};
+use assize_wire::{DomainId, EntityId, LogicVersions, StreamTime};
+
+use crate::arbiter::Rules;
+use crate::lsm::runs::Row;
+use crate::{Name, Store};
+use cold::ColdTimers;
+
+/// The timers of one shard.
+///
+/// Invariant: each entry of `of_record` is in `waiting`, or else in both `paused` and `pauses`.
+#[derive(Default)]
+pub struct TimerIndex {
+    domains: Domains,
+    /// Records that were there before the memtable watched them.
+    unseen: Range<u32>,
+    of_record: BTreeMap<u32, Timer>,
+    /// Both by when they are due.
+    waiting: BTreeSet<(StreamTime, u32)>,
+    paused: BTreeSet<(StreamTime, u32)>,
+    /// When each pause ends, on the monotonic clock.
+    pauses: BTreeSet<(u64, u32)>,
+    cold: ColdTimers,
+    /// It has known all timers once since this start.
+    has_counted: bool,
+}
+
+#[derive(Clone, Copy)]
+struct Timer {
+    due: StreamTime,
+    /// 0 unless it pauses.
+    paused_until: u64,
+    /// How often it was fired without effect.
+    tries: u8,
+}
+
+/// Whom the index asks.
+#[derive(Default)]
+struct Domains {
+    /// None until somebody keeps the index: a tool that replays a log does not.
+    logic: Option<LogicVersions>,
+    /// An operator holds their timers back (T7).
+    held: Vec<DomainId>,
+    trouble: Option<TimerTrouble>,
+}
+
+/// The event of an entity that is due.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DueEvent {
+    /// Its domain.
+    pub domain: DomainId,
+    /// What the domain gave.
+    pub payload: Payload,
+}
+
+/// A timer that does not come to its end (T5).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TimerTrouble {
+    /// The entity's domain.
+    pub domain: DomainId,
+    /// The entity.
+    pub entity: EntityId,
+    /// The domain panicked when it was asked. Otherwise its event leaves it due.
+    pub panicked: bool,
+}
+
+impl TimerIndex {
+    /// T7: these domains are never asked about timers. Comes before the first step.
+    pub fn hold(&mut self, domains: &[DomainId]) {
+        self.domains.held = domains.to_vec();
+    }
+
+    /// Until then no record may leave the cache: the walk may be past the place of its row.
+    pub(crate) fn has_seen_all(&self) -> bool {
+        self.unseen.is_empty()
+    }
+
+    /// Whether this start is still looking for the timers in its runs.
+    #[must_use]
+    pub fn is_starting(&self) -> bool {
+        !self.has_counted && self.cold.is_counting()
+    }
+
+    fn put(&mut self, record: u32, timer: Option<Timer>) {
+        if let Some(old) = self.of_record.remove(&record) {
+            self.waiting.remove(&(old.due, record));
+            self.paused.remove(&(old.due, record));
+            self.pauses.remove(&(old.paused_until, record));
+        }
+        let Some(timer) = timer else { return };
+        self.of_record.insert(record, timer);
+        if timer.paused_until == 0 {
+            self.waiting.insert((timer.due, record));
+        } else {
+            self.paused.insert((timer.due, record));
+            self.pauses.insert((timer.paused_until, record));
+        }
+    }
+
+    /// Brings the index up to date for so many records. True if more wait.
+    pub(crate) fn update(
+        &mut self,
+        records: u32,
+        logic: &LogicVersions,
+        store: &mut Store,
+        rules: &Rules,
+    ) -> bool {
+        if self.domains.logic.as_ref() != Some(logic) {
+            self.watch(logic, store, rules);
+        }
+        self.take_loaded(store, rules);
+        for _ in 0..records {
+            let Some(record) = store.entities.take_changed().or_else(|| self.unseen.next()) else {
+                return false;
+            };
+            let due =
+                store.entities.watched(record).and_then(|(name, state)| self.domains.due(rules, name, state));
+            // While the time stays, so does the pause of a timer that was fired in vain.
+            if due != self.of_record.get(&record).map(|timer| timer.due) {
+                self.put(record, due.map(|due| Timer { due, paused_until: 0, tries: 0 }));
+            }
+            store.entities.set_timed(record, due.is_some());
+            store.entities.cache.timed = self.paused.len() as u32;
+        }
+        true
+    }
+
+    /// What was loaded is not cold any more.
+    fn take_loaded(&mut self, store: &mut Store, rules: &Rules) {
+        for row in Row::all_in(&store.entities.loaded) {
+            if let Some(due) = row.state().get().and_then(|state| self.domains.due(rules, row.name(), state))
+            {
+                self.cold.handle_loaded((due, row.name()), store.entities.hash(&row.name()));
+            }
+        }
+        store.entities.loaded.clear();
+    }
+
+    /// Says whether a record with a timer may leave the cache, and then takes it for gone. One that was fired in vain
+    /// stays, or its pause would be forgotten.
+    pub(crate) fn release(&mut self, record: u32, name: Name, hash: u64) -> bool {
+        let Timer { due, paused_until, tries } = self.of_record[&record];
+        let may_go = paused_until == 0 && tries == 0 && !canary::armed(Canary::TimersStayCached);
+        if may_go {
+            self.put(record, None);
+            self.cold.handle_evicted((due, name), hash);
+        }
+        may_go
+    }
+
+    /// One step of a walk over the runs. True if it took one.
+    pub(crate) fn walk(&mut self, store: &mut Store, rules: &Rules) -> bool {
+        self.take_loaded(store, rules);
+        store.intake.is_none() && self.cold.walk(store, |name, state| self.domains.due(rules, name, state))
+    }
+
+    /// Loads cold entities that are due, as fast as they are fired. True if it began something.
+    pub fn load_due(&mut self, now: StreamTime, store: &mut Store) -> bool {
+        let most = LOADED_TOGETHER.min(store.budget.entities as usize / 8 + 1);
+        store.intake.is_none()
+            && store.entities.cache.wanted.len() < most
+            && self.cold.load_due(now, most, store)
+    }
+
+    /// Whether it has no timer, and looks for none.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.of_record.is_empty() && self.cold.count == 0
+    }
+
+    /// In how many nanoseconds a timer in memory is to be fired.
+    #[must_use]
+    pub fn wait_ns(&self, now: StreamTime, monotonic_ns: u64) -> u64 {
+        let waiting = self.waiting.first().map_or(u64::MAX, |(due, _)| due.0.saturating_sub(now.0));
+        self.pauses.first().map_or(waiting, |(until, _)| until.saturating_sub(monotonic_ns).min(waiting))
+    }
+
+    /// Ends the pauses that last until this time of the monotonic clock (T4).
+    pub fn resume(&mut self, monotonic_ns: u64) {
+        while let Some((_, record)) = self.pauses.first().copied().filter(|(until, _)| *until <= monotonic_ns)
+        {
+            self.put(record, Some(Timer { paused_until: 0, ..self.of_record[&record] }));
+        }
+    }
+
+    /// The events of at most so many entities that are due. Each of those pauses, in case its event has no effect. The
+    /// pause doubles each time, unless the cause is known to lie `elsewhere`.
+    pub(crate) fn fire(
+        &mut self,
+        (now, monotonic_ns): (StreamTime, u64),
+        most: usize,
+        elsewhere: bool,
+        store: &mut Store,
+        rules: &Rules,
+    ) -> Vec<DueEvent> {
+        self.resume(monotonic_ns);
+        let due = self.waiting.iter().take_while(|(due, _)| *due <= now).take(most);
+        let records: Vec<u32> = due.map(|(_, record)| *record).collect();
+        let fire = |record: u32| {
+            let timer: Timer = self.of_record[&record];
+            let pause_ns: u64 = (PAUSE_NS << timer.tries).min(PAUSE_NS_MAX);
+            let tries: u8 = timer.tries + u8::from(!elsewhere && pause_ns < PAUSE_NS_MAX);
+            let pause_ns = if canary::armed(Canary::TimerNotPaused) { 0 } else { pause_ns };
+            self.put(record, Some(Timer { paused_until: monotonic_ns + pause_ns, tries, ..timer }));
+            store.entities.cache.timed = self.paused.len() as u32;
+            // The index may be a step behind the state.
+            let (name, state) = store.entities.watched(record)?;
+            let payload = self.domains.ask(rules, name, |timers| {
+                timers
+                    .due(name.id(), state)
+                    .filter(|due| *due <= now)
+                    .and_then(|_| timers.event(name.id(), state))
+            });
+            if timer.tries >= TRIES_TOLD && !canary::armed(Canary::StuckTimerUntold) {
+                self.domains.trouble.get_or_insert(TimerTrouble {
+                    domain: name.domain(),
+                    entity: name.id(),
+                    panicked: false,
+                });
+            }
+            payload.map(|payload| DueEvent { domain: name.domain(), payload })
+        };
+        records.into_iter().filter_map(fire).collect()
+    }
+
+    /// How many entities have a timer, and when the first of them is or was due.
+    #[must_use]
+    pub fn summary(&self) -> (u64, Option<StreamTime>) {
+        let firsts = [self.waiting.first(), self.paused.first()].into_iter().flatten().map(|(time, _)| *time);
+        (self.of_record.len() as u64 + self.cold.count, firsts.chain(self.cold.first()).min())
+    }
+
+    /// A timer that has had trouble since the last call.
+    pub fn take_trouble(&mut self) -> Option<TimerTrouble> {
+        self.domains.trouble.take()
+    }
+
+    /// Other logic is in force, which may see other times in the same states.
+    #[cold]
+    fn watch(&mut self, logic: &LogicVersions, store: &mut Store, rules: &Rules) {
+        let asked = logic.iter().filter(|logic| !self.domains.held.contains(&logic.domain));
+        let in_force: Vec<&dyn Timers> =
+            asked.filter_map(|logic| rules.domains.get(logic)?.timers()).collect();
+        let tags: [bool; 256] =
+            core::array::from_fn(|tag| in_force.iter().any(|timers| timers.watches(tag as u8)));
+        let has_work: bool = !in_force.is_empty() || !self.of_record.is_empty();
+        self.unseen = 0..if has_work && !canary::armed(Canary::TimersNotRebuilt) {
+            store.entities.fresh_records()
+        } else {
+            0
+        };
+        self.has_counted |= self.domains.logic.replace(*logic).is_some() && !self.cold.is_counting();
+        self.cold.begin(&tags, store);
+        store.entities.watch(tags);
+    }
+
+    /// Panics when the promise of this type is broken.
+    pub(crate) fn check_invariants(&self) {
+        let those = |are_paused: bool| {
+            self.of_record.iter().filter(move |(_, timer)| (timer.paused_until > 0) == are_paused)
+        };
+        assert_eq!(self.waiting, those(false).map(|(at, timer)| (timer.due, *at)).collect());
+        assert_eq!(self.paused, those(true).map(|(at, timer)| (timer.due, *at)).collect());
+        assert_eq!(self.pauses, those(true).map(|(at, timer)| (timer.paused_until, *at)).collect());
+        self.cold.check_invariants();
+    }
+}
+
+impl Domains {
+    fn due(&mut self, rules: &Rules, name: Name, state: &[u8]) -> Option<StreamTime> {
+        self.ask(rules, name, |timers| timers.due(name.id(), state))
+    }
+
+    /// Asks the logic in force about an entity, if its domain has timers.
+    fn ask<T>(&mut self, rules: &Rules, name: Name, ask: impl Fn(&dyn Timers) -> Option<T>) -> Option<T> {
+        let version: u16 =
+            self.logic.as_ref()?.get(name.domain()).filter(|_| !self.held.contains(&name.domain()))?;
+        let domain = rules.domains.get(assize_wire::LogicVersion { domain: name.domain(), version })?;
+        let (timers, mut answer) = (domain.timers()?, None);
+        if !rules.guard.run(&mut || answer = ask(timers)) {
+            self.trouble = Some(TimerTrouble { domain: name.domain(), entity: name.id(), panicked: true });
+        }
+        answer
+    }
+}
+
+const LOADED_TOGETHER: usize = 512;
+
+/// A timer that was fired is fired again after this long, if it is still due. A slot takes far less.
+const PAUSE_NS: u64 = 250_000_000;
+const PAUSE_NS_MAX: u64 = 3_600_000_000_000;
+
+/// The operator hears of a timer that was fired so often in vain: after about eight seconds.
+const TRIES_TOLD: u8 = 5;

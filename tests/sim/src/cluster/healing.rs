@@ -1,0 +1,269 @@
+//! A cluster that is old and busy heals by itself (E1 to E15): slow disks, damage on all replicas, and leaps of a clock.
+//!
+//! Each case panics when a checker finds something.
+
+use assize_node::LogIds;
+use assize_shards::{Budget, Grain};
+use assize_wal::follow::read_record;
+use assize_wal::memory::Random;
+use assize_wal::recovery::{Peers, ScannedRecord, scan_log};
+use assize_wal::{Entry, RecordLocation};
+use assize_wire::EngineVersion;
+
+use super::options::ClusterOptions;
+use super::world::ClusterWorld;
+use crate::bank::Op;
+use crate::checkers::hold;
+use crate::disk::Down;
+use crate::frames::event;
+use crate::replica::Replica;
+use crate::shape::{EPOCH_NS, Shape};
+
+const SECOND_NS: u64 = 1_000_000_000;
+const DAY_NS: i64 = 86_400_000_000_000;
+
+/// Nearly all of its state lies on the disk, in many small records.
+fn old_shape() -> Shape {
+    let grain = Grain {
+        page_rows: 2,
+        record_pages: 2,
+        range_pages: 4,
+        fan_in: 3,
+        full_merge_bytes: 200_000,
+        group_keys: 4,
+        ..Grain::USUAL
+    };
+    Shape {
+        budget: Budget { keys: 64, entities: 8, prewarm: true, grain },
+        lock: EngineVersion::NEWEST,
+        segment_bytes: 64 << 10,
+        checkpoint_bytes: 300 << 10,
+        ttl_ns: 3_600 * SECOND_NS,
+        ..Shape::smallest()
+    }
+}
+
+impl ClusterWorld {
+    /// Three replicas with a checkpoint.
+    fn aged(shape: Shape, seed: u64) -> ClusterWorld {
+        let mut options = ClusterOptions::calm(3, shape);
+        (options.mix.accounts, options.mix.act_one_in, options.senders) = (60, 40, false);
+        options.patience_ns = 60 * SECOND_NS;
+        let mut world = ClusterWorld::format(&options, seed);
+        world.run_until_acting("all have two checkpoints", 400_000, |world| {
+            world.cluster.replicas.iter().all(|it| it.seen.checkpoints >= 2)
+        });
+        world.finish();
+        world
+    }
+
+    /// Clients act while these disks end one read in so many nanoseconds, until it is so.
+    fn with_slow_reads(
+        &mut self,
+        replicas: &[usize],
+        read_ns: u64,
+        what: &str,
+        is_done: impl Fn(&ClusterWorld) -> bool,
+    ) {
+        replicas.iter().for_each(|at| self.cluster.replicas[*at].disk.slow_reads = Some([].into()));
+        let until = self.cluster.now_ns + 30 * SECOND_NS;
+        while !is_done(self) {
+            hold!("liveness", self.cluster.now_ns < until, "{what} never comes: {}", self.state());
+            self.clients.act(&mut self.cluster, &mut self.checkers);
+            self.pass(read_ns);
+            self.cluster.replicas.iter_mut().for_each(|replica| _ = replica.disk.let_read());
+        }
+        for Replica { disk, .. } in &mut self.cluster.replicas {
+            while disk.let_read() {}
+            disk.slow_reads = None;
+        }
+        self.finish();
+    }
+
+    /// E1: a slow new disk takes longer for its copy than the others take from one checkpoint to the next.
+    #[must_use]
+    pub fn slow_disk_rejoins(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::aged(Shape { checkpoint_bytes: 60 << 10, ..old_shape() }, seed);
+        world.run(3_000);
+        world.finish();
+        let slow = world.cluster.leader().map_or(0, |leader| (leader + 1) % 3);
+        world.down(slow, Down::Power);
+        world.cluster.replicas[slow].lose_disk(EPOCH_NS + world.cluster.now_ns, None);
+        world.checkers.lost_disk(slow);
+        world.cluster.replicas.iter_mut().for_each(|replica| replica.expected.lost_disks = true);
+        let before = world.cluster.replicas[slow].seen.taken_over;
+        world.start(slow);
+        world.with_slow_reads(&[slow], SECOND_NS / 8, "E1: the end of the copy", |world| {
+            world.cluster.replicas[slow].seen.taken_over > before
+        });
+        world
+    }
+
+    /// E15: each stripe waits for its reads for several election timeouts.
+    #[must_use]
+    pub fn all_disks_are_slow(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::aged(old_shape(), seed);
+        let (ballots, until) = (world.checkers.ballots(), world.cluster.now_ns + 3 * SECOND_NS);
+        let slow: Vec<usize> =
+            (0..3).filter(|at| seed.is_multiple_of(2) || world.cluster.leader() != Some(*at)).collect();
+        world.with_slow_reads(&slow, SECOND_NS / 40, "the time", |world| world.cluster.now_ns >= until);
+        hold!("healing", world.checkers.ballots() == ballots, "E15: a healthy leader was deposed");
+        world
+    }
+
+    /// E6 to E8: bits turn over in every kind of record on all replicas at once, under load. Replica 0 also has damaged
+    /// headers, and loses whole blocks of keys and outcomes.
+    #[must_use]
+    pub fn damaged_everywhere(seed: u64) -> ClusterWorld {
+        let shape = Shape { shards: 1 + seed as u16 % 2, scrub_every_ns: Some(SECOND_NS / 4), ..old_shape() };
+        let (mut world, mut random) = (ClusterWorld::aged(shape, seed), Random(seed));
+        for (at, replica) in world.cluster.replicas.iter_mut().enumerate() {
+            for ScannedRecord { header, location, .. } in replica.old_records() {
+                let has_copies = matches!(header.entry, Entry::Keys { .. } | Entry::Outcomes { .. });
+                // A header needs the contents of its segment.
+                let is_spared = at == 0 && matches!(header.entry, Entry::Contents { .. });
+                match random.below(8) {
+                    _ if is_spared => {}
+                    0 if at == 0 && has_copies => {
+                        (0..4096).for_each(|byte| replica.disk.spoil(location, byte))
+                    }
+                    1 if at == 0 => replica.disk.spoil(location, random.below(128)),
+                    2 | 3 => replica
+                        .disk
+                        .spoil(location, 128 + random.below(u64::from(header.payload_bytes) + 1) % 3968),
+                    _ => {}
+                }
+            }
+            replica.disk.spoiled.dedup();
+        }
+        world.run(2_000);
+        world.finish();
+        for round in 0.. {
+            let Some(record) = world.cluster.replicas.iter_mut().find_map(Replica::still_damaged) else {
+                break;
+            };
+            hold!("healing", round < 60, "E6: the record at {record} stays damaged");
+            world.pass(SECOND_NS / 4);
+        }
+        world.restart_all();
+        world
+    }
+
+    /// E9: two replicas lose blocks of all their runs, of which no peer has a copy.
+    #[must_use]
+    pub fn runs_lost_on_two(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::aged(old_shape(), seed);
+        world.pass(SECOND_NS);
+        for replica in &mut world.cluster.replicas[..2] {
+            for record in
+                replica.old_records().iter().filter(|record| matches!(record.header.entry, Entry::Run { .. }))
+            {
+                (128..160).for_each(|byte| replica.disk.spoil(record.location, byte));
+            }
+            (replica.expected.doubt, replica.seen.taken_over) = (true, 0);
+        }
+        world.run_until_acting("both are whole again", 400_000, |world| {
+            world.cluster.replicas[..2]
+                .iter()
+                .all(|replica| replica.seen.taken_over > 0 && replica.is_serving())
+        });
+        world.finish();
+        world.restart_all();
+        world
+    }
+
+    fn restart_all(&mut self) {
+        (0..3).for_each(|at| self.bounce(at));
+        self.run(1_000);
+        self.finish();
+        self.count();
+    }
+
+    /// So many accounts of a single replica that are due after 1.99 s.
+    fn with_timers(shape: Shape, accounts: u128, seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::serving(Shape { has_timers: true, ..shape }, seed);
+        for account in 1..=accounts {
+            world.submit(&[event(
+                account,
+                EPOCH_NS + shape.ttl_ns / 2,
+                &Op::Deposit { account, amount: 199, extra: 0 },
+            )]);
+            world.await_answers();
+        }
+        world
+    }
+
+    /// E10: the clock of a single replica is two days ahead or behind, while its timers become due.
+    #[must_use]
+    pub fn clock_leaps(seed: u64) -> ClusterWorld {
+        let mut world =
+            ClusterWorld::with_timers(Shape { leap_hold_ns: 60 * SECOND_NS, ..old_shape() }, 4, seed);
+        world.replica().wall_offset_ns = [2, -2][seed as usize % 2] * DAY_NS;
+        world.pass(3 * SECOND_NS);
+        hold!(
+            "healing",
+            world.replica().timers() == 0 && world.replica().seen.leaps == 1,
+            "E10: timers are parked, or nobody is told"
+        );
+        world.replica().wall_offset_ns = 0;
+        world.run(500);
+        world.finish();
+        world
+    }
+
+    /// E12, T6: ten times as many timers as the cache has records, through a restart and at a full table of keys.
+    #[must_use]
+    pub fn timers_beyond_memory(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::with_timers(Shape { warden_capacity: 80, ..old_shape() }, 80, seed);
+        for _ in 0..2 {
+            world.wait("it is ready", |world| world.replica().is_ready());
+            let cached: u64 = world.replica().cores[0].shard_gauges().map(|shard| shard.storage.cached).sum();
+            let timers = world.replica().timers();
+            hold!(
+                "healing",
+                timers == 80 && cached <= 16,
+                "E12: {timers} timers are known, and {cached} records are cached"
+            );
+            world.crash();
+            world.serve();
+        }
+        world.finish();
+        world.pass(SECOND_NS / 10);
+        hold!("healing", world.replica().timers() == 0, "E12: timers are counted that have fired");
+        world
+    }
+}
+
+impl Replica {
+    /// Those of its first core.
+    #[must_use]
+    pub fn gauges(&self) -> assize_node::CoreGauges {
+        self.cores[0].gauges()
+    }
+
+    fn timers(&self) -> u64 {
+        self.cores.iter().flat_map(|core| core.shard_gauges()).map(|shard| shard.timers).sum()
+    }
+
+    /// What lies below the checkpoint in the logs of outcomes, keys and entities.
+    fn old_records(&mut self) -> Vec<ScannedRecord> {
+        let (superblock, mut records) = (self.superblock(), Vec::new());
+        for cut in superblock.cuts.iter().filter(|cut| !LogIds::are_stripes(cut.log)) {
+            let scan =
+                scan_log(&mut self.disk.device, &superblock, cut.log, Peers::None).expect("memory reads");
+            records.extend(scan.records.into_iter().filter(|record| record.header.offset < cut.offset));
+        }
+        records
+    }
+
+    fn still_damaged(&mut self) -> Option<RecordLocation> {
+        let superblock = self.superblock();
+        let mut kept = self
+            .disk
+            .spoiled
+            .iter()
+            .filter(|it| superblock.cut(it.log).is_some_and(|cut| cut.first_segment <= it.segment));
+        kept.find(|it| read_record(&mut self.disk.device, self.shape.identity(it.log), **it).is_err())
+            .copied()
+    }
+}

@@ -1,0 +1,78 @@
+//! A damaged record is put together again, and its own checksum says whether that has succeeded (E6 to E8).
+
+use crate::block::BlockBuffer;
+use crate::header::{LogIdentity, RecordHeader};
+use crate::limits::RECORD_HEADER_BYTES;
+use crate::packing::{pack, unpack};
+
+/// A record whose header is known.
+#[derive(Clone, Copy, Debug)]
+pub struct Salvage {
+    /// Its log.
+    pub identity: LogIdentity,
+    /// As it was written.
+    pub header: RecordHeader,
+}
+
+impl Salvage {
+    /// The record, if the payload in these blocks is whole: the damage lies before or behind it.
+    #[must_use]
+    pub fn of_blocks(&self, blocks: &[u8]) -> Option<BlockBuffer> {
+        self.sealed(copy(self.stored(blocks)?)).ok()
+    }
+
+    /// The record, if this is the payload that it was given.
+    #[must_use]
+    pub fn of_payload(&self, payload: &[u8]) -> Option<BlockBuffer> {
+        let mut buffer = BlockBuffer::for_record(payload.len());
+        if !(self.header.packed && pack(payload, &mut buffer)) {
+            buffer.extend_from_slice(payload);
+        }
+        (buffer.payload_len() == self.header.payload_bytes as usize).then(|| self.sealed(buffer).ok())?
+    }
+
+    /// The record, if one bit of the payload in these blocks explains the wrong checksum.
+    ///
+    /// That spends up to 25 of the checksum's 32 bits. So it is a guess, until a second check confirms it.
+    #[must_use]
+    pub fn guess(&self, blocks: &[u8]) -> Option<BlockBuffer> {
+        let mut stored = self.stored(blocks)?.to_vec();
+        let syndrome = self.sealed(copy(&stored)).err()?;
+        // A wrong last bit changes a CRC by its polynomial, and each earlier one by one more shift of that.
+        let changes =
+            core::iter::successors(Some(CRC32C), |change| Some((change >> 1) ^ (CRC32C * (change & 1))));
+        let bits = (0..8 * (self.header.record_bytes() - RECORD_HEADER_BYTES)).rev();
+        let (bit, _) = bits.zip(changes).find(|(_, change)| *change == syndrome)?;
+        *stored.get_mut(bit / 8)? ^= 1 << (bit % 8);
+        self.sealed(copy(&stored)).ok()
+    }
+
+    /// The payload that such a record was given.
+    #[must_use]
+    pub fn unpacked(&self, record: BlockBuffer) -> Option<BlockBuffer> {
+        if self.header.packed { unpack(record.payload()) } else { Some(record) }
+    }
+
+    fn stored<'a>(&self, blocks: &'a [u8]) -> Option<&'a [u8]> {
+        blocks.get(RECORD_HEADER_BYTES..RECORD_HEADER_BYTES + self.header.payload_bytes as usize)
+    }
+
+    /// The error has the bits in which the checksums differ.
+    fn sealed(&self, mut buffer: BlockBuffer) -> Result<BlockBuffer, u32> {
+        match self.header.seal(&self.identity, &mut buffer) ^ self.header.checksum {
+            0 => Ok(buffer),
+            syndrome => Err(syndrome),
+        }
+    }
+}
+
+/// A buffer with this payload.
+#[must_use]
+pub fn copy(payload: &[u8]) -> BlockBuffer {
+    let mut buffer = BlockBuffer::for_record(payload.len());
+    buffer.extend_from_slice(payload);
+    buffer
+}
+
+/// The polynomial, with its bits reversed.
+const CRC32C: u32 = 0x82f6_3b78;
