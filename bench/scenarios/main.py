@@ -21,18 +21,20 @@ from pathlib import Path
 
 from launcher.checks import Failure
 
-from . import clients, counts, host, loads, peers, rest, shop, state
+from . import clients, counts, healing, host, loads, peers, rest, shop, state
 from .round import TARGET, TOP, Cases, Figures, Round
 
 SCENARIOS: list[Callable[..., Cases]] = [
     *(loads.rates, loads.failover, loads.cores, loads.conditions, loads.tls, loads.soak),
     *(state.recovery, state.large, state.merge, state.members),
+    *(healing.rejoin, healing.flips, healing.holds),
     *(rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
     *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop),
     *(counts.scale, counts.forecast, counts.board, counts.typed),
 ]
 # These take long, repeat themselves, or come to the same each time.
 ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tigerbeetle", "scale", "forecast", "board", "typed"}
+ONCE |= {"rejoin", "flips", "holds"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
 
 Results = dict[tuple[str, bool], list[Figures]]

@@ -188,9 +188,9 @@ pub struct DemoCommand {
     #[arg(long, value_name = "DEVICE", value_delimiter = ',')]
     pub rdma: Vec<String>,
 
-    /// The entry of that device's table of addresses, as `ibv_devinfo -v` lists them
-    #[arg(long, value_name = "N", default_value_t = 0, requires = "rdma")]
-    pub rdma_gid_index: u8,
+    /// The entry of that device's table of addresses, as `ibv_devinfo -v` lists them [default: chosen]
+    #[arg(long, value_name = "N", requires = "rdma")]
+    pub rdma_gid_index: Option<u8>,
 
     /// Shards of each replica [default: chosen for this host]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=64))]

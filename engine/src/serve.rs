@@ -13,7 +13,8 @@ use assize_http::{Bound, Bulletin};
 use assize_node::boot::ReadError;
 use assize_node::{CheckpointEnd, CheckpointFailure, HandOverEnd, StartAgain};
 use assize_shards::{Rehearsal, StateDigest};
-use assize_wal::Quarantine;
+use assize_wal::recovery::RecoveryError;
+use assize_wal::{DeviceError, Quarantine};
 use assize_wire::version::ENGINE;
 use assize_wire::{LogicVersion, Slot};
 use crossbeam_channel::{Receiver, after, never, select, tick};
@@ -62,29 +63,41 @@ pub(crate) enum Request {
 }
 
 /// How one start ends, unless it fails.
-#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Next {
     Stop,
     Start,
+    /// It met a damaged record, and ends so unless it can wait for a peer (E14).
+    Damaged(Box<ConfigFile>, String, Exit),
 }
 
 impl Life {
     /// Runs the replica until it stops or fails. `prepared` is the configuration of the first start, if
     /// [`Life::prepare`] has seen it already.
     pub(crate) fn live(&self, mut prepared: Option<ConfigFile>) -> Result<(), RingError> {
-        let mut standby = None;
+        let (mut standby, mut is_marked) = (None, false);
         loop {
             let (crew, end) = Crew::gather(self.claim().map(Claim::ring), || match prepared.take() {
-                Some(file) => self.run(&file, &mut standby),
-                None => self.load_and_run(&mut standby),
+                Some(file) => self.run(&file, &mut standby, is_marked),
+                None => self.load_and_run(&mut standby, is_marked),
             });
             // A process that ends waits for no thread: a disk or a domain may hang.
-            if self.claim().is_some() || end == Ok(Next::Start) {
+            if self.claim().is_some() || matches!(end, Ok(Next::Start | Next::Damaged(..))) {
                 crew.join();
             }
-            if end? == Next::Stop
-                || self.requests.try_iter().any(|request| matches!(request, Request::Stop(_)))
-            {
+            match end? {
+                Next::Stop => return Ok(()),
+                Next::Start => {}
+                Next::Damaged(file, why, exit) => {
+                    // A disk that spoils each new copy must not be filled for ever.
+                    if std::mem::replace(&mut is_marked, true)
+                        || !boot::mark_unreadable(&file, self.domains.speaks())
+                    {
+                        return Err(self.complain(&why, exit));
+                    }
+                    tracing::error!(code = %"start-damaged", why, "the start needs a damaged record, so the replica rebuilds itself. Check the disk");
+                }
+            }
+            if self.requests.try_iter().any(|request| matches!(request, Request::Stop(_))) {
                 return Ok(());
             }
         }
@@ -119,26 +132,37 @@ impl Life {
         Ok(Next::Start)
     }
 
-    fn load_and_run(&self, standby: &mut Option<Standby>) -> Result<Next, RingError> {
+    fn load_and_run(&self, standby: &mut Option<Standby>, is_marked: bool) -> Result<Next, RingError> {
         let mut file = ConfigFile::load(&self.path).map_err(|error| self.complain(&error, Exit::Usage))?;
         if let Some(claim) = self.claim() {
             let open_files = claim.renew(&file).map_err(|error| self.refuse(&error))?;
             FileBudget::of(&file.config, crate::doctor::open_files().soft).fit(&mut file.config, open_files);
         }
         match self.prepare(&file)? {
-            Next::Start => self.run(&file, standby),
-            Next::Stop => Ok(Next::Stop),
+            Next::Start => self.run(&file, standby, is_marked),
+            end => Ok(end),
         }
     }
 
     /// One start. When it returns, it has told all its threads to end.
-    fn run(&self, file: &ConfigFile, standby: &mut Option<Standby>) -> Result<Next, RingError> {
+    fn run(
+        &self,
+        file: &ConfigFile,
+        standby: &mut Option<Standby>,
+        is_marked: bool,
+    ) -> Result<Next, RingError> {
         let started = Instant::now();
         // Recovery takes as long as the logs are. A day, in microseconds.
         self.notify("EXTEND_TIMEOUT_USEC=86400000000");
         standby.take_if(|standby| standby.port_for(&file.config).is_none());
         let kept = standby.as_ref().and_then(|standby| standby.port_for(&file.config));
+        if !is_marked {
+            boot::unmark_unreadable(file, self.domains.speaks()).map_err(|error| self.refuse(&error))?;
+        }
         let replica = boot::start_at(file, Arc::clone(&self.domains), self.fault(), kept);
+        if let Err(error @ BootError::Recovery(RecoveryError::Rebuild { .. })) = &replica {
+            return Ok(Next::Damaged(Box::new(file.clone()), error.to_string(), error.exit()));
+        }
         let mut replica = replica.map_err(|error| self.refuse(&error))?;
         log_recovered(file, &replica);
         if let Some(claim) = self.claim() {
@@ -172,7 +196,7 @@ impl Life {
             (Arc::clone(&replica.scanner), replica.agreed.members(replica.list.as_deref()));
         let end = self.listen(file, replica, &bulletin, asked.as_ref(), started);
         scanner.close();
-        if end == Ok(Next::Start) {
+        if matches!(end, Ok(Next::Start)) {
             *standby = port.map(|port| Standby::start(port, file, members, &self.domains));
         }
         end
@@ -254,7 +278,7 @@ impl Life {
                         stages.add(&of_core);
                         digests.extend(of_shards);
                     }
-                    Ok(Notice::Failed(core, failure)) => return Err(self.complain(&failure, fail(core.0, &failure))),
+                    Ok(Notice::Failed(core, failure)) => return self.fail(file, core.0, &failure),
                     Err(_) => return Err(self.complain(&"every core's thread has ended without a word", Exit::Internal)),
                 }
             }
@@ -309,6 +333,16 @@ impl Life {
 
     fn refuse(&self, error: &BootError) -> RingError {
         self.complain(error, error.exit())
+    }
+
+    fn fail(&self, file: &ConfigFile, core: u16, failure: &Failure) -> Result<Next, RingError> {
+        let exit: Exit = fail(core, failure);
+        match failure {
+            Failure::Read(
+                ReadError::Changed(_) | ReadError::Device(DeviceError::Io { code: libc::EIO, .. }),
+            ) => Ok(Next::Damaged(Box::new(file.clone()), failure.to_string(), exit)),
+            _ => Err(self.complain(failure, exit)),
+        }
     }
 
     fn claim(&self) -> Option<&Claim> {

@@ -95,7 +95,7 @@ class Cluster(Replicas):
         if self.journals and at not in self.old:
             changes += [f'log = {{ journal_directory = "{PMEM}/replica-{at}", journal_bytes = "4MiB" }}']
         if self.devices[at] and at not in self.old:
-            changes += [f'federation = {{ transport = "rdma", rdma_device = "{self.devices[at]}", rdma_gid_index = 1 }}']
+            changes += [f'federation = {{ transport = "rdma", rdma_device = "{self.devices[at]}", rdma_traffic_class = 104 }}']
         return changes
 
     def format(self, options: str = "") -> None:

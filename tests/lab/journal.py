@@ -25,11 +25,11 @@ from cluster import (
 
 
 def dax() -> None:
-    """The doctor accepts persistent memory, and a start on the disk says what is missing."""
+    """The doctor warns of emulated persistent memory, and a start on the disk says what is missing."""
     with prepared("", tls=False) as it:
         config = it.configure(0)
         said = run(BIN / "assize", "doctor", "--config", config)
-        expect("✓ journals" in said, said)
+        expect("does not promise that this memory outlasts" in said, said)
         config.write_text(config.read_text().replace(str(PMEM), "/disk"))
         said = run(BIN / "assize", "serve", "--config", config, code=3)
         expect("not persistent memory" in said, said)
@@ -98,6 +98,23 @@ def deleted() -> None:
         it.serves(0, 2)
 
 
+def poisoned() -> None:
+    """A bad block in the unused part of a journal keeps no replica down."""
+    with cluster("", "", "") as it:
+        it.serves(0, 1, 2)
+        it.stop()
+        journal = next(Path(PMEM, "replica-0").iterdir())
+        before = journal.stat().st_ino
+        last = re.findall(r"\d+\.\.\s*\d+:\s*\d+\.\.\s*(\d+):", run("filefrag", "-v", "-b512", journal))[-1]
+        run("umount", PMEM)
+        Path("/sys/block/pmem0/badblocks").write_text(f"{last} 1\n")
+        run("mount", "-o", "dax=always", "/dev/pmem0", PMEM)
+        for replica in range(3):
+            it.start(replica)
+        until("it is ready", lambda: bool(ask(0, "/readyz")))
+        expect(journal.stat().st_ino != before, "the file was not replaced")
+
+
 def back() -> None:
     """An earlier release refuses a directory with journals, and takes it after one start without them."""
     assert OLD
@@ -119,4 +136,4 @@ def back() -> None:
         it.serves(0, 1, 2)
 
 
-CHECKS: list[Check] = [dax, demo, kills, backup, deleted, *([back] if OLD else [])]
+CHECKS: list[Check] = [dax, demo, kills, backup, deleted, *([back] if OLD else []), poisoned]

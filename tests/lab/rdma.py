@@ -126,6 +126,18 @@ def unreachable() -> None:
         expect(not any(it.lines(replica, LOST) for replica in range(3)), "a link ended")
 
 
+def reset() -> None:
+    """A device that goes away is closed, and used again once it is back."""
+    with cluster("rxe0", "rxe0", "rxe1") as it:
+        wait_for_links({0: 4, 1: 4, 2: 4})
+        run("timeout", "60", "rdma", "link", "delete", "rxe1")
+        wait_for_links({0: 2, 1: 2, 2: 0})
+        it.serves(0, 1, 2)
+        run("rdma", "link", "add", "rxe1", "type", "rxe", "netdev", "cable1")
+        wait_for_links({0: 4, 1: 4, 2: 4})
+        it.serves(0, 1, 2)
+
+
 def revoked() -> None:
     """A revoked certificate ends the links of its replica, although their bytes do not pass the gate's sockets."""
     with cluster("rxe0", "rxe1", "rxe1") as it:
@@ -182,4 +194,4 @@ def old() -> None:
         beside_tcp(it)
 
 
-CHECKS: list[Check] = [doctor, moves, plain, lossy, cut, unreachable, revoked, members, mixed, *([old] if OLD else [])]
+CHECKS: list[Check] = [doctor, moves, plain, lossy, cut, unreachable, reset, revoked, members, mixed, *([old] if OLD else [])]

@@ -30,7 +30,7 @@ fn keep_journals(site: &mut Site, name: &str, bytes: &str) -> PathBuf {
     directory
 }
 
-fn site_with_journals(settings: Settings) -> Site {
+pub(crate) fn site_with_journals(settings: Settings) -> Site {
     let mut site = Site::formatted(settings);
     keep_journals(&mut site, "journals", "1MiB");
     site
@@ -166,4 +166,35 @@ fn j11_a_host_without_persistent_memory_is_told_so() {
     assert!(journals(&site).is_empty() && !site.data().with_file_name("journals").exists());
     (site.settings.log, site.settings.volatile_journals) = ("journal_directory = \"pmem\"\n", true);
     assert!(text(&site.run("serve", &[])).contains("an absolute path"));
+}
+
+#[test]
+fn j8_a_backup_saves_the_disk_alone_on_request() {
+    let (site, backups) = (site_with_journals(Settings::small()), folder());
+    let (stock, data) = (kill_ahead_of_the_disk(&site), site.data());
+    site.start().stop();
+    assert_eq!(journals(&site)[0].read(false).unwrap().stamp.failed_saves, u64::MAX, "the stop closed it");
+    fs::remove_file(&journals(&site)[0].path).unwrap();
+    let take = ["backup", "take", path(backups.path()), "--data", path(&data), "--without-journals"];
+    assert!(text(&ctl(&take[..5], 4)).contains(take[5]));
+    ctl(&take, 0);
+    fs::remove_dir_all(&data).unwrap();
+    ctl(&["restore", path(backups.path()), "--data", path(&data), "--replica", "0"], 0);
+    assert_eq!(stock_at_a_start(&site), stock);
+}
+
+#[test]
+fn l3_a_bus_error_in_a_journal_is_a_failed_write() {
+    let site = site_with_journals(Settings::small());
+    let engine = site.start();
+    let options =
+        assize_client::Options { call_timeout: std::time::Duration::from_secs(2), ..Default::default() };
+    let mut client = assize_client::Client::connect(&[engine.address()], options).unwrap();
+    File::create(&journals(&site)[0].path).unwrap();
+    assert!(client.submit_in_any_order(&[adjust(1, 1)]).is_err());
+    let (status, said) = engine.wait();
+    assert!(
+        status.code() == Some(6) && said.contains("the memory of a journal has failed"),
+        "{status}: {said}"
+    );
 }

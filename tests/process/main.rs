@@ -22,6 +22,7 @@
 //! | `start.rs`, `damage.rs` | what is refused at a start, in which words; how does a good process end |
 //! | `hosts.rs` | do the programs get along with limits, shortages, signals and a service manager |
 //! | `disk_alarms.rs` | is the operator told of a bad block, and of an outcome stream that fills |
+//! | `healing/` | does damage heal, does memory stay bounded, and is the operator told or asked |
 //! | `rings/` | do several clusters in one process serve, fail and restart each by itself |
 //! | `demo.rs` | do three fresh processes become a cluster, and survive the death of their leader |
 //! | `site.rs`, `engine.rs` | a data directory with its configuration; a running process |
@@ -44,6 +45,7 @@ mod disk_alarms;
 mod engine;
 mod faces;
 mod federation;
+mod healing;
 mod hosts;
 mod http_limits;
 mod interrupted;

@@ -99,14 +99,14 @@ impl Shop {
 }
 
 /// The sum of a metric over all shards.
-fn metric(engine: &Engine, name: &str) -> u64 {
+pub(crate) fn metric(engine: &Engine, name: &str) -> u64 {
     let page = ask_until(engine, "/metrics", |answer| answer.status == 200).body;
     let of_shards = page.lines().filter(|line| line.starts_with(&format!("assize_shard_{name}{{")));
     of_shards.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
 }
 
 fn wait_until_in_force(engine: &Engine) {
-    ask_until(engine, "/v1/status", |status| status.json()["engine"]["in_force"] == 7);
+    ask_until(engine, "/v1/status", |status| status.json()["engine"]["in_force"] == 8);
 }
 
 #[test]
@@ -194,14 +194,14 @@ fn g10_a_list_under_load_has_each_entity_once_and_a_cold_hold_expires() {
     ask_until(&engine, item, |read| read.status == 200 && read.json()["state"]["reserved"] == 0);
 }
 
-/// One bit of every block of a log turns over.
+/// Two bits of every block of a log turn over.
 fn decay(site: &Site, log: &str) {
     for segment in std::fs::read_dir(site.data().join(log)).unwrap() {
         let file = File::options().read(true).write(true).open(segment.unwrap().path()).unwrap();
         for at in (300..file.metadata().unwrap().len()).step_by(4096) {
             let mut byte = [0];
             file.read_exact_at(&mut byte, at).unwrap();
-            file.write_all_at(&[byte[0] ^ 1], at).unwrap();
+            file.write_all_at(&[byte[0] ^ 3], at).unwrap();
         }
         file.sync_all().unwrap();
     }

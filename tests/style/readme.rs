@@ -70,7 +70,7 @@ fn every_rule_that_a_comment_cites_is_written_down() {
     let rows = table(&text, "code").into_iter().filter_map(|row| row.split('|').nth(1));
     let known: Vec<&str> = rows.flat_map(|codes| codes.split(',').map(str::trim)).collect();
     let is_code = |word: &&str| {
-        word.strip_prefix(|first| "PXDWCLRVBNKSOHGMTJQ".contains(first))
+        word.strip_prefix(|first| "PXDWCLRVBNKSOHGMTJQE".contains(first))
             .is_some_and(|rest| rest.len() <= 2 && rest.parse::<u8>().is_ok())
     };
     let mut findings = Vec::new();

@@ -27,6 +27,8 @@
 //!
 //! Kind 9 is a run, with its id as `first` and the record's number as `last`. Kind 10 is a table, with `first` and
 //! `last` as keys have them. Kind 11 is a segment's contents, with that segment as `first`.
+//!
+//! From version 8 of the engine on, kinds 4 and 6 to 11 have the xxh3 of their stored payload in bytes 72..80 (E8).
 
 use core::fmt;
 
@@ -215,6 +217,8 @@ pub struct RecordHeader {
     pub payload_bytes: u32,
     /// Whether those are packed. [`crate::log::check_record`] unpacks them.
     pub packed: bool,
+    /// A second check of them, which confirms a corrected bit. 0 if it has none.
+    pub digest: u64,
     /// Accepted-through when it was formed.
     pub mark: Mark,
     /// Blocks since its group's first record.
@@ -354,6 +358,11 @@ impl RecordHeader {
             segment: SegmentId(raw.segment.get()),
             incarnation: Incarnation(raw.incarnation.get()),
             payload_bytes: raw.payload_bytes.get(),
+            digest: if matches!(entry, Entry::Stripe(_) | Entry::Accept { .. }) {
+                0
+            } else {
+                u64::from_le_bytes(raw.hash.as_chunks().0[1])
+            },
             packed: raw.version.get() == VERSION_PACKED,
             mark: Mark { ballot: Ballot::from_raw(raw.mark_ballot.get()), slot: Slot(raw.mark_slot.get()) },
             group_blocks: raw.group_blocks.get(),
@@ -392,7 +401,7 @@ impl RecordHeader {
     }
 
     fn to_raw(self, identity: &LogIdentity) -> RawHeader {
-        let (hash, shard, first, last) = match self.entry {
+        let (mut hash, shard, first, last) = match self.entry {
             Entry::Stripe(stripe) => (stripe.hash, stripe.shard, 0, 0),
             Entry::Accept { slot, ballot, manifest } => (manifest, ShardId(0), slot.0, ballot.to_raw()),
             Entry::Outcomes { shard, first, last, time } => (word_hash(time.0), shard, first.0, last.0),
@@ -406,6 +415,9 @@ impl RecordHeader {
             Entry::Contents { segment } => (Hash::ZERO, ShardId(0), segment.0, 0),
             Entry::Idle | Entry::Start => (Hash::ZERO, ShardId(0), 0, 0),
         };
+        if self.digest != 0 {
+            hash.0[8..16].copy_from_slice(&self.digest.to_le_bytes());
+        }
         RawHeader {
             magic: MAGIC.into(),
             version: if self.packed { VERSION_PACKED } else { VERSION }.into(),

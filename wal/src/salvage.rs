@@ -1,8 +1,11 @@
 //! A damaged record is put together again, and its own checksum says whether that has succeeded (E6 to E8).
 
-use crate::block::BlockBuffer;
-use crate::header::{LogIdentity, RecordHeader};
+use alloc::vec::Vec;
+
+use crate::block::{Block, BlockBuffer};
+use crate::header::{LogIdentity, RecordFault, RecordHeader};
 use crate::limits::RECORD_HEADER_BYTES;
+use crate::log::{ReadRecord, check_record_or};
 use crate::packing::{pack, unpack};
 
 /// A record whose header is known.
@@ -47,6 +50,26 @@ impl Salvage {
         self.sealed(copy(&stored)).ok()
     }
 
+    /// Whether the header's second check confirms a guess.
+    #[must_use]
+    pub fn confirms(&self, guess: &BlockBuffer) -> bool {
+        self.header.digest == xxhash_rust::xxh3::xxh3_64(guess.payload())
+    }
+
+    /// The record, if these blocks surely differ from it in one bit. That is decay, and no torn write.
+    #[must_use]
+    pub fn corrected(&self, blocks: &[u8]) -> Option<BlockBuffer> {
+        let record =
+            self.of_blocks(blocks).or_else(|| self.guess(blocks)).filter(|record| self.confirms(record))?;
+        let bits: u32 = record
+            .as_blocks_bytes()
+            .iter()
+            .zip(blocks)
+            .map(|(right, found)| (right ^ found).count_ones())
+            .sum();
+        (bits == 1).then_some(record)
+    }
+
     /// The payload that such a record was given.
     #[must_use]
     pub fn unpacked(&self, record: BlockBuffer) -> Option<BlockBuffer> {
@@ -72,6 +95,17 @@ pub fn copy(payload: &[u8]) -> BlockBuffer {
     let mut buffer = BlockBuffer::for_record(payload.len());
     buffer.extend_from_slice(payload);
     buffer
+}
+
+/// As [`crate::log::check_record`], for those who cannot wait for a repair: it corrects one wrong bit in memory (E8).
+pub fn check_or_correct(
+    identity: &LogIdentity,
+    offset: u64,
+    blocks: Vec<Block>,
+) -> Result<ReadRecord, RecordFault> {
+    check_record_or(identity, offset, blocks, |header, blocks| {
+        Salvage { identity: *identity, header }.corrected(blocks)
+    })
 }
 
 /// The polynomial, with its bits reversed.

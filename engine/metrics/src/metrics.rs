@@ -332,6 +332,24 @@ pub const METRICS: &[Metric] = &[
         Value::Core(|core| core.damaged_records),
         "Damaged records of which a core has found no copy",
     ),
+    counter(
+        "assize_journal_writes_total",
+        BY_CORE,
+        Value::Core(|core| core.journal_writes),
+        "Group commits that a core's journal took",
+    ),
+    counter(
+        "assize_journal_bypasses_total",
+        BY_CORE,
+        Value::Core(|core| core.journal_bypasses),
+        "Group commits that were too large for it, and waited for the disk",
+    ),
+    gauge(
+        "assize_journal_used_bytes",
+        BY_CORE,
+        Value::Core(|core| core.journal_bytes),
+        "What a core's journal holds, and the disk lacks",
+    ),
     gauge(
         "assize_rdma_links",
         BY_CORE,

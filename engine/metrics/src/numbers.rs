@@ -120,6 +120,12 @@ numbers! {
         copied_bytes,
         /// All bytes of that.
         copy_bytes,
+        /// Group commits that its journal took since this start.
+        journal_writes,
+        /// Those that went past it.
+        journal_bypasses,
+        /// What its journal holds.
+        journal_bytes,
         /// Its links to peers that RDMA carries in both directions.
         rdma_links,
         /// Bytes that it sent by RDMA since this start.
@@ -206,7 +212,7 @@ numbers! {
         stripes,
         /// Of those, stripes that were divided into groups while they waited for entities.
         stripes_divided,
-/// Entities that it borrowed from other shards.
+        /// Entities that it borrowed from other shards.
         entities_borrowed,
         /// Entities that it lent to other shards.
         entities_lent,

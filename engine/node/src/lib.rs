@@ -13,6 +13,7 @@
 //! | `execution/` | runs chosen slots, compares digests with peers, releases what agrees | `storage` |
 //! | `checkpoint/` | writes this core's part of a checkpoint, gives it to peers, takes one | `storage`, `federation` |
 //! | `federation/` | proves and keeps the connections to peers | |
+//! | `repair/` | makes damaged records whole, with copies of peers | `storage`, `checkpoint` |
 //! | `health.rs` | notices that the disk hangs, or that peers are missing | |
 //!
 //! They meet in `core.rs`, which goes the way of an event. All may read `standing.rs`, what is so now, and add to

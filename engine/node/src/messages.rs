@@ -178,6 +178,8 @@ pub enum CoreMessage {
     },
     /// From the shell: outcomes after this stream time stay, also beyond the TTL (K22).
     HoldOutcomes(StreamTime),
+    /// Another thread could not read this record (E6).
+    Suspect(assize_wal::RecordLocation),
     /// From the shell: the latencies of what was accepted so far are of no interest.
     Measure,
     /// From the shell: admit nothing more, finish what is under way.

@@ -60,7 +60,7 @@ impl Firing {
                 more |= shard.timers.load_due(at.time_to_come(), &mut shard.store);
                 continue;
             }
-            // Before version 8 a timer needs a key (T6). Keys run out only when a stripe comes, so one event goes on trying.
+            // Before version 8 a timer needs a key (T6). Keys run out only when a stripe comes, so one goes on trying.
             let is_full: bool = shard.logic().engine() < EngineVersion::V8
                 && shard.counters().live_keys >= shard.capacities().0;
             let epoch: Epoch = admission.epoch(at);

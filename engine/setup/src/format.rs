@@ -154,7 +154,10 @@ impl fmt::Display for FormatError {
                  one yourself if you are sure",
                 path.display()
             ),
-            FormatError::TtlBelowSkew => f.write_str("--warden-ttl is below --clock-skew, so a change of the leader could expire every key: raise it"), FormatError::NobodyToRejoin => f.write_str(
+            FormatError::TtlBelowSkew => f.write_str(
+                "--warden-ttl is below --clock-skew, so a change of the leader could expire every key: raise it",
+            ),
+            FormatError::NobodyToRejoin => f.write_str(
                 "the only replica of its cluster has nobody to tell it what it promised and accepted: restore a backup as a \
                  new cluster, or format without --rejoin",
             ),

@@ -7,7 +7,7 @@
 use std::os::unix::ffi::OsStrExt;
 
 use assize_device::dax::{Mapping, Medium};
-use assize_device::journals::Drained;
+use assize_device::journals::{Drained, remove_predecessors};
 use assize_device::{DataDirectory, JournalError};
 use assize_node::agreed::Journals;
 use assize_setup::journals_of;
@@ -43,10 +43,38 @@ pub(super) fn begin(
     next: &Superblock,
     drained: &mut Vec<Drained>,
 ) -> Result<Vec<Journaled<Mapping>>, JournalError> {
+    if config.log.journal_directory().is_some() {
+        exit_at_bus_errors();
+    }
     journals_of(next)
         .iter()
         .map(|journal| journal.begin(config.log.journal_bytes, medium(config), drained))
         .collect()
+}
+
+/// Step 4.
+pub(super) fn remove_others(directory: &DataDirectory, superblock: &Superblock, drained: Vec<Drained>) {
+    drained.into_iter().for_each(Drained::remove);
+    let Ok(root) = directory.root().canonicalize() else { return };
+    let label: String = format!("{} {} {}", superblock.cluster, superblock.replica, root.display());
+    if let files @ 1.. = remove_predecessors(&journals_of(superblock), label.as_bytes()) {
+        tracing::info!(files, "removed the empty journals of this replica's earlier disk");
+    }
+}
+
+/// A store to a poisoned line, or behind the end of a file that was cut, raises SIGBUS. That is a failed write (L3).
+fn exit_at_bus_errors() {
+    extern "C" fn tell(_: libc::c_int) {
+        let line: &[u8] =
+            b"assize: a bus error: the memory of a journal has failed, or its file was cut. Check `dmesg`\n";
+        // SAFETY: a handler may make both calls.
+        unsafe {
+            libc::write(libc::STDERR_FILENO, line.as_ptr().cast(), line.len());
+            libc::_exit(crate::exit::Exit::Device as libc::c_int);
+        }
+    }
+    // SAFETY: the handler neither allocates nor locks.
+    unsafe { libc::signal(libc::SIGBUS, tell as extern "C" fn(libc::c_int) as usize) };
 }
 
 /// What the journals must lie in.

@@ -32,8 +32,8 @@ pub use error::BootError;
 pub use format::{FormatReport, format, format_on};
 pub(crate) use listen::resolve;
 pub(crate) use ports::check_exposed;
-pub(crate) use rebuild::declare_fault;
 pub use rebuild::rebuild;
+pub(crate) use rebuild::{declare_fault, mark_unreadable, unmark_unreadable};
 pub(crate) use start::start_at;
 pub use start::{Replica, start, start_on};
 
@@ -57,5 +57,9 @@ pub(crate) fn domain_versions(domains: &DomainRegistry) -> Vec<DomainVersion> {
 
 /// The newest list of the replica in this directory, if it has one and that can be read. It takes no lock.
 pub(crate) fn list_in(directory: &std::path::Path) -> Option<assize_wire::manifest::ChosenList> {
-    assize_wal::superblock::find(assize_device::read_superblocks(directory).ok()?).ok()?.superblock.list
+    superblock_in(directory)?.list
+}
+
+fn superblock_in(directory: &std::path::Path) -> Option<assize_wal::Superblock> {
+    Some(assize_wal::superblock::find(assize_device::read_superblocks(directory).ok()?).ok()?.superblock)
 }

@@ -71,10 +71,7 @@ impl Ports {
         let failed = |error| BootError::Io("starting the threads that make connections", error);
         let of_clients = Door::start(Port::Client, gate, &entrances).map_err(failed)?;
         let of_peers = Door::start(Port::Federation, gate, &entrances).map_err(failed)?;
-        let rdma = Rdma::start(config, gate, &entrances).inspect_err(|error| {
-            tracing::error!(code = %"rdma-missing", "RDMA cannot be used, so links stay on TCP until the next start: {error}");
-        });
-        let mut rdma = rdma.unwrap_or_default().into_iter();
+        let mut rdma = Rdma::start(config, gate, &entrances).map_err(failed)?.into_iter();
         let dialer = Dialer::new(config.replica_id(), gate, entrances);
         dialer.follow(&config.federation.addresses(list)).map_err(failed)?;
         let networks = clients.into_iter().zip(arrivals).map(|(listener, arrivals)| Network {

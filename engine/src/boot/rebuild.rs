@@ -2,11 +2,12 @@
 //! so in the superblock; the next start does it, and everything that was promised and accepted stays where it is.
 
 use assize_device::DataDirectory;
+use assize_node::agreed::lock_of;
 use assize_wal::formatted::{Formatted, formatted};
 use assize_wal::limits::DECLARED_MAX;
 use assize_wal::superblock::{SuperblockError, SuperblockStore};
 use assize_wal::{Quarantine, Superblock};
-use assize_wire::{EventKey, Slot, Speaks};
+use assize_wire::{EngineVersion, EventKey, Slot, Speaks};
 
 use super::BootError;
 use crate::config::{Agreed, ConfigFile};
@@ -26,6 +27,34 @@ pub fn rebuild(file: &ConfigFile, has: Speaks) -> Result<Option<Quarantine>, Boo
         // Marked before, it was quarantined for nothing else.
         Ok(superblock.quarantine.replace(Quarantine::REBUILD).filter(|quarantine| !quarantine.is_rebuild()))
     })
+}
+
+/// Has the next start wait for a peer's state, because this one met a damaged record (E14). False if it has no peer, or
+/// if an operator must decide.
+pub(crate) fn mark_unreadable(file: &ConfigFile, has: Speaks) -> bool {
+    let may = |superblock: &Superblock| {
+        let has_peers =
+            |agreed: Agreed| !agreed.members(superblock.list.as_deref()).is_sole_voter(superblock.replica);
+        let is_of_disk =
+            |it: Quarantine| it.ends_by_take_over() && !it.is_rebuild() && it != Quarantine::UNREADABLE;
+        Agreed::decode_for(has, &superblock.parameters).is_ok_and(has_peers)
+            && !superblock.guards
+            && lock_of(&superblock.parameters) >= EngineVersion::V8
+            && superblock.quarantine.is_none_or(is_of_disk)
+    };
+    super::superblock_in(&file.config.data_directory).is_some_and(|superblock| may(&superblock))
+        && change(file, has, |superblock, _| Ok(superblock.quarantine.replace(Quarantine::UNREADABLE)))
+            .is_ok()
+}
+
+/// A new process tries its own state again: somebody may have mended the cause.
+pub(crate) fn unmark_unreadable(file: &ConfigFile, has: Speaks) -> Result<(), BootError> {
+    match super::superblock_in(&file.config.data_directory).and_then(|superblock| superblock.quarantine) {
+        Some(Quarantine::UNREADABLE) => {
+            change(file, has, |superblock, _| Ok(superblock.quarantine.take())).map(drop)
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Has the event with this key in this slot end as `fault` without being evaluated, or takes that back.

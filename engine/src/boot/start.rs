@@ -400,7 +400,7 @@ fn begin(
     let journals: Vec<Journaled<Mapping>> = journals::begin(config, &next, &mut drained)?;
     store.handle_update(|superblock| *superblock = next);
     store.drive(|copy, blocks| directory.write_superblock(copy, blocks))?;
-    drained.into_iter().for_each(Drained::remove);
+    journals::remove_others(directory, store.current(), drained);
     Ok((store.current().clone(), journals))
 }
 
@@ -443,7 +443,8 @@ fn run(
     let greeting = greeting(config, &agreed, &layout, &addresses, durable);
     let ports = PeerPorts { client: addresses[0].port(), http: http.as_ref().map_or(0, Bound::port) };
     let identity = identity(&agreed, &superblock, config, &domains, ports);
-    let mut outcomes = stored_outcomes(config, &directory, &superblock, &recovered, (&agreed, &domains));
+    let mut outcomes =
+        stored_outcomes(mailboxes.clone(), config, &directory, &superblock, &recovered, (&agreed, &domains));
     let hold = hold(config, &mut outcomes)?;
     let founding = Founding::of(config, &superblock).map_err(failed("reading the data directory"))?;
     let (recovered, (notices, inbox)) = (Arc::new(recovered), unbounded());
@@ -582,6 +583,7 @@ fn greeting(
 /// For whoever gives them out by HTTP: what recovery knows of the stored outcomes, and where each core's go from now
 /// on.
 fn stored_outcomes(
+    cores: Vec<Mailbox>,
     config: &Config,
     directory: &DataDirectory,
     superblock: &Superblock,
@@ -596,6 +598,12 @@ fn stored_outcomes(
         (agreed.under(list).warden_ttl_ns, list.map_or(StreamTime(0), |list| list.keys_known_from));
     let old = |time: StreamTime| StreamTime(time.0.saturating_sub(ttl_ns)).max(raised_at.min(time));
     Some(OutcomesStart {
+        suspect: Box::new(move |record| {
+            for core in &cores {
+                core.post(CoreMessage::Suspect(record));
+                core.wake();
+            }
+        }),
         reader: Box::new(directory.clone()),
         identity: log_identity(superblock),
         incarnation: recovered.incarnation,

@@ -8,12 +8,11 @@ use crate::rdma::Device;
 
 pub(super) fn switch_on(configs: &mut [Config], command: &DemoCommand) -> Result<(), super::Ended> {
     for (config, device) in configs.iter_mut().zip(command.rdma.iter().cycle()) {
-        // A replica would go on with TCP, but the demo is there to show RDMA.
-        let port = Device::open(device, command.rdma_gid_index).and_then(|device| device.port());
-        port.map_err(|missing| (format!("--rdma: {missing}"), Exit::Host))?;
         config.federation.transport = Transport::Rdma;
         config.federation.rdma_device.clone_from(device);
-        config.federation.rdma_gid_index = command.rdma_gid_index;
+        config.federation.rdma_gid_index = command.rdma_gid_index.map_or(-1, i16::from);
+        // A replica would go on with TCP, but the demo is there to show RDMA.
+        Device::open(&config.federation).map_err(|missing| (format!("--rdma: {missing}"), Exit::Host))?;
     }
     Ok(())
 }

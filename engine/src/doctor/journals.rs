@@ -17,8 +17,19 @@ pub(crate) fn journals(config: &Config) -> Option<Finding> {
         probe(directory, medium(config)),
         medium(config),
     ) {
-        (Ok(()), Medium::Dax) => (Verdict::Good, String::new(), ""),
-        (Ok(()), Medium::PageCache) => (
+        (Ok(region), Medium::Dax) if !region.is_persistent => (
+            Verdict::Warning,
+            "the platform does not promise that this memory outlasts a power cut".to_owned(),
+            "look for persistence_domain in `ndctl list -R`; without one, remove [log] journal_directory",
+        ),
+        (Ok(region), Medium::Dax) if region.failed_saves == 0 => (
+            Verdict::Warning,
+            "the modules do not tell when they fail to save their caches, so such a loss may go unnoticed"
+                .to_owned(),
+            "look for shutdown_count in `ndctl list -DH`",
+        ),
+        (Ok(_), Medium::Dax) => (Verdict::Good, String::new(), ""),
+        (Ok(_), Medium::PageCache) => (
             Verdict::Warning,
             "a power cut loses the journals, and answered events with them".to_owned(),
             "remove [rehearsal] volatile_journals",

@@ -9,15 +9,15 @@ use crate::rdma::{Device, Missing, PAIR_BYTES, Port};
 
 /// None where RDMA is off: then the library is not even loaded.
 pub(crate) fn rdma_findings(config: &Config, memlock: Limit) -> Vec<Finding> {
-    let Some((name, gid_index)) = config.federation.rdma() else { return Vec::new() };
-    let port = Device::open(name, gid_index).and_then(|device| device.port());
+    let Some(name) = config.federation.rdma() else { return Vec::new() };
+    let port = Device::open(&config.federation).and_then(|device| device.port());
     // A cluster may grow while it runs, so there is room for four peers at least.
     let links = config.federation.replicas.len().saturating_sub(1).max(4) * (config.cores.shard_count() + 1);
-    vec![device(name, gid_index, port), memory(links as u64, memlock)]
+    vec![device(name, port), memory(links as u64, memlock)]
 }
 
 /// Nothing here is fatal, because TCP serves instead (H7).
-fn device(name: &str, gid_index: u8, port: Result<Port, Missing>) -> Finding {
+fn device(name: &str, port: Result<Port, Missing>) -> Finding {
     const GIDS: &str = "set [federation] rdma_gid_index to an entry that `ibv_devinfo -v` lists";
     const SERVICE: &str = "a service needs the drop-in rdma.conf, a container --device /dev/infiniband";
     let port = match port {
@@ -45,7 +45,7 @@ fn device(name: &str, gid_index: u8, port: Result<Port, Missing>) -> Finding {
     };
     let kind = if port.is_ethernet { "RoCE" } else { "InfiniBand" };
     let (gid, mtu) = (Ipv6Addr::from(port.gid), 128_u32 << port.mtu.min(5));
-    let finding = good("rdma", format!("{name}, {kind}, MTU {mtu}, GID {gid_index} is {gid}"));
+    let finding = good("rdma", format!("{name}, {kind}, MTU {mtu}, GID {} is {gid}", port.gid_index));
     if !port.is_active {
         finding.warn("the port is down, so links stay on TCP", "check the cable and `rdma link`")
     } else if gid.is_unspecified() {
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn h7_what_is_missing_is_named_and_keeps_no_replica_down() {
-        let judged = |missing| device("mlx5_0", 3, Err(missing));
+        let judged = |missing| device("mlx5_0", Err(missing));
         let library = judged(Missing::Library("libibverbs.so.1: cannot open".to_owned()));
         assert_eq!((library.verdict, library.mend.contains("libibverbs1")), (Verdict::Warning, true));
         let other = judged(Missing::Device { name: "mlx5_0".to_owned(), others: vec!["rxe0".to_owned()] });
@@ -85,9 +85,9 @@ mod tests {
 
     #[test]
     fn what_may_come_later_is_a_warning() {
-        let port = Port { is_active: true, is_ethernet: true, gid: [1; 16], lid: 0, mtu: 3 };
+        let port = Port { is_active: true, is_ethernet: true, gid: [1; 16], gid_index: 1, lid: 0, mtu: 3 };
         let ports = [port, Port { is_active: false, ..port }, Port { gid: [0; 16], ..port }];
-        let verdicts = ports.map(|port| device("rxe0", 1, Ok(port)).verdict);
+        let verdicts = ports.map(|port| device("rxe0", Ok(port)).verdict);
         assert_eq!(verdicts, [Verdict::Good, Verdict::Warning, Verdict::Warning]);
         let under = |bytes| memory(8, Limit { soft: bytes, hard: None }).verdict;
         assert_eq!([None, Some(8 << 20)].map(under), [Verdict::Good, Verdict::Warning]);

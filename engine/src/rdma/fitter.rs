@@ -1,19 +1,20 @@
 //! The thread that makes, connects and destroys queue pairs. Each of these blocks for milliseconds, so no core does
-//! them (Q2). The thread ends with the last core and the last queue pair.
+//! them (Q2). It also watches the device (Q8), and ends with the last core and the last queue pair.
 
 use std::fmt;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use assize_gate::{Gate, crew};
 use assize_wire::limits::MEMBERS_MAX;
-use crossbeam_channel::{Sender, unbounded};
+use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, unbounded};
 
 use super::fallback::Pauses;
-use super::passage::{Done, Job};
-use super::stream::{Completion, Queues};
+use super::passage::{DEVICE_LOST, Done, Job};
+use super::stream::Queues;
 use super::verbs::{CompletionQueue, Device, Pair};
-use crate::config::Config;
+use crate::config::{Config, FederationSection};
 use crate::reactor::{Arrival, Entrance};
 
 /// Names one attempt of one socket of a core: results and completions may outlive either.
@@ -34,26 +35,29 @@ impl Ticket {
         u64::from(self.serial) << 32 | u64::from(self.place)
     }
 
-    fn of_mark(mark: u64) -> Ticket {
+    pub(crate) fn of_mark(mark: u64) -> Ticket {
         Ticket { place: mark as u32, serial: (mark >> 32) as u32 }
     }
 }
 
 /// What the thread has done for a core.
-pub struct Fitted {
-    pub(crate) ticket: Ticket,
-    pub(crate) done: Done<Lease>,
+pub struct Fitted(pub(crate) Fitting);
+
+pub(crate) enum Fitting {
+    Pair(Ticket, Done<Lease>),
+    /// The device is open, or gone.
+    Queue(Option<Arc<CompletionQueue>>),
 }
 
 impl fmt::Debug for Fitted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Fitted({:?})", self.ticket)
+        f.write_str("Fitted")
     }
 }
 
 enum Order {
     Do(Ticket, Job<Lease>, Rdma),
-    Destroy(Box<Pair>),
+    Destroy(Box<dyn Send>),
 }
 
 /// A queue pair that goes back to the thread when it is dropped.
@@ -91,45 +95,34 @@ impl Drop for Lease {
     }
 }
 
-/// What one core has of RDMA.
+/// What one core has of RDMA. Its completion queue comes to its [`Entrance`].
 #[derive(Clone)]
 pub struct Rdma {
-    pub(crate) queue: Arc<CompletionQueue>,
     pub(crate) pauses: Arc<Pauses>,
-    entrance: Entrance,
+    core: usize,
     orders: Sender<Order>,
 }
 
 impl Rdma {
     /// Opens the device and starts the thread. Returns one for each core, or none where RDMA is off.
     pub(crate) fn start(config: &Config, gate: &Arc<Gate>, cores: &[Entrance]) -> io::Result<Vec<Rdma>> {
-        let Some((name, gid_index)) = config.federation.rdma() else { return Ok(Vec::new()) };
-        let device =
-            Device::open(name, gid_index).map_err(|missing| io::Error::other(missing.to_string()))?;
-        let (device, pauses, (orders, ordered)) = (Arc::new(device), Arc::default(), unbounded());
-        let gate = Arc::clone(gate);
-        crew::spawn("rdma", move || {
-            gate.leave_pinned_cpus();
-            for order in ordered {
-                match order {
-                    Order::Do(ticket, job, core) => core.carry_out(ticket, job),
-                    Order::Destroy(pair) => drop(pair),
-                }
-            }
-        })?;
+        if config.federation.rdma().is_none() {
+            return Ok(Vec::new());
+        }
         // A core may own all lanes, and a link that is replaced has two queue pairs for a moment.
         let owned = config.cores.assignments.iter().map(|core| core.shards.len()).max().unwrap_or(0);
         let pairs = 2 * (owned + 1) * (MEMBERS_MAX - 1);
-        let of_core = |entrance: &Entrance| {
-            let queue = Arc::new(CompletionQueue::new(&device, pairs).map_err(io::Error::other)?);
-            Ok(Rdma {
-                queue,
-                pauses: Arc::clone(&pauses),
-                entrance: entrance.clone(),
-                orders: orders.clone(),
-            })
-        };
-        cores.iter().map(of_core).collect()
+        let mut fitter =
+            Fitter { settings: config.federation.clone(), cores: cores.to_vec(), pairs, open: None };
+        fitter.open().unwrap_or_else(|why| tell_missing(&why));
+        let (gate, pauses, (orders, ordered)) = (Arc::clone(gate), Arc::default(), unbounded());
+        crew::spawn("rdma", move || {
+            gate.leave_pinned_cpus();
+            fitter.run(&ordered);
+        })?;
+        Ok((0..cores.len())
+            .map(|core| Rdma { pauses: Arc::clone(&pauses), core, orders: orders.clone() })
+            .collect())
     }
 
     /// The result comes to the core's [`Entrance`].
@@ -138,21 +131,72 @@ impl Rdma {
         drop(self.orders.send(Order::Do(ticket, job, self.clone())));
     }
 
-    /// Appends all completions that there are.
-    pub(crate) fn poll(&self, out: &mut Vec<(Ticket, Completion)>) {
-        self.queue.poll(|mark, completion| out.push((Ticket::of_mark(mark), completion)));
+    pub(crate) fn give_back(&self, queue: Arc<CompletionQueue>) {
+        drop(self.orders.send(Order::Destroy(Box::new(queue))));
+    }
+}
+
+struct Fitter {
+    settings: FederationSection,
+    cores: Vec<Entrance>,
+    /// Of one core at most.
+    pairs: usize,
+    open: Option<(Arc<Device>, Vec<Arc<CompletionQueue>>)>,
+}
+
+impl Fitter {
+    fn run(&mut self, orders: &Receiver<Order>) {
+        loop {
+            match orders.recv_timeout(Duration::from_secs(1)) {
+                Ok(Order::Do(ticket, job, core)) => self.carry_out(ticket, job, core),
+                Ok(Order::Destroy(it)) => drop(it),
+                // A line has said why the device is missing.
+                Err(RecvTimeoutError::Timeout) if self.open.is_none() => drop(self.open()),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return,
+            }
+            if self.open.take_if(|(device, _)| device.has_failed()).is_some() {
+                tell_missing(DEVICE_LOST);
+                (0..self.cores.len()).for_each(|core| self.tell(core, Fitting::Queue(None)));
+            }
+        }
     }
 
-    fn carry_out(&self, ticket: Ticket, job: Job<Lease>) {
-        let done = match job {
-            Job::Make => Pair::new(&self.queue, ticket.to_mark()).map(|pair| {
-                let own = pair.endpoint();
-                Done::Made(Lease { pair: Some(Box::new(pair)), orders: self.orders.clone() }, own)
-            }),
-            Job::Connect(mut lease, theirs) => lease.pair().connect(&theirs).map(|()| Done::Connected(lease)),
-        };
-        self.entrance.deliver(Arrival::Fitted(Fitted { ticket, done: done.unwrap_or_else(Done::Failed) }));
+    fn open(&mut self) -> Result<(), String> {
+        let device = Arc::new(Device::open(&self.settings).map_err(|missing| missing.to_string())?);
+        let queues = (0..self.cores.len() as i32)
+            .map(|core| CompletionQueue::new(&device, self.pairs, core).map(Arc::new));
+        let queues: Vec<Arc<CompletionQueue>> = queues.collect::<Result<_, _>>()?;
+        queues
+            .iter()
+            .cloned()
+            .enumerate()
+            .for_each(|(core, queue)| self.tell(core, Fitting::Queue(Some(queue))));
+        self.open = Some((device, queues));
+        Ok(())
     }
+
+    fn carry_out(&self, ticket: Ticket, job: Job<Lease>, Rdma { core, orders, .. }: Rdma) {
+        let done = match (job, &self.open) {
+            (_, None) => Err(DEVICE_LOST.to_owned()),
+            (Job::Make, Some((_, queues))) => Pair::new(&queues[core], ticket.to_mark()).map(|pair| {
+                let own = pair.endpoint();
+                Done::Made(Lease { pair: Some(Box::new(pair)), orders }, own)
+            }),
+            (Job::Connect(mut lease, theirs), _) => {
+                lease.pair().connect(&theirs).map(|()| Done::Connected(lease))
+            }
+        };
+        self.tell(core, Fitting::Pair(ticket, done.unwrap_or_else(Done::Failed)));
+    }
+
+    fn tell(&self, core: usize, fitting: Fitting) {
+        self.cores[core].deliver(Arrival::Fitted(Fitted(fitting)));
+    }
+}
+
+fn tell_missing(why: &str) {
+    tracing::error!(code = %"rdma-missing", "RDMA cannot be used, so links stay on TCP until the device is there: {why}");
 }
 
 impl fmt::Debug for Rdma {

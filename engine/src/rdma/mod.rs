@@ -21,7 +21,7 @@ mod tests;
 mod verbs;
 
 pub use fitter::{Fitted, Rdma};
-pub(crate) use fitter::{Lease, Ticket};
+pub(crate) use fitter::{Fitting, Lease, Ticket};
 pub(crate) use passage::{Job, Passage};
 pub(crate) use stream::Completion;
-pub(crate) use verbs::{Device, Missing, PAIR_BYTES, Port};
+pub(crate) use verbs::{CompletionQueue, Device, Missing, PAIR_BYTES, Port};

@@ -26,8 +26,8 @@ pub(super) enum Note {
     Willing,
     /// Its queue pair has its receives.
     At(Endpoint),
-    /// Its queue pair is connected, and takes a probe.
-    Ready,
+    /// Its queue pair is connected, and takes a probe. Release 0.2.0 takes only an empty one.
+    Ready { takes_full_probe: bool },
     /// These are its last bytes over TCP (Q3).
     Moved,
     /// It has given this attempt up, and has not moved.
@@ -40,7 +40,9 @@ impl Note {
         let (kind, at) = match self {
             Note::Willing => (1, Endpoint::default()),
             Note::At(at) => (2, at),
-            Note::Ready => (3, Endpoint::default()),
+            Note::Ready { takes_full_probe } => {
+                (3, Endpoint { mtu: takes_full_probe.into(), ..Endpoint::default() })
+            }
             Note::Moved => (4, Endpoint::default()),
             Note::Stays => (5, Endpoint::default()),
         };
@@ -63,7 +65,7 @@ impl Note {
                 let (gid, lid) = (gid.try_into().ok()?, u16::from_le_bytes(*lid));
                 Some(Note::At(Endpoint { gid, lid, pair, sequence, mtu }))
             }
-            3 => Some(Note::Ready),
+            3 => Some(Note::Ready { takes_full_probe: mtu != 0 }),
             4 => Some(Note::Moved),
             5 => Some(Note::Stays),
             _ => None,

@@ -20,6 +20,8 @@ use super::stream::{Completion, Queues, Stream};
 /// For so long an attempt may take until both directions have moved.
 pub(super) const ATTEMPT_NS: u64 = 5_000_000_000;
 
+pub(super) const DEVICE_LOST: &str = "the device was reset or removed";
+
 /// Work that blocks. [`Passage::handle_done`] takes its result.
 pub(crate) enum Job<Q> {
     Make,
@@ -70,6 +72,7 @@ pub(crate) struct Passage<Q> {
     stage: Stage<Q>,
     sending: Sending,
     has_peer_moved: bool,
+    takes_full_probe: bool,
     /// When the attempt was first seen.
     began: Option<u64>,
     notes: Vec<Note>,
@@ -83,6 +86,7 @@ impl<Q: Queues> Passage<Q> {
             stage: Stage::Tcp { said: false, heard: false },
             sending: Sending::Tcp,
             has_peer_moved: false,
+            takes_full_probe: false,
             began: None,
             notes: Vec::new(),
             job: None,
@@ -105,6 +109,9 @@ impl<Q: Queues> Passage<Q> {
 
     pub(crate) fn handle_note(&mut self, note: &PeerNote) {
         let Some(note) = Note::parse(note) else { return };
+        if let Note::Ready { takes_full_probe } = note {
+            self.takes_full_probe = takes_full_probe;
+        }
         match (note, &mut self.stage) {
             (Note::Willing, &mut Stage::Tcp { said, .. }) => self.agree(said, true),
             (Note::At(at), Stage::Making { theirs }) => *theirs = Some(at),
@@ -113,15 +120,15 @@ impl<Q: Queues> Passage<Q> {
                     self.connect(queues, at);
                 }
             }
-            (Note::Ready, Stage::Connecting { is_peer_ready }) => *is_peer_ready = true,
-            (Note::Ready, Stage::Connected { .. }) => self.probe(),
+            (Note::Ready { .. }, Stage::Connecting { is_peer_ready }) => *is_peer_ready = true,
+            (Note::Ready { .. }, Stage::Connected { .. }) => self.probe(),
             (Note::Moved, Stage::Connected { .. }) => self.has_peer_moved = true,
             // It crossed this end's `Stays`, and its next bytes go to a queue pair that is gone.
             (Note::Moved, _) => self.end(),
             (Note::Stays, Stage::Tcp { heard, .. }) => *heard = false,
             (Note::Stays, _) => self.fall_back_to_tcp(),
             // Of an attempt that this end has given up.
-            (Note::Willing | Note::At(_) | Note::Ready, _) => {}
+            (Note::Willing | Note::At(_) | Note::Ready { .. }, _) => {}
         }
     }
 
@@ -136,7 +143,7 @@ impl<Q: Queues> Passage<Q> {
                 }
             }
             (Done::Connected(queues), &Stage::Connecting { is_peer_ready }) => {
-                self.notes.push(Note::Ready);
+                self.notes.push(Note::Ready { takes_full_probe: true });
                 self.stage = Stage::Connected { stream: Stream::new(queues), has_probed: false };
                 if is_peer_ready {
                     self.probe();
@@ -165,6 +172,13 @@ impl<Q: Queues> Passage<Q> {
         let is_under_way = !matches!(self.stage, Stage::Tcp { .. } | Stage::Ended) && !self.has_moved();
         if is_under_way && now_ns >= *self.began.get_or_insert(now_ns) + ATTEMPT_NS {
             self.fail("the queue pairs were not connected within five seconds".to_owned());
+        }
+    }
+
+    /// The device is gone, and with it whatever was under way.
+    pub(crate) fn handle_device_lost(&mut self) {
+        if !matches!(self.stage, Stage::Tcp { said: false, .. } | Stage::Ended) {
+            self.fail(DEVICE_LOST.to_owned());
         }
     }
 
@@ -253,7 +267,8 @@ impl<Q: Queues> Passage<Q> {
         if let Stage::Connected { has_probed, .. } = &mut self.stage
             && !std::mem::replace(has_probed, true)
         {
-            self.with_stream(Stream::probe);
+            let is_full = self.takes_full_probe;
+            self.with_stream(|stream| stream.probe(is_full));
         }
     }
 

@@ -1,7 +1,7 @@
 //! A stream of bytes over a reliable queue pair: only SEND and RECV, with credits (Q4, Q5). Pure.
 //!
 //! Invariant: every message finds a receive. A message with bytes takes a credit, which comes back once its receive is
-//! posted again. An empty one takes none, and at most three are on their way: the probe, and two that return half of
+//! posted again. At most three others are on their way: the probe, and two empty ones that return half of
 //! the credits each.
 
 use std::collections::VecDeque;
@@ -15,6 +15,8 @@ pub(super) const CREDITS: usize = 16;
 pub(super) const RECEIVES: usize = CREDITS + 3;
 /// Sends that may be unfinished.
 pub(super) const SENDS: usize = CREDITS + 3;
+/// In place of credits, it marks a probe whose bytes mean nothing.
+const PROBE: u32 = u32::MAX;
 /// For so long the oldest send may be unfinished. A device may never report a cut cable (Q8).
 pub(super) const PATIENCE_NS: u64 = 1_000_000_000;
 
@@ -66,9 +68,9 @@ impl<Q: Queues> Stream<Q> {
         }
     }
 
-    /// Sends an empty message, whose completion shows that packets pass both ways.
-    pub(super) fn probe(&mut self) -> Result<(), String> {
-        self.send(&[])
+    /// Sends a message whose completion shows that packets pass both ways. A full one finds a switch with a smaller MTU.
+    pub(super) fn probe(&mut self, is_full: bool) -> Result<(), String> {
+        if is_full { self.post(&[0; BUFFER_BYTES], PROBE) } else { self.send(&[]) }
     }
 
     /// Sends as much as credits and buffers allow, and says how much.
@@ -125,6 +127,7 @@ impl<Q: Queues> Stream<Q> {
                 self.waits_since = None;
                 Ok(())
             }
+            Completion::Received { buffer, credits: PROBE, .. } => self.queues.receive(buffer),
             Completion::Received { buffer, bytes, credits } => {
                 self.credits = self.credits.saturating_add(credits as usize);
                 if self.credits > CREDITS {
@@ -152,10 +155,15 @@ impl<Q: Queues> Stream<Q> {
     }
 
     fn send(&mut self, message: &[u8]) -> Result<(), String> {
-        self.queues.send(self.next_buffer, message, std::mem::take(&mut self.owed) as u32)?;
+        self.credits -= usize::from(!message.is_empty());
+        let credits = std::mem::take(&mut self.owed) as u32;
+        self.post(message, credits)
+    }
+
+    fn post(&mut self, message: &[u8], credits: u32) -> Result<(), String> {
+        self.queues.send(self.next_buffer, message, credits)?;
         self.unfinished.push_back(!message.is_empty());
         if !message.is_empty() {
-            self.credits -= 1;
             self.buffers_used += 1;
             self.next_buffer = (self.next_buffer + 1) % CREDITS;
         }

@@ -128,6 +128,18 @@ fn a_cut_cable_ends_a_link_that_has_moved() {
 }
 
 #[test]
+fn q2_a_link_through_a_switch_with_a_smaller_mtu_stays_on_tcp() {
+    let mut link = Link::new(1, None);
+    link.offer();
+    link.until(|link| link.fabric.0.borrow().len() == 2);
+    link.fabric.0.borrow_mut().iter_mut().for_each(|pair| pair.mtu = Some(1024));
+    link.run(20_000);
+    let passage = &mut link.ends[0].passage;
+    [0, PATIENCE_NS].into_iter().for_each(|now| passage.handle_time(now));
+    assert!(passage.poll_failure().is_some() && passage.could_offer());
+}
+
+#[test]
 fn an_attempt_that_the_peer_does_not_finish_runs_out_of_time() {
     let mut link = Link::new(1, None);
     link.ends[1].listens = false;
@@ -151,7 +163,7 @@ fn the_most_that_can_be_under_way_finds_its_receives() {
     let (fabric, [mut a, mut b]) = streams();
     let all = vec![7; (CREDITS + 1) * BUFFER_BYTES];
     assert_eq!(b.write(&all), Ok(CREDITS * BUFFER_BYTES));
-    a.probe().unwrap();
+    a.probe(false).unwrap();
     assert_eq!(a.write(&all), Ok(CREDITS * BUFFER_BYTES));
     for _ in 0..CREDITS {
         fabric.deliver(1);
@@ -181,7 +193,9 @@ fn notes_keep_their_bytes_and_unknown_ones_are_passed_over() {
     };
     let at = Note::At(Endpoint { gid: [9; 16], lid: 0x0102, pair: 0x03_0405, sequence: 0x06_0708, mtu: 5 });
     assert_eq!(payload(at), *[&b"RDMA\x02\x05\x02\x01\x05\x04\x03\0\x08\x07\x06\0"[..], &[9; 16]].concat());
-    for (kind, note) in (1..).zip([Note::Willing, at, Note::Ready, Note::Moved, Note::Stays]) {
+    for (kind, note) in
+        (1..).zip([Note::Willing, at, Note::Ready { takes_full_probe: true }, Note::Moved, Note::Stays])
+    {
         assert_eq!((payload(note)[4], Note::parse(&payload(note))), (kind, Some(note)));
     }
     // Another magic, a later kind, MTUs that there are not, and numbers of more than 24 bits.

@@ -23,13 +23,14 @@ pub struct Numbers {
     core: usize,
     written_ns: u64,
     pub(super) rdma: RdmaNumbers,
+    pub(super) journal: [u64; 3],
 }
 
 impl Numbers {
     /// Of this core.
     #[must_use]
     pub fn new(board: Arc<Board>, core: CoreId) -> Numbers {
-        Numbers { board, core: core.0.into(), written_ns: 0, rdma: RdmaNumbers::default() }
+        Numbers { board, core: core.0.into(), written_ns: 0, rdma: RdmaNumbers::default(), journal: [0; 3] }
     }
 
     /// After a turn of a busy core: now and then.
@@ -71,6 +72,9 @@ impl Numbers {
                 damaged_records: gauges.damaged,
                 copied_bytes: gauges.copied[0],
                 copy_bytes: gauges.copied[1],
+                journal_writes: self.journal[0],
+                journal_bypasses: self.journal[1],
+                journal_bytes: self.journal[2],
                 rdma_links: self.rdma.links,
                 rdma_sent_bytes: self.rdma.sent_bytes,
                 rdma_failures: self.rdma.failures,

@@ -12,6 +12,7 @@ impl Reactor {
         self.network.peers.iter().chain([&self.network.clients]).for_each(|(_, port)| port.stop());
         self.sockets.shut_down();
         self.parker.end_read();
+        self.device.close_journal();
         while self.parker.reading || self.device.in_flight() > 0 || self.sockets.is_busy() {
             if self.ring.submit(Some(MAX_SLEEP)).is_err() {
                 // No completion will come, so the owners leak what is in flight.

@@ -81,7 +81,8 @@ crate::reasons! {
         /// The cluster has no such domain, or its logic does not read events of this version.
         UnknownDomain = 0xff01, "no such domain is registered, or its logic does not read events of this version";
         /// It names no entity or one of them twice, or too many.
-        BadEntities = 0xff02, "it names no entity, one of them twice, or more than 16 (64 in a wide domain); or it is larger than this cluster agreed";
+        BadEntities = 0xff02,
+            "it names no entity, one of them twice, or more than 16 (64 in a wide domain); or it is larger than this cluster agreed";
         /// It touches a home shard that its stripe's mask does not name (X6).
         OutsideMask = 0xff03, "it touches a shard that its stripe does not name";
         /// Its home shard has no room for new entities (D5). A rejection.

@@ -94,6 +94,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let table = Entry::Table { shard: ShardId(1), first: 3, next: 9, piece: 0, pieces: 2 };
     let entries = [Entry::Start, Entry::Run { shard: ShardId(1), run: 2, number: 0 }, table];
     let header = |(number, entry): (u32, Entry)| RecordHeader {
+        digest: 0,
         entry,
         copy: 0,
         checksum: number + 1,

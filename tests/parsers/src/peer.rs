@@ -8,9 +8,9 @@ use std::sync::Arc;
 use assize_wire::manifest::{ChosenList, Manifest};
 use assize_wire::members::Address;
 use assize_wire::peer::{
-    CheckpointRecord, CheckpointTold, Chosen, ControlMessage, DocketMessage, Fitness, Generation,
-    PEER_FRAME_HEADER_BYTES, PartItem, PeerFrame, PeerKind, PeerMessage, PeerParsed, Promised, ShardMessage,
-    Unfit,
+    CheckpointRecord, CheckpointTold, Chosen, ControlMessage, Datum, DocketMessage, Fitness, Generation,
+    PEER_FRAME_HEADER_BYTES, PartItem, PeerFrame, PeerKind, PeerMessage, PeerParsed, Promised, RecordCopy,
+    ShardMessage, Unfit,
 };
 use assize_wire::{Ballot, Control, EngineVersion, Hash, List, ReplicaId, ReplicaSet, Slot, StreamTime};
 
@@ -19,9 +19,9 @@ use crate::superblock::agreed;
 use crate::{input, written};
 
 pub(crate) fn peer(parser: u8, data: &[u8]) -> Option<()> {
-    match parser % 5 {
-        3 => chosen_list(data),
-        4 => rdma_note(data),
+    match parser % 6 {
+        4 => chosen_list(data),
+        5 => rdma_note(data),
         version => message(VERSIONS[usize::from(version)], data),
     }
 }
@@ -108,6 +108,8 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         ControlMessage::Checkpoint(CheckpointTold { slot, digest: Some(Hash::ZERO), active: None }),
     ];
     let shard = [
+        ShardMessage::RecordWanted(Datum::Key(7)),
+        ShardMessage::Record(RecordCopy { of: Datum::Outcomes(slot), is_guess: false, bytes: &[5; 9][..] }),
         ShardMessage::Copies(vec![(slot, Hash::ZERO)]),
         ShardMessage::EventDigests { slot, digests: vec![Hash::ZERO] },
         ShardMessage::EventDiffers { slot, index: 1, piece: vec![7; 9] },
@@ -132,9 +134,9 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         }
     }
     let note = written(|out| Note::At(Endpoint { mtu: 3, ..Endpoint::default() }).write(out));
-    seeds.push(input(3, &[&list().ordered().manifest.encode()]));
-    seeds.push(input(3, &[list().to_hex().as_bytes()]));
-    seeds.push(input(4, &[&note[PEER_FRAME_HEADER_BYTES..]]));
+    seeds.push(input(4, &[&list().ordered().manifest.encode()]));
+    seeds.push(input(4, &[list().to_hex().as_bytes()]));
+    seeds.push(input(5, &[&note[PEER_FRAME_HEADER_BYTES..]]));
     seeds
 }
 

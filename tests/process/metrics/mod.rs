@@ -43,6 +43,7 @@ fn every_metric_is_moved_by_something() {
     one_replica_with_a_timer_that_never_ends(&mut seen);
     one_replica_that_outgrows_its_memory(&mut seen);
     one_replica_with_a_bad_block(&mut seen);
+    one_replica_with_a_journal(&mut seen);
     assert_eq!(seen.unmoved(), NOT_MOVED, "never had two values");
 }
 
@@ -91,8 +92,25 @@ fn one_replica_with_a_bad_block(seen: &mut Seen) {
         it.sum("assize_log_flushes_total", &[("log", "outcomes")]) > 0.0
             && it.sum("assize_scrub_finished_time_seconds", &[]) > 0.0
     });
+    crate::healing::spoil(&site.data(), crate::healing::records(&site.data(), 1)[0], 1);
+    seen.until(&engine, "it is repaired", |it| it.sum("assize_repaired_records_total", &[]) > 0.0);
     crate::disk_alarms::spoil_first_outcomes(&site);
-    seen.until(&engine, "it is found", |it| it.sum("assize_scrub_bad_blocks_total", &[]) > 0.0);
+    seen.until(&engine, "it is found", |it| it.sum("assize_damaged_records", &[]) > 0.0);
+    engine.kill();
+}
+
+fn one_replica_with_a_journal(seen: &mut Seen) {
+    let site = crate::journal::site_with_journals(Settings::small());
+    let engine = site.start();
+    let (mut client, until) = (engine.client(), Instant::now() + DEADLINE);
+    for (series, events) in [("assize_journal_used_bytes", 1), ("assize_journal_bypasses_total", 8_000)] {
+        while seen.scrape(&engine).sum(series, &[]) == 0.0 {
+            assert!(Instant::now() < until, "{series} stays 0");
+            client
+                .submit_in_any_order(&(0..events).map(|at| transfer(at % 500)).collect::<Vec<_>>())
+                .expect("answers");
+        }
+    }
     engine.kill();
 }
 

@@ -176,9 +176,13 @@ impl Model {
         assert_eq!(manifest.slot, self.through.next(), "a gap in the log");
         assert_eq!(manifest.previous, previous, "the log is no chain");
         assert!(manifest.time.0 >= time, "stream time moved back at slot {}", manifest.slot);
-        // A slot without events is there for a checkpoint or for control events.
+        // A slot without events is there for a checkpoint, for control events, or to move stream time (E11).
         let ordered = !manifest.stripes.is_empty() || !manifest.controls.is_empty();
-        assert!(ordered || manifest.checkpoint, "slot {} is for nothing", manifest.slot);
+        assert!(
+            ordered || manifest.checkpoint || manifest.time.0 > time,
+            "slot {} is for nothing",
+            manifest.slot
+        );
         assert_eq!(manifest.stripes.len(), slot.stripes.len());
         self.tip = (Hash::of(&manifest.encode()), manifest.time.0);
         assert_eq!(slot.ordered.hash, self.tip.0, "the hash of slot {} is another", manifest.slot);

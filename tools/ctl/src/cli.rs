@@ -446,6 +446,10 @@ pub struct BackupTake {
     /// The replica's data directory
     #[arg(long, value_name = "DIR")]
     pub data: PathBuf,
+
+    /// Take what the disk has, if the journals are lost; the last answered events may be missing
+    #[arg(long)]
+    pub without_journals: bool,
 }
 
 /// `assizectl backup list`.

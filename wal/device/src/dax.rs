@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::ptr::NonNull;
 
-use assize_wal::journal::Persistent;
+use assize_wal::journal::{Persistent, counted_saves};
 
 use crate::shortage::outlast;
 
@@ -104,23 +104,45 @@ impl Drop for Mapping {
     }
 }
 
-/// How often the modules under a file have lost what their caches held. 0 where they do not count.
-pub(crate) fn failed_saves(file: &File) -> u64 {
-    let Ok(device) = file.metadata().map(|found| found.dev()) else { return 0 };
-    failed_saves_in(Path::new("/sys"), &format!("{}:{}", libc::major(device), libc::minor(device)))
+/// What the kernel says of the region of persistent memory under a file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Region {
+    /// Whether the platform promises that fenced stores outlast a power cut.
+    pub is_persistent: bool,
+    /// See [`counted_saves`]. 0 unless each module tells how often it has lost its caches.
+    pub failed_saves: u64,
 }
 
-/// A region names its modules in `mapping0`, `mapping1` and so on, each as "nmem0,offset,bytes,position".
-fn failed_saves_in(sys: &Path, device: &str) -> u64 {
-    let block: PathBuf = sys.join("dev/block").join(device).canonicalize().unwrap_or_default();
-    let Some(region) = block.ancestors().find(|above| above.join("mapping0").exists()) else { return 0 };
-    let count = |mapping: String| -> Option<u64> {
-        let module: PathBuf = sys.join("bus/nd/devices").join(mapping.split(',').next()?);
-        outlast(|| fs::read_to_string(module.join("nfit/dirty_shutdown"))).ok()?.trim().parse().ok()
-    };
-    let mappings = (0..)
-        .map_while(|number| outlast(|| fs::read_to_string(region.join(format!("mapping{number}")))).ok());
-    mappings.filter_map(count).sum()
+impl Region {
+    pub(crate) fn of(file: &File) -> Region {
+        let Ok(device) = outlast(|| file.metadata()).map(|found| found.dev()) else {
+            return Region::default();
+        };
+        Region::in_sysfs(Path::new("/sys"), &format!("{}:{}", libc::major(device), libc::minor(device)))
+    }
+
+    /// A region names its modules in `mapping0`, `mapping1` and so on, each as "nmem0,offset,bytes,position".
+    fn in_sysfs(sys: &Path, device: &str) -> Region {
+        let read = |path: PathBuf| outlast(|| fs::read_to_string(&path)).ok();
+        let block: PathBuf = sys.join("dev/block").join(device).canonicalize().unwrap_or_default();
+        let Some(region) = block.ancestors().find(|above| above.join("mapping0").exists()) else {
+            return Region::default();
+        };
+        let mut names: Vec<String> = Vec::new();
+        let count = |mapping: String| -> Option<u32> {
+            let module: PathBuf = sys.join("bus/nd/devices").join(mapping.split(',').next()?);
+            names.extend(read(module.join("nfit/id")));
+            read(module.join("nfit/dirty_shutdown"))?.trim().parse().ok()
+        };
+        let count: Option<u32> =
+            (0..).map_while(|number| read(region.join(format!("mapping{number}")))).map(count).sum();
+        names.sort();
+        Region {
+            is_persistent: read(region.join("persistence_domain"))
+                .is_some_and(|domain| !domain.trim().is_empty()),
+            failed_saves: count.map_or(0, |count| counted_saves(count, names.concat().as_bytes())),
+        }
+    }
 }
 
 const NO_DAX: &str = "it is not persistent memory, because the kernel refuses MAP_SYNC there";
@@ -147,6 +169,13 @@ mod tests {
             sys.path().join("dev/block/259:0"),
         )
         .unwrap();
-        assert_eq!([failed_saves_in(sys.path(), "259:0"), failed_saves_in(sys.path(), "8:0")], [7, 0]);
+        let of = |device| Region::in_sysfs(sys.path(), device);
+        assert_eq!(
+            [of("259:0"), of("8:0")],
+            [Region { is_persistent: false, failed_saves: counted_saves(7, b"") }, Region::default()]
+        );
+        write("devices/region0/persistence_domain", "memory_controller\n");
+        write("bus/nd/devices/nmem1/nfit/dirty_shutdown", "");
+        assert_eq!(of("259:0"), Region { is_persistent: true, failed_saves: 0 });
     }
 }

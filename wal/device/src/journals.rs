@@ -11,7 +11,7 @@ use assize_wal::{BLOCK_BYTES, DeviceError, Superblock};
 use assize_wire::LogId;
 use zerocopy::IntoBytes;
 
-use crate::dax::{Mapping, Medium, failed_saves};
+use crate::dax::{Mapping, Medium, Region};
 use crate::directory::{
     DataDirectory, create_folder, device_error, direct_options, segment_path, sync_directory,
 };
@@ -85,13 +85,16 @@ impl JournalFile {
         let stamp = |file: &File| Stamp {
             owner: self.owner,
             incarnation: self.incarnation,
-            failed_saves: failed_saves(file),
+            failed_saves: Region::of(file).failed_saves,
         };
         let map = |file: File| Mapping::new(file, medium).map_err(self.failed("mapping"));
         let own: Option<Drained> = drained.extract_if(.., |old| old.is_at(&self.path)).next();
         if let Some(own) = own.filter(|own| own.file.metadata().is_ok_and(|found| found.len() == bytes)) {
             let stamp: Stamp = stamp(&own.file);
-            return Ok(Journaled::new(Journal::empty(map(own.file)?, &own.contents, stamp), self.log));
+            // A bad block forbids the mapping. The disk has the records, so a new file will do.
+            if let Ok(mapping) = map(own.file) {
+                return Ok(Journaled::new(Journal::empty(mapping, &own.contents, stamp), self.log));
+            }
         }
         let (folder, unfinished) =
             (self.path.parent().unwrap_or(Path::new("/")), self.path.with_extension("unfinished"));
@@ -124,8 +127,11 @@ impl JournalFile {
     }
 
     fn checked(&self, file: &File) -> Result<Contents, JournalFault> {
-        let expected =
-            Stamp { owner: self.owner, incarnation: self.incarnation, failed_saves: failed_saves(file) };
+        let expected = Stamp {
+            owner: self.owner,
+            incarnation: self.incarnation,
+            failed_saves: Region::of(file).failed_saves,
+        };
         contents_of(file).and_then(|contents| contents.check(expected).map(|()| contents))
     }
 
@@ -182,11 +188,33 @@ impl Drained {
 ///
 /// # Errors
 /// Why not.
-pub fn probe(directory: &Path, medium: Medium) -> io::Result<()> {
+pub fn probe(directory: &Path, medium: Medium) -> io::Result<Region> {
     let there: &Path = directory.ancestors().find(|above| above.exists()).unwrap_or(Path::new("."));
     let file: File = OpenOptions::new().read(true).write(true).custom_flags(libc::O_TMPFILE).open(there)?;
     file.write_all_at(&[0; BLOCK_BYTES], 0)?;
-    Mapping::new(file, medium).map(drop)
+    let region = Region::of(&file);
+    Mapping::new(file, medium).map(|_| region)
+}
+
+/// Labels `journals` with their replica, and removes the empty journals of its earlier disks. Returns how many.
+///
+/// Only the label tells those from the journals of another cluster. Where the filesystem keeps none, all stay.
+pub fn remove_predecessors(journals: &[JournalFile], label: &[u8]) -> usize {
+    for journal in journals {
+        let _ = rustix::fs::setxattr(&journal.path, LABEL, label, rustix::fs::XattrFlags::empty());
+    }
+    let is_left_over = |path: &PathBuf| {
+        let mut found: Vec<u8> = vec![0; label.len()];
+        let is_idle =
+            |file: File| file.try_lock().is_ok() && contents_of(&file).is_ok_and(|it| it.records.is_empty());
+        journals.iter().all(|journal| journal.path != *path)
+            && rustix::fs::getxattr(path, LABEL, &mut found[..]).is_ok()
+            && found == label
+            && File::open(path).is_ok_and(is_idle)
+    };
+    let files = journals.first().and_then(|first| fs::read_dir(first.path.parent()?).ok());
+    let paths = files.into_iter().flatten().flatten().map(|entry| entry.path());
+    paths.filter(is_left_over).filter(|path| fs::remove_file(path).is_ok()).count()
 }
 
 /// Why a journal cannot be used.
@@ -220,7 +248,8 @@ impl fmt::Display for JournalError {
             JournalError::Lost { path, fault } => write!(
                 f,
                 "the journal {} {fault}, and answered events may have been only there. If its filesystem is not mounted, mount \
-                 it. Otherwise this counts as a lost disk: run `assizectl rejoin` with an empty data directory, or restore a backup",
+                 it. Otherwise this counts as a lost disk: run `assizectl rejoin` with an empty data directory, or restore a backup. \
+                 `assizectl backup take --without-journals` saves what the disk has",
                 path.display()
             ),
             JournalError::InUse(path) => {
@@ -263,5 +292,6 @@ fn create_durably(folder: &Path) -> io::Result<()> {
     absent.iter().filter_map(|made| made.parent()).try_for_each(sync_directory)
 }
 
+const LABEL: &str = "user.assize.replica";
 const HELD_MAX: Duration = Duration::from_secs(5);
 const READS_MAX: usize = 200;

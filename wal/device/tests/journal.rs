@@ -48,3 +48,19 @@ fn j2_a_write_is_complete_without_a_system_call() {
     let asks_the_kernel = || assert!(rustix::process::getppid().is_some());
     assert!(!without_system_calls(asks_the_kernel), "a system call goes unnoticed");
 }
+
+#[test]
+fn j9_only_the_journals_of_the_same_replicas_earlier_disk_are_removed() {
+    let folder = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let files = [(1, "ours"), (2, "theirs"), (3, "ours")].map(|(disk, label)| {
+        let file = JournalFile::new(
+            folder.path(),
+            &Superblock::first(ClusterId(1), ReplicaId(0), disk, 1 << 20),
+            LogId(0),
+        );
+        drop(file.begin(JOURNAL_BYTES_MIN, Medium::PageCache, &mut Vec::new()).unwrap());
+        assize_device::journals::remove_predecessors(std::slice::from_ref(&file), label.as_bytes());
+        file.path
+    });
+    assert_eq!(files.map(|path| path.exists()), [false, true, true]);
+}

@@ -27,6 +27,8 @@ pub struct Journaled<M> {
     writing: usize,
     /// Reads and preparations, in their order.
     waiting: VecDeque<Operation>,
+    /// Groups that the journal took, and those that went past it (J5).
+    counts: [u64; 2],
 }
 
 #[derive(Clone, Debug)]
@@ -62,6 +64,7 @@ impl<M: Persistent> Journaled<M> {
             padded_bytes: 0,
             writing: 0,
             waiting: VecDeque::new(),
+            counts: [0; 2],
         }
     }
 
@@ -74,9 +77,11 @@ impl<M: Persistent> Journaled<M> {
                     bytes <= GROUP_BYTES_MAX && self.padded_bytes + bytes <= self.journal.memory.bytes();
                 let Some(position) = fits.then(|| self.journal.append(segment, offset, &buffers)).flatten()
                 else {
+                    self.counts[1] += 1;
                     return Taken::Disk(Operation::Write { id, segment, offset, buffers, flush: true });
                 };
                 self.padded_bytes += bytes;
+                self.counts[0] += 1;
                 self.groups.push_back(Group {
                     segment,
                     offset,
@@ -157,6 +162,19 @@ impl<M: Persistent> Journaled<M> {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.groups.is_empty() && self.waiting.is_empty()
+    }
+
+    /// Closes the journal, if the disk has everything.
+    pub fn close(self) {
+        if self.is_empty() {
+            self.journal.close();
+        }
+    }
+
+    /// Groups that the journal took, groups that went past it, and the bytes that it holds.
+    #[must_use]
+    pub fn gauges(&self) -> [u64; 3] {
+        [self.counts[0], self.counts[1], self.journal.cell.tail - self.journal.cell.head]
     }
 
     /// Its journal.

@@ -58,8 +58,14 @@ pub struct Stamp {
     pub owner: u64,
     /// The start that emptied it.
     pub incarnation: u64,
-    /// How often the device had failed to save its caches by then.
+    /// From [`counted_saves`], or 0 where the device does not count. Release 0.2.0 stored the bare count.
     pub failed_saves: u64,
+}
+
+/// How often a device has failed to save its caches. It changes with the `modules`, whose names these are, too.
+#[must_use]
+pub fn counted_saves(count: u32, modules: &[u8]) -> u64 {
+    COUNTED | xxh3_64(modules) >> 34 << 32 | u64::from(count)
 }
 
 /// Names the journal of one log of one data directory. Each `format` gives another name.
@@ -130,6 +136,13 @@ impl<M: Persistent> Journal<M> {
     pub fn release(&mut self, head: u64) {
         assert!((self.cell.head..=self.cell.tail).contains(&head), "{head} is outside of {:?}", self.cell);
         self.commit(Cell { head, ..self.cell });
+    }
+
+    /// Records that it is empty and takes no append any more, so a device that loses its caches loses nothing (J8).
+    pub fn close(mut self) -> M {
+        assert_eq!(self.cell.head, self.cell.tail, "a journal with entries is closed");
+        self.commit(Cell { stamp: Stamp { failed_saves: CLOSED, ..self.cell.stamp }, ..self.cell });
+        self.memory
     }
 
     /// Its memory.
@@ -217,11 +230,16 @@ impl Contents {
     /// It is not the journal that the superblock relies on.
     pub fn check(&self, expected: Stamp) -> Result<(), JournalFault> {
         let Stamp { owner, incarnation, failed_saves } = self.stamp;
+        let may_have_failed: bool = match failed_saves {
+            CLOSED => false,
+            COUNTED.. => failed_saves != expected.failed_saves,
+            count => count < u64::from(expected.failed_saves as u32),
+        };
         if owner != expected.owner {
             Err(JournalFault::Foreign)
         } else if incarnation < expected.incarnation {
             Err(JournalFault::Older)
-        } else if failed_saves < expected.failed_saves {
+        } else if may_have_failed {
             Err(JournalFault::FailedSave)
         } else if incarnation > expected.incarnation && self.was_used {
             // A start that crashed between its stamp and its superblock has appended nothing.
@@ -278,7 +296,9 @@ impl fmt::Display for JournalFault {
             JournalFault::Foreign => f.write_str("belongs to another data directory"),
             JournalFault::Older => f.write_str("is older than the data directory"),
             JournalFault::Newer => f.write_str("was used with a newer copy of the data directory"),
-            JournalFault::FailedSave => f.write_str("lies on a device that failed to save its caches"),
+            JournalFault::FailedSave => f.write_str(
+                "lies on a device that failed to save its caches, or no longer tells whether it did",
+            ),
         }
     }
 }
@@ -341,5 +361,8 @@ const MAGIC: u64 = u64::from_le_bytes(*b"ASZJRNL1");
 /// Neither is what erased or zeroed memory holds.
 const SELECTORS: [u64; 2] = [0x9c5a_36e1_4bd2_87f0, !0x9c5a_36e1_4bd2_87f0];
 const CELLS_AT: [u64; 2] = [64, 128];
+/// Marks in the word of failed saves.
+const COUNTED: u64 = 1 << 62;
+const CLOSED: u64 = u64::MAX;
 const RING_AT: u64 = 4096;
 const ENTRY_HEAD_BYTES: usize = 40;

@@ -120,13 +120,24 @@ pub fn check_record(
     offset: u64,
     blocks: Vec<Block>,
 ) -> Result<ReadRecord, RecordFault> {
+    check_record_or(identity, offset, blocks, |_, _| None)
+}
+
+pub(crate) fn check_record_or(
+    identity: &LogIdentity,
+    offset: u64,
+    blocks: Vec<Block>,
+    correct: impl FnOnce(RecordHeader, &[u8]) -> Option<BlockBuffer>,
+) -> Result<ReadRecord, RecordFault> {
     use zerocopy::IntoBytes;
     let bytes = blocks.as_slice().as_bytes();
     let header = RecordHeader::decode(identity, offset, bytes)?;
     let record =
         bytes.get(..header.record_bytes()).ok_or(RecordFault::Length { found: header.payload_bytes })?;
-    header.check(identity, record)?;
-    let buffer = BlockBuffer::from_blocks(blocks, header.payload_bytes as usize);
+    let buffer = match header.check(identity, record) {
+        Ok(()) => BlockBuffer::from_blocks(blocks, header.payload_bytes as usize),
+        Err(fault) => correct(header, record).ok_or(fault)?,
+    };
     let buffer = if header.packed { unpack(buffer.payload()).ok_or(RecordFault::Packing)? } else { buffer };
     Ok(ReadRecord { header, buffer })
 }

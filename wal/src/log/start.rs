@@ -101,6 +101,8 @@ pub struct LogStart {
     pub listed: Vec<(SegmentId, RecordLocation)>,
     /// Accepted-through as recovered.
     pub mark: Mark,
+    /// Nothing of it reaches the device (E14).
+    pub is_frozen: bool,
 }
 
 impl LogStart {
@@ -117,6 +119,7 @@ impl LogStart {
             unlisted: Vec::new(),
             listed: Vec::new(),
             mark: Mark::default(),
+            is_frozen: false,
         }
     }
 }

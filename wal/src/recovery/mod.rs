@@ -55,7 +55,7 @@ use crate::header::{LogIdentity, Mark, RecordLocation};
 use crate::log::{LogEnd, LogStart};
 use crate::operation::{SegmentId, SegmentReader};
 use crate::outcome_index::OutcomeIndex;
-use crate::superblock::{LogCut, Remembered, Superblock};
+use crate::superblock::{LogCut, Quarantine, Remembered, Superblock};
 use evidence::Evidence;
 use slots::Walked;
 
@@ -79,7 +79,10 @@ impl Peers {
     /// R3: nothing that was evaluated here is relied upon any more, so nothing of it can be lost. Its logs begin anew,
     /// lest what is damaged in them be found by the start after this one. Their marks still tell what was accepted.
     fn rebuild(self, superblock: &Superblock) -> bool {
-        self.are_some() && superblock.quarantine.is_some_and(|quarantine| quarantine.is_rebuild())
+        self.are_some()
+            && superblock
+                .quarantine
+                .is_some_and(|quarantine| quarantine.is_rebuild() || quarantine == Quarantine::UNREADABLE)
     }
 
     fn repair(self, log: LogId) -> bool {
@@ -140,6 +143,8 @@ pub struct Recovered {
     pub declared: Vec<(Slot, EventKey)>,
     /// What is accepted here may have been answered, and be nowhere else any more (N12).
     pub may_be_only_copy: bool,
+    /// The logs that stay as they are, with their cuts, because this start cannot use them (E14).
+    pub frozen: Vec<LogCut>,
     /// The incarnation that begins.
     pub incarnation: Incarnation,
     /// Every log found or known, ascending.
@@ -226,7 +231,8 @@ impl Recovered {
                 first_previous: found.map_or(0, |found| found.first_previous),
             }
         };
-        logs.into_iter().map(cut).collect()
+        let frozen = |log: LogId| self.frozen.iter().find(|cut| cut.log == log).copied();
+        logs.into_iter().map(|log| frozen(log).unwrap_or_else(|| cut(log))).collect()
     }
 
     /// From where a log resumes; a log that is new resumes at its beginning.
@@ -243,6 +249,7 @@ impl Recovered {
             previous: found.previous.clone(),
             unlisted: found.unlisted.clone(),
             listed: found.listed.clone(),
+            is_frozen: self.frozen.iter().any(|cut| cut.log == log),
             mark: self.mark,
         })
     }
@@ -277,6 +284,8 @@ pub fn judge(
 ) -> Result<Recovered, RecoveryError> {
     let has_peers = peers.are_some();
     let rebuilds = peers.rebuild(superblock);
+    // Without a checkpoint the log of stripes has everything.
+    let is_frozen = superblock.quarantine == Some(Quarantine::UNREADABLE) && superblock.checkpoint.is_some();
     let begins_anew = |scan: &LogScan| rebuilds && !peers.repair(scan.identity.log);
     let mut losses = Vec::new();
     losses.extend(scans.iter().filter(|scan| !begins_anew(scan)).filter_map(report::log_loss));
@@ -326,6 +335,7 @@ pub fn judge(
     let known = walked.accepted.iter().rev().find(|slot| slot.chosen).map_or(below, |slot| slot.slot);
     Ok(Recovered {
         declared: superblock.declared.clone(),
+        frozen: superblock.cuts.iter().filter(|cut| is_frozen && !peers.repair(cut.log)).copied().collect(),
         may_be_only_copy: superblock.guards || superblock.quarantine.is_some_and(|found| found.keeps_disk()),
         incarnation: Incarnation(superblock.incarnation.0 + 1),
         logs: scans

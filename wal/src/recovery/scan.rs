@@ -20,6 +20,7 @@ use crate::header::{Entry, LogIdentity, RecordFault, RecordHeader, RecordLocatio
 use crate::limits::{BLOCK_BYTES, RECORD_HEADER_BYTES};
 use crate::log::LogEnd;
 use crate::operation::{DeviceError, SegmentId, SegmentReader};
+use crate::salvage::Salvage;
 use crate::superblock::LogCut;
 
 /// What one log holds.
@@ -187,7 +188,7 @@ pub(super) fn scan(
         prepared_end = prepared_end.next();
     }
     let window = Window::new(identity, first_segment);
-    let mut scanner = Scanner { reader, window, segments, cut };
+    let mut scanner = Scanner { reader, window, segments, cut, corrects: skims };
     let mut scan = LogScan {
         identity,
         peers,
@@ -229,6 +230,8 @@ pub(super) struct Scanner<'a> {
     pub(super) window: Window,
     segments: Vec<SegmentId>,
     cut: Option<LogCut>,
+    /// A start reads past one wrong bit, which the scrubber repairs later (E8).
+    corrects: bool,
 }
 
 impl Scanner<'_> {
@@ -384,7 +387,12 @@ impl Scanner<'_> {
         let header = RecordHeader::decode(&identity, offset, first)?;
         let bytes = header.record_bytes();
         let record = self.window.get(self.reader, offset, bytes)?;
-        header.check(&identity, record)?;
+        let correct = |fault| {
+            self.corrects.then(|| Salvage { identity, header }.corrected(record)).flatten().ok_or(fault)
+        };
+        let corrected: Option<BlockBuffer> =
+            header.check(&identity, record).err().map(correct).transpose()?;
+        let record: &[u8] = corrected.as_ref().map_or(record, BlockBuffer::as_blocks_bytes);
         let payload = &record[RECORD_HEADER_BYTES..RECORD_HEADER_BYTES + header.payload_bytes as usize];
         let payload = if keeps_payload(&header.entry) { Box::from(payload) } else { Box::default() };
         Ok(ScannedRecord { header, location: identity.location(offset, bytes as u32), payload })

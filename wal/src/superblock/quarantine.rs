@@ -68,6 +68,10 @@ impl Quarantine {
         found: Hash::ZERO,
     };
 
+    /// A start could not read the state. It becomes [`Quarantine::REBUILD`] once a peer offers a checkpoint (E14).
+    pub const UNREADABLE: Quarantine =
+        Quarantine { kind: QuarantineKind::Damage, expected: ON_DISK, ..Quarantine::REBUILD };
+
     /// A shard has found its keys or entities damaged. A program below version 7 may still open the disk, and refuses
     /// a kind that it does not know. So until then this is a wrong state, without digests.
     #[must_use]
@@ -92,7 +96,7 @@ impl Quarantine {
     /// Whether it ends with a peer's checkpoint. A bad block needs no operator for that, and bad memory does (E9).
     #[must_use]
     pub fn ends_by_take_over(&self) -> bool {
-        self.is_rebuild() || self.kind == QuarantineKind::Damage && self.found == ON_DISK
+        self.is_rebuild() || self.kind == QuarantineKind::Damage && self.expected == ON_DISK
     }
 
     /// Whether the log is in question and not the machine: then the disk must stay as it is (N13).
@@ -135,6 +139,7 @@ impl fmt::Display for Quarantine {
             None => format!("slot {slot}"),
         };
         match kind {
+_ if *self == Quarantine::UNREADABLE => f.write_str("a start needs a damaged record; the disk stays as it is until a peer offers its state"),
             QuarantineKind::Outcomes => write!(
                 f,
                 "{place}: the other replicas agree on outcomes with digest {expected}, this one computed {found}"

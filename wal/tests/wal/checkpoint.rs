@@ -333,6 +333,7 @@ fn payload_end(payload: &[u8]) -> u64 {
 fn forged(forger: &LogIdentity, offset: u64) -> Vec<u8> {
     let mut buffer = BlockBuffer::for_record(0);
     let header = RecordHeader {
+        digest: 0,
         packed: false,
         entry: Entry::Idle,
         copy: 0,

@@ -44,6 +44,7 @@ fn l3_every_flipped_bit_of_every_kind_of_record_is_found_out() {
         let mut buffer = BlockBuffer::for_record(payload.len());
         buffer.extend_from_slice(&payload);
         let header = RecordHeader {
+            digest: 0,
             packed: false,
             entry,
             copy,

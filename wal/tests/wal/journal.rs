@@ -57,6 +57,21 @@ fn j8_only_the_journal_of_the_superblocks_start_counts() {
     assert_eq!(check(&journal, Stamp { incarnation: 2, ..STAMP }), Err(JournalFault::Newer));
 }
 
+#[test]
+fn j8_a_count_of_failed_saves_must_stay_unless_the_journal_was_closed() {
+    let counted = assize_wal::journal::counted_saves;
+    let passes = |memory: &TornMemory| {
+        let found = TornMemory::recover(&memory.crash(|_| false)).unwrap();
+        // As it was, one more, other modules, and unreadable.
+        [counted(1, b"a"), counted(2, b"a"), counted(1, b"b"), 0]
+            .map(|failed_saves| found.check(Stamp { failed_saves, ..STAMP }).is_ok())
+    };
+    let stamped = |failed_saves| Journal::create(TornMemory::new(8192), Stamp { failed_saves, ..STAMP });
+    assert_eq!(passes(stamped(counted(1, b"a")).memory()), [true, false, false, false]);
+    assert_eq!(passes(&stamped(counted(1, b"a")).close()), [true; 4]);
+    assert_eq!(passes(stamped(1).memory())[..2], [true, false], "a stamp of 0.2.0");
+}
+
 fn write(journaled: &mut Journaled<TornMemory>, first_block: u64, blocks: u64) -> Taken {
     let buffers = (0..blocks).map(|seed| record(&mut Random(seed), 9)).collect();
     let (segment, offset) = (SegmentId(1), first_block * 4096);

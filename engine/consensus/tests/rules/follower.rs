@@ -273,7 +273,7 @@ fn p9_a_heartbeat_counts_only_if_something_moves_or_nothing_waits() {
     assert!(counted(&mut bench), "slot 1 is chosen");
     bench.told();
     bench.heartbeat(1, ballot(1, 1), chosen(&slots[0]), Slot(1));
-    assert!(!counted(&mut bench), "slot 1 is not published here");
+    assert!(counted(&mut bench), "E15: that slot 1 is not published here says nothing of the leader");
     bench.tell(Docket::handle_silence);
     bench.hear(2, DocketMessage::PreVote { ballot: ballot(2, 2), chosen: Slot(0) });
     assert!(matches!(bench.sent_to(2)[..], [DocketMessage::PreVoteAnswer { granted: true, .. }]));

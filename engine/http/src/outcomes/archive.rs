@@ -39,6 +39,8 @@ use super::{After, BATCH_BYTES, CHUNKS_CACHED_BYTES, Ended, RECENT_BYTES};
 pub struct OutcomesStart {
     /// Reads the replica's logs.
     pub reader: Box<dyn SegmentReader + Send>,
+    /// Has a record repaired that could not be read (E6).
+    pub suspect: Box<dyn Fn(RecordLocation) + Send>,
     /// Of any of its logs.
     pub identity: LogIdentity,
     /// The start that writes them now.
@@ -64,6 +66,7 @@ impl std::fmt::Debug for OutcomesStart {
 /// The stored stream.
 pub(super) struct Archive {
     reader: Box<dyn SegmentReader + Send>,
+    suspect: Box<dyn Fn(RecordLocation) + Send>,
     identity: LogIdentity,
     shards: u16,
     /// By core.
@@ -97,12 +100,23 @@ impl Archive {
     /// # Errors
     /// [`Ended::Unreadable`]: a chunk that tells from where on the stream is kept cannot be read.
     pub(super) fn open(start: OutcomesStart) -> Result<Archive, Ended> {
-        let OutcomesStart { reader, identity, incarnation, shards, logs, index, domains, checkpoint } = start;
+        let OutcomesStart {
+            reader,
+            suspect,
+            identity,
+            incarnation,
+            shards,
+            logs,
+            index,
+            domains,
+            checkpoint,
+        } = start;
         let follower = |(log, end)| Follower::new(LogIdentity { log, ..identity }, incarnation, end);
         let old_logs = index.iter().map(|chunk| chunk.location.log);
         let mut archive = Archive {
             logs: logs.iter().map(|(log, _)| *log).chain(old_logs).collect(),
             reader,
+            suspect,
             identity,
             shards,
             followers: logs.into_iter().map(follower).collect(),
@@ -280,7 +294,7 @@ impl Archive {
             self.cache.push_back(cached);
             return Ok(Some(chunk));
         }
-        let record = match read_record(&mut *self.reader, self.identity, location) {
+        let record = match self.read_chunk(location) {
             Ok(record) => record,
             Err(fault) => {
                 // Given up meanwhile, or decayed.
@@ -290,6 +304,12 @@ impl Archive {
                 return Err(if still { unreadable(&fault) } else { Ended::Gone { oldest } });
             }
         };
+        if let (assize_wal::Entry::Outcomes { last, .. }, []) = (record.header.entry, record.buffer.payload())
+        {
+            return Err(unreadable(format!(
+                "the backup that this cluster began from lacked the outcomes of slots {first} to {last}"
+            )));
+        }
         let chunk: Arc<[u8]> = Arc::from(record.buffer.payload());
         self.cache.push_back((location, Arc::clone(&chunk)));
         let mut bytes: usize = self.cache.iter().map(|(_, chunk)| chunk.len()).sum();
@@ -297,6 +317,13 @@ impl Archive {
             bytes -= self.cache.pop_front().map_or(bytes, |(_, chunk)| chunk.len());
         }
         Ok(Some(chunk))
+    }
+
+    fn read_chunk(
+        &mut self,
+        location: RecordLocation,
+    ) -> Result<assize_wal::ReadRecord, assize_wal::ReadFault> {
+        read_record(&mut *self.reader, self.identity, location).inspect_err(|_| (self.suspect)(location))
     }
 
     /// The first slot that has outcomes here with a later time.
@@ -308,7 +335,7 @@ impl Archive {
         }
         let mut first = None;
         for chunk in of_shards.into_values() {
-            let record = read_record(&mut *self.reader, self.identity, chunk.location);
+            let record = self.read_chunk(chunk.location);
             let record = record.map_err(|fault| unreadable(&fault))?;
             let mut rest = record.buffer.payload();
             while !rest.is_empty() {

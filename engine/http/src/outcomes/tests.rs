@@ -247,6 +247,7 @@ impl World {
 
     fn archive(&self, end: LogEnd, index: OutcomeIndex, checkpoint: Option<(Slot, StreamTime)>) -> Archive {
         let start = OutcomesStart {
+            suspect: Box::new(drop),
             reader: Box::new(self.device.clone()),
             identity: identity(),
             incarnation: Incarnation(1),
@@ -426,6 +427,7 @@ fn served(world: &World, ready: u64, quarantined: u64) -> Served {
     let board = Arc::new(Board::new(1, 2));
     board.write_core(0, &CoreNumbers { ready, quarantined, ..CoreNumbers::default() });
     let start = OutcomesStart {
+        suspect: Box::new(drop),
         reader: Box::new(world.device.clone()),
         identity: identity(),
         incarnation: Incarnation(1),

@@ -196,4 +196,8 @@ pub fn begin_incarnation(
     superblock.accepted = recovered.to_remember;
     superblock.certain = recovered.to_remember_certain;
     superblock.promised = recovered.ballot_max;
+    // It evaluates its whole log again, and needs no peer for that (E14).
+    superblock.quarantine.take_if(|quarantine| {
+        *quarantine == assize_wal::Quarantine::UNREADABLE && recovered.frozen.is_empty()
+    });
 }

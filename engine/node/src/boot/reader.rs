@@ -10,7 +10,6 @@ use core::fmt;
 use assize_domain::DomainRegistry;
 use assize_shards::disk::Place;
 use assize_shards::{KeysAt, PanicGuard, RestoreError, Shard, ShardConfig, ShardRestore, StripeBytes};
-use assize_wal::log::check_record;
 use assize_wal::recovery::{RecoveredCheckpoint, RecoveredSlot};
 use assize_wal::{
     BLOCK_BYTES, Block, BlockBuffer, DeviceError, LogIdentity, OutcomeIndex, RecordLocation, SegmentReader,
@@ -175,7 +174,7 @@ fn checked(
 ) -> Result<BlockBuffer, ReadError> {
     let identity = LogIdentity { log: location.log, ..identity };
     let offset = identity.start_of(location.segment) + location.offset;
-    let record = check_record(&identity, offset, blocks);
+    let record = assize_wal::salvage::check_or_correct(&identity, offset, blocks);
     record.map(|record| record.buffer).map_err(|_| ReadError::Changed(location))
 }
 

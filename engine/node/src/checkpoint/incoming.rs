@@ -27,7 +27,7 @@ pub(super) struct Incoming {
 struct IncomingPart {
     /// The record that is to be taken up next.
     next: u64,
-    /// So many records behind it may be asked for. It grows by one with each record, so it doubles with each round trip.
+    /// So many records behind it may be asked for. It grows by one with each record, so it doubles each round trip.
     window: u64,
     asked_below: u64,
     /// Since when nothing has come, and how often it has asked again since.
@@ -236,7 +236,8 @@ impl OutcomesTaken {
             ends = (ends.0.or(Some(stripe.slot)), stripe.slot);
             rest = after;
         }
-        if ends != (Some(first), last) || first > last {
+        // An empty chunk stands for outcomes that a backup lacked.
+        if ends.0.is_some() && ends != (Some(first), last) || first > last {
             return Err(PartFault::Foreign(shard));
         }
         let bytes = came.bytes.as_blocks_bytes().len();

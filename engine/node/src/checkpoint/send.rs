@@ -61,7 +61,7 @@ pub(super) struct Sending {
     reading: BTreeMap<OperationId, Asked>,
     exports: Exports,
     ready: VecDeque<(Asked, PartItem, Option<BlockBuffer>)>,
-    /// What is asked for and not sent, with its bytes once it is being read. A peer asks again for what does not come soon.
+    /// What is asked for and not sent, with its bytes once it is being read. A peer may ask twice.
     open: BTreeMap<Asked, u64>,
     open_bytes: u64,
     /// Those that are not being read yet.

@@ -60,7 +60,8 @@ impl fmt::Display for Ailment {
                 f,
                 "no event gets through: a log of core {core} is full. Free space on the disk, or raise `outcome_bytes_max` \
                  or `bytes_max` in `[log]`. Old outcomes also go by themselves, after one TTL"
-            ), Ailment::Behind => f.write_str(
+            ),
+            Ailment::Behind => f.write_str(
                 "it has not published what the leader ordered some seconds ago. It is ready again when it has caught up",
             ),
         }

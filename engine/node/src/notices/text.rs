@@ -8,7 +8,7 @@ use core::fmt;
 use assize_shards::TimerTrouble;
 use assize_shards::disk::Damage;
 use assize_wal::RecordLocation;
-use assize_wire::ShardId;
+use assize_wire::{ReplicaId, ShardId};
 
 use super::{ClockAhead, Notice};
 
@@ -58,6 +58,21 @@ fn of_throttle(halvings: u32) -> String {
             1 << halvings
         ),
     }
+}
+
+fn of_failure_domains(distinct: u8, copies: u8, sharing: &[ReplicaId]) -> String {
+    let ids: Vec<String> = sharing.iter().map(ToString::to_string).collect();
+    let (ids, then) = (
+        ids.join(" and "),
+        match distinct < copies {
+            true => "nothing can be published",
+            false => "nothing is published any more while one of them is down",
+        },
+    );
+    format!(
+        "replicas {ids} are in one failure domain and count as one: {distinct} domains, {copies} copies, so {then}. \
+         Give each a failure_domain of its own where they fail apart"
+    )
 }
 
 fn of_timer(TimerTrouble { domain, entity, panicked }: &TimerTrouble) -> String {
@@ -131,18 +146,7 @@ fn text_of(notice: &Notice) -> String {
             )
         }
         Notice::FailureDomains { distinct, copies, sharing } => {
-            let ids: Vec<String> = sharing.iter().map(ToString::to_string).collect();
-            let (ids, then) = (
-                ids.join(" and "),
-                match distinct < copies {
-                    true => "nothing can be published",
-                    false => "nothing is published any more while one of them is down",
-                },
-            );
-            format!(
-                "replicas {ids} are in one failure domain and count as one: {distinct} domains, {copies} copies, so {then}. \
-                 Give each a failure_domain of its own where they fail apart"
-            )
+            of_failure_domains(*distinct, *copies, sharing)
         }
         Notice::PeerSetBack(peer) => format!(
             "the disk of replica {peer} was set back to an older copy, and has no vote. Answered events may be left on one \

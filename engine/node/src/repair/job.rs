@@ -1,6 +1,6 @@
 //! The repair of one record (E6):
 //! 1. Its header comes from the contents of its segment, since its own may be what is damaged.
-//! 2. Its blocks are read. Their payload may be whole, or have one wrong bit that memory can confirm (E8).
+//! 2. Its blocks are read. Their payload may be whole, or have one wrong bit that a second check confirms (E8).
 //! 3. Keys and outcomes come from peers otherwise (E7).
 //! 4. It is written where it was, if it has the checksum that it had.
 
@@ -160,9 +160,9 @@ impl Job {
                 &mut Stage::Record(salvage) => {
                     let (bytes, entry) = (blocks.as_bytes(), salvage.header.entry);
                     let guess = || {
-                        salvage
-                            .guess(bytes)
-                            .filter(|guess| is_confirmed(&salvage, guess.payload(), witnesses))
+                        salvage.guess(bytes).filter(|guess| {
+                            salvage.confirms(guess) || is_confirmed(&salvage, guess.payload(), witnesses)
+                        })
                     };
                     match (salvage.of_blocks(bytes).or_else(guess), Fetch::of(entry)) {
                         (Some(record), _) if record.as_blocks_bytes() == bytes => {

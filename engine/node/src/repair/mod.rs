@@ -7,7 +7,7 @@
 //! | `fetch.rs` | its payload, put together from the records of peers |
 //! | `lending.rs` | the other side of that |
 //!
-//! A read that fails waits in its log until the job is over, and is then tried once more. So no reader knows of repairs.
+//! A read that fails waits in its log until the job is over, and is then tried again. So no reader knows of repairs.
 
 mod fetch;
 mod job;

@@ -149,6 +149,13 @@ impl<T: Copy> Storage<T> {
         self.logs_mut().find(|log| log.identity().log == id)
     }
 
+    /// Has a record looked at, if it lies in a log of this core.
+    pub(crate) fn suspect(&mut self, record: RecordLocation) {
+        if self.log_mut(record.log).is_some() {
+            self.scrubber.suspects.extend([record]);
+        }
+    }
+
     /// See [`Log::leave`]. It takes no room that is promised.
     pub(crate) fn leave(&mut self, RecordLocation { log, segment, .. }: RecordLocation) -> bool {
         let spare_bytes = match log == self.outcomes.log.identity().log {
@@ -225,6 +232,9 @@ impl<T: Copy> Storage<T> {
         // An older program would take them for a torn tail (V4).
         if engine < EngineVersion::V7 {
             return;
+        }
+        if engine >= EngineVersion::V8 {
+            self.logs_mut().skip(1).for_each(Log::add_digests);
         }
         // What a single replica replays was promised its room by an earlier start.
         let spare_bytes: u64 = match at.members.is_alone() && !at.told_serving {

@@ -38,8 +38,20 @@ pub struct FederationSection {
     pub transport: Transport,
     /// The RDMA device: `NAME`, or `NAME:PORT` for another port than its first.
     pub rdma_device: String,
-    /// The entry of that port's table of addresses.
-    pub rdma_gid_index: u8,
+    /// The entry of that port's table of addresses. With -1 each attempt chooses one.
+    pub rdma_gid_index: i16,
+    /// On RoCE v2 it is the byte of IP with DSCP and ECN.
+    pub rdma_traffic_class: u8,
+    /// On Ethernet it is the priority of the VLAN.
+    pub rdma_service_level: u8,
+    /// The entry of the port's table of partitions.
+    pub rdma_pkey_index: u16,
+    /// When the device sends a packet again, in nanoseconds.
+    #[serde(
+        deserialize_with = "units::deserialize_duration_ns",
+        serialize_with = "units::serialize_duration_ns"
+    )]
+    pub rdma_ack_timeout: u64,
 }
 
 /// `federation.transport`.
@@ -94,10 +106,10 @@ impl FederationSection {
         ElectionTimes::with_timeout(self.election_timeout)
     }
 
-    /// The device and its GID index, if RDMA is on.
+    /// The device, if RDMA is on.
     #[must_use]
-    pub fn rdma(&self) -> Option<(&str, u8)> {
-        (self.transport == Transport::Rdma).then_some((&self.rdma_device, self.rdma_gid_index))
+    pub fn rdma(&self) -> Option<&str> {
+        (self.transport == Transport::Rdma).then_some(&self.rdma_device)
     }
 
     /// The entries by id.
@@ -141,7 +153,11 @@ impl Default for FederationSection {
             election_timeout: ElectionTimes::DEFAULT.timeout_ns,
             transport: Transport::Tcp,
             rdma_device: String::new(),
-            rdma_gid_index: 0,
+            rdma_gid_index: -1,
+            rdma_traffic_class: 0,
+            rdma_service_level: 0,
+            rdma_pkey_index: 0,
+            rdma_ack_timeout: 16_000_000,
         }
     }
 }
@@ -154,11 +170,19 @@ impl ConfigFile {
         list: Option<&List>,
     ) -> Result<(), ConfigError> {
         let federation = &self.config.federation;
-        if federation.rdma().is_some_and(|(device, _)| device.is_empty()) {
+        if federation.rdma().is_some_and(str::is_empty) {
             let accepted =
                 "a name that `ibv_devices` lists, since federation.transport is \"rdma\"".to_owned();
             return Err(self.source.refuse("federation.rdma_device", "no name".to_owned(), accepted));
         }
+        if !(-1..=255).contains(&federation.rdma_gid_index) {
+            return Err(self.source.refuse(
+                "federation.rdma_gid_index",
+                federation.rdma_gid_index.to_string(),
+                "-1 to 255".to_owned(),
+            ));
+        }
+        self.within("federation.rdma_service_level", federation.rdma_service_level.into(), 0, 15)?;
         // A shorter timeout would shorten the leases, which must be the same at each start (P11).
         let timeouts = ElectionTimes::DEFAULT.timeout_ns..=10_000_000_000;
         if !timeouts.contains(&federation.election_timeout) {

@@ -337,7 +337,7 @@ impl ConfigFile {
         Ok(())
     }
 
-    fn within(&self, key: &str, found: u64, least: u64, most: u64) -> Result<(), ConfigError> {
+    pub(super) fn within(&self, key: &str, found: u64, least: u64, most: u64) -> Result<(), ConfigError> {
         if (least..=most).contains(&found) {
             return Ok(());
         }

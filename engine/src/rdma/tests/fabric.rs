@@ -10,6 +10,8 @@ use crate::rdma::stream::{BUFFER_BYTES, CREDITS, Completion, Queues, RECEIVES, S
 pub(super) struct State {
     pub(super) peer: Option<usize>,
     pub(super) is_destroyed: bool,
+    /// A switch drops its longer messages.
+    pub(super) mtu: Option<usize>,
     pub(super) completions: VecDeque<Completion>,
     /// Sends that were posted and whose completions were not taken.
     pub(super) unfinished: usize,
@@ -36,6 +38,9 @@ impl Fabric {
     pub(super) fn deliver(&self, from: usize) {
         let mut pairs = self.0.borrow_mut();
         let Some(to) = pairs[from].peer.filter(|to| !pairs[*to].is_destroyed) else { return };
+        if pairs[from].flying.front().zip(pairs[from].mtu).is_some_and(|(first, mtu)| first.1 > mtu) {
+            return;
+        }
         let Some((buffer, bytes, credits)) = pairs[from].flying.pop_front() else { return };
         assert_eq!(pairs[to].peer, Some(from), "a message for a queue pair that is not connected");
         let message = pairs[from].send_buffers[buffer][..bytes].to_vec();

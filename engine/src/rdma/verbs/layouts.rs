@@ -3,23 +3,43 @@
 //!
 //! The sizes and offsets at the end are what a C compiler prints for the header of rdma-core 44 on a 64-bit host.
 
-use std::ffi::{c_int, c_void};
+use std::ffi::{c_char, c_int, c_void};
 use std::mem::offset_of;
 
 /// `ibv_context`. The functions of the fast path are inline in C, and call through these pointers.
 #[repr(C)]
 pub(super) struct Context {
-    _before: [usize; 12],
+    pub(super) device: *mut Listed,
+    _before: [usize; 11],
     // SAFETY: each has the signature of its field in `ibv_context_ops`.
     pub(super) poll_cq: unsafe extern "C" fn(*mut Cq, c_int, *mut Wc) -> c_int,
     pub(super) req_notify_cq: unsafe extern "C" fn(*mut Cq, c_int) -> c_int,
     _between: [usize; 12],
     pub(super) post_send: unsafe extern "C" fn(*mut Qp, *mut SendWr, *mut *mut SendWr) -> c_int,
     pub(super) post_recv: unsafe extern "C" fn(*mut Qp, *mut RecvWr, *mut *mut RecvWr) -> c_int,
+    _further: [usize; 5],
+    _cmd_fd: c_int,
+    pub(super) async_fd: c_int,
+    pub(super) num_comp_vectors: c_int,
 }
 
-/// `ibv_device`, `ibv_pd` and `ibv_cq`, of which nothing is read.
-pub(super) type Listed = c_void;
+/// `ibv_device`
+#[repr(C)]
+pub(super) struct Listed {
+    _before: [usize; 2],
+    _types_and_name: [u8; 72],
+    pub(super) dev_name: [c_char; 64],
+}
+
+/// `ibv_async_event`
+#[derive(Default)]
+#[repr(C)]
+pub(super) struct AsyncEvent {
+    _element: usize,
+    pub(super) event_type: u32,
+}
+
+/// `ibv_pd` and `ibv_cq`, of which nothing is read.
 pub(super) type Pd = c_void;
 pub(super) type Cq = c_void;
 
@@ -175,6 +195,9 @@ pub(super) const QPS_INIT: u32 = 1;
 pub(super) const QPS_RTR: u32 = 2;
 pub(super) const QPS_RTS: u32 = 3;
 pub(super) const WR_SEND_WITH_IMM: u32 = 3;
+pub(super) const SEND_INLINE: u32 = 1 << 3;
+/// `CQ_ERR` and `DEVICE_FATAL`.
+pub(super) const FATAL_EVENTS: [u32; 2] = [0, 8];
 pub(super) const WC_WITH_IMM: u32 = 2;
 /// `STATE`, `ACCESS_FLAGS`, `PKEY_INDEX` and `PORT`.
 pub(super) const TO_INIT: c_int = 1 | 1 << 3 | 1 << 4 | 1 << 5;
@@ -187,6 +210,11 @@ pub(super) const TO_RTS: c_int = 1 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 13 | 1 <<
 const _: () = {
     assert!(offset_of!(Context, poll_cq) == 96 && offset_of!(Context, req_notify_cq) == 104);
     assert!(offset_of!(Context, post_send) == 208 && offset_of!(Context, post_recv) == 216);
+    assert!(
+        offset_of!(Context, async_fd) == 268
+            && offset_of!(Listed, dev_name) == 88
+            && size_of::<AsyncEvent>() == 16
+    );
     assert!(offset_of!(Channel, fd) == 8 && offset_of!(Mr, lkey) == 36 && offset_of!(Qp, qp_num) == 52);
     assert!(offset_of!(PortAttr, lid) == 34 && offset_of!(PortAttr, link_layer) == 46);
     assert!(size_of::<Wc>() == 48 && offset_of!(Wc, byte_len) == 20 && offset_of!(Wc, wc_flags) == 36);

@@ -4,7 +4,9 @@ use std::ffi::{CStr, c_char, c_int, c_uint, c_void};
 use std::io;
 use std::sync::OnceLock;
 
-use super::layouts::{Channel, Context, Cq, Gid, Listed, Mr, Pd, PortAttr, Qp, QpAttr, QpInitAttr};
+use super::layouts::{
+    AsyncEvent, Channel, Context, Cq, Gid, Listed, Mr, Pd, PortAttr, Qp, QpAttr, QpInitAttr,
+};
 
 /// Declares the table, and how it is filled.
 macro_rules! functions {
@@ -43,6 +45,8 @@ functions! {
     ibv_get_device_name(*mut Listed) -> *const c_char;
     ibv_open_device(*mut Listed) -> *mut Context;
     ibv_close_device(*mut Context) -> c_int;
+    ibv_get_async_event(*mut Context, *mut AsyncEvent) -> c_int;
+    ibv_ack_async_event(*mut AsyncEvent);
     ibv_query_port(*mut Context, u8, *mut PortAttr) -> c_int;
     ibv_query_gid(*mut Context, u8, c_int, *mut Gid) -> c_int;
     ibv_alloc_pd(*mut Context) -> *mut Pd;

@@ -1,7 +1,7 @@
 //! The part of libibverbs that a link needs.
 //!
 //! The program loads the library at run time, so one package serves hosts with it and without. The binding is our own:
-//! it is 25 functions of a stable interface, and the crate `sideway`, which also loads them at run time, needs cmake
+//! it is 27 functions of a stable interface, and the crate `sideway`, which also loads them at run time, needs cmake
 //! and libclang to build.
 //!
 //! | file | holds |

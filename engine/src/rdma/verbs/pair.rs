@@ -7,9 +7,10 @@ use std::alloc::{self, Layout};
 use std::ptr::null_mut;
 use std::sync::Arc;
 
+use super::device::Port;
 use super::layouts::{
     ACCESS_LOCAL_WRITE, AhAttr, Gid, Mr, QPS_INIT, QPS_RTR, QPS_RTS, QPT_RC, Qp, QpAttr, QpInitAttr, RecvWr,
-    SendWr, Sge, TO_INIT, TO_RTR, TO_RTS, WR_SEND_WITH_IMM,
+    SEND_INLINE, SendWr, Sge, TO_INIT, TO_RTR, TO_RTS, WR_SEND_WITH_IMM,
 };
 use super::library::{done, made};
 use super::queue::{CompletionQueue, SEND};
@@ -34,7 +35,9 @@ pub(crate) struct Pair {
     /// What its completions are known by: 56 bits.
     mark: u64,
     own: Endpoint,
-    is_ethernet: bool,
+    port: Port,
+    /// A message of at most so many bytes goes with its request, which spares the device a read of memory.
+    inline_bytes: usize,
 }
 
 // SAFETY: it owns what it points to, and libibverbs ties none of that to a thread.
@@ -59,8 +62,9 @@ impl Pair {
             alloc::handle_alloc_error(BUFFERS);
         }
         let own = Endpoint { gid: port.gid, lid: port.lid, pair: 0, sequence, mtu: port.mtu };
-        let (region, pair, is_ethernet) = (null_mut(), null_mut(), port.is_ethernet);
-        let mut it = Pair { queue: Arc::clone(queue), buffers, region, pair, mark, own, is_ethernet };
+        let (region, pair) = (null_mut(), null_mut());
+        let mut it =
+            Pair { queue: Arc::clone(queue), buffers, region, pair, mark, own, port, inline_bytes: 0 };
         // SAFETY: the domain lives, and the buffers outlive the region.
         let region =
             unsafe { (library.ibv_reg_mr)(device.domain, buffers.cast(), PAIR_BYTES, ACCESS_LOCAL_WRITE) };
@@ -74,12 +78,28 @@ impl Pair {
             qp_type: QPT_RC,
             sq_sig_all: 1,
         };
-        // SAFETY: the domain and the completion queue outlive the queue pair.
-        it.pair =
-            made("making a queue pair", unsafe { (library.ibv_create_qp)(device.domain, &raw mut wanted) })?;
+        // No call tells how much a device takes inline.
+        for inline_bytes in [220, 0] {
+            wanted.cap[4] = inline_bytes;
+            // SAFETY: the domain and the completion queue outlive the queue pair.
+            it.pair = unsafe { (library.ibv_create_qp)(device.domain, &raw mut wanted) };
+            if !it.pair.is_null() {
+                it.inline_bytes = inline_bytes as usize;
+                break;
+            }
+        }
+        made("making a queue pair", it.pair)?;
         // SAFETY: it was just made.
         it.own.pair = unsafe { (*it.pair).qp_num };
-        it.modify(QpAttr { qp_state: QPS_INIT, port_num: device.port_number, ..QpAttr::default() }, TO_INIT)?;
+        it.modify(
+            QpAttr {
+                qp_state: QPS_INIT,
+                port_num: device.port_number,
+                pkeys_and_draining: [device.settings.rdma_pkey_index, 0, 0],
+                ..QpAttr::default()
+            },
+            TO_INIT,
+        )?;
         (0..RECEIVES).try_for_each(|buffer| it.receive(buffer))?;
         Ok(it)
     }
@@ -89,11 +109,16 @@ impl Pair {
     }
 
     pub(crate) fn connect(&mut self, theirs: &Endpoint) -> Result<(), String> {
+        let settings = &self.queue.device.settings;
+        let timeout: u8 =
+            settings.rdma_ack_timeout.div_ceil(4096).next_power_of_two().ilog2().clamp(1, 31) as u8;
         let ah_attr = AhAttr {
             dgid: Gid(theirs.gid),
-            sgid_index: self.queue.device.gid_index,
+            sgid_index: self.port.gid_index,
+            traffic_class_and_padding: [settings.rdma_traffic_class, 0],
+            level_path_and_rate: [settings.rdma_service_level, 0, 0],
             // On Ethernet it is the TTL of IP. On InfiniBand more than 1 asks for a router.
-            hop_limit: if self.is_ethernet { 64 } else { 1 },
+            hop_limit: if self.port.is_ethernet { 64 } else { 1 },
             dlid: theirs.lid,
             is_global: 1,
             port_num: self.queue.device.port_number,
@@ -109,12 +134,12 @@ impl Pair {
             ..QpAttr::default()
         };
         self.modify(receiving, TO_RTR)?;
-        // A lost packet is sent again after 134 ms, seven times. Credits leave no message without a receive, so that
+        // A lost packet is sent again seven times. Credits leave no message without a receive, so that
         // is not retried: it would hide a fault.
         let sending = QpAttr {
             qp_state: QPS_RTS,
             sq_psn: self.own.sequence,
-            timeout: 15,
+            timeout,
             retry_cnt: 7,
             rnr_retry: 0,
             ..QpAttr::default()
@@ -152,7 +177,7 @@ impl Queues for Pair {
             // To some devices a piece of no bytes means 2 GiB.
             num_sge: i32::from(!bytes.is_empty()),
             opcode: WR_SEND_WITH_IMM,
-            send_flags: 0,
+            send_flags: if (1..=self.inline_bytes).contains(&bytes.len()) { SEND_INLINE } else { 0 },
             imm_data: credits.to_be(),
             of_other_opcodes: [0; 11],
         };

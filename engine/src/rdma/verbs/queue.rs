@@ -32,7 +32,7 @@ unsafe impl Send for CompletionQueue {}
 unsafe impl Sync for CompletionQueue {}
 
 impl CompletionQueue {
-    pub(crate) fn new(device: &Arc<Device>, pairs: usize) -> Result<CompletionQueue, String> {
+    pub(crate) fn new(device: &Arc<Device>, pairs: usize, core: i32) -> Result<CompletionQueue, String> {
         let (library, pairs) = (device.library, pairs.min(ENTRIES_MAX / (SENDS + RECEIVES)));
         // SAFETY: the context is open.
         let channel = made("making a channel", unsafe { (library.ibv_create_comp_channel)(device.context) })?;
@@ -42,7 +42,10 @@ impl CompletionQueue {
         done("making a channel", unsafe { libc::fcntl(it.descriptor(), libc::F_SETFL, libc::O_NONBLOCK) })?;
         let entries = (pairs * (SENDS + RECEIVES)) as i32;
         // SAFETY: the context is open, and the channel is its own.
-        let queue = unsafe { (library.ibv_create_cq)(device.context, entries, null_mut(), channel, 0) };
+        let queue = unsafe {
+            let vector = core % (*device.context).num_comp_vectors.max(1);
+            (library.ibv_create_cq)(device.context, entries, null_mut(), channel, vector)
+        };
         it.queue = made("making a completion queue (see ulimit -l)", queue)?;
         Ok(it)
     }

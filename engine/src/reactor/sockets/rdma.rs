@@ -1,15 +1,19 @@
 //! The sockets of a core whose bytes may travel by RDMA: it gives their passages what the device, the thread for queue
 //! pairs and the clock have to say, and carries out what they ask for.
 
+use std::sync::Arc;
+
 use assize_node::Core;
 use assize_wire::ReplicaId;
 use io_uring::{opcode, types};
 
 use super::Sockets;
-use crate::rdma::{Completion, Fitted, Job, Lease, Passage, Rdma, Ticket};
+use crate::rdma::{Completion, CompletionQueue, Fitted, Fitting, Job, Lease, Passage, Rdma, Ticket};
 use crate::reactor::numbers::RdmaNumbers;
 use crate::reactor::ring::{Ring, TAG_RDMA};
 use crate::reactor::socket::{Owner, Socket};
+
+const WATCH: u64 = (TAG_RDMA as u64) << 56;
 
 /// How often the passages hear the time.
 const TICK_NS: u64 = 100_000_000;
@@ -29,6 +33,10 @@ pub(in crate::reactor) struct Carrier {
 /// What a core has, where RDMA is on.
 pub(super) struct Driver {
     rdma: Rdma,
+    /// While the device is open.
+    queue: Option<Arc<CompletionQueue>>,
+    /// Whether the ring polls this queue, or still an earlier one.
+    is_watching: bool,
     /// Those of the sockets that have a [`Carrier`].
     places: Vec<u32>,
     serial: u32,
@@ -43,6 +51,8 @@ impl Driver {
     pub(super) fn new(rdma: Rdma) -> Driver {
         Driver {
             rdma,
+            queue: None,
+            is_watching: false,
             places: Vec::new(),
             serial: 0,
             completions: Vec::new(),
@@ -74,7 +84,7 @@ impl Driver {
             self.numbers.failures += 1;
             self.rdma.pauses.note_failure(peer, &why);
         }
-        if carrier.passage.could_offer() && !self.rdma.pauses.is_paused(peer) {
+        if carrier.passage.could_offer() && self.queue.is_some() && !self.rdma.pauses.is_paused(peer) {
             carrier.passage.offer();
         }
         if let Some(job) = carrier.passage.poll_job() {
@@ -93,18 +103,23 @@ impl Driver {
 
 impl Sockets {
     /// Has the ring wake the core for notifications of the completion queue.
-    pub(in crate::reactor) fn watch_rdma(&self, ring: &mut Ring) {
-        if let Some(driver) = &self.rdma {
-            let poll = opcode::PollAdd::new(types::Fd(driver.rdma.queue.descriptor()), libc::POLLIN as u32);
-            ring.push(poll.build().user_data(u64::from(TAG_RDMA) << 56));
+    fn watch_rdma(&mut self, ring: &mut Ring) {
+        if let Some(Driver { queue: Some(queue), is_watching, .. }) = &mut self.rdma
+            && !std::mem::replace(is_watching, true)
+        {
+            ring.push(
+                opcode::PollAdd::new(types::Fd(queue.descriptor()), libc::POLLIN as u32)
+                    .build()
+                    .user_data(WATCH),
+            );
         }
     }
 
     /// That wake has come.
     pub(in crate::reactor) fn rdma_notified(&mut self, ring: &mut Ring) {
         let Some(driver) = &mut self.rdma else { return };
-        driver.will_notify = false;
-        if driver.rdma.queue.take_notification() {
+        (driver.will_notify, driver.is_watching) = (false, false);
+        if driver.queue.as_ref().is_some_and(|queue| queue.take_notification()) {
             self.watch_rdma(ring);
         }
     }
@@ -113,7 +128,7 @@ impl Sockets {
     pub(in crate::reactor) fn prepare_rdma_to_park(&mut self, core: &mut Core, ring: &mut Ring) -> bool {
         let Some(driver) = &mut self.rdma else { return false };
         if !std::mem::replace(&mut driver.will_notify, true) {
-            driver.rdma.queue.ask_to_notify();
+            driver.queue.iter().for_each(|queue| queue.ask_to_notify());
         }
         self.take_completions(core, ring)
     }
@@ -148,17 +163,38 @@ impl Sockets {
         places.filter_map(|place| self.places[*place as usize].as_ref())
     }
 
-    pub(super) fn fitted(&mut self, Fitted { ticket, done }: Fitted, core: &mut Core, ring: &mut Ring) {
-        if let Some(carrier) = self.holder(ticket) {
-            carrier.passage.handle_done(done);
-            self.tend(ticket.place, core, ring);
+    pub(super) fn fitted(&mut self, Fitted(fitting): Fitted, core: &mut Core, ring: &mut Ring) {
+        match fitting {
+            Fitting::Queue(queue) => self.replace_queue(queue, core, ring),
+            Fitting::Pair(ticket, done) => {
+                if let Some(carrier) = self.holder(ticket) {
+                    carrier.passage.handle_done(done);
+                    self.tend(ticket.place, core, ring);
+                }
+            }
         }
+    }
+
+    fn replace_queue(&mut self, queue: Option<Arc<CompletionQueue>>, core: &mut Core, ring: &mut Ring) {
+        let Some(driver) = &mut self.rdma else { return };
+        driver.will_notify = false;
+        if let Some(lost) = std::mem::replace(&mut driver.queue, queue) {
+            driver.rdma.give_back(lost);
+            // The poll would keep the device open.
+            ring.push(opcode::PollRemove::new(WATCH).build().user_data(WATCH + 1));
+            for place in driver.places.clone() {
+                self.carrier(place).into_iter().for_each(|carrier| carrier.passage.handle_device_lost());
+                self.tend(place, core, ring);
+            }
+        }
+        self.watch_rdma(ring);
     }
 
     /// True if there were any.
     pub(super) fn take_completions(&mut self, core: &mut Core, ring: &mut Ring) -> bool {
         let Some(driver) = &mut self.rdma else { return false };
-        driver.rdma.poll(&mut driver.completions);
+        let Some(queue) = &driver.queue else { return false };
+        queue.poll(|mark, completion| driver.completions.push((Ticket::of_mark(mark), completion)));
         if driver.completions.is_empty() {
             return false;
         }

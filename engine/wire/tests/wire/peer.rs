@@ -357,7 +357,7 @@ fn v2_a_connection_has_one_version() {
     for message in messages() {
         let mut bytes = Vec::new();
         message.encode(EngineVersion::TRIAL, &mut bytes);
-        assert_eq!(parse(&bytes), Err(PeerFrameError::BadVersion { found: 8 }));
+        assert_eq!(parse(&bytes), Err(PeerFrameError::BadVersion { found: EngineVersion::TRIAL.0 }));
         let read = PeerFrame::parse(&bytes, PEER_PAYLOAD_BYTES_MAX, EngineVersion::TRIAL);
         let Ok(PeerParsed::Whole { frame, .. }) = read else { panic!("{read:?}") };
         assert_eq!(PeerMessage::parse(&frame), Ok(message));

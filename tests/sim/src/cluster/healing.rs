@@ -1,4 +1,4 @@
-//! A cluster that is old and busy heals by itself (E1 to E15): slow disks, damage on all replicas, and leaps of a clock.
+//! A cluster that is old and busy heals by itself (E1 to E15): slow disks, damage on all replicas, leaps of a clock.
 //!
 //! Each case panics when a checker finds something.
 
@@ -208,6 +208,26 @@ impl ClusterWorld {
         world.replica().wall_offset_ns = 0;
         world.run(500);
         world.finish();
+        world
+    }
+
+    /// E11: a single replica has believed a wrong clock. Its timers fire though no client sends anything.
+    #[must_use]
+    pub fn idle_ahead_of_the_clock(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::with_timers(old_shape(), 0, seed);
+        for (account, ahead_s) in [(1, 600), (2, 0)] {
+            world.replica().wall_offset_ns = ahead_s * SECOND_NS as i64;
+            world.submit(&[event(
+                account,
+                EPOCH_NS + 1_800 * SECOND_NS,
+                &Op::Deposit { account, amount: 199, extra: 0 },
+            )]);
+            world.await_answers();
+        }
+        world.pass(SECOND_NS);
+        hold!("healing", world.replica().timers() == 2, "E11: timers fire early");
+        world.pass(2 * SECOND_NS);
+        hold!("healing", world.replica().timers() == 0, "E11: timers stand still");
         world
     }
 

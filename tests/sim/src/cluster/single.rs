@@ -30,7 +30,7 @@ pub(super) fn options(seed: u64, kind: Kind) -> Option<ClusterOptions> {
             // Under version 6 only keys leave the memory.
             options.shape.lock = if random.below(8) == 0 { EngineVersion::V6 } else { EngineVersion::NEWEST };
             options.mix = options.mix.beyond_memory(&mut random);
-            options.faults.misread_one_in = if seed % 8 == 6 { 40 } else { 0 };
+            options.faults.misread_one_in = if seed % 8 == 6 { 6 } else { 0 };
         }
         _ => return None,
     }

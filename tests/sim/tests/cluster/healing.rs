@@ -32,3 +32,8 @@ fn e12_t6_timers_need_neither_the_cache_nor_a_key() {
 fn e15_slow_reads_depose_nobody() {
     each_seed("e15_slow", 0..cases(10), |seed| drop(ClusterWorld::all_disks_are_slow(seed)));
 }
+
+#[test]
+fn e11_timers_fire_on_an_idle_replica_whose_stream_time_is_ahead() {
+    each_seed("e11_timers", 0..cases(5), |seed| drop(ClusterWorld::idle_ahead_of_the_clock(seed)));
+}

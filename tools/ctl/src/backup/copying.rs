@@ -100,7 +100,7 @@ pub(super) struct Copied {
 /// Copies the replica's directory into `into`, as a backup that can be recovered. `earlier` are backups of the same
 /// replica; `progress` is told each step.
 pub(super) fn copy(
-    from: &ReadOnlyDirectory,
+    (from, with_journals): (&ReadOnlyDirectory, bool),
     into: &Path,
     earlier: &[PathBuf],
     signals: &Signals,
@@ -115,7 +115,11 @@ pub(super) fn copy(
         let mut pins = if runs { Some(Pins::new(from)?) } else { None };
         let mut before = superblock_in(from.root())?;
         let segments: ReadOnlyDirectory = pins.as_ref().map_or_else(|| from.clone(), Pins::directory);
-        copier.copy_from(segments.with_journals(assize_setup::journals_of(&before))?);
+        copier.copy_from(if with_journals {
+            segments.with_journals(assize_setup::journals_of(&before))?
+        } else {
+            segments
+        });
         // The copy gets what the journals hold (J10), so it relies on none.
         assize_node::agreed::Journals::remove_from(&mut before.parameters);
         if let Some(quarantine) = before.quarantine.filter(|quarantine| !quarantine.keeps_disk()) {
@@ -311,6 +315,7 @@ mod tests {
     /// A log of entries and marks, one block each.
     fn log(records: &[(Entry, u64)]) -> Vec<RecordHeader> {
         let header = |(place, &(entry, marked)): (usize, &(Entry, u64))| RecordHeader {
+            digest: 0,
             packed: false,
             entry,
             copy: 0,

@@ -112,7 +112,14 @@ fn copy_outcomes(
     let all = chunks.len() as u64;
     for (done, chunk) in (0..).zip(chunks) {
         progress(Doing::OutcomesWritten, done, all)?;
-        let Ok(read) = backup.read_outcomes(&chunk)? else { continue };
+        let Some(read) = backup.read_outcomes(&chunk)?.ok().filter(|read| read.buffer.payload_len() > 0)
+        else {
+            // An empty chunk tells readers of the gap.
+            Chunk { slots: Some((chunk.first, chunk.last.min(to), chunk.time)), ..Chunk::of(chunk.shard) }
+                .write(founding)?;
+            stored.insert(chunk.shard, chunk.last.min(to));
+            continue;
+        };
         let mut kept = Chunk::of(chunk.shard);
         let mut rest = read.buffer.payload();
         while !rest.is_empty() {

@@ -86,7 +86,8 @@ fn take_held(
     }
     let mut progress = Progress::default();
     let mut on_step = |step| tell_step(&mut progress, printer, step);
-    let (copied, backup, recovered) = copy(&from, &incomplete, &earlier, signals, &mut on_step)?;
+    let (copied, backup, recovered) =
+        copy((&from, !command.without_journals), &incomplete, &earlier, signals, &mut on_step)?;
     // Copying may have found some of them damaged.
     let backups = Backups::look(&command.backups)?;
     let mut states = backup.restore(&recovered, domains)?;

@@ -95,6 +95,8 @@ pub(crate) struct Coordinator {
     need: Option<(u64, u64)>,
     /// This start is over: the replica starts again, from a peer's checkpoint or since what came of one is wrong.
     start_over: bool,
+    /// Its logs take nothing in this start (E14).
+    is_frozen: bool,
     /// For the superblock's writer.
     changes: VecDeque<Change>,
 }
@@ -167,6 +169,7 @@ impl Coordinator {
             has_fetched: false,
             need: None,
             start_over: false,
+            is_frozen: superblock.quarantine == Some(assize_wal::Quarantine::UNREADABLE),
             offers,
             changes: VecDeque::new(),
         }

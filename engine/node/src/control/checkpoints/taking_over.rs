@@ -1,8 +1,10 @@
 //! When a peer's checkpoint is taken over, from whom, and what comes of it.
 
+use crate::control::superblock::Change;
 use crate::messages::PartFailure;
 use alloc::format;
 
+use assize_wal::Quarantine;
 use assize_wire::canary::{self, Canary};
 use assize_wire::peer::CheckpointOffer;
 use assize_wire::{ReplicaId, Slot};
@@ -63,6 +65,11 @@ impl Coordinator {
             _ => None,
         };
         let Some((peer, found)) = stranded else { return };
+        if self.is_frozen {
+            self.changes.push_back(Change::Quarantine(Quarantine::REBUILD));
+            (self.ended, self.start_over) = (true, true);
+            return;
+        }
         let next = now_ns + FETCH_AGAIN_NS;
         self.give_way();
         match &mut self.stage {
