@@ -64,10 +64,12 @@ def control_group(first: dict[str, str], second: dict[str, str]) -> Iterator[Pat
 
 
 @contextmanager
-def slow_disk(folder: Path, megabytes: int) -> Iterator[None]:
+def slow_disk(folder: Path, megabytes: int, operations: int) -> Iterator[None]:
     """Limits the direct writes of this process and its children."""
     require(disk_of(folder).exists(), f"{folder} is on no disk that can be limited")
-    disk, rate = (disk_of(folder) / "dev").read_text().strip(), megabytes * 10**6
-    with control_group({"blkio.throttle.write_bps_device": f"{disk} {rate}"}, {"io.max": f"{disk} wbps={rate}"}) as members:
+    disk = (disk_of(folder) / "dev").read_text().strip()
+    rates = {unit: rate for unit, rate in (("bps", megabytes * 10**6), ("iops", operations)) if rate}
+    first = {f"blkio.throttle.write_{unit}_device": f"{disk} {rate}" for unit, rate in rates.items()}
+    with control_group(first, {"io.max": disk + "".join(f" w{unit}={rate}" for unit, rate in rates.items())}) as members:
         members.write_text(str(os.getpid()))
         yield

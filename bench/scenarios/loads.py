@@ -23,14 +23,21 @@ from .round import (
 def rates(
     run: Round, *, replicas: int = 1, shards: int = 1, items: int = 10_000, seconds: float = 10.0, options: str = "", agreed: str = ""
 ) -> Cases:
-    """Transfers in batches, one by one, and at 10,000 a second.
+    """Transfers in batches, one by one, and at 10,000 and 1,000 a second. Bytes are those of one replica's logs for each event.
 
     --options are those of assize-load, for another load in place of these. --agreed are those of format.
     """
-    usual = {"batches": BATCHES, "one by one": SINGLES, "10,000/s": f"{SINGLES} --rate 10000"}
+    usual = {"batches": BATCHES, "one by one": SINGLES, "10,000/s": f"{SINGLES} --rate 10000", "1,000/s": f"{SINGLES} --rate 1000"}
     for name, each in ({options: options} if options else usual).items():
         with run.cluster(replicas, shards=shards, agreed=agreed) as cluster:
-            yield name, load(cluster, seconds, f"{each} --accounts {items} --books-every {max(items // 10_000, 1)}")
+            same = f"--warehouse 1 --accounts {items} --books-every {max(items // 10_000, 1)}"
+            # It creates the items, while the replicas prepare their logs.
+            load(cluster, 1, f"--rate 10 {same}")
+            counters = "shard_events_total", "log_written_bytes_total", "log_flushes_total"
+            before = [cluster.metric(0, counter) for counter in counters]
+            figures = load(cluster, seconds, f"{each} {same}")
+            events, written, flushes = (cluster.metric(0, counter) - then for counter, then in zip(counters, before))
+            yield name, figures | {"bytes": written / events, "flushes/s": flushes / seconds}
 
 
 def failover(run: Round) -> Cases:
@@ -64,7 +71,7 @@ def cores(run: Round, *, items: str = "10000 1000000", seconds: float = 4.0) -> 
                 yield f"{count:,} items, {name}", together(clusters, count, seconds)
 
 
-NO_CHECKPOINT = 'log = { bytes_max = "32GiB", checkpoint_bytes = "8GiB" }'
+NO_CHECKPOINT = 'log = { bytes_max = "128GiB", checkpoint_bytes = "32GiB" }'
 
 
 def together(clusters: list[Replicas], items: int, seconds: float) -> Figures:

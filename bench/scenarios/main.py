@@ -26,15 +26,15 @@ from .round import TARGET, TOP, Cases, Figures, Round
 
 SCENARIOS: list[Callable[..., Cases]] = [
     *(loads.rates, loads.failover, loads.cores, loads.conditions, loads.tls, loads.soak),
-    *(state.recovery, state.large, state.merge, state.members),
+    *(state.recovery, state.aged, state.large, state.merge, state.members),
     *(healing.rejoin, healing.flips, healing.holds),
-    *(rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
+    *(rest.rest, rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
     *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop),
     *(counts.scale, counts.forecast, counts.board, counts.typed),
 ]
 # These take long, repeat themselves, or come to the same each time.
 ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tigerbeetle", "scale", "forecast", "board", "typed"}
-ONCE |= {"rejoin", "flips", "holds"}
+ONCE |= {"aged", "rejoin", "flips", "holds"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
 
 Results = dict[tuple[str, bool], list[Figures]]
@@ -60,7 +60,8 @@ def parse_options() -> argparse.Namespace:
         add("--beside", type=Path, metavar="BIN", help="another such folder, measured in turn")
         add("--set", action="append", default=[], metavar="TOML", help="change the configuration, such as outcomes.changes=false")
         add("--dir", default="/var/tmp", help="a folder on the disk to measure (default: /var/tmp)")
-        add("--slow-disk", type=int, metavar="MB", help="limit direct writes to so many megabytes a second; needs root")
+        add("--slow-disk", type=int, default=0, metavar="MB", help="limit direct writes to so many megabytes a second; needs root")
+        add("--iops", type=int, default=0, metavar="N", help="limit them to so many operations a second; needs root")
         add("--record", type=Path, default=Path(os.devnull), metavar="FILE", help="append a JSON line for each case and round")
     return parser.parse_args()
 
@@ -68,7 +69,8 @@ def parse_options() -> argparse.Namespace:
 def measure(options: argparse.Namespace, folder: Path) -> Results:
     scenario, results = options.scenario, defaultdict(list)
     own = {name: getattr(options, name) for name in scenario.__kwdefaults__ or {}}
-    about = {"bench": scenario.__name__, "options": own, "set": options.set, "slow_disk": options.slow_disk} | host.describe(folder)
+    about = {"bench": scenario.__name__, "options": own, "set": options.set, "slow_disk": options.slow_disk, "iops": options.iops}
+    about |= host.describe(folder)
     print(f"{about['cpus']} CPUs, {about['cpu']}, Linux {about['kernel']}", file=sys.stderr)
     for number in range(options.rounds):
         for beside in [bool(number % 2), not number % 2] if options.beside else [False]:
@@ -114,7 +116,7 @@ def main() -> None:
             options.bin = TARGET / "dist"
         with (
             tempfile.TemporaryDirectory(prefix="assize-bench-", dir=Path(options.dir).resolve()) as name,
-            host.slow_disk(Path(name), options.slow_disk) if options.slow_disk else nullcontext(),
+            host.slow_disk(Path(name), options.slow_disk, options.iops) if options.slow_disk or options.iops else nullcontext(),
         ):
             os.environ["XDG_STATE_HOME"] = name
             print_table(measure(options, Path(name)))

@@ -11,9 +11,10 @@ from datetime import UTC, datetime, timedelta
 from http.client import HTTPConnection
 
 from launcher.checks import Json, require
+from launcher.processes import output
 from launcher.replicas import HOST, Replicas
 
-from .round import SINGLES, Cases, Round, cpu_ns, load, need
+from .round import SINGLES, TOP, Cases, Round, cpu_ns, load, need
 
 ITEMS, FUNDS = 10_000, 1_000_000
 
@@ -47,6 +48,19 @@ def send(cluster: Replicas, connection: HTTPConnection, body: bytes) -> tuple[fl
     took = time.monotonic() - began
     require(answer.count(b'"status":"applied","duplicate":false') == body.count(b'"since"'), f"not all were applied: {answer[:300]!r}")
     return took, answer
+
+
+def rest(run: Round, *, seconds: int = 10, rate: int = 10_000) -> Cases:
+    """Three replicas by REST, with one event a request on 512 connections to the leader: by wrk, and in an open loop."""
+    need("wrk")
+    with run.cluster(3) as cluster:
+        fund(cluster)
+        leader, script = cluster.addresses("http", [cluster.leader()]), TOP / "bench/peers/transfer.lua"
+        printed = output(["wrk", "-t1", "-c512", f"-d{min(seconds, 10)}", "-s", script, f"http://{leader}/v1/events"])
+        yield "wrk", dict(zip(["events/s", "p50 ms", "p99 ms", "failed"], map(float, printed.split()[-4:])))
+        # The load generators of earlier releases speak no HTTP.
+        if "--http" in output([run.programs / "assize-load", "--help"]):
+            yield f"{rate:,}/s", load(cluster, seconds, f"--http {leader} --connections 512 --rate {rate}")
 
 
 def http(run: Round) -> Cases:

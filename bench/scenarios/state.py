@@ -48,6 +48,16 @@ def recovery(run: Round, *, events: int = 10_000_000, shards: int = 1, cores: in
             yield f"start: {side}", restart(cluster)
 
 
+def aged(run: Round, *, keys: int = 146_000_000) -> Cases:
+    """One replica under batches: its first 10 s, 10 s with so many live keys, and a start after kill -9. It takes 40 GB."""
+    with run.cluster(1) as cluster:
+        yield "batches: at first", load(cluster, 10, BATCHES)
+        while cluster.metric(0, "shard_live_keys") < keys:
+            load(cluster, 5, f"{SAME_ITEMS} {BATCHES}")
+        yield "batches: aged", load(cluster, 10, BATCHES) | peak(cluster)
+        yield "after kill -9", restart(cluster)
+
+
 def large(run: Round, *, items: int = 20_000_000, keys: int = 64_000_000, seconds: float = 20.0, limit: int = 0) -> Cases:
     """One replica with 16 MiB for keys and 80 MiB for entities, and many times that on its disk.
 

@@ -94,7 +94,7 @@ impl Life {
                     {
                         return Err(self.complain(&why, exit));
                     }
-                    tracing::error!(code = %"start-damaged", why, "the start needs a damaged record, so the replica rebuilds itself. Check the disk");
+                    tracing::error!(code = %"start-damaged", why, "the start needs a damaged record, so the replica rebuilds itself");
                 }
             }
             if self.requests.try_iter().any(|request| matches!(request, Request::Stop(_))) {

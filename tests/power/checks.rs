@@ -58,7 +58,7 @@ pub(crate) fn check<'a>(
     for slot in &recovered.accepted {
         for (id, location) in &slot.stripes {
             places.insert((slot.slot, id.shard), *id);
-            stripes.0.entry(*id).or_insert_with(|| read(image, &superblock, *location));
+            stripes.0.entry(*id).or_insert_with(|| read(image, &superblock, id.shard, *location));
         }
     }
     let (mut outcomes, mut below) = (HashMap::new(), 0);
@@ -141,8 +141,13 @@ impl PanicGuard for Unguarded {
 }
 
 /// The events of a stripe.
-fn read(image: &mut Image, superblock: &Superblock, location: RecordLocation) -> Vec<Vec<u8>> {
-    let buffer = read_record(image, superblock, location);
+fn read(
+    image: &mut Image,
+    superblock: &Superblock,
+    shard: assize_wire::ShardId,
+    location: RecordLocation,
+) -> Vec<Vec<u8>> {
+    let buffer = read_record(image, superblock, location).into_part(Some(shard));
     let stripe = Stripe::parse(buffer.payload()).expect("its hash is right");
     stripe.events().map(|event| event.expect("the Usher sealed it").bytes().to_vec()).collect()
 }
@@ -153,7 +158,7 @@ fn read_responses(
     superblock: &Superblock,
     location: RecordLocation,
 ) -> HashMap<(Slot, u32), Vec<u8>> {
-    let buffer = read_record(image, superblock, location);
+    let buffer = read_record(image, superblock, location).buffer;
     let mut rest = buffer.payload();
     let mut responses = HashMap::new();
     while !rest.is_empty() {
@@ -165,12 +170,16 @@ fn read_responses(
     responses
 }
 
-fn read_record(image: &mut Image, superblock: &Superblock, location: RecordLocation) -> BlockBuffer {
+fn read_record(
+    image: &mut Image,
+    superblock: &Superblock,
+    location: RecordLocation,
+) -> assize_wal::ReadRecord {
     let identity = identity(superblock, location.log);
     let mut blocks = vec![Block::ZERO; location.bytes as usize / BLOCK_BYTES];
     image.read(location.log, location.segment, location.offset, &mut blocks).expect("recovery read it");
     let offset = identity.start_of(location.segment) + location.offset;
-    check_record(&identity, offset, blocks).expect("recovery found it whole").buffer
+    check_record(&identity, offset, blocks).expect("recovery found it whole")
 }
 
 fn identity(superblock: &Superblock, log: LogId) -> LogIdentity {

@@ -123,3 +123,24 @@ fn lines() -> Vec<Value> {
 fn sample() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tools/samples/retail-day.ndjson")
 }
+
+#[test]
+fn a_load_by_http_keeps_its_books() {
+    let site = Site::new(Settings::small());
+    site.format(&[]);
+    let engine = site.start();
+    let load = |http: &str| {
+        let options =
+            "--seconds 1 --batch 3 --connections 4 --accounts 50 --mix mixed --duplicates 20 --json -"
+                .split(' ');
+        crate::site::assize_load().args([engine.address(), "--http", http]).args(options).output().unwrap()
+    };
+    let ran = load(&engine.http());
+    assert!(ran.status.success(), "{}", crate::site::text(&ran));
+    let report: serde_json::Value = serde_json::from_slice(&ran.stdout).unwrap();
+    assert!(
+        report["applied"].as_u64() > Some(0) && report["errors"] == 0 && report["reconnects"] == 0,
+        "{report}"
+    );
+    assert_eq!(load("no-port").status.code(), Some(2));
+}

@@ -11,6 +11,8 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     // Advises them: a global allocator, too.
     "engine/src/huge_pages.rs",
     "engine/src/last_event.rs",
+    // The handler of SIGBUS.
+    "engine/src/boot/journals.rs",
     // libibverbs, which is loaded at run time.
     "engine/src/rdma/verbs/device.rs",
     "engine/src/rdma/verbs/layouts.rs",

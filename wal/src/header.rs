@@ -3,7 +3,7 @@
 //! | bytes | field | meaning |
 //! |---|---|---|
 //! | 0..4 | magic | `ASZR` |
-//! | 4..6 | version | 1, or 2 where the payload is packed (`packing.rs`) |
+//! | 4..6 | version | 1, or 2 where the payload is packed (`packing.rs`; of an accept, `enclosed.rs`) |
 //! | 6 | kind | 1 stripe, 2 accept, 3 idle, 4 outcomes, 5 start, 6 entities, 7 keys, 8 part; more below |
 //! | 7 | copy | 0, or 1 for the second copy of an accept |
 //! | 8..12 | checksum | crc32c over cluster id and record key, then the record's whole blocks with this field zero |
@@ -320,6 +320,25 @@ impl RecordHeader {
     #[must_use]
     pub fn record_bytes(&self) -> usize {
         BlockBuffer::record_bytes(self.payload_bytes as usize)
+    }
+
+    /// Whether it is an accept with its stripes (L12).
+    #[must_use]
+    pub fn encloses(&self) -> bool {
+        self.packed && matches!(self.entry, Entry::Accept { .. })
+    }
+
+    /// Whether a block that begins no whole record was written as such an accept, at this offset. Each sign has a
+    /// second one, because any field may be the damaged one.
+    pub(crate) fn was_enclosing(identity: &LogIdentity, offset: u64, block: &[u8]) -> bool {
+        let (raw, _) = RawHeader::ref_from_prefix(block).expect("a block is longer than a header");
+        let places = [
+            raw.magic.get() == MAGIC,
+            raw.offset.get() == offset,
+            raw.segment.get() == identity.segment_of(offset).0,
+        ];
+        places.into_iter().filter(|is_right| *is_right).count() >= 2
+            && (raw.version.get() == VERSION_PACKED || raw.kind == 2 && raw.version.get() != VERSION)
     }
 
     /// Writes this header in front of the buffer's payload and returns the checksum, which is computed here.

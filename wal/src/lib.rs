@@ -32,6 +32,7 @@ extern crate std;
 pub mod block;
 pub mod conformance;
 pub mod contents;
+pub mod enclosed;
 pub mod follow;
 pub mod formatted;
 pub mod header;

@@ -95,6 +95,12 @@ pub(crate) fn array(
     text
 }
 
+pub(crate) fn one(domains: &DomainRegistry, event: &NewEvent, submitted: &Submitted) -> Vec<u8> {
+    let mut text: Vec<u8> = Vec::with_capacity(ANSWER_BYTES);
+    write(&Texts::default().answer(domains, event, submitted), &mut text).expect("memory takes an answer");
+    text
+}
+
 /// The same bytes as serde writes. The usual answer takes a short way, because its texts are digits, letters and
 /// punctuation: looking for escapes in them and in the names took a tenth of an event's time.
 fn write(answer: &EventAnswer<'_>, text: &mut Vec<u8>) -> serde_json::Result<()> {

@@ -10,8 +10,11 @@ use tokio::time::timeout;
 
 use crate::{HttpLimits, Problem};
 
-pub(crate) async fn bounded(State(limits): State<HttpLimits>, request: Request, next: Next) -> Response {
-    let (head, body) = request.into_parts();
+pub(crate) async fn whole_body(
+    limits: HttpLimits,
+    head: &axum::http::request::Parts,
+    body: Body,
+) -> Result<Bytes, Problem> {
     let declared =
         head.headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
     if declared.is_some_and(|bytes: u64| bytes > limits.body_bytes_max as u64) {
@@ -19,14 +22,11 @@ pub(crate) async fn bounded(State(limits): State<HttpLimits>, request: Request, 
         if !head.headers.contains_key(header::EXPECT) {
             drop(tokio::spawn(timeout(limits.request_timeout, take_in(body, 0))));
         }
-        return Problem::body_too_long(limits.body_bytes_max).into_response();
+        return Err(Problem::body_too_long(limits.body_bytes_max));
     }
-    let bytes = match timeout(limits.request_timeout, take_in(body, limits.body_bytes_max)).await {
-        Ok(Ok(bytes)) => bytes,
-        Ok(Err(problem)) => return problem.into_response(),
-        Err(_) => return Problem::body_too_slow(limits.request_timeout).into_response(),
-    };
-    next.run(Request::from_parts(head, Body::from(bytes))).await
+    timeout(limits.request_timeout, take_in(body, limits.body_bytes_max))
+        .await
+        .unwrap_or_else(|_| Err(Problem::body_too_slow(limits.request_timeout)))
 }
 
 /// All of a body. What is too long is read on for a while and dropped: a connection that is closed with bytes unread

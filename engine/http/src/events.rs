@@ -196,42 +196,45 @@ fn may_submit(faces: &Faces, caller: &Caller, event: &NewEvent) -> Result<(), Pr
 /// Submits, and waits for the outcome. What a domain decided is an answer, whatever it was; what was not evaluated is a
 /// problem, if it was alone.
 pub(crate) async fn submit(
-    Acting(faces, caller): Acting,
-    headers: HeaderMap,
-    query: Result<Query<SubmitQuery>, QueryRejection>,
+    faces: &Faces,
+    head: axum::http::request::Parts,
+    caller: Caller,
     body: Bytes,
 ) -> Response {
-    let Query(SubmitQuery { wait, order, errors }) = match query {
+    let Query(SubmitQuery { wait, order, errors }) = match Query::<SubmitQuery>::try_from_uri(&head.uri) {
         Ok(query) if (query.wait, query.errors) == (Wait::Accepted, Errors::Each) => {
             return Problem::malformed("`errors=each` needs `wait=outcome`".to_owned()).into_response();
         }
         Ok(query) => query,
         Err(error) => return Problem::malformed(error.body_text()).into_response(),
     };
-    let Taken { mut events, since, refused, alone } = match allowed(&faces, &caller, &headers, &body, errors)
-    {
-        Ok(taken) => taken,
-        Err(problem) => return problem.into_response(),
-    };
-    let (within, sent) = (faces.limits.request_timeout, stamps::now(&faces));
-    let ttl = since.iter().any(Option::is_some).then(|| ttl_of(&faces));
+    let Taken { mut events, since, refused, alone } =
+        match allowed(faces, &caller, &head.headers, &body, errors) {
+            Ok(taken) => taken,
+            Err(problem) => return problem.into_response(),
+        };
+    // They hold the buffer that the connection would read its next request into.
+    drop((head, body));
+    let gateway = faces.gateway.acting_for(caller.by);
+    let (within, sent) = (faces.limits.request_timeout, stamps::now(faces));
+    let ttl = since.iter().any(Option::is_some).then(|| ttl_of(faces));
     for (event, since) in events.iter_mut().zip(&since) {
         event.deadline = event.deadline.or_else(|| Some(ttl?.deadline((*since)?)));
     }
     let events: Arc<Vec<NewEvent>> = Arc::new(events);
     if wait == Wait::Accepted {
-        return match timeout(within, faces.gateway.accept(events, order)).await {
+        return match timeout(within, gateway.accept(events, order)).await {
             Ok(Ok(accepted)) => accepted_as(&accepted, alone),
             Ok(Err(error)) => Problem::of_gateway(error).into_response(),
-            Err(_) => Problem::undecided(within).with_cause(&faces).into_response(),
+            Err(_) => Problem::undecided(within).with_cause(faces).into_response(),
         };
     }
-    let mut submitted = match timeout(within, faces.gateway.submit(Arc::clone(&events), order)).await {
+    let mut submitted = match timeout(within, gateway.submit(Arc::clone(&events), order)).await {
         Ok(Ok(submitted)) => submitted,
         Ok(Err(error)) => return Problem::of_gateway(error).into_response(),
-        Err(_) => return Problem::undecided(within).with_cause(&faces).into_response(),
+        Err(_) => return Problem::undecided(within).with_cause(faces).into_response(),
     };
-    let answered: StreamTime = stamps::now(&faces);
+    let answered: StreamTime = stamps::now(faces);
     for (one, since) in submitted.iter_mut().zip(&since) {
         if let (Some(ttl), Some(since)) = (ttl, since) {
             let is_sure = || ttl.proves_never((*since, one.accepted.deadline), (sent, answered));
@@ -245,11 +248,18 @@ pub(crate) async fn submit(
             (Some(problem), Some(failed)) => problem.within(&format!("all[{failed}]")).into_response(),
             (Some(problem), None) if since[0].is_some() => problem.of_all_copies().into_response(),
             (Some(problem), None) => problem.into_response(),
-            (None, _) => Json(Texts::default().answer(&faces.domains, event, one)).into_response(),
+            (None, _) => json(crate::answer::one(&faces.domains, event, one)),
         };
     }
-    let answers: Vec<u8> = array(&faces.domains, &events, &submitted, &refused);
-    ([(header::CONTENT_TYPE, "application/json")], answers).into_response()
+    json(array(&faces.domains, &events, &submitted, &refused))
+}
+
+fn json(text: Vec<u8>) -> Response {
+    let mut response = Response::new(text.into());
+    response
+        .headers_mut()
+        .insert(header::CONTENT_TYPE, const { header::HeaderValue::from_static("application/json") });
+    response
 }
 
 fn ttl_of(faces: &Faces) -> Ttl {

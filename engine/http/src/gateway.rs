@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use assize_client::{
     AnswerOwned, Client, ClientError, Completion, EntityRead, NewEvent, Options, Outcome, Ticket, Waker,
@@ -44,13 +44,23 @@ impl Shared {
     fn threads(&self) -> MutexGuard<'_, BTreeMap<Submitter, Way>> {
         self.threads.lock().unwrap_or_else(PoisonError::into_inner)
     }
+
+    fn hand_on(&self, by: Submitter) {
+        // A thread ends only under this lock, and not while requests are gathered for it.
+        if let Some(Way { requests, waker, gathered }) = self.threads().get_mut(&by) {
+            let _ = requests.send(std::mem::take(gathered));
+            waker.wake();
+        }
+    }
 }
 
 /// To the thread of one identity.
 #[derive(Debug)]
 struct Way {
-    requests: Sender<Request>,
+    requests: Sender<Vec<Request>>,
     waker: Waker,
+    /// Requests that the thread has not been given yet.
+    gathered: Vec<Request>,
 }
 
 /// What one caller wants.
@@ -164,7 +174,7 @@ impl Gateway {
 
     /// Ends all threads, which give up what is not decided. Nobody may wait for an answer any more.
     pub(crate) fn close(&self) {
-        for Way { requests, waker } in std::mem::take(&mut *self.shared.threads()).into_values() {
+        for Way { requests, waker, .. } in std::mem::take(&mut *self.shared.threads()).into_values() {
             drop(requests);
             waker.wake();
         }
@@ -258,10 +268,14 @@ impl Gateway {
                 (max < IDENTITIES_MAX).then(|| Loop::start(Arc::clone(&self.shared), self.by)).flatten();
             threads.insert(self.by, way.ok_or(GatewayError::Identities { max })?);
         }
-        let Way { requests, waker } = &threads[&self.by];
-        // A thread ends only under this lock.
-        let _ = requests.send(request);
-        waker.wake();
+        let gathered: &mut Vec<Request> =
+            &mut threads.get_mut(&self.by).expect("it was started above").gathered;
+        gathered.push(request);
+        if gathered.len() == 1 {
+            // This runs after the connections that are ready now, so their requests share one wake and one frame.
+            let (shared, by) = (Arc::clone(&self.shared), self.by);
+            tokio::spawn(async move { shared.hand_on(by) });
+        }
         Ok(())
     }
 }
@@ -275,7 +289,7 @@ struct Loop {
     places: BTreeMap<u8, Place>,
     /// The client has a site for each id below this. It learns of later members from the replicas.
     sites: usize,
-    received: Receiver<Request>,
+    received: Receiver<Vec<Request>>,
     /// What came before any replica had welcomed the client: a deadline needs stream time.
     early: VecDeque<Request>,
     /// By number: what is not decided as a whole.
@@ -317,27 +331,31 @@ impl Loop {
             submissions: 0,
         };
         crew::spawn("gateway", move || state.run()).ok()?;
-        Some(Way { requests, waker })
+        Some(Way { requests, waker, gathered: Vec::new() })
     }
 
-    /// Waits for a request. If none comes for long, the thread gives up its place and its connections.
-    fn next_request(&self) -> Option<Request> {
+    /// Waits for requests. If none comes for long, the thread gives up its place and its connections.
+    fn next_requests(&self) -> Option<Vec<Request>> {
         self.received.recv_timeout(IDLE).ok().or_else(|| {
             let mut threads = self.shared.threads();
+            if !threads.get(&self.by)?.gathered.is_empty() {
+                return Some(Vec::new());
+            }
             self.received.try_recv().inspect_err(|_| drop(threads.remove(&self.by))).ok()
         })
     }
 
     fn run(mut self) {
+        let mut swept: Instant = Instant::now();
         loop {
             if self.open.is_empty() && self.reads.is_empty() && self.early.is_empty() {
                 // Its client looks for a leader as long as it is asked to wait: not for nobody.
-                let Some(request) = self.next_request() else { return };
-                self.early.push_back(request);
+                let Some(requests) = self.next_requests() else { return };
+                self.early.extend(requests);
             }
             loop {
                 match self.received.try_recv() {
-                    Ok(request) => self.early.push_back(request),
+                    Ok(requests) => self.early.extend(requests),
                     Err(TryRecvError::Empty) => break,
                     Err(TryRecvError::Disconnected) => return,
                 }
@@ -370,16 +388,20 @@ impl Loop {
                 // Whoever asked may be gone.
                 let _ = answer.send(state);
             }
-            self.forget_abandoned();
+            if swept.elapsed() >= SWEPT_EVERY {
+                swept = Instant::now();
+                self.forget_abandoned();
+            }
         }
     }
 
     /// Tells the client where replicas are that have said so, or that are elsewhere now.
     fn follow_places(&mut self) {
-        let places = self.shared.bulletin.read().places;
-        if places == self.places {
+        let Some(places) =
+            Some(&self.shared.bulletin.news().places).filter(|places| **places != self.places).cloned()
+        else {
             return;
-        }
+        };
         let gone = self.places.keys().filter(|id| !places.contains_key(id)).map(|id| usize::from(*id));
         gone.filter(|replica| *replica < self.sites).for_each(|replica| self.client.forget_address(replica));
         for (id, place) in &places {
@@ -475,6 +497,9 @@ impl Loop {
         });
     }
 }
+
+/// So often at most it looks at all that is open.
+const SWEPT_EVERY: Duration = Duration::from_millis(5);
 
 const IDLE: Duration = Duration::from_secs(60);
 const IDENTITIES_MAX: usize = 128;

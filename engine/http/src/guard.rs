@@ -19,6 +19,7 @@ use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 
+use crate::hosts::Reached;
 use crate::sorted::sorted;
 use crate::status::leader_of;
 use crate::{Faces, Problem, ROUTES};
@@ -39,6 +40,7 @@ pub enum Needs {
 /// One connection.
 pub(crate) struct Visit {
     from: IpAddr,
+    pub(crate) reached: Option<Reached>,
     proof: Proof,
     /// Its place among the strangers, and then among the `connections_max` of `room`.
     seat: Arc<Seat>,
@@ -51,9 +53,16 @@ pub(crate) struct Visit {
 }
 
 impl Visit {
-    pub(crate) fn new(from: IpAddr, proof: Proof, seat: Arc<Seat>, room: Arc<Semaphore>) -> Visit {
+    pub(crate) fn new(
+        from: IpAddr,
+        reached: Option<Reached>,
+        proof: Proof,
+        seat: Arc<Seat>,
+        room: Arc<Semaphore>,
+    ) -> Visit {
         Visit {
             from,
+            reached,
             proof,
             seat,
             room,
@@ -99,8 +108,13 @@ impl Visit {
     }
 
     /// The caller of a request; none for a stranger on a route that needs none.
-    fn admit(&self, faces: &Faces, request: &Parts) -> Result<Option<Caller>, Problem> {
-        let (gate, needs) = (&faces.gate, needs(request));
+    pub(crate) fn admit(
+        &self,
+        faces: &Faces,
+        request: &Parts,
+        needs: Needs,
+    ) -> Result<Option<Caller>, Problem> {
+        let gate: &Gate = &faces.gate;
         let proof = self
             .proof
             .with_authorization(request.headers.get(header::AUTHORIZATION).map(HeaderValue::as_bytes));
@@ -134,9 +148,24 @@ impl Visit {
         }
         Ok(Some(caller))
     }
+
+    pub(crate) async fn refuse(
+        &self,
+        faces: &Faces,
+        head: &Parts,
+        mut body: Body,
+        problem: Problem,
+    ) -> Response {
+        // A connection that is closed with bytes unread takes the answer with it. A stranger's seat bounds this.
+        if !head.headers.contains_key(header::EXPECT) {
+            self.seat.allow(2 * faces.limits.body_bytes_max);
+            let _ = timeout(DRAINED_WITHIN, async { while let Some(Ok(_)) = body.frame().await {} }).await;
+        }
+        ((problem.status == 401).then_some([(header::WWW_AUTHENTICATE, "Bearer")]), problem).into_response()
+    }
 }
 
-fn needs(request: &Parts) -> Needs {
+pub(crate) fn needs(request: &Parts) -> Needs {
     let Some(matched) = request.extensions.get::<MatchedPath>() else { return Needs::Identity };
     let of_path = || ROUTES.iter().filter(|(path, ..)| *path == matched.as_str());
     let route = of_path().find(|(_, method, _)| *method == request.method).or_else(|| of_path().next());
@@ -146,34 +175,6 @@ fn needs(request: &Parts) -> Needs {
 
 pub(crate) fn require(gate: &Gate, caller: &Caller, right: Right) -> Result<(), Problem> {
     caller.check(right).map_err(|denied| Problem::denied(gate.deny(Port::Http, &denied)))
-}
-
-pub(crate) async fn guard(
-    State(faces): State<Faces>,
-    Extension(visit): Extension<Arc<Visit>>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let (mut head, mut body) = request.into_parts();
-    let mut response = match visit.admit(&faces, &head) {
-        Ok(Some(caller)) => {
-            head.extensions.insert(caller);
-            return next.run(Request::from_parts(head, body)).await;
-        }
-        Ok(None) => next.run(Request::from_parts(head, Body::empty())).await,
-        Err(problem) => {
-            // A connection that is closed with bytes unread takes the answer with it. A stranger's seat bounds this.
-            if !head.headers.contains_key(header::EXPECT) {
-                visit.seat.allow(2 * faces.limits.body_bytes_max);
-                let _ =
-                    timeout(DRAINED_WITHIN, async { while let Some(Ok(_)) = body.frame().await {} }).await;
-            }
-            ((problem.status == 401).then_some([(header::WWW_AUTHENTICATE, "Bearer")]), problem)
-                .into_response()
-        }
-    };
-    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
-    response
 }
 
 /// Notes an operator's order before it is carried out, and how it ended (S24).

@@ -48,23 +48,25 @@ impl Hosts {
 }
 
 /// Refuses what is for somebody else. A program that names nobody is no page.
-pub(crate) async fn meant(State(faces): State<Faces>, request: Request, next: Next) -> Response {
-    let mut hosts = request.headers().get_all(header::HOST).iter();
+pub(crate) fn check(
+    faces: &Faces,
+    request: &axum::http::request::Parts,
+    reached: Option<Reached>,
+) -> Result<(), Problem> {
+    let mut hosts = request.headers.get_all(header::HOST).iter();
     let (named, another) = (hosts.next(), hosts.next());
     if another.is_some() {
-        return Problem::malformed("the header Host is there twice".to_owned()).into_response();
+        return Err(Problem::malformed("the header Host is there twice".to_owned()));
     }
-    let host = request.uri().authority().map(|authority| authority.as_str().to_owned());
-    let host = host.or_else(|| named.map(|host| String::from_utf8_lossy(host.as_bytes()).into_owned()));
-    let reached = request.extensions().get::<Reached>().map(|Reached(address)| address.ip());
+    let host = request.uri.authority().map(|authority| authority.as_str().into());
     let is_certified = |name: &str| faces.gate.is_certified_as(name);
-    match (host, reached) {
-        (Some(host), Some(reached))
-            if !host.is_empty() && !faces.hosts.is_meant(&host, reached, is_certified) =>
+    match (host.or_else(|| named.map(|host| String::from_utf8_lossy(host.as_bytes()))), reached) {
+        (Some(host), Some(Reached(reached)))
+            if !host.is_empty() && !faces.hosts.is_meant(&host, reached.ip(), is_certified) =>
         {
-            Problem::another_host(&host).into_response()
+            Err(Problem::another_host(&host))
         }
-        _ => next.run(request).await,
+        _ => Ok(()),
     }
 }
 

@@ -26,6 +26,7 @@
 //! | `dashboard.rs` | `GET /`: the live dashboard, whose files are in `assets/` |
 //! | `problem.rs` | errors, as RFC 9457 has them |
 //! | `limits.rs`, `bounded.rs`, `silence.rs` | how much of anybody's asking is put up with |
+//! | `front.rs` | what every request passes before its route |
 //! | `guard.rs` | who calls and whether it may; `GET /v1/whoami` |
 //! | `hosts.rs` | whom a request is for |
 //! | `negotiation.rs` | what a caller would rather have |
@@ -48,6 +49,7 @@ mod domains;
 mod entities;
 mod events;
 mod expiry;
+mod front;
 mod gateway;
 mod guard;
 mod hosts;

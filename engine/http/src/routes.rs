@@ -1,24 +1,26 @@
 //! Which path is what.
 
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use assize_api::Status;
 use assize_metrics::{CONTENT_TYPE, Identity, PLAIN_CONTENT_TYPE, Scrape, exposition, plain, with_extras};
-use assize_node::access::Right;
-use axum::extract::{DefaultBodyLimit, State};
+use assize_node::access::{Caller, Right};
+use axum::body::{Body, Bytes};
+use axum::extract::{DefaultBodyLimit, Extension, Request, State};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, Uri, header};
-use axum::middleware::{from_fn_with_state, map_response};
+use axum::middleware::{Next, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 
-use crate::bounded::bounded;
-use crate::guard::{Acting, Needs, audited, guard, whoami};
-use crate::hosts::meant;
+use crate::guard::{Acting, Needs, Visit, audited, whoami};
+
 use crate::negotiation::prefers;
 use crate::{
-    About, Faces, Problem, cluster, dashboard, entities, events, leadership, listing, members, openapi,
-    outcomes, process, upgrade,
+    About, Faces, Problem, cluster, dashboard, entities, events, front, leadership, listing, members,
+    openapi, outcomes, process, upgrade,
 };
 
 /// Every path that is served, with a method that it takes and what it needs. Each event needs its domain's right, too.
@@ -66,7 +68,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         .route("/v1/members", get(members::list).merge(post(members::change).route_layer(audited.clone())))
         .route("/v1/engine", post(upgrade::switch).route_layer(audited))
         .route("/v1/kafka", post(crate::kafka::report))
-        .route("/v1/events", post(events::submit))
+        .route("/v1/events", post(submit))
         .route("/v1/events/check", post(crate::check::check))
         .route("/v1/entities/{domain}/{entity}", get(entities::read).post(entities::verify))
         .route("/v1/entities/{domain}", get(listing::list))
@@ -77,12 +79,34 @@ pub(crate) fn router(faces: Faces) -> Router {
         .fallback(|uri: Uri| async move { Problem::no_such_path(uri.path()) })
         // What stands above it has taken bodies in, and refused those that are too long for the configuration.
         .layer(DefaultBodyLimit::disable())
-        .layer(from_fn_with_state(faces.clone(), crate::stamps::stamped))
-        .layer(from_fn_with_state(faces.limits, bounded))
-        .layer(from_fn_with_state(faces.clone(), guard))
-        .layer(from_fn_with_state(faces.clone(), meant))
-        .layer(map_response(fresh))
+        .layer(from_fn_with_state(Arc::new(faces.clone()), in_front))
         .with_state(faces)
+}
+
+async fn in_front(
+    State(faces): State<Arc<Faces>>,
+    Extension(visit): Extension<Arc<Visit>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let (head, body) = request.into_parts();
+    let route = |mut head: Parts, caller: Option<Caller>, body: Bytes| {
+        caller.map(|caller| head.extensions.insert(caller));
+        next.run(Request::from_parts(head, body.into()))
+    };
+    front::pass(&faces, &visit, crate::guard::needs(&head), (head, body), route).await
+}
+
+/// The route that every event takes. The server calls this without the router, which would double the cost.
+pub(crate) async fn submit_directly(faces: &Faces, visit: &Visit, request: Request) -> Response {
+    let route = |head, caller: Option<Caller>, body| {
+        events::submit(faces, head, caller.expect("the route needs an identity"), body)
+    };
+    front::pass(faces, visit, Needs::Identity, request.into_parts(), route).await
+}
+
+async fn submit(Acting(faces, caller): Acting, head: Parts, body: Bytes) -> Response {
+    events::submit(&faces, head, caller, body).await
 }
 
 /// The routes of a replica that is between two starts.
@@ -91,14 +115,13 @@ pub(crate) fn restarting(limits: crate::HttpLimits) -> Router {
         .route("/healthz", get(|| async { "ok\n" }))
         .fallback(|| async { Problem::not_ready(false) })
         // It takes the body in: a connection that closes with unread bytes may lose its answer.
-        .layer(from_fn_with_state(limits, bounded))
-        .layer(map_response(fresh))
-}
-
-/// What a replica says holds when it says it. Nobody keeps it unless the answer itself allows that.
-async fn fresh(mut response: Response) -> Response {
-    response.headers_mut().entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
-    response
+        .layer(axum::middleware::from_fn(move |request: Request, next: Next| async move {
+            let (head, body) = request.into_parts();
+            front::fresh(match crate::bounded::whole_body(limits, &head, body).await {
+                Ok(_) => next.run(Request::from_parts(head, Body::empty())).await,
+                Err(problem) => problem.into_response(),
+            })
+        }))
 }
 
 /// R2, R6: whether whoever distributes requests may send some here.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use assize_gate::{Gate, Io, Lobby, Port, Proof, crew};
 use axum::Router;
+use futures_util::FutureExt;
 use futures_util::future::{Either, select};
 use hyper::Request;
 use hyper::body::Incoming;
@@ -23,7 +24,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::guard::Visit;
 use crate::hosts::Reached;
-use crate::routes::{restarting, router};
+use crate::routes::{restarting, router, submit_directly};
 use crate::silence::Silence;
 use crate::{Faces, HttpLimits, Problem};
 
@@ -74,7 +75,9 @@ impl Bound {
     /// The thread, or what it runs on, cannot be had.
     pub fn serve(self, faces: Faces) -> io::Result<Serving> {
         let (gate, limits, gateway) = (Arc::clone(&faces.gate), faces.limits, faces.gateway.clone());
-        self.spawn(router(faces), gate, limits, move || gateway.close())
+        self.spawn(Routes(router(faces.clone()), Some(Arc::new(faces))), gate, limits, move || {
+            gateway.close()
+        })
     }
 
     /// The same for a replica that is between two starts: it lives, and answers all else with 503 (H5).
@@ -82,12 +85,12 @@ impl Bound {
     /// # Errors
     /// As [`Bound::serve`].
     pub fn stand_by(self, gate: Arc<Gate>, limits: HttpLimits) -> io::Result<Serving> {
-        self.spawn(restarting(limits), gate, limits, || ())
+        self.spawn(Routes(restarting(limits), None), gate, limits, || ())
     }
 
     fn spawn(
         self,
-        router: Router,
+        router: Routes,
         gate: Arc<Gate>,
         limits: HttpLimits,
         at_end: impl FnOnce() + Send + 'static,
@@ -109,6 +112,10 @@ impl Bound {
     }
 }
 
+/// All routes, and the faces unless the replica is between two starts.
+#[derive(Clone)]
+struct Routes(Router, Option<Arc<Faces>>);
+
 /// The server runs as long as this lives. Then it accepts no more, answers what it has, and closes.
 #[must_use = "the server ends with it"]
 #[derive(Debug)]
@@ -119,7 +126,7 @@ pub struct Serving {
 /// Accepts for ever, and serves each connection in a task of its own, as many at once as the limits allow.
 async fn accept(
     listener: TcpListener,
-    router: Router,
+    router: Routes,
     gate: Arc<Gate>,
     limits: HttpLimits,
     draining: watch::Receiver<()>,
@@ -149,10 +156,10 @@ async fn accept(
                 let seat = seat?;
                 let visited = async {
                     let (proof, stream) = gate.accept_http(stream, from, Arc::clone(&seat)).await?;
-                    let visit = Arc::new(Visit::new(from, proof, Arc::clone(&seat), room));
+                    let visit = Arc::new(Visit::new(from, reached, proof, Arc::clone(&seat), room));
                     visit.welcome(&gate);
                     select(
-                        pin!(serve(stream, router, limits, reached, Arc::clone(&visit), draining)),
+                        pin!(serve(stream, router, limits, Arc::clone(&visit), draining)),
                         pin!(visit.cut_off(&gate)),
                     )
                     .await;
@@ -164,9 +171,9 @@ async fn accept(
             tokio::task::yield_now().await;
             continue;
         }
-        let visit = Visit::new(from, Proof::Plain, Arc::default(), room);
+        let visit = Visit::new(from, reached, Proof::Plain, Arc::default(), room);
         if visit.take_place() {
-            tokio::spawn(serve(Box::new(stream), router, limits, reached, Arc::new(visit), draining));
+            tokio::spawn(serve(Box::new(stream), router, limits, Arc::new(visit), draining));
         } else if let Ok(place) = Arc::clone(&room_to_tell).try_acquire_owned() {
             // Whoever comes while many are being told is closed without a word, and so is whoever does not listen.
             tokio::spawn(async move {
@@ -189,21 +196,23 @@ fn tune(stream: &TcpStream, limits: HttpLimits) -> Option<Reached> {
 
 async fn serve(
     stream: Box<dyn Io>,
-    router: Router,
+    Routes(router, faces): Routes,
     limits: HttpLimits,
-    reached: Option<Reached>,
     visit: Arc<Visit>,
     mut draining: watch::Receiver<()>,
 ) {
     let asked = &Notify::new();
     let service = TowerToHyperService::new(router);
+    let (visit, faces) = (&visit, faces.as_deref());
     let service = service_fn(move |mut request: Request<Incoming>| {
-        if let Some(reached) = reached {
-            request.extensions_mut().insert(reached);
-        }
-        request.extensions_mut().insert(Arc::clone(&visit));
         asked.notify_one();
-        service.call(request)
+        if let (Some(faces), &hyper::Method::POST, "/v1/events") =
+            (faces, request.method(), request.uri().path())
+        {
+            return Either::Left(submit_directly(faces, visit, request.map(axum::body::Body::new)).map(Ok));
+        }
+        request.extensions_mut().insert(Arc::clone(visit));
+        Either::Right(service.call(request))
     });
     let mut server = http1::Builder::new();
     server

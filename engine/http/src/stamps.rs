@@ -39,14 +39,14 @@ pub(crate) fn now(faces: &Faces) -> StreamTime {
 }
 
 /// A position or a prepared event means nothing in another cluster, such as one that was restored at this address.
-pub(crate) async fn stamped(State(faces): State<Faces>, request: Request, next: Next) -> Response {
+pub(crate) fn check(faces: &Faces, headers: &axum::http::HeaderMap) -> Result<(), Problem> {
     let own: &str = &faces.about.cluster;
     let is_other = |named: &HeaderValue| !named.as_bytes().eq_ignore_ascii_case(own.as_bytes());
-    let mut response: Response = match request.headers().get_all(CLUSTER).iter().any(is_other) {
-        true => Problem::another_cluster(own).into_response(),
-        false => next.run(request).await,
-    };
-    for (name, value) in [(CLUSTER, own), (TIME, &moment::to_text(now(&faces).0))] {
+    if headers.get_all(CLUSTER).iter().any(is_other) { Err(Problem::another_cluster(own)) } else { Ok(()) }
+}
+
+pub(crate) fn stamped(faces: &Faces, mut response: Response) -> Response {
+    for (name, value) in [(CLUSTER, &faces.about.cluster), (TIME, &moment::to_text(now(faces).0))] {
         response
             .headers_mut()
             .insert(name, HeaderValue::from_str(value).expect("digits, letters and punctuation"));

@@ -344,11 +344,14 @@ pub const METRICS: &[Metric] = &[
         Value::Core(|core| core.journal_bypasses),
         "Group commits that were too large for it, and waited for the disk",
     ),
-    gauge(
-        "assize_journal_used_bytes",
-        BY_CORE,
-        Value::Core(|core| core.journal_bytes),
-        "What a core's journal holds, and the disk lacks",
+    in_unit(
+        "bytes",
+        gauge(
+            "assize_journal_used_bytes",
+            BY_CORE,
+            Value::Core(|core| core.journal_bytes),
+            "What a core's journal holds, and the disk lacks",
+        ),
     ),
     gauge(
         "assize_rdma_links",

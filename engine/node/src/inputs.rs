@@ -43,6 +43,17 @@ impl Core {
         self.clock.guard = guard;
     }
 
+    /// From now on small stripes keep at least this distance under a steady stream of events (B25).
+    pub fn commit_every(&mut self, interval_ns: u64) {
+        self.admission.group_commit = crate::admission::GroupCommit::new(interval_ns);
+    }
+
+    /// So many events may come before the next deadline without giving it anything to do; at least 1 (B25).
+    #[must_use]
+    pub fn events_awaited(&self) -> usize {
+        if self.admission.has_unpublished() { 1 } else { self.admission.group_commit.awaited.max(1) as usize }
+    }
+
     /// It neither asks these domains about timers nor fires any (T7). Comes before the first step.
     pub fn hold_timers(&mut self, domains: &[assize_wire::DomainId]) {
         self.execution.shards.iter_mut().for_each(|shard| shard.timers.hold(domains));

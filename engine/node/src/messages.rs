@@ -42,6 +42,8 @@ pub enum CoreMessage {
         indexes: Vec<u32>,
         /// The homes they touch.
         home_mask: u64,
+        /// None of them names more entities.
+        widest: usize,
         /// The events, one after the other, validated.
         events: Vec<u8>,
     },

@@ -115,6 +115,7 @@ impl Core {
         assert!(ids.eq(layout.owned_by(id)), "core {id} has other shards than the layout gives it");
         let CoreStart { logs, index, stored, retention, checkpoints, tip, stripes, accepts, mark } = start;
         let segment_bytes = logs.outcomes.identity().segment_bytes;
+        let configured: u32 = limits.stripe_events;
         let limits: UsherLimits = limits.widened_for(&domains);
         // A stripe of many small events must not have more outcomes than a record of the outcome stream holds.
         let stripe_events = limits.stripe_events.min(stripe_events_max(segment_bytes, limits.annex_bytes));
@@ -122,6 +123,10 @@ impl Core {
         let agreed_stripe_bytes: u64 = limits.agreed_stripe_bytes.min(segment_bytes / 2);
         let limits = UsherLimits { stripe_events, agreed_stripe_bytes, ..limits };
         let room = Room::new(&limits, shards.len(), layout.shards(), control.is_some(), segment_bytes);
+        let own: Option<u32> =
+            room.events_with_changes().filter(|_| stripe_events < configured).map(|_| stripe_events);
+        let (bound, stripe_events) =
+            (crate::admission::StripeBound::new(own, &domains), own.map_or(stripe_events, |_| configured));
         let limits = UsherLimits { stripe_events: stripe_events.min(layout.stripe_events()), ..limits };
         let step_events = layout.step_events(config.step_events);
         let outcomes = OutcomeStream::new(logs.outcomes, index, stored, greeting.warden_ttl_ns);
@@ -179,7 +184,7 @@ impl Core {
         Core {
             health: Health::new(&standing),
             clients: Clients::new(&limits, Arc::clone(&domains)),
-            admission: Usher::new(id, layout, routing, domains, guard, logic, limits),
+            admission: Usher::new(id, layout, routing, domains, guard, logic, (limits, bound)),
             checkpoints: Checkpoints::new(checkpoints, &mut shards, config.keys_together, &storage.keys),
             execution: Execution::new(shards, tip.slot, rehearsal, &limits, step_events),
             firing: crate::timers::Firing::default(),

@@ -93,6 +93,9 @@ impl CoreThread {
             let device = DirectDevice::new(&data, DISK_TAG, DeviceOptions { others, ..device }, waker)
                 .with_journal(journal);
             let scrub_every_ns: u64 = plan.config.log.scrub_every_ns;
+            // A journal gathers for the disk by itself.
+            let interval_ns: u64 =
+                plan.config.log.journal_directory().map_or(plan.config.log.commit_interval, |_| 0);
             let guard = assize_node::LeapGuard {
                 leap_ns: plan.agreed.clock_skew_ns_max,
                 hold_ns: plan.config.time.leap_hold,
@@ -108,6 +111,7 @@ impl CoreThread {
             };
             core.scrub_every(scrub_every_ns);
             core.guard_clock(guard);
+            core.commit_every(interval_ns);
             core.hold_timers(&held);
             let idle = IdlePolicy { spin };
             reactor::run(ReactorParts {

@@ -68,7 +68,8 @@ impl<Q: Queues> Stream<Q> {
         }
     }
 
-    /// Sends a message whose completion shows that packets pass both ways. A full one finds a switch with a smaller MTU.
+    /// Sends a message whose completion shows that packets pass both ways. A full one finds a switch with a smaller
+    /// MTU.
     pub(super) fn probe(&mut self, is_full: bool) -> Result<(), String> {
         if is_full { self.post(&[0; BUFFER_BYTES], PROBE) } else { self.send(&[]) }
     }

@@ -79,6 +79,11 @@ impl Ring {
 
     /// Submits what was pushed; with `sleep`, waits that long for a completion.
     pub(super) fn submit(&mut self, sleep: Option<Duration>) -> io::Result<()> {
+        self.submit_for(1, sleep)
+    }
+
+    /// The same, for so many completions.
+    pub(super) fn submit_for(&mut self, completions: usize, sleep: Option<Duration>) -> io::Result<()> {
         let submitted = match sleep.filter(|_| self.waiting.is_empty()) {
             None => {
                 let pushed = self.ring.submission().len() as u32;
@@ -92,7 +97,7 @@ impl Ring {
             }
             Some(sleep) => {
                 let timeout = Timespec::new().sec(sleep.as_secs()).nsec(sleep.subsec_nanos());
-                self.ring.submitter().submit_with_args(1, &SubmitArgs::new().timespec(&timeout))
+                self.ring.submitter().submit_with_args(completions, &SubmitArgs::new().timespec(&timeout))
             }
         };
         while !self.ring.submission().is_full()

@@ -62,6 +62,7 @@ pub struct Touched<'a> {
 
 impl<'a> Touched<'a> {
     /// Appends an event's entry.
+    #[inline]
     pub fn encode(
         first: Option<EntityId>,
         changes: Option<impl Iterator<Item = Change<'a>>>,

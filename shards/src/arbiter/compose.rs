@@ -40,8 +40,8 @@ pub(crate) struct Composer {
     touched: Vec<u8>,
     /// Whether the digest covers the first responses of duplicates.
     checked: bool,
-    /// Bytes that an event took in the last stripe: in the outcomes, and in what is digested.
-    event_bytes: [usize; 2],
+    /// Bytes that an event took in the last stripe: in the outcomes, in what is digested, and in the annex.
+    event_bytes: [usize; 3],
     /// The last transaction that was not evaluated.
     unrun: Option<Ending>,
     /// Where the pieces of a transaction lie that has just run.
@@ -79,9 +79,11 @@ impl Composer {
     }
 
     pub(crate) fn begin(&mut self, rules: &Rules, plan: &mut Plan) {
-        let [outcome_bytes, piece_bytes] = self.event_bytes.map(|bytes| bytes * (plan.events as usize + 1));
+        let [outcome_bytes, piece_bytes, touched_bytes] =
+            self.event_bytes.map(|bytes| bytes * (plan.events as usize + 1));
         self.outcomes = Outcomes::with_capacity(outcome_bytes);
         self.checked = plan.logic.engine() >= RESPONSES_COMPARED_FROM;
+        self.touched.reserve(touched_bytes);
         self.digested.clear();
         self.digested.reserve(piece_bytes);
         Composer::write_head(rules, plan, &mut self.digested);
@@ -255,7 +257,7 @@ impl Composer {
             }
         };
         self.hasher = None;
-        let all = [self.outcomes.bytes().len(), self.digested.len()];
+        let all = [self.outcomes.bytes().len(), self.digested.len(), self.touched.len()];
         self.event_bytes = all.map(|bytes| bytes / plan.events.max(1) as usize + 1);
         self.touched.resize(padded(self.touched.len()), 0);
         let from = core::mem::take(&mut self.head);

@@ -29,6 +29,7 @@ pub(super) struct Cold {
     pub(super) tables: VecDeque<Table>,
     /// The next one, while its memory is cleared.
     spare: Option<Table>,
+    pub(super) filter: super::filter::Filter,
     pub(super) records: Records,
     /// Every live key below this number is in a durable record.
     pub(super) stored: u64,
@@ -55,8 +56,8 @@ pub struct TablePiece {
 
 impl Cold {
     pub(super) fn new(seed: u64, grain: Grain) -> Cold {
-        let (tables, records, oldest) = Default::default();
-        Cold { seed, grain, tables, spare: None, records, stored: 0, written: 0..0, oldest }
+        let (tables, filter, records, oldest) = Default::default();
+        Cold { seed, grain, tables, spare: None, filter, records, stored: 0, written: 0..0, oldest }
     }
 
     /// Unlike the ring's hash it is the same in every program, because tables are stored.
@@ -153,7 +154,7 @@ impl Warden {
         if open.is_some_and(|table| number - table.shape.first < table.shape.keys / 8 * 7) {
             return true;
         }
-        // A look-up asks every table, and the oldest and the newest are partly empty. So there are about a dozen.
+        // A look-up may ask every table, and the oldest and the newest are partly empty. So there are about a dozen.
         let (is_open, ring) = (open.is_some(), self.ring.len() as u64);
         let size: u64 = (2 * ring)
             .max(number.saturating_sub(self.live) / 2)

@@ -23,6 +23,7 @@
 mod checks;
 mod cold;
 mod entry;
+mod filter;
 mod lifetime;
 mod probe;
 mod recall;
@@ -73,6 +74,8 @@ pub struct Warden {
     hasher: RandomState,
     cold: Cold,
     recall: Recall,
+    /// Scratch of a look-up.
+    probed_keys: Vec<(EventKey, u64)>,
     /// Of the stripes that were prepared and have not run, the oldest first.
     held: VecDeque<Held>,
     /// Reads cold keys that are to be digested, or written again.
@@ -163,6 +166,7 @@ impl Warden {
             hasher: RandomState::with_seeds(seed, !seed, seed.rotate_left(32), 0x57),
             cold: Cold::new(seed, grain),
             recall: Recall::default(),
+            probed_keys: Vec::new(),
             held: VecDeque::new(),
             reader: Reader::default(),
             records_read: 0,
@@ -466,6 +470,7 @@ impl Warden {
         Entry::from_words(self.ring[position as usize]).key()
     }
 
+    #[inline]
     fn entry(&self, number: u64) -> Entry {
         match number >= self.first {
             true => Entry::from_words(self.ring[self.position(number) as usize]),

@@ -12,7 +12,9 @@ use assize_wire::checkpoint::SAVED_KEY_BYTES;
 use assize_wire::{EventKey, Slot, StreamTime};
 
 use super::Warden;
+use super::cold::Cold;
 use super::entry::Entry;
+use super::filter::Filter;
 use super::records::KeysAt;
 use crate::lsm::disk::{Disk, Ticket};
 
@@ -139,36 +141,52 @@ impl Warden {
     /// Looks the next keys up, table by table, so that the misses of the cache overlap.
     fn probe(&mut self, events: &[u8]) {
         let mut rest: &[u8] = &events[self.recall.probed..];
-        for _ in 0..PROBED_TOGETHER / BLOCK {
-            let (mut keys, mut count) = ([(EventKey(0), 0); BLOCK], 0);
-            while count < BLOCK && !rest.is_empty() {
-                // Nothing behind an event that cannot be read is examined.
-                let Ok((event, after)) = Event::parse(core::mem::take(&mut rest)) else { break };
-                keys[count] = (event.key(), self.cold.hash(event.key()));
-                (rest, count) = (after, count + usize::from(event.number().is_none()));
+        let mut keys: Vec<(EventKey, u64)> = core::mem::take(&mut self.probed_keys);
+        keys.clear();
+        while keys.len() < PROBED_TOGETHER && !rest.is_empty() {
+            // Nothing behind an event that cannot be read is examined.
+            let Ok((event, after)) = Event::parse(core::mem::take(&mut rest)) else { break };
+            keys.extend(event.number().is_none().then(|| (event.key(), self.cold.hash(event.key()))));
+            rest = after;
+        }
+        let (Cold { tables, filter, records, .. }, candidates) =
+            (&mut self.cold, &mut self.recall.candidates);
+        filter.grow(tables, FILTERED_BUCKETS * keys.len().max(1), 2 * size_of_val(&self.ring[..]) as u64);
+        let covered: usize = filter.covered(tables);
+        for (at, table) in tables.iter().enumerate().rev() {
+            if at + 1 == covered {
+                keep_likely(&mut keys, filter);
             }
-            let (cold, candidates) = (&self.cold, &mut self.recall.candidates);
-            for (at, table) in cold.tables.iter().enumerate() {
-                let next = cold.tables.get(at + 1);
-                if at == 0 {
-                    keys[..count].iter().for_each(|(_, hash)| table.prefetch(*hash));
-                }
-                for (key, hash) in &keys[..count] {
-                    next.inspect(|next| next.prefetch(*hash));
-                    table.find(*hash, |numbers| {
-                        let mut number: u64 = numbers.start.max(self.live);
-                        while number < numbers.end {
-                            let record: KeysAt = cold.records.of(number).expect("a cold key is in a record");
-                            candidates.entry(record).or_default().push(*key);
-                            number = record.next;
-                        }
-                    });
-                }
+            keys.iter().take(BLOCK).for_each(|(_, hash)| table.prefetch(*hash));
+            for (nth, (key, hash)) in keys.iter().enumerate() {
+                keys.get(nth + BLOCK).inspect(|(_, later)| table.prefetch(*later));
+                table.find(*hash, |numbers| {
+                    let mut number: u64 = numbers.start.max(self.live);
+                    while number < numbers.end {
+                        let record: KeysAt = records.of(number).expect("a cold key is in a record");
+                        candidates.entry(record).or_default().push(*key);
+                        number = record.next;
+                    }
+                });
             }
         }
-        self.recall.probed = events.len() - rest.len();
+        (self.recall.probed, self.probed_keys) = (events.len() - rest.len(), keys);
     }
 }
+
+fn keep_likely(keys: &mut Vec<(EventKey, u64)>, filter: &Filter) {
+    keys.iter().take(BLOCK).for_each(|(_, hash)| filter.prefetch(*hash));
+    let mut kept: usize = 0;
+    for nth in 0..keys.len() {
+        keys.get(nth + BLOCK).inspect(|(_, later)| filter.prefetch(*later));
+        keys[kept] = keys[nth];
+        kept += usize::from(filter.may_have(keys[nth].1));
+    }
+    keys.truncate(kept);
+}
+
+/// For each key that is looked up, the filter takes in so many buckets that it lacks.
+const FILTERED_BUCKETS: usize = 8;
 
 /// Keys of one step (X12).
 const COOLED_TOGETHER: u64 = 2048;

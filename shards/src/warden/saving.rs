@@ -217,6 +217,7 @@ impl Warden {
                 Some(saving) if number < self.first => saving.kept[(number - saving.kept_from) as usize],
                 _ => (self.entry(number), self.checks[self.position(number) as usize]),
             };
+            crate::prefetch::prefetch_stream(&self.ring, self.position(number.max(self.first)) as usize);
             let bytes: [u8; SAVED_KEY_BYTES] = entry.to_bytes();
             if !is_intact(&bytes, check) {
                 disk.damage.get_or_insert(Damage::Key);

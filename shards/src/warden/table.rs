@@ -166,8 +166,24 @@ impl Table {
         first..self.shape.next.min(first + self.shape.group_keys)
     }
 
-    fn bucket_count(&self) -> usize {
+    pub(super) fn bucket_count(&self) -> usize {
         self.shape.keys.div_ceil(BUCKET_KEYS) as usize
+    }
+
+    /// Low bits of a hash that it does not keep.
+    pub(super) fn group_bits(&self) -> u32 {
+        self.group_mask().count_ones()
+    }
+
+    /// The slots of a bucket, and a range that has the upper halves of their hashes, modulo 2^32. A key may have passed
+    /// full buckets on its way here.
+    pub(super) fn bucket(&self, at: usize) -> (Range<u64>, &[u32]) {
+        let (before, behind) = self.buckets.split_at(at);
+        let passed: usize =
+            before.iter().rev().chain(behind.iter().rev()).take_while(|bucket| bucket.0[15] != 0).count();
+        let count: usize = self.buckets.len();
+        let top = |bucket: usize| ((bucket as u64) << 32) / count as u64;
+        (top(count + at - passed)..top(count + at + 1), &self.buckets[at].0[..15])
     }
 
     #[inline]

@@ -35,7 +35,7 @@ fn aged() -> (Site, Engine, Shop) {
 fn e7_lost_outcomes_fail_only_those_who_need_them_and_a_backup_names_them() {
     let ((site, engine, shop), backups) = (aged(), folder());
     spoil(&site.data(), records(&site.data(), OUTCOMES)[0], 0xff);
-    let outcomes = "/v1/outcomes?from=0&limit=1&follow=false";
+    let outcomes = "/v1/outcomes?from=oldest&limit=1&follow=false";
     assert!(!ask(&engine, "GET", outcomes).body.contains("applied"));
     ask_until(&engine, "/v1/status", |status| status.body.contains("damaged records without a copy"));
     ctl(&["status", "--http", &engine.http()], 11);
@@ -64,10 +64,7 @@ fn a_bad_block_in_a_backup_spoils_no_later_one() {
 
 #[test]
 fn a_restore_keeps_the_changes_of_outcomes_that_were_not_stored() {
-    let ((site, engine), backups) = (
-        single(Settings { segment_bytes: "16MiB", ..Settings::small() }, "[outcomes]\nchanges = true\n"),
-        folder(),
-    );
+    let ((site, engine), backups) = (single(Settings::small(), "[outcomes]\nchanges = true\n"), folder());
     assert_eq!(deliver(&engine).status, 200);
     engine.kill();
     // As if the kill had torn them.
@@ -75,6 +72,7 @@ fn a_restore_keeps_the_changes_of_outcomes_that_were_not_stored() {
     take(&site, backups.path());
     let engine = restored(&site, backups.path());
     let line =
-        ask_until(&engine, "/v1/outcomes?from=0&limit=1&follow=false", |it| it.body.contains("applied")).body;
+        ask_until(&engine, "/v1/outcomes?from=oldest&limit=1&follow=false", |it| it.body.contains("applied"))
+            .body;
     assert!(line.contains("\"changes\""), "{line}");
 }

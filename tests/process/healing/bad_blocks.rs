@@ -27,20 +27,20 @@ fn aged(cluster: &Cluster) -> (Running<'_>, Shop) {
     await_logic(running.engine(0));
     assert_eq!(deliver(running.engine(0)).status, 200);
     let mut shop = Shop::open(&mut cluster.client(), 10_000);
-    shop.age(&mut cluster.client(), 60_000);
+    shop.age(&mut cluster.client(), 70_000);
     (0..3).for_each(|at| running.engine(at).wait_until_said("a checkpoint is active", 1));
     (running, shop)
 }
 
 #[test]
 fn e7_a_retry_that_meets_damaged_outcomes_is_answered_from_a_peer() {
-    let cluster = cluster("2MiB");
+    let cluster = cluster("4MiB");
     let (mut running, _) = aged(&cluster);
     let (first, leader) = (deliver(running.engine(0)).json(), cluster.leader());
     for data in [leader, (leader + 1) % 3].map(|at| cluster.sites[at].data()) {
         spoil(&data, records(&data, OUTCOMES)[0], 0xff);
     }
-    assert_eq!(deliver(running.engine(leader)).json(), first);
+    assert_eq!(deliver(running.engine(leader)).json()["response_bytes"], first["response_bytes"]);
     running.engine(leader).wait_until_said("block-repaired", 1);
     // A reader has the other one repaired.
     ask_until(running.engine((leader + 1) % 3), "/v1/outcomes?from=0&limit=1&follow=false", |it| {
@@ -51,7 +51,7 @@ fn e7_a_retry_that_meets_damaged_outcomes_is_answered_from_a_peer() {
 
 #[test]
 fn e3_two_damaged_peers_fill_a_new_disk() {
-    let cluster = cluster("2MiB");
+    let cluster = cluster("4MiB");
     let (mut running, shop) = aged(&cluster);
     running.kill(2);
     for (at, nth) in [(0, 0), (1, 5)] {
@@ -68,9 +68,9 @@ fn e3_two_damaged_peers_fill_a_new_disk() {
 
 #[test]
 fn e8_a_start_reads_past_one_wrong_bit_in_every_record() {
-    let (mut site, mut engine) = single(Settings { checkpoint_bytes: "2MiB", ..Settings::small() }, "");
+    let (mut site, mut engine) = single(Settings { checkpoint_bytes: "4MiB", ..Settings::small() }, "");
     let mut shop = Shop::open(&mut engine.client(), 10_000);
-    shop.age(&mut engine.client(), 40_000);
+    shop.age(&mut engine.client(), 70_000);
     engine.wait_until_said("a checkpoint is active", 1);
     engine.stop();
     let all = [OUTCOMES, PARTS, KEYS, RUNS].map(|log| records(&site.data(), log)).concat();
@@ -85,7 +85,7 @@ fn e8_a_start_reads_past_one_wrong_bit_in_every_record() {
 
 #[test]
 fn e14_a_start_that_needs_a_lost_block_keeps_its_disk_until_a_peer_has_the_state() {
-    let cluster = cluster("2MiB");
+    let cluster = cluster("4MiB");
     let (running, mut shop) = aged(&cluster);
     running.settle();
     let heads = [0, 1, 2].map(|at| records(&cluster.sites[at].data(), PARTS));

@@ -13,7 +13,7 @@ use crate::cluster::{Cluster, Running};
 use crate::ctl::ctl;
 use crate::engine::{DEADLINE, Engine};
 use crate::faces::{ask, ask_until, post};
-use crate::load::{adjust, quantities_of};
+use crate::load::{adjust, item_of};
 use crate::memory::metric;
 use crate::site::{Settings, Site, assize_load, text};
 
@@ -60,11 +60,8 @@ fn e13_old_retries_and_large_reads_stay_within_the_budget() {
     let mib = rise(&engine, retry);
     assert!(mib < 32, "the retries took {mib} MiB");
     client.submit_in_any_order(&(0..12_000).map(|item| adjust(item, 1)).collect::<Vec<_>>()).unwrap();
-    assert!(
-        quantities_of(&mut client, &(20_000..120_000).collect::<Vec<_>>())
-            .iter()
-            .all(|quantity| *quantity == 0)
-    );
+    let absent: Vec<_> = (20_000..120_000).map(item_of).collect();
+    assert!(client.read(INVENTORY, &absent).unwrap().iter().all(Option::is_none));
     assert!(metric(&engine, "cached_entities") < 20_000);
 }
 
@@ -112,7 +109,7 @@ fn a_follower_has_all_changes_under_a_leader_without_the_setting() {
     );
     for (site, changes) in cluster.sites.iter().zip([false, true, true]) {
         site.more.replace(format!(
-            "[outcomes]\nchanges = {changes}\n[limits]\nstripe_events = 16384\nstripe_bytes = \"2MiB\"\n"
+            "[outcomes]\nchanges = {changes}\n[limits]\nstripe_events = 8190\nstripe_bytes = \"2MiB\"\n"
         ));
         site.format(&[
             "--cluster",

@@ -100,7 +100,12 @@ fn one_replica_with_a_bad_block(seen: &mut Seen) {
 }
 
 fn one_replica_with_a_journal(seen: &mut Seen) {
-    let site = crate::journal::site_with_journals(Settings::small());
+    let site = crate::journal::site_with_journals(Settings {
+        segment_bytes: "16MiB",
+        checkpoint_bytes: "256MiB",
+        ..Settings::small()
+    });
+    site.more.replace("[limits]\nstripe_events = 4096\nstripe_bytes = \"1MiB\"\n".to_owned());
     let engine = site.start();
     let (mut client, until) = (engine.client(), Instant::now() + DEADLINE);
     for (series, events) in [("assize_journal_used_bytes", 1), ("assize_journal_bypasses_total", 8_000)] {

@@ -90,6 +90,9 @@ impl Replica {
         let guard =
             assize_node::LeapGuard { leap_ns: self.shape.clock_skew_ns, hold_ns: self.shape.leap_hold_ns };
         self.cores.iter_mut().for_each(|core| core.guard_clock(guard));
+        if self.shape.lock >= assize_wire::EngineVersion::V8 {
+            self.cores.iter_mut().for_each(|core| core.commit_every(500_000));
+        }
         if let Some(period_ns) = self.shape.scrub_every_ns {
             self.cores.iter_mut().for_each(|core| core.scrub_every(period_ns));
         }

@@ -86,12 +86,18 @@ impl Replica {
             Err(refused) => panic!("[durability] a start would be refused: {refused}"),
         };
         let checkpoint = LeftCheckpoint::of(&self.shape, &mut device, &recovered);
-        let stripe =
-            |device: &mut MemoryDevice, location| read(&self.shape, device, location).payload().to_vec();
+        let stripe = |device: &mut MemoryDevice, shard, location: RecordLocation| {
+            assize_wal::follow::read_record(device, self.shape.identity(location.log), location)
+                .unwrap()
+                .into_part(Some(shard))
+                .payload()
+                .to_vec()
+        };
         let logged = |slot: &RecoveredSlot| {
             let manifest = Accept::parse(&slot.payload).unwrap().manifest;
             let stripes = slot.stripes.iter();
-            let stripes = stripes.map(|(id, location)| (id.shard, stripe(&mut device, *location))).collect();
+            let stripes =
+                stripes.map(|(id, location)| (id.shard, stripe(&mut device, id.shard, *location))).collect();
             LoggedSlot { ordered: Ordered { manifest, hash: slot.manifest }, stripes }
         };
         Left { checkpoint, log: recovered.accepted.iter().map(logged).collect() }

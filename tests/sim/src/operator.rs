@@ -20,10 +20,14 @@ impl Replica {
     /// # Panics
     /// While it runs.
     pub fn rebuild(&mut self) {
+        self.mark(Quarantine::REBUILD);
+    }
+
+    pub(crate) fn mark(&mut self, quarantine: Quarantine) {
         assert!(self.cores.is_empty(), "it runs");
         let mut store = SuperblockStore::new(self.find_superblock());
         let device = &mut self.disk.device;
-        store.handle_update(|superblock| superblock.quarantine = Some(Quarantine::REBUILD));
+        store.handle_update(|superblock| superblock.quarantine = Some(quarantine));
         store.drive(|copy, blocks| device.write_superblock(copy, blocks)).unwrap();
     }
 

@@ -180,7 +180,21 @@ impl Recorder {
                     let header = header.expect("what is written is a record");
                     self.checksums.insert((id.log, at), header.checksum);
                     at += buffer.as_blocks_bytes().len() as u64;
-                    if header.copy == 0 {
+                    if header.encloses() {
+                        let all = assize_wal::enclosed::Enclosed::parse(buffer.payload())
+                            .expect("an accept with stripes");
+                        let parts = all
+                            .stripes
+                            .iter()
+                            .map(|(id, bytes)| (Entry::Stripe(*id), *bytes))
+                            .chain([(header.entry, all.accept)]);
+                        records.extend(parts.map(|(entry, bytes)| {
+                            (
+                                RecordHeader { entry, packed: false, ..header },
+                                Arc::new(assize_wal::salvage::copy(bytes)),
+                            )
+                        }));
+                    } else if header.copy == 0 {
                         records.push((header, Arc::clone(buffer)));
                     }
                 }

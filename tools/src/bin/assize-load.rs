@@ -1,5 +1,5 @@
 //! `assize-load`, with the bundled domains.
 
 fn main() -> std::process::ExitCode {
-    assize_tools::load::main(&assize_client::bundled_domains(), std::env::args_os().collect())
+    assize_tools::load::main(&assize_client::bundled_domains().into(), std::env::args_os().collect())
 }

@@ -42,6 +42,9 @@ pub struct LoadCommand {
     /// What load.
     #[command(flatten)]
     pub load: LoadFlags,
+    /// Send the events as JSON to these HTTP ports or proxies; set-up and books still use the client port
+    #[arg(long, value_name = "ADDRESS,...", value_delimiter = ',')]
+    pub http: Vec<String>,
     /// Draw events from this domain's schema, and keep no books [default: the first domain of a program without the
     /// inventory]
     #[arg(long, value_name = "NAME", conflicts_with_all = ["workload", "mix", "stock", "warehouse"])]

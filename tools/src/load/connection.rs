@@ -13,6 +13,7 @@ use mio::net::TcpStream;
 use mio::{Interest, Registry, Token};
 
 use super::batch::{Batch, BatchState};
+use super::rest::{Carrier, Rest};
 use super::worker::Context;
 use assize_client::{Session, SessionError, SessionEvent, SiteId, Sites, Stream, Tick};
 
@@ -31,7 +32,7 @@ pub(super) struct Connection {
     /// The shards whose keys this connection carries, in turn, each with the lane that they make.
     shards: Vec<(u16, usize)>,
     next_shard: usize,
-    stream: Option<Stream<TcpStream>>,
+    stream: Option<Box<dyn Carrier>>,
     session: Option<Session>,
     batches: Vec<Batch>,
     free: Vec<usize>,
@@ -250,12 +251,30 @@ impl Connection {
         now: u64,
     ) {
         let address = self.detour.filter(|_| self.attempts % 2 == 1).unwrap_or(address);
+        let http = context
+            .plan
+            .http
+            .as_ref()
+            .map(|http| (http, &http.places[(self.token.0 + self.attempts) % http.places.len()]));
+        let address = http.map_or(address, |(_, (_, address))| *address);
         self.attempts += 1;
-        let connected = TcpStream::connect(address).and_then(|mut stream| {
+        let connected = TcpStream::connect(address).and_then(|mut stream| -> io::Result<Box<dyn Carrier>> {
             registry.register(&mut stream, self.token, Interest::READABLE | Interest::WRITABLE)?;
             // Without it a small request waits for the acknowledgement of the one before.
             stream.set_nodelay(true)?;
-            sites.stream(site, stream)
+            let (Some((targets, (host, _))), Some(leader)) = (http, context.finder.leader()) else {
+                return Ok(Box::new(sites.stream(site, stream)?));
+            };
+            let stream = match &context.plan.identity {
+                None => Stream::plain(stream),
+                Some(identity) => Stream::tls(
+                    stream,
+                    identity,
+                    (0, host.rsplit_once(':').unwrap_or_default().0),
+                    assize_tls::Protocol::Http,
+                )?,
+            };
+            Ok(Box::new(Rest::new(stream, host, targets, &leader.welcome)))
         });
         match connected {
             Ok(stream) => {

@@ -15,6 +15,8 @@ use super::workload::{Drawn, Workload};
 pub struct LoadPlan {
     /// Where the replicas of one cluster listen, `host:port`; one or more of them.
     pub addresses: Vec<String>,
+    /// Where the events go by HTTP instead. Set-up and books still use `addresses`.
+    pub http: Option<super::HttpTargets>,
     /// Who sends, over TLS.
     pub identity: Option<assize_client::Identity>,
     /// Open loop at a rate, or closed loop.
@@ -121,6 +123,7 @@ impl LoadPlan {
     pub fn new(addresses: Vec<String>) -> LoadPlan {
         LoadPlan {
             addresses,
+            http: None,
             identity: None,
             rate: Rate::Max,
             batch: 1,
@@ -167,6 +170,14 @@ impl LoadPlan {
         if self.client_cores == 0 || self.client_cores > self.connections {
             return refuse("client-cores", self.client_cores.to_string(), "1 to the number of connections");
         }
+        // Readings of a sensor must keep their order, and a key by HTTP falls on any shard.
+        if self.http.is_some() && !matches!(self.workload, Workload::Inventory | Workload::Drawn) {
+            return refuse(
+                "workload",
+                format!("{:?}", self.workload),
+                "the inventory or --domain, with --http",
+            );
+        }
         if self.depth == Some(0) {
             return refuse("depth", "0".into(), "1 or more");
         }
@@ -212,6 +223,8 @@ impl LoadPlan {
     #[must_use]
     pub fn depth(&self) -> usize {
         self.depth.unwrap_or(match self.rate {
+            // A server answers the requests of one HTTP connection one after the other.
+            _ if self.http.is_some() => 1,
             Rate::Max => 1,
             Rate::PerSecond(_) => 1024,
         })

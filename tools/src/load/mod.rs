@@ -27,6 +27,7 @@ mod program;
 mod progress;
 pub mod replay;
 mod report;
+mod rest;
 mod rng;
 mod run;
 mod saved;
@@ -58,6 +59,7 @@ pub use progress::{LiveLine, Phase, Progress, ProgressLine, Quiet};
 pub use report::{
     Counts, Gap, LatencyUs, LoadReport, RunKind, RunReport, SCHEMA, SCHEMA_VERSION, print_report,
 };
+pub use rest::HttpTargets;
 pub use run::run;
 pub use saved::{NoReport, SavedReport, SavedReportError};
 pub use seconds::{Ranked, Second};

@@ -27,7 +27,7 @@ use crate::events::{EventFile, Run};
 
 /// Runs `assize-load` with these domains and this command line, and returns its exit code.
 #[must_use]
-pub fn main(domains: &DomainRegistry, arguments: Vec<OsString>) -> ExitCode {
+pub fn main(domains: &Arc<DomainRegistry>, arguments: Vec<OsString>) -> ExitCode {
     crate::host::raise_limits();
     let cli = match crate::command_line::parse::<Cli>(Cli::command(), arguments) {
         Ok(cli) => cli,
@@ -64,10 +64,14 @@ impl Failed {
     }
 }
 
-fn load(command: &LoadCommand, domains: &DomainRegistry) -> Result<ExitCode, Failed> {
+fn load(command: &LoadCommand, domains: &Arc<DomainRegistry>) -> Result<ExitCode, Failed> {
     let mut plan = command.load.plan(command.cluster.addresses.clone()).map_err(Failed::usage)?;
     plan.identity =
         assize_client::Identity::chosen(command.cluster.identity.as_deref()).map_err(Failed::usage)?;
+    if !command.http.is_empty() {
+        plan.http = Some(super::HttpTargets::new(&command.http, Arc::clone(domains)).map_err(Failed::usage)?);
+        plan.check().map_err(Failed::usage)?;
+    }
     let own: Option<&str> =
         domains.iter().next().filter(|_| domains.newest_of(INVENTORY).is_none()).map(|it| it.name());
     if let Some(domain) = command.domain.as_deref().or(own) {

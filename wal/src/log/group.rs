@@ -16,6 +16,8 @@ pub(super) struct Pending {
     pub(super) packed: bool,
     pub(super) buffer: BlockBuffer,
     pub(super) offset: u64,
+    /// The stripes that an accept has taken in (L12).
+    pub(super) enclosed: Vec<Pending>,
 }
 
 impl Pending {

@@ -116,7 +116,15 @@ impl Log {
             let mut buffer: BlockBuffer = BlockBuffer::for_record(payload.len());
             buffer.extend_from_slice(payload);
             let (sequence, entry) = (self.last_sequence, Entry::Contents { segment });
-            self.queue.push_back(Pending { sequence, entry, copy: 0, packed: false, buffer, offset });
+            self.queue.push_back(Pending {
+                sequence,
+                entry,
+                copy: 0,
+                packed: false,
+                buffer,
+                offset,
+                enclosed: Vec::new(),
+            });
             self.planned_through = end;
             self.request_flush();
         }

@@ -38,6 +38,21 @@ pub struct ReadRecord {
     pub buffer: BlockBuffer,
 }
 
+impl ReadRecord {
+    /// The stripe of this shard, or without one the accept. Most records hold nothing else (L12).
+    #[must_use]
+    pub fn into_part(self, shard: Option<assize_wire::ShardId>) -> BlockBuffer {
+        if !self.header.encloses() {
+            return self.buffer;
+        }
+        let all = crate::enclosed::Enclosed::parse(self.buffer.payload())
+            .expect("it was parsed when it was written or found");
+        let stripe =
+            |shard| all.stripes.iter().find(|(id, _)| id.shard == shard).expect("it was located there").1;
+        crate::salvage::copy(shard.map_or(all.accept, stripe))
+    }
+}
+
 /// No segment can take the record. Nothing changed; the record is handed back.
 #[derive(Debug)]
 pub struct LogFull {
@@ -138,6 +153,10 @@ pub(crate) fn check_record_or(
         Ok(()) => BlockBuffer::from_blocks(blocks, header.payload_bytes as usize),
         Err(fault) => correct(header, record).ok_or(fault)?,
     };
-    let buffer = if header.packed { unpack(buffer.payload()).ok_or(RecordFault::Packing)? } else { buffer };
+    let buffer = if header.packed && !header.encloses() {
+        unpack(buffer.payload()).ok_or(RecordFault::Packing)?
+    } else {
+        buffer
+    };
     Ok(ReadRecord { header, buffer })
 }

@@ -125,6 +125,9 @@ impl<'a> Evidence<'a> {
             }
         }
         evidence.suspect_hidden(scans);
+        if *view == View::Everything {
+            evidence.suspect_spoiled(scans);
+        }
         evidence.raise_ballots();
         evidence.follow_chain();
         if let View::Certain { chosen, .. } = view {
@@ -250,6 +253,20 @@ impl<'a> Evidence<'a> {
             }
         }
         suspected.into_iter().for_each(|mark| self.take_mark(mark, None));
+    }
+
+    /// An accept without a twin that is not whole may be torn or decayed, unless a later mark covers it. So the slot
+    /// above those before it is in doubt (L12).
+    fn suspect_spoiled(&mut self, scans: &[LogScan]) {
+        for scan in scans {
+            let is_open = |(before, offset): &&(usize, u64)| {
+                scan.records[*before..].iter().all(|record| record.header.durable_through <= *offset)
+            };
+            if let open @ 1.. = scan.spoiled.iter().filter(is_open).count() as u64 {
+                let known: Slot = highest_slot(scans.iter().flat_map(|scan| &scan.records)).max(self.base.0);
+                self.take_mark(Mark { ballot: self.ballot_max, slot: Slot(known.0 + open) }, None);
+            }
+        }
     }
 
     /// From the top down, so that each slot has the highest ballot of any at or above it.

@@ -12,7 +12,7 @@
 //! 2. Both are damaged. The next record says (ballot 3, slot 1), and nothing of slot 19.
 //!
 //! Ballots only rise, so hidden accepts of lower ballots than that mark's are of ballots that the records before the
-//! gap leave open; and each is of a slot next to those known by then, at most as many as fit, two blocks each.
+//! gap leave open; and each is of a slot next to those known by then, at most as many as fit, one block each.
 //!
 //! What lies below the cut the last start has seen, and remembers ([`crate::superblock::Remembered`]).
 //!
@@ -170,5 +170,5 @@ pub(super) fn unwritten(fault: &RecordFault) -> bool {
     }
 }
 
-/// Both copies of an accept.
-const ACCEPT_BYTES_MIN: u64 = 2 * BLOCK_BYTES as u64;
+/// An accept that encloses its stripes (L12).
+const ACCEPT_BYTES_MIN: u64 = BLOCK_BYTES as u64;

@@ -56,6 +56,8 @@ pub struct LogScan {
     pub found: Vec<SegmentId>,
     /// Accepts of which one copy is damaged.
     pub twins_damaged: u64,
+    /// With peers: accepts without a twin that are not whole, each with the number of records before it and its offset.
+    pub(super) spoiled: Vec<(usize, u64)>,
     /// It was read as a start reads it: by contents, where it has them (G20).
     pub skims: bool,
     /// The segments of which only the contents were read, ascending.
@@ -71,6 +73,8 @@ pub struct ScannedRecord {
     pub location: RecordLocation,
     /// The payload of an accept, or of a checkpoint's head; of other kinds it stays on the disk.
     pub payload: Box<[u8]>,
+    /// The stripes that an accept encloses (L12).
+    pub enclosed: Box<[assize_wire::StripeId]>,
 }
 
 impl LogScan {
@@ -205,6 +209,7 @@ pub(super) fn scan(
         prepared_end,
         found,
         twins_damaged: 0,
+        spoiled: Vec::new(),
         skims,
         skipped: Vec::new(),
     };
@@ -270,6 +275,7 @@ impl Scanner<'_> {
                         continue;
                     }
                     scan.fault = fault;
+                    self.note_spoiled(scan);
                     let Some(record) = self.look_behind(scan, incarnation) else { return };
                     incarnation = record.header.incarnation;
                     scan.end = LogEnd { offset: record.header.offset, checksum: record.header.previous };
@@ -281,6 +287,23 @@ impl Scanner<'_> {
                         scan.records.push(record);
                     }
                 }
+            }
+        }
+    }
+
+    /// Where the chain breaks, an accept that has no twin may have decayed (L12).
+    fn note_spoiled(&mut self, scan: &mut LogScan) {
+        let identity = self.window.identity;
+        for offset in [scan.end.offset, identity.start_of(identity.segment_of(scan.end.offset).next())] {
+            if scan.peers
+                && self.cut.is_none_or(|cut| offset >= cut.offset)
+                && self.whole_record(offset).is_err_and(|fault| fault != RecordFault::NoSegment)
+                && self
+                    .window
+                    .get(self.reader, offset, BLOCK_BYTES)
+                    .is_ok_and(|block| RecordHeader::was_enclosing(&identity, offset, block))
+            {
+                scan.spoiled.push((scan.records.len(), offset));
             }
         }
     }
@@ -394,8 +417,18 @@ impl Scanner<'_> {
             header.check(&identity, record).err().map(correct).transpose()?;
         let record: &[u8] = corrected.as_ref().map_or(record, BlockBuffer::as_blocks_bytes);
         let payload = &record[RECORD_HEADER_BYTES..RECORD_HEADER_BYTES + header.payload_bytes as usize];
+        let (payload, enclosed) = match header.encloses() {
+            false => (payload, Box::default()),
+            true => {
+                let all = crate::enclosed::Enclosed::parse(payload).ok_or(RecordFault::Packing)?;
+                if all.stripes.iter().any(|(id, bytes)| assize_wire::Hash::of(bytes) != id.hash) {
+                    return Err(RecordFault::StripeHash);
+                }
+                (all.accept, all.stripes.iter().map(|(id, _)| *id).collect())
+            }
+        };
         let payload = if keeps_payload(&header.entry) { Box::from(payload) } else { Box::default() };
-        Ok(ScannedRecord { header, location: identity.location(offset, bytes as u32), payload })
+        Ok(ScannedRecord { header, location: identity.location(offset, bytes as u32), payload, enclosed })
     }
 
     fn least_incarnation(&self, offset: u64, incarnation: Incarnation) -> Incarnation {
@@ -407,7 +440,7 @@ impl Scanner<'_> {
 
     /// Length and checksum of the second copy that follows a first copy of an accept.
     fn twin_of(&self, record: &ScannedRecord) -> Option<(u64, u32)> {
-        if !matches!(record.header.entry, Entry::Accept { .. }) {
+        if !matches!(record.header.entry, Entry::Accept { .. }) || record.header.encloses() {
             return None;
         }
         let bytes = record.header.record_bytes() as u64;
@@ -456,7 +489,7 @@ impl Scanner<'_> {
                 header.checksum = self.checksum_of(&header, &twin.payload);
                 if header.checksum == twin.header.previous {
                     // Its location is the copy that can be read.
-                    return Some(ScannedRecord { header, location: twin.location, payload: twin.payload });
+                    return Some(ScannedRecord { header, ..twin });
                 }
             }
             bytes += BLOCK_BYTES as u64;

@@ -119,7 +119,7 @@ impl Scanner<'_> {
         }
         let location: RecordLocation =
             self.window.identity.location(header.offset, header.record_bytes() as u32);
-        Some(ScannedRecord { header, location, payload: Box::default() })
+        Some(ScannedRecord { header, location, payload: Box::default(), enclosed: Box::default() })
     }
 }
 

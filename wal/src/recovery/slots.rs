@@ -79,6 +79,7 @@ pub(super) fn walk(
 ) -> Walked {
     let mut stripes: BTreeMap<StripeId, RecordLocation> = BTreeMap::new();
     for record in scans.iter().flat_map(|scan| &scan.records) {
+        stripes.extend(record.enclosed.iter().map(|id| (*id, record.location)));
         if let Entry::Stripe(id) = record.header.entry {
             stripes.insert(id, record.location);
         }

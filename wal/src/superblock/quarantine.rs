@@ -139,7 +139,9 @@ impl fmt::Display for Quarantine {
             None => format!("slot {slot}"),
         };
         match kind {
-_ if *self == Quarantine::UNREADABLE => f.write_str("a start needs a damaged record; the disk stays as it is until a peer offers its state"),
+            _ if *self == Quarantine::UNREADABLE => {
+                f.write_str("a start needs a damaged record; the disk stays as it is until a peer offers its state")
+            }
             QuarantineKind::Outcomes => write!(
                 f,
                 "{place}: the other replicas agree on outcomes with digest {expected}, this one computed {found}"

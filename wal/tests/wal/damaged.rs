@@ -170,18 +170,18 @@ fn l5_what_cannot_be_read_at_the_end_of_a_log_is_damaged_until_it_is_accepted_ag
         acceptor.device.make_unreadable(fourth.log, fourth.segment, fourth.offset + copy * BLOCK);
     }
     let found = acceptor.recover();
-    assert_eq!(damaged(&found), [(4, &Damage::Accept)]);
+    assert_eq!(damaged(&found), [(4, &Damage::Accept), (5, &Damage::Accept)]);
     assert_eq!(found.logs[0].end.offset, whole.logs[0].end.offset);
     acceptor.start();
     for what in ["nothing is written", "the log goes on"] {
         let found = acceptor.recover();
-        assert_eq!(damaged(&found), [(4, &Damage::Accept)], "{what}");
+        assert_eq!(damaged(&found), [(4, &Damage::Accept), (5, &Damage::Accept)], "{what}");
         let log = acceptor.logs.get_mut(&LOGS[0]).unwrap();
         log.append(Entry::Idle, assize_wal::BlockBuffer::for_record(0)).unwrap();
         acceptor.quiesce();
         acceptor.start();
     }
-    acceptor.repair(Slot(4), false);
+    acceptor.repair(Slot(5), false);
     let repaired = acceptor.recover();
     assert!(repaired.damaged.is_empty() && repaired.accepted.len() >= 4, "{:?}", damaged(&repaired));
 }

@@ -6,6 +6,7 @@ mod common;
 mod contents;
 mod crash;
 mod damaged;
+mod enclosed;
 mod flips;
 mod follow;
 mod format;

@@ -338,6 +338,8 @@ impl Archive {
             let record = self.read_chunk(chunk.location);
             let record = record.map_err(|fault| unreadable(&fault))?;
             let mut rest = record.buffer.payload();
+            // A backup lacked these, and who reads them is told so.
+            first = first.into_iter().chain(rest.is_empty().then_some(chunk.first)).min();
             while !rest.is_empty() {
                 let (stripe, behind) = PublishedStripe::parse(rest).map_err(unreadable)?;
                 if stripe.time > old {

@@ -73,13 +73,11 @@ impl HeldStripes {
         self.events
     }
 
-    /// A stripe is durable; nothing if it was not sealed here, or nobody waits for it any more.
-    pub(crate) fn handle_durable(&mut self, id: StripeId, now: u64) {
-        let mut all = self.sealed.iter_mut().chain(&mut self.chosen);
-        if let Some(stripe) = all.find(|stripe| stripe.id == id) {
-            stripe.durable = true;
-            stripe.stages.durable = now;
-        }
+    /// A stripe is durable. Returns how long that took, unless it was not sealed here or nobody waits for it any more.
+    pub(crate) fn handle_durable(&mut self, id: StripeId, now: u64) -> Option<u64> {
+        let stripe = self.sealed.iter_mut().chain(&mut self.chosen).find(|stripe| stripe.id == id)?;
+        stripe.stages.durable = now;
+        (!core::mem::replace(&mut stripe.durable, true)).then(|| now - stripe.stages.sealed)
     }
 
     /// The stripe of this slot has run here, and waits for equal copies.

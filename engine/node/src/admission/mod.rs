@@ -2,6 +2,7 @@
 //! key and seals stripes. It never evaluates and never decides order.
 
 mod forwarded;
+mod group_commit;
 mod held;
 mod in_order;
 mod open_stripe;
@@ -9,6 +10,7 @@ mod queue;
 mod refusals;
 mod refused;
 mod seat;
+mod stripe_bound;
 mod submit;
 mod validation;
 
@@ -30,9 +32,11 @@ use crate::limits::UsherLimits;
 use crate::messages::CoreMessage;
 use crate::standing::Standing;
 use crate::storage::Promised;
+pub(crate) use group_commit::GroupCommit;
 pub(crate) use in_order::Epoch;
 use in_order::Forwarders;
 use seat::{Sealed, Seat};
+pub(crate) use stripe_bound::StripeBound;
 
 /// The Usher of one core.
 pub(crate) struct Usher {
@@ -45,6 +49,8 @@ pub(crate) struct Usher {
     pub(crate) logic: LogicVersions,
     guard: Arc<dyn PanicGuard>,
     pub(crate) limits: UsherLimits,
+    pub(crate) bound: StripeBound,
+    pub(crate) group_commit: GroupCommit,
     /// The highest ballot under which stripes were sealed: none is under it, or a lower one, again (P1).
     ballot_max: Ballot,
     /// One for each shard of this core.
@@ -70,7 +76,7 @@ impl Usher {
         domains: Arc<DomainRegistry>,
         guard: Arc<dyn PanicGuard>,
         logic: LogicVersions,
-        limits: UsherLimits,
+        (limits, bound): (UsherLimits, StripeBound),
     ) -> Usher {
         let shards = layout.shards();
         let owned = (0..shards).map(ShardId).filter(|shard| layout.owner(*shard) == core);
@@ -83,6 +89,8 @@ impl Usher {
             guard,
             limits,
             ballot_max: Ballot::NONE,
+            bound,
+            group_commit: GroupCommit::default(),
             told_busy: 0,
             requests: 0,
             forwarders: Forwarders::default(),
@@ -131,10 +139,20 @@ impl Usher {
 
     /// What was admitted here and is not published.
     pub(crate) fn promised(&self) -> Promised {
-        self.seats.iter().map(Seat::promised).fold(Promised::default(), |all, seat| Promised {
-            waiting_bytes: all.waiting_bytes + seat.waiting_bytes,
-            events: all.events + seat.events,
+        self.seats.iter().fold(Promised::default(), |all, seat| {
+            let Promised { waiting_bytes, events } = seat.promised();
+            Promised {
+                waiting_bytes: all.waiting_bytes + waiting_bytes,
+                events: all.events + events.min(self.bound.widest_in(seat.stripes())),
+            }
         })
+    }
+
+    /// Whether its seats may seal now. They do that together, so that their stripes share a slot (B25).
+    pub(crate) fn may_seal(&mut self, now: u64) -> bool {
+        let waiting: u64 = self.seats.iter().map(|seat| seat.waiting_events).sum();
+        let held: u64 = self.seats.iter().map(|seat| seat.held.events()).sum();
+        self.group_commit.allows(waiting, waiting + held, now)
     }
 
     /// The index of the seat of `shard`, if this core owns it.
@@ -171,9 +189,9 @@ impl Usher {
         self.seats.iter().any(|seat| seat.queue.is_stuck())
     }
 
-    /// When the next of them are to be told `busy`.
+    /// When the next of them are to be told `busy`, or a small stripe has waited enough.
     pub(crate) fn queue_due(&self) -> Option<u64> {
-        self.seats.iter().filter_map(|seat| seat.queue.gives_up_at()).min()
+        self.seats.iter().filter_map(|seat| seat.queue.gives_up_at()).chain(self.group_commit.due).min()
     }
 
     pub(crate) fn poll_message(&mut self) -> Option<(CoreId, CoreMessage)> {

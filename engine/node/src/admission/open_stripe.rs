@@ -37,6 +37,8 @@ pub(crate) struct Batch {
     pub(crate) transactions: Vec<core::ops::Range<usize>>,
     /// The homes they touch.
     pub(crate) home_mask: u64,
+    /// None of them names more entities.
+    pub(crate) widest: usize,
     /// Who submitted them.
     pub(crate) by: Submitter,
     /// The request's number among those of the core that took it.
@@ -103,6 +105,8 @@ pub(crate) struct OpenStripe {
     pub(crate) accepted: u64,
     /// It takes no more events, though it has room.
     pub(crate) is_closed: bool,
+    /// What its widest event allows.
+    pub(crate) events_max: u32,
 }
 
 impl OpenStripe {
@@ -116,13 +120,14 @@ impl OpenStripe {
             submitters: SubmitterList::default(),
             accepted: now,
             is_closed: false,
+            events_max: u32::MAX,
         }
     }
 
     /// How many of the events that end at `ends` (from `start` in their bytes) still fit.
     pub(crate) fn fitting(&self, ends: &[u32], start: u32, bytes_max: usize, events_max: u32) -> usize {
         let room_bytes = bytes_max.saturating_sub(self.buffer.payload_len());
-        let room_events = events_max.saturating_sub(self.events) as usize;
+        let room_events = events_max.min(self.events_max).saturating_sub(self.events) as usize;
         let by_bytes = ends.partition_point(|end| (end - start) as usize <= room_bytes);
         by_bytes.min(room_events)
     }

@@ -31,7 +31,7 @@ pub(crate) struct Seat {
     /// Bytes of the events and submitters of `waiting`.
     waiting_bytes: u64,
     /// Events of `waiting`.
-    waiting_events: u64,
+    pub(super) waiting_events: u64,
     /// Events without a place in a stripe, first come, first served (B15). They are not promised anything.
     pub(super) queue: Queue,
     pub(crate) held: HeldStripes,
@@ -84,6 +84,11 @@ impl Seat {
         Promised { waiting_bytes: self.waiting_bytes, events: self.waiting_events + self.held.events() }
     }
 
+    /// Those that are open or unpublished.
+    pub(super) fn stripes(&self) -> usize {
+        self.waiting.len() + self.held.len()
+    }
+
     /// Who is to be answered, or refused, how many events.
     pub(crate) fn owed(&self) -> impl Iterator<Item = (ConnectionRef, u32)> {
         let runs = self.waiting.iter().flat_map(|open| &open.runs).chain(self.held.runs());
@@ -108,7 +113,7 @@ impl Seat {
     /// Whether the next events of a request may follow those that have their place (N17).
     pub(super) fn rest(&self, of: ConnectionRef, serial: u64) -> Rest {
         // Stripes leave in the order in which they were opened.
-        let published: u64 = self.opened.saturating_sub((self.waiting.len() + self.held.len()) as u64);
+        let published: u64 = self.opened.saturating_sub(self.stripes() as u64);
         self.refusals.rest(of, serial, published)
     }
 
@@ -188,6 +193,7 @@ impl Seat {
             let Some(open) = self.waiting.back_mut() else { break };
             let part = &bytes[start as usize..end as usize];
             open.append(connection, request, &indexes[taken..taken + fits], part, mask);
+            open.events_max = open.events_max.min(limits.stripe_events);
             let listed = open.submitters.bytes();
             open.submitters.push(by, fits as u16);
             self.waiting_bytes += (part.len() + open.submitters.bytes() - listed) as u64;

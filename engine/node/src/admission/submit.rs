@@ -110,8 +110,16 @@ impl Usher {
         let mut only: Option<ShardId> = None;
         let mut whole = true;
         let Usher { domains, logic, guard, limits, routing, entities, batches, .. } = self;
-        let mut validator =
-            Validator { domains, logic, guard: &**guard, limits, routing: *routing, entities, last: None };
+        let mut validator = Validator {
+            domains,
+            logic,
+            guard: &**guard,
+            limits,
+            routing: *routing,
+            entities,
+            last: None,
+            widest: 0,
+        };
         while index < piece.first + piece.count {
             let (event, mut after) = parse(rest, index)?;
             let consumed = piece.events.len() - rest.len();
@@ -145,6 +153,7 @@ impl Usher {
             }
             index += 1 + transaction.map_or(0, |transaction| u32::from(transaction.count()));
         }
+        batches.iter_mut().for_each(|batch| batch.widest = validator.widest);
         if index == piece.of {
             check_end(rest, piece.of)?;
         }
@@ -167,6 +176,7 @@ impl Usher {
             serial: piece.serial,
             indexes: batch.indexes.clone(),
             home_mask: batch.home_mask,
+            widest: batch.widest,
             events: bytes.to_vec(),
             by: batch.by,
         };
@@ -231,7 +241,11 @@ impl Usher {
         if self.seats[seat].rest(origin, batch.serial) != Rest::Goes {
             return 0;
         }
-        let confined: Option<u64> = self.seats[seat].confine(batch, placed, &self.limits, at);
+        let limits = &crate::UsherLimits {
+            stripe_events: self.limits.stripe_events.min(self.bound.events(batch.widest)),
+            ..self.limits
+        };
+        let confined: Option<u64> = self.seats[seat].confine(batch, placed, limits, at);
         let (mut through, now): (usize, u64) = (placed, at.now.monotonic_ns);
         while through < batch.indexes.len() {
             let (from, (end, is_one)) = (through, batch.stretch(through));
@@ -254,7 +268,7 @@ impl Usher {
                 false => room.fitting(promised, start, &batch.ends[from..end]),
             };
             let (indexes, ends) = (&batch.indexes[from..from + fitting], &batch.ends[from..from + fitting]);
-            let (pool, limits, mask) = (&mut self.pool, &self.limits, batch.home_mask);
+            let (pool, mask) = (&mut self.pool, batch.home_mask);
             through += self.seats[seat].admit(
                 pool,
                 limits,

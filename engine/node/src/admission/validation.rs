@@ -25,6 +25,8 @@ pub(super) struct Validator<'a> {
     pub(super) limits: &'a UsherLimits,
     pub(super) routing: Routing,
     pub(super) entities: &'a mut Entities,
+    /// The most entities that an event has named.
+    pub(super) widest: usize,
     /// The domain of the event before.
     pub(super) last: Option<(DomainId, &'a dyn Domain)>,
 }
@@ -33,7 +35,7 @@ impl Validator<'_> {
     /// Whether the event is one that its domain can read; adds the homes of its entities to `mask`.
     #[inline(always)]
     pub(super) fn event(&mut self, event: &Event<'_>, mask: &mut u64) -> Result<(), u16> {
-        let Validator { domains, logic, guard, limits, routing, entities, last } = self;
+        let Validator { domains, logic, guard, limits, routing, entities, last, widest } = self;
         let domain = event.domain();
         if domain == ENGINE && event.number().is_some() {
             // Small stripes must hold it, too.
@@ -62,6 +64,7 @@ impl Validator<'_> {
         if too_large || !entities.is_valid_for(domain) {
             return Err(EngineReason::BadEntities as u16);
         }
+        *widest = entities.as_slice().len().max(*widest);
         // The mask is a superset: once it names every home there is nothing to add (X6).
         if *mask != u64::MAX >> (64 - u32::from(routing.shards)) {
             for entity in entities.as_slice() {

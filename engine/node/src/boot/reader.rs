@@ -63,7 +63,7 @@ impl SlotReader {
         for (id, location) in &slot.stripes {
             let payload = accept.manifest.stripe_of(id.shard).map_or(0, |stripe| stripe.bytes as usize);
             let blocks = self.ahead.read(reader, *location).map_err(ReadError::Device)?;
-            let buffer = checked(self.identity, *location, blocks)?;
+            let buffer = checked_record(self.identity, *location, blocks)?.into_part(Some(id.shard));
             if buffer.payload_len() != payload {
                 return Err(ReadError::Changed(*location));
             }
@@ -172,10 +172,18 @@ fn checked(
     location: RecordLocation,
     blocks: Vec<Block>,
 ) -> Result<BlockBuffer, ReadError> {
+    checked_record(identity, location, blocks).map(|record| record.buffer)
+}
+
+fn checked_record(
+    identity: LogIdentity,
+    location: RecordLocation,
+    blocks: Vec<Block>,
+) -> Result<assize_wal::ReadRecord, ReadError> {
     let identity = LogIdentity { log: location.log, ..identity };
     let offset = identity.start_of(location.segment) + location.offset;
     let record = assize_wal::salvage::check_or_correct(&identity, offset, blocks);
-    record.map(|record| record.buffer).map_err(|_| ReadError::Changed(location))
+    record.map_err(|_| ReadError::Changed(location))
 }
 
 /// Why what recovery found cannot be taken up.

@@ -171,6 +171,7 @@ impl Control {
         self.coordinator.handle_leader(self.docket.leader().filter(|_| !at.members.voters.has(self.own)));
         self.coordinator.handle_time(self.docket.watermarks().published, at.now.monotonic_ns);
         self.guard_against_take_over(at, out);
+        self.write_checkpoint();
         if self.docket.leader().is_some() && self.coordinator.poll_need(at.now.monotonic_ns) {
             self.ask_for_checkpoint(at, out);
         }

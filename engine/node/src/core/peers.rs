@@ -130,10 +130,7 @@ impl Core {
             ShardMessage::News(ShardNews::Sent { done, total }) => {
                 checkpoints.handle_progress(from, execution.seat_of(shard), [done, total])
             }
-            ShardMessage::News(ShardNews::StripeEvents(events)) => {
-                let most = &mut self.admission.limits.stripe_events;
-                *most = events.clamp(1, *most);
-            }
+            ShardMessage::News(ShardNews::StripeEvents(events)) => self.admission.bound.lower(events),
             ShardMessage::News(ShardNews::Working) => {
                 if at.members.voters.has(from)
                     && execution.shards.iter().any(|shard| shard.clerk().held() > 0)

@@ -234,7 +234,7 @@ impl<T: Copy> Storage<T> {
             return;
         }
         if engine >= EngineVersion::V8 {
-            self.logs_mut().skip(1).for_each(Log::add_digests);
+            self.logs_mut().for_each(Log::use_version_8);
         }
         // What a single replica replays was promised its room by an earlier start.
         let spare_bytes: u64 = match at.members.is_alone() && !at.told_serving {

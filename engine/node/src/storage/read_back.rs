@@ -40,7 +40,11 @@ impl<T: Copy> Storage<T> {
     pub(crate) fn poll_read_back(&mut self) -> Option<(ReadFor, Result<BlockBuffer, ReadFault>)> {
         let (id, read) = self.log.poll_read()?;
         let Some(what) = self.reading.0.remove(&id) else { panic!("{id:?} was read for nobody") };
-        Some((what, read.map(|record| record.buffer)))
+        let shard: Option<ShardId> = match what {
+            ReadFor::Run(_, shard) | ReadFor::Peer(_, StripeId { shard, .. }) => Some(shard),
+            ReadFor::Fetch(..) => None,
+        };
+        Some((what, read.map(|record| record.into_part(shard))))
     }
 
     /// A chosen slot names this stripe. Returns its bytes; none if they were `brought`, or are read back first.

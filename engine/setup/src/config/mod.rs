@@ -382,6 +382,12 @@ pub struct Log {
     /// Log bytes, of all cores together, after which the leader flags a checkpoint: at most a quarter of `bytes_max`.
     #[serde(deserialize_with = "units::deserialize_bytes")]
     pub checkpoint_bytes: u64,
+    /// The least distance between small group commits under a steady load, in nanoseconds (rule B25).
+    #[serde(
+        deserialize_with = "units::deserialize_duration_ns",
+        serialize_with = "units::serialize_duration_ns"
+    )]
+    pub commit_interval: u64,
     /// Each core checks all that its logs keep once in so many nanoseconds.
     #[serde(rename = "scrub_every")]
     #[serde(
@@ -425,6 +431,7 @@ impl Default for Log {
             segments_ahead: 2,
             writes_in_flight: 4,
             checkpoint_bytes: 1 << 30,
+            commit_interval: 800_000,
             scrub_every_ns: 86_400_000_000_000,
             journal_directory: PathBuf::new(),
             journal_bytes: 64 << 20,

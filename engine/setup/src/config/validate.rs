@@ -264,6 +264,10 @@ impl ConfigFile {
         self.within("log.writes_in_flight", u64::from(log.writes_in_flight), 1, 64)?;
         self.check_segments_ahead()?;
         self.check_journals()?;
+        if self.config.log.commit_interval > 10_000_000 {
+            let found: String = super::units::show_duration_ns(self.config.log.commit_interval);
+            return Err(self.source.refuse("log.commit_interval", found, "at most 10ms".to_owned()));
+        }
         let least = segment.saturating_mul((u64::from(log.segments_ahead) + 1).max(CHECKPOINTS_IN_LOG));
         let limits = [("log.bytes_max", log.bytes_max), ("log.outcome_bytes_max", log.outcome_bytes_max())];
         if let Some((key, bytes)) = limits.into_iter().find(|(_, bytes)| *bytes < least) {

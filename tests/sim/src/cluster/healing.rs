@@ -215,6 +215,7 @@ impl ClusterWorld {
     #[must_use]
     pub fn idle_ahead_of_the_clock(seed: u64) -> ClusterWorld {
         let mut world = ClusterWorld::with_timers(old_shape(), 0, seed);
+        world.checkers.clocks_are_ahead(600 * SECOND_NS);
         for (account, ahead_s) in [(1, 600), (2, 0)] {
             world.replica().wall_offset_ns = ahead_s * SECOND_NS as i64;
             world.submit(&[event(

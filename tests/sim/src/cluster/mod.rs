@@ -174,7 +174,14 @@ impl Cluster {
     pub fn start(&mut self, at: usize) {
         self.set_clock(at);
         trace!("{} ms: replica {at} starts", self.now_ns / 1_000_000);
-        if let Err(refused) = self.replicas[at].start() {
+        let replica = &mut self.replicas[at];
+        let mut started = replica.start();
+        if started.is_err() && replica.expected.doubt && !replica.disk.spoiled.is_empty() {
+            // As the engine does (E14).
+            replica.mark(assize_wal::Quarantine::UNREADABLE);
+            started = replica.start();
+        }
+        if let Err(refused) = started {
             panic!("[durability] a start of replica {at} is refused: {refused}");
         }
         self.network.up(at, self.now_ns);

@@ -28,7 +28,14 @@ fn dump(replica: &Replica, only: Option<LogId>, printer: &mut Printer<'_>) -> Re
         return Err(Ended::Usage(format!("there is no log {log}: expected {}", logs.join(", "))));
     }
     for record in scans.iter().filter(wanted).flat_map(|scan| &scan.records) {
-        printer.answer(&record_json(record), || record_text(record))?;
+        // Enclosed stripes have the place of their accept.
+        for entry in record.enclosed.iter().map(|id| Entry::Stripe(*id)).chain([record.header.entry]) {
+            let record = &ScannedRecord {
+                header: assize_wal::RecordHeader { entry, ..record.header },
+                ..record.clone()
+            };
+            printer.answer(&record_json(record), || record_text(record))?;
+        }
     }
     Ok(Exit::Success)
 }

@@ -96,6 +96,7 @@ impl Coordinator {
             return Activated::TakenOver(active.slot);
         }
         let entities = active.heads.iter().map(|head| head.entities).sum();
+        self.entities = entities;
         let keys = active.heads.iter().map(|head| head.keys_next - head.keys_from).sum();
         let end = CheckpointEnd { slot: active.slot, result: Ok((entities, keys)) };
         self.active = Some(at);

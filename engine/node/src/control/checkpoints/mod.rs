@@ -97,6 +97,8 @@ pub(crate) struct Coordinator {
     start_over: bool,
     /// Its logs take nothing in this start (E14).
     is_frozen: bool,
+    /// Of the last checkpoint of this start.
+    entities: u64,
     /// For the superblock's writer.
     changes: VecDeque<Change>,
 }
@@ -169,6 +171,7 @@ impl Coordinator {
             has_fetched: false,
             need: None,
             start_over: false,
+            entities: 0,
             is_frozen: superblock.quarantine == Some(assize_wal::Quarantine::UNREADABLE),
             offers,
             changes: VecDeque::new(),
@@ -177,7 +180,7 @@ impl Coordinator {
 
     /// Whether the next slot is to be flagged (L6: by log bytes).
     pub(crate) fn wants_flag(&self) -> bool {
-        self.bytes >= self.checkpoint_bytes
+        self.bytes >= distance(self.checkpoint_bytes, self.entities)
             && self.may_flag()
             && (self.bytes >= self.put_off_bytes() || !self.is_peer_behind())
     }
@@ -571,4 +574,9 @@ impl Coordinator {
         self.findings.push_back(finding);
         self.handle_quarantine();
     }
+}
+
+/// Log bytes between two checkpoints. One of few entities costs little, so it comes sooner and a start replays less.
+fn distance(checkpoint_bytes: u64, entities: u64) -> u64 {
+    entities.saturating_mul(1024).max(256 << 20).clamp(checkpoint_bytes / 4, checkpoint_bytes)
 }

@@ -180,3 +180,12 @@ fn l6_what_could_not_be_taken_over_is_tried_again_whoever_waits_for_it() {
         assert!(begun.iter().any(|(from, _)| *from != begun[0].0), "another peer is asked: {begun:?}");
     }
 }
+
+#[test]
+fn a_checkpoint_of_few_entities_comes_sooner() {
+    let cases = [(1024, 10_000), (1024, 5_000_000), (64, 0), (8192, 0)];
+    assert_eq!(
+        cases.map(|(mib, entities)| super::distance(mib << 20, entities) >> 20),
+        [256, 1024, 64, 2048]
+    );
+}

@@ -1,0 +1,55 @@
+//! What every request passes before its route, in this order: its host, its caller, its body, and its cluster.
+//!
+//! It is one function and not a stack of layers, each of which would cost a request a clone and an allocation.
+
+use assize_node::access::Caller;
+use axum::body::{Body, Bytes};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, header};
+use axum::response::{IntoResponse, Response};
+
+use crate::guard::{Needs, Visit};
+use crate::{Faces, bounded, hosts, stamps};
+
+/// `route` gets no caller and no body from a stranger, on a path that needs no identity.
+pub(crate) async fn pass<F: Future<Output = Response>>(
+    faces: &Faces,
+    visit: &Visit,
+    needs: Needs,
+    (head, body): (Parts, Body),
+    route: impl FnOnce(Parts, Option<Caller>, Bytes) -> F,
+) -> Response {
+    if let Err(problem) = hosts::check(faces, &head, visit.reached) {
+        return fresh(problem.into_response());
+    }
+    let caller: Option<Caller> = match visit.admit(faces, &head, needs) {
+        Ok(caller) => caller,
+        Err(problem) => return closing(visit.refuse(faces, &head, body, problem).await),
+    };
+    let is_stranger: bool = caller.is_none();
+    let response: Response = match bounded::whole_body(
+        faces.limits,
+        &head,
+        if is_stranger { Body::empty() } else { body },
+    )
+    .await
+    {
+        Err(problem) => problem.into_response(),
+        Ok(body) => match stamps::check(faces, &head.headers) {
+            Ok(()) => stamps::stamped(faces, route(head, caller, body).await),
+            Err(problem) => stamps::stamped(faces, problem.into_response()),
+        },
+    };
+    if is_stranger { closing(response) } else { fresh(response) }
+}
+
+/// What a replica says holds when it says it. Nobody keeps it unless the answer itself allows that.
+pub(crate) fn fresh(mut response: Response) -> Response {
+    response.headers_mut().entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+    response
+}
+
+fn closing(mut response: Response) -> Response {
+    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    fresh(response)
+}

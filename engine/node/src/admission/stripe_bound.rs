@@ -1,0 +1,62 @@
+//! How many events a stripe may have so that their changes fit one record of the outcome stream (B24).
+
+use assize_domain::DomainRegistry;
+use assize_wire::annex::Detail;
+use assize_wire::limits::ENTITY_STATE_BYTES_MAX;
+use assize_wire::submitters::RUN_BYTES_MAX;
+
+use crate::limits::OUTCOME_BYTES_MAX;
+
+/// An event changes only the entities that it names, so narrow events need less room than the widest.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StripeBound {
+    /// So many events of the widest kind fit here, and at each replica that keeps changes.
+    own: u32,
+    least: u32,
+    entities_max: usize,
+    state_bytes: usize,
+}
+
+impl StripeBound {
+    /// `own` is none where this replica's changes bound nothing.
+    pub(crate) fn new(own: Option<u32>, domains: &DomainRegistry) -> StripeBound {
+        let (own, state_bytes) =
+            (own.unwrap_or(u32::MAX), domains.state_bytes_max().max(ENTITY_STATE_BYTES_MAX));
+        StripeBound { own, least: own, entities_max: domains.entities_max(), state_bytes }
+    }
+
+    /// A peer has room for so many events of the widest kind.
+    pub(crate) fn lower(&mut self, events: u32) {
+        self.least = events.clamp(1, self.least);
+    }
+
+    /// Of events that name at most so many entities.
+    pub(super) fn events(&self, entities: usize) -> u32 {
+        let bytes = |entities| {
+            OUTCOME_BYTES_MAX + RUN_BYTES_MAX as u64 + Detail::states_bytes_max(entities, self.state_bytes)
+        };
+        (u64::from(self.least) * bytes(self.entities_max) / bytes(entities)).try_into().unwrap_or(u32::MAX)
+    }
+
+    /// So many stripes take no more room than this number of the widest events.
+    pub(super) fn widest_in(&self, stripes: usize) -> u64 {
+        u64::from(self.own) * stripes as u64
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn b24_a_stripe_takes_more_events_the_fewer_entities_they_name() {
+        let mut bound = StripeBound { own: 1150, least: 1150, entities_max: 16, state_bytes: 128 };
+        let bytes = |entities| OUTCOME_BYTES_MAX + Detail::states_bytes_max(entities, 128);
+        assert!(
+            (0..=16).all(|entities| u64::from(bound.events(entities)) * bytes(entities) <= 1150 * bytes(16))
+        );
+        assert!(bound.events(2) > 4096 && bound.events(16) == 1150);
+        [100, 500].into_iter().for_each(|events| bound.lower(events));
+        assert_eq!(bound.events(16), 100);
+    }
+}
