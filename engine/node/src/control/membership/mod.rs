@@ -139,7 +139,8 @@ impl Membership {
         if !takes_flag || view.docket.watermarks().published < view.docket.tip().slot {
             return NextSlot::Nothing;
         }
-        let Some(next) = self.next_list(time, view, out) else {
+        // An order that is refused just now ends the hold, though an older wish may have a list.
+        let Some(next) = self.next_list(time, view, out).filter(|_| self.hold_until.is_some()) else {
             self.hold_until = None;
             return NextSlot::Events;
         };
