@@ -330,6 +330,10 @@ impl Replica {
         if how == Down::Power {
             self.count_cut_merges();
         }
+        let published = self.watermarks().published;
+        for socket in &mut self.sockets {
+            socket.published_at_end.get_or_insert(published);
+        }
         self.stored_before = self.stored();
         self.cores.clear();
         self.deadline.take();

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use assize_node::access::Caller;
 use assize_node::{Again, ConnectionId};
+use assize_wire::Slot;
 
 use crate::replica::Replica;
 
@@ -23,6 +24,8 @@ pub(crate) struct Socket {
     /// The core wants it closed.
     pub(crate) closing: bool,
     pub(crate) open: bool,
+    /// What the replica had published when it went down, since the client may read its last answers after that.
+    pub(crate) published_at_end: Option<Slot>,
 }
 
 impl Replica {
@@ -45,6 +48,7 @@ impl Replica {
             answered: Vec::new(),
             closing: false,
             open: true,
+            published_at_end: None,
         });
         self.run_core(core);
         self.sockets.len() - 1

@@ -480,17 +480,18 @@ impl Control {
         if !takes_flag {
             controls.clear();
         }
-        let flag = match (self.coordinator.wants_flag(), alone) {
-            (_, true) => CheckpointAfter::NextSlot,
-            (true, false) if self.wants_time && takes_flag => CheckpointAfter::NextSlot,
-            (true, false) => CheckpointAfter::NextFilledSlot,
-            (false, false) if self.wants_time && takes_flag => CheckpointAfter::NoSlotButTime,
-            (false, false) => CheckpointAfter::NoSlot,
-        };
         let (clock, tip, skew_ns) = (StreamTime(wall_ns), self.docket.tip_time(), self.clocks.skew_ns());
         let time = match self.logic.engine() >= EngineVersion::V6 {
             true => self.run_on.next(tip, clock, monotonic_ns, skew_ns),
             false => clock,
+        };
+        let moves_time: bool = self.wants_time && takes_flag && time > tip;
+        let flag = match (self.coordinator.wants_flag(), alone) {
+            (_, true) => CheckpointAfter::NextSlot,
+            (true, false) if moves_time => CheckpointAfter::NextSlot,
+            (true, false) => CheckpointAfter::NextFilledSlot,
+            (false, false) if moves_time => CheckpointAfter::NoSlotButTime,
+            (false, false) => CheckpointAfter::NoSlot,
         };
         let (membership, view) = self.membership(at);
         let formed = match membership.next_slot(time.max(tip), takes_flag, &view, out) {

@@ -198,14 +198,12 @@ impl Clients {
             let Some((replica, socket)) = self.clients[at].connection else { continue };
             let came = cluster.replicas[replica].receive(socket);
             if !came.is_empty() {
+                let sender = &cluster.replicas[replica];
+                let published =
+                    sender.sockets[socket].published_at_end.unwrap_or(sender.watermarks().published);
                 self.clients[at].received.extend(came);
                 for said in parse_frames(&mut self.clients[at].received) {
-                    self.hear(
-                        at,
-                        (replica, cluster.replicas[replica].watermarks().published),
-                        said,
-                        checkers,
-                    );
+                    self.hear(at, (replica, published), said, checkers);
                 }
             }
             let late = self.is_late(at, cluster.now_ns);

@@ -118,7 +118,7 @@ impl ClusterWorld {
         let shape = Shape { shards: 1 + seed as u16 % 2, scrub_every_ns: Some(SECOND_NS / 4), ..old_shape() };
         let (mut world, mut random) = (ClusterWorld::aged(shape, seed), Random(seed));
         for (at, replica) in world.cluster.replicas.iter_mut().enumerate() {
-            for ScannedRecord { header, location, .. } in replica.old_records() {
+            for ScannedRecord { header, location, .. } in replica.old_records(false) {
                 let has_copies = matches!(header.entry, Entry::Keys { .. } | Entry::Outcomes { .. });
                 // A header needs the contents of its segment.
                 let is_spared = at == 0 && matches!(header.entry, Entry::Contents { .. });
@@ -155,8 +155,11 @@ impl ClusterWorld {
         let mut world = ClusterWorld::aged(old_shape(), seed);
         world.pass(SECOND_NS);
         for replica in &mut world.cluster.replicas[..2] {
-            for record in
-                replica.old_records().iter().filter(|record| matches!(record.header.entry, Entry::Run { .. }))
+            // A merge may have replaced all runs of the checkpoint, and then nobody would read those.
+            for record in replica
+                .old_records(true)
+                .iter()
+                .filter(|record| matches!(record.header.entry, Entry::Run { .. }))
             {
                 (128..160).for_each(|byte| replica.disk.spoil(record.location, byte));
             }
@@ -215,8 +218,8 @@ impl ClusterWorld {
     #[must_use]
     pub fn idle_ahead_of_the_clock(seed: u64) -> ClusterWorld {
         let mut world = ClusterWorld::with_timers(old_shape(), 0, seed);
-        world.checkers.clocks_are_ahead(600 * SECOND_NS);
-        for (account, ahead_s) in [(1, 600), (2, 0)] {
+        world.checkers.clocks_are_ahead(SECOND_NS);
+        for (account, ahead_s) in [(1, 1), (2, 0)] {
             world.replica().wall_offset_ns = ahead_s * SECOND_NS as i64;
             world.submit(&[event(
                 account,
@@ -225,9 +228,10 @@ impl ClusterWorld {
             )]);
             world.await_answers();
         }
-        world.pass(SECOND_NS);
+        // They are due at 1.99 s. Stream time is there after 1.13 s, long before the clock.
+        world.pass(SECOND_NS * 9 / 10 - world.cluster.now_ns);
         hold!("healing", world.replica().timers() == 2, "E11: timers fire early");
-        world.pass(2 * SECOND_NS);
+        world.pass(SECOND_NS * 8 / 10);
         hold!("healing", world.replica().timers() == 0, "E11: timers stand still");
         world
     }
@@ -267,12 +271,14 @@ impl Replica {
     }
 
     /// What lies below the checkpoint in the logs of outcomes, keys and entities.
-    fn old_records(&mut self) -> Vec<ScannedRecord> {
+    fn old_records(&mut self, and_newer: bool) -> Vec<ScannedRecord> {
         let (superblock, mut records) = (self.superblock(), Vec::new());
         for cut in superblock.cuts.iter().filter(|cut| !LogIds::are_stripes(cut.log)) {
             let scan =
                 scan_log(&mut self.disk.device, &superblock, cut.log, Peers::None).expect("memory reads");
-            records.extend(scan.records.into_iter().filter(|record| record.header.offset < cut.offset));
+            records.extend(
+                scan.records.into_iter().filter(|record| and_newer || record.header.offset < cut.offset),
+            );
         }
         records
     }

@@ -15,6 +15,8 @@ pub(super) const WAIT_STEPS: u64 = 200_000;
 
 /// What one replica may take for each open event, and for each slot that it lacks. The slowest runs take a third.
 const WORK_STEPS: u64 = 150;
+/// What one read of cold keys may take.
+const READ_STEPS: u64 = 4;
 
 /// How long a client that wants an end waits for an answer.
 const PATIENCE_NS: u64 = 20_000_000_000;
@@ -30,8 +32,12 @@ impl ClusterWorld {
         // One that stops replays its log afterwards.
         let has = |replica: &Replica| if replica.stopping { 0 } else { replica.watermarks().published.0 };
         let replicas = self.cluster.replicas.iter().filter(|replica| !replica.retired);
-        let work: u64 = replicas.map(|replica| goal.saturating_sub(has(replica))).sum();
-        Budget::new(what, steps + WORK_STEPS * work)
+        // With hashes of four bits, each look-up reads a sixteenth of all cold keys.
+        let reads =
+            |replica: &Replica| if replica.shape.budget.grain.hash_mask == u64::MAX { 0 } else { goal / 16 };
+        let work = replicas
+            .map(|replica| goal.saturating_sub(has(replica)) * (WORK_STEPS + READ_STEPS * reads(replica)));
+        Budget::new(what, steps + work.sum::<u64>())
     }
 
     /// Steps until `is_done` says so, which may act.

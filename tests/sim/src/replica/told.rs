@@ -102,7 +102,9 @@ impl Replica {
             Notice::KeysFull { .. } => self.seen.keys_full += 1,
             Notice::RecordDecayed { .. } => self.seen.decayed += 1,
             Notice::BadBlock { location, fault, .. } => {
-                let is_spoiled: bool = self.disk.spoiled.contains(&location);
+                // A read of the repair can be spoiled like any other, and the replica cannot tell that from the disk's fault.
+                let is_spoiled: bool =
+                    self.disk.spoiled.contains(&location) || self.faults.misread_one_in > 0;
                 hold!(
                     "durability",
                     is_spoiled,
