@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shutil
 import signal
 import ssl
 import time
@@ -17,9 +18,9 @@ from launcher import processes
 from launcher.checks import PATIENCE_S, Failure, Json, require, wait_until
 from launcher.replicas import HOST, SMALL, Replicas
 
-RIGHTS = {"teller": ["submit bank", "submit post", "read", "follow"]}
-# An identity with a certificate, for the examples of the pages.
-SHOP = '[shop]\ncertificates = ["shop.client.assize"]\nmay = ["submit bank", "read", "follow"]'
+RIGHTS = {"teller": ["submit bank", "submit post", "read", "follow"], "suite": ["submit *", "read", "follow", "watch"]}
+# An identity with a certificate, which may not follow.
+SHOP = '[shop]\ncertificates = ["shop.client.assize"]\nmay = ["submit bank", "read"]'
 
 
 @dataclass(frozen=True)
@@ -90,7 +91,7 @@ class Cluster(Replicas):
                 printed = self.command("token")
                 self.tokens[name] = re.findall(r"^assize_\w+", printed, re.MULTILINE)[0]
                 print(f"\n[{name}]", *re.findall("tokens = .*", printed), f"may = {json.dumps(rights)}", sep="\n", file=access)
-        self.proof = ssl.create_default_context(cafile=self.folder / "tls/authority.pem"), self.tokens["teller"]
+        self.proof = ssl.create_default_context(cafile=self.folder / "tls/authority.pem"), self.tokens["suite"]
         self.changes.append('tls.identity = "tls/replica-{replica}.pem"')
 
     def heal(self) -> None:
@@ -123,11 +124,19 @@ class Cluster(Replicas):
             self._frozen.add(at)
             self.running[at].send_signal(signal.SIGSTOP)
 
+    def reformat(self) -> None:
+        """Another cluster takes the addresses."""
+        for at in list(self.running):
+            self.kill(at)
+        for at in self._members:
+            shutil.rmtree(self.folder / f"data-{at}")
+        self.id = os.urandom(16).hex()
+        self.found()
+
     def frozen(self) -> list[int]:
         return sorted(self._frozen)
 
     def _ask_any(self, path: str, body: object = None) -> bytes:
-        """Prefers the same replica each time, because a list's pages are valid at one replica only."""
         limit = time.monotonic() + PATIENCE_S
         while True:
             for at in self.awake():

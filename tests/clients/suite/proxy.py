@@ -80,13 +80,12 @@ class Exchange:
         with self._connect() as connection:
             response, headers = self._ask(connection)
             reply = Reply(response.status, headers, response.read())
-        if self.path != "/v1/cluster" or reply.status != 200:
+        if self.path != "/v1/whoami" or reply.status != 200:
             return reply
         # A client that learned the replicas' own addresses would get around the faults.
-        cluster = reply.json()
-        for member in cluster["replicas"]:
-            member["http"] = member["http"] and f"{HOST}:{self._proxy.ports[member['replica']]}"
-        return reply.with_json(cluster)
+        told = reply.json()
+        doors = {f"{HOST}:{port}": f"{HOST}:{door}" for port, door in zip(self._proxy.cluster.ports, self._proxy.ports, strict=True)}
+        return reply.with_json(told | {"addresses": [doors[address] for address in told["addresses"]]})
 
     def forward_until(self, pattern: bytes) -> tuple[Reply, bytes]:
         """Gets a stream's head, and its first lines until they match."""

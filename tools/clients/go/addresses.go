@@ -1,9 +1,11 @@
 package assize
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net/netip"
 	"net/url"
@@ -17,6 +19,7 @@ import (
 type addresses struct {
 	scheme   string
 	hasToken bool
+	logger   *slog.Logger
 
 	mu sync.Mutex
 	// all begins with the addresses that the caller gave. The learned ones follow.
@@ -35,7 +38,7 @@ func newAddresses(urls []string, config *config) (*addresses, error) {
 	if len(urls) == 0 {
 		return nil, errors.New("give the URL of at least one replica")
 	}
-	a := &addresses{scheme: "http", hasToken: config.token != "", unfit: map[string]bool{}}
+	a := &addresses{scheme: "http", hasToken: config.token != "", unfit: map[string]bool{}, logger: cmp.Or(config.logger, slog.Default())}
 	anyHas := func(prefix string) bool {
 		return slices.ContainsFunc(urls, func(u string) bool { return strings.HasPrefix(strings.ToLower(u), prefix) })
 	}
@@ -86,6 +89,11 @@ func (a *addresses) pick() (address string, count int) {
 func (a *addresses) failed(address string, err error) (hopeless bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	report := a.logger.Debug
+	if a.failure == nil {
+		report = a.logger.Warn
+	}
+	report("assize: a request failed", "address", address, "error", err)
 	a.failure = fmt.Errorf("%s: %w", address, err)
 	if a.current == address {
 		a.current = a.all[(slices.Index(a.all, address)+1)%len(a.all)]
@@ -110,12 +118,6 @@ func (a *addresses) answered() (learn bool) {
 	return false
 }
 
-func (a *addresses) postponeLearning() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.learnAt = time.Now().Add(membersEveryDenied)
-}
-
 func (a *addresses) lastFailure() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -126,7 +128,7 @@ func (a *addresses) lastFailure() error {
 func (a *addresses) learn(members []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.all = a.all[:a.given]
+	a.all, a.learnAt = a.all[:a.given], time.Now().Add(membersEvery)
 	for _, member := range members {
 		// A replica that listens on all interfaces does not tell where to reach it.
 		if bound, err := netip.ParseAddrPort(member); err == nil && bound.Addr().IsUnspecified() {
@@ -141,24 +143,9 @@ func (a *addresses) learn(members []string) {
 	}
 }
 
-// learnMembers asks one replica for the addresses of all. A failure changes nothing: the caller may lack the right.
+// learnMembers asks one replica for the addresses of all. A failure changes nothing, since the known ones still serve.
 func (c *Client) learnMembers(address string) {
 	ctx, cancel := context.WithTimeout(c.life, c.timeout)
 	defer cancel()
-	var cluster struct {
-		Replicas []struct {
-			HTTP string `json:"http"`
-		} `json:"replicas"`
-	}
-	if err := c.exchange(ctx, request{address: address, path: "/v1/cluster", silence: silenceFirst}, &cluster); err != nil {
-		if errors.Is(err, ErrDenied) {
-			c.addresses.postponeLearning()
-		}
-		return
-	}
-	var members []string
-	for _, replica := range cluster.Replicas {
-		members = append(members, replica.HTTP)
-	}
-	c.addresses.learn(members)
+	_ = c.whoami(ctx, request{address: address, path: "/v1/whoami", silence: silenceFirst})
 }

@@ -21,7 +21,9 @@ type call struct {
 	// flying says that a request is under way that holds a copy.
 	flying bool
 	// doubt says that an earlier copy may take effect. Only the log can end it.
-	doubt  bool
+	doubt bool
+	// ownKey says that an earlier run of the caller may have sent it. A verdict on the event itself ends that doubt.
+	ownKey bool
 	result Result
 }
 
@@ -41,12 +43,13 @@ func newCall(event Event, key string) *call {
 	var err error
 	if prepared, ok := event.(Prepared); ok {
 		// The caller may have sent it before.
-		c.prepared, c.doubt = prepared, true
+		c.prepared, c.doubt, c.ownKey = prepared, !prepared.isBare(), true
 		if err = prepared.check(); err == nil && key != "" && key != prepared.Key {
 			err = errors.New("the prepared event has another key")
 		}
 	} else {
 		c.prepared, err = encode(event, key)
+		c.ownKey = key != "" && err == nil
 	}
 	if err != nil {
 		c.fail(StatusMalformed, err)
@@ -60,7 +63,9 @@ func (c *call) fix(now reading) {
 	case c.wire != nil || c.hasEnded():
 		return
 	case c.prepared.Cluster == "":
+		c.mu.Lock()
 		c.prepared.Cluster, c.prepared.Since, c.prepared.Deadline = now.cluster, now.since, now.deadline
+		c.mu.Unlock()
 	case c.prepared.Cluster != now.cluster:
 		c.fail(StatusRefused, anotherCluster("the prepared event", c.prepared.Cluster, now.cluster))
 		return
@@ -94,6 +99,9 @@ func (c *call) hear(v *verdict, clock *clock) {
 		c.end(Result{Err: &NotApplied{v.Status, v.cause()}})
 	case StatusConflict, StatusInvalid, StatusMalformed, StatusDenied:
 		c.land(false)
+		c.mu.Lock()
+		c.ownKey = c.ownKey && v.Status == StatusDenied
+		c.mu.Unlock()
 		c.fail(v.Status, v.cause())
 	case statusFull:
 		c.land(true)
@@ -109,7 +117,7 @@ func (c *call) hear(v *verdict, clock *clock) {
 func (c *call) fail(status Status, cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.doubt || c.flying {
+	if c.doubt || c.flying || c.ownKey {
 		c.endLocked(Result{Err: &OutcomeUnknown{c.prepared, cause}})
 	} else {
 		c.endLocked(Result{Err: &NotApplied{status, cause}})

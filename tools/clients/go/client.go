@@ -10,10 +10,10 @@ package assize
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 )
@@ -23,7 +23,9 @@ type Client struct {
 	timeout   time.Duration
 	silence   time.Duration
 	token     string
-	transport *http.Transport
+	pool      *pool
+	header    http.Header
+	discovers bool
 	addresses *addresses
 	clock     clock
 	batcher   batcher
@@ -56,13 +58,11 @@ func Connect(ctx context.Context, urls []string, options ...Option) (*Client, er
 // New is like [Connect], but leaves the first contact to the first call. So a program can start while the cluster is
 // down. A URL without a scheme gets https if there is a token or a TLS option, and http otherwise.
 func New(urls []string, options ...Option) (*Client, error) {
-	config := config{timeout: timeoutDefault, silence: silenceFirst}
-	for _, option := range options {
-		if err := option(&config); err != nil {
-			return nil, fmt.Errorf("assize: %w", err)
-		}
+	config, err := configure(options)
+	if err != nil {
+		return nil, fmt.Errorf("assize: %w", err)
 	}
-	addresses, err := newAddresses(urls, &config)
+	addresses, err := newAddresses(urls, config)
 	if err != nil {
 		return nil, fmt.Errorf("assize: %w", err)
 	}
@@ -70,7 +70,9 @@ func New(urls []string, options ...Option) (*Client, error) {
 		timeout:   config.timeout,
 		silence:   config.silence,
 		token:     config.token,
-		transport: newTransport(config.tls),
+		pool:      &pool{options: slices.Clone(options), files: config.files, logger: config.logger, transport: newTransport(config)},
+		header:    config.header,
+		discovers: config.discovers,
 		addresses: addresses,
 		reads:     make(chan struct{}, readsMax),
 	}
@@ -87,7 +89,7 @@ func (c *Client) Close() error {
 	c.starting.Unlock()
 	c.workers.Wait()
 	c.batcher.close()
-	c.transport.CloseIdleConnections()
+	c.pool.current().CloseIdleConnections()
 	return nil
 }
 
@@ -131,20 +133,4 @@ func (c *Client) timedOut() error {
 		return fmt.Errorf("%w (last failure: %v)", context.DeadlineExceeded, last)
 	}
 	return context.DeadlineExceeded
-}
-
-// newTransport speaks only HTTP/1.1. There the transport reports a connection before it writes, in the caller's
-// goroutine, and a flight relies on that.
-func newTransport(config *tls.Config) *http.Transport {
-	var protocols http.Protocols
-	protocols.SetHTTP1(true)
-	return &http.Transport{
-		Proxy:               http.ProxyFromEnvironment,
-		TLSClientConfig:     config,
-		TLSHandshakeTimeout: silenceMax,
-		Protocols:           &protocols,
-		DisableCompression:  true,
-		MaxIdleConnsPerHost: readsMax + requestsMax,
-		IdleConnTimeout:     quietMax,
-	}
 }

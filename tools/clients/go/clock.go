@@ -81,10 +81,14 @@ func (c *Client) inquire() *inquiry {
 
 func (c *Client) whoami(ctx context.Context, r request) error {
 	var answer struct {
-		KeysLiveMS int64 `json:"keys_live_ms"`
+		KeysLiveMS int64    `json:"keys_live_ms"`
+		Addresses  []string `json:"addresses"`
 	}
 	if err := c.exchange(ctx, r, &answer); err != nil {
 		return err
+	}
+	if c.discovers && len(answer.Addresses) > 0 {
+		c.addresses.learn(answer.Addresses)
 	}
 	c.clock.setKeysLive(time.Duration(min(answer.KeysLiveMS, 2*eventLifeMax.Milliseconds())) * time.Millisecond)
 	if _, fresh := c.clock.read(); !fresh {

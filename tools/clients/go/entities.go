@@ -22,8 +22,26 @@ type Entity struct {
 // Get reads an entity. The state includes every event that was answered before the call. If the entity does not
 // exist, the error matches [ErrNotFound].
 func (c *Client) Get(ctx context.Context, domain, name string) (Entity, error) {
+	return c.Read(ctx, domain, name, Linearizable)
+}
+
+// A Consistency says how fresh a read is, and how sure.
+type Consistency string
+
+// The consistencies of [Client.Read].
+const (
+	Linearizable Consistency = "linearizable" // It sees every event that was answered.
+	Local        Consistency = "local"        // It may lag, and needs no leader.
+	Verified     Consistency = "verified"     // Several replicas compute it.
+)
+
+// Read is [Client.Get] with a consistency of your choice.
+func (c *Client) Read(ctx context.Context, domain, name string, consistency Consistency) (Entity, error) {
 	var entity Entity
 	path := "/v1/entities/" + url.PathEscape(domain) + "/" + url.PathEscape(name)
+	if consistency != Linearizable {
+		path += "?consistency=" + url.QueryEscape(string(consistency))
+	}
 	err := c.read(ctx, path, func(ctx context.Context, r request) error {
 		entity = Entity{}
 		return c.exchange(ctx, r, &entity)
@@ -76,12 +94,12 @@ func (c *Client) List(ctx context.Context, domain string, options ...ListOption)
 	}
 }
 
-// A listing walks over the pages of one replica. If it loses that replica, it begins again at another.
+// A listing walks over the pages. If a replica refuses its place, it begins again.
 type listing struct {
 	client *Client
 	path   string
 	query  url.Values
-	// from is valid only at the replica that gave it, until that restarts. Any other answers 400.
+	// from gets 400 at a replica of release 0.2, unless that gave it since its start.
 	from string
 	// restarts counts the new beginnings since the last new entity.
 	restarts int
@@ -95,7 +113,7 @@ func (l *listing) nextPage(ctx context.Context) (entities []Entity, err error) {
 		l.from = ""
 		l.restarts++
 	}
-	return nil, errors.New("the list had to begin again too often: all its pages must reach the same replica")
+	return nil, errors.New("the list had to begin again too often")
 }
 
 func (l *listing) fetch(ctx context.Context) ([]Entity, error) {

@@ -115,3 +115,6 @@ func httpStatus(err error) int {
 	}
 	return 0
 }
+
+// Unsent reports that the call ended before the event left, so another try may succeed.
+func (e *NotApplied) Unsent() bool { return e.Status == StatusNotSent }

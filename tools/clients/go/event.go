@@ -101,12 +101,24 @@ func encodeSingle(event Event) (domain string, text Value, err error) {
 	if domain = event.AssizeDomain(); domain == "" {
 		return "", nil, errors.New("the event names no domain")
 	}
-	if raw, ok := value.(json.RawMessage); ok && json.Valid(raw) {
+	if raw, ok := value.(json.RawMessage); ok && json.Valid(raw) && utf8.Valid(raw) {
 		return domain, bytes.Clone(raw), nil
 	}
-	text, err = json.Marshal(value)
+	if text, err = json.Marshal(value); hasReplacedBytes(text) {
+		return "", nil, errors.New("a text of the event is not valid UTF-8")
+	}
 	return domain, text, err
 }
+
+// hasReplacedBytes finds what json.Marshal writes for invalid UTF-8, which could make one name of two. It writes a real
+// U+FFFD without an escape.
+func hasReplacedBytes(text []byte) bool {
+	escape := []byte(`\ufffd`)
+	return !utf8.Valid(text) || bytes.Contains(text, escape) && bytes.Contains(bytes.ReplaceAll(text, []byte(`\\`), nil), escape)
+}
+
+// isBare reports an event with the caller's key that the client never sent. Only the key protects it.
+func (p *Prepared) isBare() bool { return p.Cluster == "" && p.Since == "" && p.Deadline == "" }
 
 // check finds the damage that a prepared event may have suffered in the caller's storage.
 func (p *Prepared) check() error {
@@ -115,9 +127,9 @@ func (p *Prepared) check() error {
 	isSingle := p.Domain != "" && json.Valid(p.Event) && len(p.All) == 0
 	isTransaction := p.Domain == "" && len(p.Event) == 0 && json.Valid(p.All)
 	switch {
-	case p.Cluster == "" || p.Key == "" || !utf8.ValidString(p.Key):
+	case p.Cluster == "" && !p.isBare() || p.Key == "" || !utf8.ValidString(p.Key):
 		return errors.New("the prepared event lacks its cluster or its key")
-	case sinceErr != nil || deadlineErr != nil:
+	case (sinceErr != nil || deadlineErr != nil) && !p.isBare():
 		return errors.New("the prepared event needs `since` and `deadline` in RFC 3339")
 	case !isSingle && !isTransaction:
 		return errors.New("the prepared event needs either `domain` and `event`, or `all`")

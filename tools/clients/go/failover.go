@@ -38,7 +38,7 @@ func (f *failover) judge(ctx context.Context, address string, err error) (retry 
 			c.spawn(func() { c.learnMembers(address) })
 		}
 		return false
-	case errors.Is(ctx.Err(), context.Canceled):
+	case errors.Is(ctx.Err(), context.Canceled) || c.life.Err() != nil:
 		// The replica is not to blame. A deadline does count, or short calls would never leave a frozen replica.
 		return true
 	}

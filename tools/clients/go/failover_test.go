@@ -15,7 +15,7 @@ import (
 
 func TestSilenceLeadsToALearnedMember(t *testing.T) {
 	healthy, frozen := newReplica(t, script("applied")), newReplica(t, script("hang"))
-	frozen.peers = fmt.Sprintf(`{"http":%q},{"http":null}`, strings.TrimPrefix(healthy.URL, "http://"))
+	frozen.peers = fmt.Sprintf("%q", strings.TrimPrefix(healthy.URL, "http://"))
 	client := frozen.connect(t, func(c *config) error { c.silence = 50 * time.Millisecond; return nil })
 	equal(t, endingOf(client.Submit(t.Context(), ping)), "applied")
 }

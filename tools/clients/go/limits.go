@@ -18,9 +18,8 @@ const (
 	// quietMax is how long the client trusts its estimate of the leader's clock.
 	quietMax = time.Minute
 
-	// A client at work asks for the members this often. Without the right `watch` it rarely does.
-	membersEvery       = 5 * time.Second
-	membersEveryDenied = 10 * time.Minute
+	// A client at work asks for the members this often.
+	membersEvery = 5 * time.Second
 
 	// readingAgeMax is how long events share one reading of the clock. An early `since` never weakens a proof.
 	readingAgeMax = time.Millisecond
@@ -40,7 +39,7 @@ const (
 	// readsMax keeps a burst of reads from using up a replica's connections.
 	readsMax = 64
 
-	// listRestartsMax ends a list that never gets further, as behind a balancer that sends each page elsewhere.
+	// listRestartsMax ends a list that never gets further, because its replicas keep restarting.
 	listRestartsMax = 8
 
 	// answerBytesMax bounds the memory for one answer or one outcome.

@@ -6,6 +6,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
 	"os"
 	"strings"
 	"time"
@@ -19,6 +22,44 @@ type config struct {
 	silence time.Duration
 	token   string
 	tls     *tls.Config
+	// files are the PEM files that the options have read.
+	files     []string
+	discovers bool
+	header    http.Header
+	transport *http.Transport
+	logger    *slog.Logger
+	lookup    lookup
+}
+
+func configure(options []Option) (*config, error) {
+	c := &config{timeout: timeoutDefault, silence: silenceFirst, discovers: true, header: http.Header{}}
+	c.logger, c.lookup = slog.Default(), net.DefaultResolver.LookupNetIP
+	for _, option := range options {
+		if err := option(c); err != nil {
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// WithoutDiscovery keeps the client to the given addresses, such as that of a proxy.
+func WithoutDiscovery() Option {
+	return func(c *config) error { c.discovers = false; return nil }
+}
+
+// WithHeader adds a header to each request.
+func WithHeader(name, value string) Option {
+	return func(c *config) error { c.header.Add(name, value); return nil }
+}
+
+// WithTransport uses a copy of base for the connections, with HTTP/1.1.
+func WithTransport(base *http.Transport) Option {
+	return func(c *config) error { c.transport = base; return nil }
+}
+
+// WithLogger reports retries to logger. The default is [slog.Default].
+func WithLogger(logger *slog.Logger) Option {
+	return func(c *config) error { c.logger = cmp.Or(logger, c.logger); return nil }
 }
 
 // WithTimeout sets how long a call may take if its context has no deadline. The default is 30 seconds.
@@ -46,6 +87,7 @@ func WithToken(token string) Option {
 // WithCAFile trusts the certificates in a PEM file, in place of those of the system.
 func WithCAFile(path string) Option {
 	return func(c *config) error {
+		c.files = append(c.files, path)
 		pem, err := os.ReadFile(path)
 		if err != nil {
 			return fmt.Errorf("read the CA file: %w", err)
@@ -63,6 +105,7 @@ func WithCAFile(path string) Option {
 // Without [WithCAFile], the client trusts the authorities in this file, or the system's if it has none.
 func WithIdentityFile(path string) Option {
 	return func(c *config) error {
+		c.files = append(c.files, path)
 		identity, err := tls.LoadX509KeyPair(path, path)
 		if err != nil {
 			return fmt.Errorf("read the identity file %s: %w", path, err)

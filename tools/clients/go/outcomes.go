@@ -37,6 +37,9 @@ type Outcome struct {
 	// Key is the hash of the event's key, in hexadecimal.
 	Key    string `json:"key"`
 	Domain string `json:"domain,omitempty"`
+	// Kind is the kind of the event, such as "release". Timer says whether a timer sent it.
+	Kind  string `json:"kind,omitempty"`
+	Timer bool   `json:"timer,omitempty"`
 	// By is the identity that submitted the event.
 	By     string `json:"by,omitempty"`
 	Status Status `json:"status"`

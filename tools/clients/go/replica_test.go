@@ -21,7 +21,7 @@ const (
 
 var ping = JSON("bank", map[string]int{"ping": 1})
 
-// A replica answers /v1/whoami and /v1/cluster, and passes all other requests to the test.
+// A replica answers /v1/whoami, and passes all other requests to the test.
 type replica struct {
 	*httptest.Server
 	mu     sync.Mutex
@@ -46,16 +46,14 @@ func newReplica(t testing.TB, handle handler) *replica {
 		}
 		replica.mu.Lock()
 		n, peers := replica.count, replica.peers
-		if r.URL.Path != "/v1/whoami" && r.URL.Path != "/v1/cluster" {
+		if r.URL.Path != "/v1/whoami" {
 			replica.count++
 			replica.arrays = append(replica.arrays, events)
 		}
 		replica.mu.Unlock()
 		switch r.URL.Path {
 		case "/v1/whoami":
-			fmt.Fprint(w, `{"keys_live_ms":600000}`)
-		case "/v1/cluster":
-			fmt.Fprintf(w, `{"replicas":[%s]}`, peers)
+			fmt.Fprintf(w, `{"keys_live_ms":600000,"addresses":[%s]}`, peers)
 		default:
 			handle(w, r, n, events)
 		}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"time"
 )
@@ -37,7 +38,7 @@ func (c *Client) open(ctx context.Context, r request) (*watchedBody, error) {
 	body := c.watch(ctx, r.silence)
 	outgoing, err := c.newRequest(body.ctx, r)
 	if err == nil {
-		body.response, err = c.transport.RoundTrip(outgoing)
+		body.response, err = c.pool.current().RoundTrip(outgoing)
 	}
 	body.timer.Stop()
 	if err = body.explain(err); err == nil {
@@ -53,6 +54,7 @@ func (c *Client) open(ctx context.Context, r request) (*watchedBody, error) {
 func (c *Client) newRequest(ctx context.Context, r request) (*http.Request, error) {
 	method, body := http.MethodGet, io.Reader(nil)
 	header := http.Header{"Accept": {cmp.Or(r.accept, "application/json")}, "User-Agent": {"assize-go"}}
+	maps.Copy(header, c.header)
 	if r.body != nil {
 		method, body = http.MethodPost, bytes.NewReader(r.body)
 		header.Set("Content-Type", "application/json")

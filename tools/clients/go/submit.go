@@ -20,6 +20,8 @@ type Answer struct {
 	Responses []Value `json:"responses,omitempty"`
 	// Failed is the index of the event that ended a rejected transaction. The reason and the response are that event's.
 	Failed *int `json:"failed,omitempty"`
+	// Key is the hash of the event's key, as the outcomes show it.
+	Key string `json:"key,omitempty"`
 	// Slot is where the log has the event.
 	Slot uint64 `json:"slot,omitempty"`
 }

@@ -130,7 +130,7 @@ func TestInterruptionKeepsTheDoubt(t *testing.T) {
 func TestAReplicaThatIsDownRaisesNoDoubt(t *testing.T) {
 	client, _ := New([]string{newReplica(t, script("applied")).URL}, WithTimeout(50*time.Millisecond))
 	defer client.Close()
-	client.transport.DialContext = func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
+	client.pool.current().DialContext = func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
 	client.clock.observe(http.Header{clusterHeader: {testCluster}, timeHeader: {testTime}})
 	client.clock.setKeysLive(time.Hour)
 	answer, err := client.Submit(t.Context(), ping)

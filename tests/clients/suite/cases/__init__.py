@@ -2,7 +2,7 @@
 
 from ..cluster import Shape
 from ..trial import Case
-from . import calls, doubt, expiry, failover, load, members, packages, retries, security, stream
+from . import calls, doubt, expiry, failover, histories, load, members, mirror, neighbours, packages, retries, security, stream
 
 ONE = Shape(replicas=1)
 PACKAGES = ("python", "typescript", "java", "go")
@@ -13,6 +13,7 @@ LANES = [
         Case(calls.answers),
         Case(calls.transactions),
         Case(calls.reads),
+        Case(calls.options),
         Case(calls.exact_values),
         Case(calls.unknown_members),
         Case(calls.another_cluster),
@@ -22,6 +23,7 @@ LANES = [
         Case(retries.bad_body),
         Case(retries.sequence),
         Case(doubt.doubt_stays),
+        Case(doubt.own_key),
         Case(doubt.close),
         Case(expiry.clock_off),
         Case(stream.stream_cut),
@@ -35,6 +37,7 @@ LANES = [
         Case(failover.replica_frozen),
         Case(failover.order),
         Case(doubt.no_majority),
+        Case(mirror.mirror, Shape(tls=True, shards=4), languages=("python",)),
     ],
     [
         Case(packages.generated_types, ONE, languages=PACKAGES),
@@ -46,5 +49,10 @@ LANES = [
         Case(expiry.after_the_ttl, Shape(ttl_s=expiry.TTL_S)),
         Case(security.tls, Shape(tls=True)),
         Case(security.untrusted, Shape(tls=True)),
+        Case(security.key_forms, Shape(tls=True)),
+        Case(neighbours.proxies, Shape(tls=True)),
+        Case(neighbours.gevent, Shape(tls=True), languages=("python",)),
+        Case(security.new_authority, Shape(tls=True)),
+        Case(histories.linearizable),
     ],
 ]

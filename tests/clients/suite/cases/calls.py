@@ -140,3 +140,18 @@ def another_cluster(trial: Trial) -> None:
     ending = driver.submit(deposit(account), timeout_ms=3000)
     require(ending.get("ending") != "answer", f"an event for a replaced cluster ended as {ending}")
     trial.require_balance("events for another cluster", account, 1)
+
+
+def options(trial: Trial) -> None:
+    """Reads of each consistency, the caller's header, and an answer that leads to its outcome."""
+    driver, account = trial.connect(headers={"X-Tenant": "north"}), trial.account()
+    slot = trial.cluster.submit([deposit(account)])[0]["slot"]
+    key = driver.submit(deposit(account))["key"]
+    trial.cluster.await_followers()
+    for consistency in ("local", "verified"):
+        equal(consistency, driver.call("get", domain="bank", entity=f"account:{account}", consistency=consistency)["state"]["balance"], 2)
+        require(any(each.query.get("consistency") == consistency for each in trial.proxy.seen), f"no read was {consistency}")
+    equal("the header", {each.headers.get("x-tenant") for each in trial.proxy.seen}, {"north"})
+    count = [outcome["key"] for outcome in trial.cluster.outcomes_now(str(slot))].index(key) + 1
+    outcomes = driver.call("outcomes", after=f"{trial.cluster.id}/{slot}", limit=count, duplicates=True)["outcomes"]
+    has("the outcome", outcomes[-1], key=key, kind="deposit")

@@ -3,7 +3,7 @@
 from launcher.checks import Json, applied, equal, has, require, wait_until
 
 from ..driver import Driver
-from ..faults import after_effect, end_each_as, lose_answer, on_events, refuse
+from ..faults import after_effect, end_each_as, lose_answer, lose_request, on_events, refuse
 from ..proxy import Exchange, Rule
 from ..trial import Trial, deposit
 
@@ -78,3 +78,20 @@ def close(trial: Trial) -> None:
     late = driver.submit(deposit(account))
     require(late.get("error") == "closed" or late.get("ending") == "not_applied", f"a call after close ended as {late}")
     _resolve(trial, trial.connect(trial.other), "a call that close ended", ending, account)
+
+
+def own_key(trial: Trial) -> None:
+    """A repeated job cannot know what its first run did, even if it reaches nobody."""
+    account, key, other = trial.account(), trial.name(), trial.connect(trial.other)
+    applied("the first run", other.submit(deposit(account), key=key))
+    for rule in (lose_request, on_events(then=end_each_as("denied"))):
+        trial.proxy.rule = rule
+        driver = trial.connect(timeout_ms=300)
+        endings = [driver.submit(deposit(account), key=key)]
+        endings += driver.call("submit_all", events=[deposit(account) | {"key": key}])["endings"]
+        if rule is lose_request:
+            has("a drawn key", driver.submit(deposit(account)), ending="not_applied", unsent=True)
+        trial.proxy.restore()
+        for ending in endings:
+            has("the second run", ending, ending="unknown")
+            has("its prepared event", other.call("submit", prepared=ending["prepared"]), applied=True, response={"balance": 1})

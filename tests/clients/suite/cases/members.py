@@ -19,12 +19,12 @@ def _watch_surveys(proxy: Proxy, members: int) -> threading.Event:
     heard = threading.Event()
 
     def rule(exchange: Exchange) -> None:
-        if exchange.path != "/v1/cluster":
+        if exchange.path != "/v1/whoami":
             exchange.relay()
             return
         reply = exchange.forward()
         exchange.answer(reply)
-        if reply.status == 200 and sum(member["http"] is not None for member in reply.json()["replicas"]) == members:
+        if reply.status == 200 and len(reply.json()["addresses"]) == members:
             heard.set()
 
     proxy.rule = rule

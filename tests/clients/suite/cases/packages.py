@@ -48,7 +48,7 @@ def examples(trial: Trial) -> None:
     for program, tls in [("examples", False), ("examples-tls", True)]:
         with trial.own_replica(tls=tls) as cluster:
             if tls:
-                shutil.copy(cluster.folder / "tls/shop.pem", cluster.folder / "client.pem")
+                shutil.copy(cluster.folder / "tls/client.pem", cluster.folder / "client.pem")
             processes.run([folder / program, cluster.urls[0]], cluster.folder / "examples.log", PATIENCE_S)
             require(cluster.states("bank"), f"{program} opened no account")
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,12 @@ func connect(c *call) (*assize.Client, error) {
 	if c.TimeoutMS > 0 {
 		options = append(options, assize.WithTimeout(milliseconds(c.TimeoutMS)))
 	}
+	if c.Discover != nil && !*c.Discover {
+		options = append(options, assize.WithoutDiscovery())
+	}
+	for name, value := range c.Headers {
+		options = append(options, assize.WithHeader(name, value))
+	}
 	return assize.New(c.URLs, options...)
 }
 
@@ -49,7 +56,7 @@ func run(client *assize.Client, c *call) object {
 		prepared, err := client.Prepare(ctx, c.event(), c.options()...)
 		return orFailure(object{"prepared": prepared}, err)
 	case "get":
-		entity, err := client.Get(ctx, c.Domain, c.Entity)
+		entity, err := client.Read(ctx, c.Domain, c.Entity, cmp.Or(c.Consistency, assize.Linearizable))
 		if errors.Is(err, assize.ErrNotFound) {
 			err = nil
 		}
@@ -186,12 +193,12 @@ func ending(answer assize.Answer, err error) object {
 	case errors.As(err, &unknown):
 		return object{"ending": "unknown", "prepared": unknown.Prepared, "detail": err.Error()}
 	case errors.As(err, &notApplied):
-		return object{"ending": "not_applied", "status": notApplied.Status, "detail": notApplied.Err.Error()}
+		return object{"ending": "not_applied", "status": notApplied.Status, "unsent": notApplied.Unsent(), "detail": notApplied.Err.Error()}
 	case err != nil:
 		return failure(err)
 	}
 	result := object{
-		"ending": "answer", "applied": answer.Applied, "reason": nil, "reason_name": nil,
+		"ending": "answer", "applied": answer.Applied, "key": answer.Key, "reason": nil, "reason_name": nil,
 		"response": answer.Response, "responses": answer.Responses, "failed": answer.Failed,
 	}
 	if answer.Reason != 0 {

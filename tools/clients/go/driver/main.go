@@ -20,10 +20,13 @@ type call struct {
 	ID   json.RawMessage `json:"id"`
 	Call string          `json:"call"`
 
-	URLs         []string `json:"urls"`
-	Token        string   `json:"token"`
-	CAFile       string   `json:"ca_file"`
-	IdentityFile string   `json:"identity_file"`
+	URLs         []string           `json:"urls"`
+	Token        string             `json:"token"`
+	CAFile       string             `json:"ca_file"`
+	Discover     *bool              `json:"discover"`
+	Headers      map[string]string  `json:"headers"`
+	Consistency  assize.Consistency `json:"consistency"`
+	IdentityFile string             `json:"identity_file"`
 
 	TimeoutMS     float64      `json:"timeout_ms"`
 	CancelAfterMS *float64     `json:"cancel_after_ms"`

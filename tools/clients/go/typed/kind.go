@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"assize.example/assize"
 )
@@ -28,7 +29,17 @@ func (k Kind[ID, State]) Name(id ID) string { return fmt.Sprint(k.Prefix, id) }
 
 // Get does [assize.Client.Get], and decodes the state.
 func (k Kind[ID, State]) Get(ctx context.Context, client *assize.Client, id ID) (state State, err error) {
-	entity, err := client.Get(ctx, k.Domain, k.Name(id))
+	return k.Read(ctx, client, id, assize.Linearizable)
+}
+
+// Read does [assize.Client.Read], and decodes the state.
+func (k Kind[ID, State]) Read(ctx context.Context, client *assize.Client, id ID, consistency assize.Consistency) (state State, err error) {
+	name := k.Name(id)
+	// The replica would read a bare SKU such as 85123A as a hexadecimal id, and call it absent.
+	if (k.Domain == "inventory" || k.Domain == "telemetry") && !strings.Contains(name, ":") && len(name) != 32 {
+		return state, fmt.Errorf("assize: %q is not a whole name, such as sku:WAREHOUSE:SKU", name)
+	}
+	entity, err := client.Read(ctx, k.Domain, name, consistency)
 	if err == nil {
 		err = entity.State.Decode(&state)
 	}

@@ -1,11 +1,13 @@
 import assize.Action;
 import assize.Answer;
 import assize.Client;
+import assize.Consistency;
 import assize.Cursor;
 import assize.Ending;
 import assize.Entity;
 import assize.Event;
 import assize.Filter;
+import assize.Json;
 import assize.NotAppliedException;
 import assize.Outcome;
 import assize.OutcomeUnknownException;
@@ -71,10 +73,12 @@ public final class Driver {
             return switch (call.path("call").asText()) {
                 case "connect" -> CompletableFuture.completedFuture(connect(call));
                 case "submit" -> submit(call);
-                case "submit_all" -> client(call).submitAllAsync(call.get("events").valueStream().map(Driver::submission).toList())
+                case "submit_all" -> client(call).submitAllAsync(Json.stream(call.get("events")).map(Driver::submission).toList())
                     .thenApply(endings -> object().set("endings", array(endings.stream().map(Driver::ending).toList())));
                 case "prepare" -> client(call).prepareAsync(submission(call)).thenApply(prepared -> with(object(), prepared));
-                case "get" -> client(call).getAsync(call.get("domain").asText(), call.get("entity").asText())
+                case "get" -> client(call)
+                    .withConsistency(Consistency.valueOf(call.path("consistency").asText("linearizable").toUpperCase(Locale.ROOT)))
+                    .getAsync(call.get("domain").asText(), call.get("entity").asText())
                     .thenApply(state -> object().set("state", state.orElse(null)));
                 case "list" -> list(call);
                 case "outcomes" -> CompletableFuture.supplyAsync(() -> outcomes(call), task -> new Thread(task).start());
@@ -90,7 +94,7 @@ public final class Driver {
     }
 
     private ObjectNode connect(JsonNode call) {
-        Client.Builder builder = Client.builder(call.get("urls").valueStream().map(JsonNode::asText).toList());
+        Client.Builder builder = Client.builder(Json.stream(call.get("urls")).map(JsonNode::asText).toList());
         if (call.hasNonNull("token")) {
             builder.token(call.get("token").asText());
         }
@@ -103,7 +107,8 @@ public final class Driver {
         if (call.hasNonNull("timeout_ms")) {
             builder.timeout(Duration.ofMillis(call.get("timeout_ms").asLong()));
         }
-        client = builder.connect();
+        call.path("headers").properties().forEach(header -> builder.header(header.getKey(), header.getValue().asText()));
+        client = builder.discover(call.path("discover").asBoolean(true)).connect();
         return object().put("ok", true);
     }
 
@@ -147,7 +152,8 @@ public final class Driver {
             while (seen.size() < call.get("limit").asInt()) {
                 Outcome outcome = iterator.next();
                 seen.addObject().put("cursor", outcome.cursor().toString()).put("position", outcome.cursor().position())
-                    .put("status", outcome.status()).put("key", outcome.key());
+                    .put("status", outcome.status()).put("key", outcome.key())
+                    .put("kind", outcome.kind().orElse(null)).put("timer", outcome.timer());
             }
         } catch (RequestException e) {
             result.setAll(failure(e));
@@ -184,7 +190,7 @@ public final class Driver {
         if (json.hasNonNull("prepared")) {
             return Prepared.fromJson(json.get("prepared").toString());
         }
-        Action action = json.has("all") ? new Transaction(json.get("all").valueStream().map(Driver::event).toList()) : event(json);
+        Action action = json.has("all") ? new Transaction(Json.stream(json.get("all")).map(Driver::event).toList()) : event(json);
         return json.hasNonNull("key") ? action.withKey(json.get("key").asText()) : action;
     }
 
@@ -198,13 +204,15 @@ public final class Driver {
 
     private static ObjectNode ending(Ending ending) {
         if (ending instanceof NotAppliedException refused) {
-            return object().put("ending", "not_applied").put("status", refused.status()).put("detail", refused.detail());
+            return object().put("ending", "not_applied").put("status", refused.status()).put("detail", refused.detail())
+                .put("unsent", refused.unsent());
         }
         if (ending instanceof OutcomeUnknownException unknown) {
             return with(object().put("ending", "unknown").put("detail", unknown.getMessage()), unknown.prepared());
         }
         Answer answer = ending.orThrow();
-        ObjectNode result = object().put("ending", "answer").put("applied", answer.applied()).putNull("reason").putNull("failed");
+        ObjectNode result = object().put("ending", "answer").put("applied", answer.applied()).putNull("reason").putNull("failed")
+            .put("key", answer.key());
         answer.reason().ifPresent(reason -> result.put("reason", reason));
         answer.failed().ifPresent(failed -> result.put("failed", failed));
         result.put("reason_name", answer.reasonName().orElse(null)).set("response", answer.response());

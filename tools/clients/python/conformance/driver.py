@@ -80,7 +80,7 @@ class Driver:
         asyncio.get_running_loop().call_soon(sys.stdout.buffer.flush)
 
     async def connect(self, call: Json) -> Json:
-        options = {name: call.get(name) for name in ("token", "ca_file", "identity_file")}
+        options = {name: call[name] for name in ("token", "ca_file", "identity_file", "discover", "headers") if name in call}
         if "--sync" in sys.argv:
             self.client = cast(assize.AsyncClient, Threaded(assize.Client(call["urls"], timeout=timeout_of(call) or 30, **options)))
         else:
@@ -106,7 +106,11 @@ class Driver:
         return {"prepared": decode(prepared.to_json())}
 
     async def get(self, call: Json) -> Json:
-        return {"state": await self.client.get(call["domain"], call["entity"], timeout=timeout_of(call))}
+        return {
+            "state": await self.client.get(
+                call["domain"], call["entity"], consistency=call.get("consistency", "linearizable"), timeout=timeout_of(call)
+            )
+        }
 
     async def list(self, call: Json) -> Json:
         entities = self.client.list(call["domain"], kind=call.get("kind"), of=call.get("of"), timeout=timeout_of(call))
@@ -119,7 +123,9 @@ class Driver:
             async with contextlib.aclosing(stream):
                 for _ in range(call["limit"]):
                     outcome = await anext(stream)
-                    result["outcomes"].append({name: getattr(outcome, name) for name in ("cursor", "position", "status", "key")})
+                    result["outcomes"].append(
+                        {name: getattr(outcome, name) for name in ("cursor", "position", "status", "key", "kind", "timer")}
+                    )
         except Exception as error:
             result |= failure(error)
         return result
@@ -176,10 +182,10 @@ async def settle(submitting: Awaitable[assize.Answer]) -> Json:
 
 def show(ending: assize.Ending) -> Json:
     if isinstance(ending, assize.NotApplied):
-        return {"ending": "not_applied", "status": ending.status, "detail": ending.detail}
+        return {"ending": "not_applied", "status": ending.status, "unsent": ending.unsent, "detail": ending.detail}
     if isinstance(ending, assize.OutcomeUnknown):
         return {"ending": "unknown", "prepared": decode(ending.prepared.to_json()), "detail": ending.detail}
-    members = ("applied", "reason", "reason_name", "response", "responses", "failed")
+    members = ("applied", "reason", "reason_name", "response", "responses", "failed", "key")
     return {"ending": "answer", **{name: getattr(ending, name) for name in members}}
 
 

@@ -34,8 +34,6 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         if self.path == "/v1/whoami":
             self.reply((200, {"keys_live_ms": 600_000}))
-        elif self.path == "/v1/cluster":
-            self.reply((403, {}))
         else:
             self.server.paths.append(self.path)
             self.reply(self.server.script.pop(0))

@@ -3,8 +3,8 @@ import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
+from http.client import HTTPConnection
 
-import aiohttp
 import pytest
 
 import assize
@@ -142,13 +142,13 @@ def test_a_prepared_event_never_goes_to_another_cluster(replica, client):
 
 
 def test_an_unexpected_error_of_the_http_library_loses_no_batch(replica, client, monkeypatch):
-    request, errors = aiohttp.ClientSession.request, [RuntimeError("unexpected")]
+    request, errors = HTTPConnection.request, [RuntimeError("unexpected")]
 
     def fail_once(session, method, *arguments, **options):
         if method == "POST" and errors:
             raise errors.pop()
         return request(session, method, *arguments, **options)
 
-    monkeypatch.setattr(aiohttp.ClientSession, "request", fail_once)
+    monkeypatch.setattr(HTTPConnection, "request", fail_once)
     assert client.submit("bank", {}).applied
     assert (errors, len(replica.arrays)) == ([], 1)

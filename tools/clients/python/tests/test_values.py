@@ -7,6 +7,7 @@ import time
 import pytest
 
 import assize
+from assize._async_network import AsyncNetwork
 from assize._clock import Clock, format_time, parse_time
 from assize._failover import Addresses, Broken, Retry
 
@@ -88,7 +89,7 @@ def test_either_clock_ends_a_quiet_minute(monkeypatch, name):
 def test_a_round_visits_each_member_and_only_silence_doubles_the_patience(silent, patience_s):
     addresses = Addresses(["a", "b"])
     addresses.learn(["b", "c"])
-    retry, visited = Retry(addresses), []
+    retry, visited = Retry(addresses, AsyncNetwork()), []
     for _ in range(3):
         visited.append(retry.choose())
         asyncio.run(retry.fail(Broken("failed", silent=silent)))

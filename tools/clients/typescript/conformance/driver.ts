@@ -1,6 +1,5 @@
 // Lets tests/clients/run drive the installed package: one call for each line of input, one line of output for each.
 
-import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import {
     AnotherCluster, Client, Closed, type DomainEvent, type Ending, NotApplied, OutcomesGone, OutcomeUnknown, Prepared, type PreparedJson,
@@ -18,6 +17,9 @@ interface Line extends Item {
     id: unknown;
     call: string;
     urls: string[];
+    discover?: boolean;
+    headers?: Record<string, string>;
+    consistency?: "local" | "verified";
     token?: string;
     ca_file?: string;
     identity_file?: string;
@@ -36,9 +38,8 @@ interface Line extends Item {
 
 let connected: Client | undefined;
 
-function connect({ urls, token, ca_file, identity_file, timeout_ms }: Line): object {
-    const read = (file?: string): Buffer | undefined => (file === undefined ? undefined : readFileSync(file));
-    connected = new Client(urls, { token, ca: read(ca_file), identity: read(identity_file), timeout: timeout_ms });
+function connect({ urls, token, ca_file, identity_file, timeout_ms, discover, headers }: Line): object {
+    connected = new Client(urls, { token, caFile: ca_file, identityFile: identity_file, timeout: timeout_ms, discover, headers });
     return { ok: true };
 }
 
@@ -55,9 +56,9 @@ async function run(line: Line): Promise<object> {
         case "submit_all":
             return { endings: (await client.submitAll(line.events.map(submissionOf), options)).map(showEnding) };
         case "prepare":
-            return { prepared: await client.prepare(eventOf(line), options) };
+            return { prepared: (await client.prepare(eventOf(line), options)).toJSON() };
         case "get":
-            return { state: (await client.get(line.domain, line.entity, options)) ?? null };
+            return { state: (await client.get(line.domain, line.entity, { ...options, consistency: line.consistency })) ?? null };
         case "list": {
             const entities = [];
             for await (const entity of client.list(line.domain, { ...options, kind: line.kind, of: line.of })) entities.push(entity);
@@ -80,8 +81,8 @@ async function run(line: Line): Promise<object> {
 async function outcomes(client: Client, { after, duplicates, limit, timeout_ms }: Line): Promise<object> {
     const outcomes: object[] = [];
     try {
-        for await (const { cursor, position, status, key } of client.outcomes({ after, duplicates, timeout: timeout_ms })) {
-            if (outcomes.push({ cursor, position, status, key }) >= limit) break;
+        for await (const { cursor, position, status, key, kind, timer } of client.outcomes({ after, duplicates, timeout: timeout_ms })) {
+            if (outcomes.push({ cursor, position, status, key, kind, timer }) >= limit) break;
         }
         return { outcomes };
     } catch (error) {
@@ -128,10 +129,10 @@ function endingOf(error: unknown): Ending {
 }
 
 function showEnding(ending: Ending): object {
-    if (ending instanceof NotApplied) return { ending: "not_applied", status: ending.status, detail: ending.detail };
-    if (ending instanceof OutcomeUnknown) return { ending: "unknown", prepared: ending.prepared, detail: ending.detail };
-    const { applied, reason = null, reasonName = null, response, responses = null, failed = null } = ending;
-    return { ending: "answer", applied, reason, reason_name: reasonName, response, responses, failed };
+    if (ending instanceof NotApplied) return { ending: "not_applied", status: ending.status, unsent: ending.unsent, detail: ending.detail };
+    if (ending instanceof OutcomeUnknown) return { ending: "unknown", prepared: ending.prepared.toJSON(), detail: ending.detail };
+    const { applied, reason = null, reasonName = null, response, responses = null, failed = null, key } = ending;
+    return { ending: "answer", applied, reason, reason_name: reasonName, response, responses, failed, key };
 }
 
 function showError(error: unknown): object {
@@ -148,7 +149,7 @@ function kindOf(error: unknown): string {
 
 /** Writes a `bigint` as a bare number, so that the suite can tell it from a text. */
 function show(result: object): string {
-    return stringify(result) ?? "";
+    return stringify(structuredClone(result)) ?? "";
 }
 
 async function answer(text: string): Promise<void> {

@@ -1,13 +1,14 @@
 import type { Clock, Stamp } from "./clock.js";
 import { isDenial } from "./cluster.js";
 import { AnotherCluster, Closed, type Ending, NotApplied, type NotAppliedStatus, OutcomeUnknown, Refused, TimedOut } from "./errors.js";
-import { revive } from "./json.js";
-import { type Draft, Prepared, type Reader } from "./prepared.js";
+import { printable, revive } from "./json.js";
+import { type Draft, NO_STAMP, Prepared, type Reader } from "./prepared.js";
 import type { Value } from "./types.js";
 
 /** What the server says of one event in an array. */
 export interface Reply {
     readonly status: string;
+    readonly key?: string;
     readonly detail?: string;
     readonly reason?: number;
     readonly reason_name?: string;
@@ -32,12 +33,15 @@ export class Call {
     #stamp: Stamp | undefined;
     /** The copies that may have left, without those that the server turned down. */
     #copies = 0;
+    /** An earlier run of the caller may have sent it. A verdict on the event itself ends that doubt. */
+    #hasOwnKey: boolean;
 
     constructor(event: Draft | Prepared, onEnd: (ending: Ending) => void) {
         this.#draft = event;
         this.#onEnd = onEnd;
         this.bytes = Buffer.byteLength(event.json) + TIMES_BYTES;
-        if (event instanceof Prepared) {
+        this.#hasOwnKey = !this.#draft.isNew;
+        if (event instanceof Prepared && event.cluster !== "") {
             this.#stamp = event;
             // Somebody may have sent it before.
             this.#copies = 1;
@@ -73,7 +77,7 @@ export class Call {
         switch (status) {
             case "applied":
             case "rejected":
-                this.#end({
+                this.#end(printable({
                     applied: status === "applied",
                     reason: reply.reason,
                     reasonName: reply.reason_name,
@@ -81,7 +85,8 @@ export class Call {
                     response: typed(Array.isArray(read) ? read[reply.failed ?? -1] : read, reply.response),
                     responses: reply.responses?.map((each, index) => typed(Array.isArray(read) ? read[index] : undefined, each)),
                     failed: reply.failed,
-                });
+                    key: reply.key,
+                }));
                 break;
             case "fault":
             case "expired":
@@ -92,6 +97,7 @@ export class Call {
             case "malformed":
             case "denied":
                 this.turnedDown();
+                this.#hasOwnKey &&= status === "denied";
                 this.giveUp(status, reply.detail ?? reply.reason_text ?? DETAILS[status]);
                 break;
             case "full":
@@ -113,8 +119,8 @@ export class Call {
     /** Ends the call without a word from the log. */
     giveUp(status: NotAppliedStatus, detail: string, options?: ErrorOptions): void {
         if (this.ending) return;
-        if (this.#stamp && this.#copies > 0) this.#end(new OutcomeUnknown(new Prepared(this.#draft, this.#stamp), detail, options));
-        else this.#end(new NotApplied(status, detail, options));
+        if (!this.#hasOwnKey && this.#copies === 0) this.#end(new NotApplied(status, detail, options));
+        else this.#end(new OutcomeUnknown(new Prepared(this.#draft, this.#stamp ?? NO_STAMP), detail, options));
     }
 
     #end(ending: Ending): void {
@@ -137,10 +143,10 @@ const DETAILS = {
 function typed(read: Reader, json: unknown): Value {
     const plain = revive(json);
     try {
-        return read ? (read(plain) as Value) : plain;
+        return printable(read ? (read(plain) as Value) : plain);
     } catch {
         // The domain is newer than the generated file. The caller must still hear that the event took effect.
-        return plain;
+        return printable(plain);
     }
 }
 

@@ -6,15 +6,17 @@ import { Cluster } from "./cluster.js";
 import { getEntity, listEntities } from "./entities.js";
 import { type Ending, NotApplied } from "./errors.js";
 import { type Limits, retry } from "./failover.js";
+import { checkMembers, printable } from "./json.js";
 import { followOutcomes } from "./outcomes.js";
 import { type Draft, draft, Prepared, type PreparedJson } from "./prepared.js";
 import { submitInOrder } from "./sequence.js";
 import type { Kind, Name, ResponseOf } from "./typed.js";
 import type {
-    Answer, CallOptions, ClientOptions, Entity, ListOptions, Outcome, OutcomesOptions, Submission, SubmitOptions, Value,
+    Answer, CallOptions, ClientOptions, Entity, GetOptions, ListOptions, Outcome, OutcomesOptions, Submission, SubmitOptions, Value,
 } from "./types.js";
 
 const TIMEOUT_MS = 30_000;
+const CLIENT_OPTIONS = ["token", "ca", "caFile", "identity", "identityFile", "timeout", "discover", "headers", "agent", "logger"];
 
 /** A client of one cluster. Share it: concurrent calls travel in one request. It connects at the first call. */
 export class Client implements Disposable {
@@ -24,6 +26,7 @@ export class Client implements Disposable {
 
     /** @param urls The addresses of one or more replicas, such as `https://db1:7600`. */
     constructor(urls: string | URL | Iterable<string | URL>, options: ClientOptions = {}) {
+        checkMembers("the options", options, CLIENT_OPTIONS);
         this.#timeoutMs = checkTimeout(options.timeout ?? TIMEOUT_MS);
         this.#cluster = new Cluster(typeof urls === "string" || urls instanceof URL ? [urls] : urls, options);
         this.#batcher = new Batcher(this.#cluster);
@@ -40,6 +43,7 @@ export class Client implements Disposable {
     submit(event: Submission | Prepared, options: SubmitOptions = {}): Promise<Answer> {
         // An `async` method would add a promise to each event.
         try {
+            checkMembers("the options", options, ["key", "signal", "timeout"]);
             const fixed = fix(event, options.key);
             if (fixed instanceof NotApplied) throw fixed;
             return this.#batcher.submit(fixed, checkTimeout(options.timeout ?? this.#timeoutMs), options.signal);
@@ -62,8 +66,8 @@ export class Client implements Disposable {
     async prepare(event: Submission, options: SubmitOptions = {}): Promise<Prepared> {
         const fixed = fix(event, options.key);
         if (fixed instanceof NotApplied) throw fixed;
-        if (fixed instanceof Prepared) return fixed;
-        const stampNow = await retry(this.#cluster, this.#limits(options), (attempt) => this.#cluster.calibrate(attempt));
+        if (fixed instanceof Prepared && fixed.cluster !== "") return fixed;
+        const stampNow = await retry(this.#cluster, this.#limits(options, "key"), (attempt) => this.#cluster.calibrate(attempt));
         return new Prepared(fixed, stampNow());
     }
 
@@ -73,21 +77,21 @@ export class Client implements Disposable {
     }
 
     /** Reads an entity's state, or `undefined` if it does not exist. The read sees every event that was answered. */
-    get<State>(name: Name<State>, options?: CallOptions): Promise<State | undefined>;
-    get(domain: string, entity: string, options?: CallOptions): Promise<Value | undefined>;
-    async get(what: string | Name<unknown>, second?: string | CallOptions, options: CallOptions = {}): Promise<unknown> {
-        if (typeof what === "string") return getEntity(this.#cluster, what, second as string, this.#limits(options));
-        const state = await this.get(what.domain, what.entity, second as CallOptions | undefined);
-        return state === undefined ? undefined : what.read(state);
+    get<State>(name: Name<State>, options?: GetOptions): Promise<State | undefined>;
+    get(domain: string, entity: string, options?: GetOptions): Promise<Value | undefined>;
+    async get(what: string | Name<unknown>, second?: string | GetOptions, options: GetOptions = {}): Promise<unknown> {
+        if (typeof what === "string") return getEntity(this.#cluster, what, second as string, this.#limits(options, "consistency"));
+        const state = await this.get(what.domain, what.entity, second as GetOptions | undefined);
+        return state === undefined ? undefined : printable(what.read(state));
     }
 
     /** Yields a domain's entities once each, in no order. The list is not a snapshot. */
     list<State>(kind: Kind<never, State>, options?: Omit<ListOptions, "kind">): AsyncGenerator<Entity<State>, void>;
     list(domain: string, options?: ListOptions): AsyncGenerator<Entity, void>;
     async *list(what: string | Kind<never, unknown>, options: ListOptions = {}): AsyncGenerator<Entity<unknown>, void> {
-        if (typeof what === "string") return yield* listEntities(this.#cluster, what, this.#limits(options));
+        if (typeof what === "string") return yield* listEntities(this.#cluster, what, this.#limits(options, "kind", "of"));
         for await (const { entity, state } of this.list(what.domain, { ...options, kind: what.kind })) {
-            yield { entity, state: what.read(state) };
+            yield { entity, state: printable(what.read(state)) };
         }
     }
 
@@ -99,7 +103,7 @@ export class Client implements Disposable {
      * @throws {TimedOut} No replica sent an outcome or a heartbeat within `timeout`.
      */
     outcomes(options: OutcomesOptions = {}): AsyncGenerator<Outcome, void> {
-        return followOutcomes(this.#cluster, this.#limits(options));
+        return followOutcomes(this.#cluster, this.#limits(options, "after", "duplicates"));
     }
 
     /** Ends all open calls at once, and closes the connections. An idle client does not keep the process alive. */
@@ -111,7 +115,8 @@ export class Client implements Disposable {
         this.close();
     }
 
-    #limits<Options extends CallOptions>(options: Options): Options & Limits {
+    #limits<Options extends CallOptions>(options: Options, ...others: (keyof Options & string)[]): Options & Limits {
+        checkMembers("the options", options, [...others, "signal", "timeout"]);
         return { ...options, timeout: checkTimeout(options.timeout ?? this.#timeoutMs) };
     }
 }

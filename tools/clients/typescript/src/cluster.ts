@@ -1,16 +1,16 @@
 import { STATUS_CODES } from "node:http";
 import { performance } from "node:perf_hooks";
+import { debuglog } from "node:util";
 import { Addresses } from "./addresses.js";
 import { Clock, parseTime, type Stamp } from "./clock.js";
 import { AnotherCluster, AssizeError, Closed, OutcomesGone, Refused } from "./errors.js";
 import { isObject } from "./json.js";
 import { type Attempt, type Request, type Response, textOf, Transport, Unusable } from "./transport.js";
-import type { ClientOptions } from "./types.js";
+import type { ClientOptions, Logger } from "./types.js";
 import { Gate } from "./waiting.js";
 
 const DIRECT_REQUESTS_MAX = 32;
 const MEMBERS_FRESH_MS = 5_000;
-const MEMBERS_DENIED_MS = 600_000;
 const MEMBERS_SILENCE_MS = 5_000;
 
 /** What all calls of a client share: the cluster's id, its clock, its addresses and the connections. */
@@ -21,6 +21,8 @@ export class Cluster {
     readonly gate = new Gate(DIRECT_REQUESTS_MAX);
     /** The last failure since the last success. It explains a timeout. */
     lastFailure: Error | undefined;
+    readonly logger: Logger;
+    readonly #discovers: boolean;
     readonly #transport: Transport;
     readonly #closing = new AbortController();
     #id: string | undefined;
@@ -29,10 +31,14 @@ export class Cluster {
     constructor(urls: Iterable<string | URL>, options: ClientOptions) {
         this.addresses = new Addresses(urls, options.token !== undefined);
         const { secure } = this.addresses;
-        if (!secure && (options.ca !== undefined || options.identity !== undefined)) {
+        const hasPem = (options.ca ?? options.caFile ?? options.identity ?? options.identityFile) !== undefined;
+        if (hasPem && options.agent) throw new TypeError("give the certificates to your agent");
+        if (hasPem && !secure) {
             throw new TypeError("an identity or an authority needs https:// addresses");
         }
-        this.#transport = new Transport(secure, options);
+        this.logger = options.logger ?? { warn: debuglog("assize"), debug: debuglog("assize") };
+        this.#discovers = options.discover ?? true;
+        this.#transport = new Transport(secure, options, this.logger);
     }
 
     /** The first cluster that serves the client is its cluster for good. */
@@ -81,10 +87,8 @@ export class Cluster {
     followMembers(origin: string): void {
         if (performance.now() < this.#membersDueMs) return;
         this.#membersDueMs = performance.now() + MEMBERS_FRESH_MS;
-        this.#learnMembers(origin).catch((error: unknown) => {
-            // The known addresses still serve. An identity without the right `watch` should not keep asking.
-            if (isDenial(error)) this.#membersDueMs = performance.now() + MEMBERS_DENIED_MS;
-        });
+        // The known addresses still serve.
+        this.#whoami({ origin, silenceMs: MEMBERS_SILENCE_MS, signal: this.closed }, true).catch(() => undefined);
     }
 
     close(): void {
@@ -92,19 +96,15 @@ export class Cluster {
         this.#transport.close();
     }
 
-    async #whoami(attempt: Attempt): Promise<string> {
-        const response = await this.open(attempt, { path: "/v1/whoami" });
-        const { keys_live_ms: keysLiveMs } = JSON.parse(await textOf(response)) as { keys_live_ms: number };
+    async #whoami(attempt: Attempt, background = false): Promise<string> {
+        this.#membersDueMs = performance.now() + MEMBERS_FRESH_MS;
+        const response = await this.open(attempt, { path: "/v1/whoami", background });
+        const told = JSON.parse(await textOf(response)) as { keys_live_ms: number; addresses?: string[] };
+        if (this.#discovers && told.addresses) this.addresses.learn(told.addresses);
         const time = parseTime(header(response, "assize-time") ?? "");
         if (time === undefined) throw new AssizeError(`${attempt.origin} does not know the leader's time`);
-        this.clock.calibrate(time, keysLiveMs);
+        this.clock.calibrate(time, told.keys_live_ms);
         return response.cluster;
-    }
-
-    async #learnMembers(origin: string): Promise<void> {
-        const attempt = { origin, silenceMs: MEMBERS_SILENCE_MS, signal: this.closed };
-        const { replicas } = (await this.json(attempt, { path: "/v1/cluster", background: true })) as { replicas: { http?: unknown }[] };
-        this.addresses.learn(replicas.map(({ http }) => http).filter((http) => typeof http === "string"));
     }
 }
 

@@ -1,11 +1,11 @@
 import type { Cluster } from "./cluster.js";
 import { Refused } from "./errors.js";
 import { type Limits, retry } from "./failover.js";
-import { revive } from "./json.js";
+import { printable, revive } from "./json.js";
 import type { Attempt } from "./transport.js";
-import type { Entity, ListOptions, Value } from "./types.js";
+import type { Entity, GetOptions, ListOptions, Value } from "./types.js";
 
-/** Behind a load balancer, each page may reach another replica. The list then fails instead of running for ever. */
+/** A list whose replicas keep restarting fails instead of running for ever. */
 const RESTARTS_MAX = 5;
 
 export interface EntityJson {
@@ -19,24 +19,25 @@ interface Page {
     readonly next: string | null;
 }
 
-export async function getEntity(cluster: Cluster, domain: string, entity: string, limits: Limits): Promise<Value | undefined> {
-    const path = `/v1/entities/${encodeURIComponent(domain)}/${encodeURIComponent(entity)}`;
+export async function getEntity(cluster: Cluster, domain: string, entity: string, limits: GetOptions & Limits): Promise<Value | undefined> {
+    const query = limits.consistency === undefined ? "" : `?consistency=${encodeURIComponent(limits.consistency)}`;
+    const path = `/v1/entities/${encodeURIComponent(domain)}/${encodeURIComponent(entity)}${query}`;
     try {
-        return revive(((await retry(cluster, limits, (attempt) => cluster.json(attempt, { path }))) as EntityJson).state);
+        return entityOf((await retry(cluster, limits, (attempt) => cluster.json(attempt, { path }))) as EntityJson).state;
     } catch (error) {
         if (error instanceof Refused && error.title === "No such entity") return undefined;
         throw error;
     }
 }
 
-/** Only the replica that gave a page knows the next one. Elsewhere the list restarts, and skips what it has had. */
+/** If a replica of release 0.2 refuses the place, the list restarts, and skips what it has had. */
 export async function* listEntities(cluster: Cluster, domain: string, options: ListOptions & Limits): AsyncGenerator<Entity, void> {
     const seen = new Set<string>();
     let last: Page | undefined;
     let restarts = 0;
 
     const nextPage = async (attempt: Attempt): Promise<Page> => {
-        const from = last?.origin === attempt.origin ? last.next : null;
+        const from = last?.next ?? null;
         const query = new URLSearchParams();
         if (options.kind !== undefined) query.set("kind", options.kind);
         if (options.of !== undefined) query.set("of", options.of);
@@ -64,5 +65,5 @@ export async function* listEntities(cluster: Cluster, domain: string, options: L
 }
 
 export function entityOf({ entity, state }: EntityJson): Entity {
-    return { entity, state: revive(state) };
+    return { entity, state: printable(revive(state)) };
 }

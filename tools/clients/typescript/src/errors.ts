@@ -20,6 +20,11 @@ export class NotApplied extends AssizeError {
     constructor(readonly status: NotAppliedStatus, readonly detail: string, options?: ErrorOptions) {
         super(`the event was not applied (${status}): ${detail}`, options);
     }
+
+    /** The call ended before the event left, so another try may succeed. */
+    get unsent(): boolean {
+        return ["timeout", "cancelled", "closed", "not_sent"].includes(this.status);
+    }
 }
 
 /** The event may have taken effect, or may still. Submit `prepared` to find out: it never applies twice. */

@@ -39,6 +39,7 @@ export class Failover {
         // An abandoned attempt moves on, too. Otherwise calls with a short timeout would never leave a frozen replica.
         addresses.leave(origin);
         if (signal.aborted) return;
+        this.#cluster.logger[this.#cluster.lastFailure ? "debug" : "warn"](`assize: a request to ${origin} failed: ${String(failure)}`);
         if (failure instanceof Error) this.#cluster.lastFailure = failure;
         if (unusable) this.#unusable.add(origin);
         // The learned addresses get their turn first.

@@ -3,14 +3,16 @@ import { type Cluster, refusal } from "./cluster.js";
 import { entityOf, type EntityJson } from "./entities.js";
 import { AnotherCluster, AssizeError } from "./errors.js";
 import { Failover, type Limits, Scope } from "./failover.js";
-import { revive } from "./json.js";
+import { printable, revive } from "./json.js";
 import { type Message, MessageParser } from "./sse.js";
 import type { Outcome, OutcomesOptions } from "./types.js";
 
 const HEARTBEAT_MS = 1_000;
 const HEADERS = { accept: "text/event-stream" };
 
-interface OutcomeJson extends Reply, Pick<Outcome, "position" | "time" | "key" | "domain" | "by" | "transaction" | "original"> {
+interface OutcomeJson extends Reply, Pick<Outcome, "position" | "time" | "kind" | "domain" | "by" | "transaction" | "original"> {
+    readonly key: string;
+    readonly timer?: boolean;
     readonly entity?: string | null;
     readonly changes?: EntityJson[] | null;
     readonly first_status?: string;
@@ -44,7 +46,7 @@ export async function* followOutcomes(cluster: Cluster, options: OutcomesOptions
                         failover.succeeded();
                         // The time that the caller takes is not the cluster's silence.
                         scope.stopTimer();
-                        if (json && (options.duplicates || json.status !== "duplicate")) yield outcomeOf(response.cluster, json);
+                        if (json && (options.duplicates || json.status !== "duplicate")) yield printable(outcomeOf(response.cluster, json));
                         scope.restartTimer();
                     }
                     cluster.followMembers(attempt.origin);
@@ -80,6 +82,8 @@ function outcomeOf(cluster: string, json: OutcomeJson): Outcome {
         key: json.key,
         status: json.status,
         domain: json.domain,
+        kind: json.kind,
+        timer: json.timer ?? false,
         by: json.by,
         reason: json.reason,
         reasonName: json.reason_name,

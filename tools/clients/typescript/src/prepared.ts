@@ -1,5 +1,5 @@
 import { parseTime, type Stamp } from "./clock.js";
-import { exact, isObject, parseExactly } from "./json.js";
+import { checkMembers, exact, isObject, parseExactly } from "./json.js";
 import { drawKey } from "./keys.js";
 import type { DomainEvent, Submission, Value } from "./types.js";
 
@@ -10,6 +10,9 @@ export type PreparedJson = Submission & {
     readonly since: string;
     readonly deadline: string;
 };
+
+/** Of an event with the caller's key that this client never sent. Only the key protects it. */
+export const NO_STAMP: Stamp = { cluster: "", since: "", deadline: "" };
 
 /** An event with a fixed key and deadline. It takes effect at most once, however often and late you submit it. */
 export class Prepared {
@@ -34,11 +37,13 @@ export class Prepared {
         const json: unknown = typeof stored === "string" ? parseExactly(stored) : stored;
         if (!isObject(json)) throw new TypeError("a prepared event must be a JSON object");
         const { cluster, key, since, deadline } = json;
+        const content = ("all" in json ? { key, all: json.all } : { key, domain: json.domain, event: json.event }) as Submission;
+        if (cluster === "" && since === "" && deadline === "" && typeof key === "string") return new Prepared(draft(content), NO_STAMP);
         if (typeof cluster !== "string" || !/^[0-9a-f]{32}$/.test(cluster) || typeof key !== "string") {
             throw new TypeError("a prepared event needs a key, and a cluster of 32 hexadecimal digits");
         }
         if (!isTime(since) || !isTime(deadline)) throw new TypeError("a prepared event needs since and deadline as RFC 3339 in UTC");
-        return new Prepared(draft(json as unknown as Submission), { cluster, since, deadline });
+        return new Prepared(draft(content), { cluster, since, deadline });
     }
 
     toJSON(): PreparedJson {
@@ -52,17 +57,24 @@ export interface Draft {
     readonly key: string;
     /** An object with `key`, and with `domain` and `event` or with `all`. */
     readonly json: string;
+    /** Whether the client drew the key, so that nobody has sent the event before. */
+    readonly isNew?: boolean;
     /** What reads the response, or each response of a transaction. */
     readonly read?: Reader | Reader[];
 }
 
 export type Reader = ((json: Value) => unknown) | undefined;
 
-export function draft(submission: Submission, key: string = submission.key ?? drawKey()): Draft {
+export function draft(submission: Submission, given: string | undefined = submission.key): Draft {
+    const isNew = given === undefined;
+    const key = isNew ? drawKey() : given;
+    checkMembers("an event", submission, "all" in submission ? ["all", "key"] : ["domain", "event", "key", "read"]);
     if (typeof key !== "string" || key === "") throw new TypeError("the key must be a text that is not empty");
     if (submission.key !== undefined && submission.key !== key) throw new TypeError("the event and the options name different keys");
-    if (!("all" in submission)) return { key, json: JSON.stringify(eventJson(submission, key)), read: readerOf(submission) };
-    return { key, json: JSON.stringify({ key, all: submission.all.map((each) => eventJson(each)) }), read: submission.all.map(readerOf) };
+    if (!("all" in submission)) return { key, isNew, json: JSON.stringify(eventJson(submission, key)), read: readerOf(submission) };
+    const { all } = submission;
+    for (const each of all) checkMembers("an event in a transaction", each, ["domain", "event", "read"]);
+    return { key, isNew, json: JSON.stringify({ key, all: all.map((each) => eventJson(each)) }), read: all.map(readerOf) };
 }
 
 function readerOf({ read }: DomainEvent & { read?: Reader }): Reader {

@@ -1,12 +1,12 @@
 // One HTTP exchange with one replica. `node:http` follows no redirect, and resolves the name for each connection.
 
-import { X509Certificate } from "node:crypto";
 import http from "node:http";
 import https from "node:https";
 import type { Socket } from "node:net";
-import { createSecureContext, TLSSocket } from "node:tls";
+import { TLSSocket } from "node:tls";
+import { newAgent } from "./agents.js";
 import { AssizeError } from "./errors.js";
-import type { ClientOptions } from "./types.js";
+import type { ClientOptions, Logger } from "./types.js";
 import { onAbort } from "./waiting.js";
 
 /** Where an attempt goes, and what ends it. */
@@ -38,17 +38,18 @@ export class Unusable extends AssizeError {}
 
 export class Transport {
     readonly #agent: http.Agent;
+    readonly #ownsAgent: boolean;
     readonly #request: typeof http.request;
     readonly #headers: Record<string, string> = {};
 
-    constructor(secure: boolean, { token, ca, identity }: ClientOptions) {
-        const pool = { keepAlive: true, noDelay: true };
-        if (secure) {
-            const own = pem(identity);
-            const secureContext = createSecureContext({ ca: pem(ca) ?? authoritiesIn(own), key: own, cert: own });
-            this.#agent = new https.Agent({ ...pool, secureContext, rejectUnauthorized: true });
-        } else {
-            this.#agent = new http.Agent(pool);
+    constructor(secure: boolean, options: ClientOptions, logger: Logger) {
+        const { agent, token, headers = {} } = options;
+        this.#ownsAgent = agent === undefined;
+        this.#agent = (agent as http.Agent | undefined) ?? newAgent(secure, options, logger);
+        for (const [name, value] of Object.entries(headers)) {
+            http.validateHeaderName(name);
+            http.validateHeaderValue(name, value);
+            this.#headers[name.toLowerCase()] = value;
         }
         this.#request = secure ? https.request : http.request;
         if (token !== undefined) {
@@ -76,7 +77,8 @@ export class Transport {
                 const write = (): void => {
                     if (!request.destroyed) request.end(body?.());
                 };
-                if (request.reusedSocket) write();
+                // The caller's agent may bring a socket that is connected already.
+                if (request.reusedSocket || (!this.#ownsAgent && !socket.connecting)) write();
                 else socket.once(socket instanceof TLSSocket ? "secureConnect" : "connect", write);
             });
             request.on("response", (response) => {
@@ -88,7 +90,7 @@ export class Transport {
     }
 
     close(): void {
-        this.#agent.destroy();
+        if (this.#ownsAgent) this.#agent.destroy();
     }
 }
 
@@ -118,15 +120,4 @@ function explain(origin: string, cause: NodeJS.ErrnoException, socket: Socket | 
         return new Unusable(`TLS with ${origin} failed (${cause.code ?? cause.message}); check the scheme and the certificates`, { cause });
     }
     return new AssizeError(`the connection to ${origin} failed (${cause.code ?? cause.message})`, { cause });
-}
-
-/** Without any, Node trusts its own list. */
-function authoritiesIn(identity: Buffer | undefined): string[] | undefined {
-    const certificates = identity?.toString().match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
-    const authorities = certificates.filter((certificate) => new X509Certificate(certificate).ca);
-    return authorities.length > 0 ? authorities : undefined;
-}
-
-function pem(content: string | Uint8Array | undefined): Buffer | undefined {
-    return content === undefined ? undefined : Buffer.from(content);
 }

@@ -30,5 +30,13 @@ export interface Kind<Id, State> {
 
 /** Generated files call this. An entity's name is `prefix` and its id. */
 export function kind<Id, State>(domain: string, kind: string, prefix: string, read: (json: Value) => State): Kind<Id, State> {
-    return Object.assign((id: Id): Name<State> => ({ domain, entity: prefix + String(id), read }), { domain, kind, read });
+    const name = (id: Id): Name<State> => {
+        const entity = prefix + String(id);
+        // The replica would read a bare SKU such as 85123A as a hexadecimal id, and call it absent.
+        if (["inventory", "telemetry"].includes(domain) && !entity.includes(":") && entity.length !== 32) {
+            throw new TypeError(`"${entity}" is not a whole name, such as sku:WAREHOUSE:SKU`);
+        }
+        return { domain, entity, read };
+    };
+    return Object.assign(name, { domain, kind, read });
 }

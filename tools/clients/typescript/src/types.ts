@@ -6,7 +6,7 @@
  */
 export type Value = null | boolean | number | bigint | string | Value[] | { [member: string]: Value };
 
-/** An event for a domain. Any object with these members will do, so a function can build typed events. */
+/** An event for a domain. Another member is an error. */
 export interface DomainEvent {
     readonly domain: string;
     /** The event as JSON. It may hold `bigint`. The client refuses a `number` above 2^53 - 1. */
@@ -35,6 +35,8 @@ export interface Answer<Response = Value> {
     readonly responses: Response[] | undefined;
     /** Of a rejected transaction: the event that ended it, from 0. */
     readonly failed: number | undefined;
+    /** The key as the outcomes show it, in hexadecimal. */
+    readonly key?: string | undefined;
 }
 
 export interface Entity<State = Value> {
@@ -55,6 +57,9 @@ export interface Outcome {
     readonly key: string;
     readonly status: string;
     readonly domain: string | number | undefined;
+    /** The kind of the event, such as `release`, and whether a timer sent it. */
+    readonly kind?: string | undefined;
+    readonly timer?: boolean;
     /** The identity that submitted the event. */
     readonly by: string | undefined;
     readonly reason: number | undefined;
@@ -78,6 +83,17 @@ export interface ClientOptions {
     readonly ca?: string | Uint8Array | undefined;
     /** The identity's key and certificate chain, as PEM. */
     readonly identity?: string | Uint8Array | undefined;
+    /** The paths of these two. Each connection uses the present files. */
+    readonly caFile?: string | undefined;
+    readonly identityFile?: string | undefined;
+    /** Whether to learn the addresses of the other replicas, as is the default. Switch it off behind a proxy. */
+    readonly discover?: boolean | undefined;
+    /** Further headers for each request. */
+    readonly headers?: Readonly<Record<string, string>> | undefined;
+    /** Your own `http.Agent`, which then also does TLS. */
+    readonly agent?: { destroy(): void } | undefined;
+    /** Hears of retries. Without one, `NODE_DEBUG=assize` prints them. */
+    readonly logger?: Logger | undefined;
     /** The default `timeout` of calls, in milliseconds: 30,000. */
     readonly timeout?: number | undefined;
 }
@@ -92,6 +108,17 @@ export interface CallOptions {
 export interface SubmitOptions extends CallOptions {
     /** The idempotency key. The client draws one by default. */
     readonly key?: string | undefined;
+}
+
+/** `console`, pino and winston fit. */
+export interface Logger {
+    warn(message: string): unknown;
+    debug(message: string): unknown;
+}
+
+export interface GetOptions extends CallOptions {
+    /** A `local` read may lag, and needs no leader. Several replicas compute a `verified` one. */
+    readonly consistency?: "linearizable" | "local" | "verified" | undefined;
 }
 
 export interface ListOptions extends CallOptions {

@@ -15,7 +15,7 @@ export function problem(response, status, title = "Problem") {
     response.writeHead(status).end(JSON.stringify({ status, title, detail: "scripted" }));
 }
 
-/** `script` gets each request but whoami and cluster. What it returns is the answer's JSON. */
+/** `script` gets each request but whoami. What it returns is the answer's JSON. */
 export async function replica(t, script, { cluster = CLUSTER, members = [], keysLiveMs = 600_000 } = {}) {
     const requests = [];
     const paths = [];
@@ -24,8 +24,7 @@ export async function replica(t, script, { cluster = CLUSTER, members = [], keys
         paths.push(url.pathname);
         response.setHeader("assize-cluster", cluster).setHeader("assize-time", TIME);
         if ((request.headers["assize-cluster"] ?? cluster) !== cluster) return problem(response, 409, "Another cluster");
-        if (url.pathname === "/v1/whoami") return response.end(JSON.stringify({ keys_live_ms: keysLiveMs }));
-        if (url.pathname === "/v1/cluster") return response.end(JSON.stringify({ replicas: members.map((http) => ({ http })) }));
+        if (url.pathname === "/v1/whoami") return response.end(JSON.stringify({ keys_live_ms: keysLiveMs, addresses: members }));
         const events = request.method === "POST" ? await json(request).catch(() => []) : undefined;
         const count = requests.push({ url, events });
         const answer = await script({ url, events, response, count });

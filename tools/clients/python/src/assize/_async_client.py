@@ -3,21 +3,37 @@
 import asyncio
 import builtins
 import contextlib
-from collections.abc import AsyncGenerator, Iterable
+from collections.abc import AsyncGenerator, Iterable, Mapping
 from typing import Any, Self, TypeVar, overload
 
 from . import _fork
+from ._async_network import AsyncNetwork
+from ._batcher import Batcher
 from ._call import Call, Ending
 from ._core import Core
-from ._entities import name_of, selection_of
+from ._entities import Consistency, name_of, selection_of
 from ._errors import ClientClosed
 from ._events import Prepared, Submission, TypedEvent, encode
 from ._results import Answer, Entity, Outcome
-from ._settings import FilePath, Settings
+from ._settings import Settings
 from ._stream import Stream
+from ._tls import FilePath
 from ._typed import Kind, Name
 
 T = TypeVar("T")
+
+
+class _Core(Core):
+    def __init__(self, settings: Settings, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__(settings, AsyncNetwork())
+        self.loop = loop
+        self.batcher = Batcher(loop, self.transport, self.sender)
+
+    async def close(self) -> None:
+        lanes = self.batcher.end_all()
+        await self.transport.network.close()
+        if lanes:
+            await asyncio.wait(lanes)
 
 
 class AsyncClient:
@@ -34,9 +50,11 @@ class AsyncClient:
         ca_file: FilePath | None = None,
         identity_file: FilePath | None = None,
         timeout: float = 30.0,
+        discover: bool = True,
+        headers: Mapping[str, str] | None = None,
     ) -> None:
-        self._settings = Settings.of(urls, token, ca_file, identity_file, timeout)
-        self._core: Core | None = None
+        self._settings = Settings.of(urls, token, ca_file, identity_file, timeout, discover, headers)
+        self._core: _Core | None = None
         self._closed = False
         _fork.watch(self)
 
@@ -74,12 +92,20 @@ class AsyncClient:
         return await self._start().prepare(encode(what, event, key), self._settings.seconds(timeout))
 
     @overload
-    async def get(self, domain: str, entity: str, /, *, timeout: float | None = None) -> Any: ...
+    async def get(self, domain: str, entity: str, /, *, consistency: Consistency = "linearizable", timeout: float | None = None) -> Any: ...
     @overload
-    async def get(self, name: Name[T], /, *, timeout: float | None = None) -> T | None: ...
-    async def get(self, what: str | Name[Any], entity: str | None = None, /, *, timeout: float | None = None) -> Any:
+    async def get(self, name: Name[T], /, *, consistency: Consistency = "linearizable", timeout: float | None = None) -> T | None: ...
+    async def get(
+        self,
+        what: str | Name[Any],
+        entity: str | None = None,
+        /,
+        *,
+        consistency: Consistency = "linearizable",
+        timeout: float | None = None,
+    ) -> Any:
         """Returns an entity's state, or `None` if it does not exist. See `Client.get`."""
-        return await self._start().entities.get(name_of(what, entity), self._settings.seconds(timeout))
+        return await self._start().entities.get(name_of(what, entity), consistency, self._settings.seconds(timeout))
 
     @overload
     def list(
@@ -98,6 +124,14 @@ class AsyncClient:
         stream = Stream(after, duplicates=duplicates, seconds=self._settings.seconds(timeout))
         return _flatten(stream.batches(self._start().transport))
 
+    async def cursor_now(self, *, timeout: float | None = None) -> str:
+        """Returns the cursor after all that is published. See `Client.cursor_now`."""
+        return await self._start().cursor_now(self._settings.seconds(timeout))
+
+    async def domains(self, *, timeout: float | None = None) -> builtins.list[str]:
+        """Returns the names of the cluster's domains."""
+        return await self._start().domains(self._settings.seconds(timeout))
+
     async def close(self) -> None:
         """Ends the open calls at once. An event that may have left ends as `OutcomeUnknown`."""
         self._closed = True
@@ -110,14 +144,14 @@ class AsyncClient:
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    def _start(self) -> Core:
+    def _start(self) -> _Core:
         if self._closed:
             raise ClientClosed
         core, loop = self._core, asyncio.get_running_loop()
         if core is None or core.loop is not loop:
             if core is not None and not core.loop.is_closed():
                 raise RuntimeError("this AsyncClient belongs to another event loop: make one for each loop, or use Client")
-            core = self._core = Core(self._settings, loop)
+            core = self._core = _Core(self._settings, loop)
         return core
 
     def _after_fork(self) -> object:

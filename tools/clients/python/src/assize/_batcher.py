@@ -5,12 +5,11 @@ import math
 from collections import deque
 
 from ._call import Call
-from ._errors import ClientClosed, Refused
-from ._failover import Broken, Retry, jitter
-from ._sender import RETRY_PAUSE_S, Sender
+from ._errors import ClientClosed
+from ._failover import Retry, jitter
+from ._sender import LANES_MAX, RETRY_PAUSE_S, Sender
 from ._transport import Transport
 
-_LANES_MAX = 2
 _SWEEP_GAP_S = 0.02
 
 
@@ -34,7 +33,7 @@ class Batcher:
             self._plan_sweep(due)
         self._open.add(call)
         self._queue.append(call)
-        if len(self._lanes) < _LANES_MAX:
+        if len(self._lanes) < LANES_MAX:
             self._start_lane()
 
     def end_all(self) -> set[asyncio.Task[None]]:
@@ -52,7 +51,7 @@ class Batcher:
         self._lanes.add(self._loop.create_task(self._run_lane()))
 
     async def _run_lane(self) -> None:
-        retry = Retry(self._transport.addresses)
+        retry = self._transport.retry()
         try:
             while self._has_work():
                 await self._send_next(retry)
@@ -68,19 +67,7 @@ class Batcher:
         return bool(self._queue)
 
     async def _send_next(self, retry: Retry) -> None:
-        calls: list[Call] = []
-        try:
-            try:
-                stamp = await self._transport.stamp(retry)
-                calls = [self._queue.popleft() for _ in range(self._sender.count_fitting(self._queue))]
-                await self._sender.send(calls, stamp, retry, ordered=False)
-            except Broken as broken:
-                await retry.fail(broken)
-                self._queue.extendleft(reversed(calls))
-                return
-        except Refused as refusal:
-            for call in calls or self._queue:
-                call.refuse(refusal)
+        calls = await self._sender.send_next(self._queue, retry)
         self._open.difference_update(calls)
         if undecided := [call for call in calls if not call.waiter.done()]:
             # They pause outside the lane, so that a full shard does not hold up the events of the others.
@@ -89,7 +76,7 @@ class Batcher:
 
     def _resume(self, calls: list[Call]) -> None:
         self._queue.extendleft(reversed(calls))
-        if self._has_work() and len(self._lanes) < _LANES_MAX:
+        if self._has_work() and len(self._lanes) < LANES_MAX:
             self._start_lane()
 
     def _plan_sweep(self, at: float) -> None:

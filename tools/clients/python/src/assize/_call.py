@@ -4,6 +4,7 @@ from typing import Any, Protocol, TypeAlias
 
 import msgspec
 
+from ._clock import NO_STAMP
 from ._errors import AnotherCluster, Denied, NotApplied, OutcomeUnknown, Refused
 from ._events import Draft, Prepared, Reader
 from ._results import Answer
@@ -25,24 +26,28 @@ class Call:
     Attributes:
         body: The JSON object with the key and the event.
         in_doubt: A copy may have left. While a request is under way, that counts too.
+        has_own_key: An earlier run of the caller may have sent it. A verdict on the event itself ends that doubt.
         due: When the caller stops waiting, by the event loop's clock.
     """
 
-    __slots__ = ("body", "due", "in_doubt", "read", "stamp", "waiter")
+    __slots__ = ("body", "due", "has_own_key", "in_doubt", "read", "stamp", "waiter")
 
     def __init__(self, draft: Draft, waiter: Waiter) -> None:
-        self.body, self.stamp, self.read = draft
+        self.body, self.stamp, self.read, self.has_own_key = draft
         self.waiter = waiter
         # Another process may have sent a prepared event already.
         self.in_doubt = self.stamp is not None
         self.due = 0.0
+
+    def may_have_applied(self) -> bool:
+        return self.in_doubt or self.has_own_key
 
     def end(self, ending: Ending) -> None:
         if not self.waiter.done():
             self.waiter.set_result(ending)
 
     def answer(self, answer: Answer) -> None:
-        self.in_doubt, read = False, self.read
+        self.in_doubt, self.has_own_key, read = False, False, self.read
         if isinstance(read, list):
             if answer.responses is not None:
                 answer = msgspec.structs.replace(answer, responses=list(map(_typed, read, answer.responses)))
@@ -51,9 +56,8 @@ class Call:
 
     def give_up(self, status: str, detail: str) -> None:
         """Ends the call without a word from the log, so any doubt stays."""
-        if self.in_doubt:
-            assert self.stamp is not None
-            self.end(OutcomeUnknown(Prepared(self.stamp, self.body), detail))
+        if self.may_have_applied():
+            self.end(OutcomeUnknown(Prepared(self.stamp or NO_STAMP, self.body), detail))
         else:
             self.end(NotApplied(status, detail))
 

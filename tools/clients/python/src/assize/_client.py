@@ -1,20 +1,23 @@
 """The blocking client."""
 
 import builtins
+import sys
 import threading
-import weakref
-from collections.abc import AsyncGenerator, Generator, Iterable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable, Mapping
 from typing import Any, Self, TypeVar, overload
 
 from . import _fork
-from ._background import Background
+from ._blocking_network import BlockingNetwork
 from ._call import Ending
-from ._entities import name_of, selection_of
+from ._combiner import Combiner
+from ._core import Core
+from ._entities import Consistency, name_of, selection_of
 from ._errors import ClientClosed
 from ._events import Prepared, Submission, TypedEvent, encode
 from ._results import Answer, Entity, Outcome
-from ._settings import FilePath, Settings
+from ._settings import Settings
 from ._stream import Stream
+from ._tls import FilePath
 from ._typed import Kind, Name
 
 T = TypeVar("T")
@@ -30,8 +33,10 @@ class Client:
         token: A bearer token.
         ca_file: The PEM file of the authority that signed the replicas' certificates. The default is the
             authority in `identity_file`, or else the system's.
-        identity_file: A PEM file with the caller's key and certificate chain.
+        identity_file: A PEM file with the caller's key and certificate chain. Each connection uses the present files.
         timeout: The seconds after which a call ends, unless it has its own `timeout`. `math.inf` sets no limit.
+        discover: Whether to learn the addresses of the other replicas. Switch it off behind a proxy.
+        headers: Further headers for each request.
     """
 
     def __init__(
@@ -42,10 +47,12 @@ class Client:
         ca_file: FilePath | None = None,
         identity_file: FilePath | None = None,
         timeout: float = 30.0,
+        discover: bool = True,
+        headers: Mapping[str, str] | None = None,
     ) -> None:
-        self._settings = Settings.of(urls, token, ca_file, identity_file, timeout)
-        self._lock = threading.Lock()
-        self._background: Background | None = None
+        self._settings = Settings.of(urls, token, ca_file, identity_file, timeout, discover, headers)
+        self._lock = threading.RLock()
+        self._combiner: Combiner | None = None
         self._closed = False
         _fork.watch(self)
 
@@ -66,7 +73,8 @@ class Client:
             ClientClosed: The client was closed before this call.
         """
         draft = encode(what, event, key)
-        ending = self._start().submit(draft, self._settings.seconds(timeout))
+        combiner = self._start()
+        ending = combiner.network.run(combiner.submit(draft, self._settings.seconds(timeout)))
         if isinstance(ending, Answer):
             return ending
         raise ending
@@ -76,11 +84,11 @@ class Client:
 
         Returns one ending for each: an `Answer`, a `NotApplied` or an `OutcomeUnknown`. It raises neither of them.
         After an unknown outcome it sends no further request, and the unsent events end with the status `not_sent`.
-        The timeout begins anew whenever an event ends.
+        The timeout begins anew whenever an event ends. An interrupt, such as `KeyboardInterrupt`, gets the list as
+        its attribute `endings`.
         """
         encoded, seconds = [encode(event, None, None) for event in events], self._settings.seconds(timeout)
-        background = self._start()
-        return background.run(lambda: background.core.submit_all(encoded, seconds))
+        return self._run(lambda core: core.submit_all(encoded, seconds))
 
     @overload
     def prepare(self, domain: str, event: object, /, *, key: str | None = None, timeout: float | None = None) -> Prepared: ...
@@ -92,17 +100,27 @@ class Client:
         The deadline lies half a TTL ahead, and at most an hour.
         """
         draft, seconds = encode(what, event, key), self._settings.seconds(timeout)
-        background = self._start()
-        return background.run(lambda: background.core.prepare(draft, seconds))
+        return self._run(lambda core: core.prepare(draft, seconds))
 
     @overload
-    def get(self, domain: str, entity: str, /, *, timeout: float | None = None) -> Any: ...
+    def get(self, domain: str, entity: str, /, *, consistency: Consistency = "linearizable", timeout: float | None = None) -> Any: ...
     @overload
-    def get(self, name: Name[T], /, *, timeout: float | None = None) -> T | None: ...
-    def get(self, what: str | Name[Any], entity: str | None = None, /, *, timeout: float | None = None) -> Any:
-        """Returns an entity's state, or `None` if it does not exist. The read sees each event that was answered."""
-        background, seconds = self._start(), self._settings.seconds(timeout)
-        return background.run(lambda: background.core.entities.get(name_of(what, entity), seconds))
+    def get(self, name: Name[T], /, *, consistency: Consistency = "linearizable", timeout: float | None = None) -> T | None: ...
+    def get(
+        self,
+        what: str | Name[Any],
+        entity: str | None = None,
+        /,
+        *,
+        consistency: Consistency = "linearizable",
+        timeout: float | None = None,
+    ) -> Any:
+        """Returns an entity's state, or `None` if it does not exist. The read sees each event that was answered.
+
+        A `"local"` read may lag, and needs no leader. Several replicas compute a `"verified"` one.
+        """
+        seconds = self._settings.seconds(timeout)
+        return self._run(lambda core: core.entities.get(name_of(what, entity), consistency, seconds))
 
     @overload
     def list(
@@ -120,8 +138,8 @@ class Client:
             of: Only entities that belong to this one.
             timeout: The seconds for each page.
         """
-        background = self._start()
-        return self._iterate(background, background.core.entities.pages(*selection_of(what, kind), of, self._settings.seconds(timeout)))
+        combiner = self._start()
+        return _iterate(combiner.network, combiner.core.entities.pages(*selection_of(what, kind), of, self._settings.seconds(timeout)))
 
     def outcomes(self, *, after: str, duplicates: bool = False, timeout: float | None = None) -> Generator[Outcome, None, None]:
         """Yields the outcomes in their order, without a gap or a repeat, and waits for new ones.
@@ -136,15 +154,23 @@ class Client:
             AnotherCluster: The cursor is of another cluster.
         """
         stream = Stream(after, duplicates=duplicates, seconds=self._settings.seconds(timeout))
-        background = self._start()
-        return self._iterate(background, stream.batches(background.core.transport))
+        combiner = self._start()
+        return _iterate(combiner.network, stream.batches(combiner.core.transport))
+
+    def cursor_now(self, *, timeout: float | None = None) -> str:
+        """Returns the cursor after all that is published. Take it before you copy with `list`, and follow from it."""
+        return self._run(lambda core: core.cursor_now(self._settings.seconds(timeout)))
+
+    def domains(self, *, timeout: float | None = None) -> builtins.list[str]:
+        """Returns the names of the cluster's domains."""
+        return self._run(lambda core: core.domains(self._settings.seconds(timeout)))
 
     def close(self) -> None:
         """Ends the open calls at once. An event that may have left ends as `OutcomeUnknown`."""
         with self._lock:
             self._closed = True
-        if self._background is not None:
-            self._background.stop(wait=True)
+        if self._combiner is not None:
+            self._combiner.network.run(self._combiner.network.close())
 
     def __enter__(self) -> Self:
         return self
@@ -152,23 +178,34 @@ class Client:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _iterate(self, background: Background, batches: AsyncGenerator[builtins.list[T], None]) -> Generator[T, None, None]:
-        # This frame refers to the client, so the garbage collector cannot stop the thread under the iterator.
-        yield from background.iterate(batches)
-
-    def _start(self) -> Background:
-        if self._background is not None:
-            return self._background
+    def _start(self) -> Combiner:
         with self._lock:
             if self._closed:
                 raise ClientClosed
-            if self._background is None:
-                self._background = Background(self._settings)
-                weakref.finalize(self, self._background.stop, wait=False)
-            return self._background
+            if self._combiner is None:
+                network = BlockingNetwork()
+                self._combiner = Combiner(network, Core(self._settings, network))
+            return self._combiner
+
+    def _run(self, work: Callable[[Core], Awaitable[T]]) -> T:
+        combiner = self._start()
+        return combiner.network.run(work(combiner.core))
 
     def _after_fork(self) -> object:
-        inherited, self._background, self._lock = self._background, None, threading.Lock()
+        inherited, self._combiner, self._lock = self._combiner, None, threading.RLock()
         if inherited is not None:
-            inherited.disown()
+            inherited.network.disown()
         return inherited
+
+
+def _iterate(network: BlockingNetwork, batches: AsyncGenerator[list[T], None]) -> Generator[T, None, None]:
+    async def next_batch() -> list[T] | None:
+        return await anext(batches, None)
+
+    try:
+        while (batch := network.run(next_batch())) is not None:
+            yield from batch
+    finally:
+        # At exit a daemon thread may hold the lock for ever.
+        if not sys.is_finalizing():
+            network.run(batches.aclose())

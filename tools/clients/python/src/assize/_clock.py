@@ -28,6 +28,10 @@ class Stamp:
         return cls(cluster, since, deadline, parse_time(deadline), f'{{"since":"{since}","deadline":"{deadline}",'.encode())
 
 
+NO_STAMP = Stamp("", "", "", 0, b'{"since":"","deadline":"",')
+"""Of an event with the caller's key that this client never sent."""
+
+
 class Clock:
     """The last `Assize-Time`, aged by the monotonic clock."""
 

@@ -1,34 +1,32 @@
-"""All that a client holds on one event loop, in one process."""
+"""What both clients hold in one process."""
 
-import asyncio
-
-from ._batcher import Batcher
 from ._call import Ending
 from ._entities import Entities
 from ._events import Draft, Prepared
+from ._network import Network
 from ._ordered import submit_in_order
 from ._sender import Sender
 from ._settings import Settings
+from ._stream import Stream
 from ._transport import Transport
 
 
 class Core:
-    def __init__(self, settings: Settings, loop: asyncio.AbstractEventLoop) -> None:
-        self.loop = loop
-        self.transport = Transport(settings)
+    def __init__(self, settings: Settings, network: Network) -> None:
+        self.transport = Transport(settings, network)
         self.entities = Entities(self.transport)
-        self._sender = Sender(self.transport)
-        self.batcher = Batcher(loop, self.transport, self._sender)
+        self.sender = Sender(self.transport)
 
     async def prepare(self, draft: Draft, seconds: float) -> Prepared:
-        body, stamp, _ = draft
+        body, stamp, _, _ = draft
         return Prepared(stamp or await self.transport.persist(self.transport.stamp, seconds), body)
 
     async def submit_all(self, events: list[Draft], seconds: float) -> list[Ending]:
-        return await submit_in_order(self.transport, self._sender, events, seconds)
+        return await submit_in_order(self.transport, self.sender, events, seconds)
 
-    async def close(self) -> None:
-        lanes = self.batcher.end_all()
-        await self.transport.close()
-        if lanes:
-            await asyncio.wait(lanes)
+    async def cursor_now(self, seconds: float) -> str:
+        stream = Stream("now", duplicates=False, seconds=seconds)
+        return await self.transport.persist(lambda retry: stream.first_cursor(self.transport, retry), seconds)
+
+    async def domains(self, seconds: float) -> list[str]:
+        return (await self.transport.persist(self.transport.ask_whoami, seconds)).domain_names

@@ -1,10 +1,9 @@
 """`get` and `list`."""
 
-import asyncio
 import time
 from collections.abc import AsyncGenerator
 from functools import partial
-from typing import Any
+from typing import Any, Literal, TypeAlias
 from urllib.parse import quote, urlencode
 
 import msgspec
@@ -15,6 +14,8 @@ from ._failover import Retry
 from ._results import Entity
 from ._transport import Decoder, Transport
 from ._typed import Kind, Name
+
+Consistency: TypeAlias = Literal["linearizable", "local", "verified"]
 
 # Each read takes a connection, and a replica has a limited number for all its callers.
 _READS_MAX = 32
@@ -43,10 +44,12 @@ def selection_of(what: str | Kind[Any, Any], kind: str | None) -> tuple[str, str
 class Entities:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._turns = asyncio.Semaphore(_READS_MAX)
+        self._turns = transport.network.semaphore(_READS_MAX)
 
-    async def get(self, name: Name[Any], seconds: float) -> Any:
+    async def get(self, name: Name[Any], consistency: Consistency, seconds: float) -> Any:
         path = f"/v1/entities/{quote(name.domain, safe='')}/{quote(name.entity, safe='')}"
+        if consistency != "linearizable":
+            path += f"?consistency={quote(consistency)}"
 
         async def attempt(retry: Retry) -> Any:
             async with self._turns:
@@ -62,36 +65,36 @@ class Entities:
     async def pages(
         self, domain: str, kind: str | None, read: Reader, of: str | None, seconds: float
     ) -> AsyncGenerator[list[Entity], None]:
-        """A page's `next` holds at one replica only. After a failover the walk begins again, and skips what it gave."""
+        """If a replica of release 0.2 refuses the place, the walk begins again, and skips what it gave."""
         path, seen = f"/v1/entities/{quote(domain, safe='')}", set[str]()
         query = {name: value for name, value in (("kind", kind), ("of", of)) if value is not None}
-        place: tuple[str, str] | None = None
+        place: str | None = None
         depth, deepest, due = 0, 0, time.monotonic() + seconds
         while True:
             # Only a page beyond the deepest one is progress, or walks that keep beginning again would never end.
             if time.monotonic() >= due:
-                raise TimedOut("the list had to begin again too often; give the replicas' own addresses, not a load balancer's")
-            page, address, resumed = await self._transport.persist(partial(self._page, path, query, place), due - time.monotonic())
+                raise TimedOut("the list had to begin again too often")
+            page, resumed = await self._transport.persist(partial(self._page, path, query, place), due - time.monotonic())
             depth = depth + 1 if resumed else 1
             if fresh := [entity for entity in page.entities if entity.name not in seen]:
                 seen.update(entity.name for entity in fresh)
-                yield fresh if read is None else [Entity(name=entity.name, state=read(entity.state)) for entity in fresh]
+                yield fresh if read is None else [msgspec.structs.replace(entity, state=read(entity.state)) for entity in fresh]
             if page.next is None:
                 return
-            place = (address, page.next)
+            place = page.next
             if fresh or depth > deepest:
                 deepest, due = max(deepest, depth), time.monotonic() + seconds
 
-    async def _page(self, path: str, query: dict[str, str], place: tuple[str, str] | None, retry: Retry) -> tuple[_Page, str, bool]:
+    async def _page(self, path: str, query: dict[str, str], place: str | None, retry: Retry) -> tuple[_Page, bool]:
         async def fetch(parameters: dict[str, str]) -> _Page:
             return _read_page(await self._transport.request(retry, f"{path}?{urlencode(parameters, quote_via=quote)}"))
 
         async with self._turns:
-            if place is not None and place[0] == self._transport.addresses.current:
+            if place is not None:
                 try:
-                    return await fetch({**query, "from": place[1]}), retry.address, True
+                    return await fetch({**query, "from": place}), True
                 except Refused as refusal:
                     # The replica has restarted since it gave that place.
                     if refusal.http_status != 400:
                         raise
-            return await fetch(query), retry.address, False
+            return await fetch(query), False

@@ -21,6 +21,11 @@ class NotApplied(AssizeError):
         self.status = status
         self.detail = detail
 
+    @property
+    def unsent(self) -> bool:
+        """The call ended before the event left, so another try may succeed."""
+        return self.status == "not_sent"
+
     def __str__(self) -> str:
         return f"the event was not applied ({self.status}): {self.detail}"
 

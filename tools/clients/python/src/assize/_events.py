@@ -10,7 +10,7 @@ from typing import Any, Generic, Protocol, Self, TypeAlias
 
 import msgspec
 
-from ._clock import Stamp
+from ._clock import NO_STAMP, Stamp
 from ._typed import Response
 
 CLUSTER_ID = re.compile(r"[0-9a-f]{32}")
@@ -56,7 +56,8 @@ class Transaction:
 class Prepared:
     """An event or transaction with a fixed key and deadline. It never applies twice, however often you submit it.
 
-    Get one from `prepare`, from `OutcomeUnknown` or from `Prepared.from_json`.
+    Get one from `prepare`, from `OutcomeUnknown` or from `Prepared.from_json`. If the client never sent an event
+    with your key, its cluster and times are empty, and only the key protects it.
     """
 
     _stamp: Stamp
@@ -92,9 +93,14 @@ class Prepared:
         except msgspec.DecodeError as error:
             raise ValueError(f"this is not a prepared event: {error}") from None
         members = (bool(body.domain), bool(body.event), bool(body.all))
-        if not body.key or not CLUSTER_ID.fullmatch(head.cluster) or members not in ((True, True, False), (False, False, True)):
+        is_bare = head == _Head("", "", "")
+        if (
+            not body.key
+            or not (is_bare or CLUSTER_ID.fullmatch(head.cluster))
+            or members not in ((True, True, False), (False, False, True))
+        ):
             raise ValueError("a prepared event needs a cluster, a key, and either `domain` and `event`, or `all`")
-        return cls(Stamp.of(head.cluster, head.since, head.deadline), _encode(body))
+        return cls(NO_STAMP if is_bare else Stamp.of(head.cluster, head.since, head.deadline), _encode(body))
 
     def __repr__(self) -> str:
         return f"Prepared(key={self.key!r}, deadline={self.deadline!r})"
@@ -102,8 +108,8 @@ class Prepared:
 
 Submission: TypeAlias = TypedEvent | Transaction | Prepared
 Reader: TypeAlias = Callable[[Any], Any] | None
-Draft: TypeAlias = tuple[bytes, Stamp | None, Reader | list[Reader]]
-"""The JSON with the key, the stamp of a prepared event, and what reads each response."""
+Draft: TypeAlias = tuple[bytes, Stamp | None, Reader | list[Reader], bool]
+"""The JSON with the key, a prepared event's stamp, what reads each response, and whether the key is the caller's."""
 
 
 class _Head(msgspec.Struct):
@@ -134,14 +140,15 @@ def encode(what: str | Submission, body: object, key: str | None) -> Draft:
     elif isinstance(what, Prepared):
         if key is not None and key != what.key:
             raise ValueError("a prepared event keeps its key")
-        return what._body, what._stamp, None
+        return what._body, what._stamp if what.cluster else None, None, True
     elif isinstance(what, Transaction):
         events = [_event(each) for each in what.events]
         members, read = {"key": _one_key(key, what.key), "all": [_member(each) for each in events]}, [each.read for each in events]
     else:
         event = _event(what)
         members, read = {"key": _one_key(key, event.key), "domain": event.domain, "event": event.body}, event.read
-    if members["key"] is None:
+    has_own_key = members["key"] is not None
+    if not has_own_key:
         # A generator inside the process would repeat its keys in a forked child or a cloned machine.
         members["key"] = os.urandom(16).hex()
     elif not isinstance(members["key"], str):
@@ -151,8 +158,8 @@ def encode(what: str | Submission, body: object, key: str | None) -> Draft:
     encoded = _encode(members)
     # The encoder writes a NaN or an infinity as null, which a domain may accept as "not set".
     if b"null" in encoded:
-        _require_finite(members)
-    return encoded, None, read
+        _require_finite(msgspec.to_builtins(members, builtin_types=[Decimal], enc_hook=lambda _: None))
+    return encoded, None, read, has_own_key
 
 
 def _one_key(given: str | None, own: str | None) -> str | None:

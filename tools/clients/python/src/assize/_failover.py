@@ -1,10 +1,14 @@
 """Which replica the client asks, how long it waits, and when it takes the next one."""
 
-import asyncio
+import logging
 import random
 from collections.abc import Iterable
 
 from ._errors import Refused
+from ._network import Network
+
+log = logging.getLogger("assize")
+log.addHandler(logging.NullHandler())
 
 _PATIENCE_S = 2.0
 _PATIENCE_S_MAX = 64.0
@@ -55,7 +59,8 @@ class Addresses:
 class Retry:
     """The tries of one operation. Each has its own patience, so that quick calls do not starve a slow one."""
 
-    def __init__(self, addresses: Addresses) -> None:
+    def __init__(self, addresses: Addresses, network: Network) -> None:
+        self._network = network
         self._addresses = addresses
         self.address = addresses.current
         self.succeed()
@@ -74,6 +79,7 @@ class Retry:
     async def fail(self, broken: Broken) -> None:
         """Moves to the next address, and pauses. Raises after a round in which each given address refused."""
         addresses = self._addresses
+        log.log(logging.DEBUG if addresses.last_failure else logging.WARNING, "a request to %s failed: %s", self.address, broken)
         addresses.last_failure = f"{self.address}: {broken}"
         addresses.leave(self.address)
         if broken.refusal is not None:
@@ -88,7 +94,7 @@ class Retry:
             if self._met_silence:
                 self.patience_s, self._met_silence = min(2 * self.patience_s, _PATIENCE_S_MAX), False
             self._pause_s = min(2 * self._pause_s, _PAUSE_S_MAX)
-        await asyncio.sleep(jitter(self._pause_s))
+        await self._network.sleep(jitter(self._pause_s))
 
 
 def jitter(seconds: float) -> float:

@@ -1,4 +1,4 @@
-"""Keeps a forked child away from its parent's sockets, queue and thread."""
+"""Keeps a forked child away from its parent's sockets and queue."""
 
 import os
 import socket
@@ -22,7 +22,10 @@ def watch(client: Inheritable) -> None:
 
 
 def open_socket(address: tuple[Any, ...]) -> socket.socket:
-    opened = socket.socket(*address[:3])
+    return watch_socket(socket.socket(*address[:3]))
+
+
+def watch_socket(opened: socket.socket) -> socket.socket:
     _sockets.add(opened)
     return opened
 

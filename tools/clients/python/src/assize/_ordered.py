@@ -1,7 +1,5 @@
 """`submit_all`: events that keep their order, in requests of their own, one after the other."""
 
-import asyncio
-
 from ._call import Call, Ending
 from ._errors import ClientClosed, OutcomeUnknown, Refused, TimedOut
 from ._events import Draft
@@ -29,8 +27,14 @@ class _Place:
 async def submit_in_order(transport: Transport, sender: Sender, events: list[Draft], seconds: float) -> list[Ending]:
     places = [_Place() for _ in events]
     calls = [Call(draft, place) for draft, place in zip(events, places, strict=True)]
-    retry = Retry(transport.addresses)
+    retry = transport.retry()
     start, end, cause = 0, 0, "the outcome of an earlier event is unknown"
+
+    def endings(cause: str) -> list[Ending]:
+        for call in calls[start:]:
+            call.give_up("not_sent", cause)
+        return [place.ending for place in places if place.ending is not None]
+
     try:
         while start < len(calls):
             end = start + sender.count_fitting(calls[start : start + _EVENTS_MAX])
@@ -46,9 +50,11 @@ async def submit_in_order(transport: Transport, sender: Sender, events: list[Dra
         cause = "the cluster refused an earlier request"
         for call in calls[start:end]:
             call.refuse(refusal)
-    for call in calls[start:]:
-        call.give_up("not_sent", cause)
-    return [place.ending for place in places if place.ending is not None]
+    except BaseException as interrupt:
+        vars(interrupt)["endings"] = endings("the caller was interrupted")
+        interrupt.add_note("submit_all has left an ending for each event in the attribute `endings` of this exception")
+        raise
+    return endings(cause)
 
 
 async def _advance(transport: Transport, sender: Sender, calls: list[Call], retry: Retry) -> None:
@@ -61,6 +67,6 @@ async def _advance(transport: Transport, sender: Sender, calls: list[Call], retr
             await retry.fail(broken)
         else:
             if not any(call.waiter.done() for call in calls):
-                await asyncio.sleep(jitter(RETRY_PAUSE_S))
+                await transport.network.sleep(jitter(RETRY_PAUSE_S))
         if any(call.waiter.done() for call in calls):
             return

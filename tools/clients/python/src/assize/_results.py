@@ -41,11 +41,17 @@ class Answer(msgspec.Struct, Generic[Response], frozen=True, kw_only=True, repr_
         return self.status == "applied"
 
 
-class Entity(msgspec.Struct, Generic[State], frozen=True, kw_only=True):
-    """An entity's name, such as `account:alice`, and its state."""
+class Entity(msgspec.Struct, Generic[State], frozen=True, kw_only=True, repr_omit_defaults=True):
+    """An entity's name, such as `account:alice`, and its state. `state_bytes` has a state without JSON, in base64."""
 
     name: str = msgspec.field(name="entity")
     state: State = None  # type: ignore[assignment]
+    state_bytes: str | None = None
+
+    def __post_init__(self) -> None:
+        # Two entities with the same name and state are equal, however they were made.
+        if self.state is not None:
+            msgspec.structs.force_setattr(self, "state_bytes", None)
 
 
 class Change(msgspec.Struct, frozen=True, kw_only=True):
@@ -75,6 +81,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True, repr_omit_defaults=True
         cursor: Pass this as `after` to resume. Store it in one commit with the changes that the outcome causes.
         time: The stream time, as RFC 3339. `time_ns` gives it in nanoseconds since the Unix epoch.
         key: The event's key, in hexadecimal.
+        kind: The kind of the event, such as `release`. `timer` says whether a timer sent it.
         by: The identity that submitted the event.
         changes: The changed entities, if the replicas have `[outcomes] changes = true`.
         first_status: Of a duplicate: how the first submission ended. `original` is its position.
@@ -87,6 +94,8 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True, repr_omit_defaults=True
     time: str = ""
     time_ns: int = 0
     domain: str | None = None
+    kind: str | None = None
+    timer: bool = False
     by: str | None = None
     reason: int | None = None
     reason_name: str | None = None

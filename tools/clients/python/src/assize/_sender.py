@@ -1,5 +1,6 @@
 """Sends an array of calls once, and ends those that the answer decides."""
 
+from collections import deque
 from collections.abc import Iterable
 
 import msgspec
@@ -11,6 +12,7 @@ from ._failover import Broken, Retry
 from ._results import Answer
 from ._transport import Decoder, Transport
 
+LANES_MAX = 2
 RETRY_PAUSE_S = 0.1
 
 _EVENTS_MAX = 1000
@@ -55,6 +57,27 @@ class Sender:
             count += 1
         return count
 
+    async def send_next(self, queue: deque[Call], retry: Retry) -> list[Call]:
+        """Sends the front of the queue once, and returns the calls that have left it. Open ones need a pause."""
+        calls: list[Call] = []
+        try:
+            try:
+                stamp = await self._transport.stamp(retry)
+                calls = [queue.popleft() for _ in range(self.count_fitting(queue))]
+                await self.send(calls, stamp, retry, ordered=False)
+            except Broken as broken:
+                await retry.fail(broken)
+                queue.extendleft(reversed(calls))
+                return []
+        except Refused as refusal:
+            for call in calls or queue:
+                call.refuse(refusal)
+        except BaseException:
+            # The thread that sends was interrupted or is out of time. The other callers still wait.
+            queue.extendleft(reversed(calls))
+            raise
+        return calls
+
     async def send(self, calls: list[Call], stamp: Stamp, retry: Retry, *, ordered: bool) -> None:
         """Leaves the calls open that need another try. Raises `Broken` if the replica failed.
 
@@ -91,7 +114,7 @@ class Sender:
                 self._bytes_max = min(self._bytes_max, (len(body) + 2) // 2)
             first, second = leaving[: len(leaving) // 2], leaving[len(leaving) // 2 :]
             await self.send(first, stamp, retry, ordered=ordered)
-            if not ordered or all(call.waiter.done() and not call.in_doubt for call in first):
+            if not ordered or all(call.waiter.done() and not call.may_have_applied() for call in first):
                 await self.send(second, stamp, retry, ordered=ordered)
 
     async def _exchange(self, calls: list[Call], body: bytes, retry: Retry, *, ordered: bool) -> None:
@@ -124,10 +147,11 @@ class Sender:
     def _judge(self, call: Call, status: str, detail: str | None, *, had_doubt: bool) -> None:
         assert call.stamp is not None
         if status in _PROOFS:
-            call.in_doubt = False
+            call.in_doubt = call.has_own_key = False
             call.end(NotApplied(status, detail or _PROOFS[status]))
         elif status in _REFUSALS:
             call.in_doubt = had_doubt
+            call.has_own_key &= status == "denied"
             call.give_up(status, detail or _REFUSALS[status])
         elif status == "full":
             self._transport.addresses.last_failure = "the cluster has no room for more keys"

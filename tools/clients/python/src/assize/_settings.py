@@ -1,45 +1,51 @@
 """The arguments of a client, checked once."""
 
 import ipaddress
-import os
-import ssl
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Self, TypeAlias
+from typing import Self
 
 from yarl import URL
 
-FilePath: TypeAlias = str | os.PathLike[str]
+from ._tls import FilePath, Tls
 
 
 @dataclass(frozen=True, slots=True)
 class Settings:
     urls: tuple[str, ...]
     token: str | None = field(repr=False)
-    tls: ssl.SSLContext | None
+    tls: Tls | None
     timeout: float
+    discover: bool
+    headers: dict[str, str] = field(repr=False)
 
     @classmethod
     def of(
-        cls, urls: str | Iterable[str], token: str | None, ca_file: FilePath | None, identity_file: FilePath | None, timeout: float
+        cls,
+        urls: str | Iterable[str],
+        token: str | None,
+        ca_file: FilePath | None,
+        identity_file: FilePath | None,
+        timeout: float,
+        discover: bool,
+        headers: Mapping[str, str] | None,
     ) -> Self:
         parsed = [_parse_url(text) for text in (urls.split(",") if isinstance(urls, str) else urls)]
         if not parsed:
             raise ValueError("give the URL of at least one replica")
         if token is not None and not (token and token.isascii() and token.isprintable()):
             raise ValueError("a token is one line of ASCII: strip the line break if you read it from a file")
+        sent = dict(headers or {}) | ({} if token is None else {"Authorization": f"Bearer {token}"})
+        if not all(text.isascii() and text.isprintable() for header in sent.items() for text in header):
+            raise ValueError("the name and the value of a header are one line of ASCII each")
         tls = None
         if all(url.scheme == "https" for url in parsed):
-            tls = ssl.create_default_context(cafile=ca_file or identity_file)
-            if ca_file is None and identity_file is not None and not tls.get_ca_certs():
-                tls = ssl.create_default_context()
-            if identity_file is not None:
-                tls.load_cert_chain(identity_file)
+            tls = Tls(ca_file, identity_file)
         elif ca_file is not None or identity_file is not None or any(url.scheme == "https" for url in parsed):
             raise ValueError("with TLS, every URL must begin with https://")
         elif token is not None and not all(_is_loopback(url.host or "") for url in parsed):
             raise ValueError("a token needs https:// URLs, or the network could read it")
-        return cls(tuple(dict.fromkeys(str(url).rstrip("/") for url in parsed)), token, tls, _positive(timeout))
+        return cls(tuple(dict.fromkeys(str(url).rstrip("/") for url in parsed)), token, tls, _positive(timeout), discover, sent)
 
     def may_use(self, url: str) -> bool:
         """Whether a learned address keeps the token off the network."""

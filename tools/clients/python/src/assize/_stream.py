@@ -3,11 +3,11 @@
 import re
 from collections.abc import AsyncGenerator
 
-import aiohttp
 import msgspec
 
 from ._errors import AnotherCluster
 from ._failover import Broken, Retry
+from ._network import Response
 from ._results import Outcome
 from ._transport import Decoder, Transport, error_of
 
@@ -31,11 +31,11 @@ class Stream:
         self._duplicates = duplicates
         # A short timeout must not end a healthy stream between two heartbeats.
         self._seconds = seconds + 2 * _HEARTBEAT_S
-        self._response: aiohttp.ClientResponse | None = None
+        self._response: Response | None = None
         self._unfinished = b""
 
     async def batches(self, transport: Transport) -> AsyncGenerator[list[Outcome], None]:
-        retry = Retry(transport.addresses)
+        retry = transport.retry()
         try:
             while True:
                 async with transport.within(self._seconds):
@@ -44,6 +44,16 @@ class Stream:
                     yield outcomes
         finally:
             self._disconnect()
+
+    async def first_cursor(self, transport: Transport, retry: Retry) -> str:
+        """The first heartbeat tells where a stream begins."""
+        try:
+            await self._connect(transport, retry)
+            while not _POSITION.fullmatch(self._position):
+                self._take((await self._read_events(transport, retry))[:1])
+        finally:
+            self._disconnect()
+        return f"{self._cluster}/{self._position}"
 
     async def _next(self, transport: Transport, retry: Retry) -> list[Outcome]:
         """Returns after whole events or a heartbeat."""
@@ -80,7 +90,7 @@ class Stream:
         assert self._response is not None
         while b"\n\n" not in self._unfinished:
             async with transport.patiently(retry):
-                chunk = await self._response.content.readany()
+                chunk = await self._response.read_some()
             if not chunk:
                 raise Broken("the stream ended")
             self._unfinished = (self._unfinished + chunk).replace(b"\r\n", b"\n")

@@ -42,4 +42,7 @@ class Kind(Generic[Id, State]):
     read: Callable[[Any], State]
 
     def __call__(self, id: Id, /) -> Name[State]:
+        # The replica would read a bare SKU such as 85123A as a hexadecimal id, and call it absent.
+        if self.domain in ("inventory", "telemetry") and ":" not in str(id) and len(str(id)) != 32:
+            raise ValueError(f"{id!r} is not a whole name, such as sku:WAREHOUSE:SKU")
         return Name(self.domain, f"{self.prefix}{id}", self.read)

@@ -47,6 +47,10 @@ final class Addresses {
         return all.size();
     }
 
+    synchronized boolean hasFailed() {
+        return !unfit.isEmpty();
+    }
+
     synchronized void answered() {
         unfit.clear();
     }

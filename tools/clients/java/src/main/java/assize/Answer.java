@@ -40,12 +40,17 @@ public final class Answer implements Ending {
 
     /** Returns a response for each event of an applied transaction. Other answers have none. */
     public List<JsonNode> responses() {
-        return json.path("responses").valueStream().toList();
+        return Json.stream(json.path("responses")).toList();
     }
 
     /** Returns the index of the event that made a transaction fail. The reason and the response are that event's. */
     public OptionalInt failed() {
         return Json.optionalInt(json.path("failed"));
+    }
+
+    /** Returns the key as the outcomes show it: a hash in hexadecimal. */
+    public String key() {
+        return json.path("key").asText();
     }
 
     /** Returns the slot of the log that has the event. */

@@ -60,12 +60,15 @@ final class Batcher {
     void close() {
         synchronized (this) {
             queue.clear();
+            if (sweep != null) {
+                sweep.cancel(false);
+            }
             notifyAll();
         }
         RequestException closed = RequestException.closed();
         List<Call> calls = List.copyOf(open);
         calls.forEach(call -> call.pending.abandon(closed));
-        calls.forEach(Call::deliver);
+        threads.notifiers.runAll(calls);
     }
 
     private Call start(Submission submission, Duration timeout, boolean blocks) {
@@ -90,7 +93,7 @@ final class Batcher {
     }
 
     private synchronized void planSweep(Deadline at) {
-        if (isBeforeSweep(at)) {
+        if (isBeforeSweep(at) && !cluster.isClosed()) {
             if (sweep != null) {
                 sweep.cancel(false);
             }
@@ -169,7 +172,8 @@ final class Batcher {
         var ended = new ArrayList<Call>(batch.size());
         batch.forEach(call -> (call.pending.isOpen() ? undecided : ended).add(call));
         retryLater(undecided);
-        ended.stream().filter(call -> !call.isDone()).forEach(Call::deliver);
+        ended.removeIf(Call::isDone);
+        threads.notifiers.runAll(ended);
     }
 
     /** Fails over until one array has an answer, and returns that array. New calls join at each attempt. */
@@ -245,7 +249,7 @@ final class Batcher {
     }
 
     /** A submission and the future that its caller holds. */
-    private final class Call extends CompletableFuture<Answer> {
+    private final class Call extends CompletableFuture<Answer> implements Runnable {
         private final Pending pending;
         private final Deadline deadline;
         /** A thread waits for it, so it has no callback. */
@@ -267,7 +271,13 @@ final class Batcher {
             return cancelled;
         }
 
+        @Override
+        public void run() {
+            deliver();
+        }
+
         void expire() {
+            open.remove(this);
             pending.abandon(RequestException.timeout(lastFailure));
             threads.notifiers.execute(this::deliver);
         }

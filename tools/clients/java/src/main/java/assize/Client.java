@@ -15,6 +15,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
+import okhttp3.Headers;
+import okhttp3.OkHttpClient;
 
 /**
  * A client of one Assize cluster. Share it among threads: it joins their events into batches.
@@ -25,8 +28,8 @@ import java.util.function.Supplier;
  * }
  * }</pre>
  *
- * <p>The futures complete on the client's threads, one after the other for a batch. Give a callback that blocks an
- * executor of its own. Cancelling a future stops the retries, but an event that has left may still take effect.
+ * <p>The futures complete on the client's threads, one after the other for a batch. A callback that blocks delays
+ * the others briefly. Cancelling a future stops the retries, but an event that has left may still take effect.
  */
 public final class Client implements AutoCloseable {
     private final Cluster cluster;
@@ -35,11 +38,11 @@ public final class Client implements AutoCloseable {
     private final Reads reads;
     private final Duration timeout;
 
-    private Client(Cluster cluster, Threads threads, Batcher batcher, Duration timeout) {
+    private Client(Cluster cluster, Threads threads, Batcher batcher, Duration timeout, Consistency consistency) {
         this.cluster = cluster;
         this.threads = threads;
         this.batcher = batcher;
-        this.reads = new Reads(cluster);
+        this.reads = new Reads(cluster, consistency);
         this.timeout = timeout;
     }
 
@@ -65,7 +68,12 @@ public final class Client implements AutoCloseable {
 
     /** Returns a cheap view of this client with another timeout. Both share their batches, and close together. */
     public Client withTimeout(Duration limit) {
-        return new Client(cluster, threads, batcher, positive(limit));
+        return new Client(cluster, threads, batcher, positive(limit), reads.consistency);
+    }
+
+    /** Returns such a view whose {@code get} reads with another consistency. */
+    public Client withConsistency(Consistency consistency) {
+        return new Client(cluster, threads, batcher, timeout, Objects.requireNonNull(consistency, "consistency"));
     }
 
     /**
@@ -174,7 +182,12 @@ public final class Client implements AutoCloseable {
      * @throws RequestException if the read fails
      */
     public List<Entity> list(String domain, Filter filter) {
-        return reads.list(domain, filter, timeout);
+        return stream(domain, filter).toList();
+    }
+
+    /** Does {@link #list(String, Filter)} page by page, and keeps only the names in memory. */
+    public Stream<Entity> stream(String domain, Filter filter) {
+        return reads.stream(domain, filter, timeout);
     }
 
     /** Does {@link #list(Kind, Filter)} for all entities of a generated kind. */
@@ -233,13 +246,14 @@ public final class Client implements AutoCloseable {
         return result;
     }
 
-    private static <T> CompletableFuture<T> async(ExecutorService executor, Supplier<T> work) {
+    private <T> CompletableFuture<T> async(ExecutorService executor, Supplier<T> work) {
         var result = new CompletableFuture<T>();
         Future<?> task = executor.submit(() -> {
             try {
-                result.complete(work.get());
+                T value = work.get();
+                threads.notifiers.execute(() -> result.complete(value));
             } catch (RuntimeException | Error e) {
-                result.completeExceptionally(e);
+                threads.notifiers.execute(() -> result.completeExceptionally(e));
             }
         });
         result.whenComplete((value, failure) -> {
@@ -264,6 +278,9 @@ public final class Client implements AutoCloseable {
         private String token;
         private Path authority;
         private Path identity;
+        private boolean discovers = true;
+        private final Headers.Builder headers = new Headers.Builder();
+        private OkHttpClient base;
 
         private Builder(List<String> urls) {
             this.urls = List.copyOf(urls);
@@ -278,6 +295,24 @@ public final class Client implements AutoCloseable {
         /** Identifies the caller by a bearer token. It needs https, unless the address is a loopback address. */
         public Builder token(String secret) {
             token = secret.strip();
+            return this;
+        }
+
+        /** Sets whether to learn the addresses of the other replicas. Switch it off behind a proxy. */
+        public Builder discover(boolean learns) {
+            discovers = learns;
+            return this;
+        }
+
+        /** Adds a header to each request. */
+        public Builder header(String name, String value) {
+            headers.add(name, value);
+            return this;
+        }
+
+        /** Takes the proxy, DNS, TLS and interceptors of your client. An interceptor must not repeat a POST. */
+        public Builder httpClient(OkHttpClient client) {
+            base = Objects.requireNonNull(client, "client");
             return this;
         }
 
@@ -308,10 +343,13 @@ public final class Client implements AutoCloseable {
             if (hasFiles && !addresses.secure()) {
                 throw new IllegalArgumentException("certificates need URLs that begin with https://");
             }
-            var transport = new Transport(addresses.secure(), token, hasFiles ? Tls.load(authority, identity) : null);
+            if (token != null) {
+                headers.set("Authorization", "Bearer " + token);
+            }
+            var transport = new Transport(addresses.secure(), headers.build(), hasFiles ? new PemFiles(authority, identity) : null, base);
             var threads = new Threads();
-            var cluster = new Cluster(addresses, transport, threads.senders);
-            return new Client(cluster, threads, new Batcher(cluster, threads), timeout);
+            var cluster = new Cluster(addresses, transport, threads.senders, discovers);
+            return new Client(cluster, threads, new Batcher(cluster, threads), timeout, Consistency.LINEARIZABLE);
         }
     }
 }

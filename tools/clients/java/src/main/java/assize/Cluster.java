@@ -1,9 +1,9 @@
 package assize;
 
 import assize.Transport.Exchange;
+import com.fasterxml.jackson.databind.JsonNode;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.Objects;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -13,18 +13,20 @@ import okhttp3.HttpUrl;
 /** What the client knows of its cluster: the id, the members and the time. It decides when to fail over. */
 final class Cluster {
     private static final Duration MEMBERS_INTERVAL = Duration.ofSeconds(5);
-    private static final Duration MEMBERS_INTERVAL_DENIED = Duration.ofMinutes(10);
+    static final System.Logger LOG = System.getLogger(Client.class.getName());
 
     final Addresses addresses;
     final LeaderClock clock = new LeaderClock(System::nanoTime, System::currentTimeMillis);
     private final Transport transport;
     private final Executor background;
+    private final boolean discovers;
     /** The first answer fixes it. Then every request names it, so no retry can reach another cluster. */
     private final AtomicReference<String> id = new AtomicReference<>();
     private final AtomicReference<Deadline> membersDue = new AtomicReference<>(Deadline.after(Duration.ZERO));
     private final CountDownLatch closed = new CountDownLatch(1);
 
-    Cluster(Addresses addresses, Transport transport, Executor background) {
+    Cluster(Addresses addresses, Transport transport, Executor background, boolean discovers) {
+        this.discovers = discovers;
         this.addresses = addresses;
         this.transport = transport;
         this.background = background;
@@ -85,6 +87,7 @@ final class Cluster {
                 throw fail(address, "it does not tell the leader's time", false, null);
             }
             clock.refresh(reply.time(), Duration.ofMillis(keysLiveMs));
+            learn(reply);
         }
         return clock.stamp(id());
     }
@@ -144,7 +147,7 @@ final class Cluster {
 
     Unavailable broken(HttpUrl address, Exchange exchange, Retry retry, IOException cause) {
         if (Transport.isDistrust(cause)) {
-            String message = "the certificate of " + address + " is not trusted; check the URL and the authority";
+            String message = "TLS with " + address + " failed; check the URL and the certificates: " + cause.getMessage();
             return unfit(address, new RequestException(RequestException.Kind.REFUSED, message, cause), exchange.connected());
         }
         if (Transport.isSilence(cause)) {
@@ -155,18 +158,20 @@ final class Cluster {
     }
 
     Unavailable fail(HttpUrl address, String what, boolean mayHaveLeft, Throwable cause) {
+        report(address, what);
         addresses.failed(address, false);
         return new Unavailable(address + ": " + what, mayHaveLeft, cause, null);
     }
 
     private Unavailable unfit(HttpUrl address, RequestException why, boolean mayHaveLeft) {
+        report(address, why.getMessage());
         return new Unavailable(address + ": " + why.getMessage(), mayHaveLeft, why, addresses.failed(address, true) ? why : null);
     }
 
     /** From time to time, asks a replica that has just answered for the members. No call waits for that. */
     void followMembers(HttpUrl address) {
         Deadline due = membersDue.get();
-        if (due.passed() && membersDue.compareAndSet(due, Deadline.after(MEMBERS_INTERVAL))) {
+        if (discovers && due.passed() && membersDue.compareAndSet(due, Deadline.after(MEMBERS_INTERVAL))) {
             background.execute(() -> learnMembers(address));
         }
     }
@@ -184,20 +189,26 @@ final class Cluster {
         return address.newBuilder().addPathSegments(path);
     }
 
+    private void learn(Reply whoami) {
+        if (discovers && whoami.json().has("addresses")) {
+            addresses.learn(Json.stream(whoami.json().get("addresses")).map(JsonNode::asText).toList());
+        }
+    }
+
+    private void report(HttpUrl address, String what) {
+        System.Logger.Level level = addresses.hasFailed() || isClosed() ? System.Logger.Level.DEBUG : System.Logger.Level.WARNING;
+        LOG.log(level, "a request to {0} failed: {1}", address, what);
+    }
+
     private void learnMembers(HttpUrl address) {
-        HttpUrl url = url(address, "v1/cluster").build();
+        HttpUrl url = url(address, "v1/whoami").build();
         try (Exchange exchange = transport.exchange(url, "application/json", id(), null, new Retry().patienceMs())) {
             exchange.limit(Deadline.after(MEMBERS_INTERVAL));
-            // A caller without the right `watch` gets 403, and keeps the given addresses.
-            int status = exchange.send();
-            if (status == 401 || status == 403) {
-                membersDue.set(Deadline.after(MEMBERS_INTERVAL_DENIED));
-            } else if (status == 200 && id().equals(exchange.cluster())) {
-                addresses.learn(exchange.reply().json().path("replicas").valueStream()
-                    .map(replica -> replica.path("http").textValue()).filter(Objects::nonNull).toList());
+            if (exchange.send() == 200 && id().equals(exchange.cluster())) {
+                learn(exchange.reply());
             }
         } catch (IOException e) {
-            System.getLogger(Client.class.getName()).log(System.Logger.Level.DEBUG, "cannot learn the members from " + address, e);
+            LOG.log(System.Logger.Level.DEBUG, "cannot learn the members from " + address, e);
         }
     }
 

@@ -14,6 +14,8 @@ import java.math.BigInteger;
 import java.nio.charset.StandardCharsets;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.stream.Stream;
+import java.util.stream.StreamSupport;
 
 /**
  * Reads the cluster's JSON exactly. Above 2^53 - 1 the cluster writes a whole number as text.
@@ -52,6 +54,11 @@ public final class Json {
         } catch (JsonProcessingException e) {
             throw new IllegalArgumentException("the JSON does not fit " + type.getName() + ": " + e.getOriginalMessage(), e);
         }
+    }
+
+    /** Returns the elements of an array. Jackson has such a method only from 2.19 on. */
+    public static Stream<JsonNode> stream(JsonNode array) {
+        return StreamSupport.stream(array.spliterator(), false);
     }
 
     static JsonNode parse(String text) {

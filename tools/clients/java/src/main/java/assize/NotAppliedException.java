@@ -1,5 +1,7 @@
 package assize;
 
+import java.util.Set;
+
 /** The submission did not take effect and never will. */
 public final class NotAppliedException extends AssizeException implements Ending {
     private static final long serialVersionUID = 1L;
@@ -25,5 +27,10 @@ public final class NotAppliedException extends AssizeException implements Ending
     /** Returns the cause in words for a person. */
     public String detail() {
         return detail;
+    }
+
+    /** Tells whether the call ended before the event left, so that another try may succeed. */
+    public boolean unsent() {
+        return Set.of("timeout", "interrupted", "closed", "not_sent").contains(status());
     }
 }

@@ -38,6 +38,16 @@ public record Outcome(Cursor cursor, JsonNode json) {
         return Json.optionalText(json.path("domain"));
     }
 
+    /** Returns the kind of the event, such as {@code release}. */
+    public Optional<String> kind() {
+        return Json.optionalText(json.path("kind"));
+    }
+
+    /** Tells whether a timer sent the event. */
+    public boolean timer() {
+        return json.path("timer").asBoolean();
+    }
+
     /** Returns the number of the reason for a rejection. */
     public OptionalInt reason() {
         return Json.optionalInt(json.path("reason"));
@@ -55,6 +65,6 @@ public record Outcome(Cursor cursor, JsonNode json) {
 
     /** Returns the changed entities with their new states. The cluster needs {@code [outcomes] changes = true}. */
     public List<Entity> changes() {
-        return json.path("changes").valueStream().map(Entity::from).toList();
+        return Json.stream(json.path("changes")).map(Entity::from).toList();
     }
 }

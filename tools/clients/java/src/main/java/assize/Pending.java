@@ -25,6 +25,8 @@ final class Pending {
     private Prepared prepared;
     /** The copies that may have left and that no server has refused. Only the log ends the doubt about them. */
     private int copies;
+    /** An earlier run of the caller may have used its key. A verdict on the event itself ends that doubt. */
+    private boolean isJudged;
     private volatile Ending ending;
 
     /** Fixes the JSON, so the caller may change its own objects afterwards. */
@@ -32,9 +34,9 @@ final class Pending {
         if (submission instanceof Prepared given) {
             key = given.key();
             content = given.content();
-            prepared = given;
+            prepared = given.cluster().isEmpty() ? null : given;
             // The caller may have sent it before.
-            copies = 1;
+            copies = prepared == null ? 0 : 1;
         } else if (submission instanceof Keyed keyed) {
             key = keyed.key();
             content = encode(keyed.action());
@@ -100,9 +102,18 @@ final class Pending {
 
     /** Ends the submission without the log's decision. {@code cause} may be null. */
     synchronized void abandon(String status, String detail, Throwable cause) {
-        if (ending == null) {
-            ending = copies > 0 ? new OutcomeUnknownException(prepared, detail, cause) : new NotAppliedException(status, detail, cause);
+        if (ending == null && (copies > 0 || key != null && !isJudged)) {
+            ending = new OutcomeUnknownException(prepared == null ? new Prepared(Stamp.NONE, key, content) : prepared, detail, cause);
+        } else if (ending == null) {
+            ending = new NotAppliedException(status, detail, cause);
         }
+    }
+
+    /** Ends the submission with a replica's refusal of the last copy. */
+    synchronized void refuse(String status, String detail) {
+        copies--;
+        isJudged = !status.equals("denied");
+        abandon(status, detail, null);
     }
 
     void abandon(RequestException cause) {

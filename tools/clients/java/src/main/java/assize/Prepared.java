@@ -11,6 +11,8 @@ import java.time.format.DateTimeParseException;
 /**
  * An event or a transaction whose key, times and JSON are fixed. It never applies twice, however often and however
  * late you submit it. The clients of all languages read its JSON.
+ *
+ * <p>If the client never sent an event with your key, its cluster is empty and its times are null.
  */
 public final class Prepared implements Submission, Serializable {
     private static final long serialVersionUID = 1L;
@@ -34,7 +36,9 @@ public final class Prepared implements Submission, Serializable {
      */
     public static Prepared fromJson(String text) {
         JsonNode json = Json.parse(text);
-        var stamp = new Stamp(Cursor.checkCluster(text(json, "cluster")), time(json, "since"), time(json, "deadline"));
+        boolean isBare = (text(json, "cluster") + text(json, "since") + text(json, "deadline")).isEmpty();
+        var stamp = isBare ? Stamp.NONE
+            : new Stamp(Cursor.checkCluster(text(json, "cluster")), time(json, "since"), time(json, "deadline"));
         if (json.has("all") ? json.has("event") : !json.has("domain") || !json.has("event")) {
             throw new IllegalArgumentException("a prepared event needs either \"domain\" and \"event\", or \"all\"");
         }

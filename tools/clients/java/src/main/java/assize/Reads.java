@@ -1,56 +1,60 @@
 package assize;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Locale;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Stream;
 import okhttp3.HttpUrl;
 
-/** Reads entities, linearizably. */
+/** Reads entities. */
 final class Reads {
+    final Consistency consistency;
     private final Cluster cluster;
 
-    Reads(Cluster cluster) {
+    Reads(Cluster cluster, Consistency consistency) {
+        this.consistency = consistency;
         this.cluster = cluster;
     }
 
     Optional<JsonNode> get(String domain, String entity, Deadline deadline) {
         return cluster.persist(deadline, (address, retry) -> {
-            HttpUrl url = entities(address, domain).addPathSegment(segment(entity)).build();
-            Reply reply = cluster.request(address, url, null, retry, deadline);
+            HttpUrl.Builder url = entities(address, domain).addPathSegment(segment(entity));
+            if (consistency != Consistency.LINEARIZABLE) {
+                url.addQueryParameter("consistency", consistency.name().toLowerCase(Locale.ROOT));
+            }
+            Reply reply = cluster.request(address, url.build(), null, retry, deadline);
             return reply.isProblem("no-such-entity") ? Optional.empty() : Optional.of(Json.orNull(reply.orThrow().path("state")));
         });
     }
 
-    /** A page's token is valid only at the replica that gave it, so a failover starts the list again. */
-    List<Entity> list(String domain, Filter filter, Duration timeout) {
+    Stream<Entity> stream(String domain, Filter filter, Duration timeout) {
         var walk = new Walk(domain, filter);
-        while (!walk.done) {
-            Deadline deadline = Deadline.after(timeout);
-            cluster.persist(deadline, (address, retry) -> walk.advance(address, retry, deadline));
-        }
-        return List.copyOf(walk.entities);
+        return Stream.iterate(List.<Entity>of(), Objects::nonNull, page -> walk.nextPage(Deadline.after(timeout))).flatMap(List::stream);
     }
 
     private static HttpUrl.Builder entities(HttpUrl address, String domain) {
         return Cluster.url(address, "v1/entities").addPathSegment(segment(domain));
     }
 
-    /** A URL would drop these names, and the request would reach another route. */
+    /** A URL would drop or change these names, and the request would be about something else. */
     private static String segment(String name) {
-        if (name.isEmpty() || name.equals(".") || name.equals("..")) {
+        if (name.isEmpty() || name.equals(".") || name.equals("..") || !StandardCharsets.UTF_8.newEncoder().canEncode(name)) {
             throw new RequestException(RequestException.Kind.MALFORMED, "\"" + name + "\" is not the name of a domain or an entity");
         }
         return name;
     }
 
-    /** One walk over the pages of a list. */
+    /** If a replica of release 0.2 refuses the place, the walk begins again, and skips what it gave. */
     private final class Walk {
         private final String domain;
         private final Filter filter;
-        private final List<Entity> entities = new ArrayList<>();
-        private HttpUrl replica;
+        private final Set<String> seen = new HashSet<>();
         private String next;
         private int pages;
         /** Only a page beyond these counts as progress. Else a list that always breaks off would never time out. */
@@ -62,39 +66,35 @@ final class Reads {
             this.filter = filter;
         }
 
-        Void advance(HttpUrl address, Retry retry, Deadline deadline) throws Unavailable {
-            if (replica == null) {
-                replica = address;
+        /** Returns null at the end. */
+        List<Entity> nextPage(Deadline deadline) {
+            if (done) {
+                return null;
             }
-            try {
-                while (!done && pages <= pagesMost) {
-                    readPage(retry, deadline);
-                }
-            } catch (Unavailable failure) {
-                entities.clear();
-                replica = null;
-                next = null;
-                pages = 0;
-                throw failure;
+            List<Entity> fresh = List.of();
+            while (!done && fresh.isEmpty() && pages <= pagesMost) {
+                JsonNode page = cluster.persist(deadline, (address, retry) -> read(address, retry, deadline));
+                fresh = Json.stream(page.path("entities")).map(Entity::from).filter(entity -> seen.add(entity.name())).toList();
+                next = page.path("next").textValue();
+                done = next == null;
+                pages++;
             }
-            pagesMost = pages;
-            return null;
+            pagesMost = Math.max(pages, pagesMost);
+            return fresh;
         }
 
-        private void readPage(Retry retry, Deadline deadline) throws Unavailable {
-            HttpUrl.Builder url = entities(replica, domain);
+        private JsonNode read(HttpUrl address, Retry retry, Deadline deadline) throws Unavailable {
+            HttpUrl.Builder url = entities(address, domain);
             addParameter(url, "kind", filter.kind);
             addParameter(url, "of", filter.owner);
             addParameter(url, "from", next);
-            Reply reply = cluster.request(replica, url.build(), null, retry, deadline);
+            Reply reply = cluster.request(address, url.build(), null, retry, deadline);
             if (next != null && reply.isMalformed()) {
-                throw cluster.fail(replica, "it no longer knows the page", false, null);
+                next = null;
+                pages = 0;
+                throw cluster.fail(address, "it no longer knows the page", false, null);
             }
-            JsonNode page = reply.orThrow();
-            page.path("entities").forEach(entity -> entities.add(Entity.from(entity)));
-            next = page.path("next").textValue();
-            done = next == null;
-            pages++;
+            return reply.orThrow();
         }
 
         private static void addParameter(HttpUrl.Builder url, String name, String value) {

@@ -102,10 +102,7 @@ final class Sender {
         switch (status) {
             case "applied", "rejected" -> pending.decide(new Answer(answer));
             case "fault", "expired" -> pending.decide(new NotAppliedException(status, detail(status, answer), null));
-            case "conflict", "invalid", "malformed", "denied" -> {
-                pending.bounce();
-                pending.abandon(status, detail(status, answer), null);
-            }
+            case "conflict", "invalid", "malformed", "denied" -> pending.refuse(status, detail(status, answer));
             case "full" -> {
                 // It stays open. Once its deadline has passed, the cluster says what became of it.
             }

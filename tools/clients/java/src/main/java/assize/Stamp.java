@@ -3,9 +3,13 @@ package assize;
 import java.io.Serializable;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
+import java.util.Objects;
 
 /** Where and when an event may take effect. The events of a batch share one, so the client formats its times once. */
 final class Stamp implements Serializable {
+    /** Of an event with the caller's key that this client never sent. Only the key protects it. */
+    static final Stamp NONE = new Stamp("", null, null);
+
     private static final long serialVersionUID = 1L;
 
     final String cluster;
@@ -18,6 +22,7 @@ final class Stamp implements Serializable {
         this.cluster = cluster;
         this.since = since;
         this.deadline = deadline;
-        this.members = (",\"since\":\"" + since + "\",\"deadline\":\"" + deadline + "\",").getBytes(StandardCharsets.UTF_8);
+        String text = ",\"since\":\"" + Objects.toString(since, "") + "\",\"deadline\":\"" + Objects.toString(deadline, "") + "\",";
+        this.members = text.getBytes(StandardCharsets.UTF_8);
     }
 }

@@ -12,32 +12,32 @@ import java.util.concurrent.TimeUnit;
 /**
  * A client's threads. They are daemons, so they never keep a process alive.
  *
- * <p>After {@link #close()} a late task runs on the thread that brings it. It ends its call as closed.
+ * <p>After {@link #close()} a late read runs on the thread that brings it. It ends its call as closed.
  */
 final class Threads {
     /** Each read under way holds a connection. Further reads wait, so that a burst does not exhaust a replica. */
     static final int READS_MAX = 32;
-    private static final int NOTIFIERS_MAX = 4;
     private static final int IDLE_SECONDS = 60;
 
     /** Sends events. It has no bound, so a caller's callback that blocks never stops the sending. */
-    final ExecutorService senders = new ThreadPoolExecutor(
+    final ThreadPoolExecutor senders = new ThreadPoolExecutor(
         0, Integer.MAX_VALUE, IDLE_SECONDS, TimeUnit.SECONDS, new SynchronousQueue<>(), named("sender"), (task, pool) -> task.run());
     final ExecutorService readers = bounded(READS_MAX, "reader");
-    /** Completes the futures that time out, because the timer must not run a caller's callback. */
-    final ExecutorService notifiers = bounded(NOTIFIERS_MAX, "notifier");
-    /** Drops late tasks: closing ends the calls that they would have ended. */
-    final ScheduledThreadPoolExecutor timer = new ScheduledThreadPoolExecutor(1, named("timer"), new ThreadPoolExecutor.DiscardPolicy());
+    /** It never runs a caller's callback. */
+    final ScheduledThreadPoolExecutor timer = new ScheduledThreadPoolExecutor(1, named("timer"));
+
+    final Notifier notifiers = new Notifier(senders, timer);
 
     Threads() {
         timer.setRemoveOnCancelPolicy(true);
     }
 
     void close() {
-        timer.shutdownNow();
-        senders.shutdown();
+        // Callbacks may still wait for each other, so these two work on until they are idle.
+        timer.setKeepAliveTime(1, TimeUnit.SECONDS);
+        timer.allowCoreThreadTimeOut(true);
+        senders.setKeepAliveTime(1, TimeUnit.MILLISECONDS);
         readers.shutdown();
-        notifiers.shutdown();
     }
 
     private static ExecutorService bounded(int threads, String name) {

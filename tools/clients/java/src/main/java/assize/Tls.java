@@ -1,6 +1,7 @@
 package assize;
 
 import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
@@ -10,10 +11,12 @@ import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
 import java.security.KeyStore;
 import java.security.PrivateKey;
+import java.security.PublicKey;
 import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
 import java.security.spec.PKCS8EncodedKeySpec;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Base64;
 import java.util.List;
 import java.util.regex.Pattern;
@@ -59,8 +62,11 @@ record Tls(SSLSocketFactory sockets, X509TrustManager trust) {
     private static KeyManager[] keyManagers(Path file, List<X509Certificate> all) throws IOException, GeneralSecurityException {
         var chain = new ArrayList<>(all.stream().filter(certificate -> !isAuthority(certificate)).limit(1).toList());
         List<byte[]> keys = blocks(file, "PRIVATE KEY");
+        if (keys.isEmpty() && !chain.isEmpty()) {
+            keys = blocks(file, "(?:EC|RSA) PRIVATE KEY").stream().map(key -> pkcs8(key, chain.get(0).getPublicKey())).toList();
+        }
         if (chain.isEmpty() || keys.isEmpty()) {
-            throw new IllegalArgumentException(file + " needs a client's certificate and its key, as PKCS #8 without a passphrase");
+            throw new IllegalArgumentException(file + " needs a client's certificate and its key, without a passphrase");
         }
         all.stream().filter(one -> isAuthority(one) && !one.getSubjectX500Principal().equals(one.getIssuerX500Principal()))
             .forEach(chain::add);
@@ -71,6 +77,28 @@ record Tls(SSLSocketFactory sockets, X509TrustManager trust) {
         var factory = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
         factory.init(store, NO_PASSWORD);
         return factory.getKeyManagers();
+    }
+
+    /** PKCS #8 holds a version, the algorithm and a key in the older form. The public key begins with the algorithm. */
+    private static byte[] pkcs8(byte[] key, PublicKey of) {
+        byte[] info = of.getEncoded();
+        int start = 2 + (info[1] < 0 ? info[1] & 0x7f : 0);
+        return der(0x30, der(0x02, new byte[1]), Arrays.copyOfRange(info, start, start + 2 + info[start + 1]), der(0x04, key));
+    }
+
+    private static byte[] der(int tag, byte[]... parts) {
+        int length = Arrays.stream(parts).mapToInt(part -> part.length).sum();
+        var out = new ByteArrayOutputStream();
+        out.write(tag);
+        if (length > 0xff) {
+            out.write(0x82);
+            out.write(length >> 8);
+        } else if (length > 0x7f) {
+            out.write(0x81);
+        }
+        out.write(length);
+        Arrays.stream(parts).forEach(out::writeBytes);
+        return out.toByteArray();
     }
 
     private static KeyStore emptyStore() throws IOException, GeneralSecurityException {

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import javax.net.ssl.SSLHandshakeException;
 import javax.net.ssl.SSLPeerUnverifiedException;
 import okhttp3.Call;
 import okhttp3.ConnectionPool;
@@ -32,25 +33,35 @@ final class Transport {
     private static final MediaType JSON = MediaType.get("application/json");
     private static final int IDLE_SECONDS = 60;
 
-    private final OkHttpClient http;
+    private volatile OkHttpClient http;
+    private final PemFiles files;
+    private Tls tls;
     private final Headers headers;
     private final Set<Exchange> open = ConcurrentHashMap.newKeySet();
     private volatile boolean closed;
 
-    /** {@code token} and {@code tls} may be null. */
-    Transport(boolean secure, String token, Tls tls) {
-        var builder = new OkHttpClient.Builder()
+    /** {@code files} and {@code base} may be null. */
+    Transport(boolean secure, Headers headers, PemFiles files, OkHttpClient base) {
+        var builder = (base == null ? new OkHttpClient.Builder() : base.newBuilder().callTimeout(0, TimeUnit.SECONDS).cache(null))
             .followRedirects(false)
             .protocols(List.of(Protocol.HTTP_1_1))
             .connectionSpecs(List.of(secure ? ConnectionSpec.MODERN_TLS : ConnectionSpec.CLEARTEXT))
             .connectionPool(new ConnectionPool(Threads.READS_MAX + Batcher.REQUESTS_MAX, IDLE_SECONDS, TimeUnit.SECONDS))
             .addInterceptor(Transport::limitSilence)
             .addNetworkInterceptor(Transport::noteConnection);
-        if (tls != null) {
-            builder.sslSocketFactory(tls.sockets(), tls.trust());
-        }
         http = builder.build();
-        headers = token == null ? Headers.of() : Headers.of("Authorization", "Bearer " + token);
+        this.files = files;
+        this.headers = headers;
+    }
+
+    /** The pool gives a client with other certificates no connection of the old ones. */
+    private synchronized OkHttpClient current() {
+        Tls now = files == null ? null : files.current();
+        if (now != tls) {
+            tls = now;
+            http = http.newBuilder().sslSocketFactory(now.sockets(), now.trust()).build();
+        }
+        return http;
     }
 
     /** {@code cluster} may be null. The request is a POST if {@code body} is not null. */
@@ -98,7 +109,7 @@ final class Transport {
 
         private Exchange(Request.Builder request, int patienceMs) {
             this.patienceMs = patienceMs;
-            this.call = http.newCall(request.tag(Exchange.class, this).build());
+            this.call = current().newCall(request.tag(Exchange.class, this).build());
         }
 
         /** Limits the whole exchange, because a body that trickles in is never silent. */
@@ -156,7 +167,8 @@ final class Transport {
     }
 
     static boolean isDistrust(IOException failure) {
-        return failure instanceof SSLPeerUnverifiedException || failure.getCause() instanceof CertificateException;
+        boolean isAlert = failure instanceof SSLHandshakeException && String.valueOf(failure.getMessage()).contains("Received fatal alert");
+        return isAlert || failure instanceof SSLPeerUnverifiedException || failure.getCause() instanceof CertificateException;
     }
 
     static boolean isSilence(IOException failure) {

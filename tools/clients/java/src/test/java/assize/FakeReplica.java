@@ -23,7 +23,6 @@ final class FakeReplica implements AutoCloseable {
     FakeReplica() throws IOException {
         server = HttpServer.create(new InetSocketAddress(InetAddress.getByName("127.0.0.1"), 0), 0);
         server.createContext("/v1/whoami", exchange -> new Request(exchange, "").answer(200, "{'keys_live_ms':600000}"));
-        server.createContext("/v1/cluster", exchange -> new Request(exchange, "").answer(403, "{}"));
         server.createContext("/", exchange ->
             requests.add(new Request(exchange, new String(exchange.getRequestBody().readAllBytes(), StandardCharsets.UTF_8))));
         server.start();

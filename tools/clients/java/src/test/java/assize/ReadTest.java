@@ -57,6 +57,9 @@ class ReadTest {
         var list = client.listAsync("bank", Filter.all().kind("account"));
         replica.take().answer(200, "{'entities':[{'entity':'a'}],'next':'x'}");
         replica.take().answer(503, "{}");
+        var elsewhere = replica.take();
+        assertEquals("kind=account&from=x", elsewhere.query());
+        elsewhere.answer(400, "{}");
         var again = replica.take();
         assertEquals("kind=account", again.query());
         again.answer(200, "{'entities':[{'entity':'a'}],'next':'y'}");

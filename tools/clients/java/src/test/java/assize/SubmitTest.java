@@ -154,4 +154,15 @@ class SubmitTest {
     private static <T> T failure(Class<T> type, CompletableFuture<Answer> answer) {
         return assertInstanceOf(type, assertThrows(CompletionException.class, answer::join).getCause());
     }
+
+    @Test
+    void callbacksThatWaitForTheLastFutureHoldUpNoTimeout() {
+        var hasty = client.withTimeout(Duration.ofMillis(200));
+        var last = new CompletableFuture<Object>();
+        var waiting = IntStream.range(0, 50).mapToObj(at -> hasty.submitAsync(Event.of("bank", at))).toList();
+        client.withTimeout(Duration.ofMillis(400)).submitAsync(Event.of("bank", 50)).handle((answer, error) -> last.complete(error));
+        for (var each : waiting.stream().map(future -> future.handle((answer, error) -> last.join())).toList()) {
+            assertInstanceOf(AssizeException.class, each.join());
+        }
+    }
 }
