@@ -3,17 +3,17 @@
 //! The next version of the inventory turns down adjustments of more than a million units, which are typing errors,
 //! and does everything else as before. The program has the cluster's other domain as well. To bring a cluster to it:
 //!
-//! 1. Stop and start one replica after the other with this program and `[logic] inventory = 4` in its configuration.
+//! 1. Stop and start one replica after the other with this program and `[logic] inventory = 5` in its configuration.
 //! 2. When the last of them has it, the leader orders the switch, in one slot of the log: what comes before that slot
-//!    is evaluated by the old version on every replica, what comes after it by version 4.
+//!    is evaluated by the old version on every replica, what comes after it by version 5.
 //! 3. A later program may leave older versions out, once every replica has a checkpoint above that slot.
 
 use assize_domain::{
     Domain, DomainId, Entities, Event, InvalidEvent, Notation, Response, States, StreamTime, Verdict,
 };
-use assize_inventory::{Action, InventoryEvent, ThirdEvent, ThirdInventory};
+use assize_inventory::{Action, FourthInventory, InventoryEvent, ThirdEvent};
 
-/// Version 4, by way of version 3.
+/// Version 5, by way of version 4.
 struct NextInventory;
 
 /// Why an adjustment of more than [`UNITS_MAX`] units is rejected.
@@ -23,28 +23,28 @@ const UNITS_MAX: u64 = 1_000_000;
 
 impl Domain for NextInventory {
     fn id(&self) -> DomainId {
-        ThirdInventory.id()
+        FourthInventory.id()
     }
 
     fn name(&self) -> &'static str {
-        ThirdInventory.name()
+        FourthInventory.name()
     }
 
     fn version(&self) -> u16 {
-        ThirdInventory.version() + 1
+        FourthInventory.version() + 1
     }
 
     /// Clients need not know of it: events keep their form.
     fn reads(&self, version: u16) -> bool {
-        ThirdInventory.reads(version)
+        FourthInventory.reads(version)
     }
 
     fn state_bytes_max(&self) -> usize {
-        ThirdInventory.state_bytes_max()
+        FourthInventory.state_bytes_max()
     }
 
     fn entities(&self, event: &Event<'_>, entities: &mut Entities) -> Result<(), InvalidEvent> {
-        ThirdInventory.entities(event, entities)
+        FourthInventory.entities(event, entities)
     }
 
     fn evaluate(
@@ -59,20 +59,20 @@ impl Domain for NextInventory {
             Ok(Action::First(InventoryEvent::Adjust { delta, .. })) if delta.unsigned_abs() > UNITS_MAX => {
                 Verdict::Rejected(TOO_MANY_UNITS)
             }
-            _ => ThirdInventory.evaluate(event, now, states, response),
+            _ => FourthInventory.evaluate(event, now, states, response),
         }
     }
 
     fn reason(&self, reason: u16) -> Option<&'static str> {
         match reason {
             TOO_MANY_UNITS => Some("more than a million units at once"),
-            _ => ThirdInventory.reason(reason),
+            _ => FourthInventory.reason(reason),
         }
     }
 
     /// In JSON they keep it as well.
     fn notation(&self) -> Option<&dyn Notation> {
-        ThirdInventory.notation()
+        FourthInventory.notation()
     }
 }
 

@@ -38,6 +38,7 @@ pub(crate) fn serve(
         version: env!("CARGO_PKG_VERSION"),
         engine: [speaks.lowest.0, speaks.highest.0],
         lock: replica.lock.0,
+        federation_port: file.config.listen.federation.port,
         keys_live: Duration::from_nanos(agreed.warden_ttl_ns),
         routing: agreed.routing(),
         began,
@@ -61,10 +62,10 @@ pub(crate) fn serve(
     let first_list = Arc::new(membership::first_list(&file.config, agreed));
     let outcomes =
         replica.outcomes.take().map(|(start, tap)| Outcomes::start(start, &tap, Arc::clone(&replica.board)));
-    let scanner = Arc::clone(&replica.scanner);
+    let (scanner, purger) = (Arc::clone(&replica.scanner), Arc::clone(&replica.purger));
     let _serving = http.serve(Faces {
         walk: Arc::new(move |shard, domain, from| {
-            scanner.step(shard, domain, from).map(|step| (step.entities, step.next))
+            scanner.step(shard, domain, from).map(|step| (step.entities, step.places, step.next))
         }),
         board: Arc::clone(&replica.board),
         about: Arc::new(about),
@@ -76,6 +77,7 @@ pub(crate) fn serve(
         gate: Arc::clone(&replica.gate),
         leadership: leadership.clone(),
         upgrade: upgrade.clone(),
+        purge: Arc::new(move |through| purger.order(through)),
         changing: changing.clone(),
         first_list,
         local: LocalReader::new(agreed.cluster, reachable(replica.addresses[0]), Arc::clone(&replica.gate)),

@@ -38,6 +38,7 @@ mod membership;
 mod new;
 #[doc(hidden)]
 pub mod program;
+mod purger;
 mod rdma;
 pub mod reactor;
 mod rings;

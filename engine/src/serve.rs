@@ -245,6 +245,7 @@ impl Life {
                         }
                     }
                     Ok(Notice::Scanned(ask, step)) => replica.scanner.answer(ask, step),
+                    Ok(Notice::Purged(discarded, through)) => replica.purger.handle_purged(&discarded, through),
                     Ok(Notice::Replayed(slot)) => replica.handle_replayed(slot),
                     Ok(Notice::Checkpoint(end)) => log_checkpoint(&end),
                     Ok(Notice::StartAgain(why)) => return end.unwrap_or_else(|| Ok(start_again(why))),

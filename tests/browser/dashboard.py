@@ -100,7 +100,7 @@ def running(test, cluster):
     for chart in ("rate", "latency"):
         page.until(f"/now .*\\d/.test(document.getElementById('{chart}-chart').ariaLabel)", f"the chart of the {chart}")
     page.until("document.querySelectorAll('#shards tbody tr').length === 4", "four shards")
-    for domain, version in (("inventory", 3), ("telemetry", 1)):
+    for domain, version in (("inventory", 4), ("telemetry", 2)):
         tile = f"document.querySelector('.tile[data-domain={domain}]')"
         applied = f"Number({tile}.querySelector('b').textContent.replace(/\u202f/g, ''))"
         page.until(f"{tile} && {applied} > 0", f"events of {domain} that are applied")
@@ -210,6 +210,38 @@ def single(test, cluster):
     test.step("a cluster of one")
 
 
+def entity(test, cluster):
+    page, item = test.page, "sku:1:<b>mug"
+    events = [{"count": {"item": item, "quantity": str(2**53 + 1)}}]
+    events += [{"reserve": {"item": item, "quantity": 1, "reservation": f"hold:for-{s}", "expires_in_s": s}} for s in (1000, 1)]
+    for event in events:
+        answer = cluster.request(0, "/v1/events", {"domain": "inventory", "event": event})
+        assert answer[0] == 200, answer
+    cluster.wait_until("one hold has expired", lambda: cluster.request(0, "/v1/entities/inventory/hold:for-1")[0] == 404)
+    page.until("[...document.querySelectorAll('[data-label=Timers]')].reduce((all, one) => all + +one.textContent, 0) === 1", "one timer")
+    page.evaluate(f"document.getElementById('entity-name').value = '{item}'; document.querySelector('#entity-form button').click()")
+    page.until(f"{text_of('entity-note')}.includes('comes first')", "its history")
+    assert f"quantity {2**53 + 1}" in page.evaluate(text_of("entity-state"))
+    history = page.evaluate("[...document.querySelectorAll('#entity-history li')].map((one) => one.textContent)")
+    assert len(history) == 4 and "expire by a timer applied" in history[0] and "count applied" in history[3] and item in history[3], history
+    test.check("entity")
+    test.step("timers, and an entity with its history")
+
+
+def replaced(test, cluster):
+    page, address = test.page, f"127.0.0.1:{cluster.port(3, 'federation')}"
+    cluster.ctl("members", "replace", 2, address, "--http", cluster.addresses("http"))
+    for words in ("Replica 2 at", "is to go", f"Replica 3 at {address} is to get a vote", "The change waits"):
+        test.banner_spans(words)
+    page.until(f"{text_of('chronicle')}.includes('replica 3 is not connected')", "the others miss it")
+    assert "replica 3" not in page.evaluate("[...document.querySelectorAll('[data-tone=grave]')].map((one) => one.textContent).join()")
+    assert "address not known" not in page.evaluate("document.body.innerText")
+    test.check("replaced")
+    cluster.ctl("members", "remove", 3, "--http", cluster.addresses("http"))
+    page.until(f"{text_of('summary')} === 'All 3 in order' && !document.querySelector('.banner')", "the replacement is taken back")
+    test.step("a replacement that waits")
+
+
 def closed(test, cluster):
     page = test.page
     token = cluster.secure()
@@ -257,10 +289,12 @@ def main():
                 pure(test)
                 running(test, cluster)
                 killed(test, cluster)
+                replaced(test, cluster)
                 quarantined(test, cluster)
                 lost(test, cluster)
             with Cluster(options.programs, folder / "one", 1) as cluster:
                 single(test, cluster)
+                entity(test, cluster)
             with Cluster(options.programs, folder / "closed", 1) as cluster:
                 closed(test, cluster)
         finally:

@@ -1,6 +1,7 @@
 import java.nio.file.*;
 import java.util.*;
 import java.util.stream.IntStream;
+import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.producer.ProducerRecord;
 
 /** Cases of {@link Lives}: what happens to an input topic. */
@@ -30,6 +31,19 @@ final class InputCases {
         shop.send(Shop.adding(ITEM, 20, 1));
         shop.site.signal(shop.connector(), "CONT");
         readsAllOnceMoved(shop);
+    }
+
+    /** The library's cache of metadata lacks it. */
+    static void newPartition(Shop shop) throws Exception {
+        shop.open().connect().send(Shop.adding(ITEM, 1, 1));
+        shop.awaitQuantity(ITEM, 1);
+        try (var admin = shop.site.admin()) {
+            admin.createPartitions(Map.of(shop.in, NewPartitions.increaseTo(2))).all().get();
+        }
+        shop.send(Map.of(), List.of(new ProducerRecord<String, String>(shop.in, 1, null, Books.adjust(ITEM, 1))));
+        shop.awaitQuantity(ITEM, 2);
+        var task = shop.task(shop.in + "/1", any -> true);
+        Site.require(!task.get("stopped").asBoolean() && task.get("last_error").isNull(), task);
     }
 
     private static void readsAllOnceMoved(Shop shop) throws Exception {

@@ -9,7 +9,7 @@ use assize_shards::{PanicGuard, ShardConfig};
 use assize_wal::log::check_record;
 use assize_wal::recovery::{AcceptRead, LogDecision, Peers, Recovered, recover};
 use assize_wal::superblock::{Superblock, find};
-use assize_wal::{BLOCK_BYTES, Block, BlockBuffer, LogIdentity, RecordLocation, SegmentReader};
+use assize_wal::{BLOCK_BYTES, Block, LogIdentity, RecordLocation, SegmentReader};
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::routing::Routing;
 use assize_wire::stripe::Stripe;

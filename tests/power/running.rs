@@ -156,6 +156,7 @@ fn run(
                 | Notice::Quarantined(_)
                 | Notice::StartAgain(_)
                                 | Notice::HandOver(..)
+                | Notice::Purged(..)
                 | Notice::Scanned(..) | Notice::Switch(..)
                 | Notice::List(_) | Notice::ListOrdered(..) | Notice::ListWaits(_) | Notice::Removed
                 | Notice::LogicMissing(..) => panic!("it has no peers"),

@@ -43,6 +43,7 @@ mod damage;
 mod demo;
 mod disk_alarms;
 mod engine;
+mod everyday;
 mod faces;
 mod federation;
 mod healing;

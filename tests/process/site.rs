@@ -234,7 +234,7 @@ impl Site {
             .map(|(cpu, shards)| format!("{{ cpu = {cpu}, shards = {shards:?} }}"))
             .collect();
         let control = if *control_apart { "control = 99\n" } else { "" };
-        let logic = if self.next_logic.get() { "[logic]\ninventory = 4\n" } else { "" };
+        let logic = if self.next_logic.get() { "[logic]\ninventory = 5\n" } else { "" };
         let replica =
             peers.as_ref().map_or_else(String::new, |peers| format!("replica = {}\n", peers.replica));
         let (listen, federation) = peers.as_ref().map_or_else(Default::default, Peers::config_text);

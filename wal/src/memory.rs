@@ -139,6 +139,11 @@ impl MemoryDevice {
         self.unreadable.insert((log, segment, offset / BLOCK_BYTES as u64 * BLOCK_BYTES as u64));
     }
 
+    /// Deletes a segment, as a purge does.
+    pub fn discard(&mut self, log: LogId, segment: SegmentId) {
+        self.segments.remove(&(log, segment));
+    }
+
     /// A segment's bytes as a read sees them.
     #[must_use]
     pub fn bytes(&self, log: LogId, segment: SegmentId) -> &[u8] {

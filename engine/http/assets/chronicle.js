@@ -1,6 +1,6 @@
 // What happened while the page looked, from the differences between one look and the next, and what replicas were alarmed by.
 
-import { isQuarantined, leaderOf, roundOf, stateOf } from "./states.js";
+import { awaitsNewcomer, isQuarantined, leaderOf, roundOf, stateOf } from "./states.js";
 
 /** How many entries are kept. */
 const KEPT = 50;
@@ -41,8 +41,9 @@ export function changes(before, now, at_ms) {
 
 /** Alarms that replicas tell of, as entries. */
 export function alarms(cluster) {
+  const toneOf = (text) => (awaitsNewcomer(cluster, text) ? "busy" : "grave");
   return cluster.replicas.flatMap(({ replica, status }) =>
-    (status?.alarms ?? []).map(({ at_ms, text }) => ({ at_ms, replica, tone: "grave", text: `says: ${text}`, alarm: true })),
+    (status?.alarms ?? []).map(({ at_ms, text }) => ({ at_ms, replica, tone: toneOf(text), text: `says: ${text}`, alarm: true })),
   );
 }
 

@@ -10,6 +10,7 @@ import { isQuarantined, withoutOwn } from "./states.js";
 import { showLogin } from "./token.js";
 import { Disks } from "./view_disks.js";
 import { Domains } from "./view_domains.js";
+import { offerDomains } from "./view_entity.js";
 import { showKafka } from "./view_kafka.js";
 import { Load } from "./view_load.js";
 import { Replicas } from "./view_replicas.js";
@@ -78,6 +79,7 @@ function show() {
   views.load.update(cluster, model, view);
   views.disks.update(model, view);
   views.domains.update(model, view);
+  offerDomains(status?.domains ?? []);
   showKafka(byId("kafka"), cluster.replicas);
   views.shards.update(cluster, model, view);
 }

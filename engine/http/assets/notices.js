@@ -1,7 +1,7 @@
 // What must not be overlooked, in words: what is wrong, and what to do. And one sentence on how it all is.
 
 import { clock, count, percent } from "./format.js";
-import { isQuarantined, leaderOf, majority, stateOf, voters } from "./states.js";
+import { changeOf, isQuarantined, leaderOf, majority, stateOf, voters } from "./states.js";
 
 /** From this share on a table that only time or a checkpoint empties is told of. */
 const FULL = 0.9;
@@ -32,7 +32,16 @@ export function banners(cluster, lost, leaderless_ms) {
   if (!lost && leaderless_ms >= LEADERLESS_MS) all.push(leaderBanner(cluster));
   const standing = lost ? [] : standingAlarms(cluster);
   if (standing.length > 0) all.push(alarmBanner(standing));
+  const change = changeOf(cluster);
+  if (!lost && change.members.length > 0) all.push(changeBanner(change));
   return all;
+}
+
+function changeBanner({ members, waits }) {
+  const aims = { vote: "get a vote", learn: "give up its vote", go: "go" };
+  const texts = members.map(({ id, address, wish }) => `Replica ${id} at ${address} is to ${aims[wish]}.`);
+  if (waits) texts.push(`The change waits: ${waits}.`);
+  return { tone: "busy", title: "The members change", texts, commands: ["assizectl members --watch"], links: [] };
 }
 
 /**

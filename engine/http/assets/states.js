@@ -76,3 +76,16 @@ export function roundOf(status) {
 export function majority(replicas) {
   return Math.floor(replicas / 2) + 1;
 }
+
+/** The change of members that is under way, by the leader's word if it is heard: { members, waits }. */
+export function changeOf(cluster) {
+  const statusOf = (id) => cluster.replicas.find(({ replica }) => replica === id)?.status;
+  const status = statusOf(leaderOf(cluster)) ?? statusOf(cluster.seen_by);
+  return { members: status?.changing ?? [], waits: status?.change_waits };
+}
+
+/** Whether an alarm only says that a new member has not come yet. */
+export function awaitsNewcomer(cluster, text) {
+  const id = Number(/^replica (\d+) is not connected/.exec(text)?.[1]);
+  return cluster.replicas.some(({ replica, role }) => replica === id && role === "learner");
+}

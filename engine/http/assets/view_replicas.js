@@ -2,7 +2,7 @@
 
 import { attribute, Bar, glyph, make, setGlyph, text } from "./dom.js";
 import { bytes, count, duration, NONE, percent, rate } from "./format.js";
-import { chosenAnywhere, isQuarantined, roundOf, STATES, stateOf } from "./states.js";
+import { changeOf, chosenAnywhere, isQuarantined, roundOf, STATES, stateOf } from "./states.js";
 
 const SLOTS = ["checkpoint", "published", "chosen", "accepted", "formed"];
 
@@ -62,9 +62,11 @@ class Card {
     attribute(this.element, "data-tone", tone);
     setGlyph(this.sign, state);
     text(this.word, word);
-    const notes = [replica.role === "learner" && "learner", replica.replica === cluster.seen_by && "serves this page"];
+    const changing = changeOf(cluster).members.find(({ id }) => id === replica.replica);
+    const role = changing?.wish === "go" ? "leaves" : replica.role === "learner" && "learner";
+    const notes = [role, replica.replica === cluster.seen_by && "serves this page"];
     text(this.where, notes.filter(Boolean).join(" · "));
-    text(this.line, lineOf(replica, state, status, chosen));
+    text(this.line, lineOf({ ...replica, http: replica.http ?? changing?.address }, state, status, chosen));
     for (const { name, value } of this.slots) text(value, count(status.slots?.[name]));
     const sum = (list, of) => (list?.length ? list.reduce((all, one) => all + (of(one) ?? NaN), 0) : undefined);
     const heard = state !== "unreachable" && state !== "unknown";

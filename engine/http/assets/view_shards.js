@@ -17,6 +17,8 @@ const RATES = [
 const PLAIN = [
   ["Copies matched", "copies_matched"],
   ["Outcomes held", "outcomes_held"],
+  ["Timers", "timers"],
+  ["Overdue, s", "timers_overdue_s"],
 ];
 
 /** The table, given its element. */

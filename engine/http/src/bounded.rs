@@ -1,10 +1,7 @@
 //! A request's body is taken in whole before anything is done with it: so many bytes at most, within so long.
 
 use axum::body::{Body, Bytes};
-use axum::extract::{Request, State};
 use axum::http::header;
-use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
 use http_body_util::BodyExt;
 use tokio::time::timeout;
 

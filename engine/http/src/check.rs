@@ -1,6 +1,6 @@
 //! `POST /v1/events/check`: says whether events could be submitted, and submits nothing.
 
-use assize_api::{CheckAnswer, CheckDetails, ClientPort, Encoded};
+use assize_api::{CheckAnswer, CheckDetails, ClientPort, Encoded, MalformedEvent};
 use assize_client::NewEvent;
 use assize_domain::{Domain, DomainId, LogicVersion};
 use assize_metrics::Readings;
@@ -11,7 +11,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::http::HeaderMap;
 use serde::Deserialize;
 
-use crate::events::{Errors, allowed};
+use crate::events::{Errors, Taken, allowed};
 use crate::guard::Acting;
 use crate::notation::base64;
 use crate::{Faces, Problem};
@@ -20,6 +20,8 @@ use crate::{Faces, Problem};
 pub(crate) struct CheckQuery {
     #[serde(default)]
     details: bool,
+    #[serde(default)]
+    errors: Errors,
 }
 
 pub(crate) async fn check(
@@ -29,8 +31,17 @@ pub(crate) async fn check(
     body: Bytes,
 ) -> Result<Json<CheckAnswer>, Problem> {
     let Query(query) = query.map_err(|error| Problem::malformed(error.body_text()))?;
-    let events = allowed(&faces, &caller, &headers, &body, Errors::All)?.events;
-    Ok(Json(CheckAnswer { events: events.len(), details: query.details.then(|| details(&faces, &events)) }))
+    let Taken { events, refused, .. } = allowed(&faces, &caller, &headers, &body, query.errors)?;
+    let malformed = refused.into_iter().map(|(event, problem)| match problem.status {
+        403 => Err(problem),
+        _ => Ok(MalformedEvent { event, detail: problem.detail.clone() }),
+    });
+    let malformed = Some(malformed.collect::<Result<Vec<_>, _>>()?).filter(|all| !all.is_empty());
+    Ok(Json(CheckAnswer {
+        malformed,
+        events: events.len(),
+        details: query.details.then(|| details(&faces, &events)),
+    }))
 }
 
 fn details(faces: &Faces, events: &[NewEvent]) -> CheckDetails {

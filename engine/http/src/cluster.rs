@@ -151,7 +151,7 @@ async fn ask(gate: &Gate, replica: usize, host: &str, port: u16) -> Result<Value
 }
 
 /// As it stands in a URL.
-fn shown(host: &str, port: u16) -> String {
+pub(crate) fn shown(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 

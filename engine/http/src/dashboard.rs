@@ -30,6 +30,7 @@ const ASSETS: &[Asset] = &[
     script("token.js", include_str!("../assets/token.js")),
     script("view_disks.js", include_str!("../assets/view_disks.js")),
     script("view_domains.js", include_str!("../assets/view_domains.js")),
+    script("view_entity.js", include_str!("../assets/view_entity.js")),
     script("view_kafka.js", include_str!("../assets/view_kafka.js")),
     script("view_load.js", include_str!("../assets/view_load.js")),
     script("view_replicas.js", include_str!("../assets/view_replicas.js")),

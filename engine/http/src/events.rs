@@ -22,7 +22,6 @@ use assize_wire::{EventKey, StreamTime};
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::Query;
-use axum::extract::rejection::QueryRejection;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
@@ -34,10 +33,10 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use tokio::time::timeout;
 
-use crate::answer::{Texts, array};
+use crate::answer::array;
 use crate::expiry::Ttl;
 use crate::gateway::{Accepted, Order};
-use crate::guard::{Acting, require};
+use crate::guard::require;
 use crate::notation::{domain_of, event_of};
 use crate::whole::{Named, Whole, perhaps_number};
 use crate::{Faces, Problem, stamps};
@@ -145,7 +144,7 @@ pub(crate) struct Taken {
     /// For each of them.
     since: Vec<Option<StreamTime>>,
     /// Those that ended alone, by their places in the list.
-    refused: Vec<(usize, Problem)>,
+    pub(crate) refused: Vec<(usize, Problem)>,
     /// It is one event, and not a list.
     alone: bool,
 }

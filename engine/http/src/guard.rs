@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use assize_gate::{Entry, Gate, Happened, Port, Proof, Seat};
 use assize_node::access::{Caller, Right};
+use axum::Json;
 use axum::body::{Body, to_bytes};
-use axum::extract::{FromRequestParts, MatchedPath, Request, State};
+use axum::extract::{FromRequestParts, MatchedPath, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use axum::{Extension, Json};
 use http_body_util::BodyExt;
 use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -226,7 +226,19 @@ pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
     }
     let may: Vec<String> = caller.may.iter().map(|right| right.name(&faces.domains)).collect();
     let (about, readings) = (faces.about_now(), faces.board.read());
+    let places = faces.bulletin.read().places;
     sorted(&assize_api::Caller {
+        addresses: places
+            .values()
+            .filter_map(crate::Place::http)
+            .map(|(host, port)| crate::cluster::shown(&host, port))
+            .collect(),
+        domain_names: faces
+            .domains
+            .newest()
+            .iter()
+            .map(|logic| crate::notation::domain_name(&faces.domains, logic.domain))
+            .collect(),
         identity: caller.by.name().map(str::to_owned),
         may,
         cluster: Some(about.cluster),

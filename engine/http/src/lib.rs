@@ -6,7 +6,7 @@
 //! | `../api/` | the types of the answers, which the tools share |
 //! | `events.rs` | `POST /v1/events`, `POST /v1/events/check` |
 //! | `entities.rs` | `GET /v1/entities/{domain}/{entity}` |
-//! | `listing.rs` | `GET /v1/entities/{domain}` |
+//! | `listing.rs`, `cursor.rs` | `GET /v1/entities/{domain}` |
 //! | `kafka.rs` | `POST /v1/kafka` |
 //! | `sources.rs` | `GET /v1/sources` |
 //! | `whole.rs` | objects whose members have names |
@@ -18,6 +18,7 @@
 //! | `cluster.rs` | `GET /v1/cluster`: all replicas, as this one sees them |
 //! | `leadership.rs` | `POST /v1/leadership`: has the leader hand over |
 //! | `upgrade.rs` | `POST /v1/engine`: has the cluster switch to another version |
+//! | `purge.rs` | `POST /v1/purge`: has this replica delete the files that hold old events |
 //! | `members.rs` | `/v1/members`: the list of members, and orders to change it |
 //! | `bulletin.rs` | where the others are, and what went wrong |
 //! | `process.rs` | what the system says of the process, for `GET /metrics` |
@@ -44,6 +45,7 @@ mod bounded;
 mod bulletin;
 mod check;
 mod cluster;
+mod cursor;
 mod dashboard;
 mod domains;
 mod entities;
@@ -65,6 +67,7 @@ mod openapi;
 mod outcomes;
 mod problem;
 mod process;
+mod purge;
 mod routes;
 mod server;
 mod silence;
@@ -85,6 +88,8 @@ use assize_wire::manifest::ChosenList;
 pub use assize_domain::notation::DomainName;
 pub use bulletin::{ALARMS_MAX, Alarm, Bulletin, News, Passing, Place};
 pub use cluster::Neighbours;
+#[doc(hidden)]
+pub use cursor::Cursor;
 pub use entities::ReadQuery;
 #[doc(hidden)]
 pub use events::probe_body;
@@ -96,12 +101,11 @@ pub use kafka::KafkaNews;
 pub use leadership::{Leadership, LeadershipBody, LeadershipProblem};
 pub use limits::HttpLimits;
 pub use listing::Walk;
-#[doc(hidden)]
-pub use listing::{cursor_of, place_of};
 pub use local::{LocalError, LocalReader};
 pub use members::{Changing, MembersProblem, Wanted};
 pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, Outcomes, OutcomesStart, Tap};
 pub use problem::Problem;
+pub use purge::Purge;
 pub use routes::ROUTES;
 pub use server::{Bound, Serving};
 pub use upgrade::{Upgrade, UpgradeBody, UpgradeProblem};
@@ -125,6 +129,8 @@ pub struct Faces {
     pub leadership: Leadership,
     /// Where it is asked to switch to another version of the engine.
     pub upgrade: Upgrade,
+    /// Where a purge is ordered.
+    pub purge: Purge,
     /// Where it is asked to change the members or the parameters.
     pub changing: Changing,
     /// List 0, as this replica is configured.
@@ -176,6 +182,8 @@ pub struct About {
     pub engine: [u16; 2],
     /// The version that its data directory was locked for at the start.
     pub lock: u16,
+    /// The port of its `listen.federation`.
+    pub federation_port: u16,
     /// How long a key is known after its event.
     pub keys_live: Duration,
     /// Which shard owns a key.

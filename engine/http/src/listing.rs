@@ -2,13 +2,13 @@
 //!
 //! A walk over this replica's shards finds candidates. What is told of each comes from a linearizable read (C8).
 
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::num::NonZeroUsize;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use assize_api::{EntityAnswer, EntityPage, ReadConsistency};
 use assize_domain::notation::{DomainName, Schema};
-use assize_domain::{DomainRegistry, Notation};
+use assize_domain::{DomainRegistry, Mention, Notation};
 use assize_wire::{DomainId, EntityId, ShardId};
 use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
@@ -20,14 +20,15 @@ use tokio::time::{sleep, timeout};
 
 use crate::entities::entity_answer;
 use crate::guard::Acting;
-use crate::notation::{domain_of, entity_of};
+use crate::notation::{domain_of, entity_name, entity_of};
 use crate::sorted::sorted;
-use crate::{Faces, Problem};
+use crate::{Cursor, Faces, Problem};
 
-/// One step of a walk over a shard, from a place on: entities with their states where they are at rest, and the next
-/// place. It blocks, and gives nothing if the core does not answer.
-pub type Walk = Arc<dyn Fn(ShardId, DomainId, u32) -> Option<(Vec<Candidate>, Option<u32>)> + Send + Sync>;
+/// One step of a walk over a shard, from a place on: entities with their states where they are at rest, their places,
+/// and the next place. It blocks, and gives nothing if the core does not answer.
+pub type Walk = Arc<dyn Fn(ShardId, DomainId, u32) -> Option<Step> + Send + Sync>;
 
+type Step = (Vec<Candidate>, Vec<u32>, Option<u32>);
 type Candidate = (EntityId, Option<Vec<u8>>);
 
 #[derive(Deserialize)]
@@ -36,6 +37,8 @@ pub(crate) struct ListQuery {
     of: Option<String>,
     kind: Option<String>,
     from: Option<String>,
+    prefix: Option<String>,
+    limit: Option<NonZeroUsize>,
 }
 
 pub(crate) async fn list(
@@ -44,19 +47,18 @@ pub(crate) async fn list(
     query: Result<Query<ListQuery>, QueryRejection>,
 ) -> Result<Json<Value>, Problem> {
     let Path(domain) = path.map_err(|error| Problem::malformed(error.body_text()))?;
-    let Query(ListQuery { of, kind, from }) = query.map_err(|error| Problem::malformed(error.body_text()))?;
+    let Query(ListQuery { of, kind, from, prefix, limit }) =
+        query.map_err(|error| Problem::malformed(error.body_text()))?;
     let domain = domain_of(&faces.domains, &DomainName::Name(domain))?;
-    let owner = of.map(|owner| entity_of(&faces.domains, domain, &owner)).transpose()?;
-    kind.iter().try_for_each(|kind| check_kind(&faces.domains, domain, kind))?;
-    let from = from.map_or(Some((0, 0)), |text| place_of(&start_name(faces.about.began), &text)).ok_or_else(
-        || {
-            Problem::malformed(
-                "`from` is no `next` that this replica gave since its start: begin the list again".to_owned(),
-            )
-        },
-    )?;
+    let first =
+        Cursor { cluster: faces.about.cluster.clone(), domain: domain.0, of, kind, prefix, place: (0, 0) };
+    let cursor: Cursor = match from {
+        Some(text) => first.continued_at(&text).map_err(|why| Problem::malformed(why.to_owned()))?,
+        None => first,
+    };
+    cursor.kind.iter().try_for_each(|kind| check_kind(&faces.domains, domain, kind))?;
     let within = faces.limits.request_timeout;
-    timeout(within, page(&faces, domain, (owner, kind.as_deref()), from))
+    timeout(within, page(&faces, cursor, limit.map_or(usize::MAX, usize::from)))
         .await
         .map_err(|_| Problem::unanswered(within))?
         .map(|page| sorted(&page))
@@ -73,37 +75,43 @@ fn check_kind(domains: &DomainRegistry, domain: DomainId, kind: &str) -> Result<
     }
 }
 
-async fn page(
-    faces: &Faces,
-    domain: DomainId,
-    (owner, kind): (Option<EntityId>, Option<&str>),
-    (mut shard, mut from): (u16, u32),
-) -> Result<EntityPage<EntityAnswer>, Problem> {
+async fn page(faces: &Faces, cursor: Cursor, limit: usize) -> Result<EntityPage<EntityAnswer>, Problem> {
+    let (domain, kind, (mut shard, mut from)) =
+        (DomainId(cursor.domain), cursor.kind.as_deref(), cursor.place);
+    let owner = cursor.of.as_ref().map(|owner| entity_of(&faces.domains, domain, owner)).transpose()?;
     let readings = faces.board.read();
     if !readings.is_readable() {
         return Err(Problem::not_ready_at(faces, &readings));
     }
-    if let Some(owner) = owner {
-        // A follower that lags would miss what the owner's last events created.
-        let slot = faces.gateway.read(domain, owner).await.map_err(Problem::of_gateway)?.slot;
-        while faces.board.read().control.published < slot.0 {
-            sleep(Duration::from_millis(2)).await;
-        }
-    }
     let notation = faces.domains.notation(domain);
-    let is_wanted =
-        |id, state: &[u8]| owner.is_none() || notation.and_then(|of| of.owner(id, state)) == owner;
+    let has_prefix = |id, state: &[u8], prefix: &str| {
+        let name: String = entity_name(&faces.domains, domain, id, [Mention::State(state)]);
+        name.starts_with(prefix) || name.split_once(':').is_some_and(|(_, id)| id.starts_with(prefix))
+    };
+    let is_wanted = |id, state: &[u8]| {
+        (owner.is_none() || notation.and_then(|of| of.owner(id, state)) == owner)
+            && cursor.prefix.as_ref().is_none_or(|prefix| has_prefix(id, state, prefix))
+    };
     let (mut entities, mut steps) = (Vec::new(), 0);
     while usize::from(shard) < readings.shards.len() {
-        if entities.len() >= PAGE_ENTITIES || steps == PAGE_STEPS {
-            let next = cursor_of(&start_name(faces.about.began), (shard, from));
+        if entities.len() >= PAGE_ENTITIES.min(limit) || steps == PAGE_STEPS {
+            let next: String = Cursor { place: (shard, from), ..cursor }.to_text();
             return Ok(EntityPage { entities, next: Some(next) });
         }
-        let (mut candidates, next) = step(faces, ShardId(shard), domain, from).await?;
-        candidates.retain(|(id, _)| kind.is_none() || notation.and_then(|of| of.kind_of(*id)) == kind);
-        let worth =
-            candidates.iter().filter(|(id, state)| state.as_ref().is_none_or(|state| is_wanted(*id, state)));
-        let ids: Vec<EntityId> = worth.map(|(id, _)| *id).collect();
+        if steps == 0 || from == 0 {
+            catch_up(faces, domain, ShardId(shard)).await?;
+        }
+        let (candidates, places, mut next) = step(faces, ShardId(shard), domain, from).await?;
+        let worth = candidates.iter().zip(places).filter(|((id, state), _)| {
+            (kind.is_none() || notation.and_then(|of| of.kind_of(*id)) == kind)
+                && state.as_ref().is_none_or(|state| is_wanted(*id, state))
+        });
+        let (mut ids, places): (Vec<EntityId>, Vec<u32>) = worth.map(|((id, _), place)| (*id, place)).unzip();
+        // Entities with the same place stay on one page.
+        if let Some(cut) = (limit - entities.len()..ids.len()).find(|at| places[at - 1] < places[*at]) {
+            ids.truncate(cut);
+            next = Some(places[cut - 1].midpoint(places[cut] - 1) + 1);
+        }
         let reads = faces.gateway.read_all(domain, &ids).await.map_err(Problem::of_gateway)?;
         for (id, read) in ids.into_iter().zip(reads) {
             if let Some(state) = read.state.filter(|state| is_wanted(id, state)) {
@@ -117,34 +125,27 @@ async fn page(
     Ok(EntityPage { entities, next: None })
 }
 
+/// A follower that lags would miss a shard's newest entities. A read of any of its ids tells how far it must be.
+async fn catch_up(faces: &Faces, domain: DomainId, shard: ShardId) -> Result<(), Problem> {
+    let id = (0..u128::MAX).map(EntityId).find(|id| faces.about.routing.home_of(domain, *id) == shard);
+    let slot =
+        faces.gateway.read(domain, id.expect("each shard has ids")).await.map_err(Problem::of_gateway)?.slot;
+    while faces.board.read().control.published < slot.0 {
+        sleep(Duration::from_millis(2)).await;
+    }
+    Ok(())
+}
+
 /// One step of [`Walk`], off the thread that serves.
 pub(crate) async fn step(
     faces: &Faces,
     shard: ShardId,
     domain: DomainId,
     from: u32,
-) -> Result<(Vec<Candidate>, Option<u32>), Problem> {
+) -> Result<Step, Problem> {
     let walk = Arc::clone(&faces.walk);
     let stepped = spawn_blocking(move || walk(shard, domain, from)).await;
     stepped.ok().flatten().ok_or_else(|| Problem::unanswered(faces.limits.request_timeout))
-}
-
-/// The `next` of a page, as the start of this name gives it.
-#[must_use]
-pub fn cursor_of(start: &str, (shard, from): (u16, u32)) -> String {
-    format!("{start}.{shard}.{from}")
-}
-
-/// The reverse. Nothing for the cursor of another start.
-#[must_use]
-pub fn place_of(start: &str, text: &str) -> Option<(u16, u32)> {
-    let (shard, from) = text.strip_prefix(start)?.strip_prefix('.')?.split_once('.')?;
-    Some((shard.parse().ok()?, from.parse().ok()?))
-}
-
-/// Names one start of one replica: another start has its entities in other places, also in the same process.
-fn start_name(began: Instant) -> String {
-    format!("{:x}", BuildHasherDefault::<DefaultHasher>::default().hash_one(began))
 }
 
 /// A page ends with the step that brings it to this many entities, or after this many steps.

@@ -212,6 +212,15 @@ fn shown(faces: &Faces) -> Members {
     }
 }
 
+/// The members that do not have the role yet that is wished for them.
+pub(crate) fn unfulfilled(list: &List) -> Vec<assize_api::Member> {
+    list.members
+        .iter()
+        .filter(|of| of.wish != if of.votes { Wish::Vote } else { Wish::Learn })
+        .map(member)
+        .collect()
+}
+
 fn member(member: &Member) -> assize_api::Member {
     assize_api::Member {
         id: member.id.0,

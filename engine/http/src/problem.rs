@@ -174,7 +174,7 @@ impl Problem {
     /// An entity that is absent.
     #[must_use]
     pub(crate) fn no_such_entity(domain: &str, entity: &str, slot: Slot) -> Problem {
-        let detail = format!("{domain} has no {entity} at slot {slot}");
+        let detail = format!("{domain} has no {} at slot {slot}", entity.replace('\n', "\\u000a"));
         Problem::new(404, "No such entity", detail).with(|problem| problem.slot = Some(slot.0))
     }
 
@@ -271,6 +271,10 @@ impl Problem {
     pub fn upgrade(kind: UpgradeProblem, detail: String) -> Problem {
         let (status, title, leader) = kind.parts();
         Problem::new(status, title, detail).with(|problem| problem.leader = leader)
+    }
+
+    pub(crate) fn not_purged(detail: String) -> Problem {
+        Problem::new(409, "Not purged", detail)
     }
 
     /// The list was not changed as it was ordered.

@@ -9,8 +9,8 @@ use assize_node::access::{Caller, Right};
 use axum::body::{Body, Bytes};
 use axum::extract::{DefaultBodyLimit, Extension, Request, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method, Uri, header};
-use axum::middleware::{Next, from_fn_with_state, map_response};
+use axum::http::{HeaderMap, Method, Uri, header};
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -38,6 +38,7 @@ pub const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/sources", "GET", Needs::Right(Right::Watch)),
     ("/v1/leadership", "POST", Needs::Right(Right::Operate)),
     ("/v1/engine", "POST", Needs::Right(Right::Operate)),
+    ("/v1/purge", "POST", Needs::Right(Right::Operate)),
     ("/v1/members", "GET", Needs::Right(Right::Watch)),
     ("/v1/members", "POST", Needs::Right(Right::Operate)),
     ("/v1/kafka", "POST", Needs::Right(Right::Report)),
@@ -66,6 +67,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         .route("/v1/sources", get(crate::sources::list))
         .route("/v1/leadership", post(leadership::hand_over).route_layer(audited.clone()))
         .route("/v1/members", get(members::list).merge(post(members::change).route_layer(audited.clone())))
+        .route("/v1/purge", post(crate::purge::purge).route_layer(audited.clone()))
         .route("/v1/engine", post(upgrade::switch).route_layer(audited))
         .route("/v1/kafka", post(crate::kafka::report))
         .route("/v1/events", post(submit))

@@ -19,7 +19,7 @@ pub(crate) async fn list(Acting(faces, _): Acting) -> Result<Json<Value>, Proble
     }
     let mut sources = Vec::new();
     for shard in 0..readings.shards.len() as u16 {
-        let (found, _) = listing::step(&faces, ShardId(shard), ENGINE, 0).await?;
+        let (found, ..) = listing::step(&faces, ShardId(shard), ENGINE, 0).await?;
         sources.extend(found.iter().filter_map(|(_, state)| {
             let ([_, taken, _, origin, _], name) = words(state.as_ref()?)?;
             Some(Source {

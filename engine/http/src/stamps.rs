@@ -5,10 +5,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 use assize_domain::notation::moment;
 use assize_wire::StreamTime;
-use axum::extract::{Request, State};
 use axum::http::{HeaderName, HeaderValue};
-use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 
 use crate::{Faces, Problem};
 

@@ -9,6 +9,7 @@ use assize_metrics::{
     ControlNumbers, DomainReadings, LOGS, LogNumbers, Readings, STAGES, ShardNumbers, StageReadings,
 };
 use assize_node::access::{Caller, Right};
+use assize_wire::ReplicaId;
 
 use crate::bulletin::{Alarm, News};
 use crate::{About, Faces};
@@ -29,6 +30,13 @@ fn status(about: &About, readings: &Readings, news: News) -> Status {
     let About { cluster, replica, replicas, copies, version, engine, keys_live, began, .. } =
         about.under(news.list.as_ref());
     let control = &readings.control;
+    let listed =
+        news.list.as_ref().and_then(|list| list.member(ReplicaId(replica))).map(|member| &member.address);
+    let port: u16 = about.federation_port;
+    let elsewhere = listed.filter(|address| ![0, address.port].contains(&port)).map(|address| {
+format!("the list has it at {address}, but it listens on port {port}: unless that is forwarded, run `assizectl members move`")
+});
+    let change = news.list.as_ref().map_or_else(Vec::new, |list| crate::members::unfulfilled(list));
     // The first slot of a new cluster switches to this version, so nobody can go back any more.
     let is_new = control.chosen == 0 && control.rejoins == 0;
     let connected = [control.connected, control.connected_64, control.connected_128, control.connected_192];
@@ -77,6 +85,9 @@ fn status(about: &About, readings: &Readings, news: News) -> Status {
         stream_time: moment::to_text(readings.stream_time_ns()),
         divergences: readings.divergences(),
         troubles: troubles(readings),
+        warnings: elsewhere.into_iter().collect(),
+        changing: change,
+        change_waits: news.waits,
         checkpoints: Checkpoints {
             taken: control.checkpoints_taken,
             failed: control.checkpoints_failed,
@@ -131,6 +142,8 @@ fn shard_status((shard, numbers): (usize, &ShardNumbers)) -> ShardStatus {
         entities_lent: numbers.entities_lent,
         copies_matched: numbers.copies_matched,
         outcomes_held: numbers.outcomes_held,
+        timers: numbers.timers,
+        timers_overdue_s: numbers.timers_overdue_s,
     }
 }
 
@@ -191,6 +204,7 @@ mod tests {
 
     fn status_of(board: &Board) -> Value {
         let about = About {
+            federation_port: 7500,
             routing: assize_wire::routing::Routing { seed: 1, shards: 1 },
             cluster: "c1".to_owned(),
             replica: 1,
@@ -237,6 +251,12 @@ mod tests {
         status["uptime_s"] = json!(12.5);
         let none = json!({ "bytes_written": 0, "writes": 0, "flushes": 0, "bytes_used": 0, "bytes_max": 0 });
         let stages = status["stages"].take();
+        let shards = json!([{
+            "shard": 0, "executed_slot": 0, "live_keys": 0, "keys_capacity": 0, "entities": 0,
+            "entities_capacity": 0, "events": 6, "applied": 3, "rejected": 2, "duplicates": 1, "stripes": 0,
+            "entities_borrowed": 0, "entities_lent": 0, "copies_matched": 0, "outcomes_held": 0,
+            "timers": 0, "timers_overdue_s": 0
+        }]);
         let mut expected = json!({
             "engine": {"in_force": 0, "lowest": 6, "highest": 7},
             "cluster": "c1", "replica": 1, "replicas": 3, "copies": 2, "version": "0.1.0", "keys_live_ms": 60_000,
@@ -250,11 +270,7 @@ mod tests {
             "cores": [{ "core": 0, "ready": true, "connections": 0, "unanswered_events": 0, "log": none, "outcomes": {
                 "bytes_written": 8192, "writes": 2, "flushes": 1, "bytes_used": 4096, "bytes_max": 1 << 20
             }}],
-            "shards": [{
-                "shard": 0, "executed_slot": 0, "live_keys": 0, "keys_capacity": 0, "entities": 0,
-                "entities_capacity": 0, "events": 6, "applied": 3, "rejected": 2, "duplicates": 1, "stripes": 0,
-                "entities_borrowed": 0, "entities_lent": 0, "copies_matched": 0, "outcomes_held": 0
-            }],
+            "shards": shards,
             "domains": [{ "id": 7, "name": "devices", "version": 2, "applied": 3, "rejected": 2 }],
             "stages": null,
         });

@@ -218,6 +218,7 @@ impl Core {
                 execution.chores_due(at),
                 storage.scrubber.next_due(),
                 self.repair.next_due(),
+                self.purge.map(|purge| purge.due),
                 checkpoints.sending_due(at),
             ])
             .flatten()

@@ -14,6 +14,7 @@
 //! | `checkpoint/` | writes this core's part of a checkpoint, gives it to peers, takes one | `storage`, `federation` |
 //! | `federation/` | proves and keeps the connections to peers | |
 //! | `repair/` | makes damaged records whole, with copies of peers | `storage`, `checkpoint` |
+//! | `purge.rs` | gets rid of the files that hold old events | `storage`, `execution` |
 //! | `health.rs` | notices that the disk hangs, or that peers are missing | |
 //!
 //! They meet in `core.rs`, which goes the way of an event. All may read `standing.rs`, what is so now, and add to
@@ -50,6 +51,7 @@ mod messages;
 mod notices;
 mod outbox;
 mod output;
+mod purge;
 mod quarantine;
 mod repair;
 pub mod retrace;

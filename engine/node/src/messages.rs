@@ -180,6 +180,8 @@ pub enum CoreMessage {
     },
     /// From the shell: outcomes after this stream time stay, also beyond the TTL (K22).
     HoldOutcomes(StreamTime),
+    /// From the shell: purge through this slot, which is published here (U14).
+    Purge(Slot),
     /// Another thread could not read this record (E6).
     Suspect(assize_wal::RecordLocation),
     /// From the shell: the latencies of what was accepted so far are of no interest.

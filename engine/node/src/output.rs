@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use assize_shards::StateDigest;
-use assize_wal::{Operation, Quarantine};
+use assize_wal::{Operation, Quarantine, SegmentId};
 use assize_wire::manifest::ChosenList;
 use assize_wire::message::Refused;
 use assize_wire::{CoreId, Hash, LogId, LogicVersion, ShardId, Slot};
@@ -18,6 +18,13 @@ pub enum Output {
     Notice(Notice),
     /// The control core: this replica takes over a peer's checkpoint, so it cannot keep its own outcomes for a reader.
     GiveUpOutcomes,
+    /// A purge gets on (U14).
+    Purged {
+        /// The shell deletes the files of these segments.
+        discarded: Vec<(LogId, SegmentId)>,
+        /// With that, this core has purged through this slot.
+        through: Option<Slot>,
+    },
     /// A step of a walk over entities, with the number under which the shell asked.
     Scanned(u64, assize_shards::Scanned),
     /// An effect on a device.

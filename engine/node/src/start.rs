@@ -190,6 +190,7 @@ impl Core {
             firing: crate::timers::Firing::default(),
             clock: Default::default(),
             repair: Default::default(),
+            purge: None,
             storage,
             federation: Federation::new(federation),
             control,

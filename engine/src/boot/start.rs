@@ -40,6 +40,7 @@ use crate::doctor;
 use crate::file_budget::FileBudget;
 use crate::founding::Founding;
 use crate::hold::Hold;
+use crate::purger::Purger;
 use crate::reactor::{Mailbox, Notice, Parker, mailbox};
 use crate::scanner::Scanner;
 
@@ -72,6 +73,7 @@ pub struct Replica {
     /// What was published before, and what is from now on, for whoever gives it out.
     pub outcomes: Option<(OutcomesStart, Tap)>,
     pub(crate) scanner: Arc<Scanner>,
+    pub(crate) purger: Arc<Purger>,
     pub(crate) gate: Arc<Gate>,
     pub(crate) layout: Arc<Layout>,
     pub(crate) founding: Founding,
@@ -491,9 +493,9 @@ fn run(
         window: u64::from(config.limits.window),
         notices,
     })?;
-    let owner = |shard| mailboxes[usize::from(layout.owner(ShardId(shard)).0)].clone();
     Ok(Replica {
-        scanner: Arc::new(Scanner::new((0..layout.shards()).map(owner).collect())),
+        purger: Arc::new(Purger::new(directory.root().to_owned(), mailboxes.clone())),
+        scanner: Arc::new(Scanner::new(owners(&layout, &mailboxes))),
         control: mailboxes[usize::from(control.0)].clone(),
         mailboxes,
         notices: inbox,
@@ -518,6 +520,11 @@ fn run(
         _leash,
         _directory: directory,
     })
+}
+
+/// By shard.
+fn owners(layout: &Layout, cores: &[Mailbox]) -> Vec<Mailbox> {
+    (0..layout.shards()).map(|shard| cores[usize::from(layout.owner(ShardId(shard)).0)].clone()).collect()
 }
 
 /// Where a core takes its messages, and where it sleeps.
@@ -605,6 +612,7 @@ fn stored_outcomes(
             }
         }),
         reader: Box::new(directory.clone()),
+        routing: agreed.routing(),
         identity: log_identity(superblock),
         incarnation: recovered.incarnation,
         shards: agreed.shard_count,

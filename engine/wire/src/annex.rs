@@ -9,10 +9,40 @@ use crate::limits::{ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX};
 /// Both parts are empty, or padded with zeros to a multiple of 16.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Annex<'a> {
-    /// One [`Touched`] for each event.
+    /// One [`Touched`] for each event. From version 8 of the engine on, a [`Tag`] for each follows them.
     pub touched: &'a [u8],
     /// The list with which the stripe ends.
     pub submitters: &'a [u8],
+}
+
+impl<'a> Annex<'a> {
+    /// The tag of each of so many events in turn. Where none are kept, the padding reads as unknown.
+    pub fn tags(&self, events: u32) -> impl Iterator<Item = Tag> + use<'a> {
+        let mut rest: &[u8] = self.touched;
+        let tags: Option<&[u8]> = (0..events).try_for_each(|_| Touched::skip(&mut rest)).map(|()| rest);
+        tags.unwrap_or_default().iter().map(|byte| Tag(*byte))
+    }
+}
+
+/// The byte of an event that tells its kind, as it is stored: 0 if it is not known.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Tag(pub u8);
+
+impl Tag {
+    /// A typed domain puts this byte and an entity's id before the event of a timer.
+    pub const TIMER: u8 = 0xfe;
+
+    /// Of the payload at the front of these bytes.
+    #[inline]
+    pub fn of(payload: &[u8]) -> Tag {
+        let at: usize = if payload.first() == Some(&Tag::TIMER) { 17 } else { 0 };
+        Tag(payload.get(at).map_or(0, |byte| byte ^ Tag::TIMER))
+    }
+
+    /// The event's own byte.
+    pub fn byte(self) -> Option<u8> {
+        (self.0 != 0).then_some(self.0 ^ Tag::TIMER)
+    }
 }
 
 /// How much a replica keeps about the entities of each event.
@@ -78,6 +108,20 @@ impl<'a> Touched<'a> {
             out.push(state.map_or(GONE, |state| state.len() as u8));
             out.extend_from_slice(state.unwrap_or_default());
         }
+    }
+
+    /// The new state of an entity, if that is kept.
+    pub fn state_of(&self, id: EntityId) -> Option<&'a [u8]> {
+        self.changes.as_ref()?.iter().find(|(changed, _)| *changed == id)?.1
+    }
+
+    fn skip(bytes: &mut &[u8]) -> Option<()> {
+        let count: u8 = *bytes.split_off_first()?;
+        bytes.split_off(..if count == 0 { 0 } else { 16 })?;
+        (2..count).try_for_each(|_| {
+            let length: u8 = bytes.split_off(..17)?[16];
+            bytes.split_off(..if length == GONE { 0 } else { length.into() }).map(drop)
+        })
     }
 
     /// Takes the next entry off the front of `bytes`.

@@ -30,6 +30,9 @@ pub use reasons::{ENGINE_REASONS, EngineReason, SourceReason, TransactionReason}
 pub use registry::{DomainRegistry, RegistryError};
 pub use states::{CALLS_MAX, Cell, Entities, Response, States};
 
+#[doc(hidden)]
+pub const TIMER_TAG: u8 = assize_wire::annex::Tag::TIMER;
+
 /// One kind of business: entity types, event types and the logic that evaluates them.
 pub trait Domain: Send + Sync + 'static {
     /// Its number, the same for ever; events and outcomes name it. From 1 on.

@@ -177,6 +177,17 @@ impl DomainRegistry {
         self.notations(domain).rev().find_map(|notation| notation.response_to_json(verdict, event, response))
     }
 
+    /// The kind of an outcome's event.
+    #[doc(hidden)]
+    pub fn event_kind(
+        &self,
+        outcome: &assize_wire::outcome::Outcome<'_>,
+        tag: assize_wire::annex::Tag,
+    ) -> Option<&'static str> {
+        let first: u8 = tag.byte().filter(|_| outcome.status != Status::Invalid)?;
+        self.notations(outcome.domain).rev().find_map(|notation| notation.event_kind(first))
+    }
+
     /// A reason in words: the engine's own, or what the newest version of the domain that knows it says.
     #[must_use]
     pub fn reason(&self, domain: DomainId, reason: u16) -> Option<&'static str> {

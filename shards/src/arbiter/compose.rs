@@ -9,9 +9,10 @@
 use alloc::vec::Vec;
 
 use assize_domain::Event;
-use assize_wire::annex::{Change, Detail, Touched};
+use assize_wire::annex::{Change, Detail, Tag, Touched};
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::ListDigest;
+use assize_wire::event::EVENT_HEADER_BYTES;
 use assize_wire::limits::padded;
 use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Outcome};
 use assize_wire::{EngineVersion, EntityId, Hash, Speaks};
@@ -38,6 +39,7 @@ pub(crate) struct Composer {
     outcomes: Outcomes,
     duplicate_responses: Vec<DuplicateResponse>,
     touched: Vec<u8>,
+    tags: Vec<u8>,
     /// Whether the digest covers the first responses of duplicates.
     checked: bool,
     /// Bytes that an event took in the last stripe: in the outcomes, in what is digested, and in the annex.
@@ -84,6 +86,7 @@ impl Composer {
         self.outcomes = Outcomes::with_capacity(outcome_bytes);
         self.checked = plan.logic.engine() >= RESPONSES_COMPARED_FROM;
         self.touched.reserve(touched_bytes);
+        self.tags.clear();
         self.digested.clear();
         self.digested.reserve(piece_bytes);
         Composer::write_head(rules, plan, &mut self.digested);
@@ -122,6 +125,7 @@ impl Composer {
             }
             self.take(sheet, step, piece, books);
         }
+        self.note_tags(plan, &sheet.steps[from as usize..self.composed() as usize]);
         self.hash_some(books.rules.keeps_pieces || in_order);
     }
 
@@ -154,7 +158,15 @@ impl Composer {
                 _ => self.settle(plan, step, index, books),
             }
         }
+        self.note_tags(plan, &sheet.steps);
         self.hash_some(books.rules.keeps_pieces);
+    }
+
+    fn note_tags(&mut self, plan: &Plan, steps: &[Step]) {
+        let payloads: &[u8] = (*plan.bytes).as_ref().get(EVENT_HEADER_BYTES..).unwrap_or_default();
+        self.tags.extend(
+            steps.iter().map(|step| Tag::of(payloads.get(step.offset as usize..).unwrap_or_default()).0),
+        );
     }
 
     #[inline(never)]
@@ -257,6 +269,12 @@ impl Composer {
             }
         };
         self.hasher = None;
+        if plan.logic.engine() >= EngineVersion::V8 {
+            assert_eq!(self.tags.len(), plan.events as usize, "U2: each event has a tag");
+            // Empty entries go before them, so that a released reader takes no tag for an entry.
+            self.touched.resize(self.touched.len().max(self.tags.len()), 0);
+            self.touched.extend_from_slice(&self.tags);
+        }
         let all = [self.outcomes.bytes().len(), self.digested.len(), self.touched.len()];
         self.event_bytes = all.map(|bytes| bytes / plan.events.max(1) as usize + 1);
         self.touched.resize(padded(self.touched.len()), 0);

@@ -184,6 +184,17 @@ impl Store {
         self.intake.is_some()
     }
 
+    /// Has all runs written anew, without the rows that later ones have replaced (U14).
+    pub fn purge(&mut self) {
+        self.entities.runs.purge();
+    }
+
+    /// Whether that is still under way.
+    #[must_use]
+    pub fn is_purging(&self) -> bool {
+        self.entities.runs.purging() != (false, false)
+    }
+
     /// Whether it asks for a checkpoint: to bound the reads of a replay (G21), or to free its log (G16).
     pub(crate) fn wants_checkpoint(&self) -> bool {
         if !self.has_runs() || self.intake.is_some() {
@@ -192,6 +203,7 @@ impl Store {
         let ((touched, merged), now) = (self.checkpointed, self.since_start());
         now.0 - touched >= self.budget.grain.checkpoint_entities.into()
             || now.1 > merged
+            || self.entities.runs.purging().0
             || now.0 > touched && self.entities.runs.wants_full_merge(self.entities.present())
     }
 

@@ -18,6 +18,8 @@ use crate::lsm::runs::Reading;
 pub struct Scanned {
     /// Each entity with its state; without one while an event has it.
     pub entities: Vec<(EntityId, Option<Vec<u8>>)>,
+    /// The place of each. The seed of the hashes is agreed, so a place means the same at every replica.
+    pub places: Vec<u32>,
     /// Where the walk goes on, unless it is over.
     pub next: Option<u32>,
     /// The version of the domain's logic that is in force.
@@ -76,8 +78,12 @@ impl Store {
                     .entry(row.name().id())
                     .or_insert_with(|| row.state().get().map(|state| Some(state.to_vec())));
             }
-            let entities = records.into_iter().filter_map(|(id, state)| Some((id, state?))).collect();
-            done.push_back((ask, Scanned { entities, ..scanned }));
+            let place = |id: EntityId| (self.entities.hash(&crate::name::Name::new(domain, id)) >> 32) as u32;
+            let mut entities: Vec<_> =
+                records.into_iter().filter_map(|(id, state)| Some((id, state?))).collect();
+            entities.sort_by_cached_key(|(id, _)| place(*id));
+            let places: Vec<u32> = entities.iter().map(|(id, _)| place(*id)).collect();
+            done.push_back((ask, Scanned { entities, places, ..scanned }));
         }
         done.len() > before
     }
@@ -97,7 +103,7 @@ impl Store {
             domain,
             records: found.into_iter().map(|at| (entities.name(at).id(), state(at))).collect(),
             reading: Reading::begin(entities.runs.now().read(hashes), &mut self.disk),
-            scanned: Scanned { entities: Vec::new(), next, logic },
+            scanned: Scanned { next, logic, ..Scanned::default() },
         }
     }
 }

@@ -62,7 +62,7 @@ pub(crate) fn inspected(response: &[u8]) -> Option<Option<(EntityId, &[u8])>> {
 pub(crate) const LAYOUT: u16 = 1;
 
 // First bytes of the layer's own events. An id follows.
-pub(crate) const TIMER: u8 = 0xfe;
+pub(crate) const TIMER: u8 = assize_domain::TIMER_TAG;
 pub(crate) const INSPECT: u8 = 0xff;
 pub(crate) const OWN_HEAD_BYTES: usize = 1 + ID_BYTES;
 

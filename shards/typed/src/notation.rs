@@ -106,6 +106,16 @@ impl<L: Logic> Notation for Typed<L> {
         self.kind(entity).map(|kind| kind.name)
     }
 
+    fn event_kind(&self, first: u8) -> Option<&'static str> {
+        match L::SHAPE {
+            _ if first == INSPECT => Some("inspect"),
+            crate::shape::Shape::Enum(variants) => {
+                variants.get(usize::from(first)).map(|variant| variant.name)
+            }
+            _ => None,
+        }
+    }
+
     fn schema(&self) -> Option<Schema> {
         Some(schema::schema::<L>(self.version))
     }

@@ -4,22 +4,18 @@
 #[path = "../../../tools/kafka/connector/src/output/position.rs"]
 mod connector;
 
-use assize_http::{cursor_of, place_of};
+use assize_http::Cursor;
 
 use crate::input;
 use connector::{Place, Position, place_after, position_of};
-
-const START: &str = "5e1f";
 
 pub(crate) fn bookmark(parser: u8, data: &[u8]) -> Option<()> {
     if parser.is_multiple_of(2) { cursor(str::from_utf8(data).ok()?) } else { position(data) }
 }
 
-/// No other start takes it, not even one whose name begins alike.
 fn cursor(text: &str) -> Option<()> {
-    let place: (u16, u32) = place_of(START, text)?;
-    assert_eq!(place_of(START, &cursor_of(START, place)), Some(place));
-    assert_eq!([place_of("5e1", text), place_of("5e1f0", text)], [None, None]);
+    let next: Cursor = Cursor::default().continued_at(text).ok()?;
+    assert_eq!(next.continued_at(&next.to_text()), Ok(next));
     Some(())
 }
 
@@ -39,7 +35,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let newer: &[u8] =
         br#","topics":{"t":{"id":"x","partitions":3}},"states":"filling","restored_from":"b"}"#;
     vec![
-        input(0, &[cursor_of(START, (2, 4096)).as_bytes()]),
+        input(0, &[Cursor::default().to_text().as_bytes()]),
         input(1, &[br#"{"cluster":"a","run":0,"after":"7","time_ns":0}"#]),
         input(1, &[br#"{"cluster":"a","run":2,"after":"7.1.3","time_ns":9"#, newer]),
     ]

@@ -5,11 +5,9 @@
 //! | `transactions.rs` | all or none: by HTTP, over the wire, and past a killed leader |
 //! | `invoices.rs` | the same from a table, with `--all-by` |
 //! | `timers.rs` | holds that expire |
-//! | `changes.rs` | the example that keeps an SQLite table current |
 //! | `retries.rs` | `since`, `errors=each` and the headers that clients rely on |
 //! | `joining.rs` | domains that join a cluster of released data, and wide ones |
 
-mod changes;
 mod invoices;
 mod joining;
 mod retries;

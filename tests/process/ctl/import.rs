@@ -225,9 +225,10 @@ fn a_command_that_was_killed_and_is_repeated_applies_each_row_once() {
     assert_ne!(shop.listed(), shop.stock, "it was killed on the way");
     let spawn = || shop.sales("sales.csv", &[]).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     assert!(shop.check(spawn()).contains("had been sent before"));
-    // It is finished, so the same command is a new import.
+    // It has ended with 11, so only an option makes it a new import (U10).
     shop.count();
-    assert!(!shop.check(spawn()).contains("had been sent before"));
+    let again = shop.sales("sales.csv", &["--again"]).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
+    assert!(!shop.check(again.unwrap()).contains("had been sent before"));
     engine.stop();
 }
 

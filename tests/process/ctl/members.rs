@@ -133,3 +133,18 @@ fn a_learner_serves_and_its_backup_is_a_way_out_of_a_lost_majority() {
     );
     assert_eq!(list["members"].as_array().unwrap().len(), 1, "no old member comes back: {list}");
 }
+
+#[test]
+fn each_order_waits_for_its_own_step_and_a_wrong_port_is_named() {
+    let mut machines =
+        Machines::found(&["--warden-capacity", "1Ki", "--entity-capacity", "1Ki"], &[], |_| {});
+    let (one, two, wrong) = (machines.set_up(), machines.set_up(), machines.set_up());
+    let said = machines.members(&["add", &one, &two], 0);
+    assert!(!said.contains("nobody leads"), "{said}");
+    machines.members(&["add", &wrong, "--learner"], 0);
+    // The wishes of the two voters wait all the while.
+    machines.members(&["remove", "3"], 0);
+    let said = machines.members(&["move", "0", &wrong], 0)
+        + &text(&ctl(&["status", "--http", &machines.http(0)], 11));
+    assert_eq!(said.matches("but it listens on port").count(), 2, "{said}");
+}

@@ -56,7 +56,7 @@ fn settled_reservations_go_away_after_the_switch_and_open_ones_are_listed() {
     assert!(listed(running.engine(1)).into_iter().eq((1..2400).step_by(2)));
     let next = ask(running.engine(0), "GET", "/v1/entities/inventory").json()["next"].clone();
     let page = format!("/v1/entities/inventory?from={}", next.as_str().expect("more pages"));
-    assert_eq!([0, 1].map(|replica| ask(running.engine(replica), "GET", &page).status), [200, 400]);
+    assert_eq!([0, 1].map(|replica| ask(running.engine(replica), "GET", &page).status), [200, 200], "U1");
 
     let mut part = of_reservation("confirm", 1);
     part["event"]["confirm"]["quantity"] = 2.into();

@@ -119,7 +119,7 @@ fn a_ring_that_the_host_refused_something_starts_again_by_itself() {
 }
 
 #[test]
-fn a_list_of_entities_does_not_go_on_after_a_restart_of_its_ring() {
+fn u1_a_list_of_entities_goes_on_after_a_restart_of_its_ring() {
     let (other, mut listed) = (single(), single());
     listed.settings.http_port = free_ports(1);
     let mut engine = Engine::spawn(serve(&[&other, &listed]));
@@ -131,10 +131,18 @@ fn a_list_of_entities_does_not_go_on_after_a_restart_of_its_ring() {
         read_answer(&mut stream)
     };
     let next = format!("?from={}", list("").json()["next"].as_str().expect("a second page"));
-    assert_eq!(list(&next).status, 200);
+    let names = || -> std::collections::BTreeSet<String> {
+        list(&format!("{next}&limit=100")).json()["entities"]
+            .as_array()
+            .expect("a page")
+            .iter()
+            .map(|of| of["entity"].to_string())
+            .collect()
+    };
+    let before = names();
     restart(&engine, &listed);
     serves(&mut engine, &listed, 2);
-    assert_eq!(list(&next).status, 400);
+    assert_eq!((before.len(), names()), (100, before));
     engine.stop();
 }
 

@@ -23,6 +23,7 @@ mod operator;
 pub mod options;
 pub mod outward;
 mod power;
+pub mod purges;
 pub mod recorder;
 pub mod replica;
 mod schedule;

@@ -31,6 +31,7 @@ use crate::left::LeftCheckpoint;
 use crate::operator::first_superblock;
 use crate::options::{ClockHabits, Faults, Options, Schedule};
 use crate::outward::note_sent;
+use crate::purges::Purges;
 use crate::seeds::trace;
 use crate::shape::{EPOCH_NS, Shape};
 use crate::socket::Socket;
@@ -236,6 +237,8 @@ pub struct Replica {
     pub digests: Vec<StateDigest>,
     /// Operators that asked it to hand over and have not heard what became of it.
     pub(crate) hand_overs: HandOvers,
+    /// Its purges.
+    pub purges: Purges,
     pub(crate) orders: Orders,
     /// It has said that its newest list has dropped it (M18).
     pub removed: bool,
@@ -302,6 +305,7 @@ impl Replica {
             reports: Vec::new(),
             digests: Vec::new(),
             hand_overs: HandOvers::default(),
+            purges: Purges::default(),
             orders: Orders::default(),
             removed: false,
             retired: false,
@@ -342,6 +346,7 @@ impl Replica {
         self.for_peers = ForPeers::default();
         self.digests.clear();
         self.hand_overs.open.clear();
+        self.purges.working = 0;
         self.quarantined = None;
         self.listening.fill(false);
         self.paused.fill(false);
@@ -520,6 +525,7 @@ impl Replica {
                 }
                 Output::ListOrdered { end, .. } => trace!("replica {}, order: {end}", self.shape.replica),
                 Output::ListWaits(waits) => trace!("replica {} waits: {waits:?}", self.shape.replica),
+                Output::Purged { discarded, through } => self.told_purged(&discarded, through),
                 Output::Removed => self.removed = true,
                 Output::HandOver { ask, end } => self.told_hand_over(ask, end),
                 Output::StartAgain(why) => self.told_to_start_again(why),

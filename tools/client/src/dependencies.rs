@@ -16,15 +16,17 @@ use crate::unfinished::Map;
 #[cfg(feature = "bundled-domains")]
 #[must_use]
 pub fn bundled_domains() -> DomainRegistry {
-    use assize_inventory::{InventoryDomain, SecondInventory, ThirdInventory};
-    use assize_telemetry::TelemetryDomain;
+    use assize_inventory::{FourthInventory, InventoryDomain, SecondInventory, ThirdInventory};
+    use assize_telemetry::{SecondTelemetry, TelemetryDomain};
 
     let mut domains = DomainRegistry::new();
     let registered = domains
         .register(InventoryDomain)
         .and_then(|()| domains.register(SecondInventory))
         .and_then(|()| domains.register_default(ThirdInventory))
-        .and_then(|()| domains.register(TelemetryDomain));
+        .and_then(|()| domains.register_default(FourthInventory))
+        .and_then(|()| domains.register(TelemetryDomain))
+        .and_then(|()| domains.register_default(SecondTelemetry));
     if let Err(error) = registered {
         panic!("the bundled domains go together: {error}");
     }

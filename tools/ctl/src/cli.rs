@@ -41,6 +41,8 @@ pub enum Command {
     TransferLeadership(TransferLeadershipCommand),
     /// Switch to a newer engine version, once every replica's program has it
     Upgrade(UpgradeCommand),
+    /// Have every replica delete the files that hold the events so far. It takes at least one TTL
+    Purge(Where),
     /// Show or change the members and the parameters of a running cluster
     Members(MembersCommand),
     /// Format the disk of a new member, on its machine
@@ -115,8 +117,8 @@ pub struct SubmitCommand {
     #[command(flatten)]
     pub at: Where,
 
-    /// Events in JSON, or a file of them: one, an array, one to a line, or a table (CSV) with --each-row. The file may
-    /// be packed with gzip; - reads standard input
+    /// Events in JSON, or a file of them: one, an array, one to a line, or a table (CSV, xlsx, xls, ods) with
+    /// --each-row. The file may be packed with gzip; - reads standard input
     #[arg(value_name = "FILE|JSON|-")]
     pub events: String,
 
@@ -134,6 +136,21 @@ pub struct SubmitCommand {
     #[arg(long, value_name = "NAME", value_parser = Run::named)]
     pub run: Option<Run>,
 
+    /// Send the good rows of a table that has bad ones; the exit code is then 11
+    #[arg(long, requires = "each_row")]
+    pub skip_bad: bool,
+    /// Write bad and rejected rows to this CSV file, which you can correct and send with the same options
+    #[arg(long, value_name = "FILE", requires = "each_row", conflicts_with = "accepted")]
+    pub rejects: Option<PathBuf>,
+    /// What it means if several rows count one item [default: last, with a warning]
+    #[arg(long, value_enum, requires = "each_row", conflicts_with = "all_by")]
+    pub repeated: Option<assize_tools::events::Repeated>,
+    /// Repeat a command that ended with 11, and give only its rejected events another try
+    #[arg(long, conflicts_with = "accepted")]
+    pub retry_rejected: bool,
+    /// Send all events without a key as new ones, although this command was interrupted or ended with 11
+    #[arg(long, conflicts_with_all = ["run", "retry_rejected"])]
+    pub again: bool,
     /// The idempotency key of an event that is given alone and has none
     #[arg(long, value_name = "TEXT")]
     pub key: Option<String>,
@@ -178,6 +195,15 @@ pub struct ListCommand {
     /// Only entities of this kind, such as reservation
     #[arg(long, value_name = "KIND")]
     pub kind: Option<String>,
+    /// Only names that begin so, from their start or behind their first colon: leeds: is one warehouse
+    #[arg(long, value_name = "TEXT")]
+    pub prefix: Option<String>,
+    /// At most so many
+    #[arg(long, value_name = "N")]
+    pub limit: Option<std::num::NonZeroUsize>,
+    /// Print a table (CSV) with a column for each member of the states, which `submit` reads back
+    #[arg(long)]
+    pub csv: bool,
 }
 
 /// How a state is read (C8).

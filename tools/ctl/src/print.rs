@@ -67,6 +67,14 @@ impl<'a> Printer<'a> {
         self.told(written)
     }
 
+    /// A row of a table. A file gets it exactly, and a terminal gets nothing that it would obey.
+    pub(crate) fn data(&mut self, row: &str) -> Result<(), Ended> {
+        let is_safe: bool = !row.contains(char::is_control) || !io::IsTerminal::is_terminal(&io::stdout());
+        let written =
+            if is_safe { writeln!(self.out, "{row}") } else { writeln!(self.out, "{}", harmless(row)) };
+        self.told(written)
+    }
+
     /// What was answered so far is to be seen now.
     pub(crate) fn finish(&mut self) -> Result<(), Ended> {
         let flushed = self.out.flush();

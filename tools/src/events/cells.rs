@@ -26,7 +26,8 @@ impl Decimal {
 /// A cell as a member of an event. Nothing is guessed: what may be two numbers is refused, unless `decimal` decides.
 /// What is no number stays the text that it is, and an empty cell is `null`. A number is multiplied by `factor`.
 pub(super) fn value(cell: &str, decimal: Option<Decimal>, factor: i64) -> Result<Value, String> {
-    let cell = cell.trim();
+    // A row keeps space around a cell only where apostrophes guard it.
+    let (whole_cell, cell) = (cell, cell.trim());
     if cell.is_empty() {
         return Ok(Value::Null);
     }
@@ -46,7 +47,7 @@ pub(super) fn value(cell: &str, decimal: Option<Decimal>, factor: i64) -> Result
         && digits.ends_with(|c: char| c.is_ascii_digit())
         && digits.chars().all(|c| c.is_ascii_digit() || c == '.' || c == ',' || GROUPS.contains(&c));
     if !is_number {
-        return text(cell, factor);
+        return text(whole_cell, factor);
     }
     let sign = if negative { "-" } else { "" };
     let (whole, fraction) = match digits.rfind(['.', ',']) {

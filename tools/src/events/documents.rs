@@ -14,6 +14,8 @@ pub(super) struct Documents<'a> {
     /// The last line on which something ended.
     ended_on: u64,
     list: List,
+    /// The last mistake lies within an object that has ended, so the next one can be read.
+    pub(super) goes_on: bool,
 }
 
 /// Whether the rest is within `[...]`.
@@ -28,12 +30,13 @@ enum List {
 
 impl<'a> Documents<'a> {
     pub(super) fn new(text: &'a Text) -> Documents<'a> {
-        Documents { window: text.window(), line: 1, ended_on: 1, list: List::Outside }
+        Documents { window: text.window(), line: 1, ended_on: 1, list: List::Outside, goes_on: false }
     }
 
     /// The next object, and the line on which it begins. An error says on which line, and what is wrong there.
     pub(super) fn read(&mut self) -> Result<Option<(u64, Value)>, (u64, String)> {
         loop {
+            self.goes_on = false;
             let next = self.skip_space()?;
             let line = self.line;
             match (next, self.list) {
@@ -66,11 +69,11 @@ impl<'a> Documents<'a> {
                     self.pass(1);
                 }
                 (Some('{'), list) => {
-                    let value = self.object()?;
+                    let value = self.object();
                     if list == List::Begun {
                         self.list = List::Inside;
                     }
-                    return Ok(Some((line, value)));
+                    return value.map(|value| Some((line, value)));
                 }
                 (Some(_), _) => {
                     let rest = self.rest().lines().next().unwrap_or_default();
@@ -84,6 +87,7 @@ impl<'a> Documents<'a> {
         let (begin, length) = (self.line, self.length()?);
         let text = &self.rest()[..length];
         let value = serde_json::from_str(text).map_err(|error| not_json(text, &error, begin));
+        self.goes_on = text.ends_with('}');
         self.pass(length);
         value.map(|ExactJson(value)| value)
     }
@@ -171,7 +175,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Result<Vec<u64>, (u64, String)> {
-        let text = Text::read(text.as_bytes(), None)?;
+        let text = Text::read(text.as_bytes(), &Default::default())?;
         let mut documents = Documents::new(&text);
         std::iter::from_fn(|| documents.read().transpose()).map(|read| read.map(|(line, _)| line)).collect()
     }

@@ -11,6 +11,7 @@ use assize_wire::limits::TRANSACTION_EVENTS_MAX;
 use super::Mistake;
 use super::encoder::{EncodedEvent, Encoder};
 use super::given::{GivenEvent, What};
+use super::member::check_name;
 use super::table::Table;
 use crate::shown::shown;
 
@@ -28,23 +29,31 @@ pub(super) struct Groups {
     pub(super) place: usize,
     /// `COLUMN=`.
     prefix: String,
+    /// `--text` names the column.
+    is_text: bool,
     numbers: HashMap<String, u32, ahash::RandomState>,
     /// How many rows each has had.
     pub(super) rows: Vec<u32>,
 }
 
 impl Groups {
-    pub(super) fn new(column: &str, place: usize) -> Groups {
-        Groups { place, prefix: format!("{column}="), numbers: HashMap::default(), rows: Vec::new() }
+    pub(super) fn new(column: &str, place: usize, is_text: bool) -> Groups {
+        Groups { place, is_text, prefix: format!("{column}="), numbers: HashMap::default(), rows: Vec::new() }
+    }
+
+    pub(super) fn check(&self, cell: &str) -> Result<(), String> {
+        if self.is_text && !cell.is_empty() {
+            Ok(())
+        } else {
+            check_name(self.prefix.trim_end_matches('='), cell)
+        }
     }
 
     /// Makes `group` that of the next row, which has this cell. Returns the row's number within it, from 1.
     pub(super) fn note(&mut self, cell: &str, group: &mut Group) -> Result<u32, String> {
-        if cell.is_empty() {
-            return Err(format!("the column {} is empty", shown(self.prefix.trim_end_matches('='))));
-        }
         // Rows of one transaction mostly follow each other.
         if group.name.strip_prefix(&self.prefix) != Some(cell) {
+            self.check(cell)?;
             group.name.clear();
             group.name.extend([&self.prefix, cell]);
             group.number = *self.numbers.entry(cell.to_owned()).or_insert(self.rows.len() as u32);

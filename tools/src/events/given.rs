@@ -105,7 +105,7 @@ impl GivenEvent {
     }
 
     /// As [`GivenEvent::encode`], and a transaction as the client library takes it.
-    pub(super) fn encode_any(&self, domains: &DomainRegistry) -> Option<(DomainId, Payload)> {
+    pub fn encode_any(&self, domains: &DomainRegistry) -> Option<(DomainId, Payload)> {
         let What::All(members) = &self.what else {
             return self
                 .encode(domains)

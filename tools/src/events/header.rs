@@ -24,7 +24,9 @@ impl Header {
         if window.has_end() && window.rest().trim().is_empty() {
             return Err((0, "there is no row in it".to_owned()));
         }
-        let candidates = named_separator(window.rest()).map_or(SEPARATORS.to_vec(), |(named, _)| vec![named]);
+        let named: Option<char> =
+            text.sheet.map(|_| ',').or(named_separator(window.rest()).map(|(named, _)| named));
+        let candidates: Vec<char> = named.map_or(SEPARATORS.to_vec(), |named| vec![named]);
         let mut found: Vec<Header> =
             candidates.iter().filter_map(|separator| Header::with(text, *separator, settings)).collect();
         found.sort_by_key(|header| Reverse(header.rank()));
@@ -38,7 +40,7 @@ impl Header {
             );
             return Err((first.row().line, why));
         }
-        found.into_iter().next().ok_or_else(|| (0, no_header(text, settings)))
+        found.into_iter().next().ok_or_else(|| no_header(text, &candidates, settings))
     }
 
     pub(super) fn row(&self) -> &Row {
@@ -62,7 +64,11 @@ impl Header {
         let mut places = self.row().cells().enumerate().filter(|(_, column)| is_it(column));
         match (places.next(), places.next()) {
             (Some((place, _)), None) => Ok(place),
-            (None, _) => Err(format!("there is no column {}", shown(wanted))),
+            (None, _) => Err(format!(
+                "there is no column {}; the header has {}",
+                shown(wanted),
+                listed(self.row().cells())
+            )),
             (Some(_), Some(_)) => Err(format!("the column {} is there twice", shown(wanted))),
         }
     }
@@ -70,9 +76,7 @@ impl Header {
     /// The first row with all the columns that are wanted, if this separates cells. If none are named, the first with
     /// more than one cell, or the first one of a table with one column.
     fn with(text: &Text, separator: char, settings: &[Setting]) -> Option<Header> {
-        let (mut reader, mut row) = (Rows::new(text, separator).ok()?, Row::default());
-        let rows = std::iter::from_fn(|| (reader.read(&mut row) == Ok(true)).then(|| row.clone()));
-        let rows: Vec<Row> = rows.take(ROWS_LOOKED_AT).collect();
+        let (rows, _) = first_rows(text, separator);
         let wanted: Vec<&str> = settings.iter().flat_map(Setting::columns).collect();
         let has = |row: &Row, column: &str| row.cells().any(|cell| is_column(cell, column));
         let at = match wanted.is_empty() {
@@ -93,16 +97,47 @@ fn is_column(column: &str, wanted: &str) -> bool {
     column.to_lowercase() == wanted.to_lowercase()
 }
 
-fn no_header(text: &Text, settings: &[Setting]) -> String {
-    let columns: Vec<String> = settings.iter().flat_map(Setting::columns).map(shown).collect();
-    if columns.is_empty() {
-        return "there is no row in it".to_owned();
-    }
-    let missing =
-        format!("no line has all of the columns {}: they are named as in its header", columns.join(", "));
-    match text.guessed_from.filter(|_| !missing.is_ascii()) {
-        Some(_) => format!("{missing}. The file is not UTF-8: {}", super::CODE_PAGE_ADVICE),
-        None => missing,
+/// The rows among which the header is looked for, and what ended them early.
+fn first_rows(text: &Text, separator: char) -> (Vec<Row>, Option<Mistake>) {
+    let (mut rows, mut row, mut bytes) = (Vec::new(), Row::default(), 0);
+    let read = Rows::new(text, separator).and_then(|mut reader| {
+        while rows.len() < ROWS_LOOKED_AT && bytes < BYTES_LOOKED_AT && reader.read(&mut row)? {
+            bytes += row.cells().map(str::len).sum::<usize>();
+            rows.push(row.clone());
+        }
+        Ok(())
+    });
+    (rows, read.err())
+}
+
+fn listed<'a>(cells: impl Iterator<Item = &'a str>) -> String {
+    cells.filter(|cell| !cell.is_empty()).take(100).map(shown).collect::<Vec<String>>().join(", ")
+}
+
+/// Shows the row that comes nearest, and what that lacks.
+fn no_header(text: &Text, separators: &[char], settings: &[Setting]) -> Mistake {
+    let (rows, mistakes): (Vec<Vec<Row>>, Vec<Option<Mistake>>) =
+        separators.iter().map(|separator| first_rows(text, *separator)).unzip();
+    let wanted = || settings.iter().flat_map(Setting::columns);
+    let lacking = |row: &Row| {
+        wanted().filter(|column| !row.cells().any(|cell| is_column(cell, column))).collect::<Vec<&str>>()
+    };
+    let nearest =
+        rows.iter().flatten().min_by_key(|row| (lacking(row).len(), Reverse(row.filled()), row.line));
+    let row: &Row = match (nearest, mistakes.into_iter().flatten().next()) {
+        (_, Some(mistake)) if nearest.is_none_or(|row| row.len() == 1) => return mistake,
+        (Some(row), _) => row,
+        _ => return (0, "there is no row in it".to_owned()),
+    };
+    let (all, lacks) = (listed(wanted()), listed(lacking(row).into_iter()));
+    let missing = format!(
+        "no line has all of the columns {all}. Line {} lacks {lacks}, and has {}",
+        row.line,
+        listed(row.cells())
+    );
+    match text.guessed_from.filter(|_| !lacks.is_ascii()) {
+        Some(_) => (0, format!("{missing}. The file is not UTF-8: {}", super::CODE_PAGE_ADVICE)),
+        None => (0, missing),
     }
 }
 
@@ -110,3 +145,4 @@ const SEPARATORS: [char; 4] = [';', '\t', ',', '|'];
 
 /// The header is looked for among them, and the separator by them.
 const ROWS_LOOKED_AT: usize = 100;
+const BYTES_LOOKED_AT: usize = 4 << 20;

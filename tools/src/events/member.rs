@@ -29,6 +29,7 @@ struct Column {
     name: String,
     place: usize,
     scale: Option<i64>,
+    rounds: bool,
     /// `--text` names it.
     is_text: bool,
 }
@@ -52,6 +53,7 @@ impl Member {
                 name: name.clone(),
                 place,
                 scale,
+                rounds: flags.round.iter().any(|other| is_it(other)),
                 is_text: flags.text.iter().any(|other| is_it(other)),
             })
         };
@@ -108,6 +110,9 @@ impl Member {
                 } else {
                     *out =
                         value(cell, self.decimal, column.scale.unwrap_or(1) * if *negates { -1 } else { 1 })?;
+                    if let Some(fraction) = out.as_f64().filter(|_| column.rounds) {
+                        *out = (fraction.round() as i64).to_string().into();
+                    }
                     return out.as_str().map_or(Ok(()), |text| self.check_encoding(text));
                 }
             }
@@ -119,9 +124,11 @@ impl Member {
                         return Err(format!("the column {} is empty", shown(&column.name)));
                     }
                     if next.starts_with(':') && self.name != KEY && !column.is_text && cell.contains(':') {
-                        return Err(
-                            column.doubt(cell, "has a colon, which would move the rest into the next part")
-                        );
+                        return Err(doubt(
+                            &column.name,
+                            cell,
+                            "has a colon, which would move the rest into the next part",
+                        ));
                     }
                     text.push_str(fixed);
                     self.push_name(column, cell, &mut text)?;
@@ -156,7 +163,7 @@ impl Member {
         // Exports write ="04200" so that a spreadsheet keeps the zero.
         let cell = cell.strip_prefix("=\"").and_then(|inner| inner.strip_suffix('"')).unwrap_or(cell);
         match suspicion(cell) {
-            Some(why) => return Err(column.doubt(cell, why)),
+            Some(why) => return Err(doubt(&column.name, cell, why)),
             None => out.push_str(cell),
         }
         Ok(())
@@ -173,10 +180,17 @@ impl Member {
     }
 }
 
-impl Column {
-    fn doubt(&self, cell: &str, why: &str) -> String {
-        format!("{} {why}. If it is meant so, give --text {}", shown(cell), shown(&self.name))
+/// Refuses the cell of `--all-by` as it would a SKU: else one order would become two, or two become one.
+pub(super) fn check_name(column: &str, cell: &str) -> Result<(), String> {
+    match suspicion(cell) {
+        _ if cell.is_empty() => Err(format!("the column {} is empty", shown(column))),
+        _ if has_exponent(cell) => Err(lost_digits(cell)),
+        why => why.map_or(Ok(()), |why| Err(doubt(column, cell, why))),
     }
+}
+
+fn doubt(column: &str, cell: &str, why: &str) -> String {
+    format!("{} {why}. If it is meant so, give --text {}", shown(cell), shown(column))
 }
 
 /// Why a cell is probably not the name that somebody meant.

@@ -3,6 +3,9 @@
 //! | file | is |
 //! |---|---|
 //! | `spool.rs`, `text.rs` | a private copy of the file, and its text, however it was saved |
+//! | `workbook.rs` | the text of a sheet |
+//! | `bad_lines.rs`, `rejects.rs`, `csv_out.rs` | all that is wrong in it, and a file of those rows |
+//! | `recounts.rs` | items that it counts twice |
 //! | `documents.rs` | its JSON objects |
 //! | `given.rs` | an event, with what its file says of it |
 //! | `encoder.rs` | its bytes |
@@ -14,13 +17,17 @@
 //! | `spellings.rs` | which entities events name, and two names for one |
 //! | `run_keys.rs` | keys for events that have none, the same each time |
 
+mod bad_lines;
 mod cells;
+mod csv_out;
 mod documents;
 mod encoder;
 mod gather;
 mod given;
 mod header;
 mod member;
+mod recounts;
+mod rejects;
 mod rows;
 mod run_keys;
 mod shape;
@@ -29,7 +36,9 @@ mod spool;
 mod table;
 mod table_flags;
 mod text;
+mod workbook;
 
+use std::collections::HashMap;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
@@ -38,12 +47,16 @@ use std::sync::OnceLock;
 use assize_wire::Hash;
 use serde_json::Value;
 
+pub use self::bad_lines::BadLines;
 pub use self::cells::Decimal;
+pub use self::csv_out::{ENTITY, csv_row};
 use self::documents::Documents;
 pub use self::encoder::{EncodedEvent, Encoder};
 use self::gather::Gatherer;
 pub use self::gather::{Group, too_large};
 pub use self::given::{EVENT_MEMBERS, GivenEvent, What};
+pub use self::recounts::{Recounts, Repeated};
+pub use self::rejects::{Rejects, next_retry, retry_key};
 pub use self::run_keys::{BLOCK_EVENTS, Keys, Place, Run};
 pub use self::spellings::{Mentions, Spellings};
 use self::table::Table;
@@ -65,6 +78,9 @@ pub struct EventFile {
     table: TableFlags,
     /// How many rows each transaction has, once a pass has come to the end.
     sizes: OnceLock<Vec<u32>>,
+    left_out: BadLines,
+    /// The counts that take the place of some rows' own: see [`Recounts::sums`].
+    pub sums: HashMap<u64, (u64, u128)>,
 }
 
 impl EventFile {
@@ -91,13 +107,17 @@ impl EventFile {
     }
 
     fn from(name: &str, input: impl Read, table: &TableFlags) -> Result<EventFile, FileError> {
-        let text =
-            Text::read(input, table.encoding).map_err(|(line, why)| FileError::new(name, line, why))?;
+        let text = Text::read(input, table).map_err(|(line, why)| FileError::new(name, line, why))?;
         Ok(EventFile {
             name: name.to_owned(),
             hash: text.hash,
+            table: TableFlags {
+                decimal: table.decimal.or((text.sheet == Some(true)).then_some(Decimal::Point)),
+                ..table.clone()
+            },
             text,
-            table: table.clone(),
+            left_out: BadLines::default(),
+            sums: HashMap::new(),
             sizes: OnceLock::new(),
         })
     }
@@ -126,10 +146,10 @@ impl EventFile {
     /// As [`EventFile::reader`].
     pub fn rows(&self) -> Result<Reader<'_>, FileError> {
         let format = match (&self.table.each_row, self.text.guessed_from) {
-            (Some(row_event), _) => {
-                Table::new(&self.text, row_event, &self.table, &self.sizes).map(Box::new).map(Format::Table)
+            (Some(row_event), _) => Table::new(self, row_event).map(Box::new).map(Format::Table),
+            (None, _) if self.text.sheet.is_some() || self.looks_like_a_table() => {
+                Err((0, A_TABLE.to_owned()))
             }
-            (None, _) if self.looks_like_a_table() => Err((0, A_TABLE.to_owned())),
             (None, Some(line)) => {
                 Err((line, format!("it has characters in an old code page: {CODE_PAGE_ADVICE}")))
             }
@@ -137,6 +157,10 @@ impl EventFile {
         };
         let format = format.map_err(|(line, why)| FileError::new(&self.name, line, why))?;
         Ok(Reader { name: &self.name, format })
+    }
+
+    fn table(&self) -> Result<Table<'_>, Mistake> {
+        Table::new(self, self.table.each_row.as_ref().ok_or((0, A_TABLE.to_owned()))?)
     }
 
     /// Its events, in its order. What is wrong with one ends them.
@@ -153,7 +177,12 @@ impl EventFile {
     /// Tells apart what differs in its bytes, or in how it is read.
     #[must_use]
     pub fn fingerprint(&self) -> String {
-        format!("{}\n{}", self.hash, self.table.fingerprint())
+        let changed = [("left out", self.left_out.count()), ("summed", self.sums.len())]
+            .into_iter()
+            .filter(|(_, rows)| *rows > 0);
+        changed.fold(format!("{}\n{}", self.hash, self.table.fingerprint()), |all, (how, rows)| {
+            format!("{all}\n{how} {rows}")
+        })
     }
 
     /// A domain's refusal of one of its events, and the option that would mend it.
@@ -202,10 +231,19 @@ enum Format<'a> {
 }
 
 impl Reader<'_> {
+    /// Whether more can be read after the last error, which was then about one event alone.
+    pub fn goes_on(&self) -> bool {
+        match &self.format {
+            Format::Table(table) => !table.is_broken,
+            Format::Gathered(_) => false,
+            Format::Json(documents, _) => documents.goes_on,
+        }
+    }
+
     /// The next event; `None` at the end.
     ///
     /// # Errors
-    /// [`FileError`] names the line. Nothing after it is to be read.
+    /// [`FileError`] names the line. See [`Reader::goes_on`].
     pub fn read(&mut self) -> Result<Option<&GivenEvent>, FileError> {
         let event = match &mut self.format {
             Format::Table(table) => table.read(),

@@ -1,6 +1,7 @@
 //! The rows of a table as spreadsheets save it (CSV): cells between separators, in quotes where need be.
 
 use super::Mistake;
+use super::csv_out::unguarded;
 use super::text::{Text, Window};
 
 /// A row that is not empty. One value serves for all rows of a table.
@@ -14,6 +15,8 @@ pub(super) struct Row {
     pub(super) is_ended: bool,
     /// Its number within its transaction: the cell at [`Row::NUMBER`].
     pub(super) number: String,
+    /// This program wrote the table, and put apostrophes around some cells.
+    pub(super) is_guarded: bool,
     /// Its cells, with one byte between two, and where each ends.
     text: String,
     ends: Vec<usize>,
@@ -31,8 +34,19 @@ impl Row {
         let Some(end) = self.ends.get(at) else { return if at == Row::NUMBER { &self.number } else { "" } };
         let cell = &self.text[at.checked_sub(1).map_or(0, |before| self.ends[before] + 1)..*end];
         match cell.as_bytes() {
+            _ if self.is_guarded => unguarded(cell.trim()),
             [b'!'..=b'~'] | [b'!'..=b'~', .., b'!'..=b'~'] => cell,
             _ => cell.trim(),
+        }
+    }
+
+    /// A sheet leaves out the empty cells at a row's end, and may have notes beside its table.
+    pub(super) fn set_len(&mut self, cells: usize) {
+        self.ends.truncate(cells);
+        self.text.truncate(self.ends.last().copied().unwrap_or(0));
+        while self.ends.len() < cells {
+            self.text.push(' ');
+            self.ends.push(self.text.len());
         }
     }
 
@@ -98,6 +112,9 @@ impl Row {
     }
 }
 
+/// As many as a spreadsheet has.
+pub(super) const COLUMNS_MAX: usize = 16_384;
+
 /// Reads one row at a time.
 #[derive(Debug)]
 pub(super) struct Rows<'a> {
@@ -127,6 +144,9 @@ impl<'a> Rows<'a> {
             let length = text.len() - row.read(text, self.separator)?.len();
             if !row.is_ended && !self.window.has_end() {
                 return Err((row.line, "the row is longer than 1 MiB".to_owned()));
+            }
+            if row.len() > COLUMNS_MAX {
+                return Err((row.line, format!("the row has more than {COLUMNS_MAX} columns")));
             }
             self.window.pass(length);
             self.line = row.last_line() + 1;
@@ -161,7 +181,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Result<Vec<(u64, Vec<String>)>, Mistake> {
-        let text = Text::read(text.as_bytes(), None)?;
+        let text = Text::read(text.as_bytes(), &Default::default())?;
         let (mut rows, mut row, mut all) = (Rows::new(&text, ';')?, Row::default(), Vec::new());
         while rows.read(&mut row)? {
             all.push((row.line, row.cells().map(str::to_owned).collect()));

@@ -209,7 +209,7 @@ fn routing_in(name: &str) -> Option<(Routing, u64)> {
 pub const BLOCK_EVENTS: u64 = 4096;
 
 /// A word as a shell takes it.
-fn quoted(word: String) -> String {
+pub(super) fn quoted(word: String) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:,=@%+".contains(c);
     match !word.is_empty() && word.chars().all(plain) {
         true => word,

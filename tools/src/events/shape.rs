@@ -7,8 +7,8 @@ use crate::shown::shown;
 
 /// What the rows of a table look like, judged by its first ones.
 pub(super) struct Shape {
-    header: Row,
-    separator: char,
+    pub(super) header: Row,
+    pub(super) separator: char,
     /// Cells that a row has as a rule: the header's, or more where every row ends with a separator.
     width: usize,
     /// For each column whether it holds numbers, if the complete rows agree on that.

@@ -106,12 +106,33 @@ impl<'a> Spellings<'a> {
     ///
     /// # Errors
     /// [`FileError`] names both lines.
-    pub fn finish(mut self) -> Result<(), FileError> {
+    pub fn finish(self) -> Result<(), FileError> {
+        let (mut bad, file) = (super::BadLines::default(), self.file);
+        self.add_twins(&mut bad)?;
+        bad.first(&file.name).map_or(Ok(()), Err)
+    }
+
+    /// The same for all such lines.
+    ///
+    /// # Errors
+    /// [`FileError`] when the file cannot be read again.
+    pub fn add_twins(mut self, bad: &mut super::BadLines) -> Result<(), FileError> {
         if self.unusual.is_empty() {
             return Ok(());
         }
         let mut reader = self.file.rows()?;
-        while let Some(event) = reader.read()? {
+        loop {
+            let event = match reader.read() {
+                Ok(Some(event)) => event,
+                Ok(None) => break,
+                Err(_) => {
+                    if reader.goes_on() {
+                        continue;
+                    } else {
+                        break;
+                    }
+                }
+            };
             let mut twins = None;
             self.mentions.each(event, |text, entity, _| {
                 if let Some((other, line)) =
@@ -129,7 +150,7 @@ impl<'a> Spellings<'a> {
                 }
             });
             if let Some(why) = twins {
-                return Err(FileError::new(&self.file.name, event.line, why));
+                bad.add(event.line, &why);
             }
         }
         Ok(())

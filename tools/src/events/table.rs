@@ -1,23 +1,30 @@
 //! Each row of a table as an event.
 
+use std::collections::HashMap;
 use std::sync::OnceLock;
 
 use serde_json::{Map, Value, json};
 
-use super::Mistake;
+use super::csv_out::{ENTITY, PROBLEM, RETRY};
 use super::encoder::{EncodedEvent, Encoder};
 use super::gather::Groups;
 use super::given::{self, GivenEvent, What};
 use super::header::Header;
 use super::member::{KEY, Member};
 use super::rows::{Row, Rows};
+use super::run_keys::quoted;
 use super::shape::Shape;
 use super::table_flags::{RowEvent, Setting, TableFlags};
-use super::text::Text;
+use super::{EventFile, Mistake, Repeated, retry_key};
 use crate::shown::shown;
 
 /// The events of a table.
 pub(super) struct Table<'a> {
+    file: &'a EventFile,
+    /// The last mistake was not one row's, so nothing after it can be read.
+    pub(super) is_broken: bool,
+    /// The column [`RETRY`].
+    retry: Option<usize>,
     rows: Rows<'a>,
     shape: Shape,
     row: Row,
@@ -33,25 +40,18 @@ pub(super) struct Table<'a> {
     /// With `--all-by`. At the end it leaves the sizes of the transactions for later passes.
     groups: Option<(Groups, &'a OnceLock<Vec<u32>>)>,
     /// The key and the expectation of each transaction, where its rows give them.
-    said: Vec<[Option<String>; 2]>,
+    said: HashMap<u32, [Option<String>; 2]>,
 }
 
 impl<'a> Table<'a> {
-    pub(super) fn new(
-        text: &'a Text,
-        row_event: &RowEvent,
-        flags: &TableFlags,
-        sizes: &'a OnceLock<Vec<u32>>,
-    ) -> Result<Table<'a>, Mistake> {
-        let wanted: Vec<Setting> = match &flags.all_by {
-            Some(column) => {
-                flags.set.iter().map(Setting::of_header).chain([Setting::gathering(column)]).collect()
-            }
-            None => flags.set.clone(),
-        };
-        let header = Header::find(text, &wanted)?;
-        let groups =
-            flags.all_by.as_ref().map(|column| header.place(column).map(|place| Groups::new(column, place)));
+    pub(super) fn new(file: &'a EventFile, row_event: &RowEvent) -> Result<Table<'a>, Mistake> {
+        let EventFile { text, table: flags, sizes, .. } = file;
+        let header = Header::find(text, &flags.wanted())?;
+        let is_text = |place: usize| flags.text.iter().any(|column| header.place(column) == Ok(place));
+        let groups = flags
+            .all_by
+            .as_ref()
+            .map(|column| header.place(column).map(|place| Groups::new(column, place, is_text(place))));
         let groups: Option<Groups> = groups.transpose().map_err(|why| (header.row().line, why))?;
         let members =
             members(&header, flags, text.guessed_from.is_some()).map_err(|why| (header.row().line, why))?;
@@ -70,7 +70,11 @@ impl<'a> Table<'a> {
         let (mut rows, mut row) = (Rows::new(text, header.separator)?, Row::default());
         while row.line < header.row().line && rows.read(&mut row)? {}
         let places = of_event.iter().flat_map(Member::places).collect();
+        row.is_guarded = header.row().cell(0) == ENTITY || header.place(PROBLEM).is_ok();
         Ok(Table {
+            file,
+            is_broken: false,
+            retry: header.place(RETRY).ok(),
             rows,
             shape,
             row,
@@ -80,7 +84,7 @@ impl<'a> Table<'a> {
             places,
             cells: Vec::new(),
             groups: groups.map(|groups| (groups, sizes)),
-            said: Vec::new(),
+            said: HashMap::new(),
         })
     }
 
@@ -117,10 +121,45 @@ impl<'a> Table<'a> {
         }
     }
 
+    /// The header, and what separates cells.
+    pub(super) fn header(&self) -> (Row, char) {
+        (self.shape.header.clone(), self.shape.separator)
+    }
+
+    /// Goes to the next row of data, and makes nothing of it.
+    pub(super) fn pass_row(&mut self) -> Result<Option<&Row>, Mistake> {
+        while self.rows.read(&mut self.row).inspect_err(|_| self.is_broken = true)? {
+            if self.file.text.sheet.is_some() {
+                self.row.set_len(self.shape.header.len());
+            }
+            if !self.shape.is_header(&self.row) {
+                return Ok(Some(&self.row));
+            }
+        }
+        Ok(None)
+    }
+
+    /// What this row shares with those that must not go without it: its transaction, or the item of its sum.
+    pub(super) fn kin(&self) -> Result<Option<String>, String> {
+        if let Some((groups, _)) = &self.groups {
+            let cell: &str = self.row.cell(groups.place);
+            return self.check_shape().and_then(|()| groups.check(cell)).map(|()| Some(cell.to_owned()));
+        }
+        let item = self
+            .of_event
+            .iter()
+            .find(|member| member.name == "item" && self.file.table.repeated == Some(Repeated::Sum));
+        Ok(item.map(|item| item.places().iter().flat_map(|place| [self.row.cell(*place), "\0"]).collect()))
+    }
+
+    fn check_shape(&self) -> Result<(), String> {
+        if self.file.text.sheet.is_some() { Ok(()) } else { self.shape.check(&self.row) }
+    }
+
     /// Goes to the next row of data, and takes what it says about its event. False at the end.
     fn advance(&mut self) -> Result<bool, Mistake> {
-        while self.rows.read(&mut self.row)? {
-            if !self.shape.is_header(&self.row) {
+        while self.pass_row()?.is_some() {
+            if self.file.left_out.get(self.row.line).is_none() {
                 return self.fill_rest().map(|()| true).map_err(|why| (self.row.line, why));
             }
         }
@@ -137,12 +176,16 @@ impl<'a> Table<'a> {
         let values = kinds.values_mut().filter_map(Value::as_object_mut).flat_map(Map::values_mut);
         let filled =
             self.of_event.iter().zip(values).try_for_each(|(member, value)| member.fill(&self.row, value));
-        filled.map_err(|why| (self.row.line, why))
+        filled.map_err(|why| (self.row.line, why))?;
+        if let Some(((_, sum), count)) = self.file.sums.get(&self.row.line).zip(kinds.values_mut().next()) {
+            count["quantity"] = sum.to_string().into();
+        }
+        Ok(())
     }
 
     fn fill_rest(&mut self) -> Result<(), String> {
-        let Table { shape, row, event, .. } = self;
-        shape.check(row)?;
+        self.check_shape()?;
+        let Table { row, event, .. } = self;
         event.line = row.line;
         if let Some((groups, _)) = &mut self.groups {
             let number: u32 = groups.note(row.cell(groups.place), event.group.get_or_insert_default())?;
@@ -160,9 +203,17 @@ impl<'a> Table<'a> {
                 _ => event.at_ms = value.map(given::at_ms).transpose()?,
             }
         }
+        if let (Some(key), Some(at)) = (&mut event.key, self.retry)
+            && !matches!(row.cell(at), "" | "0")
+        {
+            *key = retry_key(
+                key,
+                row.cell(at).parse().map_err(|_| format!("the column {RETRY} must keep its number"))?,
+            );
+        }
         let Some(group) = event.group.as_ref().filter(|_| !self.of_row.is_empty()) else { return Ok(()) };
-        match self.said.get(group.number as usize) {
-            None => self.said.push([event.key.clone(), event.expect.clone()]),
+        match self.said.get(&group.number) {
+            None => drop(self.said.insert(group.number, [event.key.clone(), event.expect.clone()])),
             Some([key, expect]) if (key, expect) == (&event.key, &event.expect) => {}
             Some(_) => {
                 let name: String = shown(&group.name);
@@ -184,7 +235,7 @@ fn members(header: &Header, flags: &TableFlags, is_ascii_only: bool) -> Result<V
         true => header
             .row()
             .cells()
-            .filter(|column| !column.is_empty() && !is_gathering(column))
+            .filter(|column| !["", PROBLEM, RETRY].contains(column) && !is_gathering(column))
             .map(Setting::of)
             .collect(),
     };
@@ -194,10 +245,13 @@ fn members(header: &Header, flags: &TableFlags, is_ascii_only: bool) -> Result<V
     if let Some(pair) = members.windows(2).find(|pair| pair[0].name == pair[1].name) {
         return Err(format!("the member {} is set twice", shown(&pair[0].name)));
     }
+    flags.round.iter().try_for_each(|column| header.place(column).map(drop))?;
     let mut named = Vec::new();
     for column in flags.scale.iter().map(|(column, _)| column).chain(&flags.text) {
         let place = header.place(column)?;
-        if !members.iter().any(|member| member.places().contains(&place)) {
+        let is_used = members.iter().any(|member| member.places().contains(&place))
+            || (is_gathering(column) && flags.text.contains(column));
+        if !is_used {
             return Err(format!(
                 "--scale or --text names the column {}, and no --set uses it",
                 shown(column)
@@ -226,7 +280,14 @@ pub(super) fn advice_on_numbers(flags: &TableFlags, event: &GivenEvent) -> Optio
         .find(|(other, _)| other.eq_ignore_ascii_case(column))
         .map_or(1, |(_, factor)| *factor);
     let zeros = "0".repeat(number.to_string().split_once('.')?.1.len());
-    Some(format!("To count in smaller units, multiply the column: --scale {column}={given}{zeros}"))
+    let rounding: String = format!("To round it, give --round {}", quoted(column.to_owned()));
+    Some(match format!("{given}{zeros}").parse::<u32>() {
+        Ok(factor) => format!(
+            "{rounding}. To count in smaller units, multiply the column: --scale {}",
+            quoted(format!("{column}={factor}"))
+        ),
+        Err(_) => rounding,
+    })
 }
 
 /// Members that are not the event's own.

@@ -8,7 +8,7 @@ use super::cells::Decimal;
 /// How a table is read: on the command line of whatever reads events.
 #[derive(Args, Clone, Debug, Default)]
 pub struct TableFlags {
-    /// The file is a table (CSV), and each row is this event, such as inventory/adjust
+    /// The file is a table (CSV or a workbook), and each row is this event, such as inventory/adjust
     #[arg(long, value_name = "DOMAIN/EVENT", value_parser = row_event)]
     pub each_row: Option<RowEvent>,
 
@@ -25,6 +25,15 @@ pub struct TableFlags {
     #[arg(long, value_name = "COLUMN=FACTOR", value_parser = scale, requires = "each_row")]
     pub scale: Vec<(String, i64)>,
 
+    /// Round the numbers of this column to whole ones, after --scale; a half goes away from zero
+    #[arg(long, value_name = "COLUMN", requires = "each_row")]
+    pub round: Vec<String>,
+    /// The sheet of a workbook [default: the only one that has the columns]
+    #[arg(long, value_name = "NAME", requires = "each_row")]
+    pub sheet: Option<String>,
+    /// What several counts of one item mean. Only `submit` sets it.
+    #[arg(skip)]
+    pub repeated: Option<super::Repeated>,
     /// Take the cells of this column as they stand, also those that look like a number, a total or a missing value
     #[arg(long, value_name = "COLUMN", requires = "each_row")]
     pub text: Vec<String>,
@@ -39,6 +48,16 @@ pub struct TableFlags {
 }
 
 impl TableFlags {
+    /// The settings whose columns the header must have.
+    pub(super) fn wanted(&self) -> Vec<Setting> {
+        match &self.all_by {
+            Some(column) => {
+                self.set.iter().map(Setting::of_header).chain([Setting::gathering(column)]).collect()
+            }
+            None => self.set.clone(),
+        }
+    }
+
     /// The same text for flags that make the same events of a file.
     pub(super) fn fingerprint(&self) -> String {
         let event =
@@ -48,6 +67,8 @@ impl TableFlags {
         let mut all: Vec<String> = event.chain(settings).chain(scales).collect();
         all.extend(self.decimal.map(|decimal| format!("decimal {}", decimal.mark())));
         all.extend(self.all_by.iter().map(|column| format!("all-by {column}")));
+        all.extend(self.round.iter().map(|column| format!("round {column}")));
+        all.extend(self.sheet.iter().map(|sheet| format!("sheet {}", sheet.to_lowercase())));
         all.sort_unstable();
         all.join("\n")
     }

@@ -1,13 +1,15 @@
 //! The text of a file, however it was saved, and a window that moves over it. Memory does not grow with the file.
 
+use std::cell::Cell;
 use std::io::{self, Read};
 
 use assize_wire::Hash;
 use encoding_rs::{DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use flate2::read::MultiGzDecoder;
 
-use super::Mistake;
 use super::spool::Spool;
+use super::workbook::{self, is_workbook};
+use super::{Mistake, TableFlags};
 
 /// What a file says, in UTF-8 and without a byte order mark.
 #[derive(Debug)]
@@ -22,15 +24,23 @@ pub(super) struct Text {
     pub(super) guessed_from: Option<u64>,
     /// A lone carriage return ends a line, as on old systems.
     lines_end_with_return: bool,
+    /// Of a workbook's sheet, whose cells cannot have slipped: whether a point begins all decimals.
+    pub(super) sheet: Option<bool>,
 }
 
 impl Text {
     /// Reads all of `input`, which may be packed with gzip. UTF-16 is known by its mark, or by the zeros of its first
-    /// characters. A mark outranks `encoding`.
-    pub(super) fn read(input: impl Read, encoding: Option<&'static Encoding>) -> Result<Text, Mistake> {
+    /// characters. A mark outranks `--encoding`.
+    pub(super) fn read(input: impl Read, flags: &TableFlags) -> Result<Text, Mistake> {
         let (bytes, hash) = copy(input).map_err(|why| (0, why))?;
         let mut head = Vec::new();
         bytes.read(0, 8, &mut head).map_err(|why| (0, why))?;
+        if is_workbook(&head) {
+            return workbook::read(&bytes, flags).map(|text| Text { hash, ..text }).map_err(|why| (0, why));
+        }
+        if flags.sheet.is_some() {
+            return Err((0, "--sheet is for a workbook, and this is none".to_owned()));
+        }
         if let Some((_, what)) = NO_TEXT.iter().find(|(magic, _)| head.starts_with(magic)) {
             return Err((0, (*what).to_owned()));
         }
@@ -38,7 +48,7 @@ impl Text {
             [0xef, 0xbb, 0xbf, ..] => None,
             [0xff, 0xfe, ..] | [1..=0xff, 0, 1..=0xff, 0, ..] => Some(UTF_16LE),
             [0xfe, 0xff, ..] | [0, 1..=0xff, 0, 1..=0xff, ..] => Some(UTF_16BE),
-            _ => encoding,
+            _ => flags.encoding,
         };
         // The decoder would follow the mark of UTF-8 even where the file breaks that promise.
         let begin = if head.starts_with(b"\xef\xbb\xbf") { 3 } else { 0 };
@@ -50,7 +60,18 @@ impl Text {
         let Decoded { copy, lines_end_with_return } = decoded
             .map_err(|line| (line, format!("it is not whole {name}: the file is damaged or cut off")))?;
         let (spool, begin) = copy.map_or((bytes, begin), |copy| (copy, 0));
-        Ok(Text { spool, begin, hash, guessed_from, lines_end_with_return })
+        Ok(Text { spool, begin, hash, guessed_from, lines_end_with_return, sheet: None })
+    }
+
+    pub(super) fn of_sheet(spool: Spool, has_points: bool) -> Text {
+        Text {
+            spool,
+            begin: 0,
+            hash: Hash::ZERO,
+            guessed_from: None,
+            lines_end_with_return: false,
+            sheet: Some(has_points),
+        }
     }
 
     /// A window at its start.
@@ -113,7 +134,8 @@ fn copy(mut input: impl Read) -> Result<(Spool, Hash), String> {
     let mut chunk = Vec::new();
     input.by_ref().take(GZIP.len() as u64).read_to_end(&mut chunk).map_err(unreadable)?;
     let is_packed = chunk == GZIP;
-    let input = io::Cursor::new(chunk.clone()).chain(input);
+    let (packed, mut is_book) = (Cell::new(0), false);
+    let input = Counted(io::Cursor::new(chunk.clone()).chain(input), &packed);
     let mut input: Box<dyn Read> =
         if is_packed { Box::new(MultiGzDecoder::new(input)) } else { Box::new(input) };
     let (mut spool, mut hasher) = (Spool::new(), blake3::Hasher::new());
@@ -126,6 +148,24 @@ fn copy(mut input: impl Read) -> Result<(Spool, Hash), String> {
             Err(error) => return Err(unreadable(error)),
         }
         hasher.update(&chunk);
+        is_book |= hasher.count() == chunk.len() as u64 && is_workbook(&chunk);
+        // No text has so many zeros. What was copied is enough to say why.
+        if !is_book && memchr::memmem::find(&chunk, &[0; 4]).is_some() {
+            return Ok((spool, Hash::ZERO));
+        }
+        if hasher.count() > UNPACKED_FREE.max(RATIO_MAX * packed.get()) {
+            return Err(format!(
+                "its gzip unpacks to more than {RATIO_MAX} times its size. If that is meant, unpack it into a pipe"
+            ));
+        }
+    }
+}
+
+struct Counted<'a, R>(R, &'a Cell<u64>);
+
+impl<R: Read> Read for Counted<'_, R> {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        self.0.read(bytes).inspect(|count| self.1.update(|sum| sum + *count as u64))
     }
 }
 
@@ -169,12 +209,13 @@ pub(super) const RECORD_BYTES_MAX: usize = 1 << 20;
 
 const CHUNK_BYTES: usize = 128 << 10;
 
+/// Tables pack to a tenth, and one row that repeats to a five-hundredth.
+const RATIO_MAX: u64 = 200;
+const UNPACKED_FREE: u64 = 128 << 20;
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 
 /// How files begin that people give by mistake.
-const NO_TEXT: [(&[u8], &str); 8] = [
-    (b"PK\x03\x04", "it is a workbook (xlsx, ods) or a zip archive: save the sheet as CSV, or unpack it"),
-    (b"\xd0\xcf\x11\xe0", "it is an Excel workbook (xls): save the sheet as CSV"),
+const NO_TEXT: [(&[u8], &str); 6] = [
     (b"\x28\xb5\x2f\xfd", "it is packed with zstd: unpack it into a pipe, and give - as the file"),
     (b"\xfd7zXZ", "it is packed with xz: unpack it into a pipe, and give - as the file"),
     (b"BZh91AY&", "it is packed with bzip2: unpack it into a pipe, and give - as the file"),
@@ -192,7 +233,7 @@ mod tests {
     use super::*;
 
     fn decode(bytes: &[u8]) -> Result<String, Mistake> {
-        let text = Text::read(bytes, None)?;
+        let text = Text::read(bytes, &TableFlags { encoding: None, ..TableFlags::default() })?;
         let (mut window, mut all) = (text.window(), String::new());
         while !window.has_end() {
             window.fill().unwrap();
@@ -237,7 +278,12 @@ mod tests {
 
     #[test]
     fn the_line_that_is_no_text_is_named() {
-        assert_eq!(Text::read(&b"{}\n{}\nK\xe4se"[..], None).unwrap().guessed_from, Some(3));
+        assert_eq!(
+            Text::read(&b"{}\n{}\nK\xe4se"[..], &TableFlags { encoding: None, ..TableFlags::default() })
+                .unwrap()
+                .guessed_from,
+            Some(3)
+        );
         let whole = packed(b"SKU,Qty\n1,2\n");
         for (bytes, line, words) in [
             (&b"\xff\xfe{\0\n\0}"[..], 2, "not whole UTF-16"),

@@ -77,6 +77,15 @@ impl DataDirectory {
         }
     }
 
+    /// Deletes a segment that its log has given up, durably.
+    ///
+    /// # Errors
+    /// The operating system refused.
+    pub fn discard(root: &Path, log: LogId, segment: SegmentId) -> io::Result<()> {
+        unless_absent(std::fs::remove_file(segment_path(root, log, segment)))?;
+        sync_directory(&log_path(root, log))
+    }
+
     /// Where it is.
     #[must_use]
     pub fn root(&self) -> &Path {

@@ -1,4 +1,4 @@
-//! How much a log surely still takes.
+//! How much a log surely still takes, and which of its files it no longer uses.
 
 use super::{Log, LogSpace};
 use crate::limits::BLOCK_BYTES;
@@ -129,5 +129,34 @@ impl Log {
         let rest = self.identity.start_of(segment.next()) - self.planned_through;
         let whole = (end - self.identity.start_of(segment.next())) / self.identity.segment_bytes;
         rest.saturating_sub(waste) + whole * self.identity.segment_bytes.saturating_sub(waste)
+    }
+}
+
+/// A fence parts the files that may hold old bytes from those that cannot (U14). A recycled segment keeps what it held
+/// until that is written over, so the prepared segments count as old, too.
+impl Log {
+    /// From now on the log recycles none of the files that it has.
+    pub fn raise_fence(&mut self) {
+        if self.planned_through > 0 {
+            self.segments.raise_fence();
+        }
+    }
+
+    /// The segment to [leave](Log::leave) next on the way to the fence; none once the log is beyond that.
+    #[must_use]
+    pub fn before_fence(&self) -> Option<SegmentId> {
+        let last: SegmentId = self.identity.segment_of(self.planned_through.checked_sub(1)?);
+        (last < self.segments.fence()).then_some(last)
+    }
+
+    /// Whether it has given up every segment before the fence.
+    #[must_use]
+    pub fn begins_behind_fence(&self) -> bool {
+        self.segments.first() >= self.segments.fence()
+    }
+
+    /// A segment before the fence that is given up. The caller deletes its file.
+    pub fn poll_discarded(&mut self) -> Option<SegmentId> {
+        self.segments.poll_discarded()
     }
 }

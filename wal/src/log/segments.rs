@@ -37,6 +37,8 @@ pub(super) struct Segments {
     demanded_end: SegmentId,
     /// Given up: their files become the next segments.
     free: VecDeque<SegmentId>,
+    /// No file of a segment below this one is used again (U14).
+    fence: SegmentId,
     /// The checksum of the record before the first one of a segment.
     previous: BTreeMap<SegmentId, u32>,
     preparations: Preparations,
@@ -71,6 +73,7 @@ impl Segments {
             no_spare_in: None,
             demanded_end: SegmentId(0),
             free: start.free.iter().copied().collect(),
+            fence: SegmentId(0),
             previous: start.previous.iter().copied().collect(),
             preparations: Preparations::default(),
         }
@@ -168,7 +171,7 @@ impl Segments {
             (true, false) => Zeros::AtLeisure,
         };
         let number = number();
-        let recycled = self.free.pop_front();
+        let recycled = self.free.pop_front_if(|free| *free >= self.fence);
         self.preparing = Some(Preparation { number, zeros, recycled, handed_over: false });
         let (segment, bytes) = (self.prepared_end, identity.segment_bytes);
         Some(Operation::PrepareSegment { id: id(number), segment, bytes, recycled, zeros })
@@ -231,6 +234,19 @@ impl Segments {
         if !self.free.is_empty() {
             self.retry_space();
         }
+    }
+
+    /// Puts the fence behind every file that may hold old bytes.
+    pub(super) fn raise_fence(&mut self) {
+        self.fence = SegmentId(self.prepared_end.0 + u64::from(self.preparing.is_some()));
+    }
+
+    pub(super) fn fence(&self) -> SegmentId {
+        self.fence
+    }
+
+    pub(super) fn poll_discarded(&mut self) -> Option<SegmentId> {
+        self.free.pop_front_if(|free| *free < self.fence)
     }
 
     /// Panics when a promise at the head of this file is broken.

@@ -86,7 +86,7 @@ fn s17_s18_a_broken_file_keeps_the_old_one_and_holds_no_revocation_up() {
     place.write("access.toml", "");
     gate.look();
     assert!(!is_cut(&client), "a file that is being written does not count");
-    place.write("access.toml", list.replace("\"submit *\", \"read\"]", "\"read\"]"));
+    place.write("access.toml", list.replace("\"submit *\", \"read\", \"follow\"]", "\"read\"]"));
     place.write("replica-0.pem", "broken");
     assert!(alarms(&gate).contains("the old one stays"));
     assert_eq!([is_cut(&client), is_cut(&operator)], [true, false]);

@@ -26,6 +26,12 @@ pub struct Caller {
     /// Whether the replica stands where the cluster does.
     #[cfg_attr(feature = "schemas", schemars(with = "bool"))]
     pub ready: Option<bool>,
+    /// Where the members are asked by HTTP, as `HOST:PORT`, as far as this replica knows.
+    #[serde(default)]
+    pub addresses: Vec<String>,
+    /// The names of the program's domains.
+    #[serde(default)]
+    pub domain_names: Vec<String>,
     /// Who leads; `null` if nobody is heard.
     pub leader: Option<u8>,
 }
@@ -194,6 +200,15 @@ pub struct LeadershipAnswer {
 pub struct UpgradeAnswer {
     /// The version that is in force.
     pub in_force: u16,
+}
+
+/// How far a replica's purge is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct PurgeAnswer {
+    /// Whether it has ended. If not, ask again.
+    pub done: bool,
 }
 
 /// The ordered sources, as a replica has them.

@@ -107,6 +107,19 @@ pub struct CheckAnswer {
     /// Only if they were asked for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub details: Option<CheckDetails>,
+    /// With `errors=each`: the events that cannot be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub malformed: Option<Vec<MalformedEvent>>,
+}
+
+/// An event that a check refuses.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct MalformedEvent {
+    /// Its place in the array, from 0.
+    pub event: usize,
+    /// Why.
+    pub detail: String,
 }
 
 /// What a sender of many events needs in order to send them by the wire protocol, or under keys of one shard.

@@ -20,11 +20,13 @@ mod schemas;
 mod status;
 
 pub use cluster::{
-    Caller, ClusterStatus, LeadershipAnswer, Member, Members, ReplicaSeen, Role, Source, Sources,
-    UpgradeAnswer, Wish,
+    Caller, ClusterStatus, LeadershipAnswer, Member, Members, PurgeAnswer, ReplicaSeen, Role, Source,
+    Sources, UpgradeAnswer, Wish,
 };
 pub use entities::{DomainAnswer, EntityAnswer, EntityPage, ReadConsistency};
-pub use events::{AcceptedAnswer, CheckAnswer, CheckDetails, ClientPort, Encoded, EventAnswer, Refusal};
+pub use events::{
+    AcceptedAnswer, CheckAnswer, CheckDetails, ClientPort, Encoded, EventAnswer, MalformedEvent, Refusal,
+};
 pub use outcomes::{Change, Outcome, TransactionPart};
 pub use problem::Problem;
 pub use received::Received;

@@ -29,6 +29,12 @@ pub struct Outcome<'a> {
     /// The event's domain: its name, or its number if the program lacks it. An event that cannot be read has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub domain: Option<Cow<'a, str>>,
+    /// The kind of the event, such as `release`. Outcomes from before version 8 of the engine have none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kind: Option<Cow<'a, str>>,
+    /// `true` if a timer sent it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timer: Option<bool>,
     /// The identity that submitted it, if there was one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub by: Option<Cow<'a, str>>,

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use crate::{
     AcceptedAnswer, Caller, CheckAnswer, ClusterStatus, DomainAnswer, EntityAnswer, EntityPage, EventAnswer,
-    LeadershipAnswer, Members, Outcome, Problem, Refusal, Sources, Status, UpgradeAnswer,
+    LeadershipAnswer, Members, Outcome, Problem, PurgeAnswer, Refusal, Sources, Status, UpgradeAnswer,
 };
 
 /// By name, as the components of an OpenAPI document. They describe what this release writes.
@@ -31,6 +31,7 @@ pub fn schemas() -> Map<String, Value> {
     generator.subschema_for::<Refusal<'_>>();
     generator.subschema_for::<Sources>();
     generator.subschema_for::<UpgradeAnswer>();
+    generator.subschema_for::<PurgeAnswer>();
     generator.take_definitions(true)
 }
 

@@ -63,6 +63,15 @@ pub struct Status {
     /// What is amiss though it may be ready, in words: damaged records, overdue timers, or a copy under way.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub troubles: Vec<String>,
+    /// What looks wrong, but may be meant.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+    /// The members that do not have the role yet that is wished for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changing: Vec<crate::Member>,
+    /// Why that waits. Only the leader says.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub change_waits: Option<String>,
     /// Its checkpoints.
     pub checkpoints: Checkpoints,
     /// Why it is quarantined, in words.
@@ -244,6 +253,10 @@ pub struct ShardStatus {
     pub copies_matched: u64,
     /// Stripes that ran here and wait for that.
     pub outcomes_held: u64,
+    /// The timers that are set.
+    pub timers: u64,
+    /// For how many seconds the first of them has been due.
+    pub timers_overdue_s: u64,
 }
 
 /// One domain, over all shards.

@@ -28,7 +28,8 @@ use assize_wal::superblock::find;
 use assize_wal::{LogIdentity, OutcomeIndex, RecordLocation, SegmentId, SegmentReader};
 use assize_wire::limits::RESTORE_GAP_SLOTS_MIN;
 use assize_wire::published_stripe::PublishedStripe;
-use assize_wire::{Incarnation, LogId, ShardId, Slot, StreamTime};
+use assize_wire::routing::Routing;
+use assize_wire::{DomainId, EntityId, Incarnation, LogId, ShardId, Slot, StreamTime};
 
 use super::merge::{Merge, Step};
 use super::outcome_line::{Form, line_of};
@@ -43,6 +44,8 @@ pub struct OutcomesStart {
     pub suspect: Box<dyn Fn(RecordLocation) + Send>,
     /// Of any of its logs.
     pub identity: LogIdentity,
+    /// It tells the keys of timers.
+    pub routing: Routing,
     /// The start that writes them now.
     pub incarnation: Incarnation,
     /// How many shards there are.
@@ -65,6 +68,7 @@ impl std::fmt::Debug for OutcomesStart {
 
 /// The stored stream.
 pub(super) struct Archive {
+    routing: Routing,
     reader: Box<dyn SegmentReader + Send>,
     suspect: Box<dyn Fn(RecordLocation) + Send>,
     identity: LogIdentity,
@@ -104,6 +108,7 @@ impl Archive {
             reader,
             suspect,
             identity,
+            routing,
             incarnation,
             shards,
             logs,
@@ -118,6 +123,7 @@ impl Archive {
             reader,
             suspect,
             identity,
+            routing,
             shards,
             followers: logs.into_iter().map(follower).collect(),
             index,
@@ -198,6 +204,7 @@ impl Archive {
         through: Slot,
         limit: u64,
         form: Form,
+        entity: Option<(DomainId, EntityId)>,
     ) -> Result<Batch, Ended> {
         self.check_kept(after)?;
         let through = through.min(self.complete());
@@ -206,7 +213,8 @@ impl Archive {
             return Ok(batch);
         }
         let mut merge = Merge::new(self.shards, after, through);
-        while batch.outcomes < limit && batch.bytes.len() < BATCH_BYTES {
+        let mut passed: u32 = 0;
+        while batch.outcomes < limit && batch.bytes.len() < BATCH_BYTES && passed < PASSED_MAX {
             match merge.poll().map_err(unreadable)? {
                 Step::Over => {
                     batch.after = After::Slot(through);
@@ -226,13 +234,24 @@ impl Archive {
                 }
                 Step::Stripe(found) => {
                     let mut time = None;
-                    let given = found.outcomes(after, |stripe, position, outcome, touched, by| {
+                    let given = found.outcomes(after, |stripe, position, outcome, (touched, tag), by| {
+                        batch.after = After::Outcome(position);
+                        let is_touched = |id| {
+                            touched.first == Some(id)
+                                || touched.changes.iter().flatten().any(|change| change.0 == id)
+                        };
+                        if entity.is_some_and(|(domain, id)| outcome.0.domain != domain || !is_touched(id)) {
+                            passed += 1;
+                            return true;
+                        }
                         let time = time.get_or_insert_with(|| moment::to_text(stripe.time.0));
-                        let line =
+                        let mut line =
                             line_of(&self.domains, (stripe.time, time), position, outcome, touched, &by);
+                        line.kind = self.domains.event_kind(outcome.0, tag).map(Into::into);
+                        line.timer =
+                            (by.is_nobody() && self.routing.is_timer_key(outcome.0.key)).then_some(true);
                         form.outcome(&line, &mut batch.bytes);
                         batch.outcomes += 1;
-                        batch.after = After::Outcome(position);
                         batch.outcomes < limit && batch.bytes.len() < BATCH_BYTES
                     });
                     given.map_err(unreadable)?;
@@ -383,3 +402,6 @@ impl Archive {
 fn unreadable(error: impl std::fmt::Display) -> Ended {
     Ended::Unreadable(error.to_string())
 }
+
+/// After so many outcomes of other entities, the other subscribers get a turn.
+const PASSED_MAX: u32 = 200_000;

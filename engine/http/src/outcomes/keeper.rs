@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use assize_gate::crew;
 use assize_metrics::Board;
 use assize_node::Fresh;
-use assize_wire::Slot;
+use assize_wire::{DomainId, EntityId, Slot};
 use tokio::sync::{Semaphore, oneshot};
 
 use super::archive::{Archive, Batch, OutcomesStart};
@@ -40,7 +40,9 @@ impl Tap {
     /// Hands over what a shard has published.
     pub fn give(&self, fresh: Fresh) {
         // If the thread has ended, so has everybody who could read this.
-        let _ = self.0.1.get().map(|requests| requests.send(Request::Fresh(fresh)));
+        if let Some(requests) = self.0.1.get() {
+            let _ = requests.send(Request::Fresh(fresh));
+        }
     }
 }
 
@@ -72,6 +74,8 @@ pub(super) struct Wanted {
     /// So many at most.
     pub(super) limit: u64,
     pub(super) form: Form,
+    /// Only the outcomes of this entity.
+    pub(super) entity: Option<(DomainId, EntityId)>,
     /// Whoever has heard nothing for so long is told so.
     pub(super) heartbeat: Duration,
 }
@@ -233,10 +237,11 @@ impl Keeper {
         if waiting.answer.is_closed() {
             return;
         }
-        let Wanted { after, through, limit, form, heartbeat } = waiting.wanted;
+        let Wanted { after, through, limit, form, entity, heartbeat } = waiting.wanted;
         let quarantine = self.check_quarantine();
         let archive = self.archive.as_mut().map_err(|ended| ended.clone());
-        let batch = quarantine.and(archive).and_then(|archive| archive.batch(after, through, limit, form));
+        let batch =
+            quarantine.and(archive).and_then(|archive| archive.batch(after, through, limit, form, entity));
         let over = |batch: &Batch| batch.after.whole_slot() >= through;
         let still = waiting.since.elapsed() >= heartbeat;
         match batch {

@@ -7,7 +7,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use assize_wire::annex::Touched;
+use assize_wire::annex::{Tag, Touched};
 use assize_wire::outcome::Outcome;
 use assize_wire::published_stripe::{PUBLISHED_HEADER_BYTES, PublishedError, PublishedStripe};
 use assize_wire::submitters::{self, Submitter};
@@ -152,7 +152,7 @@ impl Found {
             &PublishedStripe<'_>,
             Position,
             (&Outcome<'_>, Option<Part>),
-            Touched<'_>,
+            (Touched<'_>, Tag),
             Submitter,
         ) -> bool,
     ) -> Result<(), ChunkError> {
@@ -160,12 +160,14 @@ impl Found {
         let malformed = |error| ChunkError::Malformed { shard, error };
         let (stripe, _) = PublishedStripe::parse(&self.chunk[self.at..]).map_err(malformed)?;
         let (mut rest, mut annex) = (stripe.outcomes, stripe.annex);
+        let mut tags = annex.tags(stripe.events);
         let (mut submitters, mut parts) = (submitters::each(annex.submitters), Parts::default());
         while !rest.is_empty() {
             let (outcome, behind) =
                 Outcome::parse(rest).map_err(|error| malformed(PublishedError::Outcome(error)))?;
             let position = Position { slot, shard, index: outcome.index };
-            let touched = Touched::take(&mut annex.touched).unwrap_or_default();
+            let touched =
+                (Touched::take(&mut annex.touched).unwrap_or_default(), tags.next().unwrap_or_default());
             let by = submitters.next().unwrap_or_default();
             let part: Option<Part> = parts.of_next(&outcome);
             if after.is_before(position) && !give(&stripe, position, (&outcome, part), touched, by) {

@@ -28,8 +28,10 @@ mod recent;
 use std::convert::Infallible;
 use std::time::Duration;
 
+use assize_domain::DomainRegistry;
+use assize_domain::notation::DomainName;
 use assize_metrics::Board;
-use assize_wire::Slot;
+use assize_wire::{DomainId, EntityId, Slot};
 use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
@@ -43,6 +45,7 @@ pub use after::{After, NoPosition};
 pub use archive::OutcomesStart;
 pub use keeper::{Outcomes, Tap};
 
+use crate::notation::{domain_of, entity_of};
 use crate::{Faces, Problem};
 use keeper::{Begin, Wanted};
 use outcome_line::Form;
@@ -59,6 +62,8 @@ pub(crate) struct OutcomesQuery {
     follow: Option<String>,
     /// How often an idle stream says that it lives.
     heartbeat_ms: Option<String>,
+    /// `DOMAIN/ENTITY`: only the outcomes of this one.
+    entity: Option<String>,
 }
 
 impl OutcomesQuery {
@@ -75,6 +80,15 @@ impl OutcomesQuery {
         let problem =
             || Problem::malformed(format!("heartbeat_ms is {given:?}; expected 100 to {HEARTBEAT_MS_MAX}"));
         ms.map(Duration::from_millis).ok_or_else(problem)
+    }
+
+    fn entity(&self, domains: &DomainRegistry) -> Result<Option<(DomainId, EntityId)>, Problem> {
+        let Some(given) = &self.entity else { return Ok(None) };
+        let (domain, entity) = given
+            .split_once('/')
+            .ok_or_else(|| Problem::malformed(format!("entity is {given:?}; expected DOMAIN/ENTITY")))?;
+        let domain: DomainId = domain_of(domains, &DomainName::Name(domain.to_owned()))?;
+        Ok(Some((domain, entity_of(domains, domain, entity)?)))
     }
 
     fn follows(&self) -> Result<bool, Problem> {
@@ -133,7 +147,7 @@ pub(crate) async fn follow(
         {
             ahead::check(&faces, position).await?;
         }
-        subscribe(faces.outcomes.as_ref(), &faces.board, query, &headers).await
+        subscribe(faces.outcomes.as_ref(), (&faces.board, &faces.domains), query, &headers).await
     };
     match subscribed.await {
         Ok(response) => response,
@@ -159,7 +173,7 @@ fn come_back(problem: &Problem) -> Response {
 
 async fn subscribe(
     outcomes: Option<&Outcomes>,
-    board: &Board,
+    (board, domains): (&Board, &DomainRegistry),
     query: Result<Query<OutcomesQuery>, QueryRejection>,
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
@@ -181,6 +195,7 @@ async fn subscribe(
         through,
         left: limit,
         form,
+        entity: query.entity(domains)?,
         heartbeat,
         // Where it begins is told at once: whoever is cut off before the first outcome can go on there.
         told: Vec::from([form.still(opened.after)]),
@@ -192,7 +207,8 @@ async fn subscribe(
         Some((Ok::<_, Infallible>(bytes), subscriber))
     }));
     let kinds = [(header::CONTENT_TYPE, form.content_type()), (header::CACHE_CONTROL, "no-store")];
-    Ok((kinds, body).into_response())
+    // nginx would else hold outcomes back until its buffer is full.
+    Ok((kinds, [("x-accel-buffering", "no")], body).into_response())
 }
 
 /// Where a caller wants to begin. A browser that comes back says where it was, whatever its address said at first.
@@ -231,6 +247,7 @@ struct Subscriber {
     through: Slot,
     left: u64,
     form: Form,
+    entity: Option<(DomainId, EntityId)>,
     heartbeat: Duration,
     told: Vec<Vec<u8>>,
     over: bool,
@@ -244,8 +261,8 @@ impl Subscriber {
             return Some(told);
         }
         while !self.over && self.left > 0 && self.after.whole_slot() < self.through {
-            let Subscriber { after, through, left, form, heartbeat, .. } = *self;
-            match self.outcomes.next(Wanted { after, through, limit: left, form, heartbeat }).await {
+            let Subscriber { after, through, left, form, entity, heartbeat, .. } = *self;
+            match self.outcomes.next(Wanted { after, through, limit: left, form, entity, heartbeat }).await {
                 Ok(batch) => {
                     (self.after, self.left) = (batch.after, left.saturating_sub(batch.outcomes));
                     if batch.outcomes > 0 {

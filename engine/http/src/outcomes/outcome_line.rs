@@ -51,6 +51,8 @@ pub(super) fn line_of<'a>(
                 .newest_of(domain)
                 .map_or_else(|| domain_name(domains, domain).into(), |known| known.name().into())
         }),
+        kind: None,
+        timer: None,
         by: by.name().map(Into::into),
         status: status_name(outcome.status),
         first_status: duplicate.as_ref().map(|_| status_name(outcome.first_status)),
@@ -68,7 +70,7 @@ pub(super) fn line_of<'a>(
             of: summary.count,
             failed: summary.failed.filter(|_| member.is_none()),
         }),
-        entity: touched.first.map(|id| name(id, None)),
+        entity: touched.first.map(|id| name(id, touched.state_of(id))),
         changes: touched.changes.map(|changes| changes.into_iter().map(change).collect()),
     }
 }

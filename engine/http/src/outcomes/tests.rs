@@ -248,6 +248,7 @@ impl World {
     fn archive(&self, end: LogEnd, index: OutcomeIndex, checkpoint: Option<(Slot, StreamTime)>) -> Archive {
         let start = OutcomesStart {
             suspect: Box::new(drop),
+            routing: assize_wire::routing::Routing { seed: 1, shards: 2 },
             reader: Box::new(self.device.clone()),
             identity: identity(),
             incarnation: Incarnation(1),
@@ -263,7 +264,7 @@ impl World {
 
 fn positions(archive: &mut Archive, after: &str, limit: u64) -> Result<Vec<String>, Ended> {
     let after = after.parse().expect("a position");
-    let batch = archive.batch(after, Slot(u64::MAX), limit, Form::Lines)?;
+    let batch = archive.batch(after, Slot(u64::MAX), limit, Form::Lines, None)?;
     let lines = String::from_utf8(batch.bytes).expect("text");
     let position = |line: &str| {
         let value: serde_json::Value = serde_json::from_str(line).expect("JSON");
@@ -428,6 +429,7 @@ fn served(world: &World, ready: u64, quarantined: u64) -> Served {
     board.write_core(0, &CoreNumbers { ready, quarantined, ..CoreNumbers::default() });
     let start = OutcomesStart {
         suspect: Box::new(drop),
+        routing: assize_wire::routing::Routing { seed: 1, shards: 2 },
         reader: Box::new(world.device.clone()),
         identity: identity(),
         incarnation: Incarnation(1),
@@ -444,11 +446,12 @@ fn served(world: &World, ready: u64, quarantined: u64) -> Served {
 
 fn status(served: &Served) -> (StatusCode, Option<axum::response::Response>) {
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
-    let query = super::OutcomesQuery { from: None, limit: None, follow: None, heartbeat_ms: None };
+    let query =
+        super::OutcomesQuery { from: None, limit: None, follow: None, heartbeat_ms: None, entity: None };
     let headers = axum::http::HeaderMap::new();
     match runtime.block_on(super::subscribe(
         Some(&served.outcomes),
-        &served.board,
+        (&served.board, &domains()),
         Ok(Query(query)),
         &headers,
     )) {
@@ -467,6 +470,7 @@ fn c5_a_replica_that_is_not_ready_or_quarantined_gives_nothing() {
     let outcomes = served(&world, 1, 1).outcomes;
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
     let wanted = super::Wanted {
+        entity: None,
         after: After::Slot(Slot(0)),
         through: Slot(9),
         limit: 1,

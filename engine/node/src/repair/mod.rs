@@ -126,7 +126,7 @@ impl Repair {
         if self.damaged.is_empty() {
             out.notify(Notice::BlocksWhole(at.id));
         }
-        if self.to_leave.extract_if(.., |record| storage.leave(*record)).count() > 0 {
+        if self.to_leave.extract_if(.., |record| storage.leave(record.log, record.segment)).count() > 0 {
             out.send_control(at, ToControl::CheckpointWanted);
         }
     }

@@ -36,7 +36,9 @@ use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use assize_wal::{BlockBuffer, Completion, Durable, Entry, Log, LogFailure, Mark, Operation, RecordLocation};
+use assize_wal::{
+    BlockBuffer, Completion, Durable, Entry, Log, LogFailure, Mark, Operation, RecordLocation, SegmentId,
+};
 use assize_wire::{Ballot, EngineVersion, LogId, ReplicaId, Slot, StripeId};
 
 use crate::messages::ActiveCheckpoint;
@@ -157,7 +159,7 @@ impl<T: Copy> Storage<T> {
     }
 
     /// See [`Log::leave`]. It takes no room that is promised.
-    pub(crate) fn leave(&mut self, RecordLocation { log, segment, .. }: RecordLocation) -> bool {
+    pub(crate) fn leave(&mut self, log: LogId, segment: SegmentId) -> bool {
         let spare_bytes = match log == self.outcomes.log.identity().log {
             true => self.room.outcomes_spare(&self.outcomes.log, self.outcomes.open_bytes()),
             false => u64::MAX,
@@ -165,6 +167,14 @@ impl<T: Copy> Storage<T> {
         let has_left = self.log_mut(log).is_none_or(|log| log.leave(segment, spare_bytes));
         self.measure_room();
         has_left
+    }
+
+    /// The same for the log of stripes.
+    pub(crate) fn leave_stripes(&mut self, segment: SegmentId, promised: Promised) {
+        self.measure_room();
+        self.log.demand_ahead();
+        self.log.leave(segment, self.room.log_spare(promised));
+        self.measure_room();
     }
 
     /// A step of the scrubber, over all logs but that of stripes.

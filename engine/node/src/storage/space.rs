@@ -174,6 +174,11 @@ impl Room {
         outcomes.room_bytes_in_all(self.chunk_record_bytes).saturating_sub(promised)
     }
 
+    /// The same of the log of stripes.
+    pub(crate) fn log_spare(&self, promised: Promised) -> u64 {
+        self.log.saturating_sub(self.log_wanted(promised) + SPARE_BYTES)
+    }
+
     /// On the Docket's core: whether its log takes the accept records of all that may be under way, beside what is
     /// `promised` here.
     pub(crate) fn takes_slots(&mut self, promised: Promised) -> bool {

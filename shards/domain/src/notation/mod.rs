@@ -86,6 +86,12 @@ pub trait Notation: Send + Sync {
         None
     }
 
+    /// The kind of the events that begin with this byte, which is not 0xfe. Outcomes show it.
+    fn event_kind(&self, first: u8) -> Option<&'static str> {
+        let _ = first;
+        None
+    }
+
     /// What its events, states and responses look like. HTTP serves it, and `load` draws events from it.
     fn schema(&self) -> Option<Schema> {
         None
@@ -371,6 +377,10 @@ fn digits<T: WholeNumber>(text: &str) -> Option<T> {
 
 fn not_a_number<T: WholeNumber>(found: &str) -> NotationError {
     let (least, most) = T::RANGE;
+    // Nobody who wrote -1 or 2.5 needs to hear how to write large numbers.
+    if found == "null" || found.len() < 16 && found.trim_matches('"').parse::<f64>().is_ok() {
+        return NotationError::new(format!("{found} is not a whole number from {least} to {most}"));
+    }
     NotationError::new(format!(
         "{found} is not a whole number from {least} to {most}; a large one is a text of decimal digits, or of 0x and \
          hexadecimal ones"

@@ -1,9 +1,7 @@
 //! The state of a stock item, and everything that may be done to it.
 //!
-//! Invariants, held by every state that [`ItemState::parse`] accepts and every operation returns:
-//! 1. `reserved <= quantity`: stock never goes negative, and what is reserved is there.
-//! 2. `floor <= quantity - reserved`: what is free to take never falls below the floor.
-//! 3. `quantity <= ceiling`.
+//! An item is within its limits while `reserved + floor <= quantity <= ceiling`. Only a count of version 4 can leave
+//! them (U4), and no other operation takes an item further from them. `reserved + floor` always fits 64 bits.
 
 use zerocopy::little_endian::U64;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -15,11 +13,11 @@ use crate::reason::Reason;
 pub struct ItemState {
     /// What is there, reserved stock included.
     pub quantity: u64,
-    /// What of it is reserved, `<= quantity`.
+    /// What of it is reserved.
     pub reserved: u64,
-    /// What must stay available, `<= quantity - reserved`. 0 is none.
+    /// What must stay available. 0 is none.
     pub floor: u64,
-    /// The most there may be, `>= quantity`. [`NO_CEILING`] is none.
+    /// The most there may be. [`NO_CEILING`] is none.
     pub ceiling: u64,
 }
 
@@ -58,7 +56,12 @@ impl ItemState {
     #[inline]
     #[must_use]
     pub fn available(&self) -> u64 {
-        self.quantity - self.reserved
+        self.quantity.saturating_sub(self.reserved)
+    }
+
+    /// How many pieces its reservations and its floor lack, after a count has found too few.
+    pub fn shortfall(&self) -> u64 {
+        (self.reserved + self.floor).saturating_sub(self.quantity)
     }
 
     /// After `quantity` left it. Reserved stock is not touched.
@@ -147,7 +150,7 @@ impl ItemState {
     /// The invariants at the head of this file.
     #[inline]
     fn holds(&self) -> bool {
-        self.reserved <= self.quantity && self.floor <= self.available() && self.quantity <= self.ceiling
+        self.floor <= self.ceiling && self.reserved.checked_add(self.floor).is_some()
     }
 }
 
@@ -179,11 +182,11 @@ mod tests {
     fn a_state_reads_back_and_a_broken_one_is_refused() {
         assert_eq!(ItemState::parse(&ITEM.encode()), Some(ITEM));
         assert_eq!(ItemState::parse(&ITEM.encode()[..31]), None);
-        for (at, value) in [(0, 3), (8, 11), (16, 7), (24, 9)] {
-            let mut bytes = ITEM.encode();
-            bytes[at] = value;
-            assert_eq!(ItemState::parse(&bytes), None, "offset {at}");
+        for broken in [ItemState { floor: 13, ..ITEM }, ItemState { reserved: u64::MAX, ..ITEM }] {
+            assert_eq!(ItemState::parse(&broken.encode()), None, "{broken:?}");
         }
+        let counted = ItemState::parse(&ItemState { quantity: 3, ..ITEM }.encode());
+        assert_eq!(counted.map(|item| (item.available(), item.shortfall())), Some((0, 3)), "U4");
     }
 
     #[test]

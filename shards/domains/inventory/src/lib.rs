@@ -16,6 +16,7 @@
 //! | [`evaluate`] | the domain itself |
 //! | `second`, `second_event` | version 2 of its logic, and the events that it adds |
 //! | `third`, `third_event` | version 3, and the events that it adds |
+//! | `fourth` | version 4 |
 //! | `name`, `named_state`, `named_response` | text names, and the states and responses that hold them |
 #![no_std]
 #![forbid(unsafe_code)]
@@ -26,6 +27,7 @@ extern crate alloc;
 pub mod evaluate;
 pub mod event;
 mod expiry;
+mod fourth;
 pub mod ids;
 pub mod inspected;
 pub mod item;
@@ -43,6 +45,7 @@ mod third_event;
 
 pub use evaluate::{INVENTORY, InventoryDomain, VERSION};
 pub use event::{InventoryEvent, LINES_MAX, Line};
+pub use fourth::{FOURTH_VERSION, FourthInventory, NOT_EMPTY};
 pub use ids::{item_id, reservation_id};
 pub use inspected::Inspected;
 pub use item::{ItemState, NO_CEILING};

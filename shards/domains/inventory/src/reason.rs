@@ -37,7 +37,7 @@ reasons! {
     Malformed {
         /// The event names a version of the layout that is not spoken here.
         UnknownVersion = 256, "the cluster's inventory is too old for this event: text names, `create` and `count` \
-            need `[logic] inventory = 3`, and layout 2 needs `inventory = 2`";
+            need `[logic] inventory = 3`, `remove` needs 4, and layout 2 needs `inventory = 2`";
         /// No such kind of event.
         UnknownKind = 257, "no such kind of event";
         /// The payload is not as long as its kind demands.

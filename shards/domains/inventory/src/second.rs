@@ -132,6 +132,10 @@ fn settle(
     let (stock, reservation) = open_reservation(item, states)?;
     let taken = part.unwrap_or(reservation.quantity);
     let rest = reservation.quantity.checked_sub(taken).ok_or(Reason::InsufficientStock)?;
+    // A count may have found fewer pieces than are reserved.
+    if taken > stock.quantity {
+        return Err(Reason::InsufficientStock);
+    }
     let stock = stock.confirm(taken).release(rest);
     states.set(FIRST, &stock.encode());
     states.remove(SECOND);

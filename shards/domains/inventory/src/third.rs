@@ -66,18 +66,7 @@ impl Domain for ThirdInventory {
         states: &mut States<'_>,
         out: &mut Response,
     ) -> Verdict {
-        if event.version() != THIRD_VERSION
-            && (0..states.len()).all(|at| states.get(at).is_none_or(is_unnamed))
-        {
-            return SecondInventory.evaluate(event, now, states, out);
-        }
-        let mut entities = Entities::new();
-        let read = ThirdEvent::parse(event.version(), event.payload(), &mut entities);
-        let event = read.expect("its entities were read");
-        match entities.as_slice().len() {
-            ..=2 => evaluate::<2>(&event, &entities, now, states, out),
-            _ => evaluate::<EVENT_ENTITIES_MAX>(&event, &entities, now, states, out),
-        }
+        evaluate_by(THIRD_VERSION, event, now, states, out)
     }
 
     fn reason_name(&self, reason: u16) -> Option<&'static str> {
@@ -105,8 +94,30 @@ impl Domain for ThirdInventory {
     }
 }
 
+/// Evaluates an event by this version of the logic, or by the next.
+#[inline]
+pub(crate) fn evaluate_by(
+    logic: u16,
+    event: &Event<'_>,
+    now: StreamTime,
+    states: &mut States<'_>,
+    out: &mut Response,
+) -> Verdict {
+    if event.version() < THIRD_VERSION && (0..states.len()).all(|at| states.get(at).is_none_or(is_unnamed)) {
+        return SecondInventory.evaluate(event, now, states, out);
+    }
+    let mut entities = Entities::new();
+    let read = ThirdEvent::parse(event.version(), event.payload(), &mut entities);
+    let event = read.expect("its entities were read");
+    match entities.as_slice().len() {
+        ..=2 => evaluate::<2>(logic, &event, &entities, now, states, out),
+        _ => evaluate::<EVENT_ENTITIES_MAX>(logic, &event, &entities, now, states, out),
+    }
+}
+
 /// Evaluates an event of at most `N` entities. Most events have two, and should not pay for clearing sixteen cells.
 fn evaluate<const N: usize>(
+    logic: u16,
     event: &ThirdEvent<'_>,
     entities: &Entities,
     now: StreamTime,
@@ -128,6 +139,7 @@ fn evaluate<const N: usize>(
     };
     let applied = match (0..named.len()).all(|at| unname(named[at], states.get(at), &mut cells[at])) {
         true if is_early() => Err(NameReason::NotDue.number()),
+        true if logic > THIRD_VERSION => crate::fourth::apply(&event.action, &mut States::new(cells), out),
         true => apply(&event.action, &mut States::new(cells), out).map_err(Reason::number),
         false => Err(NameReason::OtherName.number()),
     };
@@ -198,7 +210,7 @@ fn inspect(asked: Named<'_>, state: Option<&[u8]>, out: &mut Response) {
 
 /// Applies an action to states without names.
 #[inline]
-fn apply(action: &Action<'_>, states: &mut States<'_>, out: &mut Response) -> Result<(), Reason> {
+pub(crate) fn apply(action: &Action<'_>, states: &mut States<'_>, out: &mut Response) -> Result<(), Reason> {
     match *action {
         Action::First(event) => return apply_first(&event, states, out),
         Action::Second(event) => return apply_second(&event, states, out),
@@ -208,6 +220,7 @@ fn apply(action: &Action<'_>, states: &mut States<'_>, out: &mut Response) -> Re
         Action::Expire { item, reservation } => {
             return apply_first(&InventoryEvent::Release { item, reservation }, states, out);
         }
+        Action::Remove { .. } => unreachable!("version 3 does not read it"),
         Action::Create { .. } => push(out, create(states, FIRST).quantity),
         Action::Count { quantity, .. } => {
             let before = load(states, FIRST).unwrap_or(ItemState::EMPTY);

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 
 use assize_domain::{Entities, EntityId, InvalidEvent, Payload, text_id};
 
+use crate::FOURTH_VERSION;
 use crate::evaluate::VERSION;
 use crate::event::{
     ADJUST, INSPECT, InventoryEvent, LINES_MAX, Line, RELEASE, SET_LIMITS, TRANSFER, TRANSFER_LINES, item,
@@ -33,6 +34,11 @@ pub enum Action<'a> {
         item: EntityId,
         /// What is there, reserved stock included.
         quantity: u64,
+    },
+    /// Removes an item that is empty. It needs version 4.
+    Remove {
+        /// The item.
+        item: EntityId,
     },
     /// A transfer that creates its destination if that is absent.
     TransferCreating {
@@ -90,6 +96,7 @@ impl Action<'_> {
             Action::Second(event) if !is_named => return event.payload(),
             Action::Second(event) => bytes = event.payload().bytes,
             Action::Create { item } => write(CREATE, 0, &[item]),
+            Action::Remove { item } => write(REMOVE, 0, &[item]),
             Action::Count { item, quantity } => write(COUNT, quantity, &[item]),
             Action::TransferCreating { source, destination, quantity } => {
                 write(TRANSFER_CREATING, quantity, &[source, destination]);
@@ -107,7 +114,10 @@ impl Action<'_> {
             bytes.push(name.len() as u8);
             bytes.extend_from_slice(name.as_bytes());
         }
-        Payload { version: THIRD_VERSION, bytes }
+        Payload {
+            version: if matches!(self, Action::Remove { .. }) { FOURTH_VERSION } else { THIRD_VERSION },
+            bytes,
+        }
     }
 
     /// Adds the entities that it touches, each once, in the order of their first appearance.
@@ -116,7 +126,9 @@ impl Action<'_> {
         match *self {
             Action::First(event) => event.entities(entities),
             Action::Second(event) => event.entities().for_each(|id| entities.push(id)),
-            Action::Create { item } | Action::Count { item, .. } => entities.push(item),
+            Action::Remove { item } | Action::Create { item } | Action::Count { item, .. } => {
+                entities.push(item)
+            }
             Action::TransferCreating { source, destination, quantity } => {
                 InventoryEvent::Transfer { source, destination, quantity }.entities(entities);
             }
@@ -150,11 +162,11 @@ impl<'a> ThirdEvent<'a> {
         let event = match version {
             VERSION => ThirdEvent { action: Action::First(InventoryEvent::parse(payload)?), names: &[] },
             SECOND_VERSION => ThirdEvent { action: Action::Second(SecondEvent::parse(payload)?), names: &[] },
-            THIRD_VERSION => split(payload)?,
+            THIRD_VERSION | FOURTH_VERSION => split(version, payload)?,
             _ => return Err(Malformed::UnknownVersion.into()),
         };
         event.action.entities(entities);
-        if version == THIRD_VERSION {
+        if version >= THIRD_VERSION {
             event.check_names(entities.as_slice())?;
         }
         Ok(event)
@@ -190,13 +202,14 @@ impl<'a> ThirdEvent<'a> {
     }
 }
 
-/// Splits a payload of layout 3 into its action and its names.
+/// Splits a payload of layout 3 or 4 into its action and its names.
 #[inline]
-fn split(payload: &[u8]) -> Result<ThirdEvent<'_>, Malformed> {
+fn split(version: u16, payload: &[u8]) -> Result<ThirdEvent<'_>, Malformed> {
     let head = u128::from_le_bytes(*payload.first_chunk().ok_or(Malformed::WrongLength)?);
     let (kind, detail, value) = (head as u16, (head >> 16) as u16, (head >> 64) as u64);
     let length = match kind {
-        ADJUST | INSPECT | CREATE | COUNT => 32,
+        _ if (kind == REMOVE) != (version == FOURTH_VERSION) => return Err(Malformed::UnknownKind),
+        ADJUST | INSPECT | CREATE | COUNT | REMOVE => 32,
         TRANSFER_LINES if !(1..=LINES_MAX).contains(&detail.into()) => return Err(Malformed::BadLineCount),
         TRANSFER_LINES => 16 + usize::from(detail) * size_of::<Line>(),
         SET_LIMITS | TRANSFER..=RELEASE | CONFIRM_PART | TRANSFER_CREATING..=EXPIRE => 48,
@@ -215,11 +228,12 @@ fn split(payload: &[u8]) -> Result<ThirdEvent<'_>, Malformed> {
             Action::ReserveExpiring { item: item(1)?, reservation: reservation()?, quantity: value, seconds }
         }
         RESERVE_EXPIRING if detail == 0 => return Err(Malformed::UnknownKind),
-        _ if head as u64 >> 16 != 0 || matches!(kind, CREATE | EXPIRE) && value != 0 => {
+        _ if head as u64 >> 16 != 0 || matches!(kind, CREATE | EXPIRE | REMOVE) && value != 0 => {
             return Err(Malformed::ReservedNotZero);
         }
         EXPIRE => Action::Expire { item: item(1)?, reservation: reservation()? },
         CREATE => Action::Create { item: item(1)? },
+        REMOVE => Action::Remove { item: item(1)? },
         COUNT => Action::Count { item: item(1)?, quantity: value },
         _ => Action::TransferCreating { source: item(1)?, destination: item(2)?, quantity: value },
     };
@@ -234,3 +248,4 @@ const COUNT: u16 = 12;
 const TRANSFER_CREATING: u16 = 13;
 const RESERVE_EXPIRING: u16 = 14;
 const EXPIRE: u16 = 15;
+const REMOVE: u16 = 16;

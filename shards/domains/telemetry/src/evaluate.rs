@@ -76,7 +76,7 @@ impl Domain for TelemetryDomain {
 
 /// Either changes `states` and says what came of it, or changes nothing.
 #[inline]
-fn apply(
+pub(crate) fn apply(
     event: &TelemetryEvent<'_>,
     now: StreamTime,
     states: &mut States<'_>,
@@ -84,7 +84,9 @@ fn apply(
 ) -> Result<(), Reason> {
     let answer = match *event {
         // Its answer borrows lines that do not outlive their evaluation.
-        TelemetryEvent::Report { lines } => return report(lines, now, states, response),
+        TelemetryEvent::Report { lines } => {
+            return report(lines, response, |line, at| take(line, at, now, states));
+        }
         TelemetryEvent::Inspect { entity } => {
             // Nothing is set, so nothing is stored, digested as a change or counted, absent or not.
             TelemetryAnswer::Inspected(Inspected::of(entity, states.get(FIRST))).push(response);
@@ -114,11 +116,10 @@ fn apply(
 }
 
 #[inline]
-fn report(
+pub(crate) fn report(
     lines: &[Line],
-    now: StreamTime,
-    states: &mut States<'_>,
     response: &mut Response,
+    mut take: impl FnMut(&Line, usize) -> Result<Effect, Reason>,
 ) -> Result<(), Reason> {
     // A gateway sends again what it does not know to have arrived: one line that did must not hold back the others.
     let mut outcomes = [EffectBytes::new(Err(Reason::UnknownSensor)); LINES_MAX];
@@ -126,7 +127,7 @@ fn report(
     let mut taken = 0;
     for (index, (line, outcome)) in lines.iter().zip(&mut outcomes).enumerate() {
         // The event's entities are its lines' sensors, one each and in this order.
-        let effect = take(line, index, now, states);
+        let effect = take(line, index);
         match effect {
             Ok(_) => taken += 1,
             Err(reason) => first_refusal = first_refusal.or(Some(reason)),
@@ -245,5 +246,5 @@ pub const TELEMETRY: DomainId = DomainId(2);
 pub const VERSION: u16 = 1;
 
 /// Where an event's first entity stands in its states, and its second.
-const FIRST: usize = 0;
+pub(crate) const FIRST: usize = 0;
 const SECOND: usize = 1;

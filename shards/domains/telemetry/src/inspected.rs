@@ -2,18 +2,17 @@
 
 use assize_domain::EntityId;
 
-use crate::command::CommandState;
 use crate::ids::is_sensor;
-use crate::sensor::SensorState;
+use crate::{NamedCommand, NamedSensor};
 
 /// The state of an entity, or that it has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Inspected<'a> {
     /// It does not exist.
     Absent,
-    /// The bytes of a sensor's state, as a read of the entity returns them: [`SensorState::parse`].
+    /// The bytes of a sensor's state, as a read of the entity returns them: [`NamedSensor::parse`].
     Sensor(&'a [u8]),
-    /// The bytes of a command's state: [`CommandState::parse`].
+    /// The bytes of a command's state: [`NamedCommand::parse`].
     Command(&'a [u8]),
 }
 
@@ -50,8 +49,8 @@ impl<'a> Inspected<'a> {
     pub(crate) fn from_parts(what: u8, state: &'a [u8]) -> Option<Inspected<'a>> {
         match what {
             ABSENT => state.is_empty().then_some(Inspected::Absent),
-            SENSOR => SensorState::parse(state).map(|_| Inspected::Sensor(state)),
-            COMMAND => CommandState::parse(state).map(|_| Inspected::Command(state)),
+            SENSOR => NamedSensor::parse(state).map(|_| Inspected::Sensor(state)),
+            COMMAND => NamedCommand::parse(state).map(|_| Inspected::Command(state)),
             _ => None,
         }
     }

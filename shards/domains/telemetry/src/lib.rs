@@ -1,7 +1,7 @@
 //! The second bundled domain: devices report readings, which are counted in windows of stream time and raise alarms
 //! with hysteresis; devices take commands, which expire in stream time.
 //!
-//! It keeps no state, reads no clock and allocates nothing while it evaluates. All numbers are whole: a reading is an
+//! It keeps no state, reads no clock and allocates only to check a name. All numbers are whole: a reading is an
 //! `i32` in its sensor's smallest unit. The byte layouts are in the manual; the rules, in words, in
 //! `telemetry.allium`.
 //!
@@ -22,6 +22,8 @@
 //! | [`reason`] | why an event is rejected or malformed |
 //! | `notation` | events, states and answers in JSON |
 //! | [`evaluate`] | the domain itself |
+//! | `second`, `second_event` | version 2 of its logic, and its events |
+//! | `name`, `named_state` | text names, and the states that hold them |
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -37,8 +39,12 @@ pub mod event;
 pub mod ids;
 pub mod inspected;
 pub mod line;
+mod name;
+mod named_state;
 mod notation;
 pub mod reason;
+mod second;
+mod second_event;
 pub mod sensor;
 pub mod settings;
 pub mod tally;
@@ -53,7 +59,10 @@ pub use event::{LINES_MAX, TelemetryEvent};
 pub use ids::{command_id, sensor_id};
 pub use inspected::Inspected;
 pub use line::Line;
+pub use named_state::{NamedCommand, NamedSensor};
 pub use reason::{Malformed, Reason};
+pub use second::SecondTelemetry;
+pub use second_event::SECOND_VERSION;
 pub use sensor::{COMMANDS_OPEN_MAX, Latest, SensorState};
 pub use settings::{NO_SILENCE_LIMIT, Settings};
 pub use tally::Tally;

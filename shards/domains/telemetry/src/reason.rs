@@ -48,7 +48,7 @@ reasons! {
     /// Why bytes are not an event of this domain. Apart from [`Reason`]'s numbers, so that one number names one thing.
     Malformed {
         /// The event names a version of the layout that is not spoken here.
-        UnknownVersion = 256, "the version of the event's layout is not 1";
+        UnknownVersion = 256, "the cluster's telemetry is too old for this event: text names and times need `[logic] telemetry = 2`";
         /// No such kind of event.
         UnknownKind = 257, "no such kind of event";
         /// The payload is not as long as its kind demands.

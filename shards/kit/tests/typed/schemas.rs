@@ -3,17 +3,17 @@
 use assize_domain::notation::Draw;
 use assize_domain::notation::schema::fits;
 use assize_domain::{Domain, DomainRegistry, StreamTime, Verdict};
-use assize_inventory::ThirdInventory;
+use assize_inventory::FourthInventory;
 use assize_kit::{Books, Dice, Draft, Status};
-use assize_telemetry::TelemetryDomain;
+use assize_telemetry::SecondTelemetry;
 use serde_json::json;
 
 use crate::{Bank, newest};
 
 #[test]
 fn schemas_fit_their_notations() {
-    fits_its_schema(|| ThirdInventory);
-    fits_its_schema(|| TelemetryDomain);
+    fits_its_schema(|| FourthInventory);
+    fits_its_schema(|| SecondTelemetry);
     fits_its_schema(newest::<Bank>);
 }
 

@@ -64,6 +64,8 @@ pub(crate) struct Runs {
     merges: Vec<Merge>,
     /// Merges that have ended, and the full ones of them.
     pub(crate) merged: [u64; 2],
+    /// A purge wants a full merge to begin at the next checkpoint.
+    is_purged: bool,
 }
 
 impl Runs {
@@ -80,6 +82,7 @@ impl Runs {
             landed: 0,
             merges: Vec::new(),
             merged: [0; 2],
+            is_purged: false,
         }
     }
 
@@ -202,11 +205,22 @@ impl Runs {
         is_due && self.all().len() > 1 && !self.merges.iter().any(Merge::is_full)
     }
 
+    pub(crate) fn purge(&mut self) {
+        self.is_purged = !self.all().is_empty();
+    }
+
+    /// Whether a purge waits for a checkpoint, and whether a full merge runs.
+    pub(crate) fn purging(&self) -> (bool, bool) {
+        (self.is_purged, self.merges.iter().any(Merge::is_full))
+    }
+
     /// The runs are those of a checkpoint whose entities come to `total`. Appends their list, and returns them. A full
     /// merge begins here, because only now its result can be checked (G18).
     pub(crate) fn list(&mut self, total: Total, out: &mut Vec<u8>, disk: &mut Disk) -> Snapshot {
         self.all().iter().for_each(|run| run.listed().encode(out));
-        if self.wants_full_merge(total.count) {
+        if core::mem::take(&mut self.is_purged) && !self.all().is_empty()
+            || self.wants_full_merge(total.count)
+        {
             self.merges.drain(..).for_each(|merge| merge.give_up(disk));
             self.begin_merge(0..self.all().len(), Some(total));
         }

@@ -67,6 +67,8 @@ pub struct FaultHabits {
     pub upgrade_percent: u64,
     /// One in so many, an operator has a leader hand over.
     pub hand_over_one_in: u64,
+    /// One in so many moves has all replicas purge.
+    pub purge_one_in: u64,
     /// How often a start is one of the program with the next version of the engine; else it is one without, as long as
     /// nobody can have ordered that version (V6).
     pub trial_percent: u64,
@@ -95,6 +97,7 @@ impl FaultHabits {
         depose_one_in: 0,
         upgrade_percent: 0,
         hand_over_one_in: 0,
+        purge_one_in: 0,
         trial_percent: 0,
         order_one_in: 0,
     };
@@ -225,6 +228,9 @@ impl ClusterWorld {
         }
         self.depose();
         self.perhaps_hand_over();
+        if self.faults.comes(self.faults.habits.purge_one_in) {
+            self.cluster.replicas.iter_mut().for_each(Replica::purge);
+        }
         self.perhaps_order();
         self.perhaps_change_list();
     }

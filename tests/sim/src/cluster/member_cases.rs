@@ -8,6 +8,7 @@ use assize_wire::{EngineVersion, ReplicaId};
 use super::members::MemberHabits;
 use super::options::ClusterOptions;
 use super::world::ClusterWorld;
+use crate::checkers::hold;
 use crate::disk::Down;
 use crate::shape::{EPOCH_NS, Shape};
 
@@ -81,6 +82,38 @@ impl ClusterWorld {
         world.run_until_acting("time passes", STEPS, |world| world.cluster.now_ns >= until);
         world.restart_again();
         world.calm();
+        world
+    }
+
+    /// While learner 2 is down, a newcomer replaces the only voter. So only a stranger can tell it the list (M17).
+    ///
+    /// # Panics
+    /// When it does not catch up.
+    #[must_use]
+    pub fn outlived_all_that_it_knew(seed: u64) -> ClusterWorld {
+        let (mut world, _) = ClusterWorld::grown(seed);
+        let at = |port| Address { host: "new".into(), port };
+        let change = |world: &mut ClusterWorld, change: ListChange| {
+            let number = |world: &ClusterWorld| world.list().map(|list| list.number);
+            let before: Option<u32> = number(world);
+            world.run(2_000);
+            world.order(change);
+            world.run_until("it is recorded", STEPS, |world| number(world) > before);
+            world.run(100);
+            (3..world.cluster.replicas.len()).for_each(|newcomer| world.start(newcomer));
+            world.fulfil_wishes();
+        };
+        change(&mut world, ListChange::Add { addresses: vec![at(1), at(2)], vote: false });
+        change(&mut world, ListChange::Remove(vec![ReplicaId(1)]));
+        world.keep_down();
+        world.down(2, Down::Process);
+        change(&mut world, ListChange::Replace(ReplicaId(0), at(3)));
+        world.start(2);
+        let until: u64 = world.cluster.now_ns + 10_000_000_000;
+        world.run_until("time passes", STEPS, |world| {
+            world.cluster.replicas[2].is_serving() || world.cluster.now_ns >= until
+        });
+        hold!("liveness", world.cluster.replicas[2].is_serving(), "M17: it has not found the cluster");
         world
     }
 

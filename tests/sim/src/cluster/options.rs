@@ -293,6 +293,7 @@ fn draw_faults(options: &mut ClusterOptions, random: &mut Random) {
         depose_one_in: 0,
         upgrade_percent: 0,
         hand_over_one_in: 0,
+        purge_one_in: 0,
         trial_percent: 0,
         order_one_in: 0,
     };

@@ -102,7 +102,7 @@ impl Replica {
             Notice::KeysFull { .. } => self.seen.keys_full += 1,
             Notice::RecordDecayed { .. } => self.seen.decayed += 1,
             Notice::BadBlock { location, fault, .. } => {
-                // A read of the repair can be spoiled like any other, and the replica cannot tell that from the disk's fault.
+                // A read of the repair can be spoiled like any other, which looks like the disk's fault.
                 let is_spoiled: bool =
                     self.disk.spoiled.contains(&location) || self.faults.misread_one_in > 0;
                 hold!(

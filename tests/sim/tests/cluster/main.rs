@@ -8,6 +8,7 @@ mod leases;
 mod liveness;
 mod members;
 mod memory;
+mod purge;
 mod quarantine;
 mod skeleton;
 mod swarm;

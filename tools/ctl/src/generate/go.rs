@@ -32,7 +32,7 @@ pub(super) fn write(document: &Value, package: Option<&str>) -> Result<Generated
         ));
     }
     for response in &domain.responses {
-        let (name, of) = (response.name, file.name(&response.of));
+        let (name, of) = (&response.name, file.name(&response.of));
         parts.push(format!(
             "// Read{name} reads the response of an answer or of an outcome. It is nil if there is none.\n\
              func Read{name}(value assize.Value) (response {of}, err error) {{\n\

@@ -47,7 +47,7 @@ pub(super) fn write(document: &Value, package: Option<&str>) -> Result<Generated
     parts.extend(domain.definitions.iter().filter_map(|definition| file.factory(definition, &mut scope)));
     for response in &domain.responses {
         let (name, of, value) =
-            (response.name, file.name(&response.of, true), file.read(&response.of, "json", 0));
+            (&response.name, file.name(&response.of, true), file.read(&response.of, "json", 0));
         parts.push(format!(
             "    /** Reads the response of an answer or of an outcome. It is null if there is none. */\n    \
              public static {of} read{name}(JsonNode json) {{\n        return {value};\n    }}\n"
@@ -181,6 +181,21 @@ impl File<'_> {
         };
         let mut methods: String =
             format!("        public Object json() {{\n{steps}            return {whole};\n        }}\n");
+        // A member that a later version adds must not break the callers of the constructor.
+        let required: usize = fields.iter().filter(|(_, field)| !field.is_optional).count();
+        if (1..fields.len()).contains(&required) {
+            let taken = fields[..required]
+                .iter()
+                .map(|(own, field)| format!("{} {own}", self.name(&field.of, false)));
+            let passed = fields
+                .iter()
+                .map(|(own, field)| if field.is_optional { "null".to_owned() } else { own.clone() });
+            methods += &format!(
+                "\n        public {name}({}) {{\n            this({});\n        }}\n",
+                joined(taken, ", "),
+                joined(passed, ", ")
+            );
+        }
         if record.response.is_some() {
             methods += &format!(
                 "\n        public String domain() {{\n            return {};\n        }}\n",
@@ -229,7 +244,7 @@ impl File<'_> {
             Type::Text => format!("{json}.asText()"),
             Type::List(item) => {
                 let read: String = self.read(item, &format!("item{depth}"), depth + 1);
-                format!("{json}.valueStream().map(item{depth} -> {read}).toList()")
+                format!("assize.Json.stream({json}).map(item{depth} -> {read}).toList()")
             }
             Type::Nullable(inner) => format!(
                 "{json}.isNull() || {json}.isMissingNode() ? null : {}",

@@ -9,7 +9,7 @@ pub(super) struct Domain {
     /// Each refers only to earlier ones.
     pub(super) definitions: Vec<Definition>,
     pub(super) kinds: Vec<Kind>,
-    /// The first is that of every event. A second is that of `inspect`, if the schema tells it apart.
+    /// The first fits every event. Those of single events follow, where the schema tells them apart.
     pub(super) responses: Vec<Response>,
 }
 
@@ -95,7 +95,7 @@ pub(super) struct Kind {
 #[derive(Debug)]
 pub(super) struct Response {
     /// In Pascal case.
-    pub(super) name: &'static str,
+    pub(super) name: String,
     /// Nullable, because a rejected event may have no response.
     pub(super) of: Type,
 }

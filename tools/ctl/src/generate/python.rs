@@ -25,7 +25,7 @@ pub(super) fn write(document: &Value) -> Result<Generated, String> {
     parts.extend(read.into_iter().map(|definition| file.definition(definition)));
     for response in &domain.responses {
         let (name, of, value) =
-            (snake(response.name), file.name(&response.of), file.read(&response.of, "json"));
+            (snake(&response.name), file.name(&response.of), file.read(&response.of, "json"));
         parts.push(format!(
             "def read_{name}(json: typing.Any) -> {of}:\n    \
              \"\"\"Reads the plain response of an outcome or of a prepared event.\"\"\"\n    \
@@ -124,7 +124,8 @@ impl File<'_> {
             ));
         }
         if let Some(response) = record.response.map(|at| &self.0.responses[at]) {
-            let (of, domain, reader) = (self.name(&response.of), literal(&self.0.name), snake(response.name));
+            let (of, domain, reader) =
+                (self.name(&response.of), literal(&self.0.name), snake(&response.name));
             parts.push(format!(
                 "    def to_event(self, *, key: str | None = None) -> assize.Event[{of}]:\n        \
                  return assize.Event({domain}, self.to_json(), key=key, read=read_{reader})\n"

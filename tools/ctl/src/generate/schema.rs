@@ -29,10 +29,16 @@ pub(super) fn read(document: &Value, reserved: &str) -> Result<Domain, String> {
 
     let kinds =
         states.iter().zip(state_names).map(|((kind, state), name)| reader.kind(kind, state, name)).collect();
-    let responses = reader.responses(&schema["response"], response_names);
-    reader.is_read = false;
+    let mut responses = reader.responses(&schema["response"], response_names);
+    let of_inspect: usize = responses.len() - 1;
     for ((tag, body), name) in events.into_iter().zip(event_names) {
-        let response: usize = if tag == "inspect" { responses.len() - 1 } else { 0 };
+        let mut response: usize = if tag == "inspect" { of_inspect } else { 0 };
+        if let Some(own) = body.get("x-response") {
+            let name: String = reader.scope.claim(&format!("{name}Response"));
+            (reader.is_read, response) = (true, responses.len());
+            responses.push(Response { of: reader.of(own, Name::Claimed(&name)).or_null(), name });
+        }
+        reader.is_read = false;
         reader.tagged(tag, body, name, Some(response));
     }
     Ok(Domain {
@@ -89,10 +95,10 @@ impl Reader {
             alternatives(schema).into_iter().filter(|each| !has_type(each, "null")).collect();
         let of_inspect = all.pop_if(|last| only_member(last).is_some_and(|(name, _)| name == "state"));
         let of: Type = self.of(&json!({"anyOf": all}), Name::Claimed(&usual)).or_null();
-        let mut responses = vec![Response { name: "Response", of }];
+        let mut responses = vec![Response { name: "Response".to_owned(), of }];
         if let Some(schema) = of_inspect {
             responses.push(Response {
-                name: "Inspected",
+                name: "Inspected".to_owned(),
                 of: self.of(schema, Name::Claimed(&inspected)).or_null(),
             });
         }

@@ -24,7 +24,7 @@ pub(super) fn write(document: &Value) -> Result<Generated, String> {
     )];
     parts.extend(domain.definitions.iter().map(|definition| file.definition(definition)));
     for response in &domain.responses {
-        let (name, of, value) = (response.name, file.name(&response.of), file.read(&response.of, "json"));
+        let (name, of, value) = (&response.name, file.name(&response.of), file.read(&response.of, "json"));
         parts.push(format!(
             "/** Reads the plain response of an outcome or of a prepared event. */\n\
              export function read{name}(json: any): {of} {{\n    return {value};\n}}\n"

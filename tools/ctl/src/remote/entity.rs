@@ -1,7 +1,10 @@
 //! `assizectl get` and `list`: the states of entities.
 
+use std::collections::BTreeSet;
+
 use assize_api::{EntityAnswer, EntityPage, Received};
 use assize_domain::DomainRegistry;
+use assize_tools::events::{ENTITY, csv_row};
 use serde_json::Value;
 
 use super::{Cluster, in_path, shown};
@@ -51,12 +54,21 @@ pub(crate) fn list(
     let owner = command.of.as_ref().map(|of| without_prefix(of, &command.domain, domains)).transpose()?;
     let owner = owner.map(|owner| format!("of={}", in_path(owner)));
     let kind: Option<String> = command.kind.as_ref().map(|kind| format!("kind={}", in_path(kind)));
-    let query: String = owner.into_iter().chain(kind).collect::<Vec<String>>().join("&");
+    let prefix: Option<String> = command.prefix.as_ref().map(|prefix| format!("prefix={}", in_path(prefix)));
+    let mut left: usize = command.limit.map_or(usize::MAX, usize::from);
+    let columns: Option<Vec<String>> =
+        command.csv.then(|| begin_table(command, &cluster, printer)).transpose()?;
+    let query: String = owner.into_iter().chain(kind).chain(prefix).collect::<Vec<String>>().join("&");
     let first = format!("/v1/entities/{}?{query}", in_path(&command.domain));
     let mut next = Some(first.clone());
-    while let Some(path) = next {
+    while let Some(path) = next.filter(|_| left > 0) {
         let page: EntityPage<Received<EntityAnswer>> = cluster.typed(&cluster.document_in_time(&path)?)?;
-        for entity in &page.entities {
+        for entity in page.entities.iter().take(left) {
+            left -= 1;
+            if let Some(columns) = &columns {
+                printer.data(&row(entity, columns))?;
+                continue;
+            }
             printer.answer(entity, || {
                 let state =
                     if entity.state.is_null() { entity.state_bytes.clone() } else { shown(&entity.state) };
@@ -66,6 +78,45 @@ pub(crate) fn list(
         next = page.next.map(|from| format!("{first}&from={}", in_path(&from)));
     }
     Ok(Exit::Success)
+}
+
+/// Prints the header, and returns the members of the states. A domain without a schema gets one column for its state.
+fn begin_table(
+    command: &ListCommand,
+    cluster: &Cluster,
+    printer: &mut Printer<'_>,
+) -> Result<Vec<String>, Ended> {
+    if printer.is_json() {
+        return Err(Ended::Usage("give --csv or --json, not both".to_owned()));
+    }
+    let domain: Value = cluster.document(&format!("/v1/domains/{}", in_path(&command.domain)))?;
+    let kinds = domain["schema"]["states"].as_object().into_iter().flatten();
+    let kinds = kinds.filter(|(kind, _)| command.kind.as_ref().is_none_or(|wanted| wanted == *kind));
+    let members: BTreeSet<String> = kinds
+        .filter_map(|(_, state)| state["properties"].as_object())
+        .flat_map(|all| all.keys().cloned())
+        .collect();
+    let names = [ENTITY]
+        .into_iter()
+        .chain(members.iter().map(String::as_str))
+        .chain(members.is_empty().then_some("state"));
+    // Without the mark, a spreadsheet reads UTF-8 as an old code page.
+    printer.data(&format!("\u{feff}{}", csv_row(names, ',')))?;
+    Ok(members.into_iter().collect())
+}
+
+fn row(entity: &EntityAnswer, columns: &[String]) -> String {
+    let cell = |value: &Value| match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    };
+    let cells: Vec<String> = match columns {
+        [] if entity.state.is_null() => vec![entity.state_bytes.clone()],
+        [] => vec![cell(&entity.state)],
+        _ => columns.iter().map(|member| cell(&entity.state[member])).collect(),
+    };
+    csv_row([&entity.entity].into_iter().chain(&cells).map(String::as_str), ',')
 }
 
 fn text(EntityAnswer { domain, entity, slot, state, state_bytes, .. }: &EntityAnswer) -> String {

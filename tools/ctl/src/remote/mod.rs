@@ -11,6 +11,7 @@
 //! | `leader.rs` | what only the leader does |
 //! | `leadership.rs` | `transfer-leadership` |
 //! | `upgrade.rs` | `upgrade` |
+//! | `purge.rs` | `purge` |
 //! | `members/` | `members` |
 //! | `latency.rs` | `latency` |
 //! | `divergence.rs` | `divergence show` |
@@ -24,6 +25,7 @@ mod leader;
 mod leadership;
 pub(crate) mod members;
 mod outcomes;
+mod purge;
 mod status;
 mod submit;
 mod upgrade;
@@ -47,6 +49,7 @@ pub(crate) use entity::{get, list};
 pub(crate) use latency::latency;
 pub(crate) use leadership::transfer_leadership;
 pub(crate) use outcomes::tail;
+pub(crate) use purge::purge;
 pub(crate) use status::status;
 pub(crate) use submit::submit;
 pub(crate) use upgrade::upgrade;

@@ -193,6 +193,12 @@ fn text(outcome: &Outcome<'_>, known: Option<&Known>) -> String {
         (Some(reason), None) => text.push_str(&format!(", reason {reason}")),
         (None, _) => {}
     }
+    if let Some(kind) = &outcome.kind {
+        text.push_str(&format!(", {kind}"));
+    }
+    if outcome.timer == Some(true) {
+        text.push_str(", by a timer");
+    }
     if let Some(by) = &outcome.by {
         text.push_str(&format!(", by {by}"));
     }

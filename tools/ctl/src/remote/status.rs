@@ -164,7 +164,8 @@ fn notes_of(replica: &ReplicaSeen) -> Vec<String> {
     if let Some(reason) = &last.quarantine {
         notes.push(format!("replica {number} is QUARANTINED: {reason}"));
     }
-    let lacks = replica.current().into_iter().flat_map(troubles);
+    let lacks =
+        replica.current().into_iter().flat_map(|status| [troubles(status), status.warnings.clone()].concat());
     notes.extend(lacks.map(|lack| format!("replica {number}: {lack}")));
     if let Some(kafka) = replica.current().and_then(|status| status.kafka.as_ref()) {
         if kafka.silent {

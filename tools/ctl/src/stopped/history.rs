@@ -12,7 +12,7 @@ use super::replay::or_absent;
 use super::{Lacking, Replica, ended, entity};
 use crate::cli::HistoryCommand;
 use crate::exit::{Ended, Exit};
-use crate::print::Printer;
+use crate::print::{Printer, on_one_line};
 
 /// Evaluates the slots again and tells of those events.
 pub(crate) fn history(
@@ -28,7 +28,7 @@ pub(crate) fn history(
     let mut known = entity::state(domain, id, state.as_deref(), &domains);
     let name = entity::name((domain, id), &command.entity, state.as_deref(), &domains);
     let begin = json!({"entity": name, "slot": from.0, "state": known});
-    printer.answer(&begin, || format!("{name}, after slot {from}: {}", or_absent(&known)))?;
+    printer.answer(&begin, || format!("{}, after slot {from}: {}", on_one_line(&name), or_absent(&known)))?;
     let mut changed = false;
     let told = |stripe: &Stripe<'_>, published: &Published| {
         for change in changes(stripe, published, domain, id, &domains) {

@@ -76,6 +76,13 @@ impl Topics {
             });
             each.collect()
         };
+        // The library believes its cache, which lacks a new partition or a new leader for half a minute.
+        let ask = |consumer: &Consumer, end: Offset| {
+            ask(consumer, end).or_else(|failure| {
+                consumer.fetch_metadata(Some(topic), Duration::from_secs(1)).map_err(|_| failure)?;
+                ask(consumer, end)
+            })
+        };
         let (low, high) = (ask(&self.committed, Offset::Beginning)?, ask(&self.uncommitted, Offset::End)?);
         let stable = ask(&self.committed, Offset::End)?;
         let each = low.into_iter().zip(high.into_values().zip(stable.into_values()));

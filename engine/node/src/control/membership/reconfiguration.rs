@@ -19,11 +19,7 @@ pub(super) fn record(list: &List, order: &ListOrder, now: StreamTime) -> Result<
             addresses.iter().try_for_each(|address| add(&mut next, address, wish, now))?;
         }
         ListChange::Replace(id, address) => replace(&mut next, *id, address, now)?,
-        ListChange::Remove(ids) => {
-            for id in ids {
-                member(&mut next, *id)?.into_iter().for_each(|member| member.wish = Wish::Go);
-            }
-        }
+        ListChange::Remove(ids) => remove(&mut next, ids)?,
         ListChange::Move(id, address) => {
             check_free(&next, address, |other| other.id != *id)?;
             member(&mut next, *id)?.ok_or(ListRefused::NoSuchMember(*id))?.address = address.clone();
@@ -153,6 +149,23 @@ fn replace(list: &mut List, id: ReplicaId, address: &Address, now: StreamTime) -
     check_free(list, address, |other| other.id == id || other.wish == Wish::Vote)?;
     member(list, id)?.into_iter().for_each(|old| old.wish = Wish::Go);
     add(list, address, wish, now)
+}
+
+/// Removing a successor that never voted takes its replacement back, if it is clear whom it was to replace (U3).
+fn remove(list: &mut List, ids: &[ReplicaId]) -> Result<(), ListRefused> {
+    let successors =
+        list.those(|member| ids.contains(&member.id) && !member.votes && member.wish == Wish::Vote);
+    let replaced = list.those(|member| !ids.contains(&member.id) && member.votes && member.wish == Wish::Go);
+    for id in ids {
+        member(list, *id)?.into_iter().for_each(|member| member.wish = Wish::Go);
+    }
+    if successors.count() == replaced.count() {
+        list.members
+            .iter_mut()
+            .filter(|member| replaced.has(member.id))
+            .for_each(|member| member.wish = Wish::Vote);
+    }
+    Ok(())
 }
 
 fn set(list: &mut List, change: &ParameterChange, now: StreamTime) -> Result<(), ListRefused> {

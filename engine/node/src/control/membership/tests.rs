@@ -110,3 +110,10 @@ fn v12_a_longer_ttl_says_from_when_on_all_keys_are_known() {
         |ttl_ns| record(&three(), &set(ttl_ns), StreamTime(before + 5)).unwrap().unwrap().keys_known_from;
     assert_eq!([before + 1, before - 1].map(known_from), [StreamTime(5), StreamTime(0)]);
 }
+
+#[test]
+fn u3_removing_a_successor_that_never_came_takes_the_replacement_back() {
+    let wished = lists(&three(), &order(ListChange::Replace(ReplicaId(2), at(3)))).remove(0);
+    let back = lists(&wished, &order(ListChange::Remove(vec![ReplicaId(3)]))).pop().unwrap();
+    assert_eq!(back.members, three().members);
+}

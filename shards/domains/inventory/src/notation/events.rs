@@ -59,6 +59,7 @@ impl<'a> Reader<'a> {
                 return Ok(SecondInventory.removal(&list?));
             }
             "create" => Action::Create { item: self.item(Members::of(json, &["item"])?, "item")? },
+            "remove" => Action::Remove { item: self.item(Members::of(json, &["item"])?, "item")? },
             "count" => {
                 let members = Members::of(json, &["item", "quantity"])?;
                 Action::Count { item: self.item(members, "item")?, quantity: members.number("quantity")? }
@@ -226,6 +227,7 @@ pub(super) fn to_json(version: u16, payload: &[u8]) -> Option<Value> {
         Action::Expire { item, reservation } => {
             json!({"expire": {"item": name(item), "reservation": name(reservation)}})
         }
+        Action::Remove { item } => json!({"remove": {"item": name(item)}}),
         Action::Create { item } => json!({"create": {"item": name(item)}}),
         Action::Count { item, quantity } => {
             json!({"count": {"item": name(item), "quantity": number_to_json(quantity)}})
@@ -238,8 +240,14 @@ pub(super) fn to_json(version: u16, payload: &[u8]) -> Option<Value> {
     })
 }
 
+/// Kinds 9, 13 and 14 are forms of older events.
+pub(super) fn kind(number: u8) -> Option<&'static str> {
+    const PLACES: [usize; 16] = [0, 1, 2, 3, 4, 5, 6, 7, 5, 8, 9, 10, 2, 4, 11, 12];
+    Some(KINDS[*PLACES.get(usize::from(number.checked_sub(1)?))?])
+}
+
 /// What an event is called, in the order of the numbers of their kinds.
-const KINDS: [&str; 12] = [
+const KINDS: [&str; 13] = [
     "adjust",
     "set_limits",
     "transfer",
@@ -252,6 +260,7 @@ const KINDS: [&str; 12] = [
     "create",
     "count",
     "expire",
+    "remove",
 ];
 
 /// Only a transfer of its own may have the last one.

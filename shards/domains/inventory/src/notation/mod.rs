@@ -73,6 +73,10 @@ impl Notation for InventoryDomain {
         Some(if is_item(entity) { "item" } else { "reservation" })
     }
 
+    fn event_kind(&self, first: u8) -> Option<&'static str> {
+        events::kind(first)
+    }
+
     fn schema(&self) -> Option<Schema> {
         Some(schema::schema())
     }
@@ -93,14 +97,18 @@ fn ceiling_to_json(ceiling: u64) -> Value {
 }
 
 fn item_to_json(state: &[u8]) -> Option<Value> {
-    let ItemState { quantity, reserved, floor, ceiling } = NamedItem::parse(state)?.stock;
-    Some(json!({
+    let stock @ ItemState { quantity, reserved, floor, ceiling } = NamedItem::parse(state)?.stock;
+    let mut json = json!({
         "quantity": number_to_json(quantity),
         "reserved": number_to_json(reserved),
-        "available": number_to_json(quantity - reserved),
+        "available": number_to_json(stock.available()),
         "floor": number_to_json(floor),
         "ceiling": ceiling_to_json(ceiling),
-    }))
+    });
+    if stock.shortfall() > 0 {
+        json["shortfall"] = number_to_json(stock.shortfall());
+    }
+    Some(json)
 }
 
 fn reservation_to_json(state: &[u8]) -> Option<Value> {

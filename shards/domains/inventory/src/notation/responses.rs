@@ -86,8 +86,9 @@ fn quantities_to_json(action: Option<Action<'_>>, quantities: Quantities<'_>) ->
         Some(Action::First(InventoryEvent::Transfer { .. }) | Action::TransferCreating { .. }) => {
             &["source", "destination"]
         }
+        Some(Action::Count { .. }) if quantities.len() == 3 => &["previous", "quantity", "shortfall"],
         Some(Action::Count { .. }) => &["previous", "quantity"],
-        Some(Action::Second(SecondEvent::Forget { .. })) => &["removed"],
+        Some(Action::Second(SecondEvent::Forget { .. }) | Action::Remove { .. }) => &["removed"],
         Some(
             Action::First(_) | Action::Second(_) | Action::ReserveExpiring { .. } | Action::Expire { .. },
         ) => &["quantity", "reserved"],

@@ -12,7 +12,9 @@ use crate::event::LINES_MAX;
 
 pub(super) fn schema() -> Schema {
     let states: Vec<(&str, Value)> = vec![("item", item_state()), ("reservation", reservation_state())];
-    Schema { events: events(), states, response: response() }
+    let mut events: Vec<(&str, Value)> = events();
+    events.iter_mut().for_each(|(kind, event)| event["x-response"] = response_to(kind));
+    Schema { events, states, response: response() }
 }
 
 fn events() -> Vec<(&'static str, Value)> {
@@ -31,13 +33,14 @@ fn events() -> Vec<(&'static str, Value)> {
         ("inspect", object([("entity", any_of([item(), reservation()]))])),
         ("forget", object([("reservations", list(reservation(), 1, EVENT_ENTITIES_MAX))])),
         ("create", of_item(&[])),
+        ("remove", of_item(&[])),
         ("count", of_item(&[("quantity", units())])),
     ]
 }
 
 fn item_state() -> Value {
     let quantities = ["quantity", "reserved", "available", "floor"].map(|name| (name, units()));
-    object(quantities.into_iter().chain([("ceiling", nullable(units()))]))
+    object(quantities.into_iter().chain([("ceiling", nullable(units())), ("shortfall?", units())]))
 }
 
 fn reservation_state() -> Value {
@@ -49,9 +52,27 @@ fn reservation_state() -> Value {
     ])
 }
 
+/// The response in the answer to one kind of event.
+fn response_to(kind: &str) -> Value {
+    let members: &[&str] = match kind {
+        "adjust" | "set_limits" | "create" => &["quantity"],
+        "transfer" => &["source", "destination"],
+        "transfer_lines" => &["lines?", "line?"],
+        "inspect" => &["state"],
+        "forget" | "remove" => &["removed"],
+        "count" => &["previous", "quantity", "shortfall?"],
+        _ => &["quantity", "reserved"],
+    };
+    let all: Value = response();
+    object(
+        members.iter().map(|name| (name, all["anyOf"][0]["properties"][name.trim_end_matches('?')].clone())),
+    )
+}
+
 /// Which members there are depends on the event, and on whether it is at hand.
 fn response() -> Value {
-    let numbers = ["quantity?", "reserved?", "previous?", "source?", "destination?", "removed?", "line?"];
+    let numbers =
+        ["quantity?", "reserved?", "previous?", "source?", "destination?", "removed?", "shortfall?", "line?"];
     let others = [
         ("quantities?", list(units(), 0, 2 * LINES_MAX)),
         ("lines?", list(object([("source", units()), ("destination", units())]), 1, LINES_MAX)),

@@ -136,7 +136,8 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
         let error = notation().event_from_json(&json).unwrap_err().to_string();
         assert_eq!(error, words, "{json}");
     };
-    let kinds = "adjust, set_limits, transfer, transfer_lines, reserve, confirm, release, inspect, forget, create, count, expire";
+    let kinds = "adjust, set_limits, transfer, transfer_lines, reserve, confirm, release, inspect, forget, create, \
+                 count, expire, remove";
     says(json!({"adjuts": {}}), &format!("'adjuts' is not known here; expected one of {kinds}"));
     says(json!("adjust"), &format!("\"adjust\" is not an object with one member; expected one of {kinds}"));
     says(
@@ -147,10 +148,9 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
         json!({"adjust": {"item": "item:1:1", "delta": 1}}),
         "adjust: the member 'reason' is missing; there must be item, delta, reason",
     );
-    let number = "; a large one is a text of decimal digits, or of 0x and hexadecimal ones";
     says(
         json!({"adjust": {"item": "item:1:1", "delta": 1, "reason": 65536}}),
-        &format!("adjust.reason: 65536 is not a whole number from 0 to 65535{number}"),
+        "adjust.reason: 65536 is not a whole number from 0 to 65535",
     );
     says(
         json!({"transfer_lines": {"lines": [
@@ -176,7 +176,7 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
     says(json!({"inspect": {"entity": 5}}), "inspect.entity: 5 is not a text");
     says(
         json!({"set_limits": {"item": "item:1:1", "floor": null, "ceiling": null}}),
-        &format!("set_limits.floor: null is not a whole number from 0 to {}{number}", u64::MAX),
+        &format!("set_limits.floor: null is not a whole number from 0 to {}", u64::MAX),
     );
 }
 

@@ -8,32 +8,34 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use assize_domain::notation::{
-    Members, Schema, number_from_json, number_from_text, number_to_json, only_member, text_from_json,
+    Members, Schema, moment, number_from_json, number_to_json, only_member, text_from_json,
 };
-use assize_domain::{EntityId, Notation, NotationError, Payload, Verdict};
+use assize_domain::{EntityId, Mention, Notation, NotationError, Payload, StreamTime, Verdict};
 use serde_json::{Value, json};
 
+use crate::NamedSensor;
 use crate::answer::TelemetryAnswer;
 use crate::evaluate::{TelemetryDomain, VERSION};
 use crate::event::{LINES_MAX, TelemetryEvent};
-use crate::ids::{COMMAND_TAG, DEVICES, command_id, is_sensor, sensor_id};
+use crate::ids::is_sensor;
 use crate::line::Line;
+use crate::name::{self, COMMAND_FORM, SENSOR_FORM};
+use crate::second_event::SecondEvent;
 use crate::settings::NO_SILENCE_LIMIT;
 
 impl Notation for TelemetryDomain {
     fn event_from_json(&self, json: &Value) -> Result<Payload, NotationError> {
         let (kind, members) = only_member(json, &KINDS)?;
-        let mut bytes = Vec::new();
-        read_event(kind, members, &mut bytes).map_err(|error| error.within(kind))?;
-        Ok(Payload { version: VERSION, bytes })
+        read_event(kind, members).map_err(|error| error.within(kind))
     }
 
     fn event_to_json(&self, version: u16, payload: &[u8]) -> Option<Value> {
-        Some(match read(version, payload)? {
+        let event = SecondEvent::parse(version, payload).ok()?;
+        Some(match event.first {
             TelemetryEvent::Configure { sensor, window_ns, silence_ns, raise_at, clear_at } => {
                 let silence_ns = if silence_ns == NO_SILENCE_LIMIT { None } else { Some(silence_ns) };
                 json!({"configure": {
-                    "sensor": name(sensor),
+                    "sensor": name::shown(sensor, event.name),
                     "window_ns": number_to_json(window_ns),
                     "silence_ns": silence_ns.map(number_to_json),
                     "raise_at": raise_at,
@@ -41,11 +43,12 @@ impl Notation for TelemetryDomain {
                 }})
             }
             TelemetryEvent::Report { lines } => {
-                json!({"report": {"lines": lines.iter().map(line_to_json).collect::<Vec<_>>()}})
+                let lines = lines.iter().enumerate().map(|(at, line)| line_to_json(line, event.time(at)));
+                json!({"report": {"lines": lines.collect::<Vec<_>>()}})
             }
             TelemetryEvent::Issue { sensor, command, instruction, time_to_live_ns } => json!({"issue": {
                 "sensor": name(sensor),
-                "command": name(command),
+                "command": name::shown(command, event.name),
                 "instruction": number_to_json(instruction),
                 "time_to_live_ns": number_to_json(time_to_live_ns),
             }}),
@@ -62,30 +65,21 @@ impl Notation for TelemetryDomain {
     }
 
     fn entity_from_text(&self, text: &str) -> Result<EntityId, NotationError> {
-        let parts: Vec<_> = text.split(':').collect();
-        match parts[..] {
-            ["sensor", device, channel] => {
-                let device: u64 = number_from_text(device).map_err(|error| error.within("device"))?;
-                let channel = number_from_text(channel).map_err(|error| error.within("channel"))?;
-                if device >= DEVICES {
-                    return Err(NotationError::new(format!("{device} is not below 2^63")).within("device"));
-                }
-                Ok(sensor_id(device, channel))
-            }
-            ["command", number] => {
-                let number: u128 = number_from_text(number).map_err(|error| error.within("number"))?;
-                if number >= COMMAND_TAG {
-                    return Err(NotationError::new(format!("{number} is not below 2^127")).within("number"));
-                }
-                Ok(command_id(number))
-            }
-            _ => {
-                let shown: String = text.chars().take(NAME_CHARACTERS_MAX).collect();
-                Err(NotationError::new(format!(
-                    "'{shown}' names no entity of the telemetry; expected {SENSOR_FORM} or {COMMAND_FORM}"
-                )))
-            }
-        }
+        name::parse(text).map(|(id, _)| id)
+    }
+
+    fn name_in(&self, id: EntityId, mention: Mention<'_>) -> Option<String> {
+        let text: &str = match mention {
+            Mention::State(state) if is_sensor(id) => NamedSensor::parse(state)?.name,
+            Mention::Text(text) => name::parse(text).ok()?.1,
+            // Not from a command's state: a removal has none, and a reader of changes needs one name for both.
+            _ => "",
+        };
+        (!text.is_empty()).then(|| name::shown(id, text))
+    }
+
+    fn event_kind(&self, first: u8) -> Option<&'static str> {
+        KINDS.get(usize::from(first.checked_sub(1)?)).copied()
     }
 
     fn entity_to_text(&self, entity: EntityId) -> String {
@@ -106,7 +100,7 @@ impl Notation for TelemetryDomain {
             return Some(Value::Null);
         }
         let event = match event {
-            Some((version, payload)) => Some(read(version, payload)?),
+            Some((version, payload)) => Some(SecondEvent::parse(version, payload).ok()?.first),
             None => None,
         };
         let answer = TelemetryAnswer::parse(response)?;
@@ -137,8 +131,8 @@ impl Notation for TelemetryDomain {
     }
 }
 
-/// Appends the event of this kind.
-fn read_event(kind: &str, json: &Value, out: &mut Vec<u8>) -> Result<(), NotationError> {
+/// The event of this kind.
+fn read_event(kind: &str, json: &Value) -> Result<Payload, NotationError> {
     let event = match kind {
         "configure" => {
             let members = Members::of(json, &["sensor", "window_ns", "silence_ns", "raise_at", "clear_at"])?;
@@ -151,9 +145,17 @@ fn read_event(kind: &str, json: &Value, out: &mut Vec<u8>) -> Result<(), Notatio
             }
         }
         "report" => {
-            let lines = Members::of(json, &["lines"])?.read("lines", lines)?;
-            TelemetryEvent::Report { lines: &lines }.encode_payload(out);
-            return Ok(());
+            // A table's row has no list, so one reading may stand alone.
+            let (lines, times): (Vec<Line>, Vec<[u8; 8]>) = match json.get("sensor").or(json.get("reading")) {
+                Some(_) => [line(json)?].into_iter().unzip(),
+                None => Members::of(json, &["lines"])?.read("lines", lines)?.into_iter().unzip(),
+            };
+            return Ok(SecondEvent {
+                first: TelemetryEvent::Report { lines: &lines },
+                name: "",
+                times: &times,
+            }
+            .payload());
         }
         "issue" => {
             let members = Members::of(json, &["sensor", "command", "instruction", "time_to_live_ns"])?;
@@ -190,43 +192,64 @@ fn read_event(kind: &str, json: &Value, out: &mut Vec<u8>) -> Result<(), Notatio
         }
         other => panic!("'{other}' is among the kinds that are accepted, and nothing reads it"),
     };
-    event.encode_payload(out);
-    Ok(())
+    let name: &str = match kind {
+        "configure" => name::parse(text_from_json(&json["sensor"])?)?.1,
+        "issue" => name::parse(text_from_json(&json["command"])?)?.1,
+        _ => "",
+    };
+    Ok(SecondEvent { first: event, name, times: &[] }.payload())
 }
 
-fn lines(json: &Value) -> Result<Vec<Line>, NotationError> {
+fn lines(json: &Value) -> Result<Vec<(Line, [u8; 8])>, NotationError> {
     let found = json.as_array().map_or(0, Vec::len);
     let Some(elements) = json.as_array().filter(|_| (1..=LINES_MAX).contains(&found)) else {
         let found = if json.is_array() { format!("{found} lines") } else { "no list".into() };
         return Err(NotationError::new(format!("{found}; expected a list of 1 to {LINES_MAX} lines")));
     };
-    let mut lines: Vec<Line> = Vec::new();
+    let mut lines: Vec<(Line, [u8; 8])> = Vec::new();
     for (at, element) in elements.iter().enumerate() {
-        let line = line(element).map_err(|error| error.within_element(at))?;
-        if let Some(first) = lines.iter().position(|other| other.sensor() == line.sensor()) {
+        let (line, time) = line(element).map_err(|error| error.within_element(at))?;
+        if let Some(first) = lines.iter().position(|(other, _)| other.sensor() == line.sensor()) {
             let detail = format!(
                 "{} is in line [{first}] already; expected lines of different sensors",
                 name(line.sensor())
             );
             return Err(NotationError::new(detail).within("sensor").within_element(at));
         }
-        lines.push(line);
+        lines.push((line, time));
     }
     Ok(lines)
 }
 
-fn line(json: &Value) -> Result<Line, NotationError> {
-    let members = Members::of(json, &["sensor", "sequence", "reading"])?;
+/// A line with its own time, or 0. A reading that has a time needs no number: the time serves as that.
+fn line(json: &Value) -> Result<(Line, [u8; 8]), NotationError> {
+    let names: &[&str] = match (json.get("at"), json.get("sequence")) {
+        (None, _) => &["sensor", "sequence", "reading"],
+        (_, None) => &["sensor", "reading", "at"],
+        _ => &["sensor", "sequence", "reading", "at"],
+    };
+    let members = Members::of(json, names)?;
+    let at: u64 = if names.contains(&"at") { members.read("at", time)? } else { 0 };
     let sensor = members.read("sensor", sensor)?;
-    Ok(Line::new(sensor, members.number("sequence")?, members.number("reading")?))
+    let sequence: u64 = if names.contains(&"sequence") { members.number("sequence")? } else { at };
+    Ok((Line::new(sensor, sequence, members.number("reading")?), at.to_le_bytes()))
 }
 
-fn line_to_json(line: &Line) -> Value {
-    json!({
-        "sensor": name(line.sensor()),
-        "sequence": number_to_json(line.sequence()),
-        "reading": line.reading(),
+fn time(json: &Value) -> Result<u64, NotationError> {
+    let time = moment::from_lenient_text(text_from_json(json)?).filter(|ns| *ns > 0);
+    time.ok_or_else(|| {
+        NotationError::new(format!(
+            "{json} is not a time such as 2026-03-02 08:00 (in UTC) or 2026-03-02T09:00:00+01:00"
+        ))
     })
+}
+
+fn line_to_json(line: &Line, at: Option<StreamTime>) -> Value {
+    let mut json = json!({"sensor": name(line.sensor()), "sequence": number_to_json(line.sequence()), "reading": line.reading()});
+    if let Some(at) = at {
+        json["at"] = moment::to_text(at.0).into();
+    }
+    json
 }
 
 fn entity(json: &Value) -> Result<EntityId, NotationError> {
@@ -253,24 +276,10 @@ fn silence_limit(json: &Value) -> Result<u64, NotationError> {
     if json.is_null() { Ok(NO_SILENCE_LIMIT) } else { number_from_json(json) }
 }
 
-fn read(version: u16, payload: &[u8]) -> Option<TelemetryEvent<'_>> {
-    (version == VERSION).then(|| TelemetryEvent::parse(payload).ok()).flatten()
-}
-
 fn name(entity: EntityId) -> String {
-    let (high, low) = ((entity.0 >> 64) as u64, entity.0 as u64);
-    if is_sensor(entity) {
-        return format!("sensor:{high}:{low}");
-    }
-    format!("command:{}", entity.0 & !COMMAND_TAG)
+    name::shown(entity, "")
 }
 
 /// What an event is called, in the order of the numbers of their kinds.
 const KINDS: [&str; 8] =
     ["configure", "report", "issue", "deliver", "acknowledge", "collect", "check_silence", "inspect"];
-
-const SENSOR_FORM: &str = "sensor:DEVICE:CHANNEL, such as sensor:7:1";
-const COMMAND_FORM: &str = "command:NUMBER, such as command:77";
-
-/// Characters of a foreign name in a message.
-const NAME_CHARACTERS_MAX: usize = 60;

@@ -4,7 +4,9 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use assize_domain::notation::Schema;
-use assize_domain::notation::schema::{any_of, boolean, entity, list, null, nullable, number, object, words};
+use assize_domain::notation::schema::{
+    any_of, boolean, entity, list, null, nullable, number, object, time, words,
+};
 use serde_json::{Value, json};
 
 use crate::event::LINES_MAX;
@@ -18,7 +20,7 @@ fn events() -> Vec<(&'static str, Value)> {
     let both = |more: &[(&'static str, Value)]| {
         object([("sensor", sensor()), ("command", command())].iter().chain(more).cloned())
     };
-    let line = object([("sensor", sensor()), ("sequence", count()), ("reading", reading())]);
+    let line = object([("sensor", sensor()), ("sequence", count()), ("reading", reading()), ("at?", time())]);
     vec![
         ("configure", object([("sensor", sensor())].into_iter().chain(settings()))),
         ("report", object([("lines", list(line, 1, LINES_MAX))])),
@@ -47,6 +49,7 @@ fn sensor_state() -> Value {
     object(settings().into_iter().chain([
         ("latest", nullable(object([("sequence", count()), ("reading", reading())]))),
         ("heard_at", count()),
+        ("read_at?", count()),
         ("silent", boolean()),
         ("windows", object([("current", tally.clone()), ("last", tally), ("empty", count())])),
         ("alarm", object([("raised", boolean()), ("raises", count()), ("changed_at", count())])),
@@ -57,7 +60,11 @@ fn sensor_state() -> Value {
 fn command_state() -> Value {
     let numbers =
         ["instruction", "issued_at", "expires_at", "changed_at", "result"].map(|name| (name, count()));
-    object(numbers.into_iter().chain([("sensor", sensor()), ("status", status())]))
+    object(numbers.into_iter().chain([
+        ("sensor", sensor()),
+        ("status", status()),
+        ("name?", json!({"type": "string"})),
+    ]))
 }
 
 fn response() -> Value {

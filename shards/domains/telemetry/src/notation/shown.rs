@@ -7,7 +7,7 @@ use assize_domain::notation::number_to_json;
 use serde_json::{Value, json};
 
 use crate::answer::TelemetryAnswer;
-use crate::command::{CommandState, Status};
+use crate::command::Status;
 use crate::effect::Effect;
 use crate::event::TelemetryEvent;
 use crate::ids::is_sensor;
@@ -15,20 +15,21 @@ use crate::inspected::Inspected;
 use crate::reason::Reason;
 use crate::sensor::SensorState;
 use crate::tally::Tally;
+use crate::{NamedCommand, NamedSensor};
 
 /// A sensor's state. Nothing if the bytes are not one.
 pub(super) fn sensor(state: &[u8]) -> Option<Value> {
-    let sensor = SensorState::parse(state)?;
-    let SensorState { settings, latest, heard_at, silent, windows, alarm, commands_open } = sensor;
+    let sensor = NamedSensor::parse(state)?;
+    let SensorState { settings, latest, heard_at, silent, windows, alarm, commands_open } = sensor.state;
     let latest =
         latest.map(|latest| json!({"sequence": number_to_json(latest.sequence), "reading": latest.reading}));
-    Some(json!({
+    let mut json = json!({
         "window_ns": number_to_json(settings.window_ns.get()),
         "silence_ns": settings.silence_ns.map(|limit| number_to_json(limit.get())),
         "raise_at": settings.thresholds.raise_at(),
         "clear_at": settings.thresholds.clear_at(),
         "latest": latest,
-        "heard_at": number_to_json(heard_at.0),
+        "heard_at": number_to_json(sensor.heard_at().0),
         "silent": silent,
         "windows": {
             "current": tally(windows.current),
@@ -41,21 +42,29 @@ pub(super) fn sensor(state: &[u8]) -> Option<Value> {
             "changed_at": number_to_json(alarm.changed_at.0),
         },
         "commands_open": commands_open,
-    }))
+    });
+    if sensor.received.is_some() {
+        json["read_at"] = number_to_json(heard_at.0);
+    }
+    Some(json)
 }
 
 /// A command's state. Nothing if the bytes are not one.
 pub(super) fn command(state: &[u8]) -> Option<Value> {
-    let command = CommandState::parse(state)?;
-    Some(json!({
-        "sensor": super::name(command.sensor),
+    let NamedCommand { state: command, sensor_name, name } = NamedCommand::parse(state)?;
+    let mut json = json!({
+        "sensor": crate::name::shown(command.sensor, sensor_name),
         "instruction": number_to_json(command.instruction),
         "issued_at": number_to_json(command.issued_at.0),
         "expires_at": number_to_json(command.expires_at.0),
         "changed_at": number_to_json(command.changed_at.0),
         "status": status(command.status),
         "result": command.result,
-    }))
+    });
+    if !name.is_empty() {
+        json["name"] = name.into();
+    }
+    Some(json)
 }
 
 /// An answer. Nothing if it holds a state that is none.

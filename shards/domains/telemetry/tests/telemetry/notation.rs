@@ -131,7 +131,6 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
         json!({"acknowledge": {"sensor": "sensor:7:1", "command": "command:77"}}),
         "acknowledge: the member 'result' is missing; there must be sensor, command, result",
     );
-    let number = "; a large one is a text of decimal digits, or of 0x and hexadecimal ones";
     let line = |sensor: &str, reading: Value| json!({"sensor": sensor, "sequence": 1, "reading": reading});
     says(
         json!({"report": {"lines": [line("sensor:7:1", json!(21.5))]}}),
@@ -159,7 +158,7 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
         json!({"configure": {
             "sensor": "sensor:7:1", "window_ns": null, "silence_ns": null, "raise_at": 1, "clear_at": 0,
         }}),
-        &format!("configure.window_ns: null is not a whole number from 0 to {}{number}", u64::MAX),
+        &format!("configure.window_ns: null is not a whole number from 0 to {}", u64::MAX),
     );
 }
 
@@ -167,12 +166,12 @@ fn an_error_says_where_it_is_and_what_is_accepted() {
 fn a_text_that_names_no_entity_is_refused_and_any_id_has_one_text() {
     let error = |text: &str| notation().entity_from_text(text).unwrap_err().to_string();
     let forms = "expected sensor:DEVICE:CHANNEL, such as sensor:7:1 or command:NUMBER, such as command:77";
-    for text in ["", "sensor", "sensor:1", "sensor:1:2:3", "Sensor:1:2", "command", "command:1:2", "17"] {
+    for text in ["", "sensor", "sensor:1", "sensor::a", "Sensor:1:2", "command", "17"] {
         assert_eq!(error(text), format!("'{text}' names no entity of the telemetry; {forms}"));
     }
     assert_eq!(error("sensor:9223372036854775808:1"), "device: 9223372036854775808 is not below 2^63");
     assert!(error("sensor:1:18446744073709551616").starts_with("channel: "));
-    assert!(error("sensor::1").starts_with("device: ") && error("sensor:1: 2").starts_with("channel: "));
+    assert!(error("sensor::1").starts_with("device: "));
     let large = format!("command:{}", 1u128 << 127);
     assert_eq!(error(&large), format!("number: {} is not below 2^127", 1u128 << 127));
     let read = |text: &str| -> Result<EntityId, NotationError> { notation().entity_from_text(text) };

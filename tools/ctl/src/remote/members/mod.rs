@@ -36,9 +36,12 @@ pub(crate) fn members(command: &MembersCommand, printer: &mut Printer<'_>) -> Re
         }
         view.list = order(&mut viewer, change, command.confirm, view.list)?;
     }
-    let removes: bool = matches!(command.change, Some(Change::Remove { .. }));
-    if removes && !command.watch {
-        view = wait(&mut viewer, view, Some(REMOVED_WITHIN), View::is_fulfilled, &mut |_| Ok(()))?;
+    let removed: &[u8] = if let Some(Change::Remove { members }) = &command.change { members } else { &[] };
+    let are_gone = |view: &View| view.members().all(|member| !removed.contains(&member.id));
+    if command.change.is_some() && !command.watch {
+        // Each new list begins with an election.
+        let is_done = |view: &View| view.list.leader.is_some() && (are_gone(view) || view.is_even());
+        view = wait(&mut viewer, view, Some(REMOVED_WITHIN), is_done, &mut |_| Ok(()))?;
     }
     let steps: Vec<String> = command.change.iter().flat_map(|change| next_steps(change, &view)).collect();
     printer
@@ -46,7 +49,7 @@ pub(crate) fn members(command: &MembersCommand, printer: &mut Printer<'_>) -> Re
     if command.watch && !view.is_fulfilled() {
         let view: View = watch(&mut viewer, view, View::is_fulfilled, printer)?;
         printer.answer(&view.list, || view.text())?;
-    } else if removes && !view.is_fulfilled() {
+    } else if !are_gone(&view) {
         return Err(Ended::No(format!(
             "the wish is recorded, and the cluster goes on working towards it: {}",
             view.waits()
@@ -151,7 +154,7 @@ fn wait(
     tell: &mut dyn FnMut(&View) -> Result<(), Ended>,
 ) -> Result<View, Ended> {
     let began: Instant = Instant::now();
-    while !is_done(&view) && within.is_none_or(|within| began.elapsed() < within && !view.is_even()) {
+    while !is_done(&view) && within.is_none_or(|within| began.elapsed() < within) {
         tell(&view)?;
         // Nobody tells when the list changes: whoever waits asks.
         thread::sleep(LOOKED_EVERY);

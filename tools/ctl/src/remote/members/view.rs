@@ -120,12 +120,17 @@ impl View {
                 member.joined.as_ref().map_or("the beginning".to_owned(), |time| format!("{time:.19}Z")),
             ]);
         }
+        let warnings_of = |member: &Member| -> Vec<String> {
+            let warnings = self.status_of(member).into_iter().flat_map(|status| &status.warnings);
+            warnings.map(|warning| format!("\nmember {}: {warning}", member.id)).collect()
+        };
+        let warnings: String = self.members().flat_map(warnings_of).collect();
         let ttl: String = show_duration_ns(list.keys_live_ms * 1_000_000);
         let waits: String =
             if self.is_fulfilled() { String::new() } else { format!("\nwaiting: {}", self.waits()) };
         format!(
             "list {}: copies {}, survives the loss of {} voter(s); a shard holds {} entities, and {} keys that live \
-             for {ttl}\n{}{waits}",
+             for {ttl}\n{}{warnings}{waits}",
             list.list,
             list.copies,
             list.survives,

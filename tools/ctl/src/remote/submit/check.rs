@@ -56,7 +56,7 @@ pub(super) fn check(file: &EventFile, survey: &Survey, cluster: &Cluster) -> Res
         }
     };
     let is_alike = details.as_ref().is_some_and(|details| is_encoded_alike(survey, details));
-    if !is_alike && survey.read > survey.samples.len() as u64 {
+    if !is_alike && survey.unencoded < survey.read && survey.read > survey.samples.len() as u64 {
         let (mut pieces, mut nothing) =
             (Pieces::new("/v1/events/check", file, false), |_: &Piece, _: Vec<Value>| Ok(()));
         let mut reader = file.rows().map_err(|error| malformed(&error))?;
@@ -128,7 +128,7 @@ fn address_of(ClientPort { host, port }: &ClientPort, answered: &str) -> String 
     }
 }
 
-fn nothing_was_sent(ended: Ended) -> Ended {
+pub(super) fn nothing_was_sent(ended: Ended) -> Ended {
     match ended {
         Ended::Problem { status, text, document } => {
             Ended::Problem { status, text: format!("{text}. Nothing was sent"), document }
@@ -138,7 +138,7 @@ fn nothing_was_sent(ended: Ended) -> Ended {
 }
 
 /// A check looks no key up.
-const ANY_KEY: &str = "-";
+pub(super) const ANY_KEY: &str = "-";
 
 const SWITCH_WITHIN: Duration = Duration::from_secs(1);
 

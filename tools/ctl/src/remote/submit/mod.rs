@@ -3,6 +3,7 @@
 //! | file | is |
 //! |---|---|
 //! | `survey.rs` | the first pass: what the file holds |
+//! | `triage.rs` | its bad lines |
 //! | `check.rs` | what a replica says of it |
 //! | `unfinished.rs` | the run that the same command left unfinished |
 //! | `pipeline.rs` | many events go by the wire protocol, where that is possible |
@@ -16,16 +17,18 @@ pub(super) mod pieces;
 mod pipeline;
 mod report;
 mod survey;
+mod triage;
 mod unfinished;
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use assize_api::Caller;
 use assize_domain::DomainRegistry;
 use assize_tools::aside;
-use assize_tools::events::{Encoder, EventFile, FileError, Mentions, Run, TableFlags};
+use assize_tools::events::{BadLines, Encoder, EventFile, FileError, Mentions, Rejects, Run, TableFlags};
 use assize_wire::routing::Routing;
 use serde_json::{Value, json};
 
@@ -45,45 +48,82 @@ pub(crate) fn submit(
     domains: &Arc<DomainRegistry>,
     printer: &mut Printer<'_>,
 ) -> Result<Exit, Ended> {
-    let file =
-        file_of(&command.events, &TableFlags { all_by: command.all_by.clone(), ..command.table.clone() })?;
+    let mut file = file_of(
+        &command.events,
+        &TableFlags { repeated: command.repeated, all_by: command.all_by.clone(), ..command.table.clone() },
+    )?;
     let mut encoder = Encoder::new(domains);
-    let survey = Survey::of(&file, command, domains, &mut encoder)?;
+    let create = |path: &PathBuf| {
+        Rejects::create(path).map_err(|error| Ended::Usage(format!("--rejects {}: {error}", path.display())))
+    };
+    let mut rejects: Option<Rejects> = command.rejects.as_ref().map(create).transpose()?;
+    let survey = triage::triage(&mut file, command, (domains, &mut encoder), &mut rejects)?;
     let cluster = Cluster::at(&command.at)?;
     let checked = check::check(&file, &survey, &cluster)?;
     let is_long = survey.rows > BY_HTTP_MAX && !survey.is_alone;
-    let has_run = survey.count > 1 && survey.without_key > 0;
+    let has_run = !survey.is_alone && survey.without_key > 0;
     let mut unfinished = has_run.then(|| Unfinished::of(&file, &cluster, checked.routing)).flatten();
+    if command.retry_rejected
+        && has_run
+        && command.run.is_none()
+        && unfinished.as_ref().and_then(Unfinished::run).is_none()
+    {
+        return Err(Ended::Usage(NOTHING_TO_RETRY.to_owned()));
+    }
     let run = run_of(command, checked.routing.filter(|_| is_long), &cluster, unfinished.as_mut())?;
     let goes_on = match survey.without_key > 0 && command.run.is_none() {
         false => "the same command goes on, and does nothing twice".to_owned(),
-        true => format!("this goes on, and does nothing twice:\n  {}", run.goes_on_with(std::env::args())),
+        true => format!(
+            "this goes on, and does nothing twice:\n  {}",
+            run.goes_on_with(std::env::args().filter(|word| word != "--again"))
+        ),
     };
-    if has_run && run.is_drawn() {
+    if has_run && survey.count > 1 && run.is_drawn() {
         aside::say(format_args!(
             "assizectl: events without a key have one of {}. If it is interrupted, {goes_on}",
             run.name()
         ));
     }
     let mut report = Report::new(printer, (survey.count, survey.rows), run.is_routed());
+    (report.left_out, report.rejects) = (survey.bad.count(), rejects.as_ref().map(|_| survey.bad.clone()));
     tell_when_interrupted(goes_on.clone(), report.progress())?;
     let import = Import { file: &file, survey: &survey, run: &run, domains };
-    let by_wire = match checked.wire.as_ref().filter(|_| is_long && !command.accepted) {
-        Some(wire) => pipeline::send(import, encoder, wire, &cluster, &mut report),
-        None => Ok(()),
-    };
+    let by_wire =
+        match checked.wire.as_ref().filter(|_| is_long && !command.accepted && !command.retry_rejected) {
+            Some(wire) => pipeline::send(import, encoder, wire, &cluster, &mut report),
+            None => Ok(()),
+        };
     let sent = by_wire.and_then(|()| send_rest(import, command, &cluster, &mut report));
-    report.sum_up();
     match sent {
         Ok(()) => {
-            unfinished.into_iter().for_each(|unfinished| unfinished.finish(&run));
+            write_rejects(rejects, command, &file, &report.rejects.take().unwrap_or_default())?;
+            // U10: a scheduler repeats a command that has failed, so its keys stay.
+            if report.is_as_expected() || !report.has_applied() {
+                unfinished.into_iter().for_each(|unfinished| unfinished.finish(&run));
+            } else if unfinished.is_some() && command.run.is_none() {
+                aside::say(format_args!("assizectl: {AFTER_A_FAILURE}"));
+            }
+            report.sum_up();
             Ok(if report.is_as_expected() { Exit::Success } else { Exit::No })
         }
         Err(why) if survey.is_alone && survey.without_key == 0 => Err(why),
         Err(why) => {
+            report.sum_up();
             Err(Ended::Partly { done: format!("{}; {goes_on}", report.progress()), why: Box::new(why) })
         }
     }
+}
+
+fn write_rejects(
+    rejects: Option<Rejects>,
+    command: &SubmitCommand,
+    file: &EventFile,
+    bad: &BadLines,
+) -> Result<(), Ended> {
+    let Some((rejects, path)) = rejects.zip(command.rejects.as_ref()) else { return Ok(()) };
+    rejects.write(file, bad).map_err(|error| Ended::Io(format!("writing {}", path.display()), error))?;
+    aside::say(format_args!("assizectl: {} has {} rows to correct", path.display(), bad.count()));
+    Ok(())
 }
 
 /// What is sent.
@@ -108,6 +148,7 @@ fn send_rest(
     }
     let (mut pieces, mut mentions) =
         (Pieces::new("/v1/events", file, survey.is_alone), Mentions::new(domains));
+    pieces.retries_rejected = command.retry_rejected;
     let mut tell = |piece: &Piece, answers: Vec<Value>| report.tell_piece(piece, answers, command.accepted);
     let mut reader = file.reader().map_err(|error| malformed(&error))?;
     let mut keys = run.keys();
@@ -137,9 +178,8 @@ fn run_of(
     if let Some(run) = &command.run {
         return not_outlived(run, cluster, "");
     }
-    if let Some((run, path)) = unfinished.as_ref().and_then(|left| Some((left.run()?, left.path().display())))
-    {
-        let run = not_outlived(&run, cluster, &format!(". To send all of it as new events, delete {path}"))?;
+    if let Some(run) = unfinished.as_ref().and_then(|left| left.run()).filter(|_| !command.again) {
+        let run = not_outlived(&run, cluster, ". To send all of it as new events, give --again")?;
         aside::say(format_args!(
             "assizectl: this command left {} unfinished, and goes on with it. No event takes effect twice",
             run.name()
@@ -191,6 +231,11 @@ pub(super) fn file_of(events: &str, table: &TableFlags) -> Result<EventFile, End
     };
     file.map_err(|error| Ended::Usage(error.to_string()))
 }
+
+const AFTER_A_FAILURE: &str = "a repeat of this command applies nothing twice, but a changed file is a new import. \
+    --retry-rejected gives rejected events another try";
+const NOTHING_TO_RETRY: &str = "--retry-rejected finds no run of this file and these options that applied only a part. \
+    Name the run with --run, or leave the option out to send everything";
 
 /// So few events are answered before a second kind of connection, or keys of one shard, would pay.
 const BY_HTTP_MAX: u64 = 1000;

@@ -1,6 +1,6 @@
 //! Events go to a replica in pieces, one after the other: each is as large as the replica takes.
 
-use assize_tools::events::{BLOCK_EVENTS, EventFile, GivenEvent};
+use assize_tools::events::{BLOCK_EVENTS, EventFile, GivenEvent, next_retry, retry_key};
 use serde_json::Value;
 
 use super::report::Asked;
@@ -42,6 +42,7 @@ pub(crate) type Tell<'a> = dyn FnMut(&Piece, Vec<Value>) -> Result<(), Ended> + 
 /// Fills pieces and sends them.
 pub(crate) struct Pieces<'a> {
     pub(super) path: &'static str,
+    pub(super) retries_rejected: bool,
     file: &'a EventFile,
     /// The only event goes as an object, and not in a list.
     is_alone: bool,
@@ -53,7 +54,15 @@ pub(crate) struct Pieces<'a> {
 
 impl<'a> Pieces<'a> {
     pub(crate) fn new(path: &'static str, file: &'a EventFile, is_alone: bool) -> Pieces<'a> {
-        Pieces { path, file, is_alone, piece: Piece::default(), events_max: EVENTS_MAX, is_unknown: false }
+        Pieces {
+            path,
+            retries_rejected: false,
+            file,
+            is_alone,
+            piece: Piece::default(),
+            events_max: EVENTS_MAX,
+            is_unknown: false,
+        }
     }
 
     /// The next event; those before it are sent if it has no room beside them.
@@ -87,6 +96,9 @@ impl<'a> Pieces<'a> {
             match cluster.post(self.path, self.body(&piece).as_bytes()) {
                 Ok(Value::Array(mut answers)) => {
                     self.send_held_back(&piece, &mut answers, cluster);
+                    if self.retries_rejected {
+                        self.retry_rejected(&mut piece, &mut answers, cluster)?;
+                    }
                     tell(&piece, answers)?;
                 }
                 Ok(answer) => tell(&piece, vec![answer])?,
@@ -112,6 +124,40 @@ impl<'a> Pieces<'a> {
             }
         }
         Ok(())
+    }
+
+    /// U11: an event that an earlier command saw rejected goes again under its next key. The cluster's answers tell
+    /// how many retries there were, so nothing else has to remember that.
+    fn retry_rejected(
+        &self,
+        piece: &mut Piece,
+        answers: &mut [Value],
+        cluster: &Cluster,
+    ) -> Result<(), Ended> {
+        loop {
+            let is_due = |(sent, answer): &(&mut Sent, &mut Value)| {
+                answer["status"] == "rejected"
+                    && answer["duplicate"] == true
+                    && sent.expect.as_deref().is_none_or(|it| it == "applied")
+            };
+            let mut due: Vec<(&mut Sent, &mut Value)> =
+                piece.events.iter_mut().zip(answers.iter_mut()).filter(is_due).collect();
+            if due.is_empty() {
+                return Ok(());
+            }
+            for (sent, _) in &mut due {
+                let ((first, retry), mut body) =
+                    (next_retry(&sent.key), sent.text.parse::<Value>().expect("this program wrote it"));
+                sent.key = retry_key(first, retry);
+                body["key"] = sent.key.as_str().into();
+                sent.text = body.to_string();
+            }
+            let again = Piece { events: due.iter().map(|(sent, _)| (**sent).clone()).collect(), bytes: 0 };
+            let mut more: Value = cluster.post(self.path, self.body(&again).as_bytes())?;
+            due.into_iter().enumerate().for_each(|(at, (_, answer))| {
+                *answer = more.get_mut(at).map(Value::take).unwrap_or_default()
+            });
+        }
     }
 
     /// A replica holds back what depends on an expired event, and calls it `unknown`. If the file gave that event its

@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use assize_api::EventAnswer;
 use assize_tools::aside;
+use assize_tools::events::{BadLines, next_retry};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -69,11 +70,17 @@ impl<'a> Answer<'a> {
         }
     }
 
+    /// Telemetry applies a report of which it takes any line.
+    fn refused_readings(&self) -> usize {
+        let lines = self.response.get("lines").and_then(Value::as_array).into_iter().flatten();
+        lines.filter(|line| line["refused"].is_u64() && line["reason"].is_string()).count()
+    }
+
     /// An accepted event has no status yet. One that says nothing is to be applied.
     fn is_as_expected(&self, asked: &Asked<'_>) -> bool {
         match (self.status, asked.expect) {
             (None, _) => true,
-            (Some(status), None) => status == "applied",
+            (Some(status), None) => status == "applied" && self.refused_readings() == 0,
             (_, Some("duplicate")) => self.duplicate,
             (status, expected) => {
                 status == expected && asked.reason.is_none_or(|reason| self.reason == Some(reason.into()))
@@ -137,6 +144,11 @@ pub(super) struct Report<'a, 'p> {
     /// How many ended how.
     outcomes: Vec<(String, u64)>,
     duplicates: u64,
+    refused_readings: usize,
+    /// Bad rows that are not sent.
+    pub(super) left_out: usize,
+    /// With `--rejects`: those, and the rows that had no effect.
+    pub(super) rejects: Option<BadLines>,
     /// For each of the next events: whether this command was the first to send it, by another way than HTTP.
     first_sent: VecDeque<bool>,
     /// The first line that did not end as it should.
@@ -163,6 +175,9 @@ impl<'a, 'p> Report<'a, 'p> {
             status_line: StatusLine::new(),
             outcomes: Vec::new(),
             duplicates: 0,
+            refused_readings: 0,
+            left_out: 0,
+            rejects: None,
             first_sent: VecDeque::new(),
             unexpected_from: None,
             text: String::new(),
@@ -186,6 +201,18 @@ impl<'a, 'p> Report<'a, 'p> {
         let is_unexpected = !answer.is_as_expected(asked);
         if is_unexpected {
             self.unexpected_from.get_or_insert(asked.line_of(answer));
+            self.refused_readings += answer.refused_readings();
+            if let Some(rejects) = self.rejects.as_mut().filter(|_| status != "applied") {
+                let why: String =
+                    [status].into_iter().chain(answer.reason_text).collect::<Vec<&str>>().join(": ");
+                // After a conflict the key's first event may have taken effect, so the row keeps that key.
+                let retry: u32 =
+                    if matches!(status, "rejected" | "fault") { next_retry(asked.key).1 } else { 0 };
+                rejects.add_for_retry(asked.line_of(answer), &why, retry);
+                asked.lines.iter().for_each(|line| {
+                    rejects.add_for_retry(*line, "another row of its transaction failed", retry)
+                });
+            }
         }
         if self.printer.is_json() {
             return self.printer.answer(&document(), String::new);
@@ -281,13 +308,18 @@ impl<'a, 'p> Report<'a, 'p> {
     }
 
     pub(super) fn is_as_expected(&self) -> bool {
-        self.unexpected_from.is_none()
+        self.unexpected_from.is_none() && self.left_out == 0
+    }
+
+    pub(super) fn has_applied(&self) -> bool {
+        self.outcomes.iter().any(|(status, _)| matches!(status.as_str(), "applied" | "accepted"))
     }
 
     /// Counts the outcomes on standard error, so that standard output keeps one line for each event.
     pub(super) fn sum_up(&mut self) {
         self.status_line.clear();
-        if self.progress.count > 1 && !self.outcomes.is_empty() {
+        if (self.progress.count > 1 || self.left_out + self.refused_readings > 0) && !self.outcomes.is_empty()
+        {
             aside::say(format_args!("assizectl: {}", self.summary()));
         }
     }
@@ -306,6 +338,11 @@ impl<'a, 'p> Report<'a, 'p> {
                 "; {} of them had been sent before, and had no new effect",
                 self.duplicates
             ));
+        }
+        for (count, what) in
+            [(self.refused_readings, "readings refused"), (self.left_out, "bad rows left out")]
+        {
+            summary.extend((count > 0).then(|| format!("; {what}: {count}")));
         }
         if let Some(line) = self.unexpected_from {
             summary.push_str(&format!("; the first to look at is line {line}"));

@@ -1,7 +1,9 @@
 //! The first pass over a file: what it holds, before anybody is asked.
 
 use assize_domain::{DomainId, DomainRegistry, Payload};
-use assize_tools::events::{EncodedEvent, Encoder, EventFile, FileError, GivenEvent, Spellings, too_large};
+use assize_tools::events::{
+    BadLines, EncodedEvent, Encoder, EventFile, FileError, GivenEvent, Recounts, Spellings, too_large,
+};
 use assize_wire::event::EVENT_HEADER_BYTES;
 use assize_wire::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_USES_MAX, padded};
 use assize_wire::transaction::HEAD_BYTES;
@@ -12,7 +14,14 @@ use crate::cli::SubmitCommand;
 use crate::exit::Ended;
 
 /// What a file holds.
+#[derive(Default)]
 pub(super) struct Survey {
+    pub(super) bad: BadLines,
+    /// The pass has come to the file's end.
+    pub(super) is_whole: bool,
+    /// Events that this program cannot encode.
+    pub(super) unencoded: u64,
+    pub(super) recounts: Recounts,
     /// Events and transactions, each of which gets one answer.
     pub(super) count: u64,
     /// The same before rows are gathered.
@@ -32,11 +41,15 @@ pub(super) struct Survey {
 impl Survey {
     pub(super) fn of(
         file: &EventFile,
-        command: &SubmitCommand,
         domains: &DomainRegistry,
         encoder: &mut Encoder<'_>,
     ) -> Result<Survey, Ended> {
-        let mut survey = Survey::read(file, domains, encoder).map_err(|error| malformed(&error))?;
+        Survey::read(file, domains, encoder).map_err(|error| malformed(&error))
+    }
+
+    /// The same with what `--key` says.
+    pub(super) fn under_key(self, command: &SubmitCommand) -> Result<Survey, Ended> {
+        let mut survey: Survey = self;
         if let Some(key) = &command.key {
             let count = survey.count;
             if count > 1 {
@@ -56,23 +69,33 @@ impl Survey {
         domains: &DomainRegistry,
         encoder: &mut Encoder<'_>,
     ) -> Result<Survey, FileError> {
-        let mut survey = Survey {
-            count: 0,
-            read: 0,
-            rows: 0,
-            without_key: 0,
-            has_deadlines: false,
-            is_alone: false,
-            samples: Vec::new(),
-        };
+        let mut survey = Survey::default();
         let (mut reader, mut spellings, mut line) =
             (file.rows()?, Spellings::of(file, domains), StatusLine::new());
         let mut layouts: Vec<Option<(DomainId, u16, bool)>> = Vec::new();
         let mut sizes: Vec<Size> = Vec::new();
-        while let Some(event) = reader.read_encoded(encoder)? {
+        let is_count: bool = file.may_recount();
+        while !survey.bad.is_full() {
+            let event = match reader.read_encoded(encoder) {
+                Ok(Some(event)) => event,
+                Ok(None) => {
+                    survey.is_whole = true;
+                    break;
+                }
+                Err(error) => {
+                    survey.bad.add(error.line, &error.why);
+                    if reader.goes_on() { continue } else { break }
+                }
+            };
+            survey.unencoded += u64::from(event.payload.is_none());
+            if is_count {
+                survey.recounts.note(&event);
+            }
             let expects = event.expect.0.is_some();
             let is_first: bool = event.place.group.is_none_or(|group| group.number as usize == sizes.len());
-            note_size(&event, &mut sizes).map_err(|why| FileError::new(&file.name, event.place.line, why))?;
+            if let Err(why) = note_size(&event, &mut sizes) {
+                survey.bad.add(event.place.line, &why);
+            }
             survey.count += u64::from(is_first);
             survey.read += 1;
             survey.rows += event.unseen.map_or(0, |given| given.members().len() as u64).max(1);
@@ -95,11 +118,8 @@ impl Survey {
                 line.show(format_args!("checked {} events", survey.read));
             }
         }
-        spellings.finish()?;
-        match survey.count {
-            0 => Err(FileError::new(&file.name, 0, "there is no event in it")),
-            _ => Ok(survey),
-        }
+        spellings.add_twins(&mut survey.bad)?;
+        Ok(survey)
     }
 }
 

@@ -8,7 +8,7 @@ use std::env;
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use assize_tools::events::{EventFile, Run};
 use assize_wire::Hash;
@@ -55,10 +55,6 @@ impl Unfinished {
         Some(Unfinished { path, file, name })
     }
 
-    pub(super) fn path(&self) -> &Path {
-        &self.path
-    }
-
     /// The run that an earlier command left.
     pub(super) fn run(&self) -> Option<Run> {
         Run::named(&self.name).ok()
@@ -67,7 +63,11 @@ impl Unfinished {
     /// Notes a new run, durably, before its first event is sent.
     pub(super) fn begin(&mut self, run: &Run) {
         let folder = self.path.parent().map(File::open);
-        let written = self.file.write_all(run.name().as_bytes()).and_then(|()| self.file.sync_all());
+        let written = self
+            .file
+            .set_len(0)
+            .and_then(|()| self.file.write_all(run.name().as_bytes()))
+            .and_then(|()| self.file.sync_all());
         match written.and_then(|()| folder.map_or(Ok(()), |folder| folder?.sync_all())) {
             Ok(()) => run.name().clone_into(&mut self.name),
             // A part of the name would be another run.
@@ -75,7 +75,7 @@ impl Unfinished {
         }
     }
 
-    /// Every event of this run has its answer.
+    /// A repeat of the command is to be a new import.
     pub(super) fn finish(mut self, run: &Run) {
         if self.name == run.name() {
             self.name.clear();

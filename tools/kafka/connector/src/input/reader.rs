@@ -177,6 +177,12 @@ impl<'a, 'b> Reader<'a, 'b> {
             survey.hurry();
         }
         if begun.count() > 0 {
+            // It would else learn of a new partition only at its next refresh, which is all that a failure here costs.
+            for topic in
+                begun.elements().iter().map(|of| of.topic()).collect::<std::collections::BTreeSet<&str>>()
+            {
+                let _ = self.fetcher.consumer.fetch_metadata(Some(topic), Duration::from_secs(1));
+            }
             self.fetcher.consumer.incremental_assign(&begun)?;
         }
         opening::bind(&mut self.link, self.partitions.values_mut())

@@ -29,6 +29,7 @@ pub(super) struct Line<'a> {
     pub(super) time: &'a str,
     pub(super) key: &'a str,
     pub(super) domain: Option<&'a str>,
+    pub(super) kind: Option<&'a str>,
     pub(super) by: Option<Json<'a>>,
     pub(super) status: &'a str,
     pub(super) reason: Option<u16>,
@@ -89,13 +90,14 @@ pub(super) fn each_of_stripe(
     let (slot, time, mut position) =
         (stripe.slot.0, moment::to_text(stripe.time.0), format!("{}.{shard}.", stripe.slot));
     let (stem, mut buffers) = (position.len(), [Vec::new(), Vec::new(), Vec::new()]);
-    let mut parts = Parts::default();
+    let (mut parts, mut tags) = (Parts::default(), stripe.annex.tags(stripe.events));
     while !rest.is_empty() {
         let (outcome, behind) = Outcome::parse(rest).map_err(|error| unreadable(&error))?;
         let (touched, by) =
             (Touched::take(&mut touched).unwrap_or_default(), submitters.next().unwrap_or_default());
         let Outcome { domain, status, reason, response, .. } = outcome;
         rest = behind;
+        let tag = tags.next().unwrap_or_default();
         let transaction =
             parts.of_next(&outcome).map(|part| InTransaction { event: part.member, of: part.summary.count });
         if [slot, shard, outcome.index.into(), 0] <= after {
@@ -141,6 +143,7 @@ pub(super) fn each_of_stripe(
             time: &time,
             key: str::from_utf8(&key).unwrap_or_default(),
             domain: known,
+            kind: domains.event_kind(&outcome, tag),
             by: json(by.name(), for_by),
             status: name_of(status),
             reason: Some(reason).filter(|reason| *reason > 0),
@@ -149,7 +152,7 @@ pub(super) fn each_of_stripe(
             response: json(answer, for_response),
             number: Some(outcome.number).filter(|number| *number > 0),
             transaction,
-            entity: touched.first.map(|id| name(id, None)),
+            entity: touched.first.map(|id| name(id, touched.state_of(id))),
             changes: touched.changes.as_ref().map(|_| states.collect()),
         })?;
     }

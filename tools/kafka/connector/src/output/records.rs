@@ -215,6 +215,7 @@ fn compact(line: &Line<'_>, status: &str, with_key: bool, piece: &mut Piece) {
     for (name, quote, value) in [
         ("key", "\"", Some(line.key).filter(|_| with_key)),
         ("domain", "\"", line.domain),
+        ("kind", "\"", line.kind),
         ("by", "", line.by.map(|json| json.0)),
         ("status", "\"", Some(status)),
         ("reason", "", line.reason.map(|number| reason.format(number))),

@@ -1,0 +1,66 @@
+//! `assizectl purge`: has every member delete the files that hold the events so far, and waits for that (U14).
+
+use std::time::{Duration, Instant};
+
+use assize_api::{ClusterStatus, PurgeAnswer};
+use assize_tools::aside;
+use serde_json::json;
+
+use super::{Cluster, Failure};
+use crate::cli::Where;
+use crate::exit::{Ended, Exit};
+use crate::print::Printer;
+
+pub(crate) fn purge(at: &Where, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
+    let cluster = Cluster::at(at)?;
+    let seen: ClusterStatus = cluster.read("/v1/cluster")?;
+    let (mut left, mut slot, mut ttl_ms): (Vec<(u8, &str)>, u64, u64) = (Vec::new(), 0, 0);
+    for of in &seen.replicas {
+        let address = if of.replica == seen.seen_by { Some(cluster.answered()) } else { of.http.as_deref() };
+        // What a peer has heard of it may be older than the caller's last event.
+        let told = address.and_then(|address| {
+            Some((address, cluster.document_of(address, "/v1/status", cluster.within).ok()?))
+        });
+        let (address, status) = told.ok_or_else(|| {
+            Ended::No(format!(
+                "replica {} is not reached by HTTP: start it, or remove it from the members",
+                of.replica
+            ))
+        })?;
+        let status: assize_api::Status = cluster.typed(&status)?;
+        (slot, ttl_ms) = (slot.max(status.slots.chosen), status.keys_live_ms);
+        left.push((of.replica, address));
+    }
+    aside::say(format_args!(
+        "purging through slot {slot}. Retries need its outcomes for another {} s",
+        ttl_ms.div_ceil(1000)
+    ));
+    let (order, began): (String, Instant) = (json!({"slot": slot}).to_string(), Instant::now());
+    loop {
+        for (replica, address) in std::mem::take(&mut left) {
+            match cluster.post_to(address, "/v1/purge", order.as_bytes()) {
+                Ok(answer) if cluster.typed::<PurgeAnswer>(&answer)?.done => {
+                    let text = || format!("replica {replica} has purged through slot {slot}");
+                    printer.answer(&json!({"replica": replica, "purged": slot}), text)?;
+                    printer.finish()?;
+                    continue;
+                }
+                Ok(_) | Err(Failure::Ailing | Failure::NotNow(_)) => {}
+                Err(Failure::Ended(ended)) if matches!(*ended, Ended::Problem { status: 503, .. }) => {}
+                Err(Failure::Ended(ended)) if matches!(*ended, Ended::Problem { status: 404 | 409, .. }) => {
+                    return Err(Ended::No(format!("replica {replica}: {ended}")));
+                }
+                Err(Failure::Ended(ended)) => return Err(*ended),
+                Err(Failure::PassedOver(why) | Failure::Final(why)) => {
+                    aside::say(format_args!("waiting for replica {replica}: {why}"))
+                }
+            }
+            left.push((replica, address));
+        }
+        if left.is_empty() {
+            return Ok(Exit::Success);
+        }
+        // Each question is a line in the audit log.
+        std::thread::sleep((began.elapsed() / 10).clamp(Duration::from_millis(250), Duration::from_secs(60)));
+    }
+}

@@ -1,0 +1,121 @@
+//! Leaves the bad rows of a table out, and writes rows to a file that can be corrected and sent (U9, U11).
+
+use std::collections::HashMap;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+use std::path::{Path, PathBuf};
+
+use tempfile::NamedTempFile;
+
+use super::csv_out::{PROBLEM, RETRY, csv_row};
+use super::rows::Row;
+use super::{BadLines, EventFile, FileError, Mistake};
+
+impl EventFile {
+    /// Later passes skip these rows. The other rows of their transactions, and of their sums, join them.
+    ///
+    /// # Errors
+    /// [`FileError`] names a row of which nobody can tell where it belongs.
+    pub fn leave_out(&mut self, bad: &mut BadLines) -> Result<(), FileError> {
+        self.add_kin(bad).map_err(|(line, why)| FileError::new(&self.name, line, why))?;
+        (self.left_out, self.sizes) = (bad.clone(), Default::default());
+        Ok(())
+    }
+
+    fn add_kin(&self, bad: &mut BadLines) -> Result<(), Mistake> {
+        let (mut spoilt, mut table): (HashMap<String, u64>, _) = (HashMap::new(), self.table()?);
+        while let Some(line) = table.pass_row()?.map(|row| row.line) {
+            let unknown = |why: String| {
+                (line, format!("{why}. --skip-bad cannot tell which transaction this row belongs to"))
+            };
+            if bad.get(line).is_some()
+                && let Some(kin) = table.kin().map_err(unknown)?
+            {
+                spoilt.entry(kin).or_insert(line);
+            }
+        }
+        let mut table = self.table()?;
+        while let Some(line) = table.pass_row()?.map(|row| row.line).filter(|_| !spoilt.is_empty()) {
+            if let Some(other) = table.kin().ok().flatten().and_then(|kin| spoilt.get(&kin)) {
+                bad.add(line, &format!("it belongs with line {other}"));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The file for bad and rejected rows. It appears whole, or not at all.
+pub struct Rejects {
+    path: PathBuf,
+    new: NamedTempFile,
+}
+
+impl Rejects {
+    /// Makes sure that it can be written, before anything is sent.
+    ///
+    /// # Errors
+    /// It cannot, or it would replace a file of another kind.
+    pub fn create(path: &Path) -> io::Result<Rejects> {
+        if let Ok(about) = path.metadata() {
+            let mut header = Vec::new();
+            if about.is_file() {
+                BufReader::new(File::open(path)?.take(1 << 20)).read_until(b'\n', &mut header)?;
+            }
+            if !about.is_file() || about.len() > 0 && !String::from_utf8_lossy(&header).contains(PROBLEM) {
+                return Err(io::Error::other("it exists, and is no file of rejects: give another name"));
+            }
+        }
+        let mode = std::os::unix::fs::PermissionsExt::from_mode(0o666);
+        let new = tempfile::Builder::new().permissions(mode).tempfile_in(path.parent().unwrap_or(path))?;
+        Ok(Rejects { path: path.to_owned(), new })
+    }
+
+    /// Writes the header and these rows, each with why.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn write(self, file: &EventFile, bad: &BadLines) -> io::Result<()> {
+        let unreadable = |(_, why): Mistake| io::Error::other(why);
+        let (mut table, mut out) = (file.table().map_err(unreadable)?, BufWriter::new(&self.new));
+        let (header, separator) = table.header();
+        let old = [PROBLEM, RETRY].map(|name| header.cells().position(|cell| cell == name));
+        // Our columns come first, so that a row that is too long or too short stays so.
+        let mut write = |ours: [&str; 2], row: &Row, is_first: bool| {
+            let own =
+                row.cells().enumerate().filter(|(at, _)| !old.contains(&Some(*at))).map(|(_, cell)| cell);
+            let text: String = csv_row(ours.into_iter().chain(own), separator) + "\r\n";
+            match file.text.guessed_from {
+                // A guess must not come back as certain, so these bytes stay as they were.
+                Some(_) => out.write_all(&encoding_rs::WINDOWS_1252.encode(&text).0),
+                None => write!(out, "{}{text}", if is_first { "\u{feff}" } else { "" }),
+            }
+        };
+        write([PROBLEM, RETRY], &header, true)?;
+        while let Some(row) = table.pass_row().map_err(unreadable)? {
+            let Some(line) = bad.get(row.line) else { continue };
+            let before: u32 = old[1].and_then(|at| row.cell(at).parse().ok()).unwrap_or(0);
+            write(
+                [&format!("line {}: {}", row.line, line.why), &line.retry.max(before).to_string()],
+                row,
+                false,
+            )?;
+        }
+        out.into_inner().map_err(io::IntoInnerError::into_error)?.as_file().sync_all()?;
+        self.new.persist(&self.path).map(drop).map_err(|failed| failed.error)
+    }
+}
+
+/// A rejection uses its key up. This is the key of a retry, which follows from the first, so it too applies once.
+pub fn retry_key(first: &str, retry: u32) -> String {
+    format!("{first}{RETRY_MARK}{retry}")
+}
+
+/// The first key, and the number of the retry that follows this key.
+pub fn next_retry(key: &str) -> (&str, u32) {
+    let next = key
+        .rsplit_once(RETRY_MARK)
+        .and_then(|(first, retry)| Some((first, retry.parse::<u32>().ok()?.checked_add(1)?)));
+    next.unwrap_or((key, 1))
+}
+
+const RETRY_MARK: &str = "#assize-retry-";
