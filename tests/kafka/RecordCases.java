@@ -113,7 +113,8 @@ final class RecordCases {
         shop.program = "bank";
         shop.domain = "bank";
         shop.open().connect().send("{\"open\":{\"account\":\"alice\"}}");
-        Site.require(shop.await(shop.outcomes, 1).get(0).value().contains("\"domain\":\"bank\",\"status\":\"applied\""), "no account");
+        String outcome = shop.await(shop.outcomes, 1).get(0).value();
+        Site.require(outcome.contains("\"domain\":\"bank\",\"kind\":\"open\",\"status\":\"applied\""), outcome);
     }
 
     /** The settings and the records of the example for Compose. */
@@ -132,7 +133,7 @@ final class RecordCases {
             .map(record -> record.value().replaceFirst("^\\{\"position\":\"[0-9.]+\",\"time\":\"[^\"]+Z\",", "")
             .replaceFirst("[0-9a-f]{32}", "KEY")).sorted().toList();
         String source = "\"source\":{\"topic\":\"example-orders\",\"partition\":0,\"offset\":";
-        String applied = "\"domain\":\"inventory\",\"status\":\"applied\",\"response\":{\"quantities\":";
+        String applied = "\"domain\":\"inventory\",\"kind\":\"adjust\",\"status\":\"applied\",\"response\":{\"quantities\":";
         Site.require(said.get(0).equals(applied + "[100]}," + source + "0}}"), said);
         Site.require(said.contains("\"key\":\"KEY\"," + applied + "[97]}}"), said);
         Site.require(shop.quantity("item:1:1001") == 117, said);

@@ -2,7 +2,7 @@
 //!
 //! A walk over this replica's shards finds candidates. What is told of each comes from a linearizable read (C8).
 
-use std::num::NonZeroUsize;
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ pub(crate) struct ListQuery {
     kind: Option<String>,
     from: Option<String>,
     prefix: Option<String>,
-    limit: Option<NonZeroUsize>,
+    limit: Option<NonZeroU32>,
 }
 
 pub(crate) async fn list(
@@ -58,7 +58,7 @@ pub(crate) async fn list(
     };
     cursor.kind.iter().try_for_each(|kind| check_kind(&faces.domains, domain, kind))?;
     let within = faces.limits.request_timeout;
-    timeout(within, page(&faces, cursor, limit.map_or(usize::MAX, usize::from)))
+    timeout(within, page(&faces, cursor, limit.map_or(usize::MAX, |limit| limit.get() as usize)))
         .await
         .map_err(|_| Problem::unanswered(within))?
         .map(|page| sorted(&page))

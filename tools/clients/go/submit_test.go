@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"reflect"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -139,7 +140,7 @@ func TestAReplicaThatIsDownRaisesNoDoubt(t *testing.T) {
 }
 
 func TestAnEventAbandonedDuringTheDialStaysBehind(t *testing.T) {
-	calls := []*call{newCall(ping, "abandoned"), newCall(ping, "kept")}
+	calls := []*call{newCall(ping, ""), newCall(ping, "kept")}
 	for _, call := range calls {
 		call.fix(reading{cluster: testCluster})
 	}
@@ -201,7 +202,8 @@ func TestHalvingSparesTheOtherEvents(t *testing.T) {
 			script(step)(w, r, n, events)
 		}).connect(t)
 		submitConcurrently(t, client, 300, func(key, ending string) {
-			equal(t, ending, map[bool]string{false: "applied", true: "not applied: malformed"}[key == "77"])
+			// The request was refused, which says nothing about an earlier run with the caller's key.
+			equal(t, ending, map[bool]string{false: "applied", true: "unknown"}[key == "77"])
 		}).Wait()
 	}
 }
@@ -221,31 +223,37 @@ func numbered(count int) []Submission {
 	return submissions
 }
 
+// unkeyed leaves the keys to the client, so that no earlier run can have sent the events.
+func unkeyed(count int) []Submission {
+	return slices.Repeat([]Submission{{Event: ping}}, count)
+}
+
 func TestSubmitAllRepeatsBeforeItGoesOn(t *testing.T) {
 	replica := newReplica(t, script("applied", "cut", "rejected", "applied"))
-	results, err := replica.connect(t).SubmitAll(t.Context(), numbered(250))
+	const n = orderedEventsMax
+	results, err := replica.connect(t).SubmitAll(t.Context(), numbered(2*n+50))
 	matches(t, err, nil)
 	var spans []string
 	for _, array := range replica.received() {
 		spans = append(spans, array[0].Key+"-"+array[len(array)-1].Key)
 	}
-	equal(t, fmt.Sprint(spans), "[0-99 100-199 100-199 200-249]")
+	equal(t, fmt.Sprint(spans), fmt.Sprintf("[0-%d %d-%d %[2]d-%d %d-%d]", n-1, n, 2*n-1, 2*n, 2*n+49))
 	for i, result := range results {
-		equal(t, result.Answer.Applied, i/100 != 1)
+		equal(t, result.Answer.Applied, i/orderedEventsMax != 1)
 	}
 }
 
 func TestSubmitAllStopsBehindAnUnknownOutcome(t *testing.T) {
-	results, err := newReplica(t, script("applied", "cut", 403, "applied")).connect(t).SubmitAll(t.Context(), numbered(250))
+	results, err := newReplica(t, script("applied", "cut", 403, "applied")).connect(t).SubmitAll(t.Context(), unkeyed(2*orderedEventsMax+50))
 	equal(t, endingOf(Answer{}, err), "unknown")
 	for i, result := range results {
-		equal(t, endingOf(result.Answer, result.Err), []string{"applied", "unknown", "not applied: not_sent"}[i/100])
+		equal(t, endingOf(result.Answer, result.Err), []string{"applied", "unknown", "not applied: not_sent"}[i/orderedEventsMax])
 	}
 }
 
 func TestSubmitAllEndsWithoutProgress(t *testing.T) {
 	client := newReplica(t, script("hang")).connect(t)
-	results, err := client.SubmitAll(t.Context(), numbered(101), ProgressTimeout(50*time.Millisecond))
+	results, err := client.SubmitAll(t.Context(), unkeyed(orderedEventsMax+1), ProgressTimeout(50*time.Millisecond))
 	matches(t, err, context.DeadlineExceeded)
-	equal(t, endingOf(Answer{}, results[100].Err), "not applied: not_sent")
+	equal(t, endingOf(Answer{}, results[orderedEventsMax].Err), "not applied: not_sent")
 }

@@ -183,7 +183,9 @@ mod tests {
         assert_eq!(ItemState::parse(&ITEM.encode()), Some(ITEM));
         assert_eq!(ItemState::parse(&ITEM.encode()[..31]), None);
         for broken in [ItemState { floor: 13, ..ITEM }, ItemState { reserved: u64::MAX, ..ITEM }] {
-            assert_eq!(ItemState::parse(&broken.encode()), None, "{broken:?}");
+            let bytes =
+                [broken.quantity, broken.reserved, broken.floor, broken.ceiling].map(u64::to_le_bytes);
+            assert_eq!(ItemState::parse(bytes.as_flattened()), None, "{broken:?}");
         }
         let counted = ItemState::parse(&ItemState { quantity: 3, ..ITEM }.encode());
         assert_eq!(counted.map(|item| (item.available(), item.shortfall())), Some((0, 3)), "U4");
