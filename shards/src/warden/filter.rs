@@ -19,7 +19,8 @@ pub(super) struct Filter {
     shift: u32,
     /// Keys that it still takes. Expired ones stay, until it is made anew.
     room: u64,
-    /// It has the tables that begin below this number, and so many buckets of the next one.
+    /// It has the tables that end below this number, and so many buckets of the next one. Only their ends ascend: a
+    /// start may take up stored tables that overlap.
     below: u64,
     buckets: usize,
 }
@@ -27,7 +28,7 @@ pub(super) struct Filter {
 impl Filter {
     /// How many of the first tables it stands for.
     pub(super) fn covered(&self, tables: &VecDeque<Table>) -> usize {
-        tables.partition_point(|table| table.shape.first < self.below)
+        tables.partition_point(|table| table.shape.next < self.below).min(tables.len().saturating_sub(1))
     }
 
     /// Takes in so many more buckets of the full tables.
@@ -35,8 +36,8 @@ impl Filter {
         let full = || tables.iter().take(tables.len().saturating_sub(1));
         let Some(table) = full().nth(self.covered(tables)).filter(|_| full().len() > 1) else { return };
         // The table that it was taking in has expired.
-        if table.shape.first != self.below {
-            (self.below, self.buckets) = (table.shape.first, 0);
+        if table.shape.next != self.below {
+            (self.below, self.buckets) = (table.shape.next, 0);
         }
         if self.buckets == 0 && (table.shape.keys > self.room || table.group_bits() > self.shift) {
             let keys: u64 = full().map(|table| table.shape.keys).sum();
@@ -112,16 +113,31 @@ mod tests {
         super::super::cold::Cold::new(7, crate::Grain::USUAL).hash(assize_wire::EventKey(number.into()))
     }
 
+    fn table_of(numbers: core::ops::Range<u64>) -> Table {
+        let mut table = Table::new(numbers.end - numbers.start, 16);
+        table.clear(table.shape.keys);
+        table.shape.first = numbers.start;
+        numbers.for_each(|number| table.insert(hash(number), number, StreamTime(0)));
+        table
+    }
+
+    #[test]
+    fn g23_it_has_the_keys_of_tables_that_overlap() {
+        let tables = VecDeque::from([0..20, 0..40, 30..60, 10..90, 90..100].map(table_of));
+        let mut filter = Filter::default();
+        (0..20).for_each(|_| filter.grow(&tables, 100, u64::MAX));
+        assert_eq!(
+            (filter.covered(&tables), (0..90).find(|number| !filter.may_have(hash(*number)))),
+            (4, None)
+        );
+    }
+
     #[test]
     fn g23_it_has_each_key_of_its_tables_and_few_others_while_tables_come_and_go() {
         let (mut tables, mut filter, mut next) = (VecDeque::new(), Filter::default(), 0);
         for keys in [13, 200, 1, 5_000, 40_000, 5_000, 40_000, 40_000, 40_000, 40_000, 40_000, 40_000] {
-            let mut table = Table::new(keys, 16);
-            table.clear(keys);
-            table.shape.first = next;
-            (next..next + keys).for_each(|number| table.insert(hash(number), number, StreamTime(0)));
+            tables.push_back(table_of(next..next + keys));
             next += keys;
-            tables.push_back(table);
             tables.drain(..tables.len().saturating_sub(5));
             (0..40).for_each(|_| filter.grow(&tables, 100, u64::MAX));
             let mut numbers = tables
