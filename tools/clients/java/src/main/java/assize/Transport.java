@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import javax.net.SocketFactory;
 import javax.net.ssl.SSLHandshakeException;
 import javax.net.ssl.SSLPeerUnverifiedException;
 import okhttp3.Call;
@@ -44,6 +45,7 @@ final class Transport {
     Transport(boolean secure, Headers headers, PemFiles files, OkHttpClient base) {
         var builder = (base == null ? new OkHttpClient.Builder() : base.newBuilder().callTimeout(0, TimeUnit.SECONDS).cache(null))
             .followRedirects(false)
+            .socketFactory(new NoDelaySockets(base == null ? SocketFactory.getDefault() : base.socketFactory()))
             .protocols(List.of(Protocol.HTTP_1_1))
             .connectionSpecs(List.of(secure ? ConnectionSpec.MODERN_TLS : ConnectionSpec.CLEARTEXT))
             .connectionPool(new ConnectionPool(Threads.READS_MAX + Batcher.REQUESTS_MAX, IDLE_SECONDS, TimeUnit.SECONDS))
