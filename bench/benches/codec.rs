@@ -70,6 +70,7 @@ fn events(criterion: &mut Criterion) {
         index,
         original_slot: Slot(1),
         original_index: index,
+        origin: Default::default(),
         number: 0,
         response: &[7; 16],
     };
@@ -97,6 +98,7 @@ fn manifests(criterion: &mut Criterion) {
     let stripe = |shard| StripeRef {
         id: StripeId { shard: ShardId(shard), hash: Hash::of(&shard.to_le_bytes()) },
         home_mask: u64::MAX,
+        slices: 0,
         events: STRIPE,
         bytes: 1,
     };

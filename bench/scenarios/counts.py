@@ -1,11 +1,20 @@
-"""Counts of instructions and work, which are the same on every host."""
+"""Counts of instructions and work, which are the same on every host, and cores without I/O."""
 
 import json
 import re
+from statistics import median
 
 from launcher.processes import output
 
 from .round import TOP, Cases, Round, need
+
+LOADS = {
+    "within partitions": "--partitions 16 --zipf 0.99",
+    "the same, 5 µs": "--partitions 16 --zipf 0.99 --domain-ns 5000",
+    "the same, 10 % across": "--partitions 16 --zipf 0.99 --cross-percent 10",
+    "the same, in order": "--partitions 16 --zipf 0.99 --ordered",
+    "transfers anywhere": "",
+}
 
 
 def counted(run: Round, program: str, options: str, within: str = "*replica*metered*") -> tuple[int, str]:
@@ -31,10 +40,25 @@ def scale(run: Round, *, shards: str = "1 2 4 8 16", events: str = "8190 64 1") 
 def forecast(run: Round, *, cores: str = "1 2 4 16") -> Cases:
     """A forecast for more cores than this host has, in virtual time, at the prices of bench/prices.json."""
     command = [run.programs / "scale", "--virtual-time", "--prices", (TOP / "bench/prices.json").read_text(), "--warm-up", 8]
-    for items, zipf in [(10_000, 0), (1_000_000, 0), (1_000_000, 0.99)]:
-        for count in map(int, cores.split()):
-            told = json.loads(output([*command, "--shards", count, "--rounds", 12 + 64 // count, "--items", items, "--zipf", zipf]))
-            yield f"{items:,} items, Zipf {zipf}: {count} cores", {"events/s": told["rate_per_s"], "busy": told["busy"]}
+    for name, options in LOADS.items():
+        for count in map(int, cores.split() if "--domain-ns" not in options else []):
+            told = json.loads(output([*command, "--keys", 1 << 20, "--shards", count, "--rounds", 12 + 64 // count, *options.split()]))
+            yield f"{name}: {count} cores", {"events/s": told["rate_per_s"], "busy": told["busy"]}
+
+
+def threads(run: Round, *, cores: int = 2, pairs: int = 7) -> Cases:
+    """Pinned production cores with a prepared load, without sockets or disk. As many independent replicas are the control."""
+    for name, options in LOADS.items():
+        size = "--warm-up 4 --rounds 20" if "--domain-ns" in options else "--warm-up 75 --rounds 150"
+        command = [run.programs / "scale", "--keys", 1 << 19, *f"{options} {size}".split()]
+        layouts = [f"--shards {shards} --threads {replicas}".split() for shards, replicas in [(1, 1), (1, cores), (cores, 1)]]
+        rates = [[json.loads(output([*command, *layout]))["rate_per_s"] for layout in layouts] for _ in range(pairs)]
+        control, many = (median(rate[at] / rate[0] for rate in rates) for at in (1, 2))
+        figures = {"one core/s": median(rate[0] for rate in rates), "control": control}
+        if control < 0.9 * cores:
+            yield f"{name}: the host cannot show scaling", figures
+        else:
+            yield f"{name}: {cores} cores", figures | {"times one": many}
 
 
 def board(run: Round, *, shards: str = "1 4 16", times: int = 2000) -> Cases:

@@ -30,7 +30,7 @@ SCENARIOS: list[Callable[..., Cases]] = [
     *(healing.rejoin, healing.flips, healing.holds),
     *(rest.rest, rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
     *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop),
-    *(counts.scale, counts.forecast, counts.board, counts.typed),
+    *(counts.scale, counts.forecast, counts.threads, counts.board, counts.typed),
 ]
 # These take long, repeat themselves, or come to the same each time.
 ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tigerbeetle", "scale", "forecast", "board", "typed"}

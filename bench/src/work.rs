@@ -196,12 +196,15 @@ impl Shards {
             self.shards[from].run();
             while let Some((to, message)) = self.shards[from].poll_exchange() {
                 match &message {
-                    Exchange::Claim(_) => self.told.messages[0] += 1,
+                    Exchange::Claim(_) | Exchange::Parcel(_) | Exchange::Ask(_) => self.told.messages[0] += 1,
                     Exchange::Grant(grant) => {
                         self.told.messages[1] += 1;
                         self.told.entities += grant.open().rows().count() as u64;
                     }
-                    Exchange::Return(_) => self.told.messages[2] += 1,
+                    Exchange::Verdict(_) => self.told.messages[1] += 1,
+                    Exchange::Return(_) | Exchange::Pieces(_) | Exchange::Endings(_) => {
+                        self.told.messages[2] += 1
+                    }
                 }
                 self.shards[usize::from(to.0)].handle_exchange(ShardId(from as u16), message);
             }
@@ -254,7 +257,7 @@ impl Shards {
                 StripeHead { shard, ballot: Ballot::NONE, counter, home_mask, events: *events, events_bytes };
             let bytes = [&head.encode()[..], body].concat();
             let id = StripeId { shard, hash: Hash::of(&bytes) };
-            stripes.push(StripeRef { id, home_mask, events: *events, bytes: bytes.len() as u32 });
+            stripes.push(StripeRef { id, home_mask, slices: 0, events: *events, bytes: bytes.len() as u32 });
             ready.push(Arc::new(bytes));
         }
         let (slot, time) = (Slot(self.slot), StreamTime(self.slot));

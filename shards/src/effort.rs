@@ -13,6 +13,10 @@ pub struct Effort {
     pub moved: u64,
     /// Events that ran on borrowed entities.
     pub ran: u64,
+    /// Events that ran in parcels.
+    pub hosted: u64,
+    /// Keys of asks that it judged.
+    pub judged: u64,
     /// Events that it composed.
     pub composed: u64,
     /// Events that it united or sorted into groups.

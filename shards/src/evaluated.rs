@@ -176,6 +176,7 @@ mod tests {
             index: 0,
             original_slot: Slot(3),
             original_index: 0,
+            origin: Default::default(),
             number: 0,
             response: b"abc",
         }

@@ -45,5 +45,11 @@ impl Parameters {
     }
 }
 
+/// That entity for a cluster whose agreed parameters alone say what its capacities are.
+pub(crate) fn without_capacities(mut saved: Vec<u8>) -> Vec<u8> {
+    saved.iter_mut().rev().take(2 * size_of::<u64>()).for_each(|byte| *byte = 0);
+    saved
+}
+
 /// The id of the entity that holds the parameters. That of a source has 64 bits.
 pub const PARAMETERS: EntityId = EntityId(1 << 64);

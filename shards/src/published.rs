@@ -149,7 +149,7 @@ pub enum FirstResponse {
         /// How many bytes are the response.
         length: u8,
     },
-    /// In the outcome stream, at this position of the same shard.
+    /// In the outcome stream, at this position of the shard that the duplicate's outcome names.
     InStream {
         /// The slot of the first submission.
         slot: Slot,

@@ -2,9 +2,9 @@
 //!
 //! A slot goes through it in four stages, each as early as it can be, and each in short steps (X12):
 //! 1. *examined*, in slot order: the Warden and the domains say what each event of the own stripe is and which entities
-//!    it needs; claims go to their homes. Depends on the log alone, so later slots are examined meanwhile.
+//!    it needs, and the Warden judges what other stripes ask (`warden/slice.rs`). Later slots are examined meanwhile.
 //! 2. *turns*, in (slot, shard) order: each stripe that may touch this home gets a row for each entity that it claims.
-//! 3. *running*: the own stripe runs on the rows that it was granted, whole or in groups, and gives them back.
+//! 3. *running*: a parcel runs on its rows here. An own stripe that borrows runs whole or in groups, and gives back.
 //! 4. *composed*: its outcomes and their digest are put together; own stripes do so in slot order.
 //!
 //! The only shard of a replica lends nothing. It takes a few events at a time through all stages (`own.rs`).
@@ -15,7 +15,8 @@
 //! X4, why this never comes to a standstill. Let (n, s) be the least (slot, shard) whose stripe is not composed or has
 //! not given everything back.
 //! 1. Every stripe of a slot below n is finished, so once the messages under way have arrived, every shard has executed
-//!    n - 1 and, as n is chosen, examines n: the claims of n's stripes are sent.
+//!    n - 1 and, as n is chosen, examines n. Asks leave first, and a slice waits only for stripes before (n, s). So
+//!    that stripe gets its verdicts, and sends its claims or parcels.
 //! 2. A home opens turns in (slot, shard) order, and waits in that for claims only. So the turn of (n, s) opens at
 //!    every home of its mask, and each sends a first grant, which waits for no entity.
 //! 3. A late row waits for an earlier stripe, which has given everything back. So all rows come, and the stripe runs.
@@ -35,6 +36,7 @@ mod own;
 mod reads;
 mod waits;
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec;
@@ -46,22 +48,23 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::routing::Routing;
 use assize_wire::version::ENGINE;
 use assize_wire::{
-    DomainId, EngineVersion, EventKey, Hash, LogicVersions, Members, ReplicaId, ShardId, Slot, StreamTime,
+    DomainId, EngineVersion, EntityId, EventKey, Hash, LogicVersions, Members, ReplicaId, ShardId, Slot,
+    StreamTime,
 };
 
-use crate::arbiter::{Arbiter, Composer, PanicGuard, Plan, Rules, Sheet};
+use crate::arbiter::{Arbiter, Composer, PanicGuard, Parcel, Plan, Rules, Sheet};
 use crate::budget::Budget;
 use crate::checkpoint::Taking;
 use crate::clerk::{Clerk, CopyFate, Finding};
 use crate::endings::{DomainEndings, Endings};
-use crate::exchange::{Buffers, Claim, Exchange};
+use crate::exchange::{Buffers, Exchange};
 use crate::limits::{STEP_EVENTS, WINDOW_SLOTS_MAX};
 use crate::parameters::Parameters;
-use crate::registrar::{ReadAnswer, ReadRequest, Turns};
+use crate::registrar::{ReadAnswer, ReadRequest, TurnId, Turns};
 use crate::rehearsal::Rehearsal;
 use crate::sources::Sources;
 use crate::timers::TimerIndex;
-use crate::warden::{KeyLifetime, Warden};
+use crate::warden::{KeyLifetime, Slice, Warden};
 use crate::{DueEvent, Store};
 use crate::{Effort, OrderedSlot, Published, StripeBytes};
 
@@ -115,6 +118,14 @@ pub struct Counters {
     pub stripes: u64,
     /// Of those, stripes that were divided into groups while they waited.
     pub stripes_divided: u64,
+    /// Those that shipped their events, that borrowed their entities, and that asked about their keys.
+    pub stripes_shipped: u64,
+    /// See `stripes_shipped`.
+    pub stripes_borrowing: u64,
+    /// See `stripes_shipped`.
+    pub stripes_asking: u64,
+    /// Events that ran here in parcels.
+    pub events_hosted: u64,
     /// Entities borrowed from other shards.
     pub entities_borrowed: u64,
     /// Entities lent to other shards.
@@ -124,10 +135,12 @@ pub struct Counters {
 /// What a step of a shard does, the most urgent first (X12).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Work {
-    /// It runs events on borrowed entities, for which later stripes may wait.
+    /// It runs a parcel, or events on borrowed entities, for which later stripes may wait.
     Run,
     /// It answers a claim.
     Turn,
+    /// It answers an ask.
+    Judge,
     /// It puts outcomes and digest together.
     Compose,
     /// It examines events. The only shard of a replica also runs and composes them.
@@ -143,6 +156,10 @@ pub enum Work {
 pub struct Shard {
     pub(crate) rules: Rules,
     pub(crate) warden: Warden,
+    slice: Slice,
+    /// Events of all slots since this start, and by slice up to which such count their keys surely fit (W13).
+    events_chosen: u64,
+    room_for_keys: Vec<u64>,
     pub(crate) sources: Sources,
     /// Its entities. Whoever drives the shard does the disk work that this asks for.
     pub store: Store,
@@ -173,7 +190,9 @@ pub struct Shard {
     opening: Option<lend::Opening>,
     reads: reads::Reads,
     /// Claims of each shard that came before their turn, by slot.
-    claims: Vec<VecDeque<Claim>>,
+    claims: Vec<VecDeque<lend::Demand>>,
+    /// Parcels whose turns are open, the oldest first, and whose they are.
+    parcels: Vec<(TurnId, ShardId, Box<Parcel>)>,
     /// Entities after slot `executed`, and room by slot modulo the window, fixed when the slot below it finished (D5).
     pub(crate) entities_executed: u64,
     pub(crate) room: [bool; WINDOW_SLOTS_MAX as usize],
@@ -199,6 +218,7 @@ pub struct Shard {
     sheets: Vec<Sheet>,
     buffers: Buffers,
     scratch: EntityList,
+    dispatched: Vec<(ShardId, Exchange)>,
 }
 
 /// One slot under way.
@@ -209,7 +229,14 @@ struct SlotWork {
     checkpoint: bool,
     /// The manifest's stripe whose turn is looked at next.
     next_stripe: usize,
-    /// Turns that are opened and not over, and one more until the own stripe is composed.
+    /// Whom the own stripe asks, and the shards whose stripes the Warden still has to judge.
+    slices: u64,
+    unjudged: u64,
+    /// Its events among those of all slots since this start.
+    events: core::ops::Range<u64>,
+    /// It has waited for room and for the expiry of cold keys.
+    has_begun: bool,
+    /// Turns and asks that are open, and one more until the own stripe is composed.
     turns_open: u32,
     /// By how much this slot changed the number of entities.
     entities_change: i64,
@@ -236,6 +263,17 @@ impl Shard {
         self
     }
 
+    /// Whether its stripes ship their events where they can. No outcome depends on that (X14).
+    pub fn set_shipping(&mut self, ships: bool) {
+        self.rules.ships = ships;
+    }
+
+    /// Where an entity is if it exists.
+    #[must_use]
+    pub fn home_of(&self, domain: DomainId, entity: EntityId) -> ShardId {
+        self.rules.domains.home_of(&self.rules.routing, domain, entity)
+    }
+
     /// From now on it publishes the new states of the entities of each event.
     pub fn publish_changes(&mut self) {
         self.rules.detail = Detail::States;
@@ -256,6 +294,7 @@ impl Shard {
                 shard,
                 routing,
                 lends: routing.shards > 1,
+                ships: true,
                 body_seed: config.body_seed,
                 domains,
                 guard,
@@ -298,6 +337,11 @@ impl Shard {
             sheets: Vec::new(),
             buffers: Buffers::default(),
             scratch: EntityList::new(),
+            dispatched: Vec::new(),
+            parcels: Vec::new(),
+            slice: Slice::new(routing.shards),
+            events_chosen: 0,
+            room_for_keys: vec![0; routing.shards.into()],
         }
     }
 
@@ -317,7 +361,18 @@ impl Shard {
             "slot {expected} and its stripe of shard {} do not go together",
             self.rules.shard
         );
+        let (own, before, mut slices, mut unjudged) = (self.rules.shard, self.events_chosen, 0, 0);
+        for stripe in &manifest.stripes {
+            slices = if stripe.id.shard == own { stripe.slices } else { slices };
+            unjudged |=
+                u64::from(stripe.id.shard == own || stripe.slices >> own.0 & 1 == 1) << stripe.id.shard.0;
+            self.events_chosen += u64::from(stripe.events);
+        }
         self.slots.push_back(SlotWork {
+            slices,
+            unjudged,
+            events: before..self.events_chosen,
+            has_begun: false,
             ordered: slot,
             turns_open: stripe.is_some().into(),
             stripe,
@@ -342,7 +397,7 @@ impl Shard {
     /// Reads entities whose home is this shard. A lent one is read when it is back.
     pub fn handle_read(&mut self, read: ReadRequest) {
         for wanted in &read.entities {
-            let home = self.rules.routing.home_of(wanted.domain, wanted.entity);
+            let home = self.home_of(wanted.domain, wanted.entity);
             assert!(home == self.rules.shard, "a read of entity {}, at home in shard {home}", wanted.entity);
         }
         self.reads.new.push_back(read);
@@ -379,12 +434,20 @@ impl Shard {
     /// What the next step would do, once [`Shard::poll_exchange`] has nothing more.
     #[must_use]
     pub fn due(&self) -> Option<Work> {
-        let composes = self.own.front().is_some_and(|plan| plan.sheet.has_run().is_some());
+        if self.slots.is_empty() {
+            return None;
+        }
+        let composes = self.own.front().is_some_and(|plan| {
+            plan.sheet.has_run().is_some() && (plan.sheet.asks.slices != 0 || self.slice.is_own_next())
+        });
+        let examined: Option<own::Examined> = self.next_examined();
         let has_room: bool = !(canary::armed(Canary::WaitsForRoomInVain) && self.store.entities.is_full());
         let others = [
             (has_room && self.opening.as_ref().is_some_and(|opening| !opening.is_joined()), Work::Turn),
             (composes, Work::Compose),
-            (self.examines() && self.waits.is_none(), Work::Examine),
+            (self.ready_parcel().is_some(), Work::Run),
+            (matches!(examined, Some(own::Examined::Ask(_))), Work::Judge),
+            (examined == Some(own::Examined::Own), Work::Examine),
         ];
         let others = others.into_iter().filter_map(|(is_due, work)| is_due.then_some(work));
         self.own.iter().filter_map(|plan| plan.sheet.due()).chain(others).min()
@@ -404,18 +467,23 @@ impl Shard {
         if !self.composer.has_begun() {
             self.rules.keeps_pieces = self.clerk.has_peers();
         }
-        if work == Work::Examine && self.examining.is_none() && !self.prepare_stripe() {
+        if work == Work::Examine && self.examining.is_none() && !self.prepare_stripe()
+            || work == Work::Judge && self.slice.judging().is_none() && !self.prepare_ask()
+        {
+            self.advance();
             return if self.waits.is_some() { 1 } else { events };
         }
         // How many of its things each kind of step gets through in the time of a whole event.
         let pace = match work {
             Work::Examine if self.is_alone() => 1,
             Work::Examine | Work::Compose => 2,
-            Work::Run => 4,
+            Work::Run | Work::Judge => 4,
             Work::Turn | Work::Divide => 8,
         };
         let count = events.saturating_mul(pace);
         let (done, counted) = match work {
+            Work::Judge => (self.step_judging(count), &mut self.effort.judged),
+            Work::Run if self.ready_parcel().is_some() => (self.step_parcel(count), &mut self.effort.hosted),
             Work::Run => (self.step_own(work, count), &mut self.effort.ran),
             Work::Turn => (self.step_turn(count), &mut self.effort.joined),
             Work::Compose => (self.step_composing(count), &mut self.effort.composed),
@@ -591,6 +659,7 @@ impl Shard {
             );
         }
         self.warden.check_invariants();
+        self.slice.check_invariants(&self.warden);
         self.store.check_invariants();
         self.timers.check_invariants();
         self.turns.check_invariants(&self.store.entities);
@@ -601,12 +670,16 @@ impl Shard {
     pub(crate) fn advance(&mut self) {
         loop {
             self.serve_reads();
-            let is_next: bool = self.examines() && self.examining.is_none() && self.waits.is_none();
-            let is_empty: bool = is_next && self.slots[self.examined].stripe.is_none() && self.may_begin();
-            if is_empty {
+            let is_examined: bool = self.next_examined() == Some(own::Examined::Nothing) && self.may_begin();
+            if is_examined {
                 self.end_examining();
             }
-            if !(is_empty | self.begin_next_turn() | self.finish_next()) {
+            if !(is_examined
+                | self.settle_ask()
+                | self.dispatch_next()
+                | self.begin_next_turn()
+                | self.finish_next())
+            {
                 break;
             }
         }
@@ -629,7 +702,7 @@ impl Shard {
         self.counters.entities = self.store.entities.present();
     }
 
-    /// The next slot is examined: its own stripe, if it has one.
+    /// The next slot is examined: its own stripe and all that ask here.
     fn end_examining(&mut self) {
         let SlotWork { ordered, checkpoint, .. } = &self.slots[self.examined];
         let (manifest, checkpoint) = (&ordered.manifest, *checkpoint);

@@ -33,11 +33,18 @@ const DONE: Ending = (Status::Applied, 0);
 
 impl Sources {
     /// The source whose next event this is, or how the event ends otherwise (K2, K7).
-    pub(crate) fn expecting(&mut self, key: EventKey, number: u64, body: u64) -> Result<&mut Source, Ending> {
+    pub(crate) fn expecting(
+        &mut self,
+        key: EventKey,
+        number: u64,
+        body: Option<u64>,
+    ) -> Result<&mut Source, Ending> {
         let source = self.of_sender(key)?;
         let Progress { taken, last, .. } = source.progress;
         match number.checked_sub(1) {
-            Some(_) if number == last && body != source.last_body => Err((Status::Conflict, 0)),
+            Some(_) if number == last && body.is_some_and(|body| body != source.last_body) => {
+                Err((Status::Conflict, 0))
+            }
             Some(before) if before < taken => Err((Status::Duplicate, 0)),
             Some(before) if before == taken || canary::armed(Canary::GapTaken) => Ok(source),
             _ => Err(invalid(SourceReason::Gap)),
@@ -48,11 +55,11 @@ impl Sources {
     pub(crate) fn command(&mut self, key: EventKey, number: u64, body: u64, command: Command<'_>) -> Ending {
         let ended = match command {
             Command::Open { replaces, origin, name } => Ok(self.open(key, replaces, origin, name)),
-            Command::Skip { through } => self.expecting(key, number, body).map(|source| {
+            Command::Skip { through } => self.expecting(key, number, Some(body)).map(|source| {
                 source.progress.taken = through.max(number);
                 DONE
             }),
-            Command::Bad => self.expecting(key, number, body).map(|source| {
+            Command::Bad => self.expecting(key, number, Some(body)).map(|source| {
                 source.progress.taken = number;
                 (Status::Rejected, SourceReason::Bad.number())
             }),
@@ -85,7 +92,7 @@ impl Sources {
         if known.is_some_and(|known| origin != 0 && ![0, origin].contains(&known.origin)) {
             return invalid(SourceReason::OtherOrigin);
         }
-        if known.is_none() && self.0.len() == SOURCES_MAX {
+        if known.is_none() && self.0.len() >= SOURCES_MAX {
             return invalid(SourceReason::TooMany);
         }
         let present = self.progress(key).sender;
@@ -140,9 +147,12 @@ impl Sources {
 }
 
 impl Source {
-    /// The event that it expected is going to be evaluated.
-    pub(crate) fn take(&mut self, number: u64, body: u64) {
-        (self.progress.taken, self.progress.last, self.last_body) = (number, number, body);
+    /// The event that it expected has ended for good, or will. One with a key of its own has no `body` here.
+    pub(crate) fn take(&mut self, number: u64, body: Option<u64>) {
+        self.progress.taken = number;
+        if let Some(body) = body {
+            (self.progress.last, self.last_body) = (number, body);
+        }
     }
 }
 
@@ -167,7 +177,7 @@ mod tests {
         let mut sources = Sources::default();
         assert_eq!([(1, 0), (1, 0), (2, 1)].map(|(new, old)| open(&mut sources, new, old, 7)), [DONE; 3]);
         assert_eq!(open(&mut sources, 1, 0, 7).0, Status::Rejected);
-        assert_eq!(sources.expecting(key(1), 1, 0).err(), Some(invalid(SourceReason::OtherSender)));
+        assert_eq!(sources.expecting(key(1), 1, Some(0)).err(), Some(invalid(SourceReason::OtherSender)));
         assert_eq!(sources.command(key(1), 0, 0, Command::Remove), invalid(SourceReason::OtherSender));
         assert_eq!([(); 2].map(|()| sources.command(key(2), 0, 0, Command::Remove)), [DONE; 2]);
         assert_eq!(sources.len(), 0);
@@ -177,13 +187,13 @@ mod tests {
     fn k7_another_history_is_noticed_until_the_source_is_moved() {
         let mut sources = Sources::default();
         open(&mut sources, 1, 0, 7);
-        sources.expecting(key(1), 1, 5).unwrap().take(1, 5);
-        assert_eq!(sources.expecting(key(1), 1, 5).err(), Some((Status::Duplicate, 0)));
-        assert_eq!(sources.expecting(key(1), 1, 6).err(), Some((Status::Conflict, 0)));
+        sources.expecting(key(1), 1, Some(5)).unwrap().take(1, Some(5));
+        assert_eq!(sources.expecting(key(1), 1, Some(5)).err(), Some((Status::Duplicate, 0)));
+        assert_eq!(sources.expecting(key(1), 1, Some(6)).err(), Some((Status::Conflict, 0)));
         assert_eq!(open(&mut sources, 2, 1, 8), invalid(SourceReason::OtherOrigin));
         sources.command(key(1), 0, 0, Command::Move { taken: 0 });
         assert_eq!(open(&mut sources, 2, 1, 8), DONE);
-        assert!(sources.expecting(key(2), 1, 6).is_ok());
+        assert!(sources.expecting(key(2), 1, Some(6)).is_ok());
     }
 
     #[test]

@@ -25,7 +25,13 @@ use assize_wire::canary::{self, Canary};
 use schedule::Seen;
 
 /// The faults that this crate has.
-const FAULTS: [Canary; 11] = [
+const FAULTS: [Canary; 17] = [
+    Canary::ParcelRunsEarly,
+    Canary::ParcelByLaterLogic,
+    Canary::AsksAsTheyCome,
+    Canary::UndecidedTold,
+    Canary::FirstShardForgotten,
+    Canary::FullOvertaken,
     Canary::GrantOutOfOrder,
     Canary::LendTwice,
     Canary::SkipUseOrder,

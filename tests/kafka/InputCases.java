@@ -1,4 +1,5 @@
 import java.nio.file.*;
+import java.util.Arrays;
 import java.util.*;
 import java.util.stream.IntStream;
 import org.apache.kafka.clients.admin.NewPartitions;
@@ -70,9 +71,28 @@ final class InputCases {
         late.open().connect().awaitQuantity(ITEM, 2);
     }
 
-    /** K29, and K24 after the restore that makes room. */
+    /** K29 */
+    static void fullTableWithoutCarriers(Shop shop) throws Exception {
+        shop.openWithoutCarriers().connect().send(Shop.items(6000));
+        shop.stopped(shop.in + "/0", "a table of entities is full");
+        shop.ctl("members set --entity-capacity 100k --http " + shop.http());
+        shop.awaitQuantity("item:1:5999", 1);
+        long items = shop.ctl("list inventory --json --http " + shop.http()).lines().filter(line -> line.contains("\"item:1:")).count();
+        Site.require(items == 6000, items);
+    }
+
+    /** K35, and K24 after the restore that makes room. */
     static void fullTable(Shop shop) throws Exception {
-        shop.open("--entity-capacity 100 --warden-capacity 10k").connect().send(Shop.items(2000));
+        shop.open("--entity-capacity 100 --warden-capacity 10k").connect();
+        // A home decides eight slots ahead whether it has room, so a single burst would fit.
+        String[] items = Shop.items(2000);
+        shop.send(Arrays.copyOf(items, 500));
+        shop.awaitQuantity("item:1:0", 1);
+        for (int n = 500; n < items.length; n += 50) {
+            shop.send(Arrays.copyOfRange(items, n, n + 50));
+            String last = "item:1:" + (n + 49);
+            Site.until("a slot or a stop", () -> shop.quantity(last) == 1 || shop.get("/v1/status").contains("a table of entities is full"));
+        }
         shop.stopped(shop.in + "/0", "a table of entities is full");
         shop.disconnect();
         OutputCases.restore(shop, "--entity-capacity 100k");

@@ -49,22 +49,24 @@ final class RecordCases {
     /** K26: a reader that died under way, and is back after the TTL, does not guess. */
     static void keyForgotten(Shop shop) throws Exception {
         shop.input = "key = \"record\"";
-        shop.open("--entity-capacity 1k --warden-capacity 10k --warden-ttl 8s").connect();
+        shop.openWithoutCarriers().ctl("members set --warden-ttl 8s --confirm --watch --http " + shop.http());
+        shop.connect();
+        String item = "item:2:1";
         int[] sent = {0};
         Site.until("a reader that is frozen while it holds a deadline", () -> {
             shop.site.signal(shop.connector(), "CONT");
-            shop.send(Map.of(), List.of(new ProducerRecord<>(shop.in, "order-" + ++sent[0], Books.adjust(ITEM, 1))));
-            shop.awaitQuantity(ITEM, sent[0]);
+            shop.send(Map.of(), List.of(new ProducerRecord<>(shop.in, "order-" + ++sent[0], Books.adjust(item, 1))));
+            shop.awaitQuantity(item, sent[0]);
             shop.site.signal(shop.connector(), "STOP");
             return deadline(shop) > 0;
         });
         shop.site.kill(shop.connector());
         Site.until("the deadline", () -> System.currentTimeMillis() * 1_000_000 > deadline(shop));
-        shop.send(Map.of(), List.of(new ProducerRecord<>(shop.in, "next", Books.adjust(ITEM, 1000))));
+        shop.send(Map.of(), List.of(new ProducerRecord<>(shop.in, "next", Books.adjust(item, 1000))));
         shop.connect().stopped(shop.in + "/0", "their keys may be forgotten");
-        Site.require(shop.quantity(ITEM) == sent[0], "it guessed");
+        Site.require(shop.quantity(item) == sent[0], "it guessed");
         shop.kafka(0, "move --topic " + shop.in + " --to " + sent[0], "goes on");
-        shop.awaitQuantity(ITEM, sent[0] + 1000);
+        shop.awaitQuantity(item, sent[0] + 1000);
     }
 
     private static long deadline(Shop shop) {

@@ -48,7 +48,7 @@ fn a_demo_with_a_wrong_replica_shows_its_quarantine() {
         .args([
             "demo",
             "--fault",
-            "wrong-outcome@50",
+            "wrong-outcome@8",
             "--seconds",
             "2",
             "--rate",
@@ -65,7 +65,7 @@ fn a_demo_with_a_wrong_replica_shows_its_quarantine() {
     for words in [
         "replica 2 has computed",
         "Books: balanced",
-        "Fault: wrong-outcome@50 at replica 2: found out, and quarantined: ",
+        "Fault: wrong-outcome@8 at replica 2: found out, and quarantined: ",
         "2 of 3 replicas, equal, the others told none",
     ] {
         assert!(said.contains(words), "{words}: {said}");

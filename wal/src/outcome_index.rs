@@ -118,6 +118,11 @@ impl OutcomeIndex {
         self.shards.keys().flat_map(|shard| self.of_shard(*shard))
     }
 
+    /// The shards that have had a record, ascending.
+    pub fn shards(&self) -> impl Iterator<Item = ShardId> {
+        self.shards.keys().copied()
+    }
+
     /// Every record of a shard, by slot.
     pub fn of_shard(&self, shard: ShardId) -> impl Iterator<Item = OutcomeChunk> {
         self.kept_from(shard, Slot::ZERO).map(move |chunk| OutcomeChunk {

@@ -1,7 +1,7 @@
 //! `scale`: what so many cores do, all in one thread. `bench/run scale` and `bench/run forecast` print its tables.
 //!
 //! By count: what one event costs in messages and writes, and under callgrind in instructions. Nothing waits there.
-//! With `--virtual-time` each core has a clock, and the result is a forecast of the rate.
+//! With `--virtual-time` each core has a clock, and the result is a forecast of the rate. `--threads` measures it.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -12,7 +12,7 @@ use assize as _;
 use assize_bench::host;
 use assize_bench::replica::prices::{ByKind, KINDS, fit};
 use assize_bench::replica::virtual_time::{Load, forecast};
-use assize_bench::replica::{Counted, Replica, Shape};
+use assize_bench::replica::{Counted, Replica, Shape, threads};
 use clap::Parser;
 use serde_json::json;
 
@@ -63,6 +63,18 @@ struct Arguments {
     #[arg(long, default_value_t = 0)]
     domain_ns: u64,
 
+    /// Put the items into so many partitions, within which transfers stay
+    #[arg(long, default_value_t = 0)]
+    partitions: u64,
+    /// Of a hundred transfers, so many leave their partition
+    #[arg(long, default_value_t = 0)]
+    cross_percent: u64,
+    /// Requests stay whole and in order, under any keys
+    #[arg(long)]
+    ordered: bool,
+    /// Measure so many independent replicas at once, each core on a pinned thread
+    #[arg(long, value_name = "REPLICAS", conflicts_with = "virtual_time")]
+    threads: Option<usize>,
     /// Forecast the rate
     #[arg(long)]
     virtual_time: bool,
@@ -84,8 +96,24 @@ fn main() -> ExitCode {
         return ExitCode::FAILURE;
     }
     let Arguments { inventory_alone, items, zipf, keys, stripe_events, domain_ns, .. } = arguments;
-    let shards = arguments.shards;
-    let shape = Shape { cores, shards, inventory_alone, items, zipf, keys, stripe_events, domain_ns };
+    let Arguments { shards, partitions, cross_percent, ordered: is_ordered, .. } = arguments;
+    let shape = Shape {
+        cores,
+        shards,
+        inventory_alone,
+        items,
+        zipf,
+        keys,
+        stripe_events,
+        domain_ns,
+        partitions,
+        cross_percent,
+        is_ordered,
+    };
+    if let Some(replicas) = arguments.threads {
+        println!("{}", json!({ "rate_per_s": threads::measure(shape, load(&arguments), replicas).round() }));
+        return ExitCode::SUCCESS;
+    }
     if arguments.virtual_time {
         println!("{}", in_virtual_time(&arguments, shape));
         return ExitCode::SUCCESS;
@@ -104,19 +132,14 @@ fn parse_prices(text: &str) -> Result<ByKind, serde_json::Error> {
     Ok(KINDS.map(|kind| prices.get(kind).copied().unwrap_or(0.0)))
 }
 
-fn in_virtual_time(arguments: &Arguments, shape: Shape) -> serde_json::Value {
+fn load(arguments: &Arguments) -> Load {
     let [warm_up, counted] =
         [arguments.warm_up, arguments.rounds].map(|rounds| u64::from(rounds) * u64::from(arguments.events));
-    let mut run = forecast(
-        shape,
-        Load {
-            events: arguments.events,
-            routed: !arguments.unrouted,
-            warm_up,
-            counted,
-            prices: arguments.prices,
-        },
-    );
+    Load { events: arguments.events, routed: !arguments.unrouted, warm_up, counted, prices: arguments.prices }
+}
+
+fn in_virtual_time(arguments: &Arguments, shape: Shape) -> serde_json::Value {
+    let mut run = forecast(shape, load(arguments));
     run.steps_ns.sort_unstable();
     let step_us = |share: f64| run.steps_ns[((run.steps_ns.len() - 1) as f64 * share) as usize] / 1000;
     let a_second = |count: u64| (count as f64 * 1e9 / run.elapsed_ns as f64).round();

@@ -7,6 +7,7 @@
 mod parts;
 pub mod prices;
 mod requests;
+pub mod threads;
 pub mod virtual_time;
 
 use std::collections::BTreeSet;
@@ -57,6 +58,12 @@ pub struct Shape {
     pub stripe_events: u32,
     /// How much longer the domain takes for an event.
     pub domain_ns: u64,
+    /// The items lie in so many partitions; with 0 their hashes place them.
+    pub partitions: u64,
+    /// Of a hundred transfers, so many go to the next partition.
+    pub cross_percent: u64,
+    /// Whether requests stay whole and in order.
+    pub is_ordered: bool,
 }
 
 impl Shape {
@@ -72,6 +79,9 @@ impl Shape {
             keys: 1 << 20,
             stripe_events: 8190,
             domain_ns: 0,
+            partitions: 0,
+            cross_percent: 0,
+            is_ordered: false,
         }
     }
 }

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use assize_consensus::DocketConfig;
 use assize_domain::{
-    Domain, DomainId, DomainRegistry, Entities, Event, InvalidEvent, Response, States, StreamTime, Verdict,
+    Domain, DomainId, DomainRegistry, Entities, Event, InvalidEvent, Placement, Response, States, StreamTime,
+    Verdict,
 };
 use assize_inventory::InventoryDomain;
 
@@ -42,9 +43,9 @@ pub(super) fn cores(shape: Shape) -> Vec<Core> {
 
 fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, superblock: &Superblock) -> Core {
     let mut domains = DomainRegistry::new();
-    match shape.domain_ns {
-        0 => domains.register(InventoryDomain),
-        more => domains.register(Slow(Duration::from_nanos(more))),
+    match (shape.domain_ns, shape.partitions) {
+        (0, 0) => domains.register(InventoryDomain),
+        (more, partitions) => domains.register(Varied(Duration::from_nanos(more), partitions > 0)),
     }
     .expect("the first one");
     if !shape.inventory_alone {
@@ -141,10 +142,14 @@ fn core(shape: Shape, routing: Routing, id: CoreId, recovered: &Recovered, super
     })
 }
 
-/// The inventory, with logic that takes this much longer.
-struct Slow(Duration);
+/// The inventory, with logic that takes this much longer, and perhaps with partitions.
+struct Varied(Duration, bool);
 
-impl Domain for Slow {
+impl Domain for Varied {
+    fn placement(&self, _: u8) -> Placement {
+        if self.1 { Placement::Number { shift: 32 } } else { Placement::Hashed }
+    }
+
     fn id(&self) -> DomainId {
         InventoryDomain.id()
     }
@@ -172,8 +177,10 @@ impl Domain for Slow {
         states: &mut States<'_>,
         out: &mut Response,
     ) -> Verdict {
-        let begun = Instant::now();
-        while begun.elapsed() < self.0 {}
+        if !self.0.is_zero() {
+            let begun = Instant::now();
+            while begun.elapsed() < self.0 {}
+        }
         InventoryDomain.evaluate(event, now, states, out)
     }
 

@@ -6,7 +6,7 @@
 use assize_node::Core;
 
 /// The kinds of work: a step as such, the fields of the core's and the shards' `Effort`, and bytes for the disk.
-pub const KINDS: [&str; 14] = [
+pub const KINDS: [&str; 16] = [
     "step",
     "admitted",
     "sealed",
@@ -16,6 +16,8 @@ pub const KINDS: [&str; 14] = [
     "joined",
     "moved",
     "ran",
+    "hosted",
+    "judged",
     "composed",
     "divided",
     "keys",
@@ -38,6 +40,8 @@ pub(super) fn work_of(core: &Core) -> ByKind {
             of.joined,
             of.moved,
             of.ran,
+            of.hosted,
+            of.judged,
             of.composed,
             of.divided,
             of.keys,

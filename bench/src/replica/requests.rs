@@ -6,7 +6,7 @@ use assize_inventory::{INVENTORY, InventoryEvent, VERSION};
 use assize_wal::memory::Random;
 use assize_wire::event::encode_event;
 use assize_wire::frame::{Frame, FrameKind, FrameWriter, Parsed};
-use assize_wire::message::{Answers, Submit};
+use assize_wire::message::{Answers, Order, Submit};
 use assize_wire::outcome::Status;
 use assize_wire::{EntityId, EventKey, StreamTime};
 
@@ -23,7 +23,7 @@ pub(super) struct Requests {
 
 impl Requests {
     pub(super) fn new(shape: Shape) -> Requests {
-        let ranks = (1..=shape.items).filter(|_| shape.zipf > 0.0);
+        let ranks = (1..=shape.items / shape.partitions.max(1)).filter(|_| shape.zipf > 0.0);
         let weights = ranks.scan(0.0, |sum, rank| {
             *sum += (rank as f64).powf(-shape.zipf);
             Some(*sum)
@@ -36,25 +36,29 @@ impl Requests {
         self.request(events, owner, deadline, |requests, _| {
             let source = requests.item();
             let other = std::iter::repeat_with(|| requests.item()).find(|item| *item != source);
-            InventoryEvent::Transfer {
-                source,
-                destination: other.expect("it draws without end"),
-                quantity: 1,
+            let (Shape { partitions, cross_percent, .. }, mut ends) =
+                (requests.shape, [source, other.expect("it draws without end")]);
+            if partitions > 0 {
+                let from: u64 = requests.random.below(partitions);
+                let to: u64 = (from + u64::from(requests.random.below(100) < cross_percent)) % partitions;
+                ends = [in_partition(from, ends[0].0 as u64), in_partition(to, ends[1].0 as u64)];
             }
+            InventoryEvent::Transfer { source: ends[0], destination: ends[1], quantity: 1 }
         })
     }
 
     /// Gives these items more than any run takes.
     pub(super) fn stock(&mut self, items: Range<u64>, deadline: StreamTime) -> Vec<u8> {
-        self.request((items.end - items.start) as u32, None, deadline, |_, at| {
-            let item = EntityId((items.start + u64::from(at)).into());
+        self.request((items.end - items.start) as u32, None, deadline, |requests, at| {
+            let (number, partitions) = (items.start + u64::from(at), requests.shape.partitions.max(1));
+            let item: EntityId = in_partition(number % partitions, number / partitions);
             InventoryEvent::Adjust { item, delta: 1 << 40, reason: 1 }
         })
     }
 
     fn item(&mut self) -> EntityId {
         let Some(all) = self.weights.last() else {
-            return EntityId(self.random.below(self.shape.items).into());
+            return EntityId(self.random.below(self.shape.items / self.shape.partitions.max(1)).into());
         };
         let drawn = (self.random.next_u64() >> 11) as f64 / (1_u64 << 53) as f64 * all;
         EntityId(self.weights.partition_point(|sum| *sum < drawn) as u128)
@@ -71,7 +75,10 @@ impl Requests {
         let mut payload = Vec::new();
         frame(FrameKind::Submit, self.request, |out| {
             out.reserve(80 * events as usize + 64);
-            out.extend_from_slice(&Submit::header(events));
+            out.extend_from_slice(&Submit::header_in(
+                if self.shape.is_ordered { Order::Whole } else { Order::Any },
+                events,
+            ));
             for at in 0..events {
                 payload.clear();
                 event(self, at).encode_payload(&mut payload);
@@ -87,11 +94,15 @@ impl Requests {
             let half = |random: &mut Random| u128::from(random.next_u64());
             let key = EventKey(half(&mut self.random) << 64 | half(&mut self.random));
             let owned_by = usize::from(routing.shard_of_key(key).0 % self.shape.cores);
-            if owner.is_none_or(|owner| owner == owned_by) {
+            if self.shape.is_ordered || owner.is_none_or(|owner| owner == owned_by) {
                 return key;
             }
         }
     }
+}
+
+fn in_partition(partition: u64, item: u64) -> EntityId {
+    EntityId((partition << 32 | item).into())
 }
 
 pub(super) fn frame(kind: FrameKind, request: u64, payload: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {

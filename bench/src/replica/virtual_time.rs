@@ -49,6 +49,8 @@ pub struct Forecast {
     pub messages: u64,
     /// Bytes that went to the disk.
     pub written_bytes: u64,
+    /// Events that ran in parcels.
+    pub hosted: u64,
 }
 
 /// One core, and what surrounds it.
@@ -115,11 +117,18 @@ pub fn forecast(shape: Shape, load: Load) -> Forecast {
         World { shape, load, cores, requests, wall_ns, numbered: 0, reading_ns, answers, forecast };
     let begun = world.run_for(load.warm_up);
     world.forecast = Forecast::default();
+    let hosted_before: u64 = world.hosted();
     let ended = world.run_for(load.counted);
-    Forecast { elapsed_ns: ended - begun, ..world.forecast }
+    let hosted: u64 = world.hosted() - hosted_before;
+    Forecast { elapsed_ns: ended - begun, hosted, ..world.forecast }
 }
 
 impl World {
+    fn hosted(&self) -> u64 {
+        let shards = self.cores.iter().flat_map(|clocked| clocked.core.shard_gauges());
+        shards.map(|shard| shard.counters.events_hosted).sum()
+    }
+
     /// Until so many events of each core are answered. Returns when that was.
     fn run_for(&mut self, events: u64) -> u64 {
         loop {
@@ -267,6 +276,26 @@ mod tests {
             Load { events: 64, routed: true, warm_up: 256, counted: 2048, prices: Some(prices) },
         );
         run.events * 1_000_000 / run.elapsed_ns
+    }
+
+    #[test]
+    fn x17_a_few_cross_events_leave_the_other_stripes_shipping() {
+        let shipped = |cross_percent, is_ordered| {
+            let shape = Shape {
+                partitions: 4,
+                cross_percent,
+                is_ordered,
+                keys: 1 << 17,
+                stripe_events: 256,
+                ..Shape::new(4, 4)
+            };
+            let prices = Some(KINDS.map(|_| 100.0));
+            let run =
+                forecast(shape, Load { events: 2048, routed: true, warm_up: 0, counted: 1 << 16, prices });
+            100 * run.hosted / run.events
+        };
+        let [few, many, ordered] = [shipped(10, false), shipped(50, false), shipped(10, true)];
+        assert!(few > 75 && many < 20 && ordered < 20, "{few}, {many} and {ordered} % were shipped");
     }
 
     #[test]

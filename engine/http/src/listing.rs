@@ -127,9 +127,8 @@ async fn page(faces: &Faces, cursor: Cursor, limit: usize) -> Result<EntityPage<
 
 /// A follower that lags would miss a shard's newest entities. A read of any of its ids tells how far it must be.
 async fn catch_up(faces: &Faces, domain: DomainId, shard: ShardId) -> Result<(), Problem> {
-    let id = (0..u128::MAX).map(EntityId).find(|id| faces.about.routing.home_of(domain, *id) == shard);
-    let slot =
-        faces.gateway.read(domain, id.expect("each shard has ids")).await.map_err(Problem::of_gateway)?.slot;
+    let id: EntityId = faces.domains.id_at(&faces.about.routing, domain, shard);
+    let slot = faces.gateway.read(domain, id).await.map_err(Problem::of_gateway)?.slot;
     while faces.board.read().control.published < slot.0 {
         sleep(Duration::from_millis(2)).await;
     }

@@ -133,6 +133,7 @@ fn shard_status((shard, numbers): (usize, &ShardNumbers)) -> ShardStatus {
         keys_capacity: numbers.keys_capacity,
         entities: numbers.entities,
         entities_capacity: numbers.entities_capacity,
+        events_hosted: numbers.events_hosted,
         events: numbers.events(),
         applied: numbers.applied,
         rejected: numbers.rejected,
@@ -255,7 +256,7 @@ mod tests {
             "shard": 0, "executed_slot": 0, "live_keys": 0, "keys_capacity": 0, "entities": 0,
             "entities_capacity": 0, "events": 6, "applied": 3, "rejected": 2, "duplicates": 1, "stripes": 0,
             "entities_borrowed": 0, "entities_lent": 0, "copies_matched": 0, "outcomes_held": 0,
-            "timers": 0, "timers_overdue_s": 0
+            "timers": 0, "timers_overdue_s": 0, "events_hosted": 0
         }]);
         let mut expected = json!({
             "engine": {"in_force": 0, "lowest": 6, "highest": 7},

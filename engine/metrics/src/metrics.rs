@@ -510,6 +510,30 @@ pub const METRICS: &[Metric] = &[
         "Stripes that a shard divided into independent groups while they waited for entities",
     ),
     counter(
+        "assize_shard_stripes_shipped_total",
+        BY_SHARD,
+        Value::Shard(|shard| shard.stripes_shipped),
+        "Stripes whose events a shard sent to the homes of their entities",
+    ),
+    counter(
+        "assize_shard_stripes_borrowing_total",
+        BY_SHARD,
+        Value::Shard(|shard| shard.stripes_borrowing),
+        "Stripes for which a shard borrowed entities",
+    ),
+    counter(
+        "assize_shard_stripes_asking_total",
+        BY_SHARD,
+        Value::Shard(|shard| shard.stripes_asking),
+        "Stripes for which a shard asked about keys",
+    ),
+    counter(
+        "assize_shard_events_hosted_total",
+        BY_SHARD,
+        Value::Shard(|shard| shard.events_hosted),
+        "Shipped events that ran at a shard, as the home of their entities",
+    ),
+    counter(
         "assize_shard_entities_borrowed_total",
         BY_SHARD,
         Value::Shard(|shard| shard.entities_borrowed),

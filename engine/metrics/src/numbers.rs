@@ -212,6 +212,14 @@ numbers! {
         stripes,
         /// Of those, stripes that were divided into groups while they waited for entities.
         stripes_divided,
+        /// Stripes whose events a shard sent to the homes of their entities.
+        stripes_shipped,
+        /// Stripes for which a shard borrowed entities.
+        stripes_borrowing,
+        /// Stripes for which a shard asked about keys.
+        stripes_asking,
+        /// Shipped events that ran at a shard, as the home of their entities.
+        events_hosted,
         /// Entities that it borrowed from other shards.
         entities_borrowed,
         /// Entities that it lent to other shards.

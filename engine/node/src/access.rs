@@ -8,6 +8,7 @@ use core::net::IpAddr;
 use assize_domain::{DomainRegistry, EntityId};
 use assize_wire::DomainId;
 use assize_wire::event::Event;
+use assize_wire::source::carried;
 use assize_wire::submitters::Submitter;
 use assize_wire::version::ENGINE;
 
@@ -121,12 +122,12 @@ impl Caller {
             return Ok(());
         }
         while let Ok((event, rest)) = Event::parse(events) {
-            let submits = self.check(Right::Submit(event.domain()));
+            let domain: DomainId = carried(&event).unwrap_or(event).domain();
+            let submits = self.check(Right::Submit(domain));
             if event.number().is_some() {
                 self.check(Right::Sources)?;
                 // Opening or moving a source belongs to no domain.
-                if event.domain() != ENGINE || !self.may.iter().any(|right| matches!(right, Right::Submit(_)))
-                {
+                if domain != ENGINE || !self.may.iter().any(|right| matches!(right, Right::Submit(_))) {
                     submits?;
                 }
             } else if submits.is_err()

@@ -40,6 +40,12 @@ impl Layout {
         self.owners[usize::from(shard.0)]
     }
 
+    /// The shard whose core keeps the outcomes of this one, which a restore may have given up (X20).
+    #[must_use]
+    pub fn keeper(&self, shard: ShardId) -> ShardId {
+        ShardId(shard.0 % self.shards())
+    }
+
     /// The shards that `core` owns, ascending.
     #[must_use]
     pub fn owned_by(&self, core: CoreId) -> Vec<ShardId> {

@@ -1,5 +1,6 @@
 //! What cores of one replica say to each other: plain owned data; an I/O buffer never crosses.
 
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -9,15 +10,22 @@ use assize_shards::{Exchange, Name, ReadEntity, StripeBytes};
 use assize_wal::{LogCut, Mark, Quarantine};
 use assize_wire::checkpoint::PartHead;
 use assize_wire::manifest::{ChosenList, Ordered};
-use assize_wire::message::Consistency;
+use assize_wire::message::{Consistency, Order};
 use assize_wire::peer::Generations;
 use assize_wire::submitters::Submitter;
 use assize_wire::{
     Ballot, CoreId, DomainId, EngineVersion, Hash, ReplicaId, ReplicaSet, ShardId, Slot, StreamTime, StripeId,
 };
 
+use crate::admission::Reach;
+use crate::clients::Unfilled;
 use crate::list_order::ListOrder;
 use crate::notices::Ailment;
+use crate::storage::Wanted;
+
+/// An answer that lacks its response, and where that is.
+#[derive(Clone)]
+pub struct WantedResponse(pub(crate) Box<Wanted<Unfilled>>);
 
 /// One message. Between two cores they arrive in the order they were sent.
 #[derive(Clone)]
@@ -40,13 +48,17 @@ pub enum CoreMessage {
         serial: u64,
         /// For each event its index in the request.
         indexes: Vec<u32>,
-        /// The homes they touch.
-        home_mask: u64,
+        /// What they need of other shards.
+        reach: Reach,
+        /// Their order.
+        order: Order,
         /// None of them names more entities.
         widest: usize,
         /// The events, one after the other, validated.
         events: Vec<u8>,
     },
+    /// A duplicate's first response lies in the receiver's outcome stream (W12).
+    WantResponse(WantedResponse),
     /// Whole frames for a client of the receiver.
     Frames {
         /// Who is to be sent them.

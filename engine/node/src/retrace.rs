@@ -16,6 +16,7 @@ use assize_domain::DomainRegistry;
 use assize_shards::disk::Damage;
 use assize_shards::{Budget, Exchange, PanicGuard, Published, ReadEntity, ReadRequest, Shard, StateDigest};
 use assize_wal::{DeviceError, Recovered};
+use assize_wire::checkpoint::SumDigest;
 use assize_wire::manifest::Ordered;
 use assize_wire::version::ENGINE;
 use assize_wire::{DomainId, EntityId, Hash, LogicVersion, LogicVersions, ReplicaId, ShardId, Slot};
@@ -30,7 +31,7 @@ use crate::messages::ReplayedSlot;
 pub struct Retrace {
     /// By id.
     shards: Vec<Shard>,
-    domains: Arc<DomainRegistry>,
+    pub(crate) domains: Arc<DomainRegistry>,
     /// What evaluates the next slot (R5).
     logic: LogicVersions,
     /// Where they stand.
@@ -198,7 +199,7 @@ impl Retrace {
         domain: DomainId,
         entity: EntityId,
     ) -> Result<Option<Vec<u8>>, RetraceError> {
-        let home = usize::from(agreed.routing().home_of(domain, entity).0);
+        let home = usize::from(self.domains.home_of(&agreed.routing(), domain, entity).0);
         self.shards[home].handle_read(ReadRequest {
             token: 0,
             entities: alloc::vec![ReadEntity { index: 0, domain, entity }],
@@ -213,6 +214,14 @@ impl Retrace {
     #[must_use]
     pub fn digest(&self) -> Option<(Slot, Hash)> {
         StateDigest::of_all(&self.shards.iter().map(Shard::state_digest).collect::<Vec<_>>())
+    }
+
+    /// What all entities and sources come to, on any number of shards.
+    #[must_use]
+    pub fn portable_digest(&self) -> Hash {
+        let mut sum = SumDigest::EMPTY;
+        self.shards.iter().for_each(|shard| sum.join(shard.portable_digest()));
+        Hash::of(&[&self.counts().0.to_le_bytes()[..], &sum.to_bytes()].concat())
     }
 
     /// Entities that exist, and keys that are live.

@@ -9,7 +9,9 @@ use assize_wire::manifest::ChosenList;
 use assize_wire::members::Address;
 use assize_wire::message::{MemberAddresses, Refused, RefusedCode, Welcome};
 use assize_wire::routing::Routing;
-use assize_wire::{Ballot, ByReplica, ClusterId, CoreId, Members, ReplicaId, ReplicaSet, Slot, StreamTime};
+use assize_wire::{
+    Ballot, ByReplica, ClusterId, CoreId, EngineVersion, Members, ReplicaId, ReplicaSet, Slot, StreamTime,
+};
 
 use crate::health::Watch;
 use crate::layout::Layout;
@@ -46,6 +48,8 @@ pub(crate) struct Standing {
     pub(crate) chosen: Slot,
     /// The time of that slot. `stream_time` may be far older, on a core whose shards had no events for long.
     pub(crate) chosen_time: StreamTime,
+    /// The version of the engine after that slot.
+    pub(crate) engine: EngineVersion,
     /// Under which this replica leads and admits events, or [`Ballot::NONE`].
     pub(crate) ballot: Ballot,
     /// Which other replica leads, if one is known to.

@@ -106,11 +106,7 @@ impl Core {
         let list = federation.list.clone();
         let first = Members::first(greeting.replicas, greeting.copies);
         let members = list.as_ref().map_or(first, |list| list.summary());
-        assert_eq!(
-            control.is_some(),
-            id == layout.control,
-            "the control core runs the Docket, no other does"
-        );
+        assert_eq!(control.is_some(), id == layout.control, "only the control core runs the Docket");
         let ids = shards.iter().map(Shard::id);
         assert!(ids.eq(layout.owned_by(id)), "core {id} has other shards than the layout gives it");
         let CoreStart { logs, index, stored, retention, checkpoints, tip, stripes, accepts, mark } = start;
@@ -172,6 +168,7 @@ impl Core {
             outcomes_held_after: assize_wire::StreamTime(u64::MAX),
             chosen: tip.slot,
             chosen_time: tip.time,
+            engine: logic.engine(),
             ballot: Ballot::NONE,
             leader: None,
             listening,

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use assize_shards::{DueEvent, Shard};
 use assize_wire::canary::{self, Canary};
 use assize_wire::event::encode_event;
+use assize_wire::message::Order;
 use assize_wire::submitters::Submitter;
 use assize_wire::{Ballot, EngineVersion, Hash, ShardId, StreamTime};
 
@@ -71,7 +72,17 @@ impl Firing {
             more = true;
             if count > 0 {
                 let (by, serial) = (Submitter::default(), admission.next_serial());
-                let piece = Piece { request: 0, serial, first: 0, count, events: &events, of: count, by };
+                let piece = Piece {
+                    request: 0,
+                    serial,
+                    first: 0,
+                    count,
+                    events: &events,
+                    of: count,
+                    by,
+                    order: Order::Any,
+                    shard: None,
+                };
                 let (_, _, turned) =
                     admission.submit(NOBODY, &piece, room, at).expect("they were encoded here");
                 clients.note_taken(NOBODY, 0, count, &turned, at);

@@ -177,7 +177,7 @@ impl CorePlan {
         let (detail, times) = (config.detail(), config.federation.election_times());
         let budget =
             config.memory.budget(&agreed.under(self.superblock.list.as_deref()), domains.state_bytes_max());
-        let shards = owned
+        let mut shards = owned
             .iter()
             .map(|shard| {
                 let config = agreed.shard_config(*shard, config.replica_id(), logic, budget);
@@ -187,6 +187,7 @@ impl CorePlan {
                     .map(|shard| shard.with_declared_faults(&recovered.declared).with_detail(detail))
             })
             .collect::<Result<Vec<Shard>, ReadError>>()?;
+        shards.iter_mut().for_each(|shard| shard.set_shipping(config.cores.ship));
         let control = (layout.control == id).then(|| {
             Ok::<_, ReadError>(ControlStart {
                 peers_wait_ns: self.peers_wait_ns,

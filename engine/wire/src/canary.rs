@@ -226,6 +226,18 @@ pub enum Canary {
     TimerNotPaused,
     /// T5: no alarm names a timer that stays due.
     StuckTimerUntold,
+    /// X15: a parcel runs while an earlier turn has one of its rows.
+    ParcelRunsEarly,
+    /// X15: a parcel runs by the logic that its home has in force by then.
+    ParcelByLaterLogic,
+    /// W9: a slice judges the asks of a slot as they arrive.
+    AsksAsTheyCome,
+    /// W10: a verdict leaves before the first submissions that it names have ended.
+    UndecidedTold,
+    /// W12: a duplicate names its own shard as the first.
+    FirstShardForgotten,
+    /// W13: a new key passes behind one that met a full slice.
+    FullOvertaken,
 }
 
 /// Whether this fault is to be committed now.

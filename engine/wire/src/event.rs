@@ -124,6 +124,7 @@ impl<'a> Event<'a> {
 
     /// What must be the same under a reused key: domain, version and payload, but not the deadline (W1).
     #[must_use]
+    #[inline]
     pub fn body(&self) -> &'a [u8] {
         &self.bytes[BODY_OFFSET..]
     }

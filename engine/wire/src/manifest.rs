@@ -22,6 +22,8 @@ pub struct StripeRef {
     pub id: StripeId,
     /// The homes that its events may touch (X6).
     pub home_mask: u64,
+    /// The shards that it asks about its keys, its own among them (W9). 0 if its shard judges it alone.
+    pub slices: u64,
     /// Its events.
     pub events: u32,
     /// Its bytes, header included.
@@ -119,7 +121,8 @@ impl Manifest {
                 reserved_a: [0; 2],
                 events: U32::new(stripe.events),
                 bytes: U32::new(stripe.bytes),
-                reserved_b: [0; 12],
+                reserved_b: [0; 4],
+                slices: U64::new(stripe.slices),
             };
             bytes.extend_from_slice(entry.as_bytes());
         }
@@ -171,7 +174,8 @@ impl Manifest {
                 && entry.events.get() as usize <= STRIPE_EVENTS_MAX
                 && entry.bytes.get() as usize <= STRIPE_BYTES_MAX
                 && entry.reserved_a == [0; 2]
-                && entry.reserved_b == [0; 12];
+                && entry.reserved_b == [0; 4]
+                && (entry.slices.get() == 0 || entry.slices.get() >> shard.0 & 1 == 1);
             if !in_range || above.is_some_and(|above| shard <= above) {
                 return Err(ManifestError::BadStripe { shard });
             }
@@ -179,6 +183,7 @@ impl Manifest {
             stripes.push(StripeRef {
                 id: StripeId { shard, hash: Hash(entry.hash) },
                 home_mask: entry.home_mask.get(),
+                slices: entry.slices.get(),
                 events: entry.events.get(),
                 bytes: entry.bytes.get(),
             });
@@ -343,7 +348,8 @@ struct StripeEntry {
     reserved_a: [u8; 2],
     events: U32,
     bytes: U32,
-    reserved_b: [u8; 12],
+    reserved_b: [u8; 4],
+    slices: U64,
 }
 
 /// Bytes before the first stripe's entry.
@@ -372,6 +378,7 @@ mod tests {
         let entry = |shard: u16| StripeRef {
             id: StripeId { shard: ShardId(shard), hash: Hash([shard as u8; 32]) },
             home_mask: 3,
+            slices: 0,
             events: 10,
             bytes: 1000,
         };

@@ -8,7 +8,7 @@ use zerocopy::little_endian::{U16, U32, U64, U128};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use crate::limits::{RESPONSE_BYTES_MAX, append_padded, padded};
-use crate::{DomainId, EventKey, Slot};
+use crate::{DomainId, EventKey, ShardId, Slot, StreamTime};
 
 /// How an event ended. The numbers are part of every layout and never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -91,6 +91,41 @@ impl fmt::Display for Status {
     }
 }
 
+/// What a duplicate knows of the first submission, beside its slot and index (W12, W14).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Origin(u16);
+
+impl Origin {
+    /// Of every outcome that is no duplicate.
+    pub const HERE: Origin = Origin(0);
+
+    /// For a duplicate in a stripe of the shard `own`.
+    #[must_use]
+    pub fn new(own: ShardId, first: ShardId, is_another_caller: bool) -> Origin {
+        Origin(if first == own { 0 } else { first.0 + 1 } | u16::from(is_another_caller) << 8)
+    }
+
+    /// The shard of the first submission.
+    #[must_use]
+    #[inline]
+    pub fn shard(self, own: ShardId) -> ShardId {
+        (self.0 & 0xff).checked_sub(1).map_or(own, ShardId)
+    }
+
+    /// Whether the first submission had another deadline. Then it was no copy of this event.
+    #[must_use]
+    pub fn is_another_caller(self) -> bool {
+        self.0 >> 8 != 0
+    }
+
+    /// What a key remembers of its deadline. It is never 0.
+    #[inline]
+    #[must_use]
+    pub fn tag_of(deadline: StreamTime) -> u16 {
+        ((deadline.0.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 48) as u16).max(1)
+    }
+}
+
 /// One outcome, read in place or about to be written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outcome<'a> {
@@ -109,8 +144,10 @@ pub struct Outcome<'a> {
     pub index: u32,
     /// For a duplicate the slot of the first submission; else the slot of this one.
     pub original_slot: Slot,
-    /// For a duplicate the index of the first submission; else `index`. The shard is the same by construction.
+    /// For a duplicate the index of the first submission; else `index`.
     pub original_index: u32,
+    /// For a duplicate the shard of the first submission, and whose that was.
+    pub origin: Origin,
     /// Its number in its ordered source; else 0.
     pub number: u64,
     /// What the domain returns. Empty for a duplicate: the first response is filled in at publish (W2).
@@ -133,7 +170,8 @@ impl<'a> Outcome<'a> {
             reason: U16::new(self.reason),
             index: U32::new(self.index),
             original_slot: U64::new(self.original_slot.0),
-            original_index: U32::new(self.original_index),
+            original_index: U16::new(self.original_index as u16),
+            origin: U16::new(self.origin.0),
             response_bytes: U16::new(length as u16),
             domain: U16::new(self.domain.0),
             number: U64::new(self.number),
@@ -168,7 +206,8 @@ impl<'a> Outcome<'a> {
             reason: header.reason.get(),
             index: header.index.get(),
             original_slot: Slot(header.original_slot.get()),
-            original_index: header.original_index.get(),
+            original_index: header.original_index.get().into(),
+            origin: Origin(header.origin.get()),
             number: header.number.get(),
             response: &body[..length],
         };
@@ -205,7 +244,8 @@ struct OutcomeHeader {
     reason: U16,
     index: U32,
     original_slot: U64,
-    original_index: U32,
+    original_index: U16,
+    origin: U16,
     response_bytes: U16,
     domain: U16,
     number: U64,
@@ -231,6 +271,7 @@ mod tests {
             index: 7,
             original_slot: Slot(3),
             original_index: 1,
+            origin: Default::default(),
             number: 3,
             response: &[1, 2, 3],
         };

@@ -5,7 +5,9 @@
 
 use alloc::vec::Vec;
 
+use crate::event::Event;
 use crate::limits::ENTITY_STATE_BYTES_MAX;
+use crate::version::ENGINE;
 use crate::{EventKey, Hash, ShardId};
 
 /// Names a source within a cluster.
@@ -104,6 +106,18 @@ impl<'a> Command<'a> {
     }
 }
 
+/// The event that a *carrier* has as its payload (K34). It has a key of its own, or the carrier's key and number.
+#[inline]
+#[must_use]
+pub fn carried<'a>(carrier: &Event<'a>) -> Option<Event<'a>> {
+    let number: u64 =
+        carrier.number().filter(|_| (carrier.domain(), carrier.version()) == (ENGINE, CARRIER_VERSION))?;
+    let (event, rest) = Event::parse(carrier.payload()).ok()?;
+    let is_same: bool =
+        (event.key(), event.number(), event.is_head()) == (carrier.key(), Some(number), false);
+    (rest.is_empty() && event.domain() != ENGINE && (event.is_plain() || is_same)).then_some(event)
+}
+
 /// Where a source stands.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
@@ -138,6 +152,9 @@ pub fn words<const N: usize>(bytes: &[u8]) -> Option<([u64; N], &[u8])> {
 
 /// The layout version of commands.
 pub const COMMAND_VERSION: u16 = 1;
+
+/// That of carriers.
+pub const CARRIER_VERSION: u16 = 2;
 
 /// A checkpoint stores a source like an entity: five numbers and the name.
 pub const NAME_BYTES_MAX: usize = ENTITY_STATE_BYTES_MAX - 40;

@@ -265,6 +265,7 @@ mod tests {
             index: 0,
             original_slot: Slot(1),
             original_index: 0,
+            origin: Default::default(),
             number: 0,
             response: &summary,
         };

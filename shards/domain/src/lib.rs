@@ -14,6 +14,7 @@
 extern crate alloc;
 
 pub mod notation;
+mod placement;
 mod reasons;
 mod registry;
 mod states;
@@ -26,6 +27,9 @@ pub use assize_wire::limits::{
 };
 pub use assize_wire::{DomainId, EntityId, LogicVersion, LogicVersions, StreamTime};
 pub use notation::{Mention, Notation, NotationError, Payload};
+#[doc(hidden)]
+pub use placement::Homes;
+pub use placement::{Placement, partition_of};
 pub use reasons::{ENGINE_REASONS, EngineReason, SourceReason, TransactionReason};
 pub use registry::{DomainRegistry, RegistryError};
 pub use states::{CALLS_MAX, Cell, Entities, Response, States};
@@ -66,6 +70,12 @@ pub trait Domain: Send + Sync + 'static {
     /// stripes of a replica that keeps changes smaller.
     fn entities_max(&self) -> usize {
         EVENT_ENTITIES_MAX
+    }
+
+    /// Where the entities live whose ids have this top byte. An event runs fastest if all its entities share a
+    /// partition. Once a version may have created such an entity, no later one can change this.
+    fn placement(&self, _tag: u8) -> Placement {
+        Placement::Hashed
     }
 
     /// Adds every entity that `event` may touch to `entities`, each once: a function of the event's bytes alone (X6).

@@ -7,9 +7,11 @@ use core::fmt;
 
 use assize_wire::limits::{DOMAINS_MAX, PEER_LOGIC_MAX, WIDE_STATE_BYTES_MAX};
 use assize_wire::outcome::Status;
-use assize_wire::{DomainId, EntityId, LogicVersion, LogicVersions, Speaks};
+use assize_wire::routing::Routing;
+use assize_wire::{DomainId, EntityId, LogicVersion, LogicVersions, ShardId, Speaks};
 use serde_json::Value;
 
+use crate::placement::{Homes, Placements};
 use crate::{
     Domain, ENGINE_REASONS, EngineReason, Mention, Notation, NotationError, Payload, SourceReason, Verdict,
 };
@@ -22,13 +24,20 @@ pub struct DomainRegistry {
     domains: Vec<(LogicVersion, Box<dyn Domain>)>,
     /// Those of them that a later `register` replaces.
     defaults: Vec<LogicVersion>,
+    /// Of the versions that have partitions, ascending.
+    placements: Vec<(LogicVersion, Placements)>,
 }
 
 impl DomainRegistry {
     /// None yet.
     #[must_use]
     pub fn new() -> DomainRegistry {
-        DomainRegistry { speaks: Speaks::THIS, domains: Vec::new(), defaults: Vec::new() }
+        DomainRegistry {
+            speaks: Speaks::THIS,
+            domains: Vec::new(),
+            defaults: Vec::new(),
+            placements: Vec::new(),
+        }
     }
 
     /// The versions of the engine that the program has.
@@ -49,7 +58,65 @@ impl DomainRegistry {
     /// # Errors
     /// [`RegistryError`] when it is there, its id or its name is another domain's, its name is not one, or its states
     /// are too large.
+    ///
+    /// # Panics
+    /// When it would move the entities of another version: see [`Domain::placement`].
     pub fn register(&mut self, domain: impl Domain) -> Result<(), RegistryError> {
+        let logic = LogicVersion { domain: domain.id(), version: domain.version() };
+        let placements: Placements = core::array::from_fn(|tag| domain.placement(tag as u8));
+        for other in
+            self.iter().filter(|other| other.name() == domain.name() && other.version() != logic.version)
+        {
+            let (earlier, later): (&dyn Domain, &dyn Domain) =
+                if other.version() < logic.version { (other, &domain) } else { (&domain, other) };
+            let moved = (0..=u8::MAX).find(|tag| !later.placement(*tag).may_follow(earlier.placement(*tag)));
+            if let Some(tag) = moved {
+                panic!(
+                    "version {} of domain '{}' moves the entities with tag {tag} to other homes: keep their placement",
+                    later.version(),
+                    later.name()
+                );
+            }
+        }
+        self.add(domain)?;
+        self.placements.retain(|(known, _)| *known != logic);
+        if placements.iter().any(|placement| placement.is_partitioned()) {
+            self.placements.push((logic, placements));
+            self.placements.sort_by_key(|(logic, _)| *logic);
+        }
+        Ok(())
+    }
+
+    /// Where this version finds its entities.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn homes(&self, logic: LogicVersion) -> Homes<'_> {
+        let found = self.placements.iter().find(|(known, _)| *known == logic);
+        Homes { domain: logic.domain, placements: found.map(|(_, placements)| placements) }
+    }
+
+    /// Where an entity is if it exists. All versions that can create it agree on that (X19).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn home_of(&self, routing: &Routing, domain: DomainId, entity: EntityId) -> ShardId {
+        let newest = self.placements.iter().rfind(|(known, _)| known.domain == domain);
+        Homes { domain, placements: newest.map(|(_, placements)| placements) }.of(routing, entity)
+    }
+
+    /// An id that is at home in this shard, for a read that only asks how far the shard is.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn id_at(&self, routing: &Routing, domain: DomainId, shard: ShardId) -> EntityId {
+        let mut ids =
+            (0_u128..).map(|step| EntityId(step.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835)));
+        // A domain may have put everything into one partition. Then no other shard has anything to wait for.
+        ids.by_ref()
+            .take(1 << 16)
+            .find(|id| self.home_of(routing, domain, *id) == shard)
+            .unwrap_or(EntityId(0))
+    }
+
+    fn add(&mut self, domain: impl Domain) -> Result<(), RegistryError> {
         let logic = LogicVersion { domain: domain.id(), version: domain.version() };
         if domain.state_bytes_max() > WIDE_STATE_BYTES_MAX {
             return Err(RegistryError::StateTooLarge {

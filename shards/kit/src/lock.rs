@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 use assize_domain::notation::{Draw, Schema};
-use assize_domain::{DomainId, Notation, Payload, StreamTime};
+use assize_domain::{DomainId, Notation, Payload, Placement, StreamTime};
 use assize_typed::Logic;
 use assize_wire::Hash;
 use serde_json::Value;
@@ -108,6 +108,14 @@ fn interface<L: Logic>(sandbox: &Sandbox<L>) -> Vec<String> {
     let reasons: String =
         (1..=u8::MAX).map_while(|it| sandbox.domain().reason(it.into())).flat_map(|it| [it, ","]).collect();
     let mut lines: Vec<String> = vec![format!("number {}", L::ID)];
+    // X19: one source gives all versions their placement, so only this file can tell that it has changed.
+    let is_partitioned =
+        |tag: &u8| !matches!(sandbox.domain().placement(*tag), Placement::Hashed | Placement::Unused);
+    lines.extend(
+        (0..=u8::MAX)
+            .filter(is_partitioned)
+            .map(|tag| format!("partitioned {tag}, which no version can change")),
+    );
     lines.extend(states.iter().map(|(kind, schema)| format!("state {kind} {schema}")));
     lines.extend(events.iter().map(|(name, schema)| format!("event {name} {schema}")));
     lines.extend([format!("response {response}"), format!("reasons :{reasons}")]);

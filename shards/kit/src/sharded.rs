@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::thread;
 
+use assize_domain::LogicVersion;
 use assize_shards::{Piece, Published, ReadEntity, Shard, StateDigest};
 use assize_wire::outcome::Outcome;
 use assize_wire::{Control, Hash, LogicVersions, Slot};
@@ -45,6 +46,8 @@ pub(crate) fn check(run: &Run, serial: &Serial, report: &mut Report) -> Result<(
         // Domains that have evaluated all this before, on another thread, other stripes.
         let mut again = Ran::new(run, serial, shards, &mut dice);
         let mut other = Replica::new(agreed, &domains, &run.guard);
+        // This time the entities travel to the events.
+        other.shards.iter_mut().for_each(|shard| shard.set_shipping(false));
         let ran = thread::scope(|scope| scope.spawn(|| again.go(&mut other, &mut dice)).join());
         ran.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         again.compare(run, serial, &mut other, Slot::ZERO, Kind::Sharded, report)?;
@@ -78,6 +81,7 @@ impl Ran {
     fn new(run: &Run, serial: &Serial, shards: u16, dice: &mut Dice) -> Ran {
         let entries = &run.sequence.entries;
         let routing = run.sequence.routing(shards);
+        let domains = run.domains();
         let often = 2 + dice.below(40);
         let shard = |at: usize| usize::from(routing.shard_of_key(entries[at].key).0);
         let placed = (0..entries.len()).map(|at| (entries[at].time.0, shard(at), at));
@@ -89,7 +93,9 @@ impl Ran {
                 for at in events {
                     stripe.body.extend_from_slice(&entries[*at].bytes);
                     let domain = entries[*at].draft.domain;
-                    let homes = serial.evaluated[*at].entities.iter().map(|id| routing.home_of(domain, *id));
+                    let placed = domains
+                        .homes(LogicVersion { domain, version: entries[*at].logic.get(domain).unwrap_or(0) });
+                    let homes = serial.evaluated[*at].entities.iter().map(|id| placed.of(&routing, *id));
                     stripe.home_mask |= homes.fold(0, |mask, home| mask | 1 << home.0);
                 }
                 (!events.is_empty()).then_some(stripe)

@@ -21,10 +21,9 @@ use super::duplicate::{settle, settle_transaction};
 use super::evaluate::{CHANGE_HEAD_BYTES, Piece};
 use super::plan::Step;
 use super::transaction::{Ending, append};
-use super::{Arbiter, Decision, Plan, Records, Rules, Sheet};
+use super::{Arbiter, Decision, Keys, Plan, Records, Rules, Sheet, Way};
 use crate::prefetch::{AHEAD, prefetch, prefetch_stream};
 use crate::shard::Counters;
-use crate::warden::Warden;
 use crate::{DuplicateResponse, Evaluated, Outcomes, Published};
 
 /// Composes one stripe at a time, in steps.
@@ -55,7 +54,7 @@ pub(crate) struct Composer {
 /// What composing asks and changes beside the plan.
 pub(crate) struct Books<'a> {
     pub(crate) rules: &'a Rules,
-    pub(crate) warden: &'a mut Warden,
+    pub(crate) keys: Keys<'a>,
     pub(crate) counters: &'a mut Counters,
 }
 
@@ -109,19 +108,24 @@ impl Composer {
             }
             assert!(piece.bytes > 0, "event {index} has not run");
             prefetch_stream(&sheet.steps, index as usize);
-            if let Some(later) = sheet.pieces.get(index as usize + AHEAD / 2) {
+            if sheet.way != Way::Borrows {
+                // Each parcel's pieces lie in their order.
+                [0, 64]
+                    .into_iter()
+                    .for_each(|line| prefetch_stream(sheet.ran_of(step), piece.from as usize + line));
+            } else if let Some(later) = sheet.pieces.get(index as usize + AHEAD / 2) {
                 let ran = if in_order { &self.digested } else { &sheet.ran };
                 [0, 64, 128]
                     .into_iter()
                     .filter_map(|line| ran.get(later.from as usize + line))
                     .for_each(prefetch);
             }
-            if let Decision::Evaluate(seen) = step.decision {
-                books.warden.prefetch_behind(seen);
+            if let (Decision::Evaluate(seen), Keys::Own(warden)) = (step.decision, &books.keys) {
+                warden.prefetch_behind(seen);
             }
             if !in_order {
                 let from = core::mem::replace(&mut piece.from, self.end as u32);
-                self.digested.extend_from_slice(&sheet.ran[from as usize..][..piece.bytes.into()]);
+                self.digested.extend_from_slice(&sheet.ran_of(step)[from as usize..][..piece.bytes.into()]);
             }
             self.take(sheet, step, piece, books);
         }
@@ -186,7 +190,7 @@ impl Composer {
         let (outcome, changes) = bytes.split_at(OUTCOME_HEADER_BYTES + padded(piece.response_bytes.into()));
         if let Decision::Evaluate(seen) | Decision::Begin { seen, .. } = step.decision {
             let response = &outcome[OUTCOME_HEADER_BYTES..][..piece.response_bytes.into()];
-            books.warden.decide(seen, piece.status, piece.reason, response, self.checked);
+            books.keys.decide(seen, piece.status, piece.reason, response, self.checked);
         }
         books.counters.endings.note(piece.status);
         let is_head: bool = matches!(step.decision, Decision::Begin { .. });
@@ -207,8 +211,7 @@ impl Composer {
                 Event::parse(&(*plan.bytes).as_ref()[step.offset as usize..]).expect("it was read before");
             let members: &[Step] = &plan.sheet.steps[(index - plan.sheet.first) as usize + 1..];
             let unrun = plan.sheet.unrun[usize::from(at)];
-            let ending: Ending =
-                settle_transaction((plan.slot(), index, head.key()), unrun, members, books.warden);
+            let ending: Ending = settle_transaction((plan.slot(), index, &head), unrun, members, books);
             append(&self.unrun.insert(ending).of_head(&ending.summary.encode()), &mut self.digested)
         } else {
             let ending: Ending = self.unrun.expect("its head came before it");
@@ -231,7 +234,7 @@ impl Composer {
         }
         let (event, replies) = (((*plan.bytes).as_ref(), step, index), &plan.sheet.replies);
         let (status, response) =
-            settle(&plan.ordered, event, replies, books.warden, self.checked, &mut self.digested);
+            settle(&plan.ordered, event, replies, books, self.checked, &mut self.digested);
         books.counters.endings.note(status);
         self.duplicate_responses.extend(response);
         let replied = matches!(step.decision, Decision::OfSource(_, Some(_)));

@@ -4,14 +4,14 @@
 use alloc::vec::Vec;
 
 use assize_domain::{EngineReason, Event};
-use assize_wire::outcome::{Outcome, Status};
+use assize_wire::outcome::{Origin, Outcome, Status};
 use assize_wire::transaction::Summary;
 use assize_wire::version::ENGINE;
-use assize_wire::{DomainId, EventKey, Slot};
+use assize_wire::{DomainId, EventKey, Slot, StreamTime};
 
+use super::Books;
 use super::plan::{Decision, Step, Unrun};
 use super::transaction::Ending;
-use crate::warden::Warden;
 use crate::{DuplicateResponse, FirstResponse, OrderedSlot};
 
 /// Appends the piece of an event that is not evaluated: its outcome, and that it changed nothing. A duplicate's first
@@ -20,15 +20,15 @@ pub(super) fn settle(
     ordered: &OrderedSlot,
     (bytes, step, index): (&[u8], &Step, u32),
     replies: &[[u8; 24]],
-    warden: &mut Warden,
+    Books { rules, keys, .. }: &mut Books<'_>,
     checked: bool,
     out: &mut Vec<u8>,
 ) -> (Status, Option<DuplicateResponse>) {
-    let (key, domain, number) = match step.decision {
-        Decision::Unreadable => (EventKey(0), DomainId(0), 0),
+    let (key, domain, number, deadline) = match step.decision {
+        Decision::Unreadable => (EventKey(0), DomainId(0), 0, StreamTime(0)),
         _ => {
             let (event, _) = Event::parse(&bytes[step.offset as usize..]).expect("it was read before");
-            (event.key(), event.domain(), event.number().unwrap_or(0))
+            (event.key(), event.domain(), event.number().unwrap_or(0), event.deadline())
         }
     };
     let slot = ordered.manifest.slot;
@@ -42,6 +42,7 @@ pub(super) fn settle(
         index,
         original_slot: slot,
         original_index: index,
+        origin: Origin::HERE,
         number,
         response: &[],
     };
@@ -52,10 +53,11 @@ pub(super) fn settle(
         }
         Decision::Fault(seen) => {
             outcome.status = Status::Fault;
-            warden.decide(seen, Status::Fault, 0, &[], checked);
+            keys.decide(seen, Status::Fault, 0, &[], checked);
         }
         Decision::Duplicate(seen) => {
-            let first = warden.first(seen);
+            let (first, origin) = keys.first(seen, rules.shard, deadline);
+            outcome.origin = origin;
             outcome.status = Status::Duplicate;
             outcome.reason = first.reason;
             outcome.original_slot = first.slot;
@@ -92,10 +94,10 @@ pub(super) fn settle(
 /// How a transaction ends that is not evaluated. The outcome of a duplicate's head has the first summary itself, so the
 /// digest covers it.
 pub(super) fn settle_transaction(
-    (slot, index, key): (Slot, u32, EventKey),
+    (slot, index, head): (Slot, u32, &Event<'_>),
     (why, count, failed): (Unrun, u16, Option<u16>),
     members: &[Step],
-    warden: &mut Warden,
+    Books { rules, keys, .. }: &mut Books<'_>,
 ) -> Ending {
     let (status, reason) = match why {
         Unrun::Fault(_) => (Status::Fault, 0),
@@ -106,8 +108,16 @@ pub(super) fn settle_transaction(
         Unrun::Invalid(reason) => (Status::Invalid, reason),
     };
     let summary = Summary { count, failed, check: 0 };
-    let mut ending =
-        Ending { key, status, first_status: status, reason, summary, index, original: (slot, index) };
+    let mut ending = Ending {
+        key: head.key(),
+        status,
+        first_status: status,
+        reason,
+        summary,
+        index,
+        original: (slot, index),
+        origin: Origin::HERE,
+    };
     match why {
         Unrun::Fault(seen) => {
             let mut outcomes: Vec<u8> = Vec::new();
@@ -115,10 +125,11 @@ pub(super) fn settle_transaction(
                 .zip(members)
                 .for_each(|(member, step)| ending.of_member(member, step.domain).encode(&mut outcomes));
             ending.summary.check = FirstResponse::check_of(&outcomes);
-            warden.decide(seen, Status::Fault, 0, &ending.summary.encode(), true);
+            keys.decide(seen, Status::Fault, 0, &ending.summary.encode(), true);
         }
         Unrun::Duplicate(seen) => {
-            let first = warden.first(seen);
+            let (first, origin) = keys.first(seen, rules.shard, head.deadline());
+            ending.origin = origin;
             (ending.first_status, ending.reason, ending.original) =
                 (first.status, first.reason, (first.slot, first.index));
             if let FirstResponse::Inline { bytes, length } = first.response

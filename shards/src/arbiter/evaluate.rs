@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use assize_domain::{Cell, ENGINE_REASONS, EngineReason, Event, Response, States, Verdict};
 use assize_wire::canary::{self, Canary};
 use assize_wire::limits::WIDE_EVENT_ENTITIES_MAX;
-use assize_wire::outcome::{Outcome, Status};
+use assize_wire::outcome::{Origin, Outcome, Status};
 use assize_wire::{EventKey, LogicVersions, Slot, StreamTime};
 
 use super::loans::Loans;
@@ -166,6 +166,7 @@ impl Bench<'_> {
             index,
             original_slot: self.slot,
             original_index: index,
+            origin: Origin::HERE,
             number: event.number().unwrap_or(0),
             response,
         }

@@ -9,20 +9,22 @@ use alloc::vec::Vec;
 
 use assize_domain::{EngineReason, Entities as EntityList, Event, WIDE_EVENT_ENTITIES_MAX};
 use assize_wire::canary::{self, Canary};
-use assize_wire::outcome::Status;
-use assize_wire::routing::body_hash;
-use assize_wire::source::{COMMAND_VERSION, Command, SourceId};
+use assize_wire::outcome::{Origin, Status};
+use assize_wire::routing::{body_hash, hash_of_body};
+use assize_wire::source::{COMMAND_VERSION, Command, SourceId, carried};
 use assize_wire::stripe::{STRIPE_HEADER_BYTES, Stripe};
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::transaction::Transaction;
 use assize_wire::version::ENGINE;
-use assize_wire::{DomainId, EngineVersion, LogicVersion, LogicVersions, ShardId, Slot};
+use assize_wire::{DomainId, EngineVersion, LogicVersion, LogicVersions, ShardId, Slot, StreamTime};
 
+use super::asks::Asks;
+use super::carriers::has_carriers;
 use super::plan::{Seeds, Step};
 use super::{Decision, Logic, Plan, Rules, Sheet};
 use crate::prefetch::{AHEAD, prefetch_stream};
 use crate::sources::Sources;
-use crate::warden::{Look, Refusal, Seen, Vacancy, Warden};
+use crate::warden::{Entry, Look, Question, Refusal, Ruling, Seen, Vacancy, Warden};
 use crate::{Name, OrderedSlot, StripeBytes};
 
 /// An event under a key, before the Warden is asked.
@@ -35,13 +37,15 @@ struct Read<'a> {
 }
 
 impl Rules {
-    /// The plan of a chosen slot's own stripe, of which nothing is examined yet.
+    /// The plan of a chosen slot's own stripe, of which nothing is examined yet. `has_room`: no slice that it asks can
+    /// be full.
     pub(crate) fn plan(
         &self,
         ordered: Arc<OrderedSlot>,
         bytes: StripeBytes,
         logic: LogicVersions,
         mut sheet: Sheet,
+        has_room: bool,
     ) -> Plan {
         let named = *ordered.manifest.stripe_of(self.shard).expect("the slot has a stripe of this shard");
         let (events, list) = Rules::events_of((*bytes).as_ref(), named.events);
@@ -52,6 +56,10 @@ impl Rules {
             self.seeds(by, until)
         }));
         sheet.seeds.reverse();
+        if named.slices != 0 {
+            sheet.asks =
+                Asks::new(ordered.manifest.slot, named.slices, named.events, has_room, has_carriers(events));
+        }
         let unread = STRIPE_HEADER_BYTES..STRIPE_HEADER_BYTES + length;
         Plan {
             ordered,
@@ -85,6 +93,7 @@ impl Rules {
     ) {
         while let Ok((event, after)) = Event::parse(events) {
             events = after;
+            let event = carried(&event).unwrap_or(event);
             let logic =
                 versions.get(event.domain()).map(|version| LogicVersion { domain: event.domain(), version });
             let Some(domain) = logic.and_then(|logic| self.domains.get(logic)) else { continue };
@@ -95,7 +104,10 @@ impl Rules {
                 && is_named
             {
                 for id in entities.as_slice() {
-                    found(self.routing.home_of(event.domain(), *id), Name::new(event.domain(), *id));
+                    found(
+                        self.domains.home_of(&self.routing, event.domain(), *id),
+                        Name::new(event.domain(), *id),
+                    );
                 }
             }
         }
@@ -124,20 +136,25 @@ pub(super) struct Examined<'a> {
     logic: Logic<'a>,
     engine: EngineVersion,
     pub(super) slot: Slot,
+    time: StreamTime,
     mask: u64,
     /// The homes of the entities that were named last.
-    homes: [u8; WIDE_EVENT_ENTITIES_MAX],
+    pub(super) homes: [u8; WIDE_EVENT_ENTITIES_MAX],
 }
 
 impl Examiner<'_> {
     /// Examines so many more events of a plan, or all that are left. A transaction is examined to its end.
     pub(crate) fn examine(&mut self, plan: &mut Plan, events: u32) {
         let (slot, through) = (plan.slot(), plan.events.min(plan.examined.saturating_add(events)));
+        let time: StreamTime = plan.ordered.manifest.time;
         let Plan { bytes, logic, events: all, examined, mask, unread, ahead, sheet, .. } = plan;
         let mut rest = (**bytes).as_ref().get(unread.clone()).unwrap_or_default();
         let (engine, logic) = (logic.engine(), Logic::new(self.rules, logic));
         let mut stripe =
-            Examined { sheet, logic, engine, slot, mask: *mask, homes: [0; WIDE_EVENT_ENTITIES_MAX] };
+            Examined { sheet, logic, engine, slot, time, mask: *mask, homes: [0; WIDE_EVENT_ENTITIES_MAX] };
+        let is_asking: bool = stripe.sheet.asks.slices != 0;
+        // Only the own Warden has use for announcements.
+        *ahead = if is_asking { unread.end } else { *ahead };
         let mut announced = (**bytes).as_ref().get(*ahead..unread.end).unwrap_or_default();
         if *examined == 0 {
             (0..AHEAD as u32).for_each(|index| self.announce(index, &mut announced, stripe.sheet));
@@ -157,7 +174,9 @@ impl Examiner<'_> {
                 let hash = stripe.sheet.hashes[index as usize % AHEAD];
                 self.announce(index, &mut announced, stripe.sheet);
                 let entities_from = stripe.sheet.names.len() as u32;
-                let decided = if event.is_plain() {
+                let decided = if event.is_plain() && is_asking {
+                    self.ask(&event, seeds, &mut stripe)
+                } else if event.is_plain() {
                     self.decide(
                         &Read { event, hash, body: body_hash(&event, seeds.own) },
                         seeds.other,
@@ -165,7 +184,7 @@ impl Examiner<'_> {
                     )
                 } else if let Some(number) = event.number() {
                     // A source belongs to whoever opened it last, and its duplicates have no response.
-                    Err(self.decide_numbered(event, number, &mut stripe))
+                    Err(self.decide_numbered(event, number, seeds, &mut stripe))
                 } else if let Ok((transaction, after)) = Transaction::parse(from_head, *all - index - 1) {
                     self.examine_transaction(&transaction, (offset, hash, seeds), &mut stripe);
                     (rest, *examined) = (after, index + 1 + u32::from(transaction.count()));
@@ -273,54 +292,124 @@ impl Examiner<'_> {
         Decision::Next
     }
 
-    /// An event of an ordered source. The Warden, the deadline and the TTL play no part (K2).
+    /// The same as [`Examiner::decide`] in a stripe that asks, unless a verdict overrules it.
     #[inline(never)]
-    fn decide_numbered(&mut self, event: Event<'_>, number: u64, stripe: &mut Examined<'_>) -> Decision {
-        let (event, key, body) = (&event, event.key(), body_hash(&event, self.rules.body_seed));
-        if SourceId::in_key(key).0.shard(self.rules.routing.shards) != self.rules.shard {
-            return Decision::Invalid(EngineReason::WrongShard as u16);
+    fn ask(&mut self, event: &Event<'_>, seeds: Seeds, stripe: &mut Examined<'_>) -> Result<Seen, Decision> {
+        let (named, index) =
+            (stripe.name_entities(self.rules, event, self.entities), stripe.sheet.steps.len());
+        let is_fit: bool = !matches!(named, Err(Unnamed::Invalid(_)));
+        match (stripe.ask(self.rules, (event, index), (event.body(), seeds), is_fit), named) {
+            (None, _) => Err(Decision::Invalid(EngineReason::WrongShard as u16)),
+            (_, Err(Unnamed::Invalid(reason))) => Err(Decision::Invalid(reason)),
+            (Some(seen), Ok(())) if !self.rules.declared.contains(&(stripe.slot, event.key())) => {
+                self.note_entities(event.domain(), stripe);
+                Ok(seen)
+            }
+            (Some(seen), _) => Err(Decision::Fault(seen)),
         }
-        if event.domain() == ENGINE {
-            let Some(command) =
-                Command::parse(event.payload()).filter(|_| event.version() == COMMAND_VERSION)
-            else {
-                return Decision::Invalid(EngineReason::Unreadable as u16);
-            };
-            let (ending, replies) =
-                (self.sources.command(key, number, body, command), &mut stripe.sheet.replies);
-            let reply = matches!(command, Command::Open { .. }).then_some(replies.len() as u16);
-            replies.extend(reply.map(|_| self.sources.progress(key).encode()));
-            return Decision::OfSource(ending, reply);
-        }
-        let source = match self.sources.expecting(key, number, body) {
-            Ok(source) => source,
-            Err(ending) => return Decision::OfSource(ending, None),
-        };
-        let named = stripe.name_entities(self.rules, event, self.entities);
-        if let Err(Unnamed::Invalid(reason)) = named {
-            return Decision::Invalid(reason);
-        }
-        source.take(number, body);
-        if named.is_err() || self.rules.declared.contains(&(stripe.slot, event.unique_key())) {
-            return Decision::OfSource((Status::Fault, 0), None);
-        }
-        self.note_entities(event.domain(), stripe);
-        Decision::Next
     }
 
-    /// Adds the entities of an event that is to be evaluated to the plan, and to the claims on their homes.
+    /// An event of an ordered source. The Warden, the deadline and the TTL play no part (K2).
+    #[inline(never)]
+    fn decide_numbered(
+        &mut self,
+        event: Event<'_>,
+        number: u64,
+        seeds: Seeds,
+        stripe: &mut Examined<'_>,
+    ) -> Decision {
+        if stripe.sheet.asks.is_serial {
+            // The source has its say when the event is about to run (`carriers.rs`).
+            return match carried(&event).unwrap_or(event) {
+                keyed if keyed.is_plain() => {
+                    self.ask(&keyed, seeds, stripe).map_or_else(|other| other, Decision::Evaluate)
+                }
+                numbered => self.decide_next(&numbered, stripe),
+            };
+        }
+        if let Some(decision) =
+            decide_command(self.rules, (&event, false), self.sources, &mut stripe.sheet.replies)
+        {
+            return decision;
+        }
+        let body = Some(body_hash(&event, self.rules.body_seed));
+        if let Err(ending) = self.sources.expecting(event.key(), number, body) {
+            return Decision::OfSource(ending, None);
+        }
+        let decision: Decision = self.decide_next(&event, stripe);
+        if !matches!(decision, Decision::Invalid(_)) {
+            self.sources.expecting(event.key(), number, body).expect("it was asked above").take(number, body);
+        }
+        decision
+    }
+
+    /// What becomes of a numbered event if it is the next of its source.
+    fn decide_next(&mut self, event: &Event<'_>, stripe: &mut Examined<'_>) -> Decision {
+        match stripe.name_entities(self.rules, event, self.entities) {
+            Err(Unnamed::Invalid(reason)) => Decision::Invalid(reason),
+            Ok(()) if !self.rules.declared.contains(&(stripe.slot, event.unique_key())) => {
+                self.note_entities(event.domain(), stripe);
+                Decision::Next
+            }
+            _ => Decision::OfSource((Status::Fault, 0), None),
+        }
+    }
+
+    /// Adds the entities of an event that is to be evaluated to the plan.
     #[inline(always)]
     fn note_entities(&self, domain: DomainId, Examined { sheet, homes, .. }: &mut Examined<'_>) {
         for (id, home) in self.entities.as_slice().iter().zip(homes) {
             if self.rules.lends {
-                sheet.loans.need(*home, Name::new(domain, *id), sheet.names.len() as u32);
+                sheet.homes.push(*home);
             }
             sheet.names.push(Name::new(domain, *id));
         }
     }
 }
 
+/// Carries a numbered event out if it is a command, or refuses it if its source is another shard's.
+pub(super) fn decide_command(
+    rules: &Rules,
+    (event, is_carrier): (&Event<'_>, bool),
+    sources: &mut Sources,
+    replies: &mut Vec<[u8; 24]>,
+) -> Option<Decision> {
+    let (key, number) = (event.key(), event.number()?);
+    if SourceId::in_key(key).0.shard(rules.routing.shards) != rules.shard {
+        return Some(Decision::Invalid(EngineReason::WrongShard as u16));
+    }
+    if event.domain() != ENGINE || is_carrier {
+        return None;
+    }
+    let Some(command) = Command::parse(event.payload()).filter(|_| event.version() == COMMAND_VERSION) else {
+        return Some(Decision::Invalid(EngineReason::Unreadable as u16));
+    };
+    let ending = sources.command(key, number, body_hash(event, rules.body_seed), command);
+    let reply = matches!(command, Command::Open { .. }).then_some(replies.len() as u16);
+    replies.extend(reply.map(|_| sources.progress(key).encode()));
+    Some(Decision::OfSource(ending, reply))
+}
+
 impl Examined<'_> {
+    /// Adds the question for the event or the head at this index. None if the stripe does not ask its key's slice.
+    #[inline(always)]
+    pub(super) fn ask(
+        &mut self,
+        rules: &Rules,
+        (event, index): (&Event<'_>, usize),
+        (body, seeds): (&[u8], Seeds),
+        is_fit: bool,
+    ) -> Option<Seen> {
+        let slice: ShardId = Some(rules.routing.shard_of_key(event.key()))
+            .filter(|slice| self.sheet.asks.slices >> slice.0 & 1 == 1)?;
+        let (own, deadline, index) = (hash_of_body(body, seeds.own), event.deadline(), index as u32);
+        let bodies = [own, if seeds.other == seeds.own { own } else { hash_of_body(body, seeds.other) }];
+        let entry = Entry::seen(event.key(), own, self.time, self.slot, index)
+            .marked(rules.shard, Origin::tag_of(deadline));
+        let ruling = if is_fit { Ruling::Fit } else { Ruling::Unfit };
+        Some(self.sheet.asks.push(slice, Question { entry, bodies, deadline, index, ruling }))
+    }
+
     /// Lists the entities of an event and their homes, all within the mask (X6).
     #[inline(always)]
     pub(super) fn name_entities(
@@ -344,9 +433,10 @@ impl Examined<'_> {
         let mut touched = u64::from(rules.routing.shards == 1);
         if rules.routing.shards > 1 {
             for (id, home) in entities.as_slice().iter().zip(&mut self.homes) {
-                *home = rules.routing.home_of(event.domain(), *id).0 as u8;
+                *home = self.logic.homes.of(&rules.routing, *id).0 as u8;
                 touched |= 1 << *home;
             }
+            self.sheet.has_cross |= touched & touched.wrapping_sub(1) != 0;
         }
         if touched & !self.mask != 0 && !canary::armed(Canary::MaskIgnored) {
             return Err(invalid(EngineReason::OutsideMask));

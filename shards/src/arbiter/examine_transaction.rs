@@ -45,15 +45,12 @@ impl Examiner<'_> {
             Ok(seen) => {
                 sheet.steps[head].decision = Decision::Begin { seen, count };
                 sheet.steps[head].entities = (sheet.names.len() - entities_from) as u16;
-                let routing = self.rules.routing;
-                for (number, name) in
-                    sheet.names.iter().enumerate().skip(entities_from).filter(|_| self.rules.lends)
-                {
-                    sheet.loans.need(routing.home_of(name.domain(), name.id()).0 as u8, *name, number as u32);
-                }
+                let homes: &[u8] = sheet.homes.get(entities_from..).unwrap_or_default();
+                sheet.has_cross |= homes.iter().any(|home| *home != homes[0]);
             }
             Err((why, failed)) => {
                 sheet.names.truncate(entities_from);
+                sheet.homes.truncate(entities_from);
                 sheet.steps[head].decision = Decision::Unrun(sheet.unrun.len() as u16);
                 sheet.unrun.push((why, count, failed));
                 sheet.steps[head + 1..].iter_mut().for_each(|step| {
@@ -71,6 +68,20 @@ impl Examiner<'_> {
         stripe: &mut Examined<'_>,
     ) -> Result<Seen, Stopped> {
         let key = transaction.head().key();
+        if stripe.sheet.asks.slices != 0 {
+            let named = self.name_members(transaction, head, stripe);
+            let seen = stripe.ask(
+                self.rules,
+                (&transaction.head(), head),
+                (transaction.body(), seeds),
+                named.is_ok(),
+            );
+            let seen: Seen = seen.ok_or((Unrun::Invalid(EngineReason::WrongShard.number()), None))?;
+            return match named? {
+                None if !self.rules.declared.contains(&(stripe.slot, key)) => Ok(seen),
+                panicked => Err((Unrun::Fault(seen), panicked)),
+            };
+        }
         if self.rules.routing.shard_of_key(key) != self.rules.shard {
             return Err((Unrun::Invalid(EngineReason::WrongShard.number()), None));
         }
@@ -120,6 +131,9 @@ impl Examiner<'_> {
                     step.entities_from = sheet.names.len() as u32;
                     step.decision = Decision::Member { uses: ids.len() as u8 };
                     sheet.names.extend(ids.iter().map(|id| Name::new(event.domain(), *id)));
+                    if self.rules.lends {
+                        sheet.homes.extend_from_slice(&stripe.homes[..ids.len()]);
+                    }
                 }
             }
         }

@@ -13,11 +13,12 @@ use assize_wire::canary::{self, Canary};
 use super::evaluate::{Bench, Piece};
 use super::loans::Loans;
 use super::plan::{Decision, Step};
-use super::{Arbiter, Composer, Plan, Rules, Sheet};
+use super::{Arbiter, Composer, Plan, Rules, Sheet, Way};
 use crate::exchange::Columns;
 use crate::partitioner::Partitioner;
 use crate::prefetch::{prefetch, prefetch_stream};
 use crate::shard::Work;
+use crate::sources::Sources;
 
 /// How far one stripe has run.
 #[derive(Default)]
@@ -106,7 +107,8 @@ impl Sheet {
     pub(crate) fn due(&self) -> Option<Work> {
         let (groups, has_all) = (&self.groups, self.loans.late() == 0);
         match groups.stage {
-            _ if !self.loans.has_all_rows() => None,
+            _ if self.way != Way::Borrows || !self.loans.has_all_rows() => None,
+            _ if self.asks.is_serial && !has_all => None,
             Stage::Waiting | Stage::Uniting(_) if !has_all => (!self.is_dense()).then_some(Work::Divide),
             Stage::Run { .. } => None,
             _ => (has_all || groups.is_wave_due()).then_some(Work::Run),
@@ -120,8 +122,19 @@ impl Sheet {
 
     /// Whether all its events have run and, if so, whether each left its piece behind that of the one before.
     pub(crate) fn has_run(&self) -> Option<bool> {
-        let Stage::Run { in_order } = self.groups.stage else { return None };
+        let Stage::Run { in_order } = self.groups.stage else {
+            return (self.way == Way::Ships(0)).then_some(false);
+        };
         Some(in_order)
+    }
+
+    /// So many events have run, by index.
+    fn note_run(&mut self, through: usize) {
+        self.groups.stage = Stage::Whole(through);
+        if through == self.steps.len() {
+            self.loans.give_all_back();
+            self.groups.stage = Stage::Run { in_order: self.steps.iter().all(Step::runs) };
+        }
     }
 
     /// One step of dividing: unites so many events, or sorts all into their groups. Says how many it looked at.
@@ -185,21 +198,33 @@ impl Sheet {
 
 impl Plan {
     /// Runs at most so many events that may run, and says how many it looked at.
-    pub(crate) fn run(&mut self, events: usize, rules: &Rules, arbiter: &mut Arbiter) -> usize {
+    pub(crate) fn run(
+        &mut self,
+        events: usize,
+        rules: &Rules,
+        arbiter: &mut Arbiter,
+        sources: &mut Sources,
+    ) -> usize {
         if self.sheet.pieces.is_empty() {
             self.sheet.pieces.resize(self.sheet.steps.len(), Piece::NONE);
             let mut ran = core::mem::take(&mut self.sheet.ran);
             Composer::write_head(rules, self, &mut ran);
             self.sheet.ran = ran;
         }
-        let Plan { ordered, bytes, logic, sheet, .. } = self;
-        let Sheet { steps, names, places, loans, groups, ran, pieces, .. } = sheet;
-        let mut bench = arbiter.bench(rules, (ordered, (**bytes).as_ref(), logic), (names, places));
-        let from = match groups.stage {
+        let from = match self.sheet.groups.stage {
             Stage::Waiting | Stage::Uniting(_) => Some(0),
             Stage::Whole(from) => Some(from),
             _ => None,
         };
+        if let Some(from) = from.filter(|_| self.sheet.asks.is_serial) {
+            let through = self.sheet.steps.len().min(from + events.div_ceil(4));
+            self.run_serially(from..through, rules, arbiter, sources);
+            self.sheet.note_run(through);
+            return through - from;
+        }
+        let Plan { ordered, bytes, logic, sheet, .. } = self;
+        let Sheet { steps, names, places, loans, groups, ran, pieces, .. } = sheet;
+        let mut bench = arbiter.bench(rules, (ordered, (**bytes).as_ref(), logic), (names, places));
         if let Some(from) = from {
             let through = steps.len().min(from + events);
             for (event, step) in (from..).zip(&steps[from..through]).filter(|(_, step)| step.entities > 0) {
@@ -208,11 +233,7 @@ impl Plan {
                 steps.get(event + EVENTS_AHEAD).into_iter().for_each(|later| bench.prefetch(later, loans));
                 run_step(&mut bench, (steps, event), loans, ran, pieces);
             }
-            groups.stage = Stage::Whole(through);
-            if through == steps.len() {
-                loans.give_all_back();
-                groups.stage = Stage::Run { in_order: steps.iter().all(Step::runs) };
-            }
+            sheet.note_run(through);
             return through - from;
         }
         let is_rest = groups.ready.is_empty();
@@ -245,7 +266,7 @@ impl Plan {
 
 /// Runs an event, or a head with its members: for groups they are one event with the entities of all (O14).
 #[inline(always)]
-fn run_step(
+pub(super) fn run_step(
     bench: &mut Bench<'_>,
     (steps, event): (&[Step], usize),
     loans: &mut Loans,

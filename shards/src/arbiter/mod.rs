@@ -5,6 +5,9 @@
 //! | `examine.rs` | asks the Warden and the domains what happens to each event, and which entities it needs |
 //! | `examine_transaction.rs` | the same for a head and its members |
 //! | `plan.rs` | what comes of that. It depends on the log alone |
+//! | `asks.rs` | keys that other shards own |
+//! | `carriers.rs` | events whose source's number depends on how they end |
+//! | `parcel.rs` | events that run at the home of their entities |
 //! | `loans.rs` | the entities of a stripe while it has them |
 //! | `groups.rs` | which events may run while some entities are late |
 //! | `evaluate.rs` | runs events |
@@ -15,6 +18,8 @@
 //! It never does I/O and sees no clock, randomness or float. A domain that panics is a `fault` that changes nothing
 //! (D4).
 
+mod asks;
+mod carriers;
 mod compose;
 mod duplicate;
 mod evaluate;
@@ -22,20 +27,24 @@ mod examine;
 mod examine_transaction;
 mod groups;
 mod loans;
+mod parcel;
 mod plan;
 mod transaction;
 
+pub(crate) use asks::Keys;
 pub(crate) use compose::{Books, Composer};
 pub(crate) use evaluate::{Arbiter, Records};
 pub(crate) use examine::Examiner;
 pub(crate) use loans::homes_in;
+pub use parcel::Parcel;
+pub(crate) use parcel::Way;
 use plan::Decision;
 pub(crate) use plan::{Plan, Sheet};
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use assize_domain::{Domain, DomainRegistry};
+use assize_domain::{Domain, DomainRegistry, Homes};
 use assize_wire::routing::Routing;
 use assize_wire::{DomainId, EventKey, LogicVersion, LogicVersions, ShardId, Slot};
 
@@ -56,6 +65,8 @@ pub(crate) struct Rules {
     pub(crate) routing: Routing,
     /// Whether stripes claim their entities. The only shard of a replica need not, while it has all in memory.
     pub(crate) lends: bool,
+    /// Whether a stripe ships its events where it can (X14).
+    pub(crate) ships: bool,
     pub(crate) body_seed: u64,
     pub(crate) domains: Arc<DomainRegistry>,
     pub(crate) guard: Arc<dyn PanicGuard>,
@@ -86,11 +97,13 @@ struct Logic<'a> {
     versions: &'a LogicVersions,
     /// What was found last, and the most bytes of its states.
     last: Option<(DomainId, &'a dyn Domain, usize)>,
+    /// Where that finds its entities.
+    homes: Homes<'a>,
 }
 
 impl<'a> Logic<'a> {
     fn new(rules: &'a Rules, versions: &'a LogicVersions) -> Logic<'a> {
-        Logic { rules, versions, last: None }
+        Logic { rules, versions, last: None, homes: Homes::NONE }
     }
 
     #[inline]
@@ -98,6 +111,8 @@ impl<'a> Logic<'a> {
         if self.last.is_none_or(|(last, ..)| last != id) {
             self.last =
                 self.rules.domain(self.versions, id).map(|domain| (id, domain, domain.state_bytes_max()));
+            self.homes =
+                self.rules.domains.homes(LogicVersion { domain: id, version: self.versions.get(id)? });
         }
         self.last.map(|(_, domain, state_bytes_max)| (domain, state_bytes_max))
     }

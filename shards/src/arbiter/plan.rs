@@ -5,9 +5,11 @@ use alloc::vec::Vec;
 
 use assize_wire::{DomainId, LogicVersions, Slot};
 
+use super::asks::{Asks, Stopped};
 use super::evaluate::Piece;
 use super::groups::Groups;
 use super::loans::Loans;
+use super::parcel::{Parcel, Way};
 use crate::prefetch::AHEAD;
 use crate::sources::Ending;
 use crate::warden::Seen;
@@ -42,12 +44,18 @@ pub(crate) struct Sheet {
     pub(super) seeds: Vec<Seeds>,
     /// Responses to those who open sources.
     pub(super) replies: Vec<[u8; 24]>,
-    /// Of each transaction that is not evaluated: why, its count, and the member that is to blame.
-    pub(super) unrun: Vec<(Unrun, u16, Option<u16>)>,
+    pub(super) unrun: Vec<Stopped>,
     /// The *uses*: the entities of the events to be evaluated, one after the other.
     pub(crate) names: Vec<Name>,
     /// Where each of `names` is: a row of `loans`, or a record where there is one shard.
     pub(crate) places: Vec<u32>,
+    /// Where it lends: the home of each of `names`, and whether an event or a transaction has several.
+    pub(super) homes: Vec<u8>,
+    pub(super) has_cross: bool,
+    pub(crate) asks: Asks,
+    pub(crate) way: Way,
+    /// By home.
+    pub(super) parcels: Vec<Parcel>,
     pub(crate) loans: Loans,
     pub(crate) groups: Groups,
     /// What has run and is not composed, in the order of running, and by event where that lies.
@@ -159,6 +167,9 @@ impl Plan {
         sheet.loans.clear();
         sheet.groups.clear();
         sheet.ran.clear();
+        sheet.homes.clear();
+        sheet.parcels.iter_mut().for_each(Parcel::clear);
+        (sheet.has_cross, sheet.way) = (false, Way::Open);
         sheet.pieces.clear();
         sheet
     }

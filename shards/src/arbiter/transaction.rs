@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use assize_domain::{Event, TransactionReason};
 use assize_wire::canary::{self, Canary};
 use assize_wire::limits::{RESPONSE_BYTES_MAX, TRANSACTION_USES_MAX, WIDE_STATE_BYTES_MAX, padded};
-use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Outcome, Status};
+use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Origin, Outcome, Status};
 use assize_wire::transaction::Summary;
 use assize_wire::version::ENGINE;
 use assize_wire::{DomainId, EventKey, Slot};
@@ -96,6 +96,7 @@ pub(super) struct Ending {
     /// The head's index, and where its first submission is.
     pub(super) index: u32,
     pub(super) original: (Slot, u32),
+    pub(super) origin: Origin,
 }
 
 impl Ending {
@@ -118,6 +119,7 @@ impl Ending {
             index,
             original_slot,
             original_index,
+            origin: self.origin,
             number: 0,
             response: summary,
         }
@@ -169,6 +171,7 @@ impl Bench<'_> {
             summary: Summary { count, failed: None, check: 0 },
             index,
             original: (self.slot, index),
+            origin: Origin::HERE,
         };
         let (members, from): (&[Step], usize) = (&steps[1..=count.into()], out.len());
         // The head's piece needs the members' outcomes, so its place waits.

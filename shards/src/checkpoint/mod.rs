@@ -11,8 +11,10 @@
 //!
 //! It never does I/O, and it does not know whether what it gave out became durable until it is told.
 
+mod deal;
 mod restore;
 
+pub use deal::{Dealer, Dealing};
 pub use restore::{RestoreError, ShardRestore};
 
 use alloc::vec::Vec;
@@ -337,6 +339,14 @@ impl Shard {
         changed.for_each(|at| digest.join(self.store.entities.hash_of_state(at)));
         add_entities(&mut digest, &self.engine_entities().concat());
         StateDigest { shard, slot, entities: self.store.entities.present(), digest }
+    }
+
+    /// The same digest without the parameters. Its sum over all shards does not depend on their number.
+    #[must_use]
+    pub fn portable_digest(&self) -> SumDigest {
+        let mut digest: SumDigest = self.state_digest().digest;
+        self.parameters.saved(&self.warden).inspect(|saved| digest.remove(SumDigest::of(saved)));
+        digest
     }
 
     /// Whether a checkpoint's part is being taken.

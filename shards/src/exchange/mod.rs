@@ -1,9 +1,10 @@
-//! **Exchange**: what shards of one replica tell each other about entities (X1, X7 to X9).
+//! **Exchange**: what shards of one replica tell each other about entities and keys (X1, X7 to X9, X14, W9).
 //!
 //! For each slot in which a shard has a stripe it sends one [`Claim`] to each shard of the stripe's mask, empty ones
 //! too, so that a home knows from the manifest alone which claims it has to wait for. A claim names an entity for each
 //! use. The home numbers the different ones as *rows*. Its first grant has the row of each use, and the states that
 //! are free. The other rows are *late*, and follow in further grants. A return brings rows back.
+//! A stripe whose events have one home each sends a [`Parcel`] in place of each claim that would name anything.
 //!
 //! Whatever one step sets free goes in one grant for each claim, and in one return for each (slot, home). Between a
 //! pair of shards messages arrive in the order in which they were sent; nothing else is promised or needed.
@@ -13,7 +14,12 @@ mod archive;
 pub(crate) use archive::{Buffers, ClaimWriter, Head, ROW_BITS, RowsWriter};
 pub use archive::{Claim, Columns, Lent, Rows};
 
+use alloc::boxed::Box;
+
 use assize_wire::Slot;
+
+use crate::arbiter::Parcel;
+use crate::warden::Ask;
 
 /// A message from one shard to another.
 #[derive(Clone, Debug)]
@@ -24,6 +30,16 @@ pub enum Exchange {
     Grant(Rows),
     /// Some of what it gives back.
     Return(Rows),
+    /// In place of a claim: events that run at the receiver.
+    Parcel(Box<Parcel>),
+    /// What they came to.
+    Pieces(Box<Parcel>),
+    /// The keys of a stripe that the receiver owns.
+    Ask(Box<Ask>),
+    /// Which of them are live.
+    Verdict(Box<Ask>),
+    /// How the events of the new ones ended.
+    Endings(Box<Ask>),
 }
 
 impl Exchange {
@@ -33,6 +49,8 @@ impl Exchange {
         match self {
             Exchange::Claim(claim) => claim.slot(),
             Exchange::Grant(rows) | Exchange::Return(rows) => rows.open().slot,
+            Exchange::Parcel(parcel) | Exchange::Pieces(parcel) => parcel.slot(),
+            Exchange::Ask(ask) | Exchange::Verdict(ask) | Exchange::Endings(ask) => ask.slot,
         }
     }
 }

@@ -20,6 +20,7 @@ use crate::Name;
 use crate::exchange::{Buffers, Columns, Head, ROW_BITS, Rows, RowsWriter};
 use crate::lsm::memtable::{Entities, NOBODY};
 use crate::prefetch::AHEAD;
+use crate::state::State;
 
 /// All turns under way at one home.
 #[derive(Default)]
@@ -182,10 +183,41 @@ impl Turns {
         let id =
             self.turns.iter().position(|turn| turn.held > 0 && (turn.slot, turn.claimant) == (slot, from));
         let id = id.unwrap_or_else(|| panic!("shard {from} returns for slot {slot} what it does not have"));
+        self.pass_on(id, returned.states(), |at| returned.row(at), entities)
+    }
+
+    /// Whether no earlier turn has a row of this one. The turn of a parcel gets no grant, and runs then (X15).
+    pub(crate) fn has_all(&self, id: TurnId) -> bool {
+        self.turns[id.0 as usize].late == 0 || canary::armed(Canary::ParcelRunsEarly)
+    }
+
+    /// The record of each name of a parcel.
+    pub(crate) fn records(&mut self, id: TurnId) -> impl Iterator<Item = u32> {
+        let Turn { uses, rows, .. } = &mut self.turns[id.0 as usize];
+        uses.drain(..).map(|row| rows[row as usize].record)
+    }
+
+    /// A parcel has run on the records themselves.
+    pub(crate) fn release(&mut self, TurnId(id): TurnId, entities: &mut Entities) {
+        let turn: &mut Turn = &mut self.turns[id as usize];
+        turn.free.clear();
+        let rows = (0..turn.held).map(|row| (row, None));
+        self.pass_on(id as usize, rows, |_| None, entities);
+    }
+
+    #[inline(always)]
+    fn pass_on<'a>(
+        &mut self,
+        id: usize,
+        rows: impl ExactSizeIterator<Item = (u32, Option<State<'a>>)>,
+        row_at: impl Fn(usize) -> Option<u32>,
+        entities: &mut Entities,
+    ) -> (i64, bool) {
         let mut turn = core::mem::take(&mut self.turns[id]);
-        let mut change = 0;
-        for (at, (row, state)) in returned.states().enumerate() {
-            if let Some(later) = returned.row(at + AHEAD) {
+        let (mut change, from, slot) = (0, turn.claimant, turn.slot);
+        turn.held -= rows.len() as u32;
+        for (at, (row, state)) in rows.enumerate() {
+            if let Some(later) = row_at(at + AHEAD) {
                 entities.prefetch_record(turn.rows[later as usize].record);
             }
             let Row { record, link } = turn.rows[row as usize];
@@ -211,7 +243,7 @@ impl Turns {
         // A later turn changes a record only with a return of its own.
         let is_back = |reader: &mut Reader| turn.rows[reader.row as usize].record == NOBODY;
         turn.readers.extract_if(.., is_back).for_each(|reader| self.serve(&reader, entities));
-        turn.held -= returned.states().len() as u32;
+
         let is_over = turn.held == 0;
         if is_over {
             turn.rows.clear();

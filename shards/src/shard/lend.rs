@@ -1,18 +1,44 @@
-//! What stripes have of this home: claims taken, rows granted, rows given back.
+//! What stripes have of this home: claims taken, rows granted, rows given back, parcels run.
+
+use alloc::boxed::Box;
 
 use assize_wire::canary::{self, Canary};
 use assize_wire::{ShardId, Slot};
 
 use super::Shard;
-use crate::Store;
+use crate::arbiter::{Parcel, Records};
 use crate::exchange::{Claim, ClaimWriter, Columns, Exchange};
 use crate::registrar::TurnId;
+use crate::{Name, Store};
+
+/// What a stripe wants of this home.
+#[derive(Clone)]
+pub(super) enum Demand {
+    Claim(Claim),
+    Parcel(Box<Parcel>),
+}
+
+impl Demand {
+    fn slot(&self) -> Slot {
+        match self {
+            Demand::Claim(claim) => claim.slot(),
+            Demand::Parcel(parcel) => parcel.slot(),
+        }
+    }
+
+    fn names(&self) -> &[Name] {
+        match self {
+            Demand::Claim(claim) => claim.names(),
+            Demand::Parcel(parcel) => parcel.names(),
+        }
+    }
+}
 
 /// A turn that has the rows of some of its claim's names.
 pub(super) struct Opening {
     turn: TurnId,
     claimant: ShardId,
-    claim: Claim,
+    claim: Demand,
     joined: usize,
     /// Its rows below this one are known to be in memory.
     loaded: usize,
@@ -48,7 +74,12 @@ impl Shard {
     pub(super) fn take_exchange(&mut self, from: ShardId, message: Exchange) {
         self.count_message(&message);
         match message {
-            Exchange::Claim(claim) => self.take_claim(from, claim),
+            Exchange::Claim(claim) => self.take_claim(from, Demand::Claim(claim)),
+            Exchange::Parcel(parcel) => self.take_claim(from, Demand::Parcel(parcel)),
+            Exchange::Pieces(parcel) => self.plan_of(parcel.slot()).sheet.take_pieces(from, *parcel),
+            Exchange::Ask(ask) => self.slice.take_ask(from, ask),
+            Exchange::Verdict(verdict) => self.take_verdict(from, *verdict),
+            Exchange::Endings(endings) => self.slice.take_endings(from, endings),
             Exchange::Grant(rows) => {
                 self.take_grant(from, &rows.open());
                 self.buffers.give_rows(rows);
@@ -68,27 +99,35 @@ impl Shard {
     }
 
     /// A claim waits until its turn comes.
-    fn take_claim(&mut self, from: ShardId, mut claim: Claim) {
-        let is_known = |claim: &Claim| claim.slot().0 <= self.executed.0 + self.slots.len() as u64;
+    fn take_claim(&mut self, from: ShardId, mut claim: Demand) {
+        let is_known = |claim: &Demand| claim.slot().0 <= self.executed.0 + self.slots.len() as u64;
         if canary::armed(Canary::GrantOutOfOrder) && is_known(&claim) && self.opening.is_none() {
             let slot = claim.slot();
-            self.begin_turn(slot, from, core::mem::replace(&mut claim, ClaimWriter::default().finish(slot)));
+            self.begin_turn(
+                slot,
+                from,
+                core::mem::replace(&mut claim, Demand::Claim(ClaimWriter::default().finish(slot))),
+            );
         }
         self.claims[usize::from(from.0)].push_back(claim);
     }
 
     /// Goes on to the next turn at this home, once every earlier one is open (X1). False if it has to wait.
     pub(super) fn begin_next_turn(&mut self) -> bool {
-        if self.turned == self.examined || self.opening.is_some() {
+        // The slice may wait for a stripe of the slot that it examines, and that stripe for its turn here.
+        let is_examined: bool = self.turned < self.examined;
+        if !self.slots.get(self.turned).is_some_and(|work| work.has_begun) || self.opening.is_some() {
             return false;
         }
         let is_alone = self.is_alone();
         let work = &mut self.slots[self.turned];
         let slot = work.ordered.manifest.slot;
         let Some(stripe) = work.ordered.manifest.stripes.get(work.next_stripe).filter(|_| !is_alone) else {
-            self.turned += 1;
-            self.checkpoint_turned(slot);
-            return true;
+            if is_examined {
+                self.turned += 1;
+                self.checkpoint_turned(slot);
+            }
+            return is_examined;
         };
         let claimant = stripe.id.shard;
         if stripe.home_mask >> self.rules.shard.0 & 1 == 0 {
@@ -107,10 +146,11 @@ impl Shard {
         true
     }
 
-    fn begin_turn(&mut self, slot: Slot, claimant: ShardId, claim: Claim) {
-        if claim.names().is_empty() {
-            return self.buffers.give_claim(claim);
-        }
+    fn begin_turn(&mut self, slot: Slot, claimant: ShardId, claim: Demand) {
+        let claim: Demand = match claim {
+            Demand::Claim(claim) if claim.names().is_empty() => return self.buffers.give_claim(claim),
+            claim => claim,
+        };
         self.work_of(slot).turns_open += 1;
         self.opening =
             Some(Opening { turn: self.turns.begin(slot, claimant), claimant, claim, joined: 0, loaded: 0 });
@@ -137,11 +177,45 @@ impl Shard {
             opening.is_joined()
                 && (is_resident || turns.is_loaded(opening.turn, &mut opening.loaded, entities))
         };
-        if let Some(Opening { turn, claimant, claim, .. }) = opening.take_if(is_open) {
-            let rows = self.turns.opened(turn);
-            self.counters.entities_lent += if claimant == self.rules.shard { 0 } else { u64::from(rows) };
-            self.buffers.give_claim(claim);
+        let Some(Opening { turn, claimant, claim, .. }) = opening.take_if(is_open) else { return };
+        match claim {
+            Demand::Claim(claim) => {
+                let rows = self.turns.opened(turn);
+                self.counters.entities_lent += if claimant == self.rules.shard { 0 } else { u64::from(rows) };
+                self.buffers.give_claim(claim);
+            }
+            Demand::Parcel(mut parcel) => {
+                parcel.places.extend(self.turns.records(turn));
+                self.parcels.push((turn, claimant, parcel));
+            }
         }
+    }
+
+    /// The oldest parcel that has all its rows.
+    pub(super) fn ready_parcel(&self) -> Option<usize> {
+        self.parcels.iter().position(|(turn, ..)| self.turns.has_all(*turn))
+    }
+
+    /// Runs so many events of that one. After the last its rows pass on, and its pieces go back.
+    pub(super) fn step_parcel(&mut self, events: u32) -> u32 {
+        let at: usize = self.ready_parcel().expect("one is ready");
+        let slot: Slot = self.parcels[at].2.slot();
+        let (room, before) = (self.room_in(slot), self.store.entities.present());
+        let (parcel, records) =
+            (&mut self.parcels[at].2, Records { entities: &mut self.store.entities, room });
+        if canary::armed(Canary::ParcelByLaterLogic) {
+            parcel.stripe.iter_mut().for_each(|(.., logic)| *logic = self.logic);
+        }
+        let done: usize = parcel.run(events as usize, &self.rules, &mut self.arbiter, records);
+        self.counters.events_hosted += done as u64;
+        self.work_of(slot).entities_change += self.store.entities.present() as i64 - before as i64;
+        if self.parcels[at].2.has_run() {
+            let (turn, claimant, parcel) = self.parcels.remove(at);
+            self.turns.release(turn, &mut self.store.entities);
+            self.work_of(slot).turns_open -= 1;
+            self.send(claimant, Exchange::Pieces(parcel));
+        }
+        done as u32
     }
 
     /// A stripe has had its last use of some entities. Whoever is next has them.

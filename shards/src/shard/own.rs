@@ -1,14 +1,26 @@
-//! The own stripes: examined, run on what they borrow, and composed.
+//! The keys of a slot are judged, and the own stripe is examined, dispatched, run and composed.
 
-use assize_wire::ShardId;
+use alloc::vec::Vec;
+
+use assize_wire::canary::{self, Canary};
+use assize_wire::{EngineVersion, ShardId, Slot};
 
 use super::waits::Wait;
-use super::{Shard, Work};
+use super::{Shard, SlotWork, Work};
 use crate::Store;
-use crate::arbiter::{Books, Examiner, Plan, Records, Rules, homes_in};
+use crate::arbiter::{Books, Examiner, Keys, Plan, Records, Rules, Way, homes_in};
 use crate::exchange::{Columns, Exchange};
 use crate::rehearsal::Rehearsal;
-use crate::warden::Preparing;
+use crate::warden::{Ask, Preparing, Settled, Sought};
+
+/// What examining a slot goes on with.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Examined {
+    Own,
+    Ask(ShardId),
+    /// All is done.
+    Nothing,
+}
 
 impl Shard {
     /// The stripe that is being examined.
@@ -16,31 +28,137 @@ impl Shard {
         self.examining.take().expect("a stripe is prepared")
     }
 
+    /// What examining the next slot goes on with. None while it waits.
+    pub(super) fn next_examined(&self) -> Option<Examined> {
+        if self.examining.is_some() {
+            return Some(Examined::Own);
+        }
+        if !self.examines() || self.waits.is_some() || self.slice.is_held() {
+            return None;
+        }
+        let work: &SlotWork = &self.slots[self.examined];
+        if work.unjudged == 0 {
+            return Some(Examined::Nothing);
+        }
+        let next = ShardId(work.unjudged.trailing_zeros() as u16);
+        // A stripe that asks goes first, because other slices wait for it.
+        if work.stripe.is_some() && (work.slices != 0 || next == self.rules.shard) {
+            return Some(Examined::Own);
+        }
+        let askers = homes_in(work.unjudged, self.rules.routing.shards).map(|asker| ShardId(asker as u16));
+        let mut askers = askers.take(if canary::armed(Canary::AsksAsTheyCome) { usize::MAX } else { 1 });
+        self.slice
+            .judging()
+            .or_else(|| askers.find(|asker| self.slice.ask_of(*asker).is_some()))
+            .map(Examined::Ask)
+    }
+
     /// One step towards examining the next stripe. True once it may be.
     pub(super) fn prepare_stripe(&mut self) -> bool {
         if !self.may_begin() {
             return false;
         }
-        let work = &mut self.slots[self.examined];
-        let (manifest, bytes) =
-            (&work.ordered.manifest, work.stripe.as_ref().expect("the slot has a stripe"));
-        let count: u32 = manifest.stripe_of(self.rules.shard).map_or(0, |stripe| stripe.events);
-        let events: &[u8] = Rules::events_of((**bytes).as_ref(), count).0;
-        match self.warden.prepare((manifest.slot, manifest.time), events, count, &mut self.store.disk) {
-            Preparing::Ready => {}
-            Preparing::Moved => return false,
-            waits => {
-                self.hold_back(if waits == Preparing::WaitsForKeys { Wait::Keys } else { Wait::Other });
+        let SlotWork { ordered, stripe, slices, events, .. } = &self.slots[self.examined];
+        let (manifest, slices, events) = (&ordered.manifest, *slices, events.clone());
+        if self.rules.routing.shards == 1 {
+            self.rules.lends = slices != 0 || self.examined > 0 && self.rules.lends || self.store.has_runs();
+        }
+        if slices == 0 {
+            let count: u32 = manifest.stripe_of(self.rules.shard).map_or(0, |stripe| stripe.events);
+            let bytes: &[u8] = (**stripe.as_ref().expect("the slot has a stripe")).as_ref();
+            let sought = Sought::Events(Rules::events_of(bytes, count).0);
+            let step: Preparing =
+                self.warden.prepare((manifest.slot, manifest.time), sought, count, &mut self.store.disk);
+            if !self.is_prepared(step) {
                 return false;
             }
+            self.warden.marks = (self.logic.engine() >= EngineVersion::V8).then_some(self.rules.shard);
+            self.slice.open_own();
+            self.slots[self.examined].unjudged ^= 1 << self.rules.shard.0;
         }
-        let (ordered, bytes) = (work.ordered.clone(), work.stripe.take().expect("it was there above"));
-        let mut plan = self.rules.plan(ordered, bytes, self.logic, self.sheets.pop().unwrap_or_default());
-        if !self.is_alone() {
-            plan.sheet.loans.begin(self.rules.routing.shards, plan.mask, &mut self.buffers);
-        }
+        let has_room: bool =
+            homes_in(slices, self.rules.routing.shards).all(|slice| events.end <= self.room_for_keys[slice]);
+        let work: &mut SlotWork = &mut self.slots[self.examined];
+        let (ordered, bytes) = (work.ordered.clone(), work.stripe.take().expect("the slot has a stripe"));
+        let mut plan =
+            self.rules.plan(ordered, bytes, self.logic, self.sheets.pop().unwrap_or_default(), has_room);
+        plan.sheet.asks.events_before = events.start;
         self.examining = Some(plan);
         true
+    }
+
+    /// The same towards judging the next ask.
+    pub(super) fn prepare_ask(&mut self) -> bool {
+        let Some(Examined::Ask(asker)) = self.next_examined() else { panic!("no ask is due") };
+        if !self.may_begin() {
+            return false;
+        }
+        let (manifest, ask) =
+            (&self.slots[self.examined].ordered.manifest, self.slice.ask_of(asker).expect("it has come"));
+        let (sought, count) = (Sought::Asked(&ask.questions), ask.questions.len() as u32);
+        let step: Preparing =
+            self.warden.prepare((manifest.slot, manifest.time), sought, count, &mut self.store.disk);
+        self.is_prepared(step)
+    }
+
+    fn is_prepared(&mut self, step: Preparing) -> bool {
+        match step {
+            Preparing::Ready | Preparing::Moved => {}
+            Preparing::WaitsForKeys => self.hold_back(Wait::Keys),
+            Preparing::Waits => self.hold_back(Wait::Other),
+        }
+        step == Preparing::Ready
+    }
+
+    /// Rules on so many keys of the next ask.
+    pub(super) fn step_judging(&mut self, keys: u32) -> u32 {
+        let Some(Examined::Ask(asker)) = self.next_examined() else { panic!("no ask is due") };
+        let (done, verdict) = self.slice.judge(asker, keys as usize, &mut self.warden);
+        if self.slice.judging().is_none() {
+            let work: &mut SlotWork = &mut self.slots[self.examined];
+            (work.unjudged, work.turns_open) = (work.unjudged ^ 1 << asker.0, work.turns_open + 1);
+        }
+        verdict.into_iter().for_each(|verdict| self.send(asker, Exchange::Verdict(verdict)));
+        done as u32
+    }
+
+    /// Sends a verdict that has waited for earlier stripes, or takes endings in. True if it did.
+    pub(super) fn settle_ask(&mut self) -> bool {
+        match self.slice.settle(&mut self.warden) {
+            None => return false,
+            Some(Settled::Verdict(asker, verdict)) => self.send(asker, Exchange::Verdict(verdict)),
+            Some(Settled::Ended(slot)) => {
+                self.work_of(slot).turns_open -= 1;
+                self.waits = None;
+            }
+        }
+        true
+    }
+
+    pub(super) fn take_verdict(&mut self, from: ShardId, verdict: Ask) {
+        let asks = &mut self.plan_of(verdict.slot).sheet.asks;
+        // Each event since may have taken one of those places, and no more.
+        let room: u64 = asks.events_before + verdict.free;
+        asks.take_verdict(from, verdict);
+        self.room_for_keys[usize::from(from.0)] = room;
+    }
+
+    /// Ships or claims for the next own stripe, once its keys are judged. Homes get them in slot order.
+    pub(super) fn dispatch_next(&mut self) -> bool {
+        let next = self.own.iter_mut().find(|plan| plan.sheet.way == Way::Open);
+        let Some(plan) = next.filter(|plan| plan.has_verdicts()) else { return false };
+        let mut messages: Vec<(ShardId, Exchange)> = core::mem::take(&mut self.dispatched);
+        plan.dispatch(&self.rules, &mut self.buffers, &mut messages);
+        self.counters.stripes_borrowing += u64::from(plan.sheet.way == Way::Borrows);
+        self.counters.stripes_shipped += u64::from(matches!(plan.sheet.way, Way::Ships(1..)));
+        messages.drain(..).for_each(|(home, message)| self.send(home, message));
+        self.dispatched = messages;
+        true
+    }
+
+    pub(super) fn plan_of(&mut self, slot: Slot) -> &mut Plan {
+        let plan = self.own.iter_mut().find(|plan| plan.slot() == slot);
+        plan.unwrap_or_else(|| panic!("no own stripe of slot {slot} waits"))
     }
 
     pub(super) fn examine(&mut self, plan: &mut Plan, events: u32) {
@@ -48,7 +166,7 @@ impl Shard {
         Examiner { rules, warden, sources, entities: scratch }.examine(plan, events);
     }
 
-    /// Examines so many events. After the last of a stripe its claims go out.
+    /// Examines so many events. After the last of a stripe its asks go out.
     pub(super) fn step_examining(&mut self, events: u32) -> u32 {
         let mut plan = self.take_examining();
         let before = plan.examined;
@@ -58,12 +176,8 @@ impl Shard {
             self.examining = Some(plan);
             return done;
         }
-        for home in homes_in(plan.mask, self.rules.routing.shards) {
-            let claim = plan.sheet.loans.claim(home, plan.slot());
-            self.send(ShardId(home as u16), Exchange::Claim(claim));
-        }
+        plan.sheet.asks.take().into_iter().for_each(|(slice, ask)| self.send(slice, Exchange::Ask(ask)));
         self.own.push_back(plan);
-        self.end_examining();
         done
     }
 
@@ -71,7 +185,7 @@ impl Shard {
     pub(super) fn step_own(&mut self, work: Work, events: u32) -> u32 {
         let plan = self.own.iter_mut().find(|plan| plan.sheet.due() == Some(work)).expect("it is due");
         if work == Work::Run {
-            return plan.run(events as usize, &self.rules, &mut self.arbiter) as u32;
+            return plan.run(events as usize, &self.rules, &mut self.arbiter, &mut self.sources) as u32;
         }
         let done = plan.sheet.divide(events as usize);
         self.counters.stripes_divided += u64::from(plan.sheet.due() != Some(Work::Divide));
@@ -84,7 +198,13 @@ impl Shard {
         self.begin_composing(&mut plan);
         let before = self.composer.composed();
         let Shard { rules, warden, counters, composer, .. } = self;
-        composer.compose(&plan, events, &mut Books { rules, warden, counters });
+        if plan.sheet.asks.slices == 0 {
+            composer.compose(&plan, events, &mut Books { rules, keys: Keys::Own(warden), counters });
+        } else {
+            let mut asks = core::mem::take(&mut plan.sheet.asks);
+            composer.compose(&plan, events, &mut Books { rules, keys: Keys::Asked(&mut asks), counters });
+            plan.sheet.asks = asks;
+        }
         let done = composer.composed() - before;
         match composer.composed() < plan.events {
             true => self.own.push_front(plan),
@@ -106,10 +226,16 @@ impl Shard {
     }
 
     /// A stripe is composed: the Clerk has it from now on.
-    pub(super) fn hand_over(&mut self, plan: Plan) {
+    pub(super) fn hand_over(&mut self, mut plan: Plan) {
         self.work_of(plan.slot()).turns_open -= 1;
         self.counters.stripes += 1;
-        self.warden.release();
+        if plan.sheet.asks.slices == 0 {
+            self.slice.close_own(&mut self.warden);
+        } else {
+            self.counters.stripes_asking += 1;
+            let endings = core::mem::take(&mut plan.sheet.asks).take();
+            endings.into_iter().for_each(|(slice, endings)| self.send(slice, Exchange::Endings(endings)));
+        }
         self.waits = None;
         self.clerk.handle_own(self.composer.finish(&self.rules, &plan));
         self.sheets.push(plan.into_sheet());
@@ -127,9 +253,7 @@ impl Shard {
 
     /// A home grants some of what was claimed of it.
     pub(super) fn take_grant(&mut self, from: ShardId, grant: &Columns<'_>) {
-        let plan = self.own.iter_mut().find(|plan| plan.slot() == grant.slot);
-        let plan = plan.unwrap_or_else(|| panic!("shard {from} grants slot {}, not waiting", grant.slot));
-        plan.sheet.take_grant(from, grant);
+        self.plan_of(grant.slot).sheet.take_grant(from, grant);
         self.counters.entities_borrowed +=
             if from == self.rules.shard { 0 } else { u64::from(grant.claimed) };
     }
@@ -168,7 +292,12 @@ impl Shard {
             entities.acquire(record, slot);
             sheet.places.push(record);
         });
-        composer.run(plan, arbiter, Records { entities, room }, &mut Books { rules, warden, counters });
+        composer.run(
+            plan,
+            arbiter,
+            Records { entities, room },
+            &mut Books { rules, keys: Keys::Own(warden), counters },
+        );
         // Most blocks leave nothing absent.
         if u64::from(entities.records()) > entities.present() {
             plan.sheet.places.iter().for_each(|record| entities.tidy(*record));

@@ -167,8 +167,11 @@ impl Shard {
     /// Whether the next slot may begin: there is room (G4), and it is known which keys have expired by then (G8).
     pub(super) fn may_begin(&mut self) -> bool {
         let work = &self.slots[self.examined];
+        if work.has_begun {
+            return true;
+        }
         let manifest = &work.ordered.manifest;
-        let needs_keys = || work.stripe.is_some() || work.checkpoint || manifest.list().is_some();
+        let needs_keys = || work.unjudged != 0 || work.checkpoint || manifest.list().is_some();
         let why: Wait = if self.store.intake.is_some() {
             Wait::Other
         } else if self.may_spill && self.store.entities.must_wait(self.timers.has_seen_all()) {
@@ -176,6 +179,7 @@ impl Shard {
         } else if needs_keys() && !self.warden.expire_cold(manifest.time, &mut self.store.disk) {
             Wait::Other
         } else {
+            self.slots[self.examined].has_begun = true;
             return true;
         };
         self.hold_back(why);

@@ -1,13 +1,16 @@
 //! The Warden's entry: 56 bytes as seven words.
 //!
-//! Words: key (two), body hash, time, packed, response (two). Packed, from bit 0: slot 43, index 13, status 3 (0 while
-//! the event is seen and not decided), length of the response 5, of which 31 means that it is in the outcome stream.
+//! Words: key (two), body hash, time, packed, response (two). Packed, from bit 0: slot 43, index 13, status 2 (0 while
+//! the event is not decided), mark 1, length of the response 5, of which 31 means that it is in the outcome stream.
 //! A rejection keeps its reason in the last two bytes of the response, so it has 14 bytes inline, the others 16. Of a
 //! response in the outcome stream the first 8 bytes have a check, or zeros where the slot was run without one.
+//!
+//! From version 8 an entry is *marked*. Then the low 22 bits of its body hash give way to the shard of its stripe (6)
+//! and the tag of its deadline (16; 0 if that is not known).
 
 use assize_wire::limits::{RESPONSE_INLINE_BYTES_MAX, STRIPE_EVENTS_MAX};
 use assize_wire::outcome::Status;
-use assize_wire::{EventKey, Slot, StreamTime};
+use assize_wire::{EventKey, ShardId, Slot, StreamTime};
 
 use crate::FirstResponse;
 
@@ -85,8 +88,27 @@ impl Entry {
         EventKey(u128::from(self.words[0]) | u128::from(self.words[1]) << 64)
     }
 
-    pub(crate) fn body(&self) -> u64 {
-        self.words[2]
+    /// The same with the shard of its stripe and the tag of its deadline.
+    #[inline(always)]
+    pub(crate) fn marked(mut self, shard: ShardId, tag: u16) -> Entry {
+        self.words[2] =
+            self.words[2] >> MARK_BITS << MARK_BITS | u64::from(tag) << SHARD_BITS | u64::from(shard.0);
+        self.words[4] |= MARKED;
+        self
+    }
+
+    /// Those two, if it has them.
+    pub(crate) fn mark(&self) -> Option<(ShardId, u16)> {
+        let (shard, tag) = (self.words[2] % (1 << SHARD_BITS), self.words[2] >> SHARD_BITS);
+        (self.words[4] & MARKED != 0).then_some((ShardId(shard as u16), tag as u16))
+    }
+
+    pub(crate) fn has_body(&self, hash: u64) -> bool {
+        (self.words[2] ^ hash) >> self.mark().map_or(0, |_| MARK_BITS) == 0
+    }
+
+    pub(crate) fn words_mut(&mut self) -> &mut [u64; ENTRY_WORDS] {
+        &mut self.words
     }
 
     pub(crate) fn time(&self) -> StreamTime {
@@ -103,7 +125,11 @@ impl Entry {
         checked: bool,
     ) {
         assert!(status.is_recorded(), "{status} is not recorded");
-        assert!(words[4] >> STATUS_SHIFT == 0, "{} is decided twice", Entry::from_words(*words).key());
+        assert!(
+            words[4] >> STATUS_SHIFT & STATUS_MASK == 0,
+            "{} is decided twice",
+            Entry::from_words(*words).key()
+        );
         assert!((status == Status::Rejected) == (reason != 0), "{status} with reason {reason}");
         let (length, inline) = match response.try_into() {
             Ok(whole) if reason == 0 => (RESPONSE_INLINE_BYTES_MAX as u64, u128::from_le_bytes(whole)),
@@ -182,7 +208,10 @@ pub(crate) const RESPONSE_WORD: usize = 5;
 const SLOT_BITS: u32 = 43;
 const INDEX_BITS: u32 = 13;
 const STATUS_SHIFT: u32 = SLOT_BITS + INDEX_BITS;
-const STATUS_MASK: u64 = 7;
+const STATUS_MASK: u64 = 3;
+const MARKED: u64 = 4 << STATUS_SHIFT;
+const SHARD_BITS: u32 = 6;
+const MARK_BITS: u32 = SHARD_BITS + u16::BITS;
 const LENGTH_SHIFT: u32 = STATUS_SHIFT + 3;
 const LENGTH_IN_STREAM: u64 = 31;
 const REASON_OFFSET: usize = RESPONSE_INLINE_BYTES_MAX - 2;

@@ -29,6 +29,7 @@ mod probe;
 mod recall;
 mod records;
 mod saving;
+mod slice;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -39,23 +40,26 @@ use alloc::vec::Vec;
 
 use ahash::RandomState;
 use assize_wire::canary::{self, Canary};
-use assize_wire::outcome::Status;
-use assize_wire::{EventKey, Slot, StreamTime};
+use assize_wire::outcome::{Origin, Status};
+use assize_wire::{EventKey, ShardId, Slot, StreamTime};
 
 use checks::{Check, KeySum};
 use cold::Cold;
 pub use cold::TablePiece;
+pub(crate) use entry::Entry;
 pub use entry::First;
-use entry::{ENTRY_WORDS, Entry, RESPONSE_WORD, TIME_WORD};
+use entry::{ENTRY_WORDS, RESPONSE_WORD, TIME_WORD};
 pub use lifetime::KeyLifetime;
 #[doc(hidden)]
 pub use probe::{ProbedTable, probe_table};
-pub(crate) use recall::Preparing;
 use recall::{Held, Recall};
+pub(crate) use recall::{Preparing, Sought};
 pub use records::KeysAt;
 use records::Reader;
 pub(crate) use saving::KeyNumbers;
 pub use saving::{KeysError, SavedKeys};
+pub use slice::Ask;
+pub(crate) use slice::{Question, Ruling, Settled, Slice};
 
 use crate::budget::{Budget, Grain};
 use crate::index::Index;
@@ -82,6 +86,8 @@ pub struct Warden {
     reader: Reader,
     /// Records that were read for the keys of stripes.
     pub(crate) records_read: u64,
+    /// From version 8: the shard that new entries name (W12).
+    pub(crate) marks: Option<ShardId>,
     lifetime: KeyLifetime,
     /// Entries below this number had expired when the TTL last changed.
     expired_before: u64,
@@ -170,6 +176,7 @@ impl Warden {
             held: VecDeque::new(),
             reader: Reader::default(),
             records_read: 0,
+            marks: None,
             lifetime: KeyLifetime::of(ttl_ns),
             expired_before: 0,
             capacity: capacity.into(),
@@ -272,7 +279,7 @@ impl Warden {
                 held.lowest = held.lowest.min(number);
             }
             let any_body = canary::armed(Canary::ConflictAsDuplicate);
-            return if any_body || self.entry(number).body() == body {
+            return if any_body || self.entry(number).has_body(body) {
                 Look::Duplicate(Seen(number))
             } else {
                 Look::Conflict
@@ -295,9 +302,7 @@ impl Warden {
         deadline: StreamTime,
         index: u32,
     ) -> Result<Seen, Refusal> {
-        let latest = self.now.0.saturating_add(self.lifetime.ttl_ns);
-        let ignored = canary::armed(Canary::DeadlineIgnored);
-        if !ignored && (deadline <= self.now || deadline.0 > latest) {
+        if !self.is_in_time(deadline) {
             return Err(Refusal::Expired);
         }
         if self.live_keys() >= self.capacity {
@@ -306,6 +311,23 @@ impl Warden {
             }
             self.live += 1;
         }
+        let entry = Entry::seen(key, body, self.now, self.slot, index);
+        Ok(self.insert(
+            vacancy,
+            hash,
+            self.marks.map_or(entry, |shard| entry.marked(shard, Origin::tag_of(deadline))),
+        ))
+    }
+
+    /// Whether an event with this deadline may run now (W1).
+    #[inline(always)]
+    fn is_in_time(&self, deadline: StreamTime) -> bool {
+        deadline > self.now && deadline.0 <= self.now.0.saturating_add(self.lifetime.ttl_ns)
+            || canary::armed(Canary::DeadlineIgnored)
+    }
+
+    #[inline(always)]
+    fn insert(&mut self, vacancy: Vacancy, hash: u64, entry: Entry) -> Seen {
         if let Some(expired) = vacancy.0 {
             // It stays in the ring until its turn to be removed, without an index slot.
             self.index.remove(hash, expired);
@@ -321,9 +343,9 @@ impl Warden {
         }
         let position = self.position(number);
         self.ring.get(position as usize + RING_AHEAD).into_iter().for_each(|later| prefetch(&later[0]));
-        self.ring[position as usize] = Entry::seen(key, body, self.now, self.slot, index).words();
+        self.ring[position as usize] = entry.words();
         self.index.insert(hash, position);
-        Ok(Seen(number))
+        Seen(number)
     }
 
     /// How the event of an entry ended. `checked`: of a response that is too long to be kept here a check is.
@@ -471,7 +493,7 @@ impl Warden {
     }
 
     #[inline]
-    fn entry(&self, number: u64) -> Entry {
+    pub(crate) fn entry(&self, number: u64) -> Entry {
         match number >= self.first {
             true => Entry::from_words(self.ring[self.position(number) as usize]),
             false => {

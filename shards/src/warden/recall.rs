@@ -11,11 +11,11 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::SAVED_KEY_BYTES;
 use assize_wire::{EventKey, Slot, StreamTime};
 
-use super::Warden;
 use super::cold::Cold;
 use super::entry::Entry;
 use super::filter::Filter;
 use super::records::KeysAt;
+use super::{Question, Warden};
 use crate::lsm::disk::{Disk, Ticket};
 
 /// What a stripe that has not run refers to.
@@ -31,12 +31,45 @@ pub(super) struct Held {
 /// The look-ups of one stripe.
 #[derive(Debug, Default)]
 pub(super) struct Recall {
-    /// Bytes of its events that were looked up.
+    /// Bytes of its events, or questions, that were looked up.
     probed: usize,
     /// Which keys each record may have.
     candidates: BTreeMap<KeysAt, Vec<EventKey>>,
     reading: VecDeque<(Ticket, KeysAt, Vec<EventKey>)>,
     found: Held,
+}
+
+/// Where the keys of the next stripe are.
+#[derive(Clone, Copy)]
+pub(crate) enum Sought<'a> {
+    Events(&'a [u8]),
+    Asked(&'a [Question]),
+}
+
+impl Sought<'_> {
+    fn len(self) -> usize {
+        match self {
+            Sought::Events(bytes) => bytes.len(),
+            Sought::Asked(questions) => questions.len(),
+        }
+    }
+
+    /// The key at this place, which moves on. A numbered event has none.
+    #[inline(always)]
+    fn next(self, at: &mut usize) -> Option<EventKey> {
+        match self {
+            Sought::Asked(questions) => {
+                *at += 1;
+                Some(questions[*at - 1].entry.key())
+            }
+            Sought::Events(bytes) => {
+                // Nothing behind an event that cannot be read is examined.
+                let (event, after) = Event::parse(&bytes[core::mem::replace(at, bytes.len())..]).ok()?;
+                *at -= after.len();
+                event.number().is_none().then(|| event.key())
+            }
+        }
+    }
 }
 
 /// How far a Warden is with the next stripe.
@@ -53,12 +86,12 @@ pub(crate) enum Preparing {
 }
 
 impl Warden {
-    /// One step towards the stripe of `slot`, which has `count` events in these bytes. The cold keys have expired as
+    /// One step towards the stripe of `slot`, which has `count` events. The cold keys have expired as
     /// far as they do at `now`.
     pub(crate) fn prepare(
         &mut self,
         (slot, now): (Slot, StreamTime),
-        events: &[u8],
+        events: Sought<'_>,
         count: u32,
         disk: &mut Disk,
     ) -> Preparing {
@@ -109,7 +142,7 @@ impl Warden {
         Preparing::Moved
     }
 
-    fn recall(&mut self, events: &[u8], disk: &mut Disk) -> Preparing {
+    fn recall(&mut self, events: Sought<'_>, disk: &mut Disk) -> Preparing {
         if self.cold_keys() > 0 && self.recall.probed < events.len() {
             self.probe(events);
             if self.recall.probed < events.len() {
@@ -139,15 +172,12 @@ impl Warden {
     }
 
     /// Looks the next keys up, table by table, so that the misses of the cache overlap.
-    fn probe(&mut self, events: &[u8]) {
-        let mut rest: &[u8] = &events[self.recall.probed..];
+    fn probe(&mut self, events: Sought<'_>) {
+        let mut probed: usize = self.recall.probed;
         let mut keys: Vec<(EventKey, u64)> = core::mem::take(&mut self.probed_keys);
         keys.clear();
-        while keys.len() < PROBED_TOGETHER && !rest.is_empty() {
-            // Nothing behind an event that cannot be read is examined.
-            let Ok((event, after)) = Event::parse(core::mem::take(&mut rest)) else { break };
-            keys.extend(event.number().is_none().then(|| (event.key(), self.cold.hash(event.key()))));
-            rest = after;
+        while keys.len() < PROBED_TOGETHER && probed < events.len() {
+            keys.extend(events.next(&mut probed).map(|key| (key, self.cold.hash(key))));
         }
         let (Cold { tables, filter, records, .. }, candidates) =
             (&mut self.cold, &mut self.recall.candidates);
@@ -170,7 +200,7 @@ impl Warden {
                 });
             }
         }
-        (self.recall.probed, self.probed_keys) = (events.len() - rest.len(), keys);
+        (self.recall.probed, self.probed_keys) = (probed, keys);
     }
 }
 

@@ -29,7 +29,8 @@ pub(crate) fn run(shards: u16, seed: u64, seen: &mut Seen) {
     let agreed = Agreed {
         routing: Routing { seed, shards },
         ttl: 1000,
-        keys: 2 + dice.below(40) as u32,
+        // With much room the stripes that ask are sure of it.
+        keys: 2 + dice.below(40) as u32 + 200 * u32::from(seed.is_multiple_of(3)),
         entities: 1 + dice.below(30) as u32,
     };
     let slots = 5 + dice.below(25);

@@ -8,9 +8,15 @@ use assize_wire::{EntityId, EventKey, ShardId, Slot};
 
 use super::bank::{BANK, Op};
 use super::log::{Agreed, Draft, Drafts};
-use super::replica::replica;
 
 const TWO: Agreed = Agreed { routing: Routing { seed: 3, shards: 2 }, ttl: 1000, keys: 100, entities: 100 };
+
+/// One that borrows for every stripe.
+fn replica(agreed: Agreed) -> assize_kit::drive::Replica {
+    let mut replica = super::replica::replica(agreed);
+    replica.shards.iter_mut().for_each(|shard| shard.set_shipping(false));
+    replica
+}
 
 /// The first account at home in a shard.
 fn account(home: u16) -> u128 {

@@ -100,6 +100,7 @@ pub(crate) fn random(dice: &mut Dice, agreed: &Agreed, slots: u64) -> Vec<LogSlo
             switches -= 1;
             drafts.switch = Some(NEXT_VERSION);
         }
+        let slices = mix_keys(dice, &mut drafts, &agreed.routing);
         for stripe in drafts.stripes.iter_mut().flatten() {
             if dice.once_in(3) {
                 stripe.1 = dice.below(1 << 16);
@@ -122,8 +123,23 @@ pub(crate) fn random(dice: &mut Dice, agreed: &Agreed, slots: u64) -> Vec<LogSlo
                 }
             }
         });
+        for stripe in &mut std::sync::Arc::make_mut(&mut log.last_mut().unwrap().ordered).manifest.stripes {
+            stripe.slices = slices[usize::from(stripe.id.shard.0)];
+        }
     }
     log
+}
+
+/// In some slots events go to any stripe, which then asks about their keys (W9). Returns whom each shard asks.
+fn mix_keys(dice: &mut Dice, drafts: &mut Drafts, routing: &Routing) -> Vec<u64> {
+    let mut slices = vec![0; drafts.stripes.len()];
+    for _ in 0..dice.below(2) * dice.below(40) {
+        let [from, to] = [0; 2].map(|_| dice.below(routing.shards.into()) as usize);
+        let Some(event) = drafts.stripes[from].as_mut().and_then(|stripe| stripe.0.pop()) else { continue };
+        slices[to] |= 1 << to | 1 << routing.shard_of_key(EventKey(event.key)).0;
+        drafts.stripes[to].get_or_insert((Vec::new(), 0, !0)).0.insert(0, event);
+    }
+    slices
 }
 
 /// Slots with every kind of event, with few keys and accounts, so that everything meets.

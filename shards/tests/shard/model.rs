@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use assize_domain::{Domain, EngineReason, Entities, Event, Response, States, Verdict};
 use assize_kit::drive::{Guard, LogSlot};
 use assize_shards::PanicGuard;
-use assize_wire::outcome::{Outcome, Status};
+use assize_wire::outcome::{Origin, Outcome, Status};
 use assize_wire::stripe::Stripe;
 use assize_wire::{DomainId, EntityId, EventKey, Hash, ShardId, Slot, StreamTime};
 
@@ -28,12 +28,16 @@ pub(crate) struct Model {
     pub statuses: BTreeSet<(Status, u16)>,
     /// What evaluates the next slot (R5).
     pub logic: u16,
+    /// In a stripe that asks: whether a key has met a full slice (W13).
+    is_cut: Option<bool>,
 }
 
 #[derive(Clone, Debug)]
 struct Recorded {
     body: Vec<u8>,
     time: u64,
+    shard: ShardId,
+    tag: Option<u16>,
     slot: Slot,
     index: u32,
     status: Status,
@@ -49,7 +53,7 @@ pub(crate) struct Ran {
     pub digest: Hash,
     pub outcomes: Vec<u8>,
     /// By the duplicate's index: the first response and where it was.
-    pub fills: Vec<(u32, Vec<u8>, Slot, u32)>,
+    pub fills: Vec<(u32, Vec<u8>, ShardId)>,
 }
 
 struct Ended {
@@ -77,6 +81,7 @@ impl Model {
             snapshots: vec![(Slot::ZERO, BTreeMap::new())],
             statuses: BTreeSet::new(),
             logic: VERSION,
+            is_cut: None,
         };
         for slot in log {
             for stripe in &slot.ordered.manifest.stripes {
@@ -106,7 +111,9 @@ impl Model {
         let number = slot.ordered.manifest.slot;
         let time = slot.ordered.manifest.time.0;
         let ttl = self.agreed.ttl;
-        self.warden[usize::from(shard.0)].retain(|_, recorded| time - recorded.time < ttl);
+        self.warden.iter_mut().for_each(|slice| slice.retain(|_, recorded| time - recorded.time < ttl));
+        let slices = slot.ordered.manifest.stripe_of(shard).unwrap().slices;
+        self.is_cut = (slices != 0).then_some(false);
         let mut digested = slot.ordered.hash.0.to_vec();
         digested.extend_from_slice(&shard.0.to_le_bytes());
         let mut outcomes = Vec::new();
@@ -119,14 +126,15 @@ impl Model {
             let ended = match event {
                 None => Ended::unchanged(Status::Invalid, EngineReason::Unreadable as u16),
                 Some(event) => {
-                    let seen = &self.warden[usize::from(shard.0)];
+                    let slice = self.agreed.routing.shard_of_key(event.key()).0;
+                    let seen = &self.warden[usize::from(slice)];
                     let seen = seen.get(&event.key().0).cloned();
-                    if self.agreed.routing.shard_of_key(event.key()) != shard {
+                    if (slices | 1 << shard.0) >> slice & 1 == 0 {
                         Ended::unchanged(Status::Invalid, EngineReason::WrongShard as u16)
                     } else if let Some(seen) = seen {
                         if seen.body == event.body() {
                             let ended = Ended::unchanged(Status::Duplicate, seen.reason);
-                            fills.push((index, seen.response.clone(), seen.slot, seen.index));
+                            fills.push((index, seen.response.clone(), seen.shard));
                             first = Some(seen);
                             ended
                         } else {
@@ -148,6 +156,10 @@ impl Model {
                 index,
                 original_slot: first.as_ref().map_or(number, |first| first.slot),
                 original_index: first.as_ref().map_or(index, |first| first.index),
+                origin: first.as_ref().map_or(Origin::HERE, |first| {
+                    let tag = Origin::tag_of(event.unwrap().deadline());
+                    Origin::new(shard, first.shard, first.tag.is_some_and(|first| first != tag))
+                }),
                 number: 0,
                 response: &ended.response,
             }
@@ -203,8 +215,9 @@ impl Model {
         if deadline <= time || deadline > time + self.agreed.ttl {
             return Ended::unchanged(Status::Expired, 0);
         }
-        let warden = &self.warden[usize::from(shard.0)];
-        if warden.len() >= self.agreed.keys as usize {
+        let slice = usize::from(self.agreed.routing.shard_of_key(event.key()).0);
+        if self.warden[slice].len() >= self.agreed.keys as usize || self.is_cut == Some(true) {
+            self.is_cut = self.is_cut.map(|_| true);
             return Ended::unchanged(Status::Full, 0);
         }
         let ended = match completed {
@@ -213,6 +226,8 @@ impl Model {
         };
         let recorded = Recorded {
             body: event.body().to_vec(),
+            shard,
+            tag: self.is_cut.map(|_| Origin::tag_of(event.deadline())),
             time,
             slot,
             index,
@@ -220,7 +235,7 @@ impl Model {
             reason: ended.reason,
             response: ended.response.clone(),
         };
-        self.warden[usize::from(shard.0)].insert(event.key().0, recorded);
+        self.warden[slice].insert(event.key().0, recorded);
         ended
     }
 

@@ -18,6 +18,8 @@ pub(crate) struct Seen {
     pub messages: u64,
     pub partial_grants: u64,
     pub divided: u64,
+    pub shipped: u64,
+    pub asking: u64,
     pub answers: u64,
 }
 
@@ -27,20 +29,24 @@ pub(crate) fn run(shards: u16, seed: u64, seen: &mut Seen) {
     let agreed = Agreed {
         routing: Routing { seed, shards },
         ttl: 1000,
-        keys: 2 + dice.below(40) as u32,
+        // With much room the stripes that ask are sure of it.
+        keys: 2 + dice.below(40) as u32 + 200 * u32::from(seed.is_multiple_of(3)),
         entities: 1 + dice.below(30) as u32,
     };
     let slots = 5 + dice.below(25);
     let log = log::random(&mut dice, &agreed, slots);
     let model = Model::run(agreed, &log);
-    for _ in 0..2 {
+    for ships in [true, false, false] {
         let mut replica = replica(agreed);
+        replica.shards.iter_mut().for_each(|shard| shard.set_shipping(ships));
         let window = 1 + dice.below(14);
         run_and_read(&mut replica, &log, &mut dice, window);
         compare(&replica, &model);
         seen.messages += replica.messages.seen;
         seen.partial_grants += replica.messages.partial_grants;
         seen.divided += replica.shards.iter().map(|shard| shard.counters().stripes_divided).sum::<u64>();
+        seen.shipped += replica.shards.iter().map(|shard| shard.counters().stripes_shipped).sum::<u64>();
+        seen.asking += replica.shards.iter().map(|shard| shard.counters().stripes_asking).sum::<u64>();
         seen.answers += replica.answers.len() as u64;
     }
     seen.statuses.extend(model.statuses);
@@ -59,7 +65,8 @@ pub(crate) fn compare(replica: &Replica, model: &Model) {
         let fills = found
             .duplicate_responses
             .iter()
-            .map(|fill| (fill.index, replica.first_response(shard, fill.first)));
+            .zip(&ran.fills)
+            .map(|(fill, (.., first))| (fill.index, replica.first_response(first.0.into(), fill.first)));
         let wanted = ran.fills.iter().map(|(index, response, ..)| (*index, response.clone()));
         assert!(fills.eq(wanted), "W2: first responses of {place}");
     }

@@ -1,6 +1,6 @@
 //! Many seeds of one property: the first that fails is named, with the line that runs it again.
 //!
-//! `ASSIZE_SEEDS=N` runs N seeds for each number of shards instead of the usual count, two schedules each; in a release
+//! `ASSIZE_SEEDS=N` runs N seeds for each number of shards instead of the usual count. In a release
 //! build thousands take seconds: `ASSIZE_SEEDS=5000 cargo test --release -p assize-shards --test shard serial`.
 //! `ASSIZE_SEED=N` runs that seed alone.
 

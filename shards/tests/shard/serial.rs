@@ -15,7 +15,7 @@ use super::seeds::for_each_seed;
 // EntityTaken, GrantSent, GroupRuns, EntityReturned, TurnOver, OutcomeAssembled, StripeAssembled, ReadAnswered,
 // NeverLentTwice, SerialPerEntity, NoDeadlock.
 #[test]
-fn d1_x1_x4_w1_d4_d5_any_schedule_gives_the_serial_result() {
+fn d1_x1_x4_x14_x15_x16_w1_w9_w10_w11_w12_w13_d4_d5_any_schedule_gives_the_serial_result() {
     let seen = Mutex::new(Seen::default());
     for_each_seed("d1_x1_", |shards, seed| schedule::run(shards, seed, &mut seen.lock().unwrap()));
     let seen = seen.into_inner().unwrap();
@@ -23,9 +23,10 @@ fn d1_x1_x4_w1_d4_d5_any_schedule_gives_the_serial_result() {
         for wanted in wanted() {
             assert!(seen.statuses.contains(&wanted), "no seed came to {wanted:?}");
         }
-        let Seen { messages, partial_grants, divided, answers, .. } = seen;
+        let Seen { messages, partial_grants, divided, answers, shipped, asking, .. } = seen;
         assert!(messages > 10_000 && answers > 1_000, "{messages} messages, {answers} answers");
         assert!(partial_grants > 1_000, "{partial_grants} grants carried less than was claimed");
+        assert!(shipped > 1_000 && asking > 1_000, "{shipped} stripes shipped, and {asking} asked");
         assert!(divided > 1_000, "{divided} stripes ran in groups");
     }
 }

@@ -7,7 +7,8 @@ use core::marker::PhantomData;
 
 use assize_domain::{
     Domain, DomainId, DomainRegistry, EVENT_ENTITIES_MAX, Entities, EntityId, Event, InvalidEvent, Notation,
-    Payload, RESPONSE_BYTES_MAX, Response, States, StreamTime, Timers, Verdict, WIDE_EVENT_ENTITIES_MAX,
+    Payload, Placement, RESPONSE_BYTES_MAX, Response, States, StreamTime, Timers, Verdict,
+    WIDE_EVENT_ENTITIES_MAX,
 };
 
 use crate::checks::check_logic;
@@ -25,6 +26,8 @@ pub struct Typed<L> {
     pub(crate) version: u16,
     /// Those of all versions, which share one notation.
     pub(crate) kinds: Vec<Kind>,
+    /// Those that this version has.
+    kinds_in_use: Vec<Kind>,
     timers: Vec<(Kind, Timer)>,
     logic: PhantomData<fn() -> L>,
 }
@@ -88,7 +91,7 @@ impl<L: Logic> Typed<L> {
         if let Some((kind, _)) = timers.iter().find(|(_, timer)| (timer.logic)() != TypeId::of::<L>()) {
             return Err(TypedError::ForeignTimer { domain: L::NAME, entity: kind.path });
         }
-        Ok(Typed { version, kinds, timers, logic: PhantomData })
+        Ok(Typed { version, kinds, timers, kinds_in_use: kinds_of::<L>(version), logic: PhantomData })
     }
 
     /// Names the entities of one of the author's events. `None` if it is malformed, or has a long id without `LONG`.
@@ -144,7 +147,7 @@ impl<L: Logic> Typed<L> {
         let reader = Reader::event(bytes, self.version, |entity, text: &'a [u8]| {
             let at: usize = ids.add(entity);
             if !text.is_empty() {
-                texts_fit &= is_text_of(entity, text, call.states.get(at));
+                texts_fit &= is_text_of(&self.kinds, entity, text, call.states.get(at));
                 texts[at] = text;
             }
         });
@@ -217,6 +220,11 @@ impl<L: Logic> Domain for Typed<L> {
 
     fn reads(&self, version: u16) -> bool {
         version == LAYOUT
+    }
+
+    fn placement(&self, tag: u8) -> Placement {
+        let kind = self.kinds_in_use.iter().find(|kind| kind.has(EntityId(u128::from(tag) << 120)));
+        kind.map_or(Placement::Unused, |kind| kind.placement(tag))
     }
 
     fn entities_max(&self) -> usize {
@@ -332,9 +340,10 @@ impl<const MOST: usize> Note<'_> for Ids<MOST> {
 }
 
 /// Only the text of an absent entity is hashed. A stored text was checked when its entity was created.
-fn is_text_of(entity: EntityId, text: &[u8], state: Option<&[u8]>) -> bool {
+fn is_text_of(kinds: &[Kind], entity: EntityId, text: &[u8], state: Option<&[u8]>) -> bool {
     match state {
         Some(state) => split_state(entity, state).is_some_and(|(head, _)| head[1..] == *text),
-        None => str::from_utf8(text).is_ok_and(|text| is_hash_of(entity, text)),
+        None => str::from_utf8(text)
+            .is_ok_and(|text| kinds.iter().any(|kind| kind.has(entity) && is_hash_of(kind, entity, text))),
     }
 }

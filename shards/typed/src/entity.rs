@@ -2,7 +2,7 @@
 
 use core::any::TypeId;
 
-use assize_domain::{EntityId, text_id};
+use assize_domain::{EntityId, Placement, text_id};
 
 use crate::data::{Reader, Writer};
 use crate::id::{self, Key, LONG, SHORT_BYTES_MAX};
@@ -17,6 +17,7 @@ use crate::{Data, Id, Logic, Time};
 /// | `#[entity(id = Text<40>)]` | What its ids are: `u64`, or `Text<N>`. |
 /// | `#[entity(timer = f)]` | `fn f(Id<Self>, &Self) -> Option<(Time, Event)>` gives its due time and its event. |
 /// | `#[entity(wide)]` | Its state may take 232 bytes instead of 128. |
+/// | `#[entity(partitioned)]` | Ids with the same text before `/`, or the same upper 32 bits, share a core. |
 /// | `#[owner]` | `list --of` shows it under the entity in this field. |
 /// | `#[since(2)]` | Version 2 added this field. |
 #[diagnostic::on_unimplemented(
@@ -49,6 +50,7 @@ pub struct Kind {
     pub(crate) path: &'static str,
     /// `None` if its ids are numbers.
     pub(crate) text_bytes_max: Option<usize>,
+    pub(crate) is_partitioned: bool,
     /// A function, because a state may hold ids of its own kind, and a constant cannot contain itself.
     pub(crate) stored: fn() -> Stored,
 }
@@ -65,7 +67,30 @@ impl Kind {
     /// That of `T`.
     #[must_use]
     pub const fn of<T: Entity>(number: u8, name: &'static str, path: &'static str) -> Kind {
-        Kind { number, name, path, text_bytes_max: T::Key::TEXT_BYTES_MAX, stored: stored::<T> }
+        Kind {
+            number,
+            name,
+            path,
+            text_bytes_max: T::Key::TEXT_BYTES_MAX,
+            stored: stored::<T>,
+            is_partitioned: false,
+        }
+    }
+
+    /// The same with partitions, or without.
+    #[must_use]
+    pub const fn partitioned(self, is_partitioned: bool) -> Kind {
+        Kind { is_partitioned, ..self }
+    }
+
+    /// Of its ids with this top byte.
+    pub(crate) fn placement(&self, tag: u8) -> Placement {
+        match self.text_bytes_max {
+            _ if !self.is_partitioned => Placement::Hashed,
+            None => Placement::Number { shift: 32 },
+            Some(_) if tag & LONG == 0 => Placement::Text,
+            Some(_) => Placement::Number { shift: 0 },
+        }
     }
 
     /// The most bytes that the text of a long id takes, with its length. 0 if no id is long.

@@ -197,7 +197,7 @@ pub(crate) fn from_text<'a>(kind: &Kind, text: &'a str) -> Result<(EntityId, &'a
         return Err(NotationError::new(why));
     }
     if text.len() > SHORT_BYTES_MAX {
-        return Ok((text_id::hashed(kind.number | LONG, text), text));
+        return Ok((long_id(kind, text), text));
     }
     let mut id: [u8; ID_BYTES] = numbered(kind, 0).0.to_le_bytes();
     id[..text.len()].copy_from_slice(text.as_bytes());
@@ -207,7 +207,7 @@ pub(crate) fn from_text<'a>(kind: &Kind, text: &'a str) -> Result<(EntityId, &'a
 /// What [`from_text`] reads as this id and this text.
 pub(crate) fn to_text(kind: &Kind, entity: EntityId, text: &str) -> String {
     match kind.text_bytes_max {
-        _ if !text.is_empty() && is_hash_of(entity, text) => text.to_string(),
+        _ if !text.is_empty() && is_hash_of(kind, entity, text) => text.to_string(),
         _ if !text.is_empty() => format!("{}={text}", to_raw(entity)),
         Some(most) => {
             short_text(most, &entity.0.to_le_bytes()).map_or_else(|| to_raw(entity), str::to_string)
@@ -217,8 +217,18 @@ pub(crate) fn to_text(kind: &Kind, entity: EntityId, text: &str) -> String {
     }
 }
 
-pub(crate) fn is_hash_of(entity: EntityId, text: &str) -> bool {
-    text_id::hashed(text_id::tag_of(entity), text) == entity
+pub(crate) fn is_hash_of(kind: &Kind, entity: EntityId, text: &str) -> bool {
+    long_id(kind, text) == entity
+}
+
+/// The partition takes the place of four bytes of the hash.
+fn long_id(kind: &Kind, text: &str) -> EntityId {
+    let EntityId(hashed) = text_id::hashed(kind.number | LONG, text);
+    EntityId(if kind.is_partitioned {
+        hashed >> 32 << 32 | u128::from(assize_domain::partition_of(text.as_bytes()))
+    } else {
+        hashed
+    })
 }
 
 /// The form that every id has.

@@ -76,7 +76,8 @@ impl<L: Logic> Notation for Typed<L> {
             Mention::Response(response) => text_id::split(self.inspected(response)??)?.0,
             _ => return None,
         };
-        id::is_hash_of(entity, text).then(|| self.name(entity, text))
+        id::is_hash_of(self.kinds.iter().find(|kind| kind.has(entity))?, entity, text)
+            .then(|| self.name(entity, text))
     }
 
     fn state_to_json(&self, entity: EntityId, state: &[u8]) -> Option<Value> {

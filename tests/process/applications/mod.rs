@@ -7,9 +7,13 @@
 //! | `timers.rs` | holds that expire |
 //! | `retries.rs` | `since`, `errors=each` and the headers that clients rely on |
 //! | `joining.rs` | domains that join a cluster of released data, and wide ones |
+//! | `cores.rs` | order under any keys, events that run at home, and carriers |
+//! | `resharding.rs` | a restore to another number of shards |
 
+mod cores;
 mod invoices;
 mod joining;
+mod resharding;
 mod retries;
 mod timers;
 mod transactions;

@@ -48,7 +48,7 @@ mod partitions;
 mod places;
 mod proxy;
 mod published_ports;
-mod released;
+pub(crate) mod released;
 mod replicas;
 mod rolling;
 mod set_back;

@@ -279,7 +279,7 @@ fn copy_tree(from: &Path, to: &Path) {
 }
 
 /// What it comes to, after its progress.
-pub(super) fn last(mut documents: Vec<Value>) -> Value {
+pub(crate) fn last(mut documents: Vec<Value>) -> Value {
     documents.pop().expect("a document")
 }
 

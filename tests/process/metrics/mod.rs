@@ -66,7 +66,7 @@ fn two_cores_that_wait_for_each_other(seen: &mut Seen) {
     let pairs: Vec<NewEvent> = (0..4_000).map(|at| transfer(at % 500 * 2)).collect();
     while seen.scrape(&engine).sum("assize_shard_stripes_divided_total", &[]) == 0.0 {
         assert!(Instant::now() < until, "no stripe is divided");
-        client.submit(&pairs).expect("answers");
+        client.submit_in_any_order(&pairs).expect("answers");
     }
     engine.kill();
 }

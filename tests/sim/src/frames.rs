@@ -3,7 +3,7 @@
 use assize_wire::event::encode_event;
 use assize_wire::frame::{Frame, FrameKind, FrameWriter, Parsed};
 use assize_wire::message::{
-    Answers, Consistency, EntityRef, Hello, Read, Refused, RefusedCode, States, Submit,
+    Answers, Consistency, EntityRef, Hello, Order, Read, Refused, RefusedCode, States, Submit,
 };
 use assize_wire::{ClusterId, EntityId, EventKey, Slot, StreamTime};
 
@@ -26,8 +26,14 @@ pub fn hello() -> Vec<u8> {
 
 /// A request with these events, each as its bytes.
 pub fn submit(request: u64, events: &[Vec<u8>]) -> Vec<u8> {
+    submit_in(Order::ByShard, request, events)
+}
+
+/// The same in this order.
+#[must_use]
+pub fn submit_in(order: Order, request: u64, events: &[Vec<u8>]) -> Vec<u8> {
     frame(FrameKind::Submit, request, |out| {
-        out.extend_from_slice(&Submit::header(events.len() as u32));
+        out.extend_from_slice(&Submit::header_in(order, events.len() as u32));
         events.iter().for_each(|event| out.extend_from_slice(event));
     })
 }

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use assize_domain::EngineReason;
 use assize_wire::event::Event;
 use assize_wire::members::Parameters;
-use assize_wire::outcome::{Outcome, Status};
+use assize_wire::outcome::{Origin, Outcome, Status};
+use assize_wire::source::carried;
 use assize_wire::stripe::Stripe;
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::version::ENGINE;
@@ -78,6 +79,8 @@ pub struct Model {
     tip: (Hash, u64),
     pub(crate) warden: Vec<Warden>,
     sources: ModelSources,
+    /// In a stripe that asks: whether a key has met a full slice (W13).
+    is_cut: Option<bool>,
     /// By account the stripes that changed it, ascending.
     pub(crate) changed: HashMap<u128, Vec<(Slot, ShardId)>>,
     pub(crate) balances: Arc<BTreeMap<u128, u64>>,
@@ -102,6 +105,8 @@ pub(crate) struct Recorded {
     pub(crate) body: Vec<u8>,
     pub(crate) by: Submitter,
     pub(crate) time: u64,
+    /// Of its deadline, from version 8 on (W14).
+    pub(crate) tag: Option<u16>,
     pub(crate) ended: Ended,
 }
 
@@ -134,6 +139,7 @@ impl Model {
             tip: (Hash::ZERO, 0),
             warden: (0..shards).map(|_| Warden::default()).collect(),
             sources: ModelSources::default(),
+            is_cut: None,
             changed: HashMap::new(),
             balances: Arc::default(),
             at_home: vec![0; shards],
@@ -189,7 +195,13 @@ impl Model {
         self.expire(manifest.slot);
         for (named, (shard, bytes)) in manifest.stripes.iter().zip(&slot.stripes) {
             assert_eq!((named.id.shard, named.id.hash), (*shard, Hash::of(bytes)));
-            self.run_stripe(manifest.slot, *shard, bytes);
+            assert!(
+                named.slices == 0 || self.engine >= EngineVersion::V8.0,
+                "[versions] a stripe asks under version {}",
+                self.engine
+            );
+            self.is_cut = (named.slices != 0).then_some(false);
+            self.run_stripe(manifest.slot, (*shard, named.slices), bytes);
             self.snapshot(manifest.slot, *shard);
         }
         if slot.stripes.is_empty() {
@@ -230,6 +242,11 @@ impl Model {
         self.expired_through.get(&slot).copied().unwrap_or_default()
     }
 
+    /// The stream time of the last slot.
+    pub(crate) fn time(&self) -> u64 {
+        self.tip.1
+    }
+
     /// How long a key lives now.
     fn lifetime(&self) -> u64 {
         let (longer_ns, until) = self.longer_ttl;
@@ -261,7 +278,7 @@ impl Model {
         self.agreed = Agreed { ttl_ns, warden_capacity, entity_capacity, ..self.agreed };
     }
 
-    fn run_stripe(&mut self, slot: Slot, shard: ShardId, bytes: &[u8]) {
+    fn run_stripe(&mut self, slot: Slot, (shard, slices): (ShardId, u64), bytes: &[u8]) {
         let (hash, time) = self.tip;
         let mut digested = hash.0.to_vec();
         digested.extend_from_slice(&shard.0.to_le_bytes());
@@ -276,11 +293,17 @@ impl Model {
             if self.ended.contains_key(&position) {
                 continue;
             }
-            assert_eq!(
-                self.agreed.routing.shard_of_key(event.key()),
-                shard,
-                "an event in another shard's stripe"
+            let keyed: Event<'_> = carried(&event).unwrap_or(event);
+            assert!(
+                (slices | 1 << shard.0) >> self.slice(keyed.key().0) & 1 == 1,
+                "an event in a stripe that does not ask its slice"
             );
+            let first = self.warden[self.slice(keyed.key().0)].live.get(&keyed.key().0);
+            let is_another: bool =
+                first.and_then(|first| first.tag).is_some_and(|tag| tag != Origin::tag_of(keyed.deadline()));
+            let origin = |ended: &Ended| {
+                Origin::new(shard, ended.position.shard, is_another && ended.position < position)
+            };
             if event.is_head() {
                 assert!(
                     self.engine >= EngineVersion::V7.0,
@@ -291,7 +314,7 @@ impl Model {
                 let lines = self.transact(&events[index..=index + count], by, time, position);
                 for (index, (ended, domain, changes)) in (position.index..).zip(lines) {
                     let from: usize = outcomes.len();
-                    crate::model_transactions::encode(&ended, domain, index, &mut outcomes);
+                    crate::model_transactions::encode(&ended, domain, (index, origin(&ended)), &mut outcomes);
                     digested.extend_from_slice(&outcomes[from..]);
                     digest_changes(&mut digested, &changes);
                     // The key is the head's alone.
@@ -300,7 +323,10 @@ impl Model {
                 }
                 continue;
             }
-            let (ended, changes) = self.submit(&event, by, time, position);
+            let (event, (ended, changes)) = match carried(&event) {
+                Some(inner) => self.carry((event, inner), by, time, position),
+                None => (event, self.submit(&event, by, time, position)),
+            };
             let duplicate = ended.status == Status::Duplicate && event.number().is_none();
             let mut encoded = Vec::new();
             Outcome {
@@ -312,6 +338,7 @@ impl Model {
                 index: position.index,
                 original_slot: ended.position.slot,
                 original_index: ended.position.index,
+                origin: origin(&ended),
                 number: event.number().unwrap_or(0),
                 response: if duplicate { &[] } else { &ended.response },
             }
@@ -353,7 +380,7 @@ impl Model {
             };
         }
         let nothing = |status, reason: u16| (ended(key, status, reason, position, &[]), Vec::new());
-        let warden = &self.warden[usize::from(position.shard.0)];
+        let warden = &self.warden[self.slice(key)];
         if let Some(seen) = warden.live.get(&key) {
             let is_its = !seen.by.private_keys || seen.by.name() == by.name();
             return match is_its && seen.body == event.body() {
@@ -375,16 +402,61 @@ impl Model {
         if deadline <= time || deadline > time + self.agreed.ttl_ns {
             return nothing(Status::Expired, 0);
         }
-        if warden.live.len() >= self.agreed.warden_capacity as usize {
-            let is_timer = self.engine >= EngineVersion::V8.0 && matches!(op, Op::Mature { .. });
+        let is_timer = self.engine >= EngineVersion::V8.0 && matches!(op, Op::Mature { .. });
+        if self.is_full(key, !is_timer) {
             return if is_timer { self.apply(key, &op, position) } else { nothing(Status::Full, 0) };
         }
         let (ended, changes) = self.apply(key, &op, position);
-        let recorded = Recorded { body: event.body().to_vec(), by, time, ended: ended.clone() };
-        let warden = &mut self.warden[usize::from(position.shard.0)];
-        warden.live.insert(key, recorded);
-        warden.recorded.push_back((time, key));
+        self.record(event, event.body().to_vec(), by, &ended);
         (ended, changes)
+    }
+
+    /// A carrier takes its number only if its event ends for good (K34, K35). Also says whose outcome that is.
+    fn carry<'a>(
+        &mut self,
+        (carrier, event): (Event<'a>, Event<'a>),
+        by: Submitter,
+        time: u64,
+        position: Position,
+    ) -> (Event<'a>, (Ended, Changes)) {
+        let (before, key) = (self.sources.clone(), event.key().0);
+        if let Some((status, reason)) = self.sources.take_carried(&carrier, &event) {
+            return (carrier, (ended(carrier.key().0, status, reason, position, &[]), Vec::new()));
+        }
+        let (mut outcome, changes) = match event.number() {
+            Some(_) => self.apply(key, &Op::decode(event.payload()).unwrap(), position),
+            None => self.submit(&event, by, time, position),
+        };
+        if (outcome.status, outcome.reason) == (Status::Rejected, EngineReason::NoRoom as u16) {
+            outcome = ended(key, Status::Full, outcome.reason, position, &[]);
+            let slice: usize = self.slice(key);
+            if self.warden[slice].live.remove(&key).is_some() {
+                self.warden[slice].recorded.pop_back();
+            }
+        }
+        if !outcome.first_status.is_recorded() {
+            self.sources = before;
+        }
+        (event, (outcome, changes))
+    }
+
+    pub(crate) fn slice(&self, key: u128) -> usize {
+        self.agreed.routing.shard_of_key(EventKey(key)).0.into()
+    }
+
+    /// Whether a new key finds no place. If it `cuts`, no later one of a stripe that asks does.
+    pub(crate) fn is_full(&mut self, key: u128, cuts: bool) -> bool {
+        let is_full: bool = self.is_cut == Some(true)
+            || self.warden[self.slice(key)].live.len() >= self.agreed.warden_capacity as usize;
+        self.is_cut = self.is_cut.map(|is_cut| is_cut || is_full && cuts);
+        is_full
+    }
+
+    pub(crate) fn record(&mut self, event: &Event<'_>, body: Vec<u8>, by: Submitter, ended: &Ended) {
+        let (slice, time) = (self.slice(ended.key), self.tip.1);
+        let tag: Option<u16> = (self.engine >= EngineVersion::V8.0).then(|| Origin::tag_of(event.deadline()));
+        self.warden[slice].live.insert(ended.key, Recorded { body, by, time, tag, ended: ended.clone() });
+        self.warden[slice].recorded.push_back((time, ended.key));
     }
 
     pub(crate) fn apply(

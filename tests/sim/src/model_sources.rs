@@ -9,10 +9,26 @@ use assize_wire::source::{Command, Progress, SourceId};
 use assize_wire::version::ENGINE;
 
 /// Each source, with the body of its last event.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct ModelSources(BTreeMap<SourceId, (Progress, Vec<u8>)>);
 
 impl ModelSources {
+    /// Takes the number of a carrier, or says why it is not the next.
+    pub(crate) fn take_carried(&mut self, carrier: &Event<'_>, event: &Event<'_>) -> Option<(Status, u16)> {
+        let ((id, sender), number) = (SourceId::in_key(carrier.key()), carrier.number()?);
+        let (at, _) = self.0.entry(id).or_default();
+        match event.number() {
+            Some(_) => self.submit(event, number).map(|(status, reason, _)| (status, reason)),
+            None if at.sender != sender => Some((Status::Invalid, SourceReason::OtherSender as u16)),
+            None if number <= at.taken => Some((Status::Duplicate, 0)),
+            None if number > at.taken + 1 => Some((Status::Invalid, SourceReason::Gap as u16)),
+            None => {
+                at.taken = number;
+                None
+            }
+        }
+    }
+
     /// Status, reason and response of an event of a source; none if it is to be evaluated.
     pub(crate) fn submit(&mut self, event: &Event<'_>, number: u64) -> Option<(Status, u16, Vec<u8>)> {
         let (id, sender) = SourceId::in_key(event.key());

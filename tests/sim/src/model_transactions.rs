@@ -3,13 +3,13 @@
 
 use assize_domain::TransactionReason;
 use assize_wire::event::Event;
-use assize_wire::outcome::{Outcome, Status};
+use assize_wire::outcome::{Origin, Outcome, Status};
 use assize_wire::submitters::Submitter;
 use assize_wire::version::ENGINE;
 use assize_wire::{DomainId, EventKey, Hash, Position};
 
 use crate::bank::{BANK, Op};
-use crate::model::{Changes, Ended, Model, Recorded, ended};
+use crate::model::{Changes, Ended, Model, ended};
 
 /// An outcome as the log has it, and what its event changed.
 pub(crate) type Line = (Ended, DomainId, Changes);
@@ -31,7 +31,7 @@ impl Model {
             let head = (ended(key, status, 0, position, &summary(count, None, [0; 8])), ENGINE, Vec::new());
             std::iter::once(head).chain(members).collect()
         };
-        let warden = &self.warden[usize::from(position.shard.0)];
+        let warden = &self.warden[self.slice(key)];
         if let Some(seen) = warden.live.get(&key) {
             if seen.body != body || seen.by.private_keys && seen.by.name() != by.name() {
                 return all(Status::Conflict);
@@ -47,7 +47,7 @@ impl Model {
         if head.deadline().0 <= time || head.deadline().0 > time + self.agreed.ttl_ns {
             return all(Status::Expired);
         }
-        if warden.live.len() >= self.agreed.warden_capacity as usize {
+        if self.is_full(key, true) {
             return all(Status::Full);
         }
         let ops: Vec<Op> = events[1..].iter().map(|event| Op::decode(event.payload()).unwrap()).collect();
@@ -55,12 +55,12 @@ impl Model {
         let (status, reason) =
             failed.map_or((Status::Applied, 0), |at| (members[at].0.status, members[at].0.reason));
         let mut outcomes: Vec<u8> = Vec::new();
-        members.iter().for_each(|(member, ..)| encode(member, BANK, member.position.index, &mut outcomes));
+        members.iter().for_each(|(member, ..)| {
+            encode(member, BANK, (member.position.index, Origin::HERE), &mut outcomes)
+        });
         let check: [u8; 8] = *Hash::of(&outcomes).0.first_chunk().unwrap();
         let head: Ended = ended(key, status, reason, position, &summary(count, failed, check));
-        let warden = &mut self.warden[usize::from(position.shard.0)];
-        warden.live.insert(key, Recorded { body, by, time, ended: head.clone() });
-        warden.recorded.push_back((time, key));
+        self.record(&events[0], body, by, &head);
         members.insert(0, (head, ENGINE, Vec::new()));
         members
     }
@@ -98,7 +98,7 @@ impl Model {
 }
 
 /// Appends the outcome at this index of a stripe.
-pub(crate) fn encode(ended: &Ended, domain: DomainId, index: u32, out: &mut Vec<u8>) {
+pub(crate) fn encode(ended: &Ended, domain: DomainId, (index, origin): (u32, Origin), out: &mut Vec<u8>) {
     Outcome {
         key: EventKey(ended.key),
         domain,
@@ -108,6 +108,7 @@ pub(crate) fn encode(ended: &Ended, domain: DomainId, index: u32, out: &mut Vec<
         index,
         original_slot: ended.position.slot,
         original_index: ended.position.index,
+        origin,
         number: 0,
         response: &ended.response,
     }

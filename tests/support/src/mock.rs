@@ -411,6 +411,7 @@ impl Connection {
                     reason: recorded.reason,
                     position: recorded.position,
                     retry_after_us: *retry_after_us,
+                    is_another_caller: false,
                     response: &recorded.response,
                 };
                 answer.encode(out);

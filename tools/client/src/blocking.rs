@@ -149,6 +149,12 @@ impl Client {
         self.core.welcome().expect("a replica has welcomed it")
     }
 
+    /// Whether the cluster keeps a request whole and in order. Then [`Sequence::total`] is fast under any keys.
+    #[must_use]
+    pub fn keeps_order(&self) -> bool {
+        self.core.keeps_order()
+    }
+
     /// Who leads, as far as this client knows: it looks for the leader while [`Client::poll`] or another call runs.
     #[must_use]
     pub fn leader(&self) -> Option<ReplicaId> {

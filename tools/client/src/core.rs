@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use assize_wire::event::{EVENT_HEADER_BYTES, EventError};
 use assize_wire::limits::{STRIPE_EVENTS_MAX, padded};
-use assize_wire::message::{Consistency, EntityRef, Welcome};
+use assize_wire::message::{Consistency, EntityRef, Order, Welcome};
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
 use assize_wire::{EventKey, ReplicaId, Slot, StreamTime};
@@ -156,6 +156,13 @@ impl Core {
         self.finder.counts()
     }
 
+    /// Whether a replica has said that it keeps a request whole and in order, whatever its keys are.
+    #[must_use]
+    pub fn keeps_order(&self) -> bool {
+        self.finder.keeps_order
+            || self.lanes.iter().filter_map(|lane| lane.session.as_ref()).any(Session::keeps_order)
+    }
+
     /// Takes an event in. Only after the first welcome: a deadline needs stream time.
     ///
     /// # Errors
@@ -168,7 +175,7 @@ impl Core {
     }
 
     /// Takes an event in that must take effect after others. Events that are taken in with the same `now` have the same
-    /// deadline, and can follow each other in one request if one shard owns their keys.
+    /// deadline, and can follow each other in one request. Before version 8 one shard must own their keys.
     ///
     /// If one of the others ends without a decision, since nobody answers, its deadline passed or there is no room
     /// for its key, this one is not sent any more, and ends as [`Outcome::Unknown`].
@@ -185,7 +192,11 @@ impl Core {
         others: &[Ticket],
         now: Tick,
     ) -> Result<Ticket, EventError> {
-        let pending = self.prepare(event, key, now)?;
+        let mut pending = self.prepare(event, key, now)?;
+        pending.via = others
+            .first()
+            .and_then(|other| self.pending.events.get(other.0))
+            .map_or(pending.via, |other| other.via);
         let ticket = Ticket(self.draw_id());
         self.take_in(ticket, pending, others);
         Ok(ticket)
@@ -214,6 +225,7 @@ impl Core {
             lives_until,
             // The log must be asked after the deadline to say that the event will never take effect.
             give_up_at: lives_until.after(self.options.answer_timeout.min(ttl / ASKED_PART)),
+            via: shard,
             shard,
             bytes,
             members,
@@ -521,7 +533,7 @@ impl Core {
         match job {
             Job::Event(ticket) => {
                 if let Some(event) = self.pending.events.get(ticket) {
-                    match self.lane_of_shard.get(usize::from(event.shard.0)) {
+                    match self.lane_of_shard.get(usize::from(event.via.0)) {
                         Some(lane) => self.lanes[*lane].queue.push_back(ticket),
                         None => self.homeless.push_back(ticket),
                     }
@@ -552,7 +564,7 @@ impl Core {
                 return;
             };
             let room = (credit as usize).min(STRIPE_EVENTS_MAX);
-            let (tickets, is_full) = self.fill_request(at, room, now);
+            let (tickets, is_full, is_ordered) = self.fill_request(at, room, now);
             if tickets.is_empty() {
                 // There is no room, or all that waited has gone elsewhere.
                 if is_full {
@@ -570,23 +582,30 @@ impl Core {
             let tag = lane.track(InFlight::Events(tickets), now);
             lane.note_request(tag, self.requests);
             let session = lane.session.as_mut().expect("the lane is ready");
-            session.submit(tag, count, events.into_iter());
+            let order: Order = match (is_ordered, session.keeps_order()) {
+                (false, _) => Order::Any,
+                (true, true) => Order::Whole,
+                (true, false) => Order::ByShard,
+            };
+            session.submit_in(order, tag, count, events.into_iter());
         }
     }
 
     /// Takes events off a lane's queue for the next request. One that must wait for another is taken off, too, and
-    /// comes back when that one is sent to the same shard, or decided. Also says whether the credit is used up.
-    fn fill_request(&mut self, at: usize, room: usize, now: Tick) -> (Vec<u64>, bool) {
-        let (is_idle, reads_heads) = self.lanes[at].ready().map_or((false, false), |session| {
-            (session.credit_left() == session.credit(), session.reads_heads())
-        });
+    /// comes back when that one is sent the same way, or decided. Also says whether the credit is used up, and
+    /// whether an event relies on the order.
+    fn fill_request(&mut self, at: usize, room: usize, now: Tick) -> (Vec<u64>, bool, bool) {
+        let (is_idle, reads_heads, is_whole) =
+            self.lanes[at].ready().map_or((false, false, false), |session| {
+                (session.credit_left() == session.credit(), session.reads_heads(), session.keeps_order())
+            });
         self.requests += 1;
         let first_sent = FirstSent { at: now, time: self.clock.now(now), decided: self.decided };
-        let (mut tickets, mut bytes) = (Vec::new(), 0);
+        let (mut tickets, mut bytes, mut is_ordered) = (Vec::new(), 0, false);
         while tickets.len() < room && bytes < REQUEST_BYTES {
             let Some(ticket) = self.lanes[at].queue.pop_front() else { break };
             let Some(event) = self.pending.events.get(ticket) else { continue };
-            let turn = self.pending.turn_of(event, self.requests);
+            let turn = self.pending.turn_of(event, self.requests, is_whole);
             if turn == Turn::Never {
                 let outcome: Outcome = match event.is_cut_off_by_full() {
                     true => Outcome::Answered(crate::transaction::unlogged(Status::Full, 0, event.members)),
@@ -609,19 +628,20 @@ impl Core {
             // A transaction above the credit goes by itself, once nothing is unanswered.
             if tickets.len() + members as usize >= room && !(is_idle && tickets.is_empty()) {
                 self.lanes[at].queue.push_front(ticket);
-                return (tickets, true);
+                return (tickets, true, is_ordered);
             }
             if event.copies == 0 {
                 event.first_sent = first_sent;
             }
             event.copies += 1;
+            is_ordered |= !event.after.is_empty();
             event.request = self.requests;
             bytes += event.bytes.len();
             tickets.push(ticket);
             tickets.resize(tickets.len() + members as usize, MEMBER);
             self.pending.unpark_followers(ticket, &mut self.lanes[at].queue);
         }
-        (tickets, room == 0)
+        (tickets, room == 0, is_ordered)
     }
 
     /// Sends reads on the leader's first lane that is up: any port reads every shard.

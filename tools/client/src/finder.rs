@@ -61,6 +61,8 @@ pub struct FinderCounts {
 /// Looks for the leader of one cluster.
 #[derive(Debug)]
 pub struct Finder {
+    /// A replica has said that version 8 is in force.
+    pub(crate) keeps_order: bool,
     cluster: ClusterId,
     request_timeout: Duration,
     pause_min: Duration,
@@ -135,6 +137,7 @@ impl Finder {
     pub fn new(sites: usize, options: &Options) -> Finder {
         Finder {
             cluster: options.cluster,
+            keeps_order: false,
             request_timeout: options.request_timeout,
             pause_min: options.backoff_min,
             pause_max: options.backoff_max,
@@ -294,7 +297,10 @@ impl Finder {
         let is_called_back: bool = *at == At::Back;
         let welcome = match session.poll_event() {
             Ok(Some(SessionEvent::Welcome(_))) if is_called_back && site.0 >= self.given => return Ok(None),
-            Ok(Some(SessionEvent::Welcome(welcome))) => welcome,
+            Ok(Some(SessionEvent::Welcome(welcome))) => {
+                self.keeps_order |= session.keeps_order();
+                welcome
+            }
             Ok(_) => {
                 if let Some(members) = session.take_members() {
                     self.scouts[site.0].at = At::Back;

@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 use std::fmt;
 
 use assize_domain::SourceReason;
-use assize_wire::event::{EventError, encode_numbered};
+use assize_wire::event::{EventError, encode_event, encode_numbered};
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
-use assize_wire::source::{COMMAND_VERSION, Command, NAME_BYTES_MAX, Progress, SourceId};
+use assize_wire::source::{CARRIER_VERSION, COMMAND_VERSION, Command, NAME_BYTES_MAX, Progress, SourceId};
 use assize_wire::version::ENGINE;
-use assize_wire::{DomainId, EventKey};
+use assize_wire::{DomainId, EventKey, StreamTime};
 
 use crate::error::ClientError;
 use crate::event::AnswerOwned;
@@ -74,6 +74,36 @@ impl Sender {
         self.undecided.push_back(bytes);
         self.numbered = self.numbered.max(number);
         Ok(())
+    }
+
+    /// Queues an event that takes its number only if it ends for good. No room for an entity refuses it as `full`.
+    /// With a `key` and its deadline it is also a duplicate of whatever was submitted under that key. A conflict, a
+    /// full table of keys or a passed deadline then refuse it, too. It needs version 8 of the engine.
+    ///
+    /// # Errors
+    /// The payload is too long: the limit is 32 bytes lower than that of other events.
+    pub fn push_carried(
+        &mut self,
+        number: u64,
+        key: Option<(EventKey, StreamTime)>,
+        (domain, version): (DomainId, u16),
+        payload: &[u8],
+    ) -> Result<(), EventError> {
+        let mut event: Vec<u8> = Vec::new();
+        match key {
+            Some((key, deadline)) => encode_event(&mut event, key, deadline, domain, version, payload)?,
+            None => encode_numbered(&mut event, self.key, number, domain, version, payload)?,
+        }
+        self.push(number, ENGINE, CARRIER_VERSION, &event)
+    }
+
+    /// Forgets the events that are queued, after the first of them was refused. Their numbers are free again.
+    pub fn take_back(&mut self) {
+        let first = self
+            .undecided()
+            .find_map(|bytes| assize_wire::event::Event::parse(bytes).ok()?.0.number()?.checked_sub(1));
+        self.numbered = first.unwrap_or(self.numbered);
+        self.undecided.clear();
     }
 
     /// Queues a skip over the numbers through this one, unless all are given out.
@@ -151,7 +181,7 @@ pub enum SourceError {
     Refused {
         /// The event's number; 0 for opening.
         number: u64,
-        /// `invalid`, or `conflict` if the number was another event's.
+        /// `invalid`, or `conflict` if the number was another event's. [`Sender::push_carried`] names more.
         status: Status,
         /// A [`SourceReason`], or a reason of the engine or the domain.
         reason: u16,

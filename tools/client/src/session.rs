@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 use assize_wire::frame::{Frame, FrameKind, FrameWriter};
 use assize_wire::limits::STRIPE_EVENTS_MAX;
 use assize_wire::message::{
-    Answers, Consistency, EntityRef, Hello, MemberAddresses, Read, Refused, RefusedCode, States, Submit,
-    Welcome,
+    Answers, Consistency, EntityRef, Hello, MemberAddresses, Order, Read, Refused, RefusedCode, States,
+    Submit, Welcome,
 };
 use assize_wire::{ClusterId, StreamTime};
 
@@ -33,6 +33,7 @@ pub struct Session {
     /// The number of the replica's newest list.
     list: u32,
     reads_heads: bool,
+    keeps_order: bool,
     members: Option<MemberAddresses>,
 }
 
@@ -93,6 +94,7 @@ impl Session {
             unanswered: 0,
             list: 0,
             reads_heads: false,
+            keeps_order: false,
             members: None,
         };
         let writer = FrameWriter::begin(&mut session.output, FrameKind::Hello, 0);
@@ -157,6 +159,23 @@ impl Session {
     /// Before the handshake, without credit for all of them, or with a count that no request may have: the caller
     /// asks [`Session::credit_left`] first. One transaction may exceed the credit while nothing is unanswered.
     pub fn submit<'e>(&mut self, tag: u64, count: u32, events: impl Iterator<Item = &'e [u8]>) {
+        self.submit_in(Order::ByShard, tag, count, events);
+    }
+
+    /// Whether version 8 is in force: the replica keeps [`Order::Whole`], and takes carriers.
+    #[must_use]
+    pub fn keeps_order(&self) -> bool {
+        self.keeps_order
+    }
+
+    /// As [`Session::submit`], in this order.
+    pub fn submit_in<'e>(
+        &mut self,
+        order: Order,
+        tag: u64,
+        count: u32,
+        events: impl Iterator<Item = &'e [u8]>,
+    ) {
         assert!(
             self.welcomed && (count <= self.credit_left() || self.unanswered == 0),
             "{count} events over the credit"
@@ -165,7 +184,7 @@ impl Session {
         let number = self.open_request(tag, FrameKind::Submit, count);
         self.unanswered += count;
         let writer = FrameWriter::begin(&mut self.output, FrameKind::Submit, number);
-        self.output.extend_from_slice(&Submit::header(count));
+        self.output.extend_from_slice(&Submit::header_in(order, count));
         for event in events {
             self.output.extend_from_slice(event);
         }
@@ -236,6 +255,7 @@ impl Session {
                 let welcome = Welcome::parse(frame.payload).map_err(SessionError::Message)?;
                 (self.welcomed, self.list) = (true, Welcome::list_in(frame.payload));
                 self.reads_heads = Welcome::reads_heads_in(frame.payload);
+                self.keeps_order = Welcome::keeps_order_in(frame.payload);
                 // A credit of nothing would be a connection on which nothing can ever be sent.
                 self.credit = welcome.credit_events.max(1);
                 SessionEvent::Welcome(welcome)
@@ -245,6 +265,7 @@ impl Session {
             FrameKind::Answers => {
                 let answers = Answers::parse(frame.payload).map_err(SessionError::Message)?;
                 let (tag, whole) = requests.answered(&frame, FrameKind::Submit)?;
+                self.keeps_order |= answers.keeps_order;
                 SessionEvent::Answers { tag, whole, answers }
             }
             FrameKind::States => {

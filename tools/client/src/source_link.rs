@@ -74,6 +74,12 @@ impl SourceLink {
         Sender::new(name, origin, self.routing, getrandom::u64().map_err(ClientError::Random)?)
     }
 
+    /// Whether the leader that it last spoke to takes [`Sender::push_carried`].
+    #[must_use]
+    pub fn takes_carriers(&self) -> bool {
+        self.connection.as_ref().is_some_and(|(_, session)| session.keeps_order())
+    }
+
     /// Sends until each sender is refused, or has nothing queued.
     ///
     /// # Errors

@@ -196,8 +196,16 @@ pub(crate) fn not_yet(members: u32) -> AnswerOwned {
 /// The answer to an event, or to a transaction of so many `members`, that has no place in the log.
 pub(crate) fn unlogged(status: Status, reason: u16, members: u32) -> AnswerOwned {
     let position = Position::default();
-    let each =
-        Answer { index: 0, status, first_status: status, reason, position, retry_after_us: 0, response: &[] };
+    let each = Answer {
+        index: 0,
+        status,
+        first_status: status,
+        reason,
+        position,
+        retry_after_us: 0,
+        is_another_caller: false,
+        response: &[],
+    };
     let mut answer = AnswerOwned::from_wire(&each);
     (0..members).for_each(|_| pack(&each, &mut answer.response));
     answer

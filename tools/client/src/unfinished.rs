@@ -37,7 +37,10 @@ pub(super) struct PendingEvent {
     pub lives_until: Tick,
     /// Until then an answer is waited for.
     pub give_up_at: Tick,
+    /// The shard that owns its key.
     pub shard: ShardId,
+    /// The shard to whose core it is sent. Events that keep their order share that.
+    pub via: ShardId,
     pub bytes: Vec<u8>,
     /// Above 0 it is a transaction of so many events, which follow its head in `bytes`.
     pub members: u32,
@@ -211,11 +214,12 @@ struct KeyUse {
 impl Pending {
     /// Whether an event may stand in this request, behind those that are there. One that it must come after is
     /// decided, or stands before it and shares its fate: a replica takes a request's events of a shard in their
-    /// order, and judges equal deadlines alike.
-    pub(super) fn turn_of(&self, event: &PendingEvent, request: u64) -> Turn {
+    /// order, or all if it keeps the request whole, and judges equal deadlines alike.
+    pub(super) fn turn_of(&self, event: &PendingEvent, request: u64, is_whole: bool) -> Turn {
         let goes_before = |before: &u64| {
             self.events.get(*before).is_none_or(|before| {
-                (before.request, before.shard, before.deadline) == (request, event.shard, event.deadline)
+                (before.request, before.deadline) == (request, event.deadline)
+                    && (is_whole || before.shard == event.shard)
             })
         };
         match event.stranded {
@@ -246,15 +250,15 @@ impl Pending {
         }
     }
 
-    /// An event was written into a request. Those that wait for it and have its shard may follow it there.
+    /// An event was written into a request. Those that wait for it and go its way may follow it there.
     pub(super) fn unpark_followers(&mut self, ticket: u64, queue: &mut VecDeque<u64>) {
         let mut at = 0;
         while let Some(sent) = self.events.get(ticket)
             && let Some(&follower) = sent.followers.get(at)
         {
-            let fate = (sent.shard, sent.deadline);
+            let fate = (sent.via, sent.deadline);
             if let Some(event) = self.events.get_mut(follower)
-                && (event.shard, event.deadline) == fate
+                && (event.via, event.deadline) == fate
                 && std::mem::take(&mut event.parked)
             {
                 queue.push_back(follower);

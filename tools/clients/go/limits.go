@@ -33,8 +33,8 @@ const (
 	batchBytesMax  = 1 << 20
 	queuedMax      = 10_000
 
-	// orderedEventsMax is small, because an ordered array can cost a round trip between replicas for each event.
-	orderedEventsMax = 100
+	// Before version 8 of the engine each ordered event may cost a round trip, so more may never fit into one attempt.
+	orderedEventsMax = 1000
 
 	// readsMax keeps a burst of reads from using up a replica's connections.
 	readsMax = 64

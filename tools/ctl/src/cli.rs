@@ -514,6 +514,9 @@ pub struct RestoreCommand {
     /// Raise the idempotency keys that one shard remembers [default: as in the backup]
     #[arg(long, value_name = "COUNT", value_parser = assize_setup::config::count)]
     pub warden_capacity: Option<u64>,
+    /// Deal the data to this many shards. The capacities keep their totals [default: as in the backup]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=64))]
+    pub shards: Option<u16>,
     /// Restore through this slot only [default: the last of the last backup]
     #[arg(long, value_name = "SLOT", value_parser = slot)]
     pub to: Option<u64>,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use assize_wire::ClusterId;
 use assize_wire::frame::FrameKind;
-use assize_wire::message::{Answer, RefusedCode};
+use assize_wire::message::{Answer, Order, RefusedCode};
 use assize_wire::outcome::Status;
 use mio::net::TcpStream;
 use mio::{Interest, Registry, Token};
@@ -234,7 +234,7 @@ impl Connection {
         if session.output().is_empty() {
             context.to_flush.push(self.token.0);
         }
-        session.submit(at as u64, count, batch.chosen());
+        session.submit_in(Order::Any, at as u64, count, batch.chosen());
         // What is small goes together with what else this turn sends: a system call costs more than an event.
         if session.output().len() >= SENT_AT_ONCE_BYTES {
             self.flush(context, now);

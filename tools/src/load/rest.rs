@@ -211,6 +211,7 @@ fn encode_answers(all: &[Told<'_>], time: StreamTime, out: &mut Vec<u8>) -> io::
             reason: told.reason.unwrap_or(0),
             position: Position { slot: Slot(told.slot.unwrap_or(0)), ..Position::default() },
             retry_after_us: 0,
+            is_another_caller: false,
             response: &STANDARD.decode(&*told.response_bytes).map_err(io::Error::other)?,
         };
         answer.encode(out);

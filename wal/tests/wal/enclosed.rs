@@ -21,7 +21,7 @@ fn l12_a_small_slot_takes_one_block_and_no_changed_byte_hides_it() {
     let stripes = [0, 1].map(|shard| {
         let id = StripeId { shard: ShardId(shard.into()), hash: Hash::of(&[shard; 160]) };
         log.append(Entry::Stripe(id), copy(&[shard; 160])).unwrap();
-        StripeRef { id, home_mask: 1, events: 1, bytes: 160 }
+        StripeRef { id, home_mask: 1, slices: 0, events: 1, bytes: 160 }
     });
     let (slot, ballot) = (Slot(1), Ballot::new(1, ReplicaId(0)));
     let manifest = Manifest {

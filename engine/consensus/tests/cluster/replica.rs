@@ -371,7 +371,7 @@ impl Replica {
         }
         self.sealed += 1;
         let id = stripe_id(ballot, shard, self.sealed);
-        let stripe = StripeRef { id, home_mask: 1, events: 1, bytes: 64 };
+        let stripe = StripeRef { id, home_mask: 1, slices: 0, events: 1, bytes: 64 };
         let in_docket_log = shard == 0;
         if in_docket_log {
             self.log.push_back(Record::Stripe(id));

@@ -36,7 +36,7 @@ pub(crate) fn start() -> DocketStart {
 
 pub(crate) fn stripe(shard: u16, tag: u64) -> StripeRef {
     let hash = Hash::of(&[shard.to_le_bytes().as_slice(), &tag.to_le_bytes()].concat());
-    StripeRef { id: StripeId { shard: ShardId(shard), hash }, home_mask: 1, events: 1, bytes: 80 }
+    StripeRef { id: StripeId { shard: ShardId(shard), hash }, home_mask: 1, slices: 0, events: 1, bytes: 80 }
 }
 
 /// A manifest of one stripe of shard 0 that continues `below`; the tag tells it from others.

@@ -235,6 +235,8 @@ pub struct ShardStatus {
     pub entities: u64,
     /// How many it can hold.
     pub entities_capacity: u64,
+    /// The shipped events that ran here, at the home of their entities.
+    pub events_hosted: u64,
     /// All events that it has evaluated.
     pub events: u64,
     /// Those that took effect.

@@ -9,6 +9,7 @@
 
 use std::time::Duration;
 
+use assize_domain::DomainRegistry;
 use assize_wire::routing::Routing;
 use assize_wire::{DomainId, EntityId, ShardId};
 use tokio::time::timeout;
@@ -46,17 +47,15 @@ async fn judge(
 
 async fn reached_by_leader(faces: &Faces) -> Option<u64> {
     let domain: DomainId = faces.domains.iter().next()?.id();
-    let entities: Vec<EntityId> = one_of_each_shard(faces.about.routing, domain);
+    let entities: Vec<EntityId> = one_of_each_shard(&faces.domains, faces.about.routing, domain);
     // The replica reads in its own name, and tells nobody of the states.
     let reads = timeout(LEADER_WITHIN, faces.gateway.read_all(domain, &entities)).await.ok()?.ok()?;
     reads.iter().map(|read| read.slot.0).max()
 }
 
 /// They need not exist.
-fn one_of_each_shard(routing: Routing, domain: DomainId) -> Vec<EntityId> {
-    let at_home =
-        |shard| (0..).map(EntityId).find(|entity| routing.home_of(domain, *entity) == ShardId(shard));
-    (0..routing.shards).filter_map(at_home).collect()
+fn one_of_each_shard(domains: &DomainRegistry, routing: Routing, domain: DomainId) -> Vec<EntityId> {
+    (0..routing.shards).map(|shard| domains.id_at(&routing, domain, ShardId(shard))).collect()
 }
 
 /// The largest window has 256 slots. The rest is for the last slots of the log, if no shard had a part in them.

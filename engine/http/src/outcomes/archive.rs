@@ -72,6 +72,7 @@ pub(super) struct Archive {
     reader: Box<dyn SegmentReader + Send>,
     suspect: Box<dyn Fn(RecordLocation) + Send>,
     identity: LogIdentity,
+    /// With those that a restore has given up (X20).
     shards: u16,
     /// By core.
     followers: Vec<Follower>,
@@ -117,6 +118,7 @@ impl Archive {
             checkpoint,
         } = start;
         let follower = |(log, end)| Follower::new(LogIdentity { log, ..identity }, incarnation, end);
+        let streams: u16 = index.shards().fold(shards, |streams, shard| streams.max(shard.0 + 1));
         let old_logs = index.iter().map(|chunk| chunk.location.log);
         let mut archive = Archive {
             logs: logs.iter().map(|(log, _)| *log).chain(old_logs).collect(),
@@ -124,13 +126,13 @@ impl Archive {
             suspect,
             identity,
             routing,
-            shards,
+            shards: streams,
             followers: logs.into_iter().map(follower).collect(),
             index,
             domains,
             kept_from: Slot(1),
             written: vec![Slot::ZERO; shards.into()],
-            recent: Recent::new(shards, RECENT_BYTES),
+            recent: Recent::new(streams, RECENT_BYTES),
             cache: VecDeque::new(),
         };
         if let Some((slot, old)) = checkpoint {

@@ -25,7 +25,7 @@ pub(super) fn line_of<'a>(
     let Outcome { domain, reason, response, .. } = *outcome;
     let duplicate = (outcome.status == Status::Duplicate && outcome.number == 0).then(|| {
         let (slot, index) = (outcome.original_slot, outcome.original_index);
-        position_text(Position { slot, shard, index })
+        position_text(Position { slot, shard: outcome.origin.shard(shard), index })
     });
     let name = |id, state: Option<&[u8]>| {
         let mentions = state.map(Mention::State).into_iter().chain([Mention::Response(response)]);
@@ -205,6 +205,7 @@ mod tests {
             index: 0,
             original_slot: Slot(1),
             original_index: 0,
+            origin: Default::default(),
             number: 0,
             response: response.as_slice(),
         };

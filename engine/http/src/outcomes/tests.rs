@@ -41,6 +41,7 @@ fn stripe(out: &mut Vec<u8>, shard: u16, slot: u64, events: u32) {
             index,
             original_slot: Slot(slot),
             original_index: index,
+            origin: Default::default(),
             number: 0,
             response: &[7; 5],
         }

@@ -6,19 +6,20 @@ use assize_wire::event::Event;
 use assize_wire::submitters::Submitter;
 use assize_wire::transaction::Transaction;
 
+use super::Reach;
 use super::open_stripe::Batch;
 
 impl Batch {
     /// From the bytes of events that were validated where they came in, back to back.
     pub(crate) fn forwarded(
         indexes: Vec<u32>,
-        home_mask: u64,
+        reach: Reach,
         events: Vec<u8>,
         by: Submitter,
         serial: u64,
     ) -> Batch {
         let ends: Vec<u32> = Vec::with_capacity(indexes.len());
-        let mut batch: Batch = Batch { indexes, ends, by, home_mask, serial, ..Batch::default() };
+        let mut batch: Batch = Batch { indexes, ends, by, reach, serial, ..Batch::default() };
         let mut rest: &[u8] = &events;
         while !rest.is_empty() {
             let (event, after) = match Event::parse(rest) {

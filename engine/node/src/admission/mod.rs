@@ -1,6 +1,7 @@
 //! The **Usher**: takes events in, validates them, applies admission control, routes each to the shard that owns its
 //! key and seals stripes. It never evaluates and never decides order.
 
+mod apart;
 mod forwarded;
 mod group_commit;
 mod held;
@@ -14,7 +15,7 @@ mod stripe_bound;
 mod submit;
 mod validation;
 
-pub(crate) use open_stripe::{Batch, Run};
+pub(crate) use open_stripe::{Batch, Reach, Run};
 pub(crate) use submit::{Piece, Turned, check_form, write_turned};
 
 use alloc::collections::VecDeque;
@@ -24,8 +25,10 @@ use alloc::vec::Vec;
 use assize_domain::{DomainRegistry, Entities};
 use assize_shards::{PanicGuard, Published, Shard};
 use assize_wal::{BlockBuffer, BufferPool};
+use assize_wire::event::Event;
+use assize_wire::message::Order;
 use assize_wire::routing::Routing;
-use assize_wire::{Ballot, CoreId, LogicVersions, ShardId};
+use assize_wire::{Ballot, CoreId, EngineVersion, LogicVersions, ShardId};
 
 use crate::layout::Layout;
 use crate::limits::UsherLimits;
@@ -43,7 +46,7 @@ pub(crate) struct Usher {
     core: CoreId,
     layout: Arc<Layout>,
     routing: Routing,
-    domains: Arc<DomainRegistry>,
+    pub(crate) domains: Arc<DomainRegistry>,
     /// What evaluates, as far as this core was told (R5). What is admitted may be evaluated by what comes next: then
     /// that has the last word.
     pub(crate) logic: LogicVersions,
@@ -60,9 +63,10 @@ pub(crate) struct Usher {
     /// Requests of which this core has begun to take events.
     requests: u64,
     forwarders: Forwarders,
+    cross_share: apart::CrossShare,
     pool: BufferPool,
     entities: Entities,
-    /// Scratch of one request: its events by shard.
+    /// Scratch of one request: its events by shard, and behind those the cross ones by shard.
     batches: Vec<Batch>,
     /// Messages to other cores.
     outgoing: VecDeque<(CoreId, CoreMessage)>,
@@ -97,7 +101,8 @@ impl Usher {
             pool: BufferPool::new(seats.len() * (limits.window + 2)),
             seats,
             entities: Entities::new(),
-            batches: (0..shards).map(|_| Batch::default()).collect(),
+            cross_share: apart::CrossShare::default(),
+            batches: (0..2 * shards).map(|_| Batch::default()).collect(),
             outgoing: VecDeque::new(),
             layout,
         }
@@ -125,6 +130,21 @@ impl Usher {
     /// Whether so many more events may find a table of keys of this core full.
     pub(crate) fn may_fill(&self, events: u32) -> bool {
         self.seats.iter().any(|seat| seat.may_fill(events as usize))
+    }
+
+    /// The shard that takes all of a request with these events, if that is to stay whole (W8). That of its first key
+    /// often owns the others, too, and then asks nobody.
+    pub(crate) fn shard_for(&self, order: Order, events: &[u8]) -> Option<ShardId> {
+        (order == Order::Whole && self.logic.engine() >= EngineVersion::V8).then_some(())?;
+        let first: ShardId = self.routing.shard_of_key(Event::parse(events).ok()?.0.key());
+        Some(self.seats.get(self.seat_index(first).unwrap_or(0)).map_or(first, |seat| seat.shard))
+    }
+
+    /// Queues the cross events that have waited enough (X17). True if there were any.
+    pub(crate) fn release_apart(&mut self, now: u64) -> bool {
+        self.seats
+            .iter_mut()
+            .fold(false, |any, seat| seat.release_apart(self.limits.stripe_events, now) | any)
     }
 
     /// The number by which other cores know the next request.

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use assize_wal::BlockBuffer;
 use assize_wire::StreamTime;
 use assize_wire::event::Event;
+use assize_wire::message::Order;
 use assize_wire::stripe::STRIPE_HEADER_BYTES;
 use assize_wire::submitters::{Submitter, SubmitterList};
 use assize_wire::transaction::Transaction;
@@ -24,7 +25,18 @@ pub(crate) struct Run {
     pub events: u32,
 }
 
-/// Events of one request that one shard owns, validated, in the request's order.
+/// What some events need of the shards.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Reach {
+    /// The homes that they may touch (X6).
+    pub(crate) homes: u64,
+    /// The slices that their stripe must ask (W9).
+    pub(crate) slices: u64,
+    /// Each has several homes, and they were set apart for that (X17).
+    pub(crate) is_cross: bool,
+}
+
+/// Events of one request that go to one shard, validated, in the request's order.
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
     /// Their index in the request.
@@ -35,8 +47,8 @@ pub(crate) struct Batch {
     pub(crate) bytes: Vec<u8>,
     /// Where each transaction lies among them, from its head to its last member. None is ever cut (O9).
     pub(crate) transactions: Vec<core::ops::Range<usize>>,
-    /// The homes they touch.
-    pub(crate) home_mask: u64,
+    pub(crate) reach: Reach,
+    pub(crate) order: Order,
     /// None of them names more entities.
     pub(crate) widest: usize,
     /// Who submitted them.
@@ -88,7 +100,7 @@ impl Batch {
         self.ends.clear();
         self.bytes.clear();
         self.transactions.clear();
-        (self.home_mask, self.deadline) = (0, None);
+        (self.reach, self.deadline) = (Reach::default(), None);
     }
 }
 
@@ -98,7 +110,7 @@ pub(crate) struct OpenStripe {
     /// Header space, then events.
     pub(crate) buffer: BlockBuffer,
     pub(crate) events: u32,
-    pub(crate) home_mask: u64,
+    pub(crate) reach: Reach,
     pub(crate) runs: Vec<Run>,
     pub(crate) submitters: SubmitterList,
     /// When its first event came.
@@ -115,7 +127,7 @@ impl OpenStripe {
         OpenStripe {
             buffer,
             events: 0,
-            home_mask: 0,
+            reach: Reach::default(),
             runs: Vec::new(),
             submitters: SubmitterList::default(),
             accepted: now,
@@ -139,11 +151,13 @@ impl OpenStripe {
         request: u64,
         indexes: &[u32],
         bytes: &[u8],
-        mask: u64,
+        reach: Reach,
     ) {
         self.buffer.extend_from_slice(bytes);
         self.events += indexes.len() as u32;
-        self.home_mask |= mask;
+        self.reach.homes |= reach.homes;
+        self.reach.slices |= reach.slices;
+        self.reach.is_cross = reach.is_cross;
         match *indexes {
             // They ascend, so these have no gap.
             [first, .., last] if (last - first) as usize == indexes.len() - 1 => {

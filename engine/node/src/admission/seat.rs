@@ -6,10 +6,13 @@ use alloc::vec::Vec;
 use assize_consensus::Offer;
 use assize_wal::{BlockBuffer, BufferPool};
 use assize_wire::manifest::StripeRef;
+use assize_wire::message::Order;
 use assize_wire::stripe::{STRIPE_HEADER_BYTES, StripeHead};
 use assize_wire::submitters::{RUN_BYTES_MAX, Submitter};
-use assize_wire::{Ballot, Hash, ShardId, StripeId};
+use assize_wire::{Ballot, EngineVersion, Hash, ShardId, StripeId};
 
+use super::Reach;
+use super::apart::Apart;
 use super::held::{HeldStripe, HeldStripes};
 use super::open_stripe::{Batch, OpenStripe, Run, add_to_runs};
 use super::queue::{Queue, Queued};
@@ -34,6 +37,7 @@ pub(crate) struct Seat {
     pub(super) waiting_events: u64,
     /// Events without a place in a stripe, first come, first served (B15). They are not promised anything.
     pub(super) queue: Queue,
+    apart: Apart,
     pub(crate) held: HeldStripes,
     counter: u64,
     /// Stripes that were opened since this start.
@@ -56,6 +60,7 @@ impl Seat {
             waiting_bytes: 0,
             waiting_events: 0,
             queue: Queue::default(),
+            apart: Apart::default(),
             held: HeldStripes::default(),
             counter: 0,
             opened: 0,
@@ -71,7 +76,7 @@ impl Seat {
     pub(crate) fn take_waiting(&mut self) -> Vec<Run> {
         (self.waiting_bytes, self.waiting_events) = (0, 0);
         let mut runs: Vec<Run> = self.waiting.drain(..).flat_map(|open| open.runs).collect();
-        for queued in self.queue.take_all() {
+        for queued in self.queue.take_all().into_iter().chain(self.apart.parts.drain(..)) {
             queued.indexes().iter().for_each(|index| {
                 add_to_runs(&mut runs, queued.connection, queued.request, *index);
             });
@@ -92,7 +97,11 @@ impl Seat {
     /// Who is to be answered, or refused, how many events.
     pub(crate) fn owed(&self) -> impl Iterator<Item = (ConnectionRef, u32)> {
         let runs = self.waiting.iter().flat_map(|open| &open.runs).chain(self.held.runs());
-        let queued = self.queue.iter().map(|queued| (queued.connection, queued.indexes().len() as u32));
+        let queued = self
+            .queue
+            .iter()
+            .chain(&self.apart.parts)
+            .map(|queued| (queued.connection, queued.indexes().len() as u32));
         runs.map(|run| (run.connection, run.events)).chain(queued)
     }
 
@@ -102,7 +111,27 @@ impl Seat {
     }
 
     pub(crate) fn is_drained(&self) -> bool {
-        self.waiting.is_empty() && self.queue.is_empty() && self.held.len() == 0
+        self.waiting.is_empty()
+            && self.queue.is_empty()
+            && self.apart.parts.is_empty()
+            && self.held.len() == 0
+    }
+
+    /// Whether its stripes fill up.
+    pub(super) fn is_loaded(&self, stripe_events: u32) -> bool {
+        self.promised().events >= u64::from(stripe_events.div_ceil(2))
+    }
+
+    pub(super) fn set_apart(&mut self, part: Queued) {
+        self.apart.push(part, self.opened);
+    }
+
+    pub(super) fn release_apart(&mut self, stripe_events: u32, now: u64) -> bool {
+        let is_due: bool = self.apart.is_due(self.opened, self.stripes(), stripe_events);
+        if is_due {
+            self.apart.parts.drain(..).for_each(|part| self.queue.push(part, now));
+        }
+        is_due
     }
 
     /// Whether one of so many more events may find the shard's table of keys full.
@@ -134,14 +163,18 @@ impl Seat {
         at: &Standing,
     ) -> Option<u64> {
         let ends: &[u32] = &batch.ends[from..];
-        let is_at_risk: bool = Refusals::may_be_early(batch.deadline?, at) || self.may_fill(ends.len());
-        if !is_at_risk {
+        // Stripes of other cores add keys to this slice, and no seat can count those.
+        let is_shared: bool = at.routing.shards > 1 && at.engine >= EngineVersion::V8;
+        let is_at_risk: bool =
+            Refusals::may_be_early(batch.deadline?, at) || is_shared || self.may_fill(ends.len());
+        if !is_at_risk || batch.order == Order::Any {
             return None;
         }
         let Some(open) = self.waiting.back_mut() else { return Some(self.opened + 1) };
         let start: u32 = from.checked_sub(1).map_or(0, |last| batch.ends[last]);
         let bytes_max: usize = limits.stripe_bytes.saturating_sub(open.submitters.bytes_with(batch.by));
-        open.is_closed |= open.fitting(ends, start, bytes_max, limits.stripe_events) < ends.len();
+        open.is_closed |=
+            open.reach.is_cross || open.fitting(ends, start, bytes_max, limits.stripe_events) < ends.len();
         Some(self.opened + u64::from(open.is_closed))
     }
 
@@ -162,22 +195,26 @@ impl Seat {
         ends: &[u32],
         mut start: u32,
         bytes: &[u8],
-        mask: u64,
+        reach: Reach,
         by: Submitter,
         confined: Option<u64>,
         now: u64,
     ) -> usize {
         let mut taken = 0;
         while taken < indexes.len() {
-            let fits = self.waiting.back().filter(|open| !open.is_closed).map_or(0, |open| {
-                let bytes_max = limits.stripe_bytes.saturating_sub(open.submitters.bytes_with(by));
-                match open.fitting(&ends[taken..], start, bytes_max, limits.stripe_events) {
-                    // One above this core's limits gets a stripe of its own.
-                    _ if one && open.events == 0 => indexes.len(),
-                    fits if one && fits < indexes.len() => 0,
-                    fits => fits,
-                }
-            });
+            let fits = self
+                .waiting
+                .back()
+                .filter(|open| !open.is_closed && (open.events == 0 || open.reach.is_cross == reach.is_cross))
+                .map_or(0, |open| {
+                    let bytes_max = limits.stripe_bytes.saturating_sub(open.submitters.bytes_with(by));
+                    match open.fitting(&ends[taken..], start, bytes_max, limits.stripe_events) {
+                        // One above this core's limits gets a stripe of its own.
+                        _ if one && open.events == 0 => indexes.len(),
+                        fits if one && fits < indexes.len() => 0,
+                        fits => fits,
+                    }
+                });
             if fits == 0 {
                 if self.waiting.len() == limits.window || confined == Some(self.opened) {
                     break;
@@ -192,7 +229,7 @@ impl Seat {
             let end = ends[taken + fits - 1];
             let Some(open) = self.waiting.back_mut() else { break };
             let part = &bytes[start as usize..end as usize];
-            open.append(connection, request, &indexes[taken..taken + fits], part, mask);
+            open.append(connection, request, &indexes[taken..taken + fits], part, reach);
             open.events_max = open.events_max.min(limits.stripe_events);
             let listed = open.submitters.bytes();
             open.submitters.push(by, fits as u16);
@@ -223,7 +260,7 @@ impl Seat {
         if self.waiting.is_empty() || self.held.len() >= window || (!full && gathers) {
             return None;
         }
-        let OpenStripe { mut buffer, events, home_mask, runs, submitters, accepted, .. } =
+        let OpenStripe { mut buffer, events, reach, runs, submitters, accepted, .. } =
             self.waiting.pop_front()?;
         assert!(events > 0, "an empty stripe of shard {}", self.shard);
         let events_bytes = (buffer.payload_len() - STRIPE_HEADER_BYTES) as u32;
@@ -232,6 +269,7 @@ impl Seat {
         self.waiting_bytes -= u64::from(events_bytes) + submitters.len() as u64;
         self.waiting_events -= u64::from(events);
         self.counter += 1;
+        let (home_mask, slices) = (reach.homes, reach.slices | u64::from(reach.slices != 0) << self.shard.0);
         let head =
             StripeHead { shard: self.shard, ballot, counter: self.counter, home_mask, events, events_bytes };
         buffer.payload_mut()[..STRIPE_HEADER_BYTES]
@@ -240,7 +278,7 @@ impl Seat {
         let stages = StripeStages { events, accepted, sealed: now, ..StripeStages::default() };
         self.held.push_sealed(HeldStripe { id, runs, stages, durable: false, slot: None });
         let bytes = buffer.payload_len() as u32;
-        let stripe = StripeRef { id, home_mask, events, bytes };
+        let stripe = StripeRef { id, home_mask, slices, events, bytes };
         Some(Sealed { buffer, offer: Offer { ballot, stripe, in_docket_log: false } })
     }
 }

@@ -3,18 +3,19 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use assize_domain::Homes;
 use assize_wire::event::Event;
 use assize_wire::frame::{FrameKind, FrameWriter};
-use assize_wire::message::{Answer, Answers, Submit};
+use assize_wire::message::{Answer, Answers, Order, Submit};
 use assize_wire::outcome::Status;
 use assize_wire::submitters::{RUN_BYTES_MAX, Submitter};
 use assize_wire::transaction::Transaction;
 use assize_wire::{Position, ShardId, StreamTime};
 
-use super::Usher;
 use super::queue::Queued;
 use super::refusals::Rest;
 use super::validation::Validator;
+use super::{Reach, Usher};
 use crate::limits::BUSY_RETRY_AFTER_US;
 use crate::messages::{ConnectionId, ConnectionRef, CoreMessage};
 use crate::standing::Standing;
@@ -41,6 +42,9 @@ pub(crate) struct Piece<'a> {
     /// Events of the whole request.
     pub(crate) of: u32,
     pub(crate) by: Submitter,
+    pub(crate) order: Order,
+    /// The shard that takes all that have keys (W8).
+    pub(crate) shard: Option<ShardId>,
 }
 
 impl Usher {
@@ -58,20 +62,23 @@ impl Usher {
         let mut turned = Vec::new();
         let (one_shard, count, length) = self.sort(piece, &mut turned)?;
         let origin = ConnectionRef { core: self.core, connection: id };
-        for shard in 0..self.layout.shards() {
-            let mut batch = core::mem::take(&mut self.batches[usize::from(shard)]);
-            if !batch.indexes.is_empty() {
-                (batch.by, batch.serial) = (piece.by, piece.serial);
-                let bytes = if one_shard { &piece.events[..length] } else { &batch.bytes };
-                match self.seat_index(ShardId(shard)) {
-                    Some(seat) => {
-                        self.place(seat, origin, piece.request, &batch, bytes, room, at, &mut turned)
-                    }
-                    None => self.forward(ShardId(shard), origin, piece, &batch, bytes),
-                }
+        for number in 0..self.batches.len() {
+            if self.batches[number].indexes.is_empty() {
+                continue;
             }
-            batch.clear();
-            self.batches[usize::from(shard)] = batch;
+            let (shard, mut batch) =
+                (ShardId(number as u16 % self.routing.shards), core::mem::take(&mut self.batches[number]));
+            (batch.by, batch.serial, batch.order) = (piece.by, piece.serial, piece.order);
+            batch.reach.is_cross = number != usize::from(shard.0);
+            let bytes = if one_shard { &piece.events[..length] } else { &batch.bytes };
+            match self.seat_index(shard) {
+                Some(seat) => {
+                    batch.reach.is_cross &= self.seats[seat].is_loaded(self.limits.stripe_events);
+                    self.place(seat, origin, piece.request, &batch, bytes, room, at, &mut turned);
+                }
+                None => self.forward(shard, origin, piece, &batch, bytes),
+            }
+            self.batches[number] = batch;
         }
         Ok((count, length, turned))
     }
@@ -83,14 +90,15 @@ impl Usher {
         shard: ShardId,
         origin: ConnectionRef,
         request: u64,
-        batch: &super::Batch,
+        mut batch: super::Batch,
         room: &mut Room,
         at: &Standing,
     ) -> Option<(u32, Vec<u8>)> {
         let mut turned = Vec::new();
         if self.forwarders.admits(origin.core, batch.serial, self.epoch(at)) {
             let seat: usize = self.seat_index(shard).expect("events are forwarded to their shard's owner");
-            self.place(seat, origin, request, batch, &batch.bytes, room, at, &mut turned);
+            batch.reach.is_cross &= self.seats[seat].is_loaded(self.limits.stripe_events);
+            self.place(seat, origin, request, &batch, &batch.bytes, room, at, &mut turned);
         } else {
             self.tell_busy(&batch.indexes, &mut turned);
             self.forwarders.note_turned(batch.indexes.len() as u64);
@@ -107,7 +115,8 @@ impl Usher {
     /// request's own bytes are the batch's, their number and their length.
     fn sort(&mut self, piece: &Piece<'_>, turned: &mut Vec<Turned>) -> Result<(bool, u32, usize), String> {
         let (mut rest, mut index): (&[u8], u32) = (piece.events, piece.first);
-        let mut only: Option<ShardId> = None;
+        let (mut only, mut cross): (Option<usize>, u32) = (None, 0);
+        let sets_apart: bool = piece.order == Order::Any && self.cross_share.is_small();
         let mut whole = true;
         let Usher { domains, logic, guard, limits, routing, entities, batches, .. } = self;
         let mut validator = Validator {
@@ -119,32 +128,45 @@ impl Usher {
             entities,
             last: None,
             widest: 0,
+            homes: Homes::NONE,
         };
         while index < piece.first + piece.count {
             let (event, mut after) = parse(rest, index)?;
             let consumed = piece.events.len() - rest.len();
-            let shard = routing.shard_of_key(event.key());
-            let mask: &mut u64 = &mut batches[usize::from(shard.0)].home_mask;
+            let slice: ShardId = routing.shard_of_key(event.key());
+            let shard: ShardId = piece.shard.filter(|_| event.number().is_none()).unwrap_or(slice);
+            let mut number = usize::from(shard.0);
+            let known: u64 = batches[number].reach.homes;
+            let reach =
+                &mut Reach { homes: 0, slices: u64::from(slice != shard) << slice.0, is_cross: false };
             let mut transaction: Option<Transaction<'_>> = None;
             let is_valid: bool = if event.is_head() {
                 let read: Transaction<'_>;
                 (read, after) = parse_transaction(rest, index, piece.of)?;
-                validator.transaction(transaction.insert(read), index, mask, turned)
+                validator.transaction(transaction.insert(read), index, (known, reach), turned)
             } else {
                 let invalid = |reason: u16| turned.push(Turned { index, status: Status::Invalid, reason });
-                validator.event(&event, mask).map_err(invalid).is_ok()
+                validator.event(&event, known, reach).map_err(invalid).is_ok()
             };
             rest = after;
-            if whole && (!is_valid || only.is_some_and(|only| only != shard)) {
+            if reach.is_cross {
+                cross += 1 + transaction.map_or(0, |transaction| u32::from(transaction.count()));
+                if sets_apart && event.number().is_none() {
+                    (number, reach.homes) = (number + usize::from(routing.shards), reach.homes | known);
+                }
+            }
+            if whole && (!is_valid || only.is_some_and(|only| only != number)) {
                 // No longer one run of bytes for one shard: what was only counted so far is copied.
                 whole = false;
                 if let Some(only) = only {
-                    batches[usize::from(only.0)].bytes.extend_from_slice(&piece.events[..consumed]);
+                    batches[only].bytes.extend_from_slice(&piece.events[..consumed]);
                 }
             }
             if is_valid {
-                only = only.or(Some(shard));
-                let batch = &mut batches[usize::from(shard.0)];
+                only = only.or(Some(number));
+                let batch = &mut batches[number];
+                batch.reach.homes |= reach.homes;
+                batch.reach.slices |= reach.slices;
                 batch.push(index, event.bytes(), !whole);
                 batch.note_deadline(&event);
                 if let Some(transaction) = &transaction {
@@ -154,6 +176,7 @@ impl Usher {
             index += 1 + transaction.map_or(0, |transaction| u32::from(transaction.count()));
         }
         batches.iter_mut().for_each(|batch| batch.widest = validator.widest);
+        self.cross_share.note(index - piece.first, cross);
         if index == piece.of {
             check_end(rest, piece.of)?;
         }
@@ -175,7 +198,8 @@ impl Usher {
             request: piece.request,
             serial: piece.serial,
             indexes: batch.indexes.clone(),
-            home_mask: batch.home_mask,
+            reach: batch.reach,
+            order: batch.order,
             widest: batch.widest,
             events: bytes.to_vec(),
             by: batch.by,
@@ -205,7 +229,7 @@ impl Usher {
         turned: &mut Vec<Turned>,
     ) {
         let (all, now) = (batch.indexes.len(), at.now.monotonic_ns);
-        let placed = match at.is_admitting() && self.seats[seat].queue.is_empty() {
+        let placed = match at.is_admitting() && self.seats[seat].queue.is_empty() && !batch.reach.is_cross {
             true => self.fit(seat, origin, request, batch, 0, bytes, room, at),
             false => 0,
         };
@@ -222,7 +246,11 @@ impl Usher {
             transactions: batch.transactions.clone(),
             ..*batch
         };
-        self.seats[seat].queue.push(Queued { connection: origin, request, batch, placed }, now);
+        let part = Queued { connection: origin, request, batch, placed };
+        match part.batch.reach.is_cross {
+            true => self.seats[seat].set_apart(part),
+            false => self.seats[seat].queue.push(part, now),
+        }
     }
 
     /// Puts as many of a batch's events into stripes as there is room for, from `placed` on, and says how many.
@@ -268,7 +296,7 @@ impl Usher {
                 false => room.fitting(promised, start, &batch.ends[from..end]),
             };
             let (indexes, ends) = (&batch.indexes[from..from + fitting], &batch.ends[from..from + fitting]);
-            let (pool, mask) = (&mut self.pool, batch.home_mask);
+            let (pool, reach) = (&mut self.pool, batch.reach);
             through += self.seats[seat].admit(
                 pool,
                 limits,
@@ -278,7 +306,7 @@ impl Usher {
                 ends,
                 start,
                 bytes,
-                mask,
+                reach,
                 batch.by,
                 confined,
                 now,
@@ -386,6 +414,7 @@ pub(crate) fn write_turned(out: &mut Vec<u8>, request: u64, turned: &[Turned], s
             reason: event.reason,
             position: Position::default(),
             retry_after_us,
+            is_another_caller: false,
             response: &[],
         };
         answer.encode(out);

@@ -2,18 +2,20 @@
 
 use alloc::vec::Vec;
 
-use assize_domain::{Domain, DomainId, DomainRegistry, EngineReason, Entities, TransactionReason};
+use assize_domain::{Domain, DomainId, DomainRegistry, EngineReason, Entities, Homes, TransactionReason};
 use assize_shards::PanicGuard;
 use assize_wire::event::Event;
 use assize_wire::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_EVENTS_MAX, TRANSACTION_USES_MAX};
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
-use assize_wire::source::Command;
+use assize_wire::source::{Command, carried};
 use assize_wire::stripe::STRIPE_HEADER_BYTES;
+use assize_wire::submitters::RUN_BYTES_MAX;
 use assize_wire::transaction::Transaction;
 use assize_wire::version::ENGINE;
 use assize_wire::{EngineVersion, LogicVersion, LogicVersions};
 
+use super::Reach;
 use super::submit::Turned;
 use crate::limits::{OUTCOME_BYTES_MAX, UsherLimits};
 
@@ -29,25 +31,23 @@ pub(super) struct Validator<'a> {
     pub(super) widest: usize,
     /// The domain of the event before.
     pub(super) last: Option<(DomainId, &'a dyn Domain)>,
+    pub(super) homes: Homes<'a>,
 }
 
 impl Validator<'_> {
-    /// Whether the event is one that its domain can read; adds the homes of its entities to `mask`.
+    /// Whether the event is one that its domain can read; adds what it needs to `reach`. It may leave out the homes
+    /// that are `known`.
     #[inline(always)]
-    pub(super) fn event(&mut self, event: &Event<'_>, mask: &mut u64) -> Result<(), u16> {
-        let Validator { domains, logic, guard, limits, routing, entities, last, widest } = self;
+    pub(super) fn event(&mut self, event: &Event<'_>, known: u64, reach: &mut Reach) -> Result<(), u16> {
         let domain = event.domain();
         if domain == ENGINE && event.number().is_some() {
-            // Small stripes must hold it, too.
-            let fits = STRIPE_HEADER_BYTES + event.bytes().len() <= limits.stripe_bytes;
-            return Command::parse(event.payload())
-                .filter(|_| fits)
-                .map(drop)
-                .ok_or(EngineReason::Unreadable as u16);
+            return self.command(event, known).map(|needed| *reach = needed);
         }
+        let Validator { domains, logic, guard, limits, routing, entities, last, widest, homes } = self;
         if last.is_none_or(|(last, _)| last != domain) {
             let found = logic.get(domain).and_then(|version| domains.get(LogicVersion { domain, version }));
             *last = found.map(|found| (domain, found));
+            *homes = domains.homes(LogicVersion { domain, version: logic.get(domain).unwrap_or(0) });
         }
         let (_, domain) = last.ok_or(EngineReason::UnknownDomain as u16)?;
         entities.clear();
@@ -66,12 +66,33 @@ impl Validator<'_> {
         }
         *widest = entities.as_slice().len().max(*widest);
         // The mask is a superset: once it names every home there is nothing to add (X6).
-        if *mask != u64::MAX >> (64 - u32::from(routing.shards)) {
-            for entity in entities.as_slice() {
-                *mask |= 1 << routing.home_of(event.domain(), *entity).0;
-            }
+        if known != u64::MAX >> (64 - u32::from(routing.shards)) || homes.are_partitioned() {
+            entities.as_slice().iter().for_each(|entity| reach.homes |= 1 << homes.of(routing, *entity).0);
+            reach.is_cross = reach.homes & reach.homes.wrapping_sub(1) != 0;
+        } else {
+            // Hashes mostly part two entities. A wrong guess only costs time.
+            reach.is_cross = entities.as_slice().len() > 1 && routing.shards > 1;
         }
         Ok(())
+    }
+
+    /// The same for a source's command, or a carrier.
+    #[inline(never)]
+    fn command(&mut self, event: &Event<'_>, known: u64) -> Result<Reach, u16> {
+        // Small stripes must hold it, too.
+        let fits: bool = STRIPE_HEADER_BYTES
+            + event.bytes().len()
+            + 2 * RUN_BYTES_MAX * usize::from(carried(event).is_some())
+            <= self.limits.stripe_bytes;
+        let Some(inner) = carried(event).filter(|_| self.logic.engine() >= EngineVersion::V8) else {
+            return Command::parse(event.payload())
+                .filter(|_| fits)
+                .map(|_| Reach::default())
+                .ok_or(EngineReason::Unreadable as u16);
+        };
+        let mut reach = Reach { slices: 1 << self.routing.shard_of_key(inner.key()).0, ..Reach::default() };
+        self.event(&inner, known, &mut reach)?;
+        fits.then_some(reach).ok_or(EngineReason::BadEntities as u16)
     }
 
     /// The same for a transaction. If it is invalid, `turned` gets its head, which has this index in the request, and
@@ -81,10 +102,10 @@ impl Validator<'_> {
         &mut self,
         transaction: &Transaction<'_>,
         index: u32,
-        mask: &mut u64,
+        (known, reach): (u64, &mut Reach),
         turned: &mut Vec<Turned>,
     ) -> bool {
-        let Err((reason, failed)) = self.members(transaction, mask) else { return true };
+        let Err((reason, failed)) = self.members(transaction, known, reach) else { return true };
         turned.push(Turned { index, status: Status::Invalid, reason });
         turned.extend((0..u32::from(transaction.count())).map(|member| Turned {
             index: index + 1 + member,
@@ -98,7 +119,12 @@ impl Validator<'_> {
     }
 
     /// The error is a reason, and the member that it is about.
-    fn members(&mut self, transaction: &Transaction<'_>, mask: &mut u64) -> Result<(), (u16, Option<u32>)> {
+    fn members(
+        &mut self,
+        transaction: &Transaction<'_>,
+        known: u64,
+        reach: &mut Reach,
+    ) -> Result<(), (u16, Option<u32>)> {
         const TOO_LARGE: (u16, Option<u32>) = (TransactionReason::TooLarge.number(), None);
         if self.logic.engine() < EngineVersion::V7 {
             return Err((TransactionReason::NotYet.number(), None));
@@ -108,9 +134,10 @@ impl Validator<'_> {
         }
         let mut uses: usize = 0;
         for (member, event) in (0..).zip(transaction.members()) {
-            self.event(&event, mask).map_err(|reason| (reason, Some(member)))?;
+            self.event(&event, known, reach).map_err(|reason| (reason, Some(member)))?;
             uses += self.entities.as_slice().len();
         }
+        reach.is_cross |= uses > 1 && self.routing.shards > 1 && !self.homes.are_partitioned();
         if uses > TRANSACTION_USES_MAX { Err(TOO_LARGE) } else { Ok(()) }
     }
 }

@@ -9,6 +9,8 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use assize_consensus::LogTip;
+use assize_shards::checkpoint::{Dealer, Dealing};
+use assize_shards::{CheckpointStep, PartRecord};
 use assize_wal::log::{FlushPolicy, LogConfig};
 use assize_wal::operation::Device;
 use assize_wal::superblock::CheckpointRef;
@@ -16,7 +18,9 @@ use assize_wal::{
     BlockBuffer, Durable, Entry, Log, LogCut, LogFailure, LogFull, LogIdentity, LogSpace, LogStart, SegmentId,
 };
 use assize_wire::checkpoint::{PartHead, digest_of};
-use assize_wire::{Ballot, CoreId, Incarnation, ShardId, Slot, StreamTime};
+use assize_wire::routing::Routing;
+use assize_wire::version::ENGINE;
+use assize_wire::{Ballot, CoreId, EngineVersion, Incarnation, LogicVersion, ShardId, Slot, StreamTime};
 
 use super::part::{Part, PartFault, Progress};
 use crate::retrace::{Retrace, RetraceError};
@@ -28,7 +32,7 @@ pub struct Founding<'a> {
     outcomes: Log,
     parts: Log,
     keys: Log,
-    /// Bytes of outcomes that were appended since all were durable.
+    /// Bytes that were appended since all were durable.
     unflushed_bytes: usize,
 }
 
@@ -41,6 +45,8 @@ pub struct Founded {
     pub checkpoint: CheckpointRef,
     /// One of each log that has something.
     pub cuts: Vec<LogCut>,
+    /// By shard.
+    pub heads: Vec<PartHead>,
 }
 
 impl<'a> Founding<'a> {
@@ -74,18 +80,31 @@ impl<'a> Founding<'a> {
         time: StreamTime,
         payload: &[u8],
     ) -> Result<(), FoundingError> {
+        self.append(Entry::Outcomes { shard, first: slots.0, last: slots.1, time }, payload)
+    }
+
+    fn append(&mut self, entry: Entry, payload: &[u8]) -> Result<(), FoundingError> {
         let bytes = BlockBuffer::record_bytes(payload.len());
         loop {
-            match self.outcomes.space_for(bytes) {
+            let log: &mut Log = self.log_of(&entry);
+            match log.space_for(bytes) {
                 LogSpace::Prepared => break,
-                LogSpace::Unprepared => self.outcomes.demand(bytes),
+                LogSpace::Unprepared => log.demand(bytes),
                 LogSpace::None => return Err(FoundingError::Full),
             }
-            self.turn(&mut Part::default())?;
-            self.device.wait();
+            if !self.turn_moved(&mut Part::default())? {
+                self.device.wait();
+            }
         }
-        let entry = Entry::Outcomes { shard, first: slots.0, last: slots.1, time };
-        if let Err(LogFull { entry, .. }) = self.outcomes.append_packed(entry, payload) {
+        let appended = match entry {
+            Entry::Outcomes { .. } | Entry::Keys { .. } => self.log_of(&entry).append_packed(entry, payload),
+            _ => {
+                let mut buffer = BlockBuffer::for_record(payload.len());
+                buffer.extend_from_slice(payload);
+                self.parts.append(entry, buffer)
+            }
+        };
+        if let Err(LogFull { entry, .. }) = appended {
             panic!("no space for {entry:?}, which was looked for before");
         }
         self.unflushed_bytes += bytes;
@@ -109,13 +128,47 @@ impl<'a> Founding<'a> {
             }
             heads.push(self.write_part(states, seat)?);
         }
+        self.conclude(tip, ballot, heads)
+    }
+
+    /// The same for another number of shards, under version 8 of the engine (X20).
+    ///
+    /// # Errors
+    /// [`FoundingError`]
+    pub fn finish_on(
+        mut self,
+        routing: Routing,
+        states: &mut Retrace,
+        ballot: Ballot,
+    ) -> Result<Founded, FoundingError> {
+        let (tip, domains, mut logic) =
+            (states.tip(), states.domains.clone(), states.shards_mut()[0].logic());
+        logic.set(LogicVersion { domain: ENGINE, version: logic.engine().max(EngineVersion::V8).0 });
+        for seat in 0..states.shards_mut().len() {
+            while !states.shards_mut()[seat].begin_whole_checkpoint(tip.time) {
+                states.serve_disk()?;
+            }
+        }
+        let dealer = Dealer::new(states.shards_mut(), routing, tip.slot, logic);
+        let heads: Vec<PartHead> = dealer.deal(&domains, &mut Resharding { founding: &mut self, states })?;
+        // The last step of an old shard may have found that its runs are not what it had counted.
+        states.serve_disk()?;
+        self.conclude(tip, ballot, heads)
+    }
+
+    fn conclude(
+        mut self,
+        tip: LogTip,
+        ballot: Ballot,
+        heads: Vec<PartHead>,
+    ) -> Result<Founded, FoundingError> {
         self.settle()?;
         let digest = digest_of(tip.time, tip.hash, &heads);
         let cuts = [&self.outcomes, &self.parts, &self.keys].into_iter();
         let cuts = cuts.filter(|log| log.durable_through() > 0).map(|log| log.cut(SegmentId(0))).collect();
         let LogTip { slot, time, hash: manifest } = tip;
         let checkpoint = CheckpointRef { slot, time, ballot, manifest, digest };
-        Ok(Founded { incarnation: INCARNATION, checkpoint, cuts })
+        Ok(Founded { incarnation: INCARNATION, checkpoint, cuts, heads })
     }
 
     /// A shard's part: written, made durable, read back and compared.
@@ -189,8 +242,47 @@ impl<'a> Founding<'a> {
         Ok(moved)
     }
 
+    fn log_of(&mut self, entry: &Entry) -> &mut Log {
+        match entry {
+            Entry::Outcomes { .. } => &mut self.outcomes,
+            Entry::Keys { .. } => &mut self.keys,
+            _ => &mut self.parts,
+        }
+    }
+
     fn logs(&mut self) -> [&mut Log; 3] {
         [&mut self.outcomes, &mut self.parts, &mut self.keys]
+    }
+}
+
+struct Resharding<'a, 'b> {
+    founding: &'a mut Founding<'b>,
+    states: &'a mut Retrace,
+}
+
+impl Dealing for Resharding<'_, '_> {
+    type Error = FoundingError;
+
+    fn read(&mut self, old: ShardId) -> Result<(PartRecord, Vec<u8>), FoundingError> {
+        let mut payload: Vec<u8> = Vec::new();
+        loop {
+            self.states.serve_disk()?;
+            if let CheckpointStep::Record(record) =
+                self.states.shards_mut()[usize::from(old.0)].checkpoint_step(1 << 17, &mut payload)
+            {
+                return Ok((record, payload));
+            }
+        }
+    }
+
+    fn write(&mut self, shard: ShardId, record: PartRecord, payload: &[u8]) -> Result<(), FoundingError> {
+        let slot: Slot = self.states.slot();
+        let entry: Entry = match record {
+            PartRecord::Keys { first, next } => Entry::Keys { shard, first, next },
+            PartRecord::Entities { number } => Entry::Entities { slot, shard, number },
+            PartRecord::Head { records, .. } => Entry::Part { slot, shard, records },
+        };
+        self.founding.append(entry, payload)
     }
 }
 
@@ -237,5 +329,5 @@ impl core::error::Error for FoundingError {}
 /// What a replica's first start goes on from.
 const INCARNATION: Incarnation = Incarnation(1);
 
-/// Bytes of outcomes that may be appended and not durable.
+/// Bytes that may be appended and not durable.
 const UNFLUSHED_BYTES_MAX: usize = 4 << 20;

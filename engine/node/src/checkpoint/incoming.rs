@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use assize_wal::{Entry, Log, LogSpace};
-use assize_wire::peer::PartItem;
+use assize_wire::peer::{PartItem, former};
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{ReplicaId, ShardId, Slot};
 
@@ -227,6 +227,7 @@ impl OutcomesTaken {
         let PartItem::Outcomes { first, last, time } = came.item else {
             unreachable!("the caller looked");
         };
+        let ((shard, first), (_, last)) = (former::split(shard, first), former::split(shard, last));
         let mut rest = came.bytes.payload();
         let mut ends = (None, Slot::ZERO);
         while !rest.is_empty() {

@@ -15,7 +15,7 @@ use assize_wal::{
     SegmentId,
 };
 use assize_wire::checkpoint::PartHead;
-use assize_wire::peer::{PartItem, ShardNews};
+use assize_wire::peer::{PartItem, ShardNews, former};
 use assize_wire::{LogId, ReplicaId, ShardId, Slot, StreamTime};
 
 use super::export::Exports;
@@ -160,13 +160,23 @@ impl Offered {
 
     /// The records of a shard's part in the order in which they are sent, and first the outcomes that a duplicate may
     /// ask for (W2): those younger than the TTL.
-    fn items(&self, shard: ShardId, keys: &[KeysRecord], ttl_ns: u64) -> Option<Vec<(PartItem, Source)>> {
+    fn items(
+        &self,
+        (shard, shards): (ShardId, u16),
+        keys: &[KeysRecord],
+        ttl_ns: u64,
+    ) -> Option<Vec<(PartItem, Source)>> {
         let part = self.part(shard)?;
         let oldest = StreamTime(self.time.0.saturating_sub(ttl_ns));
-        let young =
-            part.outcomes.of_shard(shard).filter(|chunk| chunk.time > oldest && chunk.first <= self.slot);
+        let young = part
+            .outcomes
+            .shards()
+            .filter(|of| of.0 % shards == shard.0)
+            .flat_map(|of| part.outcomes.of_shard(of))
+            .filter(|chunk| chunk.time > oldest && chunk.first <= self.slot);
         let young = young.map(|chunk| {
-            let (first, last, time) = (chunk.first, chunk.last, chunk.time);
+            let ([first, last], time) =
+                ([chunk.first, chunk.last].map(|slot| former::name(shard, chunk.shard, slot)), chunk.time);
             (PartItem::Outcomes { first, last, time }, Source::Log(chunk.location))
         });
         let keys: Vec<KeysRecord> =
@@ -193,7 +203,7 @@ impl Sending {
         asked: Asked,
         offered: &Offered,
         keys: &[KeysRecord],
-        ttl_ns: u64,
+        (ttl_ns, shards): (u64, u16),
         log: &mut Log,
         now: u64,
     ) {
@@ -201,7 +211,7 @@ impl Sending {
         let known = |to: &SendingTo| (to.peer, to.shard, to.slot) == (peer, shard, slot);
         if !self.to.iter().any(known)
             && offered.slot == slot
-            && let Some(items) = offered.items(shard, keys, ttl_ns)
+            && let Some(items) = offered.items((shard, shards), keys, ttl_ns)
         {
             self.to.retain(|to| (to.peer, to.shard) != (peer, shard));
             let runs = offered.part(shard).and_then(|part| part.runs.clone());
@@ -410,7 +420,7 @@ mod tests {
         assert!(outcomes.locate(SHARD, Slot(4)).is_none());
         let (mut log, mut sending) = (log(), Sending::default());
         let asked = Asked { peer: ReplicaId(1), shard: SHARD, slot: Slot(4), index: 0 };
-        sending.handle_wanted(asked, &offered, &[], 100, &mut log, 10);
+        sending.handle_wanted(asked, &offered, &[], (100, 4), &mut log, 10);
         let items: Vec<_> = sending.to[0].items.iter().map(|(item, _)| *item).collect();
         let young = PartItem::Outcomes { first: Slot(3), last: Slot(5), time: StreamTime(200) };
         assert_eq!(items, [young, PartItem::Entities { number: 0 }, PartItem::Head { records: 1 }]);
@@ -422,18 +432,18 @@ mod tests {
     fn l6_what_is_sent_is_kept_while_it_is_asked_for() {
         let (mut log, mut sending) = (log(), Sending::default());
         let asked = |slot, index| Asked { peer: ReplicaId(1), shard: SHARD, slot: Slot(slot), index };
-        sending.handle_wanted(asked(4, 0), &offered(4, 3), &[], 100, &mut log, 10);
+        sending.handle_wanted(asked(4, 0), &offered(4, 3), &[], (100, 4), &mut log, 10);
         assert_eq!(sending.first_of(PARTS), Some(SegmentId(3)));
         assert!(sending.poll_ready(|_| true).is_none(), "it is read first");
         // Slot 8's is active now.
-        sending.handle_wanted(asked(4, 1), &offered(8, 5), &[], 100, &mut log, 20);
+        sending.handle_wanted(asked(4, 1), &offered(8, 5), &[], (100, 4), &mut log, 20);
         let (_, item, buffer) = sending.poll_ready(|_| true).expect("the head needs no reading");
         assert_eq!((item, buffer.is_some()), (PartItem::Head { records: 1 }, true));
         sending.handle_time(19 + SENDING_IDLE_NS);
         assert_eq!(sending.first_of(PARTS), Some(SegmentId(3)));
         sending.handle_time(20 + SENDING_IDLE_NS);
         assert_eq!(sending.first_of(PARTS), None);
-        sending.handle_wanted(asked(4, 1), &offered(8, 5), &[], 100, &mut log, 30 + SENDING_IDLE_NS);
+        sending.handle_wanted(asked(4, 1), &offered(8, 5), &[], (100, 4), &mut log, 30 + SENDING_IDLE_NS);
         assert_eq!(sending.poll_ready(|_| true).map(|(_, item, _)| item), Some(PartItem::Gone));
     }
 
@@ -450,7 +460,7 @@ mod tests {
             _ => None,
         };
         let covered: Vec<_> =
-            offered.items(SHARD, &known, 100).unwrap().into_iter().filter_map(of_keys).collect();
+            offered.items((SHARD, 4), &known, 100).unwrap().into_iter().filter_map(of_keys).collect();
         assert_eq!(covered, [(0, 4), (3, 7), (7, 9)]);
     }
 }

@@ -99,7 +99,14 @@ impl Checkpoints {
             }
             let ttl_ns = at.lifetimes.at(self.offered.time);
             let keys: &[KeysRecord] = self.known_keys.make_contiguous();
-            self.sending.handle_wanted(asked, &self.offered, keys, ttl_ns, parts, at.now.monotonic_ns);
+            self.sending.handle_wanted(
+                asked,
+                &self.offered,
+                keys,
+                (ttl_ns, at.routing.shards),
+                parts,
+                at.now.monotonic_ns,
+            );
         }
         self.sending.handle_time(at.now.monotonic_ns);
         let (asked, item, buffer) = self.sending.poll_ready(has_room)?;

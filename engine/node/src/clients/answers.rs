@@ -8,7 +8,7 @@ use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Answer, Answers};
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::transaction::Summary;
-use assize_wire::{Position, ShardId};
+use assize_wire::{EngineVersion, Position, ShardId};
 
 use super::Clients;
 use crate::admission::{Run, Turned, write_turned};
@@ -46,7 +46,7 @@ impl Clients {
         out: &mut Outbox,
     ) -> Vec<Wanted<Unfilled>> {
         // That of the slot itself: a client takes it for proof that a deadline has passed there.
-        let (shard, time) = (published.shard, published.time);
+        let (shard, time, is_v8) = (published.shard, published.time, at.engine >= EngineVersion::V8);
         let mut outcomes = published.outcomes.iter();
         let mut fills = published.duplicate_responses.iter().peekable();
         let mut wanted = Vec::new();
@@ -83,7 +83,7 @@ impl Clients {
                             summary: Some(summary),
                         };
                         wanted.push(Wanted {
-                            shard,
+                            shard: answer.position.shard,
                             slot: outcome.original_slot,
                             index: outcome.original_index,
                             members,
@@ -105,7 +105,7 @@ impl Clients {
                             let then = Unfilled { connection, request, answer, check: *check, summary: None };
                             answered -= 1;
                             wanted.push(Wanted {
-                                shard,
+                                shard: answer.position.shard,
                                 slot: *slot,
                                 index: index.saturating_sub(off),
                                 members: 0,
@@ -117,7 +117,7 @@ impl Clients {
                 if answered == 0 {
                     out.truncate(writer.payload_start() - assize_wire::frame::FRAME_HEADER_BYTES);
                 } else {
-                    out[header..header + 16].copy_from_slice(&Answers::header(answered, time));
+                    out[header..header + 16].copy_from_slice(&Answers::header_of(is_v8, answered, time));
                     writer.finish(out);
                 }
             };
@@ -200,8 +200,13 @@ fn answer_of<'a>(outcome: &Outcome<'a>, index: u32, shard: ShardId) -> Answer<'a
         status: outcome.status,
         first_status: outcome.first_status,
         reason: outcome.reason,
-        position: Position { slot: outcome.original_slot, shard, index: outcome.original_index },
+        position: Position {
+            slot: outcome.original_slot,
+            shard: outcome.origin.shard(shard),
+            index: outcome.original_index,
+        },
         retry_after_us: 0,
+        is_another_caller: outcome.origin.is_another_caller(),
         response: outcome.response,
     }
 }

@@ -2,8 +2,9 @@
 
 use alloc::vec::Vec;
 
+use assize_wire::ShardId;
 use assize_wire::frame::{FrameKind, FrameWriter};
-use assize_wire::message::{Refused, RefusedCode};
+use assize_wire::message::{Order, Refused, RefusedCode};
 
 use crate::access::Caller;
 use crate::limits::{HELLO_NS, PARTIAL_FRAME_NS, UNSENT_BYTES_MAX};
@@ -26,6 +27,9 @@ pub(crate) struct HeldRequest {
     pub(crate) epoch: crate::admission::Epoch,
     /// Its number among the requests of this core.
     pub(crate) serial: u64,
+    pub(crate) order: Order,
+    /// The shard that takes all of it, if it is to stay whole.
+    pub(crate) shard: Option<ShardId>,
 }
 
 /// One connection.

@@ -178,6 +178,8 @@ impl Clients {
             events: submit.count,
             epoch: Epoch::default(),
             serial: 0,
+            order: submit.order,
+            shard: None,
         })
     }
 
@@ -277,7 +279,7 @@ impl Clients {
         }
         self.connections.write(id, |out| {
             let writer = FrameWriter::begin(out, FrameKind::Welcome, frame.request);
-            welcome.encode_with_list(at.members.number, out);
+            welcome.encode_under(at.engine, at.members.number, out);
             writer.finish(out);
         });
     }

@@ -194,6 +194,7 @@ impl Core {
     pub(super) fn step_repair(&mut self) -> bool {
         let witnesses = crate::repair::Witnesses {
             shards: &self.execution.shards,
+            layout: &self.standing.layout,
             checkpoints: &self.checkpoints,
             engine: self.admission.logic.engine(),
         };

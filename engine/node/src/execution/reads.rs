@@ -5,6 +5,7 @@
 
 use alloc::vec::Vec;
 
+use assize_domain::DomainRegistry;
 use assize_shards::{ReadAnswer, ReadEntity};
 use assize_wire::canary::{self, Canary};
 use assize_wire::frame::{FrameKind, FrameWriter};
@@ -121,12 +122,13 @@ pub(crate) fn send_to_homes(
     id: ConnectionId,
     request: u64,
     read: &Read<'_>,
+    domains: &DomainRegistry,
     at: &Standing,
     out: &mut Outbox,
 ) {
     let mut homes: Vec<Vec<ReadEntity>> = (0..at.layout.shards()).map(|_| Vec::new()).collect();
     for (index, wanted) in read.entities.iter().enumerate() {
-        let home = at.routing.home_of(wanted.domain(), wanted.entity());
+        let home = domains.home_of(&at.routing, wanted.domain(), wanted.entity());
         homes[usize::from(home.0)].push(ReadEntity {
             index: index as u32,
             domain: wanted.domain(),

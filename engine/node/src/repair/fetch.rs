@@ -7,10 +7,11 @@ use alloc::vec::Vec;
 
 use assize_wal::{BlockBuffer, Entry};
 use assize_wire::checkpoint::SAVED_KEY_BYTES;
-use assize_wire::peer::{Datum, RecordCopy, ShardMessage};
+use assize_wire::peer::{Datum, RecordCopy, ShardMessage, former};
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{ReplicaId, ReplicaSet, ShardId};
 
+use crate::layout::Layout;
 use crate::outbox::{Outbox, To};
 
 pub(super) struct Fetch {
@@ -40,13 +41,14 @@ pub(super) enum Fetched {
 
 impl Fetch {
     /// None for what peers do not have.
-    pub(super) fn of(entry: Entry) -> Option<Fetch> {
+    pub(super) fn of(entry: Entry, layout: &Layout) -> Option<Fetch> {
         let (shard, first, end) = match entry {
             Entry::Keys { shard, first, next } if first < next => {
                 (shard, Datum::Key(first), Datum::Key(next))
             }
             Entry::Outcomes { shard, first, last, .. } => {
-                (shard, Datum::Outcomes(first), Datum::Outcomes(assize_wire::Slot(last.0.checked_add(1)?)))
+                let named = |slot| Datum::Outcomes(former::name(layout.keeper(shard), shard, slot));
+                (layout.keeper(shard), named(first), named(assize_wire::Slot(last.0.checked_add(1)?)))
             }
             _ => return None,
         };
@@ -102,10 +104,12 @@ impl Fetch {
                 (*next, length) = (*next + keys, keys as usize * SAVED_KEY_BYTES);
             }
             (Datum::Outcomes(next), Datum::Outcomes(end)) => {
+                let (of, _) = former::split(shard, end);
                 while let Ok((stripe, after)) = PublishedStripe::parse(&bytes[length..])
-                    && (*next..end).contains(&stripe.slot)
+                    && let slot = former::name(shard, of, stripe.slot)
+                    && (*next..end).contains(&slot)
                 {
-                    (*next, length) = (stripe.slot.next(), bytes.len() - after.len());
+                    (*next, length) = (slot.next(), bytes.len() - after.len());
                 }
             }
             _ => unreachable!("both ends are of one kind"),

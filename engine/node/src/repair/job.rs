@@ -164,7 +164,7 @@ impl Job {
                             salvage.confirms(guess) || is_confirmed(&salvage, guess.payload(), witnesses)
                         })
                     };
-                    match (salvage.of_blocks(bytes).or_else(guess), Fetch::of(entry)) {
+                    match (salvage.of_blocks(bytes).or_else(guess), Fetch::of(entry, witnesses.layout)) {
                         (Some(record), _) if record.as_blocks_bytes() == bytes => {
                             return Some(End::Untouched);
                         }

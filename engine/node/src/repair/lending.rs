@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use assize_wal::salvage::Salvage;
 use assize_wal::{Block, Entry, LogIdentity, OperationId, RecordHeader, RecordLocation};
 use assize_wire::checkpoint::SAVED_KEY_BYTES;
-use assize_wire::peer::{Datum, RecordCopy};
+use assize_wire::peer::{Datum, RecordCopy, former};
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{ReplicaId, ShardId};
 use zerocopy::IntoBytes;
@@ -33,9 +33,10 @@ impl Lending {
     ) {
         let location = match of {
             Datum::Key(number) => checkpoints.record_of_key(shard, number),
-            Datum::Outcomes(slot) if storage.outcomes.kept_from(shard) > Some(slot) => None,
-            Datum::Outcomes(slot) => {
-                storage.outcomes.index().resume(shard, slot).map(|(.., location)| location)
+            Datum::Outcomes(named) => {
+                let (shard, slot) = former::split(shard, named);
+                let found = storage.outcomes.index().resume(shard, slot).map(|(.., location)| location);
+                found.filter(|_| storage.outcomes.kept_from(shard) <= Some(slot))
             }
         };
         match location.filter(|_| self.reading.len() < READS_MAX) {
@@ -84,7 +85,8 @@ fn from_on(datum: Datum, entry: Entry, mut payload: &[u8]) -> Option<&[u8]> {
         (Datum::Key(number), Entry::Keys { first, .. }) => {
             payload.get((number.checked_sub(first)? as usize).checked_mul(SAVED_KEY_BYTES)?..)
         }
-        (Datum::Outcomes(slot), Entry::Outcomes { .. }) => {
+        (Datum::Outcomes(named), Entry::Outcomes { shard, .. }) => {
+            let (_, slot) = former::split(shard, named);
             while let Ok((stripe, after)) = PublishedStripe::parse(payload)
                 && stripe.slot < slot
             {

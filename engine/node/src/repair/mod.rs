@@ -22,6 +22,7 @@ use assize_wire::peer::RecordCopy;
 use assize_wire::{EngineVersion, ReplicaId, ShardId};
 
 use crate::checkpoint::Checkpoints;
+use crate::layout::Layout;
 use crate::messages::ToControl;
 use crate::notices::Notice;
 use crate::outbox::Outbox;
@@ -50,6 +51,7 @@ pub(crate) struct Witnesses<'a> {
     pub(crate) shards: &'a [Shard],
     pub(crate) checkpoints: &'a Checkpoints,
     pub(crate) engine: EngineVersion,
+    pub(crate) layout: &'a Layout,
 }
 
 impl Witnesses<'_> {

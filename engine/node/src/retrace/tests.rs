@@ -94,7 +94,7 @@ fn slot(agreed: &Agreed, number: u64, moves: &[InventoryEvent<'_>], controls: Ve
         };
         let bytes = [&head.encode()[..], of].concat();
         let id = StripeId { shard, hash: Hash::of(&bytes) };
-        refs.push(StripeRef { id, home_mask, events: *events, bytes: bytes.len() as u32 });
+        refs.push(StripeRef { id, home_mask, slices: 0, events: *events, bytes: bytes.len() as u32 });
         stripes.push((shard, Arc::new(bytes) as assize_shards::StripeBytes));
     }
     let (slot, time) = (Slot(number), StreamTime(number));

@@ -186,6 +186,11 @@ impl<T: Copy> OutcomeStream<T> {
             self.unflushed_since.get_or_insert(opened);
             self.close_chunk(shard);
         }
+        // Another shard may have published a duplicate before this one has published its first submission.
+        if self.waiting.iter().any(|wanted| (wanted.shard, wanted.slot) == (shard, stripe.slot)) {
+            self.close_chunk(shard);
+            self.log.request_flush();
+        }
     }
 
     /// What a shard has published since the last call (L10). The first call gives the open chunk, which may be far from
@@ -334,7 +339,9 @@ impl<T: Copy> OutcomeStream<T> {
     /// Looks a first response up; [`OutcomeStream::poll_found`] brings it.
     pub(crate) fn want(&mut self, wanted: Wanted<T>) {
         let Some(location) = self.index.locate(wanted.shard, wanted.slot) else {
-            if self.index.last(wanted.shard) > Some(wanted.slot) {
+            let is_former: bool = self.ends().all(|(own, _)| own != wanted.shard);
+            let written: Slot = self.written(wanted.shard, self.through(wanted.shard));
+            if is_former || written >= wanted.slot || self.index.last(wanted.shard) > Some(wanted.slot) {
                 return self.lost.push(wanted);
             }
             // Its chunk is open or being written: it is read once it is durable, so that there is one path only.
@@ -759,6 +766,7 @@ mod tests {
                     index,
                     original_slot: Slot(slot),
                     original_index: index,
+                    origin: Default::default(),
                     number: 0,
                     response: &response,
                 }

@@ -215,6 +215,8 @@ pub struct Cores {
     pub spin_us: u32,
     /// Whether threads are pinned. Without pinning a CPU number is only a label and need not exist.
     pub pin: bool,
+    /// Whether events run at the home of their entities where they can (X14).
+    pub ship: bool,
 }
 
 impl Cores {
@@ -253,6 +255,7 @@ impl Default for Cores {
             idle: Idle::Park,
             spin_us: 50,
             pin: true,
+            ship: true,
         }
     }
 }

@@ -14,7 +14,7 @@ pub use handshake::{Hello, Welcome};
 pub use members::MemberAddresses;
 pub use read::{Consistency, EntityRef, EntityState, Read, States};
 pub use refused::{Refused, RefusedCode};
-pub use submit::{Answer, Answers, SUBMIT_HEADER_BYTES, Submit};
+pub use submit::{Answer, Answers, Order, SUBMIT_HEADER_BYTES, Submit};
 
 /// A count in the first four bytes of a 16-byte header: between 1 and `max`.
 fn count_header(payload: &[u8], max: usize) -> Result<(u32, &[u8]), MessageError> {
@@ -130,6 +130,7 @@ mod tests {
             reason: 0,
             position: Position { slot: Slot(5), shard: ShardId(1), index: 3 },
             retry_after_us: 0,
+            is_another_caller: false,
             response: &[1, 2, 3],
         };
         let mut out = Answers::header(2, StreamTime(77)).to_vec();

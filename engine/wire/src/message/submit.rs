@@ -10,11 +10,25 @@ use crate::limits::{RESPONSE_BYTES_MAX, STRIPE_EVENTS_MAX, padded};
 use crate::outcome::Status;
 use crate::{Position, ShardId, Slot, StreamTime};
 
+/// In which order the events of a request take effect.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Order {
+    /// In theirs, where one shard owns their keys.
+    #[default]
+    ByShard = 0,
+    /// In any.
+    Any = 1,
+    /// In theirs, whatever their keys are (W8). Only where the replica has said that it keeps that order.
+    Whole = 2,
+}
+
 /// `Submit`: a 16-byte header with the number of events, then the events (see [`crate::event`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Submit<'a> {
     /// Events that follow, at least 1.
     pub count: u32,
+    /// Their order.
+    pub order: Order,
     /// Their bytes, one event after the other. Not yet checked.
     pub events: &'a [u8],
 }
@@ -23,7 +37,14 @@ impl<'a> Submit<'a> {
     /// The payload's header, to be followed by the events' bytes.
     #[must_use]
     pub fn header(count: u32) -> [u8; SUBMIT_HEADER_BYTES] {
+        Submit::header_in(Order::ByShard, count)
+    }
+
+    /// The same for events in this order.
+    #[must_use]
+    pub fn header_in(order: Order, count: u32) -> [u8; SUBMIT_HEADER_BYTES] {
         let mut bytes = [0; SUBMIT_HEADER_BYTES];
+        bytes[4] = order as u8;
         bytes[..4].copy_from_slice(&count.to_le_bytes());
         bytes
     }
@@ -34,7 +55,12 @@ impl<'a> Submit<'a> {
     /// [`MessageError`]
     pub fn parse(payload: &'a [u8]) -> Result<Submit<'a>, MessageError> {
         let (count, events) = count_header(payload, STRIPE_EVENTS_MAX)?;
-        Ok(Submit { count, events })
+        let order = match payload[4] {
+            1 => Order::Any,
+            2 => Order::Whole,
+            _ => Order::ByShard,
+        };
+        Ok(Submit { count, order, events })
     }
 }
 
@@ -53,6 +79,8 @@ pub struct Answer<'a> {
     pub position: Position,
     /// With `busy`: when to try again, in microseconds.
     pub retry_after_us: u32,
+    /// Of a duplicate: the first submission was no copy of this event (W14).
+    pub is_another_caller: bool,
     /// What the domain returned; for a duplicate what it returned to the first.
     pub response: &'a [u8],
 }
@@ -69,7 +97,7 @@ struct AnswerHeader {
     shard: U16,
     response_bytes: U16,
     retry_after_us: U32,
-    reserved: [u8; 4],
+    flags: U32,
 }
 
 impl<'a> Answer<'a> {
@@ -88,7 +116,7 @@ impl<'a> Answer<'a> {
             shard: U16::new(self.position.shard.0),
             response_bytes: U16::new(length as u16),
             retry_after_us: U32::new(self.retry_after_us),
-            reserved: [0; 4],
+            flags: U32::new(self.is_another_caller.into()),
         };
         out.extend_from_slice(header.as_bytes());
         crate::limits::append_padded(self.response, out);
@@ -118,6 +146,7 @@ impl<'a> Answer<'a> {
                 index: header.stripe_index.get(),
             },
             retry_after_us: header.retry_after_us.get(),
+            is_another_caller: header.flags.get() & 1 != 0,
             response: &body[..length],
         };
         Ok((answer, after))
@@ -130,6 +159,8 @@ impl<'a> Answer<'a> {
 pub struct Answers<'a> {
     /// Stream time as this replica knows it.
     pub stream_time: StreamTime,
+    /// The replica keeps [`Order::Whole`]. So a connection learns of the switch to version 8.
+    pub keeps_order: bool,
     count: u32,
     rest: &'a [u8],
 }
@@ -138,7 +169,14 @@ impl<'a> Answers<'a> {
     /// The payload's header, to be followed by `count` encoded answers.
     #[must_use]
     pub fn header(count: u32, stream_time: StreamTime) -> [u8; 16] {
+        Answers::header_of(false, count, stream_time)
+    }
+
+    /// The same of a replica that may keep [`Order::Whole`].
+    #[must_use]
+    pub fn header_of(keeps_order: bool, count: u32, stream_time: StreamTime) -> [u8; 16] {
         let mut bytes = [0; 16];
+        bytes[4] = keeps_order.into();
         bytes[..4].copy_from_slice(&count.to_le_bytes());
         bytes[8..].copy_from_slice(&stream_time.0.to_le_bytes());
         bytes
@@ -151,7 +189,12 @@ impl<'a> Answers<'a> {
     pub fn parse(payload: &'a [u8]) -> Result<Answers<'a>, MessageError> {
         let (count, rest) = count_header(payload, STRIPE_EVENTS_MAX)?;
         let time = payload[8..16].try_into().map_err(|_| MessageError::Truncated)?;
-        Ok(Answers { stream_time: StreamTime(u64::from_le_bytes(time)), count, rest })
+        Ok(Answers {
+            stream_time: StreamTime(u64::from_le_bytes(time)),
+            keeps_order: payload[4] & 1 != 0,
+            count,
+            rest,
+        })
     }
 }
 

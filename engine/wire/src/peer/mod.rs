@@ -7,6 +7,7 @@ mod checkpoint;
 mod docket;
 mod error;
 mod fitness;
+pub mod former;
 mod frame;
 mod generation;
 mod hello;

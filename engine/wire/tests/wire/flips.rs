@@ -137,6 +137,7 @@ fn manifest() -> Vec<u8> {
     let entry = |shard| StripeRef {
         id: StripeId { shard: ShardId(shard), hash: Hash::of(&stripe()) },
         home_mask: 3,
+        slices: 0,
         events: 3,
         bytes: stripe().len() as u32,
     };
@@ -165,6 +166,7 @@ fn outcomes() -> Vec<u8> {
             index: index as u32,
             original_slot: Slot(4),
             original_index: index as u32,
+            origin: Default::default(),
             number: 0,
             response,
         };
@@ -202,6 +204,7 @@ fn messages() -> Vec<(FrameKind, Vec<u8>)> {
         reason: 0,
         position: Position::default(),
         retry_after_us: 0,
+        is_another_caller: false,
         response: &[1; 16],
     }
     .encode(&mut answers);

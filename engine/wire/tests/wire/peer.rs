@@ -37,6 +37,7 @@ fn ordered(slot: u64) -> Arc<Ordered> {
     let entry = |shard| StripeRef {
         id: StripeId { shard: ShardId(shard), hash: Hash([shard as u8; 32]) },
         home_mask: 3,
+        slices: 0,
         events: 10,
         bytes: 1000,
     };
@@ -443,6 +444,7 @@ fn the_largest_messages_between_replicas_fit_a_frame() {
     let stripes = (0..64).map(|shard| StripeRef {
         id: StripeId { shard: ShardId(shard), hash: Hash([1; 32]) },
         home_mask: 1,
+        slices: 0,
         events: 1,
         bytes: 1,
     });

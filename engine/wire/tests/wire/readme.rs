@@ -137,6 +137,7 @@ fn answers() -> Vec<u8> {
             reason: 0,
             position: Position { slot: Slot(42), shard: ShardId(3), index: 0 },
             retry_after_us: 0,
+            is_another_caller: false,
             response: &[95u64.to_le_bytes(), 25u64.to_le_bytes()].concat(),
         }
         .encode(out);

@@ -66,7 +66,7 @@ impl SlotDraft {
             bytes.extend(body);
             spoil(number, &mut bytes);
             let id = StripeId { shard, hash: Hash::of(&bytes) };
-            refs.push(StripeRef { id, home_mask, events, bytes: bytes.len() as u32 });
+            refs.push(StripeRef { id, home_mask, slices: 0, events, bytes: bytes.len() as u32 });
             stripes.push(Some(bytes));
         }
         let manifest = Manifest {

@@ -17,6 +17,8 @@ pub struct Messages {
     claims: BTreeMap<(Slot, ShardId, ShardId), Claimed>,
     /// Entities that are lent, with their holder.
     lent: BTreeMap<Name, (Slot, ShardId)>,
+    /// Parcels and asks that have not ended, by (slot, sender, receiver, whether it is an ask).
+    away: BTreeSet<(Slot, ShardId, ShardId, bool)>,
     /// Who had each entity last.
     last: BTreeMap<Name, (Slot, ShardId)>,
 }
@@ -58,6 +60,22 @@ impl Messages {
                     let claimed = Claimed { names: claim.names().to_vec(), ..Claimed::default() };
                     let before = self.claims.insert((slot, from, *to), claimed);
                     assert!(before.is_none(), "X1: shard {from} claims twice of {to} for slot {slot}");
+                }
+                Exchange::Parcel(_) | Exchange::Ask(_) => {
+                    let is_ask = matches!(message, Exchange::Ask(_));
+                    assert!(
+                        self.away.insert((slot, from, *to, is_ask)),
+                        "shard {from} sends {message:?} to {to} twice"
+                    );
+                }
+                Exchange::Pieces(_) => {
+                    assert!(self.away.remove(&(slot, *to, from, false)), "X15: pieces of no parcel")
+                }
+                Exchange::Verdict(_) => {
+                    assert!(self.away.contains(&(slot, *to, from, true)), "W10: a verdict without an ask")
+                }
+                Exchange::Endings(_) => {
+                    assert!(self.away.remove(&(slot, from, *to, true)), "W11: endings without an ask")
                 }
                 Exchange::Grant(grant) => {
                     assert!(coalesced.insert((0, *to, slot)), "X9: two grants in one round");
@@ -106,6 +124,7 @@ impl Messages {
     /// # Panics
     /// When something is.
     pub fn end(&self) {
+        assert!(self.away.is_empty(), "{:?} never ended", self.away);
         assert!(self.lent.is_empty(), "X1: {:?} never came back", self.lent);
         let open = self.claims.values().find(|claimed| !claimed.names.is_empty());
         assert!(open.is_none(), "X1: a claim was never served");

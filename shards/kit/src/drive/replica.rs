@@ -36,7 +36,6 @@ pub struct Agreed {
 
 /// All shards of one replica.
 pub struct Replica {
-    agreed: Agreed,
     /// By id.
     pub shards: Vec<Shard>,
     /// Slots handed to each shard.
@@ -117,7 +116,6 @@ impl Replica {
             shard(config, Arc::clone(domains), guard.clone())
         });
         Replica {
-            agreed,
             shards: shards.collect(),
             handed: vec![executed.0 as usize; count],
             channels: (0..count).map(|_| vec![VecDeque::new(); count]).collect(),
@@ -231,8 +229,8 @@ impl Replica {
 
     /// Reads those of the entities that are at home in a shard.
     pub fn read(&mut self, shard: usize, wanted: &[ReadEntity]) {
-        let routing = self.agreed.routing;
-        let home = |read: &&ReadEntity| usize::from(routing.home_of(read.domain, read.entity).0) == shard;
+        let home =
+            |read: &&ReadEntity| usize::from(self.shards[shard].home_of(read.domain, read.entity).0) == shard;
         let entities = wanted.iter().filter(home).copied().collect();
         self.shards[shard].handle_read(ReadRequest { token: 5, entities });
     }

@@ -6,6 +6,7 @@ mod bank;
 mod encoding;
 mod ids;
 mod mistakes;
+mod partitions;
 mod schemas;
 mod timers;
 mod versions;

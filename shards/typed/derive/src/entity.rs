@@ -12,6 +12,7 @@ struct Settings {
     key: Type,
     timer: Option<Path>,
     is_wide: bool,
+    is_partitioned: bool,
 }
 
 pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
@@ -27,7 +28,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
             "an entity's JSON has its `id` already: remove or rename this field",
         ));
     }
-    let (Settings { kind, key, timer, is_wide }, data, owner) =
+    let (Settings { kind, key, timer, is_wide, is_partitioned }, data, owner) =
         (settings(input)?, data::derive(input)?, owner(fields)?);
     let (text, json): (String, String) = (name.to_string(), json_name(name));
     let timer = timer.map(|function| {
@@ -49,7 +50,8 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
         impl ::assize_typed::Entity for #name {
             type Key = #key;
             const KIND: ::assize_typed::derived::Kind =
-                ::assize_typed::derived::Kind::of::<Self>(#kind, #json, ::core::concat!(::core::module_path!(), "::", #text));
+                ::assize_typed::derived::Kind::of::<Self>(#kind, #json, ::core::concat!(::core::module_path!(), "::", #text))
+                    .partitioned(#is_partitioned);
             #timer
             #owner
         }
@@ -60,7 +62,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
 
 fn settings(input: &DeriveInput) -> Result<Settings> {
     let (mut kind, mut key, mut timer): (Option<u8>, Option<Type>, Option<Path>) = (None, None, None);
-    let mut is_wide: bool = false;
+    let (mut is_wide, mut is_partitioned): (bool, bool) = (false, false);
     for attribute in input.attrs.iter().filter(|attribute| attribute.path().is_ident("entity")) {
         attribute.parse_nested_meta(|setting| {
             if setting.path.is_ident("kind") {
@@ -73,8 +75,10 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
                 timer = Some(setting.value()?.parse()?);
             } else if setting.path.is_ident("wide") {
                 is_wide = true;
+            } else if setting.path.is_ident("partitioned") {
+                is_partitioned = true;
             } else {
-                return Err(setting.error("expected `kind`, `id`, `timer` or `wide`"));
+                return Err(setting.error("expected `kind`, `id`, `timer`, `wide` or `partitioned`"));
             }
             Ok(())
         })?;
@@ -82,7 +86,7 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
     let missing =
         "an entity needs a kind and the type of its ids, such as `#[entity(kind = 1, id = Text<40>)]`";
     let (kind, key) = kind.zip(key).ok_or_else(|| Error::new_spanned(&input.ident, missing))?;
-    Ok(Settings { kind, key, timer, is_wide })
+    Ok(Settings { kind, key, timer, is_wide, is_partitioned })
 }
 
 fn owner(fields: &FieldsNamed) -> Result<Option<Tokens>> {

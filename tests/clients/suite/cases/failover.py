@@ -63,12 +63,12 @@ def order(trial: Trial) -> None:
     driver, account, gate = trial.connect(), trial.account(), Gate(before=lose_answer)
     # The first events are lost before the log, so events that overtake them change the balances.
     trial.proxy.rule = on_events(lose_request, Exchange.relay, then=gate)
-    call = driver.begin("submit_all", events=[deposit(account, at) for at in range(1, 161)])
+    call = driver.begin("submit_all", events=[deposit(account, at) for at in range(1, 1061)])
     kill_leader_at(trial, gate)
     balances = [(ending.get("response") or ending) for ending in driver.result(call)["endings"]]
-    equal("the responses", balances, [{"balance": at * (at + 1) // 2} for at in range(1, 161)])
-    trial.require_balance("160 deposits", account, 160 * 161 // 2)
-    trial.require_equal_copies("160 deposits", account, 160)
+    equal("the responses", balances, [{"balance": at * (at + 1) // 2} for at in range(1, 1061)])
+    trial.require_balance("1060 deposits", account, 1060 * 1061 // 2)
+    trial.require_equal_copies("1060 deposits", account, 1060)
     free = [each for each in trial.proxy.submissions() if each.query.get("order") == "any" and len(each.events) > 1]
     require(not free, "submit_all sends with order=any")
 

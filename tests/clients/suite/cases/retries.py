@@ -67,8 +67,8 @@ def too_large(trial: Trial) -> None:
     trial.require_balance("concurrent calls", other, 100)
     trial.proxy.rule = on_events(then=end_each_as("applied"))
     before = len(trial.proxy.submissions())
-    driver.call("submit_all", events=[deposit(account)] * 3000)
-    equal("the largest array after the limit has gone", max(len(each.events) for each in trial.proxy.submissions()[before:]), 100)
+    driver.call("submit_all", events=[deposit(account)] * 11_000)
+    equal("the largest array after the limit has gone", max(len(each.events) for each in trial.proxy.submissions()[before:]), 1000)
     trial.proxy.rule = on_events(then=refuse(413, "Body too long"))
     trial.require_refused("an event that is too large by itself", driver.submit(deposit(other)))
 
@@ -86,15 +86,20 @@ def bad_body(trial: Trial) -> None:
     equal("submit_all", [ending.get("response") for ending in ordered], [{"balance": at + 1} for at in range(39)])
     trial.require_balance("the other events", account, 78)
     before = len(trial.proxy.submissions())
-    driver.call("submit_all", events=[deposit(poison), *[deposit(account)] * 300])
+    driver.call("submit_all", events=[deposit(poison), *[deposit(account)] * 2000])
     sizes = [len(each.events) for each in trial.proxy.submissions()[before:] if poison.encode() not in each.body]
-    equal("the largest array after the bad event has ended", max(sizes), 100)
+    equal("the largest array after the bad event has ended", max(sizes), 1000)
 
 
 def sequence(trial: Trial) -> None:
-    """submit_all sends 100 events at a time, and stops when the cluster refuses a request."""
+    """submit_all sends 1,000 events at a time, and stops when the cluster refuses a request."""
     driver, account = trial.connect(), trial.account()
     trial.proxy.rule = on_events(end_each_as("applied"), end_each_as("applied"), refuse(403, "Missing right"))
-    endings = driver.call("submit_all", events=[deposit(account)] * 500)["endings"]
-    equal("the statuses", [ending.get("status") for ending in endings], [None] * 200 + ["denied"] * 100 + ["not_sent"] * 200)
+    endings = driver.call("submit_all", events=[deposit(account)] * 3500)["endings"]
+    equal("the statuses", [ending.get("status") for ending in endings], [None] * 2000 + ["denied"] * 1000 + ["not_sent"] * 500)
     trial.require_balance("events behind a refused request", account, 0)
+    trial.proxy.rule = Exchange.relay
+    before = len(trial.proxy.submissions())
+    endings = driver.call("submit_all", events=[deposit(account)] * 1000)["endings"]
+    equal("the balances", [ending.get("response") for ending in endings], [{"balance": at + 1} for at in range(1000)])
+    equal("the largest array", max(len(each.events) for each in trial.proxy.submissions()[before:]), 1000)

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use assize_node::access::Caller;
 use assize_wal::memory::Random;
 use assize_wire::event::Event;
-use assize_wire::message::RefusedCode;
+use assize_wire::message::{Order, RefusedCode};
 use assize_wire::outcome::Status;
 use assize_wire::submitters::Submitter;
 use assize_wire::{ReplicaId, Slot};
@@ -15,7 +15,7 @@ use assize_wire::{ReplicaId, Slot};
 use super::Cluster;
 use crate::bank::Op;
 use crate::checkers::{Asked, Checkers};
-use crate::frames::{Said, event, hello, parse_frames, read, submit};
+use crate::frames::{Said, event, hello, parse_frames, read, submit_in};
 use crate::history::{History, Submitted};
 use crate::model::Ended;
 use crate::options::Mix;
@@ -300,7 +300,10 @@ impl Clients {
         events.iter().for_each(|event| checkers.submitted_by(self.identity(at, replica), event));
         let client = &mut self.clients[at];
         client.next_request += 1;
-        cluster.replicas[replica].send(socket, &submit(client.next_request, &events));
+        // Scripts use the first client, which stays as a released one is.
+        let order: Order =
+            [Order::ByShard, Order::Whole, Order::Any][at.min(1) * client.next_request as usize % 3];
+        cluster.replicas[replica].send(socket, &submit_in(order, client.next_request, &events));
         self.history.events.extend(events.into_iter().map(|bytes| Submitted { bytes, answers: Vec::new() }));
         let places = (from..self.history.events.len()).map(Some).collect();
         client.submits.insert(client.next_request, (cluster.now_ns, places));

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use assize_client::{AnswerOwned, Sender, Session, SessionEvent};
 use assize_wal::memory::Random;
-use assize_wire::ClusterId;
 use assize_wire::event::Event;
 use assize_wire::outcome::Status;
 use assize_wire::source::SourceId;
+use assize_wire::{ClusterId, EventKey, StreamTime};
 
 use super::Cluster;
 use crate::bank::{BANK, Op, VERSION};
@@ -74,6 +74,23 @@ impl Senders {
                 match random.below(8) {
                     0 => sender.skip_through(sender.numbered() + 1 + random.below(3)),
                     1 => sender.push_bad(),
+                    2..5 if session.keeps_order() => {
+                        // Few keys, so that they meet, and many accounts, so that some find no room.
+                        let (number, deadline) = (
+                            random.below(ACCOUNTS),
+                            StreamTime(checkers.model.time() + checkers.model.agreed.ttl_ns),
+                        );
+                        let key = (random.below(3) > 0)
+                            .then_some((EventKey(0xca << 120 | u128::from(number)), deadline));
+                        let deposit = Op::Deposit {
+                            account: number.into(),
+                            amount: 1 + random.below(12) / 11,
+                            extra: number as u8 % 16,
+                        };
+                        sender
+                            .push_carried(sender.numbered() + 1, key, (BANK, VERSION), &deposit.encode())
+                            .unwrap();
+                    }
                     _ => sender.push(sender.numbered() + 1, BANK, VERSION, &deposit.encode()).unwrap(),
                 }
             }
@@ -132,7 +149,7 @@ impl Program {
                     checkers.model.ended.get(&answer.position).map(|ended| (ended.status, &ended.response));
                 hold!(
                     "outputs",
-                    logged == Some((answer.status, &answer.response)),
+                    logged == Some((answer.first_status, &answer.response)),
                     "{number} was told {answer:?}"
                 );
                 *heard = number.max(*heard);
@@ -149,3 +166,6 @@ impl Program {
         cluster.replicas[*replica].is_open(*socket).then_some(())
     }
 }
+
+/// Carriers pay into so many.
+pub(super) const ACCOUNTS: u64 = 40;

@@ -231,7 +231,8 @@ impl ClusterWorld {
 
     /// A client reads every account while nothing is under way, and counts.
     pub fn count(&mut self) {
-        let accounts: Vec<u128> = (0..u128::from(self.clients.mix.accounts)).collect();
+        let accounts: Vec<u128> =
+            (0..u128::from(self.clients.mix.accounts.max(super::senders::ACCOUNTS))).collect();
         let mut balances = BTreeMap::new();
         for part in accounts.chunks(COUNTED_AT_ONCE) {
             self.clients.last_read.clear();

@@ -41,6 +41,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         stripes: vec![StripeRef {
             id: StripeId { shard: ShardId(1), hash: Hash::of(&stripe) },
             home_mask: 3,
+            slices: 0,
             events: 3,
             bytes: stripe.len() as u32,
         }],
@@ -56,6 +57,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         index: 0,
         original_slot: Slot(4),
         original_index: 0,
+        origin: Default::default(),
         number: 0,
         response: &[7; 16],
     }
@@ -108,6 +110,7 @@ fn messages() -> Vec<Vec<u8>> {
         reason: 0,
         position: Position::default(),
         retry_after_us: 0,
+        is_another_caller: false,
         response: &[1; 16],
     }
     .encode(&mut answers);

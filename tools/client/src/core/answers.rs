@@ -149,7 +149,8 @@ impl Core {
     /// The log decided a copy of an event, in a slot of this stream time.
     fn handle_decided(&mut self, ticket: u64, answer: &Answer<'_>, time: StreamTime, now: Tick) {
         let Some(event) = self.pending.events.get(ticket) else { return };
-        let (sent, own) = (event.first_sent.at, event.is_own_duplicate(answer.position.slot));
+        let (sent, own) =
+            (event.first_sent.at, event.is_own_duplicate(answer.position.slot) && !answer.is_another_caller);
         // Whether an event is invalid may be found before it has a slot.
         if answer.status != Status::Invalid {
             self.tell_clock(now, |clock| clock.handle_decided(time, sent, now));

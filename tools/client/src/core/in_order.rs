@@ -96,13 +96,14 @@ impl Core {
                 let key = event.key.map_or_else(&mut draw, Ok)?;
                 let mut pending = self.prepare(event, key, now).map_err(ClientError::Event)?;
                 let ticket = Ticket(self.draw_id());
+                pending.via = *shard_of_block.get_or_insert(pending.shard);
                 let parsed = events_in(&pending.bytes).skip((pending.members > 0).into());
                 let before = sequence.push(ticket, parsed, event.key, domains);
                 if event.key.is_none() {
-                    // Events of one shard can follow each other in one request.
+                    // Events of one shard ask no other, and can follow each other in one request before version 8, too.
                     let nearest = before.first().and_then(|nearest| self.pending.events.get(nearest.0));
                     let follows = nearest.filter(|nearest| !nearest.key_drawn).map(|nearest| nearest.shard);
-                    let shard = follows.unwrap_or(*shard_of_block.get_or_insert(pending.shard));
+                    let shard = follows.unwrap_or(pending.via);
                     let mut keys = (0..).map(|step| EventKey(key.0.wrapping_add(step << 64)));
                     let key = keys.find(|key| routing.shard_of_key(*key) == shard);
                     pending.rekey(key.expect("every shard owns keys"), shard);

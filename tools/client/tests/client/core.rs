@@ -95,6 +95,7 @@ impl Pair {
                 reason: 0,
                 position: Position { slot: Slot(FIRST_SLOT), ..Position::default() },
                 retry_after_us,
+                is_another_caller: false,
                 response: &[],
             };
             answer.encode(&mut payload);
@@ -106,8 +107,17 @@ impl Pair {
         let mut payload = Answers::header(1, self.time(ms)).to_vec();
         let position = Position { slot: Slot(FIRST_SLOT), ..Position::default() };
         let (first_status, reason, retry_after_us, response) = (status, 0, 0, &[][..]);
-        Answer { index, status, first_status, reason, position, retry_after_us, response }
-            .encode(&mut payload);
+        Answer {
+            index,
+            status,
+            first_status,
+            reason,
+            position,
+            retry_after_us,
+            is_another_caller: false,
+            response,
+        }
+        .encode(&mut payload);
         self.receive(LaneId(1), FrameKind::Answers, request, &payload, ms);
     }
 

@@ -46,6 +46,7 @@ fn answers(request: u64, indices: &[u32]) -> Vec<u8> {
             reason: 0,
             position: Position::default(),
             retry_after_us: 0,
+            is_another_caller: false,
             response: &[7; 8],
         };
         answer.encode(&mut payload);

@@ -35,12 +35,12 @@ def test_an_interrupted_submit_all_leaves_its_endings(replica, client):
         lambda _: signal.pthread_kill(threading.main_thread().ident, signal.SIGINT) or (over.wait() and None),
     ]
     with pytest.raises(KeyboardInterrupt) as interrupt:
-        client.submit_all(assize.Event("bank", number) for number in range(250))
+        client.submit_all(assize.Event("bank", number) for number in range(2050))
     over.set()
     signal.signal(signal.SIGINT, before)
     endings = interrupt.value.endings
-    assert list(map(type, endings)) == [assize.Answer] * 100 + [assize.OutcomeUnknown] * 100 + [assize.NotApplied] * 50
-    assert client.submit(endings[100].prepared).response == 100
+    assert list(map(type, endings)) == [assize.Answer] * 1000 + [assize.OutcomeUnknown] * 1000 + [assize.NotApplied] * 50
+    assert client.submit(endings[1000].prepared).response == 1000
 
 
 @pytest.mark.parametrize("blocks", [True, False])

@@ -129,9 +129,9 @@ def test_submit_all_resends_only_the_undecided_events_in_order(replica, client):
 
 def test_submit_all_stops_after_an_unknown_outcome(replica, client):
     replica.script = [None, (403, {})]
-    endings = client.submit_all(assize.Event("bank", number) for number in range(150))
-    assert all(isinstance(ending, assize.OutcomeUnknown) for ending in endings[:100])
-    assert [ending.status for ending in endings[100:]] == ["not_sent"] * 50
+    endings = client.submit_all(assize.Event("bank", number) for number in range(1050))
+    assert all(isinstance(ending, assize.OutcomeUnknown) for ending in endings[:1000])
+    assert [ending.status for ending in endings[1000:]] == ["not_sent"] * 50
 
 
 def test_a_prepared_event_never_goes_to_another_cluster(replica, client):

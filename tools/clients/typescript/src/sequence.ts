@@ -6,8 +6,8 @@ import { type Limits, Scope } from "./failover.js";
 import type { Draft } from "./prepared.js";
 import { onAbort } from "./waiting.js";
 
-/** Ordered events may cost a round trip each, so a long array would never finish within one attempt. */
-const REQUEST_EVENTS_MAX = 100;
+/** Before version 8 of the engine each ordered event may cost a round trip, so more may never fit into one attempt. */
+const REQUEST_EVENTS_MAX = 1000;
 
 /** Submits events in their order. An entry that is `NotApplied` already keeps its place among the endings. */
 export async function submitInOrder(cluster: Cluster, events: readonly (Draft | NotApplied)[], limits: Limits): Promise<Ending[]> {

@@ -161,18 +161,18 @@ test("the client moves from a silent replica to a member that it has learned", a
     assert.equal((await client.submit(event())).applied, true);
 });
 
-test("submitAll keeps the order across a retry, 100 at a time", async (t) => {
+test("submitAll keeps the order across a retry, 1,000 at a time", async (t) => {
     const { client, requests } = await connect(t, ({ events, count }) =>
         count === 1 ? events.map((_, n) => ({ status: n < 40 ? "applied" : "unknown" })) : applied(events));
-    const endings = await client.submitAll([event(2 ** 53), ...range(200).map(event)]);
+    const endings = await client.submitAll([event(2 ** 53), ...range(2000).map(event)]);
     assert.equal(endings[0].status, "malformed");
-    assert.equal(endings.filter(({ applied }) => applied).length, 200);
-    assert.deepEqual(requests.map(({ events }) => [events[0].event.n, events.length]), [[0, 100], [40, 100], [140, 60]]);
+    assert.equal(endings.filter(({ applied }) => applied).length, 2000);
+    assert.deepEqual(requests.map(({ events }) => [events[0].event.n, events.length]), [[0, 1000], [40, 1000], [1040, 960]]);
     assert.equal(requests[0].url.searchParams.get("order"), "entities");
 });
 
 test("submitAll sends nothing after an unknown event", async (t) => {
     const { client } = await connect(t, ({ response, count }) => (count === 1 ? void response.destroy() : problem(response, 403)));
-    const endings = await client.submitAll(range(102).map(event));
-    assert.deepEqual(endings.map(({ status, name }) => status ?? name), [...Array(100).fill("OutcomeUnknown"), "not_sent", "not_sent"]);
+    const endings = await client.submitAll(range(1002).map(event));
+    assert.deepEqual(endings.map(({ status, name }) => status ?? name), [...Array(1000).fill("OutcomeUnknown"), "not_sent", "not_sent"]);
 });

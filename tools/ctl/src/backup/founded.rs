@@ -25,9 +25,10 @@ use crate::exit::Ended;
 use crate::stopped::Replica;
 
 /// Who the restored replica is.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) struct Identity<'a> {
-    pub(super) agreed: &'a Agreed,
+    /// With another number of shards its capacities rise where a shard needs that.
+    pub(super) agreed: &'a mut Agreed,
     pub(super) replica: ReplicaId,
     pub(super) record_key: u128,
     /// Its cluster skips the slots through this one.
@@ -49,7 +50,8 @@ pub(super) fn write(
     let ring = RingDevice::new(into, DurabilityMode::default());
     let mut device = ring.map_err(|error| Ended::Io("opening an io_uring".to_owned(), error))?;
     let segment_bytes = backup.superblock.segment_bytes;
-    let Identity { agreed, replica, record_key, .. } = who;
+    let Identity { replica, record_key, .. } = who;
+    let agreed: &mut Agreed = &mut *who.agreed;
     let cluster = agreed.cluster;
     let identity = LogIdentity { cluster, record_key, replica, log: LogId(0), segment_bytes };
     let mut founding = Founding::new(&mut device, identity);
@@ -92,8 +94,19 @@ pub(super) fn write(
     for shard in states.shards_mut() {
         shard.raise_capacities(agreed.warden_capacity as u32, agreed.entity_capacity as u32);
     }
-    let lock = states.shards_mut()[0].logic().engine().max(EngineVersion::V6);
-    let founded = founding.finish(states, ballot).map_err(BackupError::Founding)?;
+    let founded: Founded = if agreed.shard_count == backup.agreed.shard_count {
+        founding.finish(states, ballot).map_err(BackupError::Founding)?
+    } else {
+        let founded: Founded =
+            founding.finish_on(agreed.routing(), states, ballot).map_err(BackupError::Founding)?;
+        for head in &founded.heads {
+            agreed.warden_capacity = agreed.warden_capacity.max(head.keys_next + head.keys_next / 8 + 1);
+            agreed.entity_capacity = agreed.entity_capacity.max(head.entities + head.entities / 8 + 1);
+        }
+        agreed.check().map_err(|error| Ended::Usage(format!("the backup needs more shards: {error}")))?;
+        founded
+    };
+    let lock: EngineVersion = founded.heads[0].logic.engine().max(EngineVersion::V6);
     drop(device);
     write_superblock(&directory, who, segment_bytes, founded, lock).map(|()| digest)
 }
@@ -194,7 +207,7 @@ fn write_superblock(
     let mut generations = Generations::default();
     let now_ns = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as u64);
     generations.learn(replica, Generation::first(now_ns));
-    let Founded { incarnation, checkpoint, cuts } = founded;
+    let Founded { incarnation, checkpoint, cuts, .. } = founded;
     let first = Superblock {
         incarnation,
         // A ballot counts as promised once something was accepted under it.

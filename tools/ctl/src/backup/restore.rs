@@ -11,6 +11,7 @@ use assize_device::owner::user_name;
 use assize_domain::DomainRegistry;
 use assize_node::agreed::{Agreed, default_copies};
 use assize_node::retrace::Retrace;
+use assize_shards::limits::{ENTITY_CAPACITY_MAX, WARDEN_CAPACITY_MAX};
 use assize_tools::aside;
 use assize_wal::recovery::Recovered;
 use assize_wire::accept::Accept;
@@ -46,9 +47,9 @@ pub(crate) fn restore(
         return Err(BackupError::NoSuchReplica { asked: command.replica, replicas }.into());
     }
     let (cluster, goes_on_after) = found(command, &kept.catalog, old, &recovered, to)?;
-    let agreed = Agreed { cluster, ..agreed };
+    let mut agreed = Agreed { cluster, ..agreed };
     let who = Identity {
-        agreed: &agreed,
+        agreed: &mut agreed,
         replica: ReplicaId(command.replica),
         record_key: drawn()?,
         goes_on_after,
@@ -59,7 +60,12 @@ pub(crate) fn restore(
         founded::write(&backup, &recovered, &mut states, to, who, &target.work, &mut |what, done, all| {
             progress.tell(printer, what, done, all)
         })?;
-    let written = states.digest().map(|(_, digest)| (goes_on_after, digest));
+    // Another number of shards has another digest, and the same sum.
+    let is_dealt: bool = agreed.shard_count != backup.agreed.shard_count;
+    let digest_of = |states: &Retrace| {
+        states.digest().map(|(slot, digest)| (slot, if is_dealt { states.portable_digest() } else { digest }))
+    };
+    let written = digest_of(&states).map(|(_, digest)| (goes_on_after, digest));
     let differs = |expected: String, found: String| BackupError::Differs { slot: to.0, expected, found };
     if to.0 == kept.catalog.slot && digest.to_string() != kept.catalog.digest {
         return Err(differs(kept.catalog.digest, digest.to_string()).into());
@@ -70,7 +76,7 @@ pub(crate) fn restore(
     // What counts is what a start finds.
     progress.tell(printer, Doing::ReadBack, 0, entities)?;
     let restored = Replica::open(&target.work)?;
-    let found = restored.restore(&restored.recover()?, domains)?.digest();
+    let found = digest_of(&restored.restore(&restored.recover()?, domains)?);
     if found != written {
         let found = found.map_or_else(String::new, |(_, digest)| digest.to_string());
         return Err(differs(digest.to_string(), found).into());
@@ -85,6 +91,7 @@ pub(crate) fn restore(
         "data": command.data, "cluster": cluster.to_string(), "replica": command.replica, "replicas": replicas,
         "slot": to.0, "digest": digest.to_string(), "entities": entities, "live_keys": live_keys,
         "chosen_slot": kept.catalog.chosen().min(to.0), "next_slot": goes_on_after.0 + 1, "owner": owner,
+        "shards": agreed.shard_count,
     });
     printer.answer(&value, || {
         let mut lines = vec![format!(
@@ -151,6 +158,9 @@ fn next_steps(
         ),
         "give the new cluster's backups a new folder".to_owned(),
     ];
+    if let Some(shards) = command.shards {
+        lines.push(format!("assign its {shards} shards in [cores]; each holds {entity_capacity} entities and {warden_capacity} keys"));
+    }
     if agreed.replicas > 1 {
         lines.push(format!("save its agreed.json anew: assizectl agreed --data {data} --json"));
         let mut line = format!(
@@ -160,6 +170,7 @@ fn next_steps(
         if had_lists || command.replicas.is_some() {
             line += &format!(" --replicas {}", agreed.replicas);
         }
+        line.extend(command.shards.map(|shards| format!(" --shards {shards}")));
         if command.entity_capacity.or(command.warden_capacity).is_some() {
             line += &format!(" --entity-capacity {entity_capacity} --warden-capacity {warden_capacity}");
         }
@@ -190,8 +201,16 @@ fn in_force(
     Agreed { replicas, copies, ..at_checkpoint.under(last.as_deref()) }
 }
 
-/// The parameters with the capacities that the command asks for.
+/// The parameters with the shards and capacities that the command asks for.
 fn raised(mut agreed: Agreed, command: &RestoreCommand, domains: &DomainRegistry) -> Result<Agreed, Ended> {
+    if let Some(shards) = command.shards {
+        let share = |capacity: u64, most: u32| {
+            (capacity * u64::from(agreed.shard_count)).div_ceil(shards.into()).min(most.into())
+        };
+        agreed.warden_capacity = share(agreed.warden_capacity, WARDEN_CAPACITY_MAX);
+        agreed.entity_capacity = share(agreed.entity_capacity, ENTITY_CAPACITY_MAX);
+        agreed.shard_count = shards;
+    }
     for (option, asked, capacity) in [
         ("--entity-capacity", command.entity_capacity, &mut agreed.entity_capacity),
         ("--warden-capacity", command.warden_capacity, &mut agreed.warden_capacity),

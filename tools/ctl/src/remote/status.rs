@@ -129,6 +129,7 @@ fn text(seen: &ClusterStatus, rate: Option<f64>, at: &str) -> String {
         ]);
         notes.extend(notes_of(replica));
     }
+    notes.extend(statuses(seen).find_map(shares));
     let cluster: Option<String> = statuses(seen).next().map(|status| heading(status, seen));
     let version =
         versions.in_force().map_or(String::new(), |version| format!(", version {version} in force"));
@@ -137,6 +138,20 @@ fn text(seen: &ClusterStatus, rate: Option<f64>, at: &str) -> String {
     let mut text = format!("{heading}{version}{rate}\n{}", table.text());
     notes.iter().for_each(|note| text.push_str(&format!("\n{note}")));
     text
+}
+
+/// One partition may fill its shard, or its core, while others are empty.
+fn shares(status: &Status) -> Option<String> {
+    let of = |number: fn(&ShardStatus) -> u64| {
+        let sum: u64 = status.shards.iter().map(number).sum();
+        let each =
+            status.shards.iter().map(|shard| Some((100 * number(shard)).checked_div(sum)?.to_string()));
+        Some(each.collect::<Option<Vec<String>>>()?.join(", "))
+    };
+    let (entities, events) = (of(|shard| shard.entities)?, of(|shard| shard.events_hosted)?);
+    (status.shards.len() > 1).then(|| {
+        format!("the shards hold {entities} % of the entities, and ran {events} % of the shipped events")
+    })
 }
 
 fn state(status: &Status) -> String {
@@ -223,6 +238,17 @@ mod tests {
         assert_eq!(cells(lines[2]), "0 leading 9 8 4 4/16 3/64 7 0 6 a:9");
         assert_eq!(cells(lines[3]), "1 not reached - - - -/- -/- - - - b:1");
         assert_eq!(lines[4], "replica 1 is not reached: refused");
+    }
+
+    #[test]
+    fn each_home_has_its_share_of_entities_and_events() {
+        let mut seen = seen();
+        seen["replicas"][0]["status"]["shards"][1]["events_hosted"] = json!(8);
+        let text = text(&read(&seen), None, "a:9");
+        assert!(
+            text.ends_with("hold 66, 33 % of the entities, and ran 0, 100 % of the shipped events"),
+            "{text}"
+        );
     }
 
     #[test]

@@ -84,7 +84,7 @@ fn changes(
         .enumerate();
     let changed = pieces.filter_map(|(index, (piece, (event, by)))| {
         // What is no event is invalid and changed nothing.
-        let event = event.ok()?;
+        let event = event.map(|event| assize_wire::source::carried(&event).unwrap_or(event)).ok()?;
         let (piece, _) =
             Piece::parse(piece).unwrap_or_else(|error| panic!("a piece that was just made: {error:?}"));
         let (_, _, state) =

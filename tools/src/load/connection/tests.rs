@@ -109,6 +109,7 @@ fn answer(request: u64, status: Status) -> Vec<u8> {
         reason: 0,
         position: Position::default(),
         retry_after_us: 0,
+        is_another_caller: false,
         response: &[],
     };
     frame(FrameKind::Answers, request, |out| {

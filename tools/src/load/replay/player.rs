@@ -196,6 +196,7 @@ mod tests {
             reason: 0,
             position: Position::default(),
             retry_after_us: 0,
+            is_another_caller: false,
             response: &[],
         }
     }

@@ -347,6 +347,7 @@ impl Cluster {
                 reason: 0,
                 position,
                 retry_after_us: 0,
+                is_another_caller: false,
                 response: &[],
             };
             answer.encode(&mut frame);

@@ -7,8 +7,8 @@ from ._failover import Broken, Retry, jitter
 from ._sender import RETRY_PAUSE_S, Sender
 from ._transport import Transport
 
-# Events that share an entity may each cost the cluster a round trip, so a long array may never fit into one try.
-_EVENTS_MAX = 100
+# Before version 8 of the engine each ordered event may cost a round trip, so more may never fit into one attempt.
+_EVENTS_MAX = 1000
 
 
 class _Place:

@@ -155,8 +155,9 @@ fn exchange(
     out: &SyncSender<Block>,
     window: &mut VecDeque<Block>,
 ) -> Option<()> {
-    let is_of_one_shard =
-        client.welcome().ports.len() == 1 || run.is_routed() && survey.without_key == survey.count;
+    let is_of_one_shard = client.keeps_order()
+        || client.welcome().ports.len() == 1
+        || run.is_routed() && survey.without_key == survey.count;
     let (mut sequence, blocks_max) = match is_of_one_shard && !survey.has_deadlines {
         // Each block is one request anyway. The next one is made ready meanwhile.
         true => (Sequence::total(), 2),

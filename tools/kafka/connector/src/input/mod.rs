@@ -7,11 +7,12 @@
 //! | `opening.rs` | where a partition goes on, and whether it may |
 //! | `survey.rs` | ids and ends of the topics |
 //! | `record.rs`, `envelope.rs` | from a record to an event |
-//! | `numbered.rs`, `keyed.rs` | events under their offsets, and under keys of their own |
-//! | `room.rs` | room for new entities |
+//! | `numbered.rs`, `carried.rs` | events under their offsets, and what the log refuses of them |
+//! | `keyed.rs`, `room.rs` | before version 8 of the engine: keys of their own, and room for new entities |
 //! | `bad.rs` | copies of bad records |
 
 mod bad;
+mod carried;
 mod envelope;
 pub(crate) mod keyed;
 mod numbered;

@@ -1,10 +1,12 @@
 //! Gives each waiting record the number of its offset, and sends those of all partitions together.
 
 use assize_client::{AnswerOwned, SenderTurn, SourceError, SourceLink};
-use assize_domain::EngineReason;
+use assize_domain::{EngineReason, StreamTime};
 
 use super::bad::BadRecords;
+use super::carried::{self, Refusal};
 use super::partition::{Open, Partition, What};
+use super::record::Said;
 use super::room::{NO_ROOM, Room};
 use crate::{Bridge, Failure};
 
@@ -15,18 +17,21 @@ struct Queued {
     /// For each event and bad record: its place among the items, and among the answers.
     places: Vec<(usize, usize)>,
     bad_run: u32,
+    /// What that was before each item.
+    bad_runs: Vec<u32>,
 }
 
-/// One round. It reads no faster than the cluster decides (K14).
+/// One round. It reads no faster than the cluster decides (K14). With a deadline for keys it sends carriers.
 pub(super) fn submit(
     bridge: &Bridge,
     link: &mut SourceLink,
     (room, bad): (&mut Room, &mut BadRecords<'_>),
     busy: &mut [&mut Partition<'_>],
+    carried_until: Option<u64>,
 ) -> Result<(), Failure> {
     let mut all = Vec::new();
     for partition in busy.iter_mut() {
-        match queue(bridge, bad, partition) {
+        match queue(bridge, bad, partition, carried_until) {
             Ok(queued) if partition.open.is_some() => all.push((&mut **partition, queued)),
             Ok(_) => {}
             Err(failure) => partition.stop(&failure),
@@ -37,6 +42,13 @@ pub(super) fn submit(
     link.flush(&mut turns)?;
     let ends: Vec<_> = turns.into_iter().map(|turn| (turn.decided, turn.refused)).collect();
     for ((partition, queued), (answers, refused)) in all.into_iter().zip(ends) {
+        if let Some((at, refusal)) =
+            refused.as_ref().and_then(|error| carried::refusal(bridge, partition, error, carried_until?))
+        {
+            go_back(partition, Queued { items: at, bad_run: queued.bad_runs[at], ..queued }, refusal)?;
+            continue;
+        }
+        partition.window = partition.window.saturating_mul(if queued.places.is_empty() { 1 } else { 4 });
         answers.iter().for_each(|answer| room.note_answer(answer));
         let without_room = take_back(bad, partition, &queued, &answers, refused.is_none());
         match (without_room, refused) {
@@ -55,21 +67,53 @@ pub(super) fn submit(
     Ok(())
 }
 
-/// Queues the items that may go, up to the first event with a key.
+/// The log has taken these items, and has refused the carrier behind them.
+fn go_back(partition: &mut Partition<'_>, taken: Queued, refusal: Refusal) -> Result<(), Failure> {
+    partition.open.iter_mut().for_each(|open| open.sender.take_back());
+    partition.window = 1;
+    finish(partition, &taken);
+    match (refusal, partition.open.as_mut().and_then(|open| open.waiting.front_mut())) {
+        (Refusal::Bad(reason), Some(item)) => {
+            if let What::Event(record, _) = std::mem::replace(&mut item.what, What::Decided) {
+                item.what = What::Bad(record, reason.to_owned());
+            }
+        }
+        (Refusal::Waits(failure), _) => partition.stop(&failure),
+        _ => return Err("an event has passed its deadline on the way, and is sent again".into()),
+    }
+    Ok(())
+}
+
+/// Queues the items that may go. Without carriers that ends at the first event with a key.
 fn queue(
     bridge: &Bridge,
     bad: &mut BadRecords<'_>,
     partition: &mut Partition<'_>,
+    carried_until: Option<u64>,
 ) -> Result<Queued, Failure> {
-    let Some(Open { sender, waiting, allowed, then, .. }) = &mut partition.open else {
+    let Some(Open { sender, waiting, allowed, then, copied, .. }) = &mut partition.open else {
         return Ok(Queued::default());
     };
+    if carried_until.is_some() {
+        *allowed = waiting.len().min(partition.window);
+    }
     // After a move the bad records before it no longer count.
     let bad_run = if partition.bad_run.1 == sender.numbered() { partition.bad_run.0 } else { 0 };
     let (mut queued, mut through, mut copies) = (Queued { bad_run, ..Queued::default() }, 0, Vec::new());
     let (run_max, mut looked_ahead) = (bridge.config.bad_in_a_row_max.unwrap_or(BAD_IN_A_ROW_MAX), false);
     for (at, item) in waiting.iter().take(*allowed).enumerate() {
+        queued.bad_runs.push(queued.bad_run);
         match &item.what {
+            What::Event(_, Said { key, deadline_ns, payload, .. }) if carried_until.is_some() => {
+                let deadline = deadline_ns.iter().copied().chain(carried_until).min().map(StreamTime);
+                sender.skip_through(item.next - 1);
+                sender.push_carried(
+                    item.next,
+                    key.zip(deadline),
+                    (partition.domain, payload.version),
+                    &payload.bytes,
+                )?;
+            }
             What::Event(_, said) if said.key.is_some() => break,
             What::Event(_, said) => {
                 sender.skip_through(item.next - 1);
@@ -95,7 +139,7 @@ fn queue(
                 }
                 sender.skip_through(item.next - 1);
                 sender.push_bad();
-                copies.push((record, reason.as_str()));
+                copies.extend(copied.insert(item.next).then_some((record, reason.as_str())));
                 queued.bad_run += 1;
             }
             What::Decided | What::Tombstone | What::End => {}
@@ -177,6 +221,7 @@ fn finish(partition: &mut Partition<'_>, queued: &Queued) {
             What::End => at_end = true,
             What::Bad(record, reason) => {
                 (records, bad) = (records + 1, bad + 1);
+                open.copied.remove(&item.next);
                 last_bad = Some(format!("offset {} is no event: {reason}", record.offset()));
             }
             _ => records += 1,

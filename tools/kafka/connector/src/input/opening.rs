@@ -75,6 +75,7 @@ pub(super) fn open(
                     stage: Stage::Opened(Instant::now()),
                     waiting: VecDeque::new(),
                     allowed: 0,
+                    copied: Default::default(),
                     then: None,
                 });
             }

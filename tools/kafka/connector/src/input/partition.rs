@@ -1,6 +1,6 @@
 //! One partition of an input: where it stands, and the records that wait.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -31,6 +31,8 @@ pub(super) struct Partition<'a> {
     pub(super) bad_run: (u32, u64),
     /// The number of an event that only the cluster knew to be over its limits.
     pub(super) too_large: u64,
+    /// Carriers of the next round at most. All behind a refused one are logged in vain, so a refusal makes it small.
+    pub(super) window: usize,
 }
 
 /// A partition whose source this reader has.
@@ -44,6 +46,8 @@ pub(super) struct Open {
     pub(super) waiting: VecDeque<Item>,
     /// How many of them may go in this round.
     pub(super) allowed: usize,
+    /// The numbers of the bad ones that have their copy.
+    pub(super) copied: BTreeSet<u64>,
     /// What has gone wrong behind them. The partition stops once they are taken.
     pub(super) then: Option<Failure>,
 }

@@ -19,7 +19,7 @@ use super::partition::{Item, Partition, Stage, What};
 use super::record::Reading;
 use super::room::Room;
 use super::survey::{Survey, Surveyed};
-use super::{keyed, numbered, opening};
+use super::{carried, keyed, numbered, opening};
 use crate::native::{Fetched, Fetcher, Polled};
 use crate::task::{RETRIED_AFTER, Task};
 use crate::{Bridge, Failure};
@@ -86,6 +86,7 @@ fn add<'a>(bridge: &'a Bridge, partitions: &mut Partitions<'a>, (at, number, tas
         assigned: partitions.get(&(at, number)).is_some_and(|before| before.assigned),
         bad_run: (0, 0),
         too_large: 0,
+        window: usize::MAX,
     };
     partitions.insert((at, number), partition);
 }
@@ -303,11 +304,15 @@ impl<'a, 'b> Reader<'a, 'b> {
             if busy.is_empty() {
                 return Ok(());
             }
+            let mut carrying: Vec<_> = busy
+                .extract_if(.., |partition| link.takes_carriers() && carried::may_carry(partition))
+                .collect();
+            numbered::submit(bridge, link, (room, bad), &mut carrying, Some(carried::deadline_ns(client)))?;
             room.allow(bridge, client, &mut busy)?;
             if busy.iter().any(|partition| partition.has_keys) {
                 keyed::submit(bridge, (client, link), room, &mut busy)?;
             }
-            numbered::submit(bridge, link, (room, bad), &mut busy)?;
+            numbered::submit(bridge, link, (room, bad), &mut busy, None)?;
         }
     }
 }

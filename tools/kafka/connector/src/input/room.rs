@@ -17,6 +17,9 @@ pub(super) struct Room {
     /// Events may name so many more entities before it looks again.
     budget: u64,
     looked: Instant,
+    /// The last capacity that it saw, and the slot until which the log may still go by a lower one.
+    capacity: Option<u64>,
+    wary_until: u64,
     /// Rounds that the last look may not include: the slot of the last answer, and the entities that were named.
     sent: VecDeque<(u64, u64)>,
 }
@@ -24,7 +27,14 @@ pub(super) struct Room {
 impl Room {
     pub(super) fn new(bridge: &Bridge) -> Result<Room, Failure> {
         let may_read = bridge.replicas.rights()?.iter().any(|right| right == "read");
-        Ok(Room { may_read, budget: 0, looked: Instant::now(), sent: VecDeque::new() })
+        Ok(Room {
+            may_read,
+            budget: 0,
+            capacity: None,
+            wary_until: 0,
+            looked: Instant::now(),
+            sent: VecDeque::new(),
+        })
     }
 
     pub(super) fn note_answer(&mut self, answer: &AnswerOwned) {
@@ -51,7 +61,7 @@ impl Room {
         if named > self.budget || self.looked.elapsed() > LOOKED_EVERY {
             let tables = self.look(bridge, named)?;
             if named > self.budget {
-                self.ration(client, &tables, busy)?;
+                self.ration(bridge, client, &tables, busy)?;
             }
         }
         self.budget = self.budget.saturating_sub(named);
@@ -64,8 +74,16 @@ impl Room {
         let began = Instant::now();
         loop {
             // The own replica may be cut off from the others.
-            let tables = bridge.replicas.tables(began.elapsed() > Duration::from_millis(100))?;
+            let mut tables = bridge.replicas.tables(began.elapsed() > Duration::from_millis(100))?;
             let executed = tables.iter().map(|table| table.executed_slot).min().unwrap_or(0);
+            let capacity: u64 = tables.iter().map(|table| table.entities_capacity).max().unwrap_or(0);
+            if self.capacity.replace(capacity).is_some_and(|before| before < capacity) {
+                self.wary_until = executed + ROOM_LAGS_SLOTS;
+            }
+            // New entities then go one at a time, so that each can be taken back.
+            for table in tables.iter_mut().filter(|_| executed < self.wary_until) {
+                table.entities_capacity = table.entities_capacity.min(table.entities + 1);
+            }
             self.sent.retain(|(slot, _)| *slot > executed);
             let least = tables.iter().map(|table| free(table) / SHARES).min().unwrap_or(0);
             (self.budget, self.looked) =
@@ -84,6 +102,7 @@ impl Room {
     /// A table is nearly full. Only entities that do not exist count, and few of them go at a time.
     fn ration(
         &self,
+        bridge: &Bridge,
         client: &mut Client,
         tables: &[ShardStatus],
         busy: &mut [&mut Partition<'_>],
@@ -98,7 +117,8 @@ impl Room {
             let (domain, mut full_at) = (partition.domain, None);
             for (at, item) in open.waiting.iter().enumerate() {
                 let new = entities(item).iter().filter(|id| absent.contains(&(domain, **id)));
-                let homes: Vec<usize> = new.map(|id| routing.home_of(domain, *id).0.into()).collect();
+                let homes: Vec<usize> =
+                    new.map(|id| bridge.domains.home_of(&routing, domain, *id).0.into()).collect();
                 if homes.iter().any(|home| shares[*home] == 0) {
                     full_at = (at == 0 && homes.iter().any(|home| free(&tables[*home]) == 0))
                         .then_some(item.next - 1);
@@ -165,3 +185,5 @@ pub(super) const NO_ROOM: &str = "the cluster had no room for a new entity";
 /// A reader takes this part of the free room for its own. Other readers and clients do the same meanwhile.
 const SHARES: u64 = 16;
 const LOOKED_EVERY: Duration = Duration::from_millis(500);
+/// A home decides eight slots ahead whether it has room (D5), and shards are not at the same slot.
+const ROOM_LAGS_SLOTS: u64 = 16;

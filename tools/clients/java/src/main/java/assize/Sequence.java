@@ -6,8 +6,8 @@ import java.util.List;
 
 /** Sends submissions in their order, in requests of their own, one after the other. */
 final class Sequence {
-    /** Dependent events may need a round trip each, and a request must fit into the patience of one attempt. */
-    static final int EVENTS_MAX = 100;
+    /** Before version 8 of the engine each ordered event may cost a round trip, so more may never fit into one attempt. */
+    static final int EVENTS_MAX = 1_000;
 
     private final Cluster cluster;
     private final Sender sender;

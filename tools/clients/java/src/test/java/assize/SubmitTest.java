@@ -137,11 +137,11 @@ class SubmitTest {
 
     @Test
     void aSequenceStopsBehindAnUnknownEvent() throws Exception {
-        var endings = client.submitAllAsync(Collections.nCopies(101, EVENT));
+        var endings = client.submitAllAsync(Collections.nCopies(1001, EVENT));
         replica.take().answer(504, "{}");
         replica.take().answer(403, "{}");
-        assertInstanceOf(OutcomeUnknownException.class, endings.join().get(99));
-        assertEquals("not_sent", assertInstanceOf(NotAppliedException.class, endings.join().get(100)).status());
+        assertInstanceOf(OutcomeUnknownException.class, endings.join().get(999));
+        assertEquals("not_sent", assertInstanceOf(NotAppliedException.class, endings.join().get(1000)).status());
     }
 
     private FakeReplica.Request holdBothRequests() throws InterruptedException {
