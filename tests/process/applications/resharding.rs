@@ -52,6 +52,7 @@ fn w12_x20_each_retry_gets_its_first_answer_on_any_number_of_shards() {
     let mut sites =
         [small_site(Settings { cores: vec![vec![0]], checkpoint_bytes: "4MiB", ..Settings::small() })];
     let engine = sites[0].start();
+    ask_until(&engine, "/v1/status", |status| status.json()["engine"]["in_force"] == 8);
     let mut first = vec![orders(&engine, 0)];
     let mut shop = Shop::open(&mut engine.client(), 10_000);
     shop.age(&mut engine.client(), 160_000);

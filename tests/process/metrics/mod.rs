@@ -68,6 +68,12 @@ fn two_cores_that_wait_for_each_other(seen: &mut Seen) {
         assert!(Instant::now() < until, "no stripe is divided");
         client.submit_in_any_order(&pairs).expect("answers");
     }
+    // In order, under keys of both shards.
+    let keyed: Vec<NewEvent> = (1..=64).map(|key| transfer(0).with_key(assize_wire::EventKey(key))).collect();
+    while seen.scrape(&engine).sum("assize_shard_stripes_asking_total", &[]) == 0.0 {
+        assert!(Instant::now() < until, "no stripe asks");
+        client.submit(&keyed).expect("answers");
+    }
     engine.kill();
 }
 
