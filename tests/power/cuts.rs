@@ -23,7 +23,7 @@ const STARTS: usize = 3;
 /// Cuts of the run after such a start.
 const SECOND_CUTS: usize = 40;
 /// How often each of two clients submits.
-const ROUNDS: u64 = 1_500;
+const ROUNDS: u64 = 2_400;
 
 /// TornTailCut, OldRecordsVoid, LossRefused (L3, L4, L5, L7).
 #[test]
