@@ -73,7 +73,7 @@ impl Core {
     /// before anything else, and [`Core::step`] after that.
     pub fn poll_turn(&mut self) -> Option<ConnectionId> {
         let refused = !self.standing.is_admitting();
-        if self.admission.has_queue() && !refused {
+        if self.admission.takes_nothing(&self.standing) && !refused {
             return None;
         }
         self.clients.next_turn(refused)

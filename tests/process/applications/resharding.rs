@@ -52,7 +52,6 @@ fn w12_x20_each_retry_gets_its_first_answer_on_any_number_of_shards() {
     let mut sites =
         [small_site(Settings { cores: vec![vec![0]], checkpoint_bytes: "4MiB", ..Settings::small() })];
     let engine = sites[0].start();
-    ask_until(&engine, "/v1/status", |status| status.json()["engine"]["in_force"] == 8);
     let mut first = vec![orders(&engine, 0)];
     let mut shop = Shop::open(&mut engine.client(), 10_000);
     shop.age(&mut engine.client(), 160_000);
@@ -105,4 +104,12 @@ fn x20_released_data_changes_its_shards_and_a_new_disk_gets_the_outcomes_of_form
         );
     }
     running.settle();
+}
+
+#[test]
+fn a_new_replica_takes_a_transaction_as_its_first_request() {
+    for _ in 0..10 {
+        let site = small_site(Settings::small());
+        apply(&site.start(), &json!({"key": "first", "all": [adjust_body(1, 1)]}));
+    }
 }

@@ -28,7 +28,7 @@ use assize_wal::{BlockBuffer, BufferPool};
 use assize_wire::event::Event;
 use assize_wire::message::Order;
 use assize_wire::routing::Routing;
-use assize_wire::{Ballot, CoreId, EngineVersion, LogicVersions, ShardId};
+use assize_wire::{Ballot, CoreId, EngineVersion, LogicVersions, ShardId, Slot};
 
 use crate::layout::Layout;
 use crate::limits::UsherLimits;
@@ -202,6 +202,13 @@ impl Usher {
     /// Whether events wait for a place at a shard of this core.
     pub(crate) fn has_queue(&self) -> bool {
         self.seats.iter().any(|seat| !seat.queue.is_empty())
+    }
+
+    /// Whether requests wait with their clients. A new cluster's first slot brings its version into force, and until
+    /// then this core would refuse what that version allows.
+    pub(crate) fn takes_nothing(&self, at: &Standing) -> bool {
+        self.has_queue()
+            || at.chosen == Slot::ZERO && at.is_admitting() && at.engine < self.domains.speaks().lowest
     }
 
     /// Whether a shard has told events `busy` for want of a place, and has placed none since.
