@@ -23,7 +23,7 @@ const STARTS: usize = 3;
 /// Cuts of the run after such a start.
 const SECOND_CUTS: usize = 40;
 /// How often each of two clients submits.
-const ROUNDS: u64 = 2_400;
+const ROUNDS: u64 = 1_500;
 
 /// TornTailCut, OldRecordsVoid, LossRefused (L3, L4, L5, L7).
 #[test]
@@ -152,6 +152,10 @@ impl Run {
         site.format(&recorder);
         let running = Running::start(site, &recorder, mode).unwrap_or_else(|error| panic!("{error}"));
         load(&running.address, &recorder, ROUNDS, rng);
+        // How many events share a block depends on the disk.
+        for _ in (0..100).take_while(|_| recorder.recycled() <= 2) {
+            load(&running.address, &recorder, ROUNDS / 10, rng);
+        }
         running.stop();
         Run { base: Disk::default(), entries: recorder.take(), earlier: Vec::new(), formatted: false }
     }

@@ -35,6 +35,12 @@ impl Recorder {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).push(entry);
     }
 
+    /// How many segments were recycled so far.
+    pub(crate) fn recycled(&self) -> usize {
+        let entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        entries.iter().filter(|entry| matches!(entry, Entry::Disk(DiskEvent::Renamed { .. }))).count()
+    }
+
     /// All of it, and begins anew.
     pub(crate) fn take(&self) -> Vec<Entry> {
         std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))

@@ -8,7 +8,7 @@ use zerocopy::little_endian::{U16, U32, U64, U128};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use crate::limits::{RESPONSE_BYTES_MAX, append_padded, padded};
-use crate::{DomainId, EventKey, ShardId, Slot, StreamTime};
+use crate::{DomainId, EventKey, ShardId, Slot};
 
 /// How an event ended. The numbers are part of every layout and never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -116,13 +116,6 @@ impl Origin {
     #[must_use]
     pub fn is_another_caller(self) -> bool {
         self.0 >> 8 != 0
-    }
-
-    /// What a key remembers of its deadline. It is never 0.
-    #[inline]
-    #[must_use]
-    pub fn tag_of(deadline: StreamTime) -> u16 {
-        ((deadline.0.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 48) as u16).max(1)
     }
 }
 

@@ -206,8 +206,9 @@ impl Keys<'_> {
             Keys::Own(warden) => (warden.entry(seen.0), own),
             Keys::Asked(asks) => (asks.question(seen).entry, ShardId(slice_of(seen) as u16)),
         };
-        let (shard, tag) = entry.mark().unwrap_or((slice, 0));
-        let shard: ShardId = if canary::armed(Canary::FirstShardForgotten) { own } else { shard };
-        (entry.first(), Origin::new(own, shard, ![0, Origin::tag_of(deadline)].contains(&tag)))
+
+        let shard: ShardId =
+            if canary::armed(Canary::FirstShardForgotten) { own } else { entry.mark().unwrap_or(slice) };
+        (entry.first(), Origin::new(own, shard, entry.had_another(deadline)))
     }
 }

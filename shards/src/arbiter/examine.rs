@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use assize_domain::{EngineReason, Entities as EntityList, Event, WIDE_EVENT_ENTITIES_MAX};
 use assize_wire::canary::{self, Canary};
-use assize_wire::outcome::{Origin, Status};
+use assize_wire::outcome::Status;
 use assize_wire::routing::{body_hash, hash_of_body};
 use assize_wire::source::{COMMAND_VERSION, Command, SourceId, carried};
 use assize_wire::stripe::{STRIPE_HEADER_BYTES, Stripe};
@@ -404,8 +404,8 @@ impl Examined<'_> {
             .filter(|slice| self.sheet.asks.slices >> slice.0 & 1 == 1)?;
         let (own, deadline, index) = (hash_of_body(body, seeds.own), event.deadline(), index as u32);
         let bodies = [own, if seeds.other == seeds.own { own } else { hash_of_body(body, seeds.other) }];
-        let entry = Entry::seen(event.key(), own, self.time, self.slot, index)
-            .marked(rules.shard, Origin::tag_of(deadline));
+        let entry =
+            Entry::seen(event.key(), own, self.time, self.slot, index).marked(rules.shard, Some(deadline));
         let ruling = if is_fit { Ruling::Fit } else { Ruling::Unfit };
         Some(self.sheet.asks.push(slice, Question { entry, bodies, deadline, index, ruling }))
     }

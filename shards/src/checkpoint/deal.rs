@@ -99,7 +99,7 @@ impl Dealer {
         while let Some(Reverse((_, old))) = next.pop() {
             let keys: &mut VecDeque<Entry> = &mut keys[usize::from(old)];
             if let Some(entry) = keys.pop_front() {
-                let entry: Entry = entry.mark().map_or_else(|| entry.marked(ShardId(old), 0), |_| entry);
+                let entry: Entry = entry.mark().map_or_else(|| entry.marked(ShardId(old), None), |_| entry);
                 self.hands[usize::from(self.routing.shard_of_key(entry.key()).0)].add_key(entry, io)?;
             }
             while keys.is_empty() {

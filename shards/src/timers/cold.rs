@@ -115,7 +115,7 @@ impl ColdTimers {
         self.walk = range.next_hash().map(|next| Walk { next, reading: None, is_first });
         for (_, row) in range.rows() {
             let name = row.name();
-            if let Some(state) = row.state().get().filter(|_| entities.watched[(name.id().0 >> 120) as usize])
+            if let Some(state) = row.state().get().filter(|_| entities.is_watched(&name))
                 && entities.find(&name).is_none_or(|at| entities.is_loading(at))
                 && let Some(time) = due(name, state)
             {

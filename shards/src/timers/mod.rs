@@ -252,10 +252,12 @@ impl TimerIndex {
     #[cold]
     fn watch(&mut self, logic: &LogicVersions, store: &mut Store, rules: &Rules) {
         let asked = logic.iter().filter(|logic| !self.domains.held.contains(&logic.domain));
-        let in_force: Vec<&dyn Timers> =
-            asked.filter_map(|logic| rules.domains.get(logic)?.timers()).collect();
-        let tags: [bool; 256] =
-            core::array::from_fn(|tag| in_force.iter().any(|timers| timers.watches(tag as u8)));
+        let in_force: Vec<(u64, &dyn Timers)> = asked
+            .filter_map(|logic| Some((1 << (logic.domain.0 % 64), rules.domains.get(logic)?.timers()?)))
+            .collect();
+        let tags: [u64; 256] = core::array::from_fn(|tag| {
+            in_force.iter().filter(|(_, timers)| timers.watches(tag as u8)).fold(0, |all, (bit, _)| all | bit)
+        });
         let has_work: bool = !in_force.is_empty() || !self.of_record.is_empty();
         self.unseen = 0..if has_work && !canary::armed(Canary::TimersNotRebuilt) {
             store.entities.fresh_records()
@@ -263,7 +265,7 @@ impl TimerIndex {
             0
         };
         self.has_counted |= self.domains.logic.replace(*logic).is_some() && !self.cold.is_counting();
-        self.cold.begin(&tags, store);
+        self.cold.begin(&tags.map(|domains| domains != 0), store);
         store.entities.watch(tags);
     }
 

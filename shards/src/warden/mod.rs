@@ -40,7 +40,7 @@ use alloc::vec::Vec;
 
 use ahash::RandomState;
 use assize_wire::canary::{self, Canary};
-use assize_wire::outcome::{Origin, Status};
+use assize_wire::outcome::Status;
 use assize_wire::{EventKey, ShardId, Slot, StreamTime};
 
 use checks::{Check, KeySum};
@@ -312,11 +312,7 @@ impl Warden {
             self.live += 1;
         }
         let entry = Entry::seen(key, body, self.now, self.slot, index);
-        Ok(self.insert(
-            vacancy,
-            hash,
-            self.marks.map_or(entry, |shard| entry.marked(shard, Origin::tag_of(deadline))),
-        ))
+        Ok(self.insert(vacancy, hash, self.marks.map_or(entry, |shard| entry.marked(shard, Some(deadline)))))
     }
 
     /// Whether an event with this deadline may run now (W1).

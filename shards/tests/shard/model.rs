@@ -37,7 +37,7 @@ struct Recorded {
     body: Vec<u8>,
     time: u64,
     shard: ShardId,
-    tag: Option<u16>,
+    deadline: Option<StreamTime>,
     slot: Slot,
     index: u32,
     status: Status,
@@ -157,8 +157,8 @@ impl Model {
                 original_slot: first.as_ref().map_or(number, |first| first.slot),
                 original_index: first.as_ref().map_or(index, |first| first.index),
                 origin: first.as_ref().map_or(Origin::HERE, |first| {
-                    let tag = Origin::tag_of(event.unwrap().deadline());
-                    Origin::new(shard, first.shard, first.tag.is_some_and(|first| first != tag))
+                    let deadline = event.unwrap().deadline();
+                    Origin::new(shard, first.shard, first.deadline.is_some_and(|first| first != deadline))
                 }),
                 number: 0,
                 response: &ended.response,
@@ -227,7 +227,7 @@ impl Model {
         let recorded = Recorded {
             body: event.body().to_vec(),
             shard,
-            tag: self.is_cut.map(|_| Origin::tag_of(event.deadline())),
+            deadline: self.is_cut.map(|_| event.deadline()),
             time,
             slot,
             index,

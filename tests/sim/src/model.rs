@@ -106,7 +106,7 @@ pub(crate) struct Recorded {
     pub(crate) by: Submitter,
     pub(crate) time: u64,
     /// Of its deadline, from version 8 on (W14).
-    pub(crate) tag: Option<u16>,
+    pub(crate) deadline: Option<StreamTime>,
     pub(crate) ended: Ended,
 }
 
@@ -299,8 +299,9 @@ impl Model {
                 "an event in a stripe that does not ask its slice"
             );
             let first = self.warden[self.slice(keyed.key().0)].live.get(&keyed.key().0);
+            let has_deadline: bool = first.is_some_and(|first| first.deadline.is_some());
             let is_another: bool =
-                first.and_then(|first| first.tag).is_some_and(|tag| tag != Origin::tag_of(keyed.deadline()));
+                first.and_then(|first| first.deadline).is_some_and(|deadline| deadline != keyed.deadline());
             let origin = |ended: &Ended| {
                 Origin::new(shard, ended.position.shard, is_another && ended.position < position)
             };
@@ -347,7 +348,7 @@ impl Model {
             digested.extend_from_slice(&encoded);
             let first = ended.position.slot;
             match self.compared_from.filter(|_| duplicate) {
-                Some(from) => digest_first_response(&mut digested, &ended, first >= from),
+                Some(from) => digest_first_response(&mut digested, &ended, first >= from, has_deadline),
                 None => digest_changes(&mut digested, &changes),
             }
             self.ended.insert(position, ended);
@@ -454,8 +455,10 @@ impl Model {
 
     pub(crate) fn record(&mut self, event: &Event<'_>, body: Vec<u8>, by: Submitter, ended: &Ended) {
         let (slice, time) = (self.slice(ended.key), self.tip.1);
-        let tag: Option<u16> = (self.engine >= EngineVersion::V8.0).then(|| Origin::tag_of(event.deadline()));
-        self.warden[slice].live.insert(ended.key, Recorded { body, by, time, tag, ended: ended.clone() });
+        let deadline: Option<StreamTime> = (self.engine >= EngineVersion::V8.0).then(|| event.deadline());
+        self.warden[slice]
+            .live
+            .insert(ended.key, Recorded { body, by, time, deadline, ended: ended.clone() });
         self.warden[slice].recorded.push_back((time, ended.key));
     }
 
@@ -565,11 +568,14 @@ pub(crate) fn ended(key: u128, status: Status, reason: u16, position: Position, 
 
 /// As the Arbiter digests what a duplicate's key remembers: as an entity of domain 0, whose state is the response, or
 /// the first eight bytes of its hash where it is too long to lie beside the key.
-fn digest_first_response(digested: &mut Vec<u8>, ended: &Ended, has_check: bool) {
+fn digest_first_response(digested: &mut Vec<u8>, ended: &Ended, has_check: bool, has_deadline: bool) {
     let response = &ended.response[..];
     let most = if ended.first_status == Status::Rejected { 14 } else { 16 };
     let hash = if has_check { Hash::of(response) } else { Hash::ZERO };
-    let state = if response.len() <= most { response } else { &hash.0[..8] };
+    let leaves_room: bool =
+        response.len() <= 12 || matches!(response, [_, _, _, _, _, _, 0, 0, _, _, _, _, _, _, 0, 0]);
+    let state =
+        if response.len() <= most && (leaves_room || !has_deadline) { response } else { &hash.0[..8] };
     digested.push(1);
     digested.extend_from_slice(&ENGINE.0.to_le_bytes());
     digested.extend_from_slice(&ended.key.to_le_bytes());

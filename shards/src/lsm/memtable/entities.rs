@@ -46,8 +46,8 @@ pub(crate) struct Entities {
     pub(super) saved_flag: u8,
     /// The checkpoint that is being taken.
     pub(super) saving: Option<Saving>,
-    /// By the top byte of an id: whether its entity may have a timer.
-    pub(crate) watched: [bool; 256],
+    /// By the top byte of an id: a bit for each domain, modulo 64, in which its entity may have a timer.
+    watched: [u64; 256],
     /// Records of such entities that have changed. One that has the flag [`CHANGED`] is among them.
     changed: Vec<u32>,
     /// The rows of such entities as they were loaded, until the index of timers has seen them.
@@ -73,7 +73,7 @@ impl Entities {
             state_bytes: 0,
             saved_flag: 0,
             saving: None,
-            watched: [false; 256],
+            watched: [0; 256],
             changed: Vec::new(),
             loaded: Vec::new(),
         }
@@ -198,7 +198,7 @@ impl Entities {
     pub(super) fn put_loaded(&mut self, at: u32, state: State<'_>) {
         state.copy_to(&mut self.record_mut(at)[STATE..]);
         self.set_mark(at, state.mark);
-        if state.is_present() && self.watched[usize::from(self.record(at)[TAG])] {
+        if state.is_present() && self.is_watched(self.name(at)) {
             Row::encode(&{ *self.name(at) }, state, &mut self.loaded);
             self.note_changed(at);
         }
@@ -242,8 +242,8 @@ impl Entities {
         let (head, bytes) = record.split_at_mut(STATE);
         state.copy_to(bytes);
         let before = State { mark: core::mem::replace(&mut head[MARK], state.mark), bytes: &[] };
-        let tag: u8 = head[TAG];
-        if self.watched[usize::from(tag)] {
+        let (tag, domain): (u8, u8) = (head[TAG], head[TAG + 1]);
+        if self.watched[usize::from(tag)] >> (domain % 64) & 1 == 1 {
             self.note_changed(at);
         }
         if before.mark == state.mark {
@@ -264,9 +264,13 @@ impl Entities {
     }
 
     /// From now on it notes changes of entities whose ids have these top bytes.
-    pub(crate) fn watch(&mut self, tags: [bool; 256]) {
+    pub(crate) fn watch(&mut self, tags: [u64; 256]) {
         self.watched = tags;
         self.loaded.clear();
+    }
+
+    pub(crate) fn is_watched(&self, name: &Name) -> bool {
+        self.watched[(name.id().0 >> 120) as usize] >> (name.domain().0 % 64) & 1 == 1
     }
 
     /// The next record that has changed. It may be free by now, or another entity's.
@@ -279,7 +283,7 @@ impl Entities {
     /// The entity of a record, if it is present and watched.
     pub(crate) fn watched(&self, at: u32) -> Option<(Name, &[u8])> {
         let record: &[u8] = self.record(at);
-        let is_watched: bool = record[FLAGS] & IN_USE != 0 && self.watched[usize::from(record[TAG])];
+        let is_watched: bool = record[FLAGS] & IN_USE != 0 && self.is_watched(name_in(record));
         Some((*name_in(record), is_watched.then(|| self.state(at))??))
     }
 
