@@ -21,7 +21,7 @@ from pathlib import Path
 
 from launcher.checks import Failure
 
-from . import clients, counts, healing, host, loads, peers, rest, shop, state
+from . import applications, clients, counts, healing, host, loads, peers, rest, shop, state
 from .round import TARGET, TOP, Cases, Figures, Round
 
 SCENARIOS: list[Callable[..., Cases]] = [
@@ -29,13 +29,14 @@ SCENARIOS: list[Callable[..., Cases]] = [
     *(state.recovery, state.aged, state.large, state.merge, state.members),
     *(healing.rejoin, healing.flips, healing.holds),
     *(rest.rest, rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
-    *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop),
+    *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, applications.ledger),
     *(counts.scale, counts.forecast, counts.threads, counts.board, counts.typed),
 ]
 # These take long, repeat themselves, or come to the same each time.
 ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tigerbeetle", "scale", "forecast", "board", "typed"}
-ONCE |= {"aged", "rejoin", "flips", "holds"}
+ONCE |= {"aged", "rejoin", "flips", "holds", "ledger"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
+BUILDS |= dict.fromkeys(["tpcc", "ledger"], "--bins --example applications")
 
 Results = dict[tuple[str, bool], list[Figures]]
 """By case, and whether it is of the other build."""

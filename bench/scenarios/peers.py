@@ -5,7 +5,7 @@ import re
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
@@ -53,7 +53,9 @@ def of_redis(run: Round, seconds: int, connections: int, batch: int) -> Figures:
     return {"events/s": rate, "p50 ms": p50, "p99 ms": p99}
 
 
-def of_postgres(run: Round, seconds: int, connections: int, batch: int) -> Figures:
+@contextmanager
+def postgres(run: Round, schema: bytes, buffers: str = "1GB") -> Iterator[Callable[[int, int, str], Figures]]:
+    """Gives a function that runs a script of pgbench: for so many seconds, on so many connections."""
     found = sorted(Path("/usr/lib/postgresql").glob("*/bin/pgbench"))
     require(found, "this scenario needs PostgreSQL: apt-get install postgresql")
     with run.scratch() as folder, ExitStack() as held:
@@ -68,16 +70,30 @@ def of_postgres(run: Round, seconds: int, connections: int, batch: int) -> Figur
         port = reserve_ports(1, held)
         tool("initdb", "-D data --no-sync --auth trust")
         settings = f"listen_addresses='{HOST}' port={port} unix_socket_directories='' wal_sync_method=fdatasync wal_compression=on"
-        (folder / "data/postgresql.auto.conf").write_text("\n".join([*settings.split(), "shared_buffers=1GB", "max_wal_size=16GB"]))
+        settings += f" shared_buffers={buffers} max_wal_size=16GB"
+        (folder / "data/postgresql.auto.conf").write_text("\n".join(settings.split()))
         tool("pg_ctl", "-D data -l log -w start")
         held.callback(tool, "pg_ctl", "-D data -m immediate stop")
-        tool("psql", f"-h {HOST} -p {port} -v ON_ERROR_STOP=1 postgres", (PEERS / "postgres.sql").read_bytes())
-        one = "\\set a random(1, 10000)\n\\set b random(1, 10000)\nSELECT transfer_one(gen_random_uuid(), :a, :b, 1);"
-        script = one if batch == 1 else f"SELECT transfer_batch({batch});"
-        printed = tool("pgbench", f"-n -M prepared -h {HOST} -p {port} -c {connections} -j 2 -T {seconds} -f - -l postgres", script.encode())
-        times = sorted(int(line.split()[2]) / 1000 for log in folder.glob("pgbench_log*") for line in log.read_text().splitlines())
-    rate = float(re.findall(r"tps = ([\d.]+)", printed)[0]) * batch
-    return {"events/s": rate} | {f"p{at} ms": times[len(times) * at // 100] for at in (50, 99)}
+        tool("psql", f"-h {HOST} -p {port} -v ON_ERROR_STOP=1 postgres", schema)
+
+        def measure(seconds: int, connections: int, script: str) -> Figures:
+            options = f"-n -M prepared -h {HOST} -p {port} -c {connections} -j 2 -T {seconds} -f - -l postgres"
+            printed, logs = tool("pgbench", options, script.encode()), list(folder.glob("pgbench_log*"))
+            cells = (line.split()[2] for log in logs for line in log.read_text().splitlines())
+            times = sorted(int(cell) / 1000 for cell in cells if cell.isdigit())
+            for log in logs:
+                log.unlink()
+            rate = float(re.findall(r"tps = ([\d.]+)", printed)[0])
+            return {"events/s": rate} | {f"p{at} ms": times[len(times) * at // 100] for at in (50, 99)}
+
+        yield measure
+
+
+def of_postgres(run: Round, seconds: int, connections: int, batch: int) -> Figures:
+    one = "\\set a random(1, 10000)\n\\set b random(1, 10000)\nSELECT transfer_one(gen_random_uuid(), :a, :b, 1);"
+    with postgres(run, (PEERS / "postgres.sql").read_bytes()) as measure:
+        figures = measure(seconds, connections, one if batch == 1 else f"SELECT transfer_batch({batch});")
+    return figures | {"events/s": figures["events/s"] * batch}
 
 
 def of_assize(run: Round, seconds: int, connections: int, batch: int) -> Figures:

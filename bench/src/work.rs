@@ -201,7 +201,7 @@ impl Shards {
                         self.told.messages[1] += 1;
                         self.told.entities += grant.open().rows().count() as u64;
                     }
-                    Exchange::Verdict(_) => self.told.messages[1] += 1,
+                    Exchange::Share(_) | Exchange::Verdict(_) => self.told.messages[1] += 1,
                     Exchange::Return(_) | Exchange::Pieces(_) | Exchange::Endings(_) => {
                         self.told.messages[2] += 1
                     }

@@ -86,6 +86,19 @@ pub struct NewCommand {
     /// A clone of Assize, which the crate depends on [default: the one that this program was built from]
     #[arg(long, value_name = "DIR")]
     pub source: Option<PathBuf>,
+
+    /// The rules to begin with
+    #[arg(long, value_enum, default_value = "bank")]
+    pub template: Template,
+}
+
+/// What `assize new` writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Template {
+    /// Accounts, and holds that expire
+    Bank,
+    /// Double entry with pending transfers, chains and statements
+    Ledger,
 }
 
 /// `assize certificates`.

@@ -27,6 +27,7 @@ mod demo;
 pub mod doctor;
 pub mod exit;
 mod faces;
+mod faults;
 mod file_budget;
 mod founding;
 mod hold;

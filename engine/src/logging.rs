@@ -215,7 +215,10 @@ pub(crate) fn abort_on_panic_in_rings(caught: fn() -> bool) {
 }
 
 fn end_process(panic: &std::panic::PanicHookInfo<'_>, caught: fn() -> bool) {
-    if DomainGuard::entered() || caught() {
+    if DomainGuard::entered() {
+        return crate::faults::note(panic);
+    }
+    if caught() {
         return;
     }
     let thread = std::thread::current();

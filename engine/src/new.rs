@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::cli::NewCommand;
+use crate::cli::{NewCommand, Template};
 
 /// The template's files. Its lock file is not among them: the first `cargo test` writes that of the new domain.
 const FILES: [(&str, &str); 5] = [
@@ -14,6 +14,13 @@ const FILES: [(&str, &str); 5] = [
     ("src/main.rs", include_str!("../template/src/main.rs")),
     ("tests/logic.rs", include_str!("../template/tests/logic.rs")),
 ];
+
+/// Those that the ledger has its own of.
+const LEDGER: [(&str, &str); 2] = [
+    ("src/lib.rs", include_str!("../ledger/src/lib.rs")),
+    ("tests/logic.rs", include_str!("../ledger/tests/logic.rs")),
+];
+const TAKEN_BY_LEDGER: &str = "answer default failure leg limit state string sums timeout transfer uuid vec";
 
 /// What the template cannot say, because it is a member of this workspace.
 const MANIFEST_END: &str = "
@@ -40,7 +47,8 @@ pub(crate) fn new(command: &NewCommand) -> Result<String, String> {
             "'{name}' is no name; expected lower-case letters, digits, - and _, the first a letter"
         ));
     }
-    if TAKEN.split(' ').any(|taken| taken == name.replace('_', "-")) {
+    let of_template: &str = if command.template == Template::Ledger { TAKEN_BY_LEDGER } else { "" };
+    if TAKEN.split(' ').chain(of_template.split(' ')).any(|taken| taken == name.replace('_', "-")) {
         return Err(format!("Rust or the example uses the name '{name}' already; choose another one"));
     }
     let built_from: PathBuf = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
@@ -55,12 +63,13 @@ pub(crate) fn new(command: &NewCommand) -> Result<String, String> {
     if let Some((path, _)) = FILES.iter().find(|(path, _)| folder.join(path).exists()) {
         return Err(format!("{name}/{path} exists; choose another name, or remove it"));
     }
-    write(folder, name, &source).map_err(|error| format!("{name} cannot be written: {}", error.kind()))?;
+    write(folder, name, &source, command.template)
+        .map_err(|error| format!("{name} cannot be written: {}", error.kind()))?;
     let guide: PathBuf = source.join("engine/docs/coding/domain.md");
     Ok(format!("wrote {name}/. Its rules are in src/lib.rs, and the guide is {}\n", guide.display()))
 }
 
-fn write(folder: &Path, name: &str, source: &Path) -> io::Result<()> {
+fn write(folder: &Path, name: &str, source: &Path, template: Template) -> io::Result<()> {
     for part in ["src", "tests"] {
         fs::create_dir_all(folder.join(part))?;
     }
@@ -68,6 +77,9 @@ fn write(folder: &Path, name: &str, source: &Path) -> io::Result<()> {
     let events: String = words.map(|word| word[..1].to_uppercase() + &word[1..]).collect();
     let source_text: String = source.to_string_lossy().replace('\\', "\\\\").replace('"', "\\\"");
     for (path, text) in FILES {
+        let own = LEDGER.iter().find(|(own, _)| *own == path && template == Template::Ledger);
+        let text: &str = &own
+            .map_or(text.to_owned(), |(_, text)| text.replace("ledger", "bank").replace("Ledger", "Bank"));
         let text: String = match path {
             "Cargo.toml" => {
                 (text.to_owned() + MANIFEST_END).replace("bank", name).replace("../..", &source_text)

@@ -1,5 +1,5 @@
-//! Removes the entities that an earlier version of a domain's logic left behind. The leader looks for them and submits
-//! ordinary events, so every replica removes the same entities at the same positions.
+//! Removes the entities that an earlier version of a domain's logic left behind, or adds them to a new index. The
+//! leader looks for them and submits ordinary events, so every replica changes the same at the same positions.
 
 use std::convert::Infallible;
 use std::io;
@@ -8,8 +8,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use assize_client::{Client, Identity, NewEvent, Options, Outcome};
+use assize_domain::reach::Reach;
 use assize_domain::{Domain, Payload, Sweep};
 use assize_gate::crew;
+use assize_metrics::Board;
 use assize_wire::{EntityId, ShardId};
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
@@ -32,7 +34,13 @@ struct Sweeper {
 pub(crate) fn start(config: &Config, replica: &Replica) -> io::Result<Sender<Infallible>> {
     let (sweeping, wanted) = bounded(0);
     for logic in replica.domains.versions() {
-        let is_wanted = |domain: &dyn Domain| config.logic.get(domain.name()) == Some(&logic.version);
+        let is_wanted = |domain: &dyn Domain| {
+            let fills: bool = domain.reach().is_some_and(Reach::fills);
+            config
+                .logic
+                .get(domain.name())
+                .is_some_and(|wanted| *wanted == logic.version || fills && *wanted > logic.version)
+        };
         if !replica.domains.get(logic).is_some_and(is_wanted) {
             continue;
         }
@@ -44,14 +52,20 @@ pub(crate) fn start(config: &Config, replica: &Replica) -> io::Result<Sender<Inf
             address: reachable(replica.addresses[0]),
             wanted: wanted.clone(),
         };
+        let filled = replica.filled();
         crew::spawn("sweeper", move || {
+            if let Some((domain, reach)) =
+                domains.get(logic).and_then(|of| Some((of, of.reach().filter(|it| it.fills())?)))
+            {
+                return sweeper.fill(domain, reach, &board).map_or((), |()| filled(logic));
+            }
             let Some((domain, sweep)) = domains.get(logic).and_then(|of| Some((of, of.sweep()?))) else {
                 return;
             };
             // One clean pass is not enough: slots from before the switch may have been under way during it.
             let mut clean_passes = 0;
             while clean_passes < 2 && sweeper.is_wanted_after(BETWEEN_PASSES) {
-                match (board.read().control.leads == 1).then(|| sweeper.pass(domain, sweep)).flatten() {
+                match (board.read().control.leads == 1).then(|| sweeper.remove(domain, sweep)).flatten() {
                     Some(0) => clean_passes += 1,
                     Some(entities) => {
                         tracing::info!(domain = domain.name(), entities, "removed what older logic left")
@@ -65,31 +79,73 @@ pub(crate) fn start(config: &Config, replica: &Replica) -> io::Result<Sender<Inf
 }
 
 impl Sweeper {
-    /// Walks over all shards and says how many entities it removed. None if it could not finish.
-    fn pass(&self, domain: &dyn Domain, sweep: &dyn Sweep) -> Option<usize> {
-        let (mut client, mut removed) = (None, 0);
+    /// Says how many entities it removed. None if it could not finish.
+    fn remove(&self, domain: &dyn Domain, sweep: &dyn Sweep) -> Option<usize> {
+        let is_left_over =
+            |id: EntityId, state: Option<&[u8]>| state.is_some_and(|state| sweep.is_left_over(id, state));
+        self.pass(domain, is_left_over, |ids| {
+            ids.chunks(self.agreed.event_entities_max as usize).map(|ids| sweep.removal(ids)).collect()
+        })
+    }
+
+    /// Ends once this replica has added every entity to the indexes of a version. None if nobody needs that any more.
+    fn fill(&self, domain: &dyn Domain, reach: &dyn Reach, board: &Board) -> Option<()> {
+        // The slots through this one include all that ran without the indexes.
+        let mut switched: Option<u64> = None;
+        loop {
+            self.is_wanted_after(BETWEEN_PASSES).then_some(())?;
+            let Some(step) = self.scanner.step(ShardId(0), domain.id(), u32::MAX) else { continue };
+            (step.logic <= Some(domain.version())).then_some(())?;
+            let control = board.read().control;
+            if step.logic == Some(domain.version())
+                && control.published >= *switched.get_or_insert(step.examined.0)
+                && control.leads == 1
+            {
+                tracing::info!(domain = domain.name(), version = domain.version(), "filling new indexes");
+                let events = |ids: &[EntityId]| ids.iter().filter_map(|id| reach.fill(*id)).collect();
+                if let Some(entities) = self.pass(domain, |id, _| reach.fill(id).is_some(), events) {
+                    tracing::info!(domain = domain.name(), entities, "the new indexes are filled");
+                    return Some(());
+                }
+            }
+        }
+    }
+
+    /// Walks over all shards, submits events for the entities that are wanted, and says how many those were. An entity
+    /// that an event has just now comes without its state.
+    fn pass(
+        &self,
+        domain: &dyn Domain,
+        is_wanted: impl Fn(EntityId, Option<&[u8]>) -> bool,
+        events: impl Fn(&[EntityId]) -> Vec<Payload>,
+    ) -> Option<usize> {
+        let (mut client, mut count) = (None, 0);
         for shard in (0..self.agreed.shard_count).map(ShardId) {
             let mut next = Some(0);
             while let Some(from) = next {
                 let step = self.scanner.step(shard, domain.id(), from)?;
                 step.logic.filter(|in_force| *in_force >= domain.version())?;
                 next = step.next;
-                let at_rest = step.entities.iter().filter_map(|(id, state)| Some((*id, state.as_ref()?)));
-                let left: Vec<EntityId> =
-                    at_rest.filter(|(id, state)| sweep.is_left_over(*id, state)).map(|(id, _)| id).collect();
-                if left.is_empty() {
+                let ids: Vec<EntityId> = step
+                    .entities
+                    .iter()
+                    .filter(|(id, state)| is_wanted(*id, state.as_deref()))
+                    .map(|(id, _)| *id)
+                    .collect();
+                if ids.is_empty() {
                     continue;
                 }
-                let events = left.chunks(self.agreed.event_entities_max as usize).map(|ids| {
-                    let Payload { version, bytes } = sweep.removal(ids);
-                    NewEvent::new(domain.id(), version, bytes)
-                });
                 client = client.or_else(|| self.connect());
-                self.submit(client.as_mut()?, events)?;
-                removed += left.len();
+                self.submit(
+                    client.as_mut()?,
+                    events(&ids)
+                        .into_iter()
+                        .map(|Payload { version, bytes }| NewEvent::new(domain.id(), version, bytes)),
+                )?;
+                count += ids.len();
             }
         }
-        Some(removed)
+        Some(count)
     }
 
     /// Waits until all events took effect. A blocking call of the client would hold up the end of the replica.

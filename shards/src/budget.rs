@@ -44,7 +44,7 @@ impl Grain {
         range_pages: 64,
         fan_in: 8,
         full_merge_bytes: 128 << 20,
-        group_keys: 1024,
+        group_keys: 4096,
         checkpoint_entities: 512 << 10,
         hash_mask: u64::MAX,
     };

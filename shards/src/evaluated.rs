@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::fmt::Write;
 
+use assize_wire::large::take_state;
 use assize_wire::outcome::{Outcome, OutcomeError};
 use assize_wire::version::ENGINE;
 use assize_wire::{DomainId, EntityId, EventKey, Hash};
@@ -83,13 +84,10 @@ impl<'a> Piece<'a> {
         let (count, mut rest) = rest.split_first().ok_or(OutcomeError::Truncated)?;
         let mut changes = Vec::new();
         for _ in 0..*count {
-            let (head, after) =
+            let (head, mut after) =
                 rest.split_first_chunk::<CHANGE_HEAD_BYTES>().ok_or(OutcomeError::Truncated)?;
-            let (present, length) = (head[18] != 0, usize::from(head[19]));
-            if after.len() < length {
-                return Err(OutcomeError::Truncated);
-            }
-            let (state, after) = after.split_at(length);
+            let (present, state) =
+                (head[18] & 1 == 1, take_state(head[19], &mut after).ok_or(OutcomeError::Truncated)?);
             let domain = DomainId(u16::from_le_bytes([head[0], head[1]]));
             let mut id = [0; 16];
             id.copy_from_slice(&head[2..18]);

@@ -1,7 +1,7 @@
 //! The bounds of this crate and how they depend on each other.
 
 use assize_wire::checkpoint::ENTITY_HEAD_BYTES;
-use assize_wire::limits::{SHARDS_MAX, STRIPE_EVENTS_MAX, WIDE_STATE_BYTES_MAX};
+use assize_wire::limits::{SHARDS_MAX, STRIPE_EVENTS_MAX};
 
 use crate::index::POSITIONS_MAX;
 
@@ -47,7 +47,8 @@ pub const COPIES_AHEAD_MAX: u64 = 2 * WINDOW_SLOTS_MAX;
 
 const _: () = assert!(SHARDS_MAX <= 64, "the homes of a stripe are a mask of 64 bits");
 const _: () = assert!(
-    CHECKPOINT_STEP_PRE_IMAGE_BYTES + ENTITY_HEAD_BYTES + WIDE_STATE_BYTES_MAX <= CHECKPOINT_RECORD_BYTES_MIN,
+    CHECKPOINT_STEP_PRE_IMAGE_BYTES + ENTITY_HEAD_BYTES + 2 + assize_wire::large::LARGE_STATE_BYTES_MAX
+        <= CHECKPOINT_RECORD_BYTES_MIN,
     "the pre-images of a step fit a record"
 );
 

@@ -20,6 +20,7 @@
 //! 2. A home opens turns in (slot, shard) order, and waits in that for claims only. So the turn of (n, s) opens at
 //!    every home of its mask, and each sends a first grant, which waits for no entity.
 //! 3. A late row waits for an earlier stripe, which has given everything back. So all rows come, and the stripe runs.
+//!    If it holds its turns, all earlier ones are over, and its homes run it together (`arbiter/ground.rs`).
 //! 4. Own stripes of shard s in slots below n are composed, so this one is, too.
 //!
 //! A shard may also wait for its disk, before it examines a slot or opens a turn (`waits.rs`). Such a wait ends
@@ -52,7 +53,7 @@ use assize_wire::{
     StreamTime,
 };
 
-use crate::arbiter::{Arbiter, Composer, PanicGuard, Parcel, Plan, Rules, Sheet};
+use crate::arbiter::{Arbiter, Composer, Held, PanicGuard, Parcel, Plan, Queries, Rules, Sheet};
 use crate::budget::Budget;
 use crate::checkpoint::Taking;
 use crate::clerk::{Clerk, CopyFate, Finding};
@@ -137,6 +138,8 @@ pub struct Counters {
 pub enum Work {
     /// It runs a parcel, or events on borrowed entities, for which later stripes may wait.
     Run,
+    /// It runs a query, for which the next turn waits.
+    Query,
     /// It answers a claim.
     Turn,
     /// It answers an ask.
@@ -145,6 +148,8 @@ pub enum Work {
     Compose,
     /// It examines events. The only shard of a replica also runs and composes them.
     Examine,
+    /// It runs a query after many others.
+    LateQuery,
     /// It divides a stripe that waits into groups. That costs time, so it comes last.
     Divide,
 }
@@ -189,6 +194,8 @@ pub struct Shard {
     /// The turn that is being opened.
     opening: Option<lend::Opening>,
     reads: reads::Reads,
+    held: Held,
+    queries: Queries,
     /// Claims of each shard that came before their turn, by slot.
     claims: Vec<VecDeque<lend::Demand>>,
     /// Parcels whose turns are open, the oldest first, and whose they are.
@@ -288,7 +295,7 @@ impl Shard {
     ) -> Shard {
         let ShardConfig { shard, routing, .. } = config;
         assert!(shard.0 < routing.shards, "shard {shard} of {} shards", routing.shards);
-        let state_bytes_max = domains.state_bytes_max();
+        let (state_bytes_max, reaches) = (domains.state_bytes_max(), domains.reaches().next().is_some());
         Shard {
             rules: Rules {
                 shard,
@@ -303,7 +310,8 @@ impl Shard {
                 detail: Detail::None,
             },
             warden: Warden::within(&config.budget, config.warden_capacity, config.ttl_ns, config.body_seed),
-            store: Store::new(config.entity_capacity, state_bytes_max, config.body_seed, config.budget),
+            store: Store::new(config.entity_capacity, state_bytes_max, config.body_seed, config.budget)
+                .with_large_states(reaches),
             sources: Sources::default(),
             timers: TimerIndex::default(),
             turns: Turns::default(),
@@ -322,6 +330,8 @@ impl Shard {
             own: VecDeque::new(),
             opening: None,
             reads: reads::Reads::default(),
+            held: Held::default(),
+            queries: Queries::default(),
             claims: vec![VecDeque::new(); routing.shards.into()],
             entities_executed: 0,
             room: [config.entity_capacity > 0; WINDOW_SLOTS_MAX as usize],
@@ -404,10 +414,15 @@ impl Shard {
         self.serve_reads();
     }
 
+    /// Runs the query with these bytes, which names the entities of `read`. Its answer is the one state of a read.
+    pub fn handle_query(&mut self, read: &ReadRequest, event: Vec<u8>, now: StreamTime) {
+        self.queries.push(read, event, now);
+    }
+
     #[inline]
     fn serve_reads(&mut self) {
         if !self.reads.is_empty() && !self.store.is_starting() {
-            let is_between = self.opening.is_none() && !(self.is_alone() && self.examining.is_some());
+            let is_between: bool = self.is_between_turns();
             self.reads.serve(is_between.then_some(self.last_turn), &mut self.turns, &mut self.store.entities);
         }
     }
@@ -434,8 +449,14 @@ impl Shard {
     /// What the next step would do, once [`Shard::poll_exchange`] has nothing more.
     #[must_use]
     pub fn due(&self) -> Option<Work> {
+        // Beyond their allowance, queries come after all else.
+        let query: Option<Work> = self.is_query_due().then_some(if self.queries.allowance > 0 {
+            Work::Query
+        } else {
+            Work::LateQuery
+        });
         if self.slots.is_empty() {
-            return None;
+            return query;
         }
         let composes = self.own.front().is_some_and(|plan| {
             plan.sheet.has_run().is_some() && (plan.sheet.asks.slices != 0 || self.slice.is_own_next())
@@ -445,12 +466,12 @@ impl Shard {
         let others = [
             (has_room && self.opening.as_ref().is_some_and(|opening| !opening.is_joined()), Work::Turn),
             (composes, Work::Compose),
-            (self.ready_parcel().is_some(), Work::Run),
+            (self.ready_parcel().is_some() || self.is_held_turn_due(), Work::Run),
             (matches!(examined, Some(own::Examined::Ask(_))), Work::Judge),
             (examined == Some(own::Examined::Own), Work::Examine),
         ];
         let others = others.into_iter().filter_map(|(is_due, work)| is_due.then_some(work));
-        self.own.iter().filter_map(|plan| plan.sheet.due()).chain(others).min()
+        self.own.iter().filter_map(|plan| plan.sheet.due()).chain(others).chain(query).min()
     }
 
     /// Whether a slot is chosen that can be examined now, or once the disk has done its part.
@@ -477,12 +498,14 @@ impl Shard {
         let pace = match work {
             Work::Examine if self.is_alone() => 1,
             Work::Examine | Work::Compose => 2,
-            Work::Run | Work::Judge => 4,
+            Work::Run | Work::Judge | Work::Query | Work::LateQuery => 4,
             Work::Turn | Work::Divide => 8,
         };
         let count = events.saturating_mul(pace);
         let (done, counted) = match work {
             Work::Judge => (self.step_judging(count), &mut self.effort.judged),
+            Work::Query | Work::LateQuery => (self.step_query(), &mut self.effort.hosted),
+            Work::Run if self.is_held_turn_due() => (self.step_held(count), &mut self.effort.hosted),
             Work::Run if self.ready_parcel().is_some() => (self.step_parcel(count), &mut self.effort.hosted),
             Work::Run => (self.step_own(work, count), &mut self.effort.ran),
             Work::Turn => (self.step_turn(count), &mut self.effort.joined),
@@ -554,7 +577,7 @@ impl Shard {
 
     /// The next read that is answered.
     pub fn poll_read(&mut self) -> Option<ReadAnswer> {
-        self.turns.poll_answer()
+        self.turns.poll_answer().or_else(|| self.queries.answers.pop_front())
     }
 
     /// The highest slot through which every stripe has run, as far as this home is concerned, and given back its loans.
@@ -709,6 +732,7 @@ impl Shard {
         let (slot, time, flagged) = (manifest.slot, manifest.time, manifest.checkpoint);
         let had_sum: bool = self.logic.engine() >= EngineVersion::V7;
         manifest.switches().for_each(|version| self.logic.set(version));
+        self.store.scans.examined = slot;
         // W7: older heads have no sum, so replicas that started from different ones begin theirs together.
         if !had_sum && self.logic.engine() >= EngineVersion::V7 {
             self.warden.sum_from_here(0);

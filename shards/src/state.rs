@@ -3,10 +3,12 @@
 //! Most states are short, and a copy of a fixed width takes a few instructions where a call of `memcpy` takes dozens.
 //! So a state comes with whatever lies behind it, and those bytes are copied along. Nothing ever reads them.
 
+use assize_wire::large::LARGE;
+
 /// A state, or that the entity is absent.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct State<'a> {
-    /// Its length, or [`ABSENT`].
+    /// Its length, or [`ABSENT`]. With [`LARGE`], `bytes` are the state alone.
     pub(crate) mark: u8,
     /// The state, and perhaps more.
     pub(crate) bytes: &'a [u8],
@@ -15,12 +17,15 @@ pub(crate) struct State<'a> {
 impl<'a> State<'a> {
     #[inline]
     pub(crate) fn of(state: Option<&'a [u8]>) -> State<'a> {
-        state.map_or(State { mark: ABSENT, bytes: &[] }, |bytes| State { mark: bytes.len() as u8, bytes })
+        state.map_or(State { mark: ABSENT, bytes: &[] }, |bytes| State {
+            mark: bytes.len().min(LARGE.into()) as u8,
+            bytes,
+        })
     }
 
     #[inline]
     pub(crate) fn get(self) -> Option<&'a [u8]> {
-        self.is_present().then(|| &self.bytes[..self.mark.into()])
+        self.is_present().then(|| &self.bytes[..self.len()])
     }
 
     #[inline]
@@ -30,7 +35,11 @@ impl<'a> State<'a> {
 
     #[inline]
     pub(crate) fn len(self) -> usize {
-        if self.is_present() { self.mark.into() } else { 0 }
+        match self.mark {
+            ..LARGE => self.mark.into(),
+            LARGE => self.bytes.len(),
+            _ => 0,
+        }
     }
 
     /// The state and what follows it, if it is present and short.

@@ -122,6 +122,8 @@ pub(crate) struct Site {
     pub deadly: Cell<bool>,
     /// Whether it is started with the program that has two typed domains as well.
     pub more_domains: Cell<bool>,
+    /// Likewise the example `applications`, with this in `APPLICATION`.
+    pub application: Cell<Option<&'static str>>,
     /// That key of `[listen]`. Old configurations have none.
     pub without_certificate: Cell<Option<&'static str>>,
     /// Further sections of its configuration.
@@ -142,6 +144,7 @@ impl Site {
             trial_version: Cell::new(false),
             deadly: Cell::new(false),
             more_domains: Cell::new(false),
+            application: Cell::new(None),
             without_certificate: Cell::new(Some("auto")),
             more: RefCell::default(),
         }
@@ -182,11 +185,15 @@ impl Site {
             (true, _) => program_with_next_logic(),
             (_, true) => program_with_trial_version(),
             _ if self.more_domains.get() => program_with_more_domains(),
+            _ if self.application.get().is_some() => built("examples/applications"),
             _ if self.deadly.get() => built("examples/deadly_event"),
             _ => built("assize"),
         };
         let mut line = run_in(self.settings.network.as_deref(), &program);
-        line.arg(command).arg("--config").arg(self.config());
+        line.arg(command)
+            .arg("--config")
+            .arg(self.config())
+            .envs(self.application.get().map(|which| ("APPLICATION", which)));
         line
     }
 

@@ -47,7 +47,7 @@ fn the_page_has_the_files_of_the_template() {
 
 #[test]
 fn an_empty_folder_becomes_three_replicas_of_a_domain_of_its_own() {
-    carry_out(steps(&read_page(DOMAIN_PAGE)), &Place::new("domain"), free_ports(FREE_FROM));
+    carry_out(steps(&read_page(DOMAIN_PAGE)), &Place::new("bank"), free_ports(FREE_FROM));
 }
 
 #[test]
@@ -65,6 +65,20 @@ fn the_recipes_and_the_readme_show_what_their_commands_print() {
         }
     }
     carry_out(recipes, &Place::new("recipes"), free_ports(FREE_FROM + 500));
+}
+
+#[test]
+fn the_template_of_a_ledger_does_what_its_recipe_shows() {
+    let page = read_page("engine/docs/coding/ledger.md");
+    // A reader's shell keeps its functions, and here each step has a new shell.
+    let functions = page.lines().filter(|line| line.contains("() {")).collect::<Vec<_>>().join("\n");
+    let mut recipe = steps(&page);
+    for step in &mut recipe[1..] {
+        if let Step::Run { script, .. } = step {
+            *script = format!("{functions}\n{script}");
+        }
+    }
+    carry_out(recipe, &Place::new("books"), free_ports(FREE_FROM + 250));
 }
 
 fn carry_out(steps: Vec<Step>, place: &Place, port: u16) {
@@ -88,9 +102,10 @@ fn carry_out(steps: Vec<Step>, place: &Place, port: u16) {
                 fs::write(&path, edited).expect("editing the domain");
                 continue;
             }
-            Step::Run { script, output } if script.starts_with("assize new") => {
-                (output, run(&format!("PATH=$PWD/bank/target/debug:$PATH\n{script}"), &place.both))
-            }
+            Step::Run { script, output } if script.starts_with("assize new") => (
+                output,
+                run(&format!("PATH={}/target/debug:$PATH\n{script}", place.folder.display()), &place.both),
+            ),
             Step::Demo { script } => {
                 demo = Some(Demo::start(&here(&script), &place.folder));
                 continue;
@@ -133,7 +148,7 @@ impl Place {
         // What a run left that was killed.
         let _ = fs::remove_dir_all(&both);
         fs::create_dir_all(&both).expect("a temporary folder");
-        let folder = both.join("bank");
+        let folder = both.join(name);
         fs::create_dir(&folder).expect("the author's folder");
         // What is built for one build is built for all: in one place, from the same versions, in the same way.
         let built = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().expect("the folder of all that is built");

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use assize_api::AcceptedAnswer;
 use assize_client::{NewEvent, TransactionError};
 use assize_domain::notation::{DomainName, ExactJson, moment};
-use assize_domain::{DomainRegistry, Payload};
+use assize_domain::{DomainRegistry, EngineReason, Payload};
 use assize_node::access::{Caller, Right, is_inspection};
 use assize_wire::event::EventError;
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
@@ -242,7 +242,16 @@ pub(crate) async fn submit(
     }
     if let (true, [one], [event]) = (alone, &submitted[..], &events[..]) {
         let telling = one.answer.as_ref().map(|answer| event.telling(answer));
-        let problem = Problem::of(one, telling.and_then(|telling| telling.reason_text(&faces.domains)));
+        let words: Option<&str> = telling.and_then(|telling| telling.reason_text(&faces.domains));
+        let sized: Option<String> = words
+            .filter(|words| *words == EngineReason::BadEntities.words() && !event.is_transaction())
+            .map(|words| {
+                format!(
+                    "{words}. It has {} bytes, and `assizectl agreed` shows --event-payload-bytes-max",
+                    event.payload.len()
+                )
+            });
+        let problem = Problem::of(one, sized.as_deref().or(words));
         return match (problem, telling.and_then(|telling| telling.failed)) {
             (Some(problem), Some(failed)) => problem.within(&format!("all[{failed}]")).into_response(),
             (Some(problem), None) if since[0].is_some() => problem.of_all_copies().into_response(),
@@ -410,7 +419,7 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
     }
 }
 
-fn is_json(headers: &HeaderMap) -> bool {
+pub(crate) fn is_json(headers: &HeaderMap) -> bool {
     let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let kind = kind.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     kind == "application/json" || kind.starts_with("application/") && kind.ends_with("+json")

@@ -67,12 +67,13 @@ struct Way {
 #[derive(Debug)]
 enum Request {
     Submit(Submission),
-    Read {
-        domain: DomainId,
-        entity: EntityId,
-        answer: oneshot::Sender<EntityRead>,
-        room: OwnedSemaphorePermit,
-    },
+    Read { wanted: Wanted, answer: oneshot::Sender<EntityRead>, room: OwnedSemaphorePermit },
+}
+
+#[derive(Debug)]
+enum Wanted {
+    Entity(DomainId, EntityId),
+    Query(NewEvent),
 }
 
 #[derive(Debug)]
@@ -229,7 +230,11 @@ impl Gateway {
             let mut reads = Vec::new();
             for entity in some {
                 let (answer, read) = oneshot::channel();
-                self.send(Request::Read { domain, entity: *entity, answer, room: self.room_for(1)? })?;
+                self.send(Request::Read {
+                    wanted: Wanted::Entity(domain, *entity),
+                    answer,
+                    room: self.room_for(1)?,
+                })?;
                 reads.push(read);
             }
             for read in reads {
@@ -237,6 +242,15 @@ impl Gateway {
             }
         }
         Ok(all)
+    }
+
+    /// Runs a query at whichever replica leads. Its answer is the state of the result.
+    pub(crate) async fn query(&self, query: NewEvent) -> Result<EntityRead, GatewayError> {
+        query.check().map_err(GatewayError::Event)?;
+        // Its answer may be as long as those of many events.
+        let ((answer, read), room) = (oneshot::channel(), self.room_for(self.waiting_max.div_ceil(1024))?);
+        self.send(Request::Read { wanted: Wanted::Query(query), answer, room })?;
+        Ok(read.await.unwrap_or_else(|_| panic!("the gateway's thread has ended")))
     }
 
     fn take(
@@ -418,8 +432,13 @@ impl Loop {
         match request {
             Request::Submit(submission) => self.submit(submission),
             Request::Read { answer, .. } if answer.is_closed() => {}
-            Request::Read { domain, entity, answer, room } => {
-                let number = self.client.enqueue_read(domain, entity);
+            Request::Read { wanted, answer, room } => {
+                let number = match wanted {
+                    Wanted::Entity(domain, entity) => self.client.enqueue_read(domain, entity),
+                    Wanted::Query(query) => {
+                        self.client.enqueue_query(&query).expect("its length was checked")
+                    }
+                };
                 self.reads.insert(number, (answer, room));
             }
         }

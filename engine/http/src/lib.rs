@@ -68,6 +68,7 @@ mod outcomes;
 mod problem;
 mod process;
 mod purge;
+mod queries;
 mod routes;
 mod server;
 mod silence;

@@ -45,11 +45,17 @@ pub(crate) async fn list(
     Acting(faces, _): Acting,
     path: Result<Path<String>, PathRejection>,
     query: Result<Query<ListQuery>, QueryRejection>,
+    Query(parameters): Query<Vec<(String, String)>>,
 ) -> Result<Json<Value>, Problem> {
     let Path(domain) = path.map_err(|error| Problem::malformed(error.body_text()))?;
+    let domain = domain_of(&faces.domains, &DomainName::Name(domain))?;
+    if parameters.iter().any(|(name, _)| name == "index") {
+        let page = crate::queries::scan_by(&faces, domain, parameters).await?;
+        return Ok(sorted(&EntityPage { entities: page.entities, next: page.next }));
+    }
     let Query(ListQuery { of, kind, from, prefix, limit }) =
         query.map_err(|error| Problem::malformed(error.body_text()))?;
-    let domain = domain_of(&faces.domains, &DomainName::Name(domain))?;
+
     let first =
         Cursor { cluster: faces.about.cluster.clone(), domain: domain.0, of, kind, prefix, place: (0, 0) };
     let cursor: Cursor = match from {
@@ -84,6 +90,7 @@ async fn page(faces: &Faces, cursor: Cursor, limit: usize) -> Result<EntityPage<
         return Err(Problem::not_ready_at(faces, &readings));
     }
     let notation = faces.domains.notation(domain);
+    let reach = faces.domains.newest_of(domain).and_then(|newest| newest.reach());
     let has_prefix = |id, state: &[u8], prefix: &str| {
         let name: String = entity_name(&faces.domains, domain, id, [Mention::State(state)]);
         name.starts_with(prefix) || name.split_once(':').is_some_and(|(_, id)| id.starts_with(prefix))
@@ -104,6 +111,7 @@ async fn page(faces: &Faces, cursor: Cursor, limit: usize) -> Result<EntityPage<
         let (candidates, places, mut next) = step(faces, ShardId(shard), domain, from).await?;
         let worth = candidates.iter().zip(places).filter(|((id, state), _)| {
             (kind.is_none() || notation.and_then(|of| of.kind_of(*id)) == kind)
+                && !reach.is_some_and(|reach| reach.is_page(*id))
                 && state.as_ref().is_none_or(|state| is_wanted(*id, state))
         });
         let (mut ids, places): (Vec<EntityId>, Vec<u32>) = worth.map(|((id, _), place)| (*id, place)).unzip();

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use assize_client::{EntityRead, Session, SessionError, SessionEvent};
 use assize_gate::{Gate, Io};
-use assize_wire::message::{Consistency, EntityRef};
+use assize_wire::event::Event;
+use assize_wire::message::{Consistency, EntityRef, Query};
 use assize_wire::{ClusterId, DomainId, EntityId};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Mutex;
@@ -58,8 +59,16 @@ impl LocalReader {
     /// # Errors
     /// [`LocalError`]
     pub async fn read(&self, domain: DomainId, entity: EntityId) -> Result<EntityRead, LocalError> {
+        self.ask(&|session| session.read(0, Consistency::Local, &[EntityRef::new(domain, entity)])).await
+    }
+
+    /// The same for a query, whose answer is the state of the result.
+    pub(crate) async fn query(&self, event: Event<'_>) -> Result<EntityRead, LocalError> {
+        self.ask(&|session| session.query(0, &Query { consistency: Consistency::Local, event })).await
+    }
+
+    async fn ask(&self, wanted: &(dyn Fn(&mut Session) + Sync)) -> Result<EntityRead, LocalError> {
         let kept = self.idle.lock().await.pop();
-        let wanted = EntityRef::new(domain, entity);
         let (read, connection) = match kept {
             // It may have been closed meanwhile.
             Some(connection) => match connection.read(wanted).await {
@@ -84,12 +93,15 @@ impl LocalReader {
 
 impl Connection {
     /// Reads, and gives the connection back if it can be used again.
-    async fn read(mut self, wanted: EntityRef) -> Result<(EntityRead, Connection), LocalError> {
+    async fn read(
+        mut self,
+        wanted: &(dyn Fn(&mut Session) + Sync),
+    ) -> Result<(EntityRead, Connection), LocalError> {
         let mut asked = false;
         loop {
             if self.session.is_welcomed() && !asked {
                 asked = true;
-                self.session.read(0, Consistency::Local, &[wanted]);
+                wanted(&mut self.session);
             }
             while !self.session.output().is_empty() {
                 let written = self.stream.write(self.session.output()).await.map_err(LocalError::Io)?;

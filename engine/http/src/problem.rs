@@ -277,6 +277,11 @@ impl Problem {
         Problem::new(409, "Not purged", detail)
     }
 
+    /// A query was rejected, is invalid, or its logic failed. The detail begins with the reason's name.
+    pub(crate) fn query_failed(detail: String) -> Problem {
+        Problem::new(422, "Query failed", detail)
+    }
+
     /// The list was not changed as it was ordered.
     #[must_use]
     pub fn members(kind: MembersProblem, detail: String) -> Problem {
@@ -341,9 +346,11 @@ impl Problem {
                 (422, DEADLINE_PASSED, detail)
             }
             Status::Invalid => (422, "Invalid event", "its domain cannot read the payload"),
-            Status::Fault => {
-                (500, "Domain fault", "the domain's logic failed on this event, which changed nothing")
-            }
+            Status::Fault => (
+                500,
+                "Domain fault",
+                "the domain's logic failed on this event, which changed nothing; the replica's log says why",
+            ),
             Status::Busy | Status::NotLeader => (503, "Not admitted", "try again, under the same key"),
         };
         let reason = match (answer.reason, reason) {

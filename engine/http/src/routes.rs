@@ -47,6 +47,7 @@ pub const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/entities/{domain}", "GET", Needs::Right(Right::Read)),
     ("/v1/entities/{domain}/{entity}", "GET", Needs::Right(Right::Read)),
     ("/v1/entities/{domain}/{entity}", "POST", Needs::Right(Right::Read)),
+    ("/v1/queries", "POST", Needs::Right(Right::Read)),
     ("/v1/outcomes", "GET", Needs::Right(Right::Follow)),
 ];
 
@@ -74,6 +75,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         .route("/v1/events/check", post(crate::check::check))
         .route("/v1/entities/{domain}/{entity}", get(entities::read).post(entities::verify))
         .route("/v1/entities/{domain}", get(listing::list))
+        .route("/v1/queries", post(crate::queries::query))
         .route("/v1/outcomes", get(outcomes::follow))
         .method_not_allowed_fallback(|method: Method, uri: Uri| async move {
             Problem::method_not_allowed(method.as_str(), uri.path())

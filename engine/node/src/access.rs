@@ -144,12 +144,20 @@ impl Caller {
     }
 }
 
-/// Whether an event is a verified read (C8), which the right `read` allows.
+/// Whether an event is a verified read (C8) or a query, which the right `read` allows.
 ///
 /// The domain does not get the caller's bytes here: no guard would catch its panic (D4). It is asked for the inspection
 /// of each id that these bytes could hold.
 #[must_use]
 pub fn is_inspection(domains: &DomainRegistry, domain: DomainId, version: u16, payload: &[u8]) -> bool {
+    // A version that lacks the query calls it invalid.
+    if domains
+        .newest_of(domain)
+        .and_then(|newest| newest.reach())
+        .is_some_and(|reach| reach.scope(payload).is_query)
+    {
+        return true;
+    }
     let ids = (0..payload.len().min(INSPECTED_WITHIN)).flat_map(|at| {
         [16, 8].into_iter().filter_map(move |bytes| {
             let mut id = [0; 16];

@@ -7,8 +7,8 @@ use assize_wal::limits::{PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES};
 use assize_wire::accept::ACCEPT_HEADER_BYTES;
 use assize_wire::annex::Detail;
 use assize_wire::limits::{
-    ENTITY_STATE_BYTES_MAX, PEER_COPIES_MAX, PEER_PART_BYTES_MAX, PEER_PAYLOAD_BYTES_MAX, RESPONSE_BYTES_MAX,
-    SHARDS_MAX, STRIPE_EVENTS_MAX, padded,
+    PEER_COPIES_MAX, PEER_PART_BYTES_MAX, PEER_PAYLOAD_BYTES_MAX, RESPONSE_BYTES_MAX, SHARDS_MAX,
+    STRIPE_EVENTS_MAX, padded,
 };
 use assize_wire::outcome::OUTCOME_HEADER_BYTES;
 use assize_wire::peer::PEER_FRAME_HEADER_BYTES;
@@ -47,16 +47,22 @@ impl UsherLimits {
     /// outcomes need no more room than the configuration was checked for.
     pub(crate) fn widened_for(self, domains: &DomainRegistry) -> UsherLimits {
         let usual: u64 = Detail::States.bytes_max();
-        if self.annex_bytes < usual {
+        // Large responses need their room without changes, too.
+        if self.annex_bytes < usual && outcome_bytes_max(domains) == OUTCOME_BYTES_MAX {
             return self;
         }
-        let state_bytes: usize = domains.state_bytes_max().max(ENTITY_STATE_BYTES_MAX);
-        let annex_bytes: u64 =
-            self.annex_bytes - usual + Detail::states_bytes_max(domains.entities_max(), state_bytes);
+        let beside: u64 = self.annex_bytes.checked_sub(usual).unwrap_or(self.annex_bytes);
+        let annex_bytes: u64 = beside + crate::admission::changes_bytes_max(domains);
         let stripe_bytes: u64 = u64::from(self.stripe_events) * (OUTCOME_BYTES_MAX + self.annex_bytes);
         let stripe_events = (stripe_bytes / (OUTCOME_BYTES_MAX + annex_bytes)).max(1) as u32;
         UsherLimits { annex_bytes, stripe_events, ..self }
     }
+}
+
+/// The most that an outcome of these domains takes.
+pub(crate) fn outcome_bytes_max(domains: &DomainRegistry) -> u64 {
+    let responses = domains.reaches().map(|reach| reach.response_bytes_max());
+    (OUTCOME_HEADER_BYTES + padded(responses.fold(RESPONSE_BYTES_MAX, usize::max))) as u64
 }
 
 /// The outcome stream is appended to its log in chunks of about this many bytes; fewer where segments are small, or

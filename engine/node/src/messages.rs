@@ -145,6 +145,8 @@ pub enum CoreMessage {
         consistency: Consistency,
         /// What to read.
         entities: Vec<ReadEntity>,
+        /// The event of a query, which names those entities.
+        query: Option<Vec<u8>>,
     },
     /// From the Docket: so it is.
     ReadAllowed {
@@ -207,6 +209,8 @@ pub enum CoreMessage {
 /// What the control core is told.
 #[derive(Clone)]
 pub enum ToControl {
+    /// The sweeper has filled the indexes of this version (A13).
+    Filled(assize_wire::LogicVersion),
     /// A sealed stripe.
     Offer(Offer),
     /// A stripe is durable in its own log.

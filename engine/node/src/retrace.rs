@@ -3,6 +3,7 @@
 //! outcomes are the same).
 
 mod disk;
+mod indexes;
 
 pub use disk::{OfflineDisk, Scratch};
 

@@ -25,4 +25,8 @@ impl PanicGuard for CatchUnwind {
         last_event::note(None);
         completed
     }
+
+    fn tell_fault(&self, slot: Slot, key: EventKey) {
+        crate::faults::tell(slot, key);
+    }
 }

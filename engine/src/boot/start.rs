@@ -117,6 +117,15 @@ impl Replica {
         }
     }
 
+    /// Tells the control core that the indexes of a version are filled (A13).
+    pub(crate) fn filled(&self) -> impl Fn(assize_wire::LogicVersion) + Send + 'static {
+        let control = self.control.clone();
+        move |version| {
+            control.post(CoreMessage::Control(ToControl::Filled(version)));
+            control.wake();
+        }
+    }
+
     /// Gives the control core an order to change the list. [`Notice::ListOrdered`] answers its number.
     pub(crate) fn order(&self, ask: u64, order: ListOrder) {
         self.control.post(CoreMessage::Control(ToControl::Order { ask, order: Arc::new(order) }));

@@ -4,6 +4,7 @@
 use alloc::vec::Vec;
 
 use crate::EntityId;
+use crate::large::{push_state, take_state};
 use crate::limits::{ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX};
 
 /// Both parts are empty, or padded with zeros to a multiple of 16.
@@ -105,8 +106,10 @@ impl<'a> Touched<'a> {
         for (id, state) in changes.into_iter().flatten() {
             out[count_at] += 1;
             out.extend_from_slice(&id.0.to_le_bytes());
-            out.push(state.map_or(GONE, |state| state.len() as u8));
-            out.extend_from_slice(state.unwrap_or_default());
+            match state {
+                Some(state) => push_state(state, out),
+                None => out.push(GONE),
+            }
         }
     }
 
@@ -120,7 +123,7 @@ impl<'a> Touched<'a> {
         bytes.split_off(..if count == 0 { 0 } else { 16 })?;
         (2..count).try_for_each(|_| {
             let length: u8 = bytes.split_off(..17)?[16];
-            bytes.split_off(..if length == GONE { 0 } else { length.into() }).map(drop)
+            take_state(if length == GONE { 0 } else { length }, bytes).map(drop)
         })
     }
 
@@ -135,7 +138,7 @@ impl<'a> Touched<'a> {
         let first = Some(id(bytes)?);
         let changes = (2..count).map(|_| match (id(bytes)?, *bytes.split_off_first()?) {
             (id, GONE) => Some((id, None)),
-            (id, length) => Some((id, Some(bytes.split_off(..usize::from(length))?))),
+            (id, length) => Some((id, Some(take_state(length, bytes)?))),
         });
         Some(Touched { first, changes: Some(changes.collect::<Option<_>>()?).filter(|_| count > 1) })
     }

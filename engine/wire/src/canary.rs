@@ -228,6 +228,10 @@ pub enum Canary {
     StuckTimerUntold,
     /// X15: a parcel runs while an earlier turn has one of its rows.
     ParcelRunsEarly,
+    /// A2: a checkpoint begins while a turn of its slot is held.
+    CheckpointInHeldTurn,
+    /// A3: a run that has missed a row counts.
+    MissLooksAbsent,
     /// X15: a parcel runs by the logic that its home has in force by then.
     ParcelByLaterLogic,
     /// W9: a slice judges the asks of a slot as they arrive.

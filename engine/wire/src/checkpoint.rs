@@ -35,6 +35,7 @@ use core::fmt;
 use zerocopy::little_endian::{U16, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
+use crate::large::{push_state, take_state};
 use crate::logic::RawLogic;
 use crate::{DomainId, EngineVersion, EntityId, Hash, LogicVersions, ShardId, Slot, StreamTime};
 
@@ -213,11 +214,9 @@ pub struct SavedEntity<'a> {
 impl<'a> SavedEntity<'a> {
     /// Appends its bytes.
     pub fn encode(&self, out: &mut alloc::vec::Vec<u8>) {
-        let length = u8::try_from(self.state.len()).expect("a state's length fits a byte");
         out.extend_from_slice(&self.domain.0.to_le_bytes());
         out.extend_from_slice(&self.id.0.to_le_bytes());
-        out.push(length);
-        out.extend_from_slice(self.state);
+        push_state(self.state, out);
     }
 
     /// Reads the entity at the front of `bytes` and returns it with its own bytes and what follows them.
@@ -226,16 +225,13 @@ impl<'a> SavedEntity<'a> {
     /// [`CheckpointError`] when the bytes end early.
     pub fn parse(bytes: &'a [u8]) -> Result<(SavedEntity<'a>, &'a [u8], &'a [u8]), CheckpointError> {
         let short = CheckpointError::Entity { bytes: bytes.len() };
-        let (head, rest) = bytes.split_first_chunk::<ENTITY_HEAD_BYTES>().ok_or(short)?;
-        let length = usize::from(head[18]);
-        if rest.len() < length {
-            return Err(short);
-        }
-        let (own, after) = bytes.split_at(ENTITY_HEAD_BYTES + length);
+        let (head, mut after) = bytes.split_first_chunk::<ENTITY_HEAD_BYTES>().ok_or(short)?;
+        let state: &[u8] = take_state(head[18], &mut after).ok_or(short)?;
+        let own: &[u8] = &bytes[..bytes.len() - after.len()];
         let domain = DomainId(u16::from_le_bytes([head[0], head[1]]));
         let mut id = [0; 16];
         id.copy_from_slice(&head[2..18]);
-        let entity = SavedEntity { domain, id: EntityId(u128::from_le_bytes(id)), state: &rest[..length] };
+        let entity = SavedEntity { domain, id: EntityId(u128::from_le_bytes(id)), state };
         Ok((entity, own, after))
     }
 }

@@ -15,6 +15,8 @@ extern crate alloc;
 
 pub mod notation;
 mod placement;
+#[doc(hidden)]
+pub mod reach;
 mod reasons;
 mod registry;
 mod states;
@@ -121,6 +123,12 @@ pub trait Domain: Send + Sync + 'static {
 
     /// Which of its entities are due, and when. A domain without timers pays nothing for them.
     fn timers(&self) -> Option<&dyn Timers> {
+        None
+    }
+
+    /// What evaluates its events in place of [`Domain::evaluate`]. Only typed domains have that.
+    #[doc(hidden)]
+    fn reach(&self) -> Option<&dyn reach::Reach> {
         None
     }
 }

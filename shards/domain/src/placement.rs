@@ -25,6 +25,18 @@ impl Placement {
         !matches!(self, Placement::Hashed | Placement::Unused)
     }
 
+    /// The partition of an entity that is placed so.
+    #[doc(hidden)]
+    #[inline(always)]
+    #[must_use]
+    pub fn partition(self, entity: EntityId) -> Option<u32> {
+        match self {
+            Placement::Hashed | Placement::Unused => None,
+            Placement::Number { shift } => Some(entity.0.unbounded_shr(shift.into()) as u32),
+            Placement::Text => Some(partition_of(&entity.0.to_le_bytes()[..15])),
+        }
+    }
+
     /// Whether a later version with this placement finds the entities of an earlier one.
     pub(crate) fn may_follow(self, earlier: Placement) -> bool {
         self == earlier
@@ -69,13 +81,16 @@ impl Homes<'_> {
     #[inline(always)]
     #[must_use]
     pub fn of(&self, routing: &Routing, entity: EntityId) -> ShardId {
-        let partition: u32 = match self.placements.map(|all| all[(entity.0 >> 120) as usize]) {
-            None | Some(Placement::Hashed | Placement::Unused) => {
-                return routing.home_of(self.domain, entity);
-            }
-            Some(Placement::Number { shift }) => entity.0.unbounded_shr(shift.into()) as u32,
-            Some(Placement::Text) => partition_of(&entity.0.to_le_bytes()[..15]),
-        };
-        ShardId((partition % u32::from(routing.shards)) as u16)
+        match self.partition(entity) {
+            Some(partition) => ShardId((partition % u32::from(routing.shards)) as u16),
+            None => routing.home_of(self.domain, entity),
+        }
+    }
+
+    /// Its partition, if its kind has them.
+    #[inline(always)]
+    #[must_use]
+    pub fn partition(&self, entity: EntityId) -> Option<u32> {
+        self.placements?[(entity.0 >> 120) as usize].partition(entity)
     }
 }

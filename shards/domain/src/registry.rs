@@ -12,6 +12,7 @@ use assize_wire::{DomainId, EntityId, LogicVersion, LogicVersions, ShardId, Spea
 use serde_json::Value;
 
 use crate::placement::{Homes, Placements};
+use crate::reach::{Reach, ReachReason};
 use crate::{
     Domain, ENGINE_REASONS, EngineReason, Mention, Notation, NotationError, Payload, SourceReason, Verdict,
 };
@@ -69,6 +70,13 @@ impl DomainRegistry {
         {
             let (earlier, later): (&dyn Domain, &dyn Domain) =
                 if other.version() < logic.version { (other, &domain) } else { (&domain, other) };
+            let keeps_reach: bool = later.reach().is_some() || earlier.reach().is_none();
+            assert!(
+                keeps_reach,
+                "version {} of domain '{}' lacks the reach of an earlier one",
+                later.version(),
+                later.name()
+            );
             let moved = (0..=u8::MAX).find(|tag| !later.placement(*tag).may_follow(earlier.placement(*tag)));
             if let Some(tag) = moved {
                 panic!(
@@ -265,7 +273,8 @@ impl DomainRegistry {
             return EngineReason::from_number(reason)
                 .map(EngineReason::words)
                 .or(of_source)
-                .or(of_transaction);
+                .or(of_transaction)
+                .or(ReachReason::from_number(reason).map(ReachReason::words));
         }
         self.iter().filter(|known| known.id() == domain).filter_map(|known| known.reason(reason)).last()
     }
@@ -275,7 +284,10 @@ impl DomainRegistry {
     pub fn reason_name(&self, domain: DomainId, reason: u16) -> Option<String> {
         let of_transaction =
             crate::TransactionReason::from_number(reason).map(crate::TransactionReason::identifier);
-        let of_engine = EngineReason::from_number(reason).map(EngineReason::identifier).or(of_transaction);
+        let of_engine = EngineReason::from_number(reason)
+            .map(EngineReason::identifier)
+            .or(of_transaction)
+            .or(ReachReason::from_number(reason).map(ReachReason::identifier));
         let versions = self.iter().filter(|known| known.id() == domain);
         let name: &str =
             of_engine.or_else(|| versions.filter_map(|known| known.reason_name(reason)).last())?;
@@ -327,6 +339,12 @@ impl DomainRegistry {
     pub fn entities_max(&self) -> usize {
         let most: usize = self.iter().map(Domain::entities_max).max().unwrap_or(0);
         most.clamp(crate::EVENT_ENTITIES_MAX, crate::WIDE_EVENT_ENTITIES_MAX)
+    }
+
+    /// Of each version that reaches.
+    #[doc(hidden)]
+    pub fn reaches(&self) -> impl Iterator<Item = &dyn Reach> {
+        self.iter().filter_map(Domain::reach)
     }
 }
 

@@ -74,10 +74,11 @@ fn one_after_the_other(run: &Run) -> Result<Serial, Failure> {
         }
         contract::check(run, at, &domains, states, &once)?;
         let domain = run.sequence.entries[at].draft.domain;
-        let names = || once.entities.iter().map(|id| (domain, *id));
+        let names = || once.entities.iter().chain(&once.reached).map(|id| (domain, *id));
         let before = names().filter_map(|name| Some((name, states.get(&name)?.clone())));
         serial.before.push(before.collect());
         serial.names.extend(names());
+
         keep(&mut serial.states, &once.ending);
         serial.evaluated.push(once);
     }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use assize_domain::reach::{Call, Loaded, Source};
 use assize_domain::{
     Cell, Domain, DomainId, DomainRegistry, ENGINE_REASONS, EngineReason, Entities, EntityId, Event,
     LogicVersion, LogicVersions, Response, States, StreamTime, Verdict,
@@ -122,6 +123,8 @@ pub(crate) struct Evaluated {
     pub(crate) ending: Ending,
     /// What the domain named, where that is valid.
     pub(crate) entities: Vec<EntityId>,
+    /// What it used, if its domain reaches.
+    pub(crate) reached: Vec<EntityId>,
     /// What was wrong, of a fault.
     pub(crate) fault: Option<String>,
 }
@@ -136,6 +139,7 @@ pub(crate) fn evaluate<'a>(
     let (event, _) = Event::parse(asked.bytes).expect("an event that was encoded here");
     let invalid = |reason: u16| Evaluated {
         ending: Ending::unchanged(Status::Invalid, reason),
+        reached: Vec::new(),
         entities: Vec::new(),
         fault: None,
     };
@@ -155,6 +159,22 @@ pub(crate) fn evaluate<'a>(
         return invalid(EngineReason::BadEntities as u16);
     }
     let ids = entities.as_slice().to_vec();
+    if let Some(reach) = domain.reach() {
+        let (source, named) = (&Whole(|entity| state(&(event.domain(), entity))), &ids[..]);
+        let homes = domains.homes(LogicVersion { domain: domain.id(), version: domain.version() });
+        return reaching(
+            &Call {
+                reach,
+                homes,
+                event,
+                named,
+                now: asked.now,
+                source,
+                response_bytes_max: reach.response_bytes_max(),
+            },
+            guard,
+        );
+    }
     let mut cells = vec![Cell::absent(); ids.len()];
     for (cell, id) in cells.iter_mut().zip(&ids) {
         cell.load(state(&(event.domain(), *id)).map(Vec::as_slice));
@@ -190,7 +210,40 @@ pub(crate) fn evaluate<'a>(
         return fault(ids, why);
     }
     let ending = Ending { status, reason, response: response.as_slice().to_vec(), changes };
-    Evaluated { ending, entities: ids, fault: None }
+    Evaluated { ending, reached: Vec::new(), entities: ids, fault: None }
+}
+
+fn reaching(call: &Call<'_>, guard: &Guard) -> Evaluated {
+    let (mut draft, mut fault) = (assize_domain::reach::Draft::default(), None);
+    let ended = draft.run(call, |body| {
+        guard.call(body).map_err(|said| fault = Some(format!("the domain panicked: {said}"))).is_ok()
+    });
+    let ((status, reason), (response, changes)) = (ended.expect("all states are here"), draft.result());
+    let changes = changes.map(|it| Change {
+        domain: call.event.domain(),
+        entity: it.entity,
+        state: it.state.map(<[u8]>::to_vec),
+    });
+    let ending = Ending { status, reason, response: response.to_vec(), changes: changes.collect() };
+    Evaluated {
+        ending,
+        entities: call.named.to_vec(),
+        reached: draft.used().collect(),
+        fault: fault.filter(|_| status == Status::Fault),
+    }
+}
+
+/// A source that misses nothing.
+struct Whole<F>(F);
+
+impl<'a, F: Fn(EntityId) -> Option<&'a Vec<u8>>> Source for Whole<F> {
+    fn load(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
+        Some(Loaded {
+            is_present: self.0(entity).inspect(|state| out.extend_from_slice(state)).is_some(),
+            has_room: true,
+            token: 0,
+        })
+    }
 }
 
 /// What evaluates a domain's events.
@@ -203,5 +256,5 @@ pub(crate) fn in_force<'a>(
 }
 
 fn fault(entities: Vec<EntityId>, why: String) -> Evaluated {
-    Evaluated { ending: Ending::unchanged(Status::Fault, 0), entities, fault: Some(why) }
+    Evaluated { ending: Ending::unchanged(Status::Fault, 0), reached: Vec::new(), entities, fault: Some(why) }
 }

@@ -70,8 +70,7 @@ impl Checked<'_> {
     fn words(&self) -> Result<(), Failure> {
         let ending = &self.evaluated.ending;
         let own = match ending.status {
-            Status::Rejected => true,
-            Status::Invalid => ending.reason < ENGINE_REASONS,
+            Status::Rejected | Status::Invalid => ending.reason < ENGINE_REASONS,
             _ => false,
         };
         if own && self.domain.reason(ending.reason).is_none() {
@@ -135,7 +134,8 @@ impl Checked<'_> {
             }
         }
         for change in &ending.changes {
-            let Some(state) = &change.state else { continue };
+            let is_page: bool = self.domain.reach().is_some_and(|reach| reach.is_page(change.entity));
+            let Some(state) = change.state.as_ref().filter(|_| !is_page) else { continue };
             if self.call(|| notation.state_to_json(change.entity, state))?.is_none() {
                 let name = Teller { domains: self.domains }.entity(change.domain, change.entity);
                 return Err(self.notation(&format!("the state {} of {name} has no JSON", hex(state))));

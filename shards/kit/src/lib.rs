@@ -61,7 +61,7 @@ pub use dice::Dice;
 pub use draft::Draft;
 pub use failure::{Failure, Kind};
 pub use kit::Kit;
-pub use lock::{check, check_lock};
+pub use lock::{Scenario, check, check_lock, check_lock_with, check_with};
 pub use report::Report;
 pub use sandbox::Sandbox;
 pub use seeds::{again, seeds};

@@ -11,7 +11,7 @@ use assize_domain::notation::{Draw, Schema};
 use assize_domain::{DomainId, Notation, Payload, Placement, StreamTime};
 use assize_typed::Logic;
 use assize_wire::Hash;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::books::Evaluated;
 use crate::sandbox::{SECOND_NS, domains};
@@ -24,6 +24,18 @@ use crate::{Dice, Draft, Kit, Sandbox, Status};
 /// # Panics
 /// When a locked version has changed, the rules panic, a timer stays due, or the kit finds something.
 pub fn check<L: Logic>() {
+    check_with::<L>(&[]);
+}
+
+/// A test of the rules, which begins with a new [`Sandbox`].
+pub type Scenario<L> = fn(&mut Sandbox<L>);
+
+/// [`check`], which also runs these scenarios and locks their events. Drawn events rarely pass the checks of real
+/// rules, and the lock guards only what was applied. The file keeps a scenario after you have changed or removed it.
+///
+/// # Panics
+/// As [`check`].
+pub fn check_with<L: Logic>(scenarios: &[Scenario<L>]) {
     let folder: PathBuf = env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default().into();
     let relock: Option<u16> = env::var("ASSIZE_RELOCK").ok().map(|version| {
         version
@@ -37,7 +49,20 @@ pub fn check<L: Logic>() {
         let Payload { version, bytes } = draw(sandbox.notation(), &schema, dice, 0, now);
         Draft { domain: DomainId(L::ID), version, payload: bytes }
     });
-    let locked = || check_lock::<L>(&folder.join(format!("{}.lock", L::NAME)), relock);
+    let checked = scenarios.iter().fold(checked, |checked, scenario| {
+        let draft = |(_, event): (StreamTime, Payload)| Draft {
+            domain: DomainId(L::ID),
+            version: event.version,
+            payload: event.bytes,
+        };
+        checked.and_then(|_| {
+            Kit::new(domains::<L>)
+                .faults_expected()
+                .seeds(1)
+                .check_these(&Vec::from_iter(history(*scenario).map(draft)))
+        })
+    });
+    let locked = || check_lock_with::<L>(&folder.join(format!("{}.lock", L::NAME)), relock, scenarios);
     if let Err(why) = checked.map_err(|failure| failure.to_string()).and_then(|_| locked()) {
         panic!("{why}");
     }
@@ -48,6 +73,18 @@ pub fn check<L: Logic>() {
 /// # Errors
 /// What has changed or is wrong, and what to do. The file stays as it was.
 pub fn check_lock<L: Logic>(path: &Path, relock: Option<u16>) -> Result<(), String> {
+    check_lock_with::<L>(path, relock, &[])
+}
+
+/// The same with scenarios, as [`check_with`] has them.
+///
+/// # Errors
+/// As [`check_lock`].
+pub fn check_lock_with<L: Logic>(
+    path: &Path,
+    relock: Option<u16>,
+    scenarios: &[Scenario<L>],
+) -> Result<(), String> {
     let file = path.display();
     let before: String = match fs::read_to_string(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
@@ -61,25 +98,34 @@ pub fn check_lock<L: Logic>(path: &Path, relock: Option<u16>) -> Result<(), Stri
         ));
     }
     for version in L::VERSIONS {
-        let mut sandbox: Sandbox<L> = Sandbox::new();
-        sandbox.switch_to(version);
-        let Some(section) = locked.get(&version) else {
-            locked.insert(
-                version,
-                record(sandbox).map_err(|why| format!("version {version} of {}: {why}", L::NAME))?,
-            );
-            continue;
-        };
-        compare(sandbox, section).map_err(|what| {
+        let in_version = |why: String| format!("version {version} of {}: {why}", L::NAME);
+        let is_new: bool = !locked.contains_key(&version);
+        let section: &mut String = locked.entry(version).or_default();
+        if is_new {
+            *section = record::<L>(sandbox_of(version)).map_err(in_version)?;
+        }
+        compare::<L>(version, section).map_err(|what| {
             let (name, first, next) = (L::NAME, *L::VERSIONS.start(), L::VERSIONS.end() + 1);
             format!(
                 "version {version} of {name} differs from {file}: {what}\n\
                  A replica that replays its log would compute other outcomes. Add a version: set \
                  `const VERSIONS: Versions = {first}..={next};`, mark new variants and fields with `#[since({next})]`, \
                  and put new rules under `if tx.version() >= {next}`.\n\
-                 If no cluster has run version {version} yet: ASSIZE_RELOCK={version} cargo test"
-            )
-        })?;
+                 If no cluster has run version {version} yet: ASSIZE_RELOCK={version} cargo test") })?;
+        for scenario in scenarios {
+            let lines: String = record_scenario(version, *scenario).map_err(in_version)?;
+            if !section.contains(&lines) {
+                section.push_str(&lines);
+            }
+        }
+        match blind_spots(&sandbox_of::<L>(version), section).map(in_version) {
+            Some(why) if is_new => return Err(why),
+            // A test that passes hides what `eprintln!` writes.
+            Some(why) => {
+                drop(io::Write::write_all(&mut io::stderr(), format!("warning: {why}\n").as_bytes()))
+            }
+            None => {}
+        }
     }
     let after: String =
         locked.iter().fold(HEAD.into(), |text, (version, lines)| format!("{text}version {version}\n{lines}"));
@@ -116,6 +162,14 @@ fn interface<L: Logic>(sandbox: &Sandbox<L>) -> Vec<String> {
             .filter(is_partitioned)
             .map(|tag| format!("partitioned {tag}, which no version can change")),
     );
+    if let Some(reach) = sandbox.domain().reach() {
+        let scopes =
+            (0..).zip(&events[..events.len() - 1]).map(|(number, (name, _))| (name, reach.scope(&[number])));
+        lines.extend(scopes.map(|(name, it)| {
+            format!("reach {name} {}", json!({"follows": it.follows, "bytes": it.changed_bytes}))
+        }));
+        lines.extend(reach.indexes().iter().map(|index| format!("index {index}")));
+    }
     lines.extend(states.iter().map(|(kind, schema)| format!("state {kind} {schema}")));
     lines.extend(events.iter().map(|(name, schema)| format!("event {name} {schema}")));
     lines.extend([format!("response {response}"), format!("reasons :{reasons}")]);
@@ -162,22 +216,110 @@ fn record<L: Logic>(mut sandbox: Sandbox<L>) -> Result<String, String> {
         let second: u64 = (sandbox.now.0 - BEGIN_NS) / SECOND_NS;
         lines.push(format!("{second} {} {event}", outcome(&sandbox, &payload, &evaluated)));
     }
+    sandbox.check_indexes()?;
     Ok(lines.join("\n") + "\n")
 }
 
+fn sandbox_of<L: Logic>(version: u16) -> Sandbox<L> {
+    let mut sandbox: Sandbox<L> = Sandbox::new();
+    sandbox.switch_to(version);
+    sandbox
+}
+
+/// The events of a scenario that have JSON.
+fn history<L: Logic>(scenario: Scenario<L>) -> impl Iterator<Item = (StreamTime, Payload)> {
+    let mut sandbox: Sandbox<L> = Sandbox::new();
+    sandbox.history = Some(Vec::new());
+    scenario(&mut sandbox);
+    let events = sandbox.history.take().into_iter().flatten();
+    events.filter(move |(_, event)| sandbox.notation().event_to_json(event.version, &event.bytes).is_some())
+}
+
+/// What a version makes of those events.
+fn record_scenario<L: Logic>(version: u16, scenario: Scenario<L>) -> Result<String, String> {
+    let (mut sandbox, mut lines) = (sandbox_of::<L>(version), format!("{SCENARIO}\n"));
+    for (now, payload) in history(scenario) {
+        let second: u64 = (now.0 - BEGIN_NS).div_ceil(SECOND_NS);
+        sandbox.now = StreamTime(BEGIN_NS + second * SECOND_NS);
+        let (evaluated, event) =
+            (sandbox.evaluate(&payload), sandbox.notation().event_to_json(payload.version, &payload.bytes));
+        // The events of a later version may still change.
+        if evaluated.ending.status != Status::Invalid {
+            lines += &format!(
+                "{second} {} {}\n",
+                outcome(&sandbox, &payload, &evaluated),
+                event.unwrap_or_default()
+            );
+        }
+    }
+    sandbox.check_indexes().map(|()| lines)
+}
+
+/// Names the events that these lines never apply.
+fn blind_spots<L: Logic>(sandbox: &Sandbox<L>, section: &str) -> Option<String> {
+    let applied =
+        section.lines().filter_map(|line| line.split_once(' ')?.1.strip_prefix("applied/")?.split_once(' '));
+    let mut names: Vec<&str> = schema_of(sandbox).events.iter().map(|(name, _)| *name).collect();
+    names.pop();
+    for event in applied.filter_map(|(_, event)| serde_json::from_str::<Value>(event).ok()) {
+        names.retain(|name| event.get(name).or(event["timer"]["event"].get(name)).is_none());
+    }
+    (!names.is_empty()).then(|| {
+        format!(
+            "the lock has never seen `{}` applied, so it would miss a change of those rules. \
+             Write a scenario that applies each, and give it to `assize_kit::check_with`",
+            names.join("`, `")
+        )
+    })
+}
+
+/// The innermost member in which two lines of the interface differ.
+fn changed_type(was: &str, now: &str) -> String {
+    let parsed = |line: &str| {
+        let (head, json) = line.split_at(line.find(" {")?);
+        Some((head.to_owned(), serde_json::from_str::<Value>(json).ok()?))
+    };
+    let Some(((mut place, mut was), (_, mut now))) =
+        parsed(was).zip(parsed(now)).filter(|(was, now)| was.0 == now.0)
+    else {
+        return format!("its types have changed\n  was  {was}\n  is   {now}");
+    };
+    loop {
+        let names =
+            [&was, &now].into_iter().filter_map(|it| it["properties"].as_object()).flat_map(|all| all.keys());
+        let choices = 0..was["anyOf"].as_array().map_or(0, Vec::len);
+        let inner = names
+            .map(|name| format!("/properties/{name}"))
+            .chain(choices.map(|at| format!("/anyOf/{at}")))
+            .chain(["/items".into()]);
+        let Some(path) = { inner }
+            .find(|path| was.pointer(path) != now.pointer(path))
+            .filter(|_| was["type"] == now["type"])
+        else {
+            return format!("its types have changed\n  in   {place}\n  was  {was}\n  is   {now}");
+        };
+        place.extend(path.strip_prefix("/properties/").map(|name| format!(".{name}")));
+        [was, now] = [was, now].map(|it| it.pointer(&path).cloned().unwrap_or_default());
+    }
+}
+
 /// The first difference from a version's lines.
-fn compare<L: Logic>(mut sandbox: Sandbox<L>, section: &str) -> Result<(), String> {
-    let mut lines = section.lines();
+fn compare<L: Logic>(version: u16, section: &str) -> Result<(), String> {
+    let (mut sandbox, mut lines) = (sandbox_of::<L>(version), section.lines());
     for now in interface(&sandbox) {
         let was: &str = lines.next().ok_or(DAMAGED)?;
         if was != now && !(was.starts_with("reasons") && now.starts_with(was)) {
-            return Err(format!("its types have changed\n  was  {was}\n  is   {now}"));
+            return Err(changed_type(was, &now));
         }
     }
-    if lines.clone().count() != EVENTS {
+    if lines.clone().take_while(|line| *line != SCENARIO).count() != EVENTS {
         return Err(DAMAGED.into());
     }
     for (at, line) in lines.enumerate() {
+        if line == SCENARIO {
+            sandbox = sandbox_of(version);
+            continue;
+        }
         let [second, was, event] = line.splitn(3, ' ').collect::<Vec<&str>>()[..] else {
             return Err(DAMAGED.into());
         };
@@ -262,5 +404,6 @@ const ENTITIES: u64 = 6;
 /// After so many events a new entity takes the place of the oldest, so that there is always something to create.
 const EVENTS_FOR_AN_ENTITY: usize = 25;
 
+const SCENARIO: &str = "scenario";
 const HEAD: &str = "# Written by assize_kit::check. Commit it, and do not edit it.\n";
 const DAMAGED: &str = "is damaged: restore the lock file from version control";

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::marker::PhantomData;
 
 use assize_domain::notation::ExactJson;
+use assize_domain::reach::{IndexScan, ReachReason};
 use assize_domain::{
     Domain, DomainId, DomainRegistry, EntityId, LogicVersion, LogicVersions, Notation, NotationError,
     Payload, StreamTime,
@@ -23,6 +24,8 @@ pub struct Sandbox<L> {
     logic: LogicVersion,
     states: BTreeMap<(DomainId, EntityId), Vec<u8>>,
     pub(crate) now: StreamTime,
+    /// Every event so far, if somebody wants them.
+    pub(crate) history: Option<Vec<(StreamTime, Payload)>>,
     rules: PhantomData<fn() -> L>,
 }
 
@@ -39,16 +42,23 @@ impl<L: Logic> Sandbox<L> {
             logic,
             states: BTreeMap::new(),
             now: StreamTime(BEGIN_NS),
+            history: None,
             rules: PhantomData,
         }
     }
 
-    /// Puts a version of the logic in force.
+    /// Puts a version of the logic in force, and fills the indexes that are new on the way.
     ///
     /// # Panics
     /// When the domain lacks it.
     pub fn switch_to(&mut self, version: u16) {
         assert!(L::VERSIONS.contains(&version), "{} has no version {version}", L::NAME);
+        for passed in self.logic.version + 1..=version {
+            self.logic.version = passed;
+            let fills: Vec<Payload> =
+                self.states.keys().filter_map(|(_, entity)| self.domain().reach()?.fill(*entity)).collect();
+            fills.iter().for_each(|fill| drop(self.evaluate(fill)));
+        }
         self.logic.version = version;
     }
 
@@ -72,6 +82,7 @@ impl<L: Logic> Sandbox<L> {
             Status::Applied => {
                 Ok(self.domains.response_to_json(domain, outcome, None, &ending.response).unwrap_or_default())
             }
+            _ if ending.reason == ReachReason::TooMuch.number() => Err("too_much"),
             _ => Err(self.domains.reason(domain, ending.reason).unwrap_or_default()),
         }
     }
@@ -91,6 +102,54 @@ impl<L: Logic> Sandbox<L> {
             self.notation().entity_from_text(entity).unwrap_or_else(|error| panic!("{entity}: {error}"));
         let state: Option<&Vec<u8>> = self.states.get(&(self.logic.domain, id));
         state.and_then(|state| self.notation().state_to_json(id, state)).unwrap_or_default()
+    }
+
+    /// The states that have these values in the fields of an index's `equal`, in its order.
+    ///
+    /// # Panics
+    /// When there is no such index, or a value does not fit it.
+    pub fn scan(&mut self, index: &str, equal: &[&str]) -> Vec<Value> {
+        self.scan_range(IndexScan {
+            index: index.into(),
+            equal: equal.iter().copied().map(Value::from).collect(),
+            ..IndexScan::default()
+        })
+    }
+
+    /// The same with all that a client may say. It reads page after page.
+    ///
+    /// # Panics
+    /// As [`Sandbox::scan`].
+    pub fn scan_range(&mut self, mut scan: IndexScan) -> Vec<Value> {
+        let mut states: Vec<Value> = Vec::new();
+        loop {
+            let query = self.domain().reach().expect("this version has no indexes").scan(&scan);
+            let response: Vec<u8> =
+                self.submit_bytes(&query.unwrap_or_else(|error| panic!("{error}"))).response;
+            let page = self
+                .domain()
+                .reach()
+                .and_then(|reach| reach.page(&response))
+                .expect("this version cannot scan that index");
+            states.extend(
+                page.entities
+                    .iter()
+                    .filter_map(|(entity, state)| self.notation().state_to_json(*entity, state)),
+            );
+            scan.from = page.next.to_vec();
+            if scan.from.is_empty() {
+                return states;
+            }
+        }
+    }
+
+    /// Compares every index with the entities.
+    ///
+    /// # Errors
+    /// What differs.
+    pub fn check_indexes(&self) -> Result<(), String> {
+        let states = self.states.iter().map(|((_, entity), state)| (*entity, &state[..]));
+        self.domain().reach().map_or(Ok(()), |reach| reach.check(&states.collect()))
     }
 
     /// Lets time pass. Each timer fires at its own time; a cluster may fire it later.
@@ -129,6 +188,7 @@ impl<L: Logic> Sandbox<L> {
         let evaluated: Evaluated =
             evaluate(&self.domains, &Guard::default(), asked, |name| self.states.get(name));
         keep(&mut self.states, &evaluated.ending);
+        self.history.iter_mut().for_each(|history| history.push((self.now, payload.clone())));
         evaluated
     }
 

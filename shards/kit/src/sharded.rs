@@ -97,6 +97,15 @@ impl Ran {
                         .homes(LogicVersion { domain, version: entries[*at].logic.get(domain).unwrap_or(0) });
                     let homes = serial.evaluated[*at].entities.iter().map(|id| placed.of(&routing, *id));
                     stripe.home_mask |= homes.fold(0, |mask, home| mask | 1 << home.0);
+                    let reach = crate::books::in_force(&domains, &entries[*at].logic, domain)
+                        .and_then(|logic| logic.reach());
+                    if reach.is_some_and(|reach| {
+                        reach
+                            .scope(&entries[*at].draft.payload)
+                            .is_everywhere(&placed, &serial.evaluated[*at].entities)
+                    }) {
+                        stripe.home_mask = u64::MAX >> (64 - shards);
+                    }
                 }
                 (!events.is_empty()).then_some(stripe)
             };

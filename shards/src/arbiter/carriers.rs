@@ -2,6 +2,7 @@
 //! for good. That depends on the key and on room for entities, and the next event of its source depends on that.
 
 use assize_domain::EngineReason;
+use assize_wire::EventKey;
 use assize_wire::event::{EVENT_HEADER_BYTES, Event};
 use assize_wire::outcome::Status;
 use assize_wire::routing::body_hash;
@@ -12,6 +13,7 @@ use super::groups::run_step;
 use super::plan::{Decision, Step};
 use super::{Arbiter, Plan, Rules, Sheet};
 use crate::sources::Sources;
+use crate::warden::Seen;
 
 /// Whether one of these events is a carrier.
 pub(super) fn has_carriers(mut events: &[u8]) -> bool {
@@ -33,50 +35,84 @@ impl Plan {
         arbiter: &mut Arbiter,
         sources: &mut Sources,
     ) {
-        let Sheet { steps, names, places, loans, ran, pieces, asks, unrun, replies, .. } = &mut self.sheet;
-        let bytes: &[u8] = (*self.bytes).as_ref();
-        let mut bench = arbiter.bench(rules, (&self.ordered, bytes, &self.logic), (names, places));
-        let end = |step: &mut Step, decision: Decision| (step.decision, step.entities) = (decision, 0);
         for index in events {
-            let step: &mut Step = &mut steps[index];
-            if matches!(step.decision, Decision::Unreadable | Decision::Member { .. } | Decision::Follows) {
-                continue;
-            }
-            let (outer, _) = Event::parse(&bytes[step.offset as usize..]).expect("it was read before");
-            let (inner, mut next) = (carried(&outer), None);
-            if let Some(number) = outer.number() {
-                let event: Event<'_> = inner.unwrap_or(outer);
-                let body: Option<u64> = event.number().map(|_| body_hash(&event, rules.body_seed));
-                if let Some(decision) = decide_command(rules, (&outer, inner.is_some()), sources, replies) {
-                    end(step, decision);
-                    continue;
-                }
-                match sources.expecting(outer.key(), number, body) {
-                    Ok(source) => next = Some((source, number, body)),
-                    Err(ending) => {
-                        end(step, Decision::OfSource(ending, None));
-                        continue;
-                    }
-                }
-                step.offset += inner.map_or(0, |_| EVENT_HEADER_BYTES as u32);
-                step.domain = event.domain();
-            }
-            let new_key = asks.decide(index, rules, steps, unrun);
+            let Some(decided) = self.decide_serially(index, rules, sources) else { continue };
+            let Sheet { steps, names, places, loans, ran, pieces, .. } = &mut self.sheet;
             if steps[index].entities > 0 {
+                let mut bench = arbiter.bench(
+                    rules,
+                    (&self.ordered, (*self.bytes).as_ref(), &self.logic),
+                    (names, places),
+                );
                 run_step(&mut bench, (steps, index), loans, ran, pieces);
-                if inner.is_some() && pieces[index].reason == EngineReason::NoRoom.number() {
-                    end(&mut steps[index], Decision::OfSource((Status::Full, pieces[index].reason), None));
-                    continue;
-                }
             }
-            new_key.into_iter().for_each(|seen| asks.record(seen));
-            let is_refused: bool = matches!(
-                steps[index].decision,
-                Decision::Conflict | Decision::Full | Decision::Expired | Decision::Invalid(_)
-            );
-            if let Some((source, number, body)) = next.filter(|_| !is_refused) {
-                source.take(number, body);
+            decided.commit(&mut self.sheet, sources);
+        }
+    }
+
+    /// Asks an event's source and its key, after all events before it are committed. `None` if nothing is left to do.
+    pub(super) fn decide_serially(
+        &mut self,
+        index: usize,
+        rules: &Rules,
+        sources: &mut Sources,
+    ) -> Option<Decided> {
+        let Sheet { steps, asks, unrun, replies, .. } = &mut self.sheet;
+        let step: &mut Step = &mut steps[index];
+        if matches!(step.decision, Decision::Unreadable | Decision::Member { .. } | Decision::Follows) {
+            return None;
+        }
+        let (outer, _) =
+            Event::parse(&(*self.bytes).as_ref()[step.offset as usize..]).expect("it was read before");
+        let (inner, mut next) = (carried(&outer), None);
+        if let Some(number) = outer.number() {
+            let event: Event<'_> = inner.unwrap_or(outer);
+            let body: Option<u64> = event.number().map(|_| body_hash(&event, rules.body_seed));
+            let ended: Option<Decision> = decide_command(rules, (&outer, inner.is_some()), sources, replies)
+                .or_else(|| {
+                    Some(Decision::OfSource(sources.expecting(outer.key(), number, body).err()?, None))
+                });
+            if let Some(decision) = ended {
+                (step.decision, step.entities) = (decision, 0);
+                return None;
             }
+            next = Some((outer.key(), number, body));
+            step.offset += inner.map_or(0, |_| EVENT_HEADER_BYTES as u32);
+            step.domain = event.domain();
+        }
+        Some(Decided {
+            index,
+            is_carrier: inner.is_some(),
+            new_key: asks.decide(index, rules, steps, unrun),
+            next,
+        })
+    }
+}
+
+/// An event whose key and number are not taken yet.
+pub(super) struct Decided {
+    index: usize,
+    pub(super) is_carrier: bool,
+    new_key: Option<Seen>,
+    next: Option<(EventKey, u64, Option<u64>)>,
+}
+
+impl Decided {
+    /// Takes them, unless the event has run and found no room.
+    pub(super) fn commit(self, sheet: &mut Sheet, sources: &mut Sources) {
+        let (step, reason): (&mut Step, u16) =
+            (&mut sheet.steps[self.index], sheet.pieces[self.index].reason);
+        if self.is_carrier && reason == EngineReason::NoRoom.number() {
+            (step.decision, step.entities) = (Decision::OfSource((Status::Full, reason), None), 0);
+            return;
+        }
+        self.new_key.into_iter().for_each(|seen| sheet.asks.record(seen));
+        let is_refused: bool = matches!(
+            step.decision,
+            Decision::Conflict | Decision::Full | Decision::Expired | Decision::Invalid(_)
+        );
+        if let Some((source, number, body)) = self.next.filter(|_| !is_refused) {
+            sources.expecting(source, number, body).expect("it was asked before").take(number, body);
         }
     }
 }

@@ -13,12 +13,13 @@ use assize_wire::annex::{Change, Detail, Tag, Touched};
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::ListDigest;
 use assize_wire::event::EVENT_HEADER_BYTES;
+use assize_wire::large::take_state;
 use assize_wire::limits::padded;
 use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Outcome};
 use assize_wire::{EngineVersion, EntityId, Hash, Speaks};
 
 use super::duplicate::{settle, settle_transaction};
-use super::evaluate::{CHANGE_HEAD_BYTES, Piece};
+use super::evaluate::{CHANGE_HEAD_BYTES, PAGE, Piece};
 use super::plan::Step;
 use super::transaction::{Ending, append};
 use super::{Arbiter, Decision, Keys, Plan, Records, Rules, Sheet, Way};
@@ -305,12 +306,17 @@ fn write_touched(detail: Detail, first: Option<EntityId>, changes: &[u8], out: &
     Touched::encode(first, (detail == Detail::States).then(|| changes_in(&changes[1..])), out);
 }
 
+/// All but those of pages.
 fn changes_in(mut bytes: &[u8]) -> impl Iterator<Item = Change<'_>> {
     core::iter::from_fn(move || {
-        let head: [u8; CHANGE_HEAD_BYTES] = bytes.split_off(..CHANGE_HEAD_BYTES)?.try_into().ok()?;
-        let [_, _, id @ .., present, length] = head;
-        let state = bytes.split_off(..usize::from(length))?;
-        Some((EntityId(u128::from_le_bytes(id)), (present == 1).then_some(state)))
+        loop {
+            let head: [u8; CHANGE_HEAD_BYTES] = bytes.split_off(..CHANGE_HEAD_BYTES)?.try_into().ok()?;
+            let [_, _, id @ .., present, length] = head;
+            let state: &[u8] = take_state(length, &mut bytes)?;
+            if present < PAGE {
+                return Some((EntityId(u128::from_le_bytes(id)), (present == 1).then_some(state)));
+            }
+        }
     })
 }
 

@@ -155,6 +155,9 @@ impl Bench<'_> {
     ) -> Piece {
         let (places, from) = (&self.places[uses.clone()], out.len());
         let (status, reason) = self.evaluate((event, key), places, stock);
+        if status == Status::Fault {
+            self.rules.guard.tell_fault(self.slot, key);
+        }
         let has_response = status != Status::Fault && reason != EngineReason::NoRoom as u16;
         let response = if has_response { self.response.as_slice() } else { &[] };
         Outcome {
@@ -276,3 +279,6 @@ fn write_change(name: &Name, state: State<'_>, out: &mut Vec<u8>) {
 
 /// Domain, entity, whether it is present, and the length of its state.
 pub(super) const CHANGE_HEAD_BYTES: usize = 20;
+
+/// Added to the byte "present" of the page of an index (A12).
+pub(super) const PAGE: u8 = 2;

@@ -20,6 +20,7 @@ use assize_wire::{DomainId, EngineVersion, LogicVersion, LogicVersions, ShardId,
 
 use super::asks::Asks;
 use super::carriers::has_carriers;
+use super::holds::EVERYWHERE;
 use super::plan::{Seeds, Step};
 use super::{Decision, Logic, Plan, Rules, Sheet};
 use crate::prefetch::{AHEAD, prefetch_stream};
@@ -424,6 +425,7 @@ impl Examined<'_> {
         entities.clear();
         let mut named = Ok(());
         if !rules.guard.run(&mut || named = domain.entities(event, entities)) {
+            rules.guard.tell_fault(self.slot, event.key());
             return Err(Unnamed::Panicked);
         }
         named.map_err(|error| Unnamed::Invalid(error.reason))?;
@@ -437,6 +439,14 @@ impl Examined<'_> {
                 touched |= 1 << *home;
             }
             self.sheet.has_cross |= touched & touched.wrapping_sub(1) != 0;
+        }
+        if let Some(reach) = self.logic.reach {
+            self.sheet.reaches = true;
+            if rules.routing.shards > 1
+                && reach.scope(event.payload()).is_everywhere(&self.logic.homes, entities.as_slice())
+            {
+                (self.homes[0], touched) = (EVERYWHERE, u64::MAX >> (64 - rules.routing.shards));
+            }
         }
         if touched & !self.mask != 0 && !canary::armed(Canary::MaskIgnored) {
             return Err(invalid(EngineReason::OutsideMask));

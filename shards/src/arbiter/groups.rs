@@ -123,7 +123,7 @@ impl Sheet {
     /// Whether all its events have run and, if so, whether each left its piece behind that of the one before.
     pub(crate) fn has_run(&self) -> Option<bool> {
         let Stage::Run { in_order } = self.groups.stage else {
-            return (self.way == Way::Ships(0)).then_some(false);
+            return matches!(self.way, Way::Ships(0) | Way::Holds(0, true)).then_some(false);
         };
         Some(in_order)
     }

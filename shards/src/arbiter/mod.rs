@@ -8,6 +8,10 @@
 //! | `asks.rs` | keys that other shards own |
 //! | `carriers.rs` | events whose source's number depends on how they end |
 //! | `parcel.rs` | events that run at the home of their entities |
+//! | `holds.rs` | a stripe that reaches holds its homes, and deals its events to them |
+//! | `held.rs` | runs those at one home |
+//! | `ground.rs` | the states that they find there, and those that other homes share |
+//! | `query.rs` | queries, between two turns |
 //! | `loans.rs` | the entities of a stripe while it has them |
 //! | `groups.rs` | which events may run while some entities are late |
 //! | `evaluate.rs` | runs events |
@@ -25,21 +29,29 @@ mod duplicate;
 mod evaluate;
 mod examine;
 mod examine_transaction;
+mod ground;
 mod groups;
+mod held;
+mod holds;
 mod loans;
 mod parcel;
 mod plan;
+mod query;
 mod transaction;
 
 pub(crate) use asks::Keys;
+use assize_domain::reach::Reach;
 pub(crate) use compose::{Books, Composer};
 pub(crate) use evaluate::{Arbiter, Records};
 pub(crate) use examine::Examiner;
+pub use ground::Share;
+pub(crate) use held::Held;
 pub(crate) use loans::homes_in;
 pub use parcel::Parcel;
 pub(crate) use parcel::Way;
 use plan::Decision;
 pub(crate) use plan::{Plan, Sheet};
+pub(crate) use query::Queries;
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -57,6 +69,9 @@ pub trait PanicGuard: Send + Sync {
     fn evaluate(&self, _slot: Slot, _key: EventKey, body: &mut dyn FnMut()) -> bool {
         self.run(body)
     }
+
+    /// The event that was last given to a domain ends as `fault`. Not every panic does: it may be that of a try (A4).
+    fn tell_fault(&self, _slot: Slot, _key: EventKey) {}
 }
 
 /// What examination and evaluation share and never change.
@@ -79,6 +94,11 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
+    /// Whether one of these versions reaches.
+    pub(crate) fn reaches(&self, logic: &LogicVersions) -> bool {
+        logic.iter().any(|logic| self.domains.get(logic).is_some_and(|domain| domain.reach().is_some()))
+    }
+
     /// What evaluates a domain's events. None for a domain that the cluster does not have.
     fn domain(&self, logic: &LogicVersions, domain: DomainId) -> Option<&dyn Domain> {
         let logic = LogicVersion { domain, version: logic.get(domain)? };
@@ -99,11 +119,12 @@ struct Logic<'a> {
     last: Option<(DomainId, &'a dyn Domain, usize)>,
     /// Where that finds its entities.
     homes: Homes<'a>,
+    reach: Option<&'a dyn Reach>,
 }
 
 impl<'a> Logic<'a> {
     fn new(rules: &'a Rules, versions: &'a LogicVersions) -> Logic<'a> {
-        Logic { rules, versions, last: None, homes: Homes::NONE }
+        Logic { rules, versions, last: None, homes: Homes::NONE, reach: None }
     }
 
     #[inline]
@@ -111,6 +132,7 @@ impl<'a> Logic<'a> {
         if self.last.is_none_or(|(last, ..)| last != id) {
             self.last =
                 self.rules.domain(self.versions, id).map(|domain| (id, domain, domain.state_bytes_max()));
+            self.reach = self.last.and_then(|(_, domain, _)| domain.reach());
             self.homes =
                 self.rules.domains.homes(LogicVersion { domain: id, version: self.versions.get(id)? });
         }

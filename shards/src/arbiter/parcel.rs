@@ -8,6 +8,7 @@ use core::fmt;
 use assize_wire::{LogicVersions, ShardId, Slot};
 
 use super::evaluate::Piece;
+use super::holds::Round;
 use super::plan::{Decision, Step};
 use super::{Arbiter, Plan, Records, Rules, Sheet, homes_in};
 use crate::exchange::{Buffers, ClaimWriter};
@@ -17,18 +18,21 @@ use crate::{Exchange, Name, OrderedSlot, StripeBytes};
 /// Some events of a stripe on their way to their home, and then their pieces on the way back.
 #[derive(Clone, Default)]
 pub struct Parcel {
-    slot: Slot,
+    pub(super) slot: Slot,
     /// Until it has run. The home reads the events where they lie: nobody writes a sealed stripe.
     pub(crate) stripe: Option<(Arc<OrderedSlot>, StripeBytes, LogicVersions)>,
-    steps: Vec<Step>,
+    pub(super) steps: Vec<Step>,
     /// Of each step, its index in the stripe.
-    indexes: Vec<u16>,
-    names: Vec<Name>,
+    pub(super) indexes: Vec<u16>,
+    pub(super) names: Vec<Name>,
     /// The record of each name.
     pub(crate) places: Vec<u32>,
     pub(super) ran: Vec<u8>,
     /// Of the steps that have run.
-    pieces: Vec<Piece>,
+    pub(super) pieces: Vec<Piece>,
+    /// Of a stripe that reaches: for each step, the homes that run it.
+    pub(super) spans: Vec<u64>,
+    pub(crate) round: Option<Round>,
 }
 
 impl Parcel {
@@ -96,6 +100,8 @@ impl Parcel {
         self.places.clear();
         self.ran.clear();
         self.pieces.clear();
+        self.spans.clear();
+        self.round = None;
     }
 }
 
@@ -114,6 +120,8 @@ pub(crate) enum Way {
     Borrows,
     /// So many parcels have not come back.
     Ships(u32),
+    /// The same of a stripe that reaches, and whether those are its last (A2).
+    Holds(u32, bool),
 }
 
 impl Plan {
@@ -132,6 +140,9 @@ impl Plan {
         let (slot, shards, sheet) = (self.slot(), rules.routing.shards, &mut self.sheet);
         if sheet.asks.slices != 0 {
             sheet.asks.apply(rules, &mut sheet.steps, &mut sheet.unrun);
+        }
+        if sheet.reaches {
+            return self.hold_homes(rules, buffers, out);
         }
         let homes = homes_in(self.mask, shards);
         if !rules.ships || sheet.asks.is_serial || sheet.has_cross {
@@ -191,6 +202,9 @@ impl Sheet {
 
     /// A parcel has run.
     pub(crate) fn take_pieces(&mut self, from: ShardId, parcel: Parcel) {
+        if parcel.round.is_some() {
+            return self.take_round(from, parcel);
+        }
         let Way::Ships(away @ 1..) = self.way else {
             panic!("shard {from} returns {parcel:?}, which is not away")
         };

@@ -8,6 +8,7 @@ use assize_wire::{DomainId, LogicVersions, Slot};
 use super::asks::{Asks, Stopped};
 use super::evaluate::Piece;
 use super::groups::Groups;
+use super::holds::Rounds;
 use super::loans::Loans;
 use super::parcel::{Parcel, Way};
 use crate::prefetch::AHEAD;
@@ -52,6 +53,9 @@ pub(crate) struct Sheet {
     /// Where it lends: the home of each of `names`, and whether an event or a transaction has several.
     pub(super) homes: Vec<u8>,
     pub(super) has_cross: bool,
+    /// Whether the domain of an event reaches.
+    pub(super) reaches: bool,
+    pub(super) rounds: Rounds,
     pub(crate) asks: Asks,
     pub(crate) way: Way,
     /// By home.
@@ -169,7 +173,7 @@ impl Plan {
         sheet.ran.clear();
         sheet.homes.clear();
         sheet.parcels.iter_mut().for_each(Parcel::clear);
-        (sheet.has_cross, sheet.way) = (false, Way::Open);
+        (sheet.has_cross, sheet.reaches, sheet.way) = (false, false, Way::Open);
         sheet.pieces.clear();
         sheet
     }

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use assize_domain::{Event, TransactionReason};
 use assize_wire::canary::{self, Canary};
-use assize_wire::limits::{RESPONSE_BYTES_MAX, TRANSACTION_USES_MAX, WIDE_STATE_BYTES_MAX, padded};
+use assize_wire::limits::{TRANSACTION_USES_MAX, WIDE_STATE_BYTES_MAX, padded};
 use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Origin, Outcome, Status};
 use assize_wire::transaction::Summary;
 use assize_wire::version::ENGINE;
@@ -100,6 +100,51 @@ pub(super) struct Ending {
 }
 
 impl Ending {
+    /// A transaction begins to run. The head's piece, the first of `pieces`, needs the members' outcomes, so its place
+    /// waits.
+    pub(super) fn begin(
+        key: EventKey,
+        count: u16,
+        original: (Slot, u32),
+        out: &mut Vec<u8>,
+        pieces: &mut [Piece],
+    ) -> Ending {
+        let (status, summary) = (Status::Applied, Summary { count, failed: None, check: 0 });
+        let ending = Ending {
+            key,
+            status,
+            first_status: status,
+            reason: 0,
+            summary,
+            index: original.1,
+            original,
+            origin: Origin::HERE,
+        };
+        pieces[0] = append(&ending.of_head(&summary.encode()), out);
+        ending
+    }
+
+    /// This member has run, and was not applied.
+    pub(super) fn fail(&mut self, member: u16, members: &[Step], out: &mut Vec<u8>, pieces: &mut [Piece]) {
+        let Piece { status, reason, .. } = pieces[1 + usize::from(member)];
+        (self.status, self.first_status, self.reason, self.summary.failed) =
+            (status, status, reason, Some(member));
+        write_failure(self, members, out, &mut pieces[1..]);
+    }
+
+    /// Writes the head's piece.
+    pub(super) fn finish(mut self, scratch: &mut Vec<u8>, out: &mut [u8], pieces: &mut [Piece]) {
+        scratch.clear();
+        for piece in &pieces[1..=self.summary.count.into()] {
+            let length: usize = OUTCOME_HEADER_BYTES + padded(piece.response_bytes.into());
+            scratch.extend_from_slice(&out[piece.from as usize..][..length]);
+        }
+        self.summary.check = FirstResponse::check_of(scratch);
+        scratch.clear();
+        pieces[0] = Piece { from: pieces[0].from, ..append(&self.of_head(&self.summary.encode()), scratch) };
+        out[pieces[0].from as usize..][..scratch.len()].copy_from_slice(scratch);
+    }
+
     pub(super) fn of_head<'a>(&self, summary: &'a [u8]) -> Outcome<'a> {
         let Ending {
             key,
@@ -163,19 +208,8 @@ impl Bench<'_> {
         if copies.index.is_empty() {
             copies.index = vec![NONE; 1 << INDEX_BITS];
         }
-        let mut ending = Ending {
-            key: head.key(),
-            status: Status::Applied,
-            first_status: Status::Applied,
-            reason: 0,
-            summary: Summary { count, failed: None, check: 0 },
-            index,
-            original: (self.slot, index),
-            origin: Origin::HERE,
-        };
-        let (members, from): (&[Step], usize) = (&steps[1..=count.into()], out.len());
-        // The head's piece needs the members' outcomes, so its place waits.
-        append(&ending.of_head(&ending.summary.encode()), out);
+        let (mut ending, members) =
+            (Ending::begin(head.key(), count, (self.slot, index), out, pieces), &steps[1..=count.into()]);
         let mut draft = Draft { stock, copies: &mut copies };
         for (member, step) in (0..count).zip(members) {
             let Decision::Member { uses } = step.decision else { panic!("a head has its members behind it") };
@@ -185,10 +219,7 @@ impl Bench<'_> {
                 self.run_event((&event, head.key()), uses, index + 1 + u32::from(member), &mut draft, out);
             pieces[1 + usize::from(member)] = piece;
             if piece.status != Status::Applied {
-                (ending.status, ending.first_status, ending.reason) =
-                    (piece.status, piece.status, piece.reason);
-                ending.summary.failed = Some(member);
-                write_failure(&ending, members, out, &mut pieces[1..]);
+                ending.fail(member, members, out, pieces);
                 break;
             }
         }
@@ -199,16 +230,7 @@ impl Bench<'_> {
                 stock.store(copy.place, State { mark: copy.mark, bytes: &copy.bytes });
             }
         }
-        copies.outcomes.clear();
-        for piece in &pieces[1..=count.into()] {
-            let length: usize = OUTCOME_HEADER_BYTES + padded(piece.response_bytes.into());
-            copies.outcomes.extend_from_slice(&out[piece.from as usize..][..length]);
-        }
-        ending.summary.check = FirstResponse::check_of(&copies.outcomes);
-        copies.outcomes.clear();
-        let piece: Piece = append(&ending.of_head(&ending.summary.encode()), &mut copies.outcomes);
-        out[from..][..copies.outcomes.len()].copy_from_slice(&copies.outcomes);
-        pieces[0] = Piece { from: from as u32, ..piece };
+        ending.finish(&mut copies.outcomes, out, pieces);
         *self.copies = copies;
     }
 }
@@ -218,9 +240,7 @@ impl Bench<'_> {
 fn write_failure(ending: &Ending, members: &[Step], out: &mut Vec<u8>, pieces: &mut [Piece]) {
     let failed: u16 = ending.summary.failed.expect("a member has failed");
     let Piece { from, response_bytes, .. } = pieces[usize::from(failed)];
-    let mut response = [0; RESPONSE_BYTES_MAX];
-    let response: &mut [u8] = &mut response[..response_bytes.into()];
-    response.copy_from_slice(&out[from as usize + OUTCOME_HEADER_BYTES..][..response_bytes.into()]);
+    let response: &[u8] = &Vec::from(&out[from as usize + OUTCOME_HEADER_BYTES..][..response_bytes.into()]);
     out.truncate(pieces[0].from as usize);
     for ((member, step), piece) in (0..).zip(members).zip(pieces) {
         let response: &[u8] = if member == failed { response } else { &[] };

@@ -139,10 +139,11 @@ impl Shard {
     /// change meanwhile is not in it.
     #[must_use]
     pub fn part_size(&self, bytes_max: usize) -> PartSize {
-        let entity_bytes = ENTITY_HEAD_BYTES + self.store.state_bytes_max;
+        let entity_bytes = self.store.row_bytes;
         let together = CHECKPOINT_STEP_ENTITIES.min((bytes_max / entity_bytes) as u32);
-        let bytes =
-            self.store.entities.present() * ENTITY_HEAD_BYTES as u64 + self.store.entities.state_bytes();
+        let bytes = self.store.entities.present() * ENTITY_HEAD_BYTES as u64
+            + self.store.entities.state_bytes()
+            + self.store.entities.overflow.bytes / 128;
         // Each step of the walk gives a record, and so do the pre-images that are kept together.
         let walked = u64::from(self.store.entities.fresh_records().div_ceil(together));
         let (bytes, walked) = if self.store.has_runs() { (0, 0) } else { (bytes, walked) };
@@ -223,7 +224,7 @@ impl Shard {
         out: &mut Vec<u8>,
     ) -> Option<CheckpointStep> {
         let from = out.len();
-        let entity_bytes = ENTITY_HEAD_BYTES + self.store.state_bytes_max;
+        let entity_bytes = self.store.row_bytes;
         let entities = CHECKPOINT_STEP_ENTITIES.min((bytes_max / entity_bytes) as u32);
         let sources = taking.sources.0.len().min(SOURCES_TOGETHER);
         out.extend(taking.sources.0.drain(..sources).flatten());

@@ -18,7 +18,7 @@ use alloc::boxed::Box;
 
 use assize_wire::Slot;
 
-use crate::arbiter::Parcel;
+use crate::arbiter::{Parcel, Share};
 use crate::warden::Ask;
 
 /// A message from one shard to another.
@@ -34,6 +34,8 @@ pub enum Exchange {
     Parcel(Box<Parcel>),
     /// What they came to.
     Pieces(Box<Parcel>),
+    /// States for an event that runs at both.
+    Share(Box<Share>),
     /// The keys of a stripe that the receiver owns.
     Ask(Box<Ask>),
     /// Which of them are live.
@@ -48,6 +50,7 @@ impl Exchange {
     pub fn slot(&self) -> Slot {
         match self {
             Exchange::Claim(claim) => claim.slot(),
+            Exchange::Share(share) => share.position.slot,
             Exchange::Grant(rows) | Exchange::Return(rows) => rows.open().slot,
             Exchange::Parcel(parcel) | Exchange::Pieces(parcel) => parcel.slot(),
             Exchange::Ask(ask) | Exchange::Verdict(ask) | Exchange::Endings(ask) => ask.slot,

@@ -22,6 +22,8 @@ mod scrub;
 
 use crate::Name;
 use crate::budget::Budget;
+use assize_wire::checkpoint::ENTITY_HEAD_BYTES;
+use assize_wire::large::LARGE_STATE_BYTES_MAX;
 use disk::{Damage, Disk, Place, RunRecord, Ticket};
 use intake::Intake;
 use memtable::Entities;
@@ -34,13 +36,15 @@ pub struct Store {
     pub(crate) disk: Disk,
     pub(crate) budget: Budget,
     pub(crate) state_bytes_max: usize,
+    /// The most that the row of a state takes that lies in its record.
+    pub(crate) row_bytes: usize,
     /// Entities of its checkpoint that a start had no room for.
     pub(crate) intake: Option<Intake>,
     /// The runs of the last checkpoint that it took or started from.
     pub(crate) listed: Option<Snapshot>,
     /// Entities that were loaded or newly changed, and full merges, when the last checkpoint began (G21).
     pub(crate) checkpointed: (u64, u64),
-    scans: scan::Scans,
+    pub(crate) scans: scan::Scans,
     scrub: scrub::Cursor,
 }
 
@@ -77,7 +81,28 @@ impl Store {
     pub(crate) fn new(capacity: u32, state_bytes_max: usize, seed: u64, budget: Budget) -> Store {
         let (disk, intake, listed, checkpointed, scans, scrub) = Default::default();
         let entities = Entities::new(capacity, state_bytes_max, seed, &budget);
-        Store { entities, disk, budget, state_bytes_max, intake, listed, checkpointed, scans, scrub }
+        let row_bytes: usize = ENTITY_HEAD_BYTES + state_bytes_max;
+        Store {
+            entities,
+            disk,
+            budget,
+            state_bytes_max,
+            row_bytes,
+            intake,
+            listed,
+            checkpointed,
+            scans,
+            scrub,
+        }
+    }
+
+    /// The same for a program that may have domains that reach. Their states fill records to the end, and outgrow them.
+    pub(crate) fn with_large_states(mut self, has_them: bool) -> Store {
+        if has_them {
+            (self.row_bytes, self.state_bytes_max) =
+                (memtable::record_bytes(self.state_bytes_max), LARGE_STATE_BYTES_MAX);
+        }
+        self
     }
 
     /// One step each of spilling, writing and compaction. True if any did something.
@@ -158,9 +183,10 @@ impl Store {
     /// Bytes of rows that are not written yet, at most.
     #[must_use]
     pub fn unwritten_row_bytes(&self) -> u64 {
-        let row_bytes = (assize_wire::checkpoint::ENTITY_HEAD_BYTES + self.state_bytes_max) as u64;
         let changed: u64 = if self.has_runs() { self.entities.changed_records().into() } else { 0 };
-        changed * row_bytes + self.entities.runs.unwritten().1
+        changed * self.row_bytes as u64
+            + self.entities.overflow.bytes.min(changed * self.state_bytes_max as u64)
+            + self.entities.runs.unwritten().1
     }
 
     /// Whether the entities of its stripes are worth guessing. Homes turn to runs at about the same time.

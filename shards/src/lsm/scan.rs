@@ -6,7 +6,7 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-use assize_wire::{DomainId, EntityId, LogicVersions};
+use assize_wire::{DomainId, EntityId, LogicVersions, Slot};
 
 use super::Store;
 use crate::limits::CHECKPOINT_STEP_ENTITIES;
@@ -24,6 +24,8 @@ pub struct Scanned {
     pub next: Option<u32>,
     /// The version of the domain's logic that is in force.
     pub logic: Option<u16>,
+    /// It came into force in this slot, or before it.
+    pub examined: Slot,
 }
 
 /// Steps that were asked for, each under the asker's number.
@@ -33,6 +35,8 @@ pub(crate) struct Scans {
     early: Vec<(u64, DomainId, u32)>,
     reading: Vec<Step>,
     done: VecDeque<(u64, Scanned)>,
+    /// The last slot that the shard has examined.
+    pub(crate) examined: Slot,
 }
 
 struct Step {
@@ -103,7 +107,7 @@ impl Store {
             domain,
             records: found.into_iter().map(|at| (entities.name(at).id(), state(at))).collect(),
             reading: Reading::begin(entities.runs.now().read(hashes), &mut self.disk),
-            scanned: Scanned { next, logic, ..Scanned::default() },
+            scanned: Scanned { next, logic, examined: self.scans.examined, ..Scanned::default() },
         }
     }
 }

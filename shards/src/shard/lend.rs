@@ -1,12 +1,13 @@
 //! What stripes have of this home: claims taken, rows granted, rows given back, parcels run.
 
 use alloc::boxed::Box;
+use alloc::vec::Vec;
 
 use assize_wire::canary::{self, Canary};
 use assize_wire::{ShardId, Slot};
 
 use super::Shard;
-use crate::arbiter::{Parcel, Records};
+use crate::arbiter::{Parcel, Queries, Records};
 use crate::exchange::{Claim, ClaimWriter, Columns, Exchange};
 use crate::registrar::TurnId;
 use crate::{Name, Store};
@@ -75,6 +76,10 @@ impl Shard {
         self.count_message(&message);
         match message {
             Exchange::Claim(claim) => self.take_claim(from, Demand::Claim(claim)),
+            Exchange::Share(share) => self.held.take_share(*share),
+            Exchange::Parcel(parcel) if parcel.round.is_some_and(|round| !round.is_first) => {
+                self.held.take_parcel(from, parcel)
+            }
             Exchange::Parcel(parcel) => self.take_claim(from, Demand::Parcel(parcel)),
             Exchange::Pieces(parcel) => self.plan_of(parcel.slot()).sheet.take_pieces(from, *parcel),
             Exchange::Ask(ask) => self.slice.take_ask(from, ask),
@@ -119,6 +124,16 @@ impl Shard {
         if !self.slots.get(self.turned).is_some_and(|work| work.has_begun) || self.opening.is_some() {
             return false;
         }
+        let is_last = |work: &super::SlotWork| work.next_stripe == work.ordered.manifest.stripes.len();
+        let is_held: bool = self.held.turn.is_some()
+            && !(canary::armed(Canary::CheckpointInHeldTurn) && is_last(&self.slots[self.turned]));
+        if is_held || self.queries.allowance > 0 && self.queries.is_ready(&self.store.entities) {
+            return false;
+        }
+        // Under load one held turn follows another, and only between two may the records become a cache.
+        if self.rules.lends {
+            self.turn_to_runs_when_due();
+        }
         let is_alone = self.is_alone();
         let work = &mut self.slots[self.turned];
         let slot = work.ordered.manifest.slot;
@@ -141,7 +156,7 @@ impl Shard {
             claim.slot()
         );
         work.next_stripe += 1;
-        self.last_turn = slot;
+        (self.last_turn, self.queries.allowance) = (slot, Queries::ALLOWANCE);
         self.begin_turn(slot, claimant, claim);
         true
     }
@@ -149,6 +164,10 @@ impl Shard {
     fn begin_turn(&mut self, slot: Slot, claimant: ShardId, claim: Demand) {
         let claim: Demand = match claim {
             Demand::Claim(claim) if claim.names().is_empty() => return self.buffers.give_claim(claim),
+            Demand::Parcel(parcel) if parcel.round.is_some() => {
+                self.work_of(slot).turns_open += 1;
+                return self.held.take_parcel(claimant, parcel);
+            }
             claim => claim,
         };
         self.work_of(slot).turns_open += 1;
@@ -224,5 +243,39 @@ impl Shard {
         let work = self.work_of(returned.slot);
         work.turns_open -= u32::from(is_over);
         work.entities_change += change;
+    }
+}
+
+/// Held turns and queries. Both wait until every earlier turn is over, and then use the records themselves (A2, A6).
+impl Shard {
+    pub(super) fn is_between_turns(&self) -> bool {
+        self.opening.is_none() && self.held.turn.is_none() && !(self.is_alone() && self.examining.is_some())
+    }
+
+    pub(super) fn is_held_turn_due(&self) -> bool {
+        self.held.is_ready(&self.store.entities) && self.turns.under_way() == 0
+    }
+
+    pub(super) fn step_held(&mut self, work: u32) -> u32 {
+        let (slot, _) = self.held.turn.expect("it is due");
+        let (room, before, mut messages) = (self.room_in(slot), self.store.entities.present(), Vec::new());
+        let records = Records { entities: &mut self.store.entities, room };
+        let done: usize =
+            self.held.run(work as usize, (&self.rules, &mut self.arbiter), records, &mut messages);
+        self.work_of(slot).entities_change += self.store.entities.present() as i64 - before as i64;
+        self.work_of(slot).turns_open -= u32::from(self.held.turn.is_none());
+        messages.into_iter().for_each(|(to, message)| self.send(to, message));
+        done as u32
+    }
+
+    pub(super) fn is_query_due(&self) -> bool {
+        self.queries.is_ready(&self.store.entities)
+            && self.is_between_turns()
+            && self.turns.under_way() == 0
+            && !self.store.is_starting()
+    }
+
+    pub(super) fn step_query(&mut self) -> u32 {
+        self.queries.run(self.last_turn, (&self.rules, &self.logic), &mut self.store.entities) as u32
     }
 }

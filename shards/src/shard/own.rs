@@ -61,7 +61,10 @@ impl Shard {
         let SlotWork { ordered, stripe, slices, events, .. } = &self.slots[self.examined];
         let (manifest, slices, events) = (&ordered.manifest, *slices, events.clone());
         if self.rules.routing.shards == 1 {
-            self.rules.lends = slices != 0 || self.examined > 0 && self.rules.lends || self.store.has_runs();
+            self.rules.lends = slices != 0
+                || self.examined > 0 && self.rules.lends
+                || self.store.has_runs()
+                || self.rules.reaches(&self.logic);
         }
         if slices == 0 {
             let count: u32 = manifest.stripe_of(self.rules.shard).map_or(0, |stripe| stripe.events);
@@ -145,12 +148,17 @@ impl Shard {
 
     /// Ships or claims for the next own stripe, once its keys are judged. Homes get them in slot order.
     pub(super) fn dispatch_next(&mut self) -> bool {
-        let next = self.own.iter_mut().find(|plan| plan.sheet.way == Way::Open);
+        let next =
+            self.own.iter_mut().find(|plan| matches!(plan.sheet.way, Way::Open | Way::Holds(0, false)));
         let Some(plan) = next.filter(|plan| plan.has_verdicts()) else { return false };
         let mut messages: Vec<(ShardId, Exchange)> = core::mem::take(&mut self.dispatched);
-        plan.dispatch(&self.rules, &mut self.buffers, &mut messages);
+        match plan.sheet.way {
+            Way::Open => plan.dispatch(&self.rules, &mut self.buffers, &mut messages),
+            _ => plan.next_round(&self.rules, &mut self.sources, &mut self.buffers, &mut messages),
+        }
         self.counters.stripes_borrowing += u64::from(plan.sheet.way == Way::Borrows);
-        self.counters.stripes_shipped += u64::from(matches!(plan.sheet.way, Way::Ships(1..)));
+        self.counters.stripes_shipped +=
+            u64::from(matches!(plan.sheet.way, Way::Ships(1..) | Way::Holds(1.., true)));
         messages.drain(..).for_each(|(home, message)| self.send(home, message));
         self.dispatched = messages;
         true

@@ -119,7 +119,10 @@ impl Shard {
     /// Whether a slot or the start waits for what the disk does (E15).
     #[must_use]
     pub fn waits_for_disk(&self) -> bool {
-        self.waits.is_some() || self.opening.is_some() || self.store.is_starting()
+        self.waits.is_some()
+            || self.opening.is_some()
+            || self.store.is_starting()
+            || self.held.waits_for_disk(&self.store.entities)
     }
 
     /// Whether this is a piece of the table of the cold keys `first .. next`.
@@ -191,7 +194,11 @@ impl Shard {
         // A checkpoint of an earlier slot must be one that the version before reads.
         self.may_spill |=
             !self.may_spill && self.taking.is_none() && self.logic.engine() >= EngineVersion::V7;
-        if self.may_spill && self.store.entities.outgrow() && self.examining.is_none() {
+        if self.may_spill
+            && self.store.entities.outgrow()
+            && self.examining.is_none()
+            && self.held.turn.is_none()
+        {
             self.turn_to_runs();
         }
     }

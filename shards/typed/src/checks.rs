@@ -1,8 +1,8 @@
 //! An author's mistakes that the compiler finds. Each panic here is a compile error.
 
+use assize_domain::reach::{LARGE_RESPONSE_BYTES_MAX, LARGE_STATE_BYTES_MAX};
 use assize_domain::{
-    ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, RESPONSE_BYTES_MAX, WIDE_EVENT_ENTITIES_MAX,
-    WIDE_STATE_BYTES_MAX,
+    ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, WIDE_EVENT_ENTITIES_MAX, WIDE_STATE_BYTES_MAX,
 };
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 
@@ -10,6 +10,8 @@ use self::Piece::{Number, Words};
 use crate::entity::Kind;
 use crate::envelope::{OWN_HEAD_BYTES, RESPONSE_HEAD_BYTES};
 use crate::id::Key;
+use crate::index::{Declared, ENTRY_BYTES_MAX};
+use crate::key::KEY_BYTES_MAX;
 use crate::shape::{Extent, Part, Shape};
 use crate::{Data, Entity, Logic};
 
@@ -18,21 +20,26 @@ pub const fn check_data(name: &str, shape: &Shape) {
     const OPEN: &str = "` holds a type with `since` fields, which may only stand last and in no list. \
         Use a struct without `since` in that place";
     match *shape {
-        Shape::Text(most) | Shape::List(_, most) if most > u8::MAX as usize => {
-            refuse(&[Words("`"), Words(name), Words("` has a `Text` or a `List` that is longer than 255")])
+        Shape::Text(most) | Shape::List(_, most) if most > EVENT_PAYLOAD_BYTES_MAX => {
+            refuse(&[Words("`"), Words(name), Words("` has a `Text` or a `List` that is longer than 4096")])
         }
         Shape::Option(Shape::Option(_) | Shape::Unit) => refuse(&[
             Words("`"),
             Words(name),
             Words("` has an `Option` of something that JSON writes as null, too. Use an enum"),
         ]),
-        Shape::List(item, _) if item.is_open() => refuse(&[Words("`"), Words(name), Words(OPEN)]),
-        Shape::List(inner, _) | Shape::Option(inner) => check_data(name, inner),
-        Shape::Struct(parts) | Shape::Enum(parts) => {
+        Shape::Decimal(19..) => {
+            refuse(&[Words("`"), Words(name), Words("` has a `Decimal` with more than 18 digits")])
+        }
+        Shape::List(item, _) | Shape::Array(item, _) if item.is_open() => {
+            refuse(&[Words("`"), Words(name), Words(OPEN)])
+        }
+        Shape::List(inner, _) | Shape::Option(inner) | Shape::Array(inner, _) => check_data(name, inner),
+        Shape::Struct(parts) | Shape::Enum(parts) | Shape::Tuple(parts) => {
             let mut at: usize = 0;
             while at < parts.len() {
                 check_data(name, parts[at].shape);
-                if matches!(shape, Shape::Struct(_)) && at + 1 < parts.len() && parts[at].shape.is_open() {
+                if !matches!(shape, Shape::Enum(_)) && at + 1 < parts.len() && parts[at].shape.is_open() {
                     refuse(&[Words("`"), Words(name), Words(OPEN)]);
                 }
                 at += 1;
@@ -43,8 +50,15 @@ pub const fn check_data(name: &str, shape: &Shape) {
 }
 
 /// Refuses an entity whose state could be too large.
-pub const fn check_entity<T: Entity>(name: &str, is_wide: bool) {
-    let limit: usize = if is_wide { WIDE_STATE_BYTES_MAX } else { ENTITY_STATE_BYTES_MAX };
+pub const fn check_entity<T: Entity>(name: &str, is_wide: bool, is_large: bool) {
+    check_key::<T>(name);
+    let limit: usize = if is_large {
+        LARGE_STATE_BYTES_MAX
+    } else if is_wide {
+        WIDE_STATE_BYTES_MAX
+    } else {
+        ENTITY_STATE_BYTES_MAX
+    };
     if matches!(T::Key::TEXT_BYTES_MAX, Some(0)) {
         refuse(&[Words("the ids of `"), Words(name), Words("` need at least one byte")]);
     }
@@ -60,8 +74,59 @@ pub const fn check_entity<T: Entity>(name: &str, is_wide: bool) {
             Words(" of them for its id. The limit is "),
             Number(limit),
             Words(": shorten a text or a list, or move fields to a second entity"),
-            Words(if is_wide { "" } else { ". With `wide` in `#[entity(…)]` it may take 232" }),
+            Words(if is_large {
+                ""
+            } else {
+                ". With `wide` in `#[entity(…)]` it may take 232, and with `large` 3900"
+            }),
         ]);
+    }
+}
+
+/// Refuses a key or an index that has no order, or is too long.
+const fn check_key<T: Entity>(name: &str) {
+    if let Some(key) = T::KIND.key
+        && (T::KIND.key_bytes > KEY_BYTES_MAX || !is_sorted(key, true))
+    {
+        refuse(&[
+            Words("the key of `"),
+            Words(name),
+            Words("` may have 47 bytes of numbers, `Uuid`, `Time` and `Text`"),
+        ]);
+    }
+    let mut indexes: &[Declared] = T::INDEXES;
+    while let [index, rest @ ..] = indexes {
+        let (the, name) = (Words("the index `"), Words(index.name));
+        if !is_sorted(index.equal, false) || !is_sorted(index.order, false) {
+            refuse(&[the, name, Words("` cannot have a list, a struct, or an enum with fields")]);
+        } else if index.equal.extent().bytes > ENTRY_BYTES_MAX || index.name.len() > ENTRY_BYTES_MAX {
+            refuse(&[the, name, Words("` may have 120 bytes in the fields of `equal`, and in its name")]);
+        } else if index.order.extent().bytes + T::KIND.key_bytes > ENTRY_BYTES_MAX {
+            refuse(&[the, name, Words("` may have 120 bytes in the fields of `order` and the id together")]);
+        }
+        indexes = rest;
+    }
+}
+
+const fn is_sorted(shape: &Shape, is_key: bool) -> bool {
+    match *shape {
+        Shape::Number(..)
+        | Shape::Uuid
+        | Shape::Time
+        | Shape::Text(_)
+        | Shape::Tuple([])
+        | Shape::Enum([]) => true,
+        Shape::Tuple([first, rest @ ..]) => {
+            !(is_key && matches!(first.shape, Shape::Tuple(_)))
+                && is_sorted(first.shape, is_key)
+                && is_sorted(&Shape::Tuple(rest), is_key)
+        }
+        _ if is_key => false,
+        Shape::Enum([first, rest @ ..]) => {
+            matches!(first.shape, Shape::Unit) && is_sorted(&Shape::Enum(rest), false)
+        }
+        Shape::Option(inner) | Shape::Array(inner, _) => is_sorted(inner, false),
+        _ => !matches!(shape, Shape::List(..) | Shape::Struct(_)),
     }
 }
 
@@ -79,7 +144,7 @@ pub(crate) const fn check_logic<L: Logic>() {
         at += 1;
     }
     check_data("Response", L::Response::SHAPE);
-    let (bytes, limit) = (L::Response::SHAPE.extent().bytes, RESPONSE_BYTES_MAX - RESPONSE_HEAD_BYTES);
+    let (bytes, limit) = (L::Response::SHAPE.extent().bytes, LARGE_RESPONSE_BYTES_MAX - RESPONSE_HEAD_BYTES);
     if bytes > limit {
         let what = Words("` can take ");
         refuse(&[
@@ -144,8 +209,8 @@ const fn check_kinds(shape: &'static Shape, kinds: &mut Kinds) {
             ]),
             _ => {}
         },
-        Shape::List(inner, _) | Shape::Option(inner) => check_kinds(inner, kinds),
-        Shape::Struct(parts) | Shape::Enum(parts) => {
+        Shape::List(inner, _) | Shape::Option(inner) | Shape::Array(inner, _) => check_kinds(inner, kinds),
+        Shape::Struct(parts) | Shape::Enum(parts) | Shape::Tuple(parts) => {
             let mut at: usize = 0;
             while at < parts.len() {
                 check_kinds(parts[at].shape, kinds);

@@ -1,21 +1,27 @@
 //! Values as bytes: [`Data`], and what it reads from and writes to. Each value has exactly one encoding.
 
-use assize_domain::{EntityId, text_id};
+use assize_domain::EntityId;
 
 use crate::entity::Kind;
 use crate::id;
-use crate::shape::Shape;
+use crate::reach::Reaches;
+use crate::shape::{Shape, length_bytes};
 
 /// A value in an event, a state or a response. `#[derive(Data)]` implements it; nobody does so by hand.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be part of an event, a state or a response",
     label = "it has no fixed size, or no single encoding",
-    note = "use `u8` to `i128`, `bool`, `Time`, `Text<N>`, `List<T, N>`, `Option<T>`, `Id<T>`, or a type with `#[derive(Data)]`",
-    note = "for a `String` use `Text<N>`, for a `Vec` use `List<T, N>`, and for a float count small units such as cents"
+    note = "use `u8` to `i128`, `bool`, `Decimal<N>`, `Uuid`, `Time`, `Text<N>`, `List<T, N>`, `Option<T>`, `Id<T>`",
+    note = "or an array, a tuple, or a type with `#[derive(Data)]`",
+    note = "for a `String` use `Text<N>`, for a `Vec` use `List<T, N>`, and for a float use `Decimal<N>`"
 )]
 pub trait Data: Sized {
     #[doc(hidden)]
     const SHAPE: &'static Shape;
+
+    /// What `#[reach]` and `#[query]` say of the variants.
+    #[doc(hidden)]
+    const REACHES: &'static [Reaches] = &[];
 
     #[doc(hidden)]
     fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Self>;
@@ -45,6 +51,9 @@ pub trait Data: Sized {
 pub trait Note<'a> {
     /// The next id.
     fn note(&mut self, entity: EntityId, text: &'a [u8]);
+
+    /// The next id is this key. Its name may cost a hash, so only who needs that computes it.
+    fn note_key(&mut self, _kind: &Kind, _key: &[u8]) {}
 }
 
 impl<'a, F: FnMut(EntityId, &'a [u8])> Note<'a> for F {
@@ -126,9 +135,33 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
 
     #[inline]
     pub(crate) fn text(&mut self, bytes_max: usize) -> Option<&'a str> {
-        let (text, rest) = text_id::split(self.rest).filter(|(text, _)| text.len() <= bytes_max)?;
-        self.rest = rest;
-        Some(text)
+        let length: usize = self.length(bytes_max)?;
+        str::from_utf8(self.take(length)?).ok().filter(|text| !text.contains('\0'))
+    }
+
+    #[inline]
+    pub(crate) fn take(&mut self, length: usize) -> Option<&'a [u8]> {
+        self.rest.split_off(..length)
+    }
+
+    /// Of a text or a list with this bound.
+    #[inline]
+    pub(crate) fn length(&mut self, most: usize) -> Option<usize> {
+        let length: u16 =
+            if length_bytes(most) == 1 { self.byte()?.into() } else { u16::from_le_bytes(self.array()?) };
+        Some(length.into()).filter(|length| *length <= most)
+    }
+
+    /// The bytes of the key that is an id of this kind.
+    #[inline]
+    pub(crate) fn key<K: Data>(&mut self, kind: &Kind) -> Option<&'a [u8]> {
+        let mut fields: StoredReader<'a> = Reader::stored(self.rest);
+        K::read(&mut fields)?;
+        let key: &[u8] = self.take(self.rest.len() - fields.rest.len())?;
+        if let Some(note) = &mut self.note {
+            note.note_key(kind, key);
+        }
+        Some(key)
     }
 
     /// An id, and its text if one follows. Whether the two belong together is decided against the entity's state.
@@ -185,6 +218,11 @@ pub struct Writer<O> {
 
 impl<O: FnMut(&[u8])> Writer<O> {
     #[inline(always)]
+    pub(crate) fn stored(version: u16, out: O) -> Writer<O> {
+        Writer { is_event: false, ..Writer::event(version, out) }
+    }
+
+    #[inline(always)]
     pub(crate) fn event(version: u16, out: O) -> Writer<O> {
         Writer { out, version, is_event: true, nones: 0, is_too_new: false }
     }
@@ -195,8 +233,13 @@ impl<O: FnMut(&[u8])> Writer<O> {
     }
 
     #[inline]
-    pub(crate) fn text(&mut self, text: &[u8]) {
-        self.bytes(&[text.len() as u8]);
+    pub(crate) fn length(&mut self, length: usize, most: usize) {
+        self.bytes(&(length as u16).to_le_bytes()[..length_bytes(most)]);
+    }
+
+    #[inline]
+    pub(crate) fn text(&mut self, text: &[u8], most: usize) {
+        self.length(text.len(), most);
         self.bytes(text);
     }
 
@@ -204,7 +247,7 @@ impl<O: FnMut(&[u8])> Writer<O> {
     pub(crate) fn id(&mut self, entity: EntityId, text: &str) {
         self.bytes(&entity.0.to_le_bytes());
         if self.is_event && id::is_long(entity) {
-            self.text(text.as_bytes());
+            self.text(text.as_bytes(), u8::MAX.into());
         }
     }
 
@@ -240,7 +283,8 @@ impl<O: FnMut(&[u8])> Writer<O> {
 #[inline(always)]
 pub(crate) fn store(value: &impl Data, version: u16, room: &mut [u8]) -> usize {
     let mut length: usize = 0;
-    let mut writer = Writer::event(
+    emit(
+        value,
         version,
         #[inline(always)]
         |piece: &[u8]| {
@@ -248,10 +292,15 @@ pub(crate) fn store(value: &impl Data, version: u16, room: &mut [u8]) -> usize {
             length += piece.len();
         },
     );
-    writer.is_event = false;
+    length
+}
+
+/// The same piece by piece.
+#[inline(always)]
+pub(crate) fn emit(value: &impl Data, version: u16, out: impl FnMut(&[u8])) {
+    let mut writer = Writer::stored(version, out);
     value.write(&mut writer);
     assert!(!writer.is_too_new, "the rules used a variant that their version lacks: check `tx.version()`");
-    length
 }
 
 macro_rules! numbers {

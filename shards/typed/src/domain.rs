@@ -8,15 +8,16 @@ use core::marker::PhantomData;
 use assize_domain::{
     Domain, DomainId, DomainRegistry, EVENT_ENTITIES_MAX, Entities, EntityId, Event, InvalidEvent, Notation,
     Payload, Placement, RESPONSE_BYTES_MAX, Response, States, StreamTime, Timers, Verdict,
-    WIDE_EVENT_ENTITIES_MAX,
+    WIDE_EVENT_ENTITIES_MAX, WIDE_STATE_BYTES_MAX,
 };
 
 use crate::checks::check_logic;
-use crate::data::{Note, Reader, store};
+use crate::data::{Note, Reader, Writer, store};
 use crate::entity::{Kind, Timer, split_state};
-use crate::envelope::{ANSWER, LAYOUT, RESPONSE_HEAD_BYTES, TIMER, Wrapped, inspect, own_event};
-use crate::id::is_hash_of;
+use crate::envelope::{ANSWER, INSPECT, LAYOUT, RESPONSE_HEAD_BYTES, TIMER, Wrapped, inspect, own_event};
+use crate::id::{LONG, is_hash_of};
 use crate::logic::kinds_of;
+use crate::reach::{Bounds, indexes};
 use crate::reason::{OwnReason, words};
 use crate::shape::Shape;
 use crate::{Data, Logic, Time, Tx, TypedError};
@@ -27,7 +28,8 @@ pub struct Typed<L> {
     /// Those of all versions, which share one notation.
     pub(crate) kinds: Vec<Kind>,
     /// Those that this version has.
-    kinds_in_use: Vec<Kind>,
+    pub(crate) kinds_in_use: Vec<Kind>,
+    pub(crate) bounds: Bounds,
     timers: Vec<(Kind, Timer)>,
     logic: PhantomData<fn() -> L>,
 }
@@ -72,7 +74,18 @@ impl<L: Logic> Typed<L> {
         let kinds: Vec<Kind> = kinds_of::<L>(u16::MAX);
         let shapes =
             [L::SHAPE, L::Response::SHAPE].into_iter().chain(kinds.iter().map(|kind| (kind.stored)().shape));
-        let newest: u16 = shapes.map(Shape::newest).max().unwrap_or(1);
+        // One version fills a new index, and the next one scans it (A13).
+        let whole = kinds
+            .iter()
+            .flat_map(indexes)
+            .filter(|index| index.since > 1)
+            .map(|index| index.since.saturating_add(1));
+        let newest: u16 = shapes
+            .map(Shape::newest)
+            .chain(L::REACHES.iter().map(|it| it.since))
+            .chain(whole)
+            .max()
+            .unwrap_or(1);
         if newest > *L::VERSIONS.end() {
             return Err(TypedError::NoSuchVersion { domain: L::NAME, version: newest });
         }
@@ -91,7 +104,29 @@ impl<L: Logic> Typed<L> {
         if let Some((kind, _)) = timers.iter().find(|(_, timer)| (timer.logic)() != TypeId::of::<L>()) {
             return Err(TypedError::ForeignTimer { domain: L::NAME, entity: kind.path });
         }
-        Ok(Typed { version, kinds, timers, kinds_in_use: kinds_of::<L>(version), logic: PhantomData })
+        let kinds_in_use: Vec<Kind> = kinds_of::<L>(version);
+        Ok(Typed {
+            version,
+            kinds,
+            timers,
+            bounds: Bounds::of::<L>(version, &kinds_in_use),
+            kinds_in_use,
+            logic: PhantomData,
+        })
+    }
+
+    /// An event's bytes, for the client library. A long text id carries only its hash, so it cannot create an entity.
+    #[must_use]
+    pub fn encode(event: &L) -> Payload {
+        let mut bytes: Vec<u8> = Vec::new();
+        event.write(&mut Writer::event(u16::MAX, |piece| bytes.extend_from_slice(piece)));
+        Payload { version: LAYOUT, bytes }
+    }
+
+    /// What an applied event or a query has returned.
+    #[must_use]
+    pub fn decode(response: &[u8]) -> Option<L::Response> {
+        Reader::stored(if response.is_empty() { response } else { response.strip_prefix(&[ANSWER])? }).whole()
     }
 
     /// Names the entities of one of the author's events. `None` if it is malformed, or has a long id without `LONG`.
@@ -119,6 +154,7 @@ impl<L: Logic> Typed<L> {
     fn list_any(&self, payload: &[u8], entities: &mut Entities) -> Option<()> {
         match Wrapped::of(payload) {
             Wrapped::Inspect(entity) => entities.push(entity),
+            Wrapped::Event(None, [INSPECT, ..]) => entities.push(self.named_by_own(payload)?),
             Wrapped::Event(_, bytes) => with_ids!(self.list::<_, true>(bytes, entities))?,
         }
         Some(())
@@ -139,7 +175,9 @@ impl<L: Logic> Typed<L> {
     #[inline(never)]
     fn run_any<'a, const IDS: usize>(&self, payload: &'a [u8], mut call: Call<'_>) -> Verdict {
         let (timer, bytes): (Option<EntityId>, &[u8]) = match Wrapped::of(payload) {
-            Wrapped::Inspect(entity) => return inspect(entity, &call.states, call.response),
+            Wrapped::Inspect(entity) => {
+                return inspect(entity, call.states.get(0), |piece| call.response.extend_from_slice(piece));
+            }
             Wrapped::Event(timer, bytes) => (timer, bytes),
         };
         let (mut ids, mut texts, mut texts_fit): (Ids<IDS>, [&[u8]; IDS], bool) =
@@ -176,8 +214,15 @@ impl<L: Logic> Typed<L> {
         call: &mut Call<'_>,
     ) -> Verdict {
         let (first, others) = ([ids.ids[0], ids.ids[1]], if IDS > 2 { &ids.ids[2..] } else { &[] });
-        let mut tx =
-            Tx { states: call.states.reborrow(), first, others, texts, now: call.now, version: self.version };
+        let mut tx = Tx {
+            states: call.states.reborrow(),
+            first,
+            others,
+            texts,
+            now: call.now,
+            version: self.version,
+            rows: None,
+        };
         let answer: L::Response = match event.apply(&mut tx) {
             Ok(answer) => answer,
             Err(rejection) => return Verdict::Rejected(rejection.0),
@@ -191,7 +236,7 @@ impl<L: Logic> Typed<L> {
     }
 
     /// Whether the entity's timer gives exactly this event, and its time has come.
-    fn is_due(&self, entity: EntityId, state: &[u8], now: Time, event: &[u8]) -> bool {
+    pub(crate) fn is_due(&self, entity: EntityId, state: &[u8], now: Time, event: &[u8]) -> bool {
         let mut rest: Option<&[u8]> = Some(event);
         let due: Option<Time> =
             self.ask(entity, state, &mut |piece| rest = rest.and_then(|rest| rest.strip_prefix(piece)));
@@ -223,6 +268,11 @@ impl<L: Logic> Domain for Typed<L> {
     }
 
     fn placement(&self, tag: u8) -> Placement {
+        let has_pages =
+            |kind: &Kind| kind.is_partitioned && indexes(kind).any(|index| index.since <= self.version);
+        if tag == LONG && self.kinds_in_use.iter().any(has_pages) {
+            return Placement::Number { shift: 0 };
+        }
         let kind = self.kinds_in_use.iter().find(|kind| kind.has(EntityId(u128::from(tag) << 120)));
         kind.map_or(Placement::Unused, |kind| kind.placement(tag))
     }
@@ -232,11 +282,14 @@ impl<L: Logic> Domain for Typed<L> {
     }
 
     fn state_bytes_max(&self) -> usize {
-        self.kinds
-            .iter()
-            .map(|kind| kind.text_bytes() + (kind.stored)().shape.extent().bytes)
-            .max()
-            .unwrap_or(0)
+        // Large kinds do not widen the records (A8).
+        let in_record = |kind: &Kind| {
+            [u16::MAX, self.version]
+                .map(|version| kind.state_bytes(version))
+                .into_iter()
+                .find(|bytes| *bytes <= WIDE_STATE_BYTES_MAX)
+        };
+        self.kinds.iter().filter_map(in_record).max().unwrap_or(0)
     }
 
     fn entities(&self, event: &Event<'_>, entities: &mut Entities) -> Result<(), InvalidEvent> {
@@ -268,6 +321,10 @@ impl<L: Logic> Domain for Typed<L> {
 
     fn reason(&self, reason: u16) -> Option<&'static str> {
         words::<L::Reason>(reason)
+    }
+
+    fn reach(&self) -> Option<&dyn assize_domain::reach::Reach> {
+        self.bounds.is_needed.then_some(self)
     }
 
     fn notation(&self) -> Option<&dyn Notation> {
@@ -337,10 +394,15 @@ impl<const MOST: usize> Note<'_> for Ids<MOST> {
     fn note(&mut self, entity: EntityId, _: &[u8]) {
         self.add(entity);
     }
+
+    #[inline]
+    fn note_key(&mut self, kind: &Kind, key: &[u8]) {
+        self.add(crate::key::name(kind, key));
+    }
 }
 
 /// Only the text of an absent entity is hashed. A stored text was checked when its entity was created.
-fn is_text_of(kinds: &[Kind], entity: EntityId, text: &[u8], state: Option<&[u8]>) -> bool {
+pub(crate) fn is_text_of(kinds: &[Kind], entity: EntityId, text: &[u8], state: Option<&[u8]>) -> bool {
     match state {
         Some(state) => split_state(entity, state).is_some_and(|(head, _)| head[1..] == *text),
         None => str::from_utf8(text)

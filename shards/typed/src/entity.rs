@@ -1,11 +1,14 @@
 //! Entities: their kinds, the bytes of their states, and their timers.
 
+use alloc::vec::Vec;
 use core::any::TypeId;
 
 use assize_domain::{EntityId, Placement, text_id};
 
 use crate::data::{Reader, Writer};
 use crate::id::{self, Key, LONG, SHORT_BYTES_MAX};
+use crate::index::{Declared, Entry, Fields, Tree};
+use crate::key::INLINE_BYTES;
 use crate::shape::Shape;
 use crate::{Data, Id, Logic, Time};
 
@@ -14,10 +17,13 @@ use crate::{Data, Id, Logic, Time};
 /// | attribute | says |
 /// |---|---|
 /// | `#[entity(kind = 1)]` | Its number, from 1 to 127. It is part of each id, so it never changes. |
-/// | `#[entity(id = Text<40>)]` | What its ids are: `u64`, or `Text<N>`. |
+/// | `#[entity(id = Text<40>)]` | What its ids are: a number, `Text<N>`, `Uuid`, or a key: `(shop: u16, n: u32)`. |
 /// | `#[entity(timer = f)]` | `fn f(Id<Self>, &Self) -> Option<(Time, Event)>` gives its due time and its event. |
 /// | `#[entity(wide)]` | Its state may take 232 bytes instead of 128. |
 /// | `#[entity(partitioned)]` | Ids with the same text before `/`, or the same upper 32 bits, share a core. |
+/// | `#[entity(partition = shop)]` | The first field of its key, or a constant, is its partition. |
+/// | `#[entity(large)]` | Its state may take 3,900 bytes. |
+/// | `#[index(name, equal(a, b), order(c))]` | `Self::name(a, b)` is an [`Index`](crate::Index). |
 /// | `#[owner]` | `list --of` shows it under the entity in this field. |
 /// | `#[since(2)]` | Version 2 added this field. |
 #[diagnostic::on_unimplemented(
@@ -33,6 +39,15 @@ pub trait Entity: Data {
 
     #[doc(hidden)]
     const TIMER: Option<Timer> = None;
+
+    #[doc(hidden)]
+    const INDEXES: &'static [Declared] = &[];
+
+    /// The fields of `equal` and of `order` of one of those.
+    #[doc(hidden)]
+    fn indexed(&self, _id: Id<Self>, _index: usize) -> Fields {
+        Fields::default()
+    }
 
     #[doc(hidden)]
     fn owner(&self) -> Option<EntityId> {
@@ -51,6 +66,11 @@ pub struct Kind {
     /// `None` if its ids are numbers.
     pub(crate) text_bytes_max: Option<usize>,
     pub(crate) is_partitioned: bool,
+    /// The shape of its ids if they are keys, and the most bytes that an id takes in a state.
+    pub(crate) key: Option<&'static Shape>,
+    pub(crate) key_bytes: usize,
+    /// The one partition of all its entities.
+    pub(crate) partition: Option<u32>,
     /// A function, because a state may hold ids of its own kind, and a constant cannot contain itself.
     pub(crate) stored: fn() -> Stored,
 }
@@ -61,6 +81,11 @@ pub struct Stored {
     pub(crate) shape: &'static Shape,
     pub(crate) owner: fn(EntityId, &[u8]) -> Option<EntityId>,
     pub(crate) timer: Option<Timer>,
+    pub(crate) indexes: &'static [Declared],
+    /// The name of the id at the front of these bytes.
+    pub(crate) name: fn(&[u8]) -> Option<EntityId>,
+    /// An entity's entries in the indexes of a version.
+    pub(crate) entries: Entries,
 }
 
 impl Kind {
@@ -74,6 +99,9 @@ impl Kind {
             text_bytes_max: T::Key::TEXT_BYTES_MAX,
             stored: stored::<T>,
             is_partitioned: false,
+            key: None,
+            key_bytes: id::ID_BYTES,
+            partition: None,
         }
     }
 
@@ -83,10 +111,31 @@ impl Kind {
         Kind { is_partitioned, ..self }
     }
 
+    /// The same with keys. Without fields or a partition, `u64` and texts keep the form that they were released in.
+    #[must_use]
+    pub const fn keyed(self, key: &'static Shape, is_declared: bool, partition: Option<u32>) -> Kind {
+        match key {
+            Shape::Number(8, false) | Shape::Text(_) if !is_declared => self,
+            _ => Kind {
+                key: Some(key),
+                key_bytes: key.extent().bytes,
+                partition,
+                text_bytes_max: None,
+                ..self
+            },
+        }
+    }
+
+    /// The most bytes of a state in a version.
+    pub(crate) fn state_bytes(&self, version: u16) -> usize {
+        self.text_bytes() + (self.stored)().shape.extent_in(version).bytes
+    }
+
     /// Of its ids with this top byte.
     pub(crate) fn placement(&self, tag: u8) -> Placement {
         match self.text_bytes_max {
             _ if !self.is_partitioned => Placement::Hashed,
+            _ if self.key.is_some() => Placement::Number { shift: 0 },
             None => Placement::Number { shift: 32 },
             Some(_) if tag & LONG == 0 => Placement::Text,
             Some(_) => Placement::Number { shift: 0 },
@@ -96,6 +145,7 @@ impl Kind {
     /// The most bytes that the text of a long id takes, with its length. 0 if no id is long.
     pub(crate) const fn text_bytes(&self) -> usize {
         match self.text_bytes_max {
+            _ if self.key.is_some() && self.key_bytes > INLINE_BYTES => 1 + self.key_bytes,
             Some(most) if most > SHORT_BYTES_MAX => 1 + most,
             _ => 0,
         }
@@ -113,6 +163,9 @@ fn stored<T: Entity>() -> Stored {
         shape: T::SHAPE,
         owner: |entity, state| read_state::<T>(entity, state)?.1.owner(),
         timer: T::TIMER,
+        indexes: T::INDEXES,
+        name: |bytes| Id::<T>::read(&mut Reader::stored(bytes)).map(Id::entity),
+        entries: crate::index::entries::<T>,
     }
 }
 
@@ -141,6 +194,7 @@ pub struct Timer {
     pub logic: fn() -> TypeId,
 }
 
+type Entries = fn(EntityId, &[u8], u16) -> Vec<(Tree, Entry)>;
 type Ask = fn(EntityId, &[u8], u16, &mut dyn FnMut(&[u8])) -> Option<Time>;
 
 /// When an entity is due. The bytes of its event go to `out`. A version that lacks the event has no such timer.
@@ -152,7 +206,7 @@ pub fn ask<T: Entity, L: Logic>(
     version: u16,
     out: &mut dyn FnMut(&[u8]),
 ) -> Option<Time> {
-    let (due, event) = timer(Id::of(entity), &read_state(entity, state)?.1)?;
+    let (due, event) = timer(Id::stored(entity, state)?, &read_state(entity, state)?.1)?;
     let mut writer = Writer::event(version, out);
     event.write(&mut writer);
     (!writer.is_too_new).then_some(due)
@@ -172,14 +226,14 @@ pub trait Owner {
     fn owner(&self) -> Option<EntityId>;
 }
 
-impl<T> Owner for Id<T> {
+impl<T: Entity> Owner for Id<T> {
     fn owner(&self) -> Option<EntityId> {
-        Some(self.0)
+        Some(self.entity())
     }
 }
 
-impl<T> Owner for Option<Id<T>> {
+impl<T: Entity> Owner for Option<Id<T>> {
     fn owner(&self) -> Option<EntityId> {
-        self.map(|id| id.0)
+        self.map(Id::entity)
     }
 }

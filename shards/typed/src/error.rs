@@ -44,7 +44,8 @@ impl fmt::Display for TypedError {
             TypedError::Wraps { domain } => write!(
                 f,
                 "domain '{domain}' was built without overflow checks, so its sums could wrap around. In Cargo.toml, \
-                 set `overflow-checks = true` under [profile.release.package.CRATE] for the domain's crate"
+                 set `overflow-checks = true` under [profile.release.package.CRATE] for the domain's crate, \
+                 and for the crate that registers it"
             ),
             TypedError::NoSuchVersion { domain, version } => {
                 write!(

@@ -14,27 +14,73 @@ use assize_domain::{EntityId, NotationError, text_id};
 
 use crate::data::{Note, Reader, Writer};
 use crate::entity::Kind;
+use crate::key::{self, Bytes, KEY_BYTES_MAX};
 use crate::shape::Shape;
 use crate::{Data, Entity, Text};
 
-/// The id of an entity of type `T`. An event touches exactly the entities whose ids it holds.
-pub struct Id<T>(pub(crate) EntityId, PhantomData<fn() -> T>);
+/// The id of an entity of type `T`. An event without `#[reach]` touches exactly the entities whose ids it holds.
+pub struct Id<T>(
+    /// Zero if it is a key.
+    pub(crate) EntityId,
+    pub(crate) Bytes<KEY_BYTES_MAX>,
+    PhantomData<fn() -> T>,
+);
 
 impl<T: Entity> Id<T> {
     /// The id that JSON writes as this text or number. `None` if `T` has no such id.
     #[must_use]
     pub fn parse(text: &str) -> Option<Id<T>> {
-        from_text(&T::KIND, text).ok().map(|(entity, _)| Id::of(entity))
+        match T::KIND.key {
+            Some(shape) => key::from_json(&T::KIND, shape, &text.into()).ok().map(Id::keyed),
+            None => from_text(&T::KIND, text).ok().map(|(entity, _)| Id::of(entity)),
+        }
     }
 
     /// What the engine and the client library call it.
     #[must_use]
+    #[inline]
     pub fn entity(self) -> EntityId {
-        self.0
+        if T::KIND.key.is_some() { key::name(&T::KIND, &self.1) } else { self.0 }
+    }
+
+    /// What it is made from. It does not compile for a text without a `partition`, of which an id may hold only a hash.
+    #[must_use]
+    #[inline]
+    pub fn key(self) -> T::Key {
+        const {
+            assert!(
+                T::KIND.text_bytes_max.is_none(),
+                "a text id does not hold its text: use `id = (name: Text<N>)`"
+            )
+        };
+        let number: [u8; ID_BYTES] = self.0.0.to_le_bytes();
+        T::Key::read(&mut Reader::stored(if T::KIND.key.is_some() { &self.1 } else { &number }))
+            .expect("it was made from one")
+    }
+
+    /// `T::id` calls this.
+    #[doc(hidden)]
+    #[inline]
+    pub fn of_key(key: &T::Key) -> Id<T> {
+        Id::keyed(Bytes::EMPTY.and(key))
+    }
+
+    #[inline]
+    fn keyed(key: Bytes<KEY_BYTES_MAX>) -> Id<T> {
+        Id(EntityId(0), key, PhantomData)
+    }
+
+    /// Of an entity that has this state.
+    #[inline]
+    pub(crate) fn stored(entity: EntityId, state: &[u8]) -> Option<Id<T>> {
+        match T::KIND.key {
+            Some(_) => Id::read(&mut Reader::stored(&key::key_in(&T::KIND, entity, state)?)),
+            None => Some(Id::of(entity)),
+        }
     }
 
     pub(crate) fn of(entity: EntityId) -> Id<T> {
-        Id(entity, PhantomData)
+        Id(entity, Bytes::EMPTY, PhantomData)
     }
 }
 
@@ -42,13 +88,13 @@ impl<T: Entity<Key = u64>> Id<T> {
     /// The id with this number.
     #[must_use]
     pub fn new(number: u64) -> Id<T> {
-        Id::of(numbered(&T::KIND, number))
+        if T::KIND.key.is_some() { Id::of_key(&number) } else { Id::of(numbered(&T::KIND, number)) }
     }
 
     /// Its number.
     #[must_use]
     pub fn number(self) -> u64 {
-        self.0.0 as u64
+        self.key()
     }
 }
 
@@ -57,12 +103,15 @@ impl<T: Entity> Data for Id<T> {
 
     #[inline(always)]
     fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Id<T>> {
-        reader.id(&T::KIND).map(|(entity, _)| Id::of(entity))
+        match T::KIND.key {
+            Some(_) => reader.key::<T::Key>(&T::KIND).map(Bytes::of).map(Id::keyed),
+            None => reader.id(&T::KIND).map(|(entity, _)| Id::of(entity)),
+        }
     }
 
     #[inline]
     fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>) {
-        writer.id(self.0, "");
+        if T::KIND.key.is_some() { writer.bytes(&self.1) } else { writer.id(self.0, "") }
     }
 }
 
@@ -77,7 +126,7 @@ impl<T> Copy for Id<T> {}
 
 impl<T> PartialEq for Id<T> {
     fn eq(&self, other: &Id<T>) -> bool {
-        self.0 == other.0
+        self.0 == other.0 && *self.1 == *other.1
     }
 }
 
@@ -92,29 +141,36 @@ impl<T> PartialOrd for Id<T> {
 /// The same on every replica, but not alphabetical.
 impl<T> Ord for Id<T> {
     fn cmp(&self, other: &Id<T>) -> Ordering {
-        self.0.cmp(&other.0)
+        (self.0, self.1).cmp(&(other.0, other.1))
     }
 }
 
 impl<T: Entity> fmt::Debug for Id<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", T::KIND.name, to_text(&T::KIND, self.0, ""))
+        let key: Option<String> =
+            T::KIND.key.and_then(|shape| key::to_text(shape, &mut Reader::stored(&self.1)));
+        write!(f, "{}:{}", T::KIND.name, key.unwrap_or_else(|| to_text(&T::KIND, self.0, "")))
     }
 }
 
 /// What an entity's ids are made from.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be an entity's id",
-    label = "use `u64` or `Text<N>`"
+    label = "use `u64` or `Text<N>`, `u128`, `Uuid`, or fields such as `(shop: u16, order: u32)`"
 )]
-pub trait Key {
-    /// `None` for numbers.
-    const TEXT_BYTES_MAX: Option<usize>;
-}
-
-impl Key for u64 {
+pub trait Key: Data {
+    /// Only of texts.
     const TEXT_BYTES_MAX: Option<usize> = None;
 }
+
+impl Key for u8 {}
+impl Key for u16 {}
+impl Key for u32 {}
+impl Key for u128 {}
+impl Key for crate::Time {}
+impl Key for crate::Uuid {}
+
+impl Key for u64 {}
 
 impl<const N: usize> Key for Text<N> {
     const TEXT_BYTES_MAX: Option<usize> = Some(N);
@@ -175,6 +231,12 @@ fn numbered(kind: &Kind, number: u64) -> EntityId {
 
 /// The id that a text names, and the text that an event carries with it.
 pub(crate) fn from_text<'a>(kind: &Kind, text: &'a str) -> Result<(EntityId, &'a str), NotationError> {
+    if let Some(shape) = kind.key {
+        let named = || key::from_json(kind, shape, &text.into()).map(|key| (key::name(kind, &key), ""));
+        return from_raw(text)
+            .filter(|entity| kind.has(*entity))
+            .map_or_else(named, |entity| Ok((entity, "")));
+    }
     if text.starts_with(RAW) {
         // `~HEX=TEXT` is how an event is shown whose sender hashed wrongly. It must read back as the same bytes.
         let (raw, claimed) = text.split_once('=').unwrap_or((text, ""));
@@ -207,6 +269,7 @@ pub(crate) fn from_text<'a>(kind: &Kind, text: &'a str) -> Result<(EntityId, &'a
 /// What [`from_text`] reads as this id and this text.
 pub(crate) fn to_text(kind: &Kind, entity: EntityId, text: &str) -> String {
     match kind.text_bytes_max {
+        _ if kind.key.is_some() => key::text_of(kind, entity, &[]).unwrap_or_else(|| to_raw(entity)),
         _ if !text.is_empty() && is_hash_of(kind, entity, text) => text.to_string(),
         _ if !text.is_empty() => format!("{}={text}", to_raw(entity)),
         Some(most) => {

@@ -10,11 +10,11 @@ use assize_domain::notation::{
 use assize_domain::{EntityId, NotationError};
 use serde_json::{Map, Value};
 
-use crate::Data;
 use crate::data::{Note, Reader, Writer};
 use crate::entity::Kind;
 use crate::id;
 use crate::shape::{Part, Shape};
+use crate::{Data, Uuid, decimal, key};
 
 /// Calls a generic function with the integer type of so many bytes, with or without a sign.
 macro_rules! with_integer {
@@ -53,9 +53,13 @@ pub(crate) fn encode(
         }
         Shape::Number(bytes, signed) => with_integer!(bytes, signed, encode_number(json, out))?,
         Shape::Time => {
-            let ns: Option<u64> = json.as_str().and_then(moment::from_text);
-            ns.ok_or_else(|| NotationError::new("must be a time in UTC, such as 2027-01-15T08:00:00Z"))?
-                .write(out);
+            // A time without a zone would be a guess.
+            let has_zone = |text: &&str| text.get(10..).is_some_and(|time| time.contains(['Z', '+', '-']));
+            let ns: Option<u64> = json.as_str().filter(has_zone).and_then(moment::from_lenient_text);
+            ns.ok_or_else(|| {
+                NotationError::new("must be a time in UTC or with an offset, such as 2027-01-15T08:00:00Z")
+            })?
+            .write(out);
         }
         Shape::Text(most) => {
             let text: &str = text_from_json(json)?;
@@ -64,17 +68,39 @@ pub(crate) fn encode(
                     format!("expected at most {most} bytes and no NUL; this text has {} bytes", text.len());
                 return Err(NotationError::new(why));
             }
-            out.text(text.as_bytes());
+            out.text(text.as_bytes(), most);
         }
         Shape::List(item, most) => {
             let items: Option<&Vec<Value>> = json.as_array().filter(|items| items.len() <= most);
             let items =
                 items.ok_or_else(|| NotationError::new(format!("must be a list of at most {most} items")))?;
-            out.bytes(&[items.len() as u8]);
+            out.length(items.len(), most);
             for (at, json) in items.iter().enumerate() {
                 encode(item, json, out).map_err(|error| error.within_element(at))?;
             }
         }
+        Shape::Uuid => json
+            .as_str()
+            .and_then(Uuid::parse)
+            .ok_or_else(|| {
+                NotationError::new("must be a UUID, such as 123e4567-e89b-12d3-a456-426614174000")
+            })?
+            .write(out),
+        Shape::Decimal(scale) => {
+            let text: Option<String> =
+                json.as_str().map(str::to_string).or_else(|| Some(json.as_i64()?.to_string()));
+            let why = || {
+                format!(
+                    "must be a text such as \"12.5\", with at most 18 digits, {scale} of them behind the point"
+                )
+            };
+            text.and_then(|text| decimal::units_of(&text, scale))
+                .ok_or_else(|| NotationError::new(why()))?
+                .write(out);
+        }
+        Shape::Array(item, count) => encode_all(&mut core::iter::repeat_n(item, count), json, out)?,
+        Shape::Tuple(parts) => encode_all(&mut parts.iter().map(|part| part.shape), json, out)?,
+        Shape::Id(kind @ Kind { key: Some(shape), .. }) => out.bytes(&key::from_json(&kind, shape, json)?),
         Shape::Option(_) if json.is_null() => false.write(out),
         Shape::Option(value) => {
             true.write(out);
@@ -101,6 +127,19 @@ fn encode_number<T: Data + assize_domain::notation::WholeNumber>(
     out: &mut Writer<impl FnMut(&[u8])>,
 ) -> Result<(), NotationError> {
     number_from_json::<T>(json).map(|number| number.write(out))
+}
+
+fn encode_all(
+    shapes: &mut dyn ExactSizeIterator<Item = &Shape>,
+    json: &Value,
+    out: &mut Writer<impl FnMut(&[u8])>,
+) -> Result<(), NotationError> {
+    let items: Option<&Vec<Value>> = json.as_array().filter(|items| items.len() == shapes.len());
+    let items =
+        items.ok_or_else(|| NotationError::new(format!("must be a list of {} items", shapes.len())))?;
+    shapes.zip(items).enumerate().try_for_each(|(at, (shape, json))| {
+        encode(shape, json, out).map_err(|error| error.within_element(at))
+    })
 }
 
 fn encode_fields(
@@ -152,7 +191,7 @@ pub(crate) fn decode_whole<'a>(shape: &Shape, mut reader: Reader<'a, impl Note<'
     decode(shape, &mut reader).filter(|_| reader.is_done())
 }
 
-fn decode<'a>(shape: &Shape, reader: &mut Reader<'a, impl Note<'a>>) -> Option<Value> {
+pub(crate) fn decode<'a>(shape: &Shape, reader: &mut Reader<'a, impl Note<'a>>) -> Option<Value> {
     Some(match *shape {
         Shape::Unit => Value::Null,
         Shape::Bool => bool::read(reader)?.into(),
@@ -170,11 +209,18 @@ fn decode<'a>(shape: &Shape, reader: &mut Reader<'a, impl Note<'a>>) -> Option<V
         Shape::Time => moment::to_text(u64::read(reader)?).into(),
         Shape::Text(most) => reader.text(most)?.into(),
         Shape::List(item, most) => {
-            let count: u8 = reader.byte().filter(|count| usize::from(*count) <= most)?;
+            let count: usize = reader.length(most)?;
             (0..count).map(|_| decode(item, reader)).collect::<Option<Value>>()?
         }
         Shape::Option(value) if bool::read(reader)? => decode(value, reader)?,
         Shape::Option(_) => Value::Null,
+        Shape::Uuid => Uuid::read(reader)?.to_string().into(),
+        Shape::Decimal(scale) => decimal::shown(i64::read(reader)?, scale).to_string().into(),
+        Shape::Array(item, count) => (0..count).map(|_| decode(item, reader)).collect::<Option<Value>>()?,
+        Shape::Tuple(parts) => {
+            parts.iter().map(|part| decode(part.shape, reader)).collect::<Option<Value>>()?
+        }
+        Shape::Id(Kind { key: Some(shape), .. }) => key::to_text(shape, reader)?.into(),
         Shape::Id(kind) => {
             let (entity, text) = reader.id(&kind)?;
             id_to_json(&kind, entity, str::from_utf8(text).ok()?)

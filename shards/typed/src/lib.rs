@@ -46,34 +46,44 @@ extern crate alloc;
 
 mod checks;
 mod data;
+mod decimal;
 mod domain;
 mod entity;
 mod envelope;
 mod error;
 mod id;
+mod index;
 mod json;
+mod key;
 mod list;
 mod logic;
 mod notation;
+mod reach;
 mod reason;
+mod rows;
 mod schema;
 mod shape;
 mod text;
 mod time;
+mod tuple;
 mod tx;
+mod uuid;
 
 pub use assize_derive::{Data, Entity, Reason};
 pub use data::Data;
+pub use decimal::Decimal;
 pub use domain::Typed;
 pub use entity::Entity;
 pub use error::TypedError;
 pub use id::Id;
+pub use index::{Index, Scan};
 pub use list::List;
 pub use logic::{Logic, Versions};
 pub use reason::{Reason, Rejection, Result, reject, require};
 pub use text::Text;
 pub use time::Time;
 pub use tx::Tx;
+pub use uuid::Uuid;
 
 /// What derived code uses. It may change in any commit.
 #[doc(hidden)]
@@ -84,5 +94,8 @@ pub mod derived {
     pub use crate::data::{Note, Reader, Writer};
     pub use crate::entity::{Kind, Owner, Stored, Timer, ask, logic_of};
     pub use crate::id::Key;
+    pub use crate::index::{Declared, Fields, Tree};
+    pub use crate::key::Bytes;
+    pub use crate::reach::Reaches;
     pub use crate::shape::{Part, Shape};
 }

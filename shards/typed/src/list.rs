@@ -8,7 +8,7 @@ use crate::reason::OwnReason;
 use crate::shape::Shape;
 use crate::{Data, Result};
 
-/// At most `N` values in their order. `N` is at most 255. It never allocates.
+/// At most `N` values in their order. It never allocates.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct List<T, const N: usize> {
     /// The first `length` are there, and no others.
@@ -93,7 +93,7 @@ impl<T: Data, const N: usize> Data for List<T, N> {
     const SHAPE: &'static Shape = &Shape::List(T::SHAPE, N);
 
     fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<List<T, N>> {
-        let mut list: List<T, N> = List { length: reader.byte()?.into(), ..List::new() };
+        let mut list: List<T, N> = List { length: reader.length(N)?, ..List::new() };
         for item in list.items.get_mut(..list.length)? {
             *item = Some(T::read(reader)?);
         }
@@ -101,7 +101,7 @@ impl<T: Data, const N: usize> Data for List<T, N> {
     }
 
     fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>) {
-        writer.bytes(&[self.length as u8]);
+        writer.length(self.length, N);
         self.iter().for_each(|item| item.write(writer));
     }
 }

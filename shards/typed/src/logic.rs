@@ -50,13 +50,16 @@ const fn number_of(name: &str) -> u16 {
 
 /// The kinds that a version's events and responses name, and those that their states name.
 pub(crate) fn kinds_of<L: Logic>(version: u16) -> Vec<Kind> {
-    let (mut kinds, mut unseen): (Vec<Kind>, Vec<&Shape>) =
-        (Vec::new(), [L::SHAPE, L::Response::SHAPE].into());
+    let (mut kinds, mut unseen): (Vec<Kind>, Vec<Shape>) =
+        (Vec::new(), [*L::SHAPE, *L::Response::SHAPE].into());
+    unseen.extend(
+        L::REACHES.iter().filter(|it| it.since <= version).flat_map(|it| it.kinds).copied().map(Shape::Id),
+    );
     while let Some(shape) = unseen.pop() {
         shape.each_kind(version, &mut |kind| {
             if kinds.iter().all(|known| known.path != kind.path) {
                 kinds.push(kind);
-                unseen.push((kind.stored)().shape);
+                unseen.push(*(kind.stored)().shape);
             }
         });
     }

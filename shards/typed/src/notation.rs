@@ -9,10 +9,10 @@ use assize_domain::{EntityId, Mention, Notation, NotationError, Payload, Verdict
 use serde_json::{Value, json};
 
 use crate::data::{Reader, Writer};
-use crate::entity::Kind;
-use crate::envelope::{ANSWER, INSPECT, LAYOUT, TIMER, Wrapped, inspected, own_event};
+use crate::entity::{Kind, split_state};
+use crate::envelope::{ANSWER, INSPECT, LAYOUT, PAGE, TIMER, Wrapped, inspected, own_event};
 use crate::json::{decode_whole, encode, id_to_json};
-use crate::{Data, Logic, Typed, id, schema};
+use crate::{Data, Logic, Typed, id, key, schema};
 
 impl<L: Logic> Notation for Typed<L> {
     fn event_from_json(&self, json: &Value) -> Result<Payload, NotationError> {
@@ -69,6 +69,21 @@ impl<L: Logic> Notation for Typed<L> {
     }
 
     fn name_in(&self, entity: EntityId, mention: Mention<'_>) -> Option<String> {
+        if let Some(kind @ Kind { key: Some(shape), .. }) = self.kind(entity).filter(|_| id::is_long(entity))
+        {
+            let text: String = match mention {
+                Mention::Text(text) => {
+                    let key =
+                        key::from_json(kind, shape, &text.strip_prefix(kind.name)?.strip_prefix(':')?.into())
+                            .ok()?;
+                    key::to_text(shape, &mut Reader::stored(&key))
+                        .filter(|_| key::name(kind, &key) == entity)?
+                }
+                Mention::Response(response) => key::text_of(kind, entity, self.inspected(response)??)?,
+                _ => return None,
+            };
+            return Some(format!("{}:{text}", kind.name));
+        }
         let text: &str = match mention {
             _ if !id::is_long(entity) => return Some(self.name(entity, "")),
             // Not from a state: a removal has none, and a reader of changes needs one name for both.
@@ -82,15 +97,19 @@ impl<L: Logic> Notation for Typed<L> {
 
     fn state_to_json(&self, entity: EntityId, state: &[u8]) -> Option<Value> {
         let kind: &Kind = self.kind(entity)?;
-        let (text, fields) = if id::is_long(entity) { text_id::split(state)? } else { ("", state) };
-        let mut json: Value = decode_whole((kind.stored)().shape, Reader::stored(fields))?;
-        json["id"] = if text.is_empty() { id_to_json(kind, entity, "") } else { text.into() };
+        let mut json: Value =
+            decode_whole((kind.stored)().shape, Reader::stored(split_state(entity, state)?.1))?;
+        json["id"] = match kind.key {
+            Some(_) => key::text_of(kind, entity, state)?.into(),
+            None if id::is_long(entity) => text_id::split(state)?.0.into(),
+            None => id_to_json(kind, entity, ""),
+        };
         Some(json)
     }
 
     fn response_to_json(&self, _: Verdict, _: Option<(u16, &[u8])>, response: &[u8]) -> Option<Value> {
         match response {
-            [] => Some(Value::Null),
+            [] | [PAGE, ..] => Some(Value::Null),
             [ANSWER, answer @ ..] => decode_whole(L::Response::SHAPE, Reader::stored(answer)),
             _ => match inspected(response)? {
                 Some((entity, state)) => Some(json!({"state": self.state_to_json(entity, state)?})),

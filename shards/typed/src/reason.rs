@@ -29,9 +29,17 @@ impl<R: Reason> From<R> for Rejection<R> {
     }
 }
 
+impl<R: Reason> Rejection<R> {
+    /// What answers call it, such as `not_found`.
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        words::<R>(self.0).unwrap_or_default()
+    }
+}
+
 impl<R: Reason> fmt::Debug for Rejection<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(words::<R>(self.0).unwrap_or_default())
+        f.write_str(self.name())
     }
 }
 

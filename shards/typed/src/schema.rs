@@ -23,7 +23,14 @@ pub(crate) fn schema<L: Logic>(version: u16) -> Schema {
     let mut events: Vec<(&str, Value)> = of_version(variants, version)
         .map(|variant| (variant.name, of_shape(variant.shape, version)))
         .collect();
-    let names = kinds.iter().map(|kind| entity(kind.name, &format!("{}:", kind.name)));
+    for query in L::REACHES.iter().filter(|it| it.is_query && it.since <= version) {
+        events[usize::from(query.variant)].1["x-query"] = true.into();
+    }
+    let names = kinds.iter().map(|kind| {
+        let mut name: Value = entity(kind.name, &format!("{}:", kind.name));
+        kind.key.inspect(|_| name["x-key"] = of_shape(&Shape::Id(*kind), version)["x-key"].take());
+        name
+    });
     events.push(("inspect", object([("entity", any_of(names))])));
     let states: Vec<(&str, Value)> = kinds.iter().map(|kind| (kind.name, of_state(kind, version))).collect();
     let inspected: Value =
@@ -42,6 +49,23 @@ fn of_shape(shape: &Shape, version: u16) -> Value {
         Shape::Bool => boolean(),
         Shape::Number(bytes, signed) => with_integer!(bytes, signed, number()),
         Shape::Time => time(),
+        Shape::Uuid => json!({"type": "string", "format": "uuid"}),
+        Shape::Decimal(scale) => {
+            json!({"type": "string", "format": "decimal", "pattern": "^-?[0-9]+([.][0-9]*)?$", "x-scale": scale})
+        }
+        Shape::Array(item, count) => list(of_shape(item, version), count, count),
+        Shape::Tuple(parts) => {
+            let items: Vec<Value> = parts.iter().map(|part| of_shape(part.shape, version)).collect();
+            // `items` is for tools that know no tuples.
+            let mut schema: Value = list(any_of(items.clone()), parts.len(), parts.len());
+            schema["prefixItems"] = items.into();
+            schema
+        }
+        Shape::Id(Kind { name, key: Some(key), .. }) => {
+            let fields: Value =
+                crate::key::fields(key).iter().map(|field| of_shape(field, version)).collect();
+            json!({"type": "string", "x-entity": name, "x-key": fields})
+        }
         Shape::Text(most) => text(most),
         Shape::List(item, most) => list(of_shape(item, version), 0, most),
         Shape::Option(value) => nullable(of_shape(value, version)),

@@ -20,6 +20,14 @@ pub enum Shape {
     List(&'static Shape, usize),
     /// This, or nothing.
     Option(&'static Shape),
+    /// 16 bytes.
+    Uuid,
+    /// A number with so many digits behind its point.
+    Decimal(u32),
+    /// Exactly so many of these.
+    Array(&'static Shape, usize),
+    /// All of these, which JSON writes as a list.
+    Tuple(&'static [Part]),
     /// The id of an entity.
     Id(Kind),
     /// All of these, in order.
@@ -50,26 +58,34 @@ pub(crate) struct Extent {
 
 impl Shape {
     pub(crate) const fn extent(&self) -> Extent {
+        self.extent_in(u16::MAX)
+    }
+
+    /// The same without what later versions have added.
+    pub(crate) const fn extent_in(&self, version: u16) -> Extent {
         const fn plain(bytes: usize) -> Extent {
             Extent { bytes, text_bytes: 0, ids: 0 }
         }
-        const fn counted(one: Extent, most: usize) -> Extent {
-            Extent { bytes: 1 + most * one.bytes, text_bytes: most * one.text_bytes, ids: most * one.ids }
+        const fn counted(head: usize, one: Extent, most: usize) -> Extent {
+            Extent { bytes: head + most * one.bytes, text_bytes: most * one.text_bytes, ids: most * one.ids }
         }
         match *self {
             Shape::Unit => plain(0),
             Shape::Bool => plain(1),
             Shape::Number(bytes, _) => plain(bytes),
-            Shape::Time => plain(size_of::<u64>()),
-            Shape::Text(most) => plain(1 + most),
-            Shape::List(item, most) => counted(item.extent(), most),
-            Shape::Option(value) => counted(value.extent(), 1),
+            Shape::Uuid => plain(size_of::<u128>()),
+            Shape::Array(item, count) => counted(0, item.extent_in(version), count),
+            Shape::Time | Shape::Decimal(_) => plain(size_of::<u64>()),
+            Shape::Text(most) => plain(length_bytes(most) + most),
+            Shape::List(item, most) => counted(length_bytes(most), item.extent_in(version), most),
+            Shape::Option(value) => counted(1, value.extent_in(version), 1),
+            Shape::Id(Kind { key: Some(key), .. }) => Extent { ids: 1, ..key.extent() },
             Shape::Id(kind) => Extent { bytes: ID_BYTES, text_bytes: kind.text_bytes(), ids: 1 },
-            Shape::Struct(parts) | Shape::Enum(parts) => {
+            Shape::Struct(parts) | Shape::Enum(parts) | Shape::Tuple(parts) => {
                 let is_enum: bool = matches!(self, Shape::Enum(_));
                 let (mut all, mut at): (Extent, usize) = (plain(0), 0);
-                while at < parts.len() {
-                    let part: Extent = parts[at].shape.extent();
+                while at < parts.len() && parts[at].since <= version {
+                    let part: Extent = parts[at].shape.extent_in(version);
                     all.bytes = join(all.bytes, part.bytes, is_enum);
                     all.text_bytes = join(all.text_bytes, part.text_bytes, is_enum);
                     all.ids = join(all.ids, part.ids, is_enum);
@@ -85,7 +101,7 @@ impl Shape {
     pub(crate) const fn is_open(&self) -> bool {
         match *self {
             Shape::Option(value) => value.is_open(),
-            Shape::Struct([.., last]) => last.since > 1 || last.shape.is_open(),
+            Shape::Struct([.., last]) | Shape::Tuple([.., last]) => last.since > 1 || last.shape.is_open(),
             Shape::Enum([first, rest @ ..]) => first.shape.is_open() || Shape::Enum(rest).is_open(),
             _ => false,
         }
@@ -94,8 +110,8 @@ impl Shape {
     /// The highest version that any part names.
     pub(crate) fn newest(&self) -> u16 {
         match *self {
-            Shape::List(inner, _) | Shape::Option(inner) => inner.newest(),
-            Shape::Struct(parts) | Shape::Enum(parts) => {
+            Shape::List(inner, _) | Shape::Option(inner) | Shape::Array(inner, _) => inner.newest(),
+            Shape::Struct(parts) | Shape::Enum(parts) | Shape::Tuple(parts) => {
                 parts.iter().map(|part| part.since.max(part.shape.newest())).max().unwrap_or(1)
             }
             _ => 1,
@@ -106,8 +122,10 @@ impl Shape {
     pub(crate) fn each_kind(&self, version: u16, found: &mut dyn FnMut(Kind)) {
         match *self {
             Shape::Id(kind) => found(kind),
-            Shape::List(inner, _) | Shape::Option(inner) => inner.each_kind(version, found),
-            Shape::Struct(parts) | Shape::Enum(parts) => {
+            Shape::List(inner, _) | Shape::Option(inner) | Shape::Array(inner, _) => {
+                inner.each_kind(version, found)
+            }
+            Shape::Struct(parts) | Shape::Enum(parts) | Shape::Tuple(parts) => {
                 of_version(parts, version).for_each(|part| part.shape.each_kind(version, found));
             }
             _ => {}
@@ -127,4 +145,9 @@ const fn join(one: usize, other: usize, is_enum: bool) -> usize {
         true => other,
         false => one + other,
     }
+}
+
+/// Bytes of the length of a text or a list with this bound.
+pub(crate) const fn length_bytes(most: usize) -> usize {
+    1 + (most > u8::MAX as usize) as usize
 }

@@ -1,12 +1,15 @@
 //! [`Tx`]: what the rules see of the world.
 
+use core::ops::RangeBounds;
+
 use assize_domain::{Cell, EntityId, States};
 
 use crate::data::{Reader, store};
 use crate::entity::read_state;
 use crate::id::{is_long, is_well_formed};
 use crate::reason::OwnReason;
-use crate::{Entity, Id, Result, Time};
+use crate::rows::Rows;
+use crate::{Data, Entity, Id, Index, Result, Scan, Time};
 
 /// The entities of one event. Changes take effect together, and only if [`Logic::apply`](crate::Logic::apply) succeeds.
 ///
@@ -14,7 +17,7 @@ use crate::{Entity, Id, Result, Time};
 /// change.
 ///
 /// # Panics
-/// Each method panics for an id that the event does not hold. The event's outcome is then `fault`.
+/// Each method panics for an id that the event does not hold or reach. The event's outcome is then `fault`.
 pub struct Tx<'a> {
     pub(crate) states: States<'a>,
     /// Each of the event's ids once, in the order of `states`, and then zeros. Most events have only these.
@@ -24,9 +27,11 @@ pub struct Tx<'a> {
     pub(crate) texts: &'a [&'a [u8]],
     pub(crate) now: Time,
     pub(crate) version: u16,
+    /// In a version that reaches, this takes the place of the states and ids above.
+    pub(crate) rows: Option<&'a Rows<'a>>,
 }
 
-impl Tx<'_> {
+impl<'a> Tx<'a> {
     /// The event's stream time: the same on every replica, and never earlier than that of the event before.
     #[must_use]
     #[inline]
@@ -44,7 +49,11 @@ impl Tx<'_> {
     /// An entity's state, if it exists.
     #[must_use]
     #[inline(always)]
+    #[track_caller]
     pub fn find<T: Entity>(&self, id: Id<T>) -> Option<T> {
+        if let Some(rows) = self.rows {
+            return rows.find(id);
+        }
         read(id, self.states.counted(self.place(id))).map(|(_, state)| state)
     }
 
@@ -53,6 +62,7 @@ impl Tx<'_> {
     /// # Errors
     /// `not_found`.
     #[inline(always)]
+    #[track_caller]
     pub fn get<T: Entity, R>(&self, id: Id<T>) -> Result<T, R> {
         self.find(id).ok_or(OwnReason::NotFound.rejection())
     }
@@ -61,7 +71,11 @@ impl Tx<'_> {
     ///
     /// # Errors
     /// `exists`. Or `wrong_id`, if the event has only the raw form of a long id.
+    #[track_caller]
     pub fn create<T: Entity, R>(&mut self, id: Id<T>, state: T) -> Result<T, R> {
+        if let Some(rows) = self.rows {
+            return rows.create(id, state);
+        }
         let at: usize = self.place(id);
         if self.states.get(at).is_some() {
             return Err(OwnReason::Exists.rejection());
@@ -86,6 +100,7 @@ impl Tx<'_> {
     /// # Errors
     /// `not_found`.
     #[inline(always)]
+    #[track_caller]
     pub fn update<T: Entity, R>(&mut self, id: Id<T>, change: impl FnOnce(&mut T)) -> Result<T, R> {
         self.try_update(id, |state| {
             change(state);
@@ -98,11 +113,15 @@ impl Tx<'_> {
     /// # Errors
     /// `not_found`, or that of `change`.
     #[inline(always)]
+    #[track_caller]
     pub fn try_update<T: Entity, R>(
         &mut self,
         id: Id<T>,
         change: impl FnOnce(&mut T) -> Result<(), R>,
     ) -> Result<T, R> {
+        if let Some(rows) = self.rows {
+            return rows.update(id, change);
+        }
         let at: usize = self.place(id);
         let cell: &mut Cell = self.states.counted_mut(at);
         let (head_bytes, mut state) = read(id, cell).ok_or(OwnReason::NotFound.rejection())?;
@@ -116,39 +135,80 @@ impl Tx<'_> {
     /// # Errors
     /// `not_found`.
     #[inline]
+    #[track_caller]
     pub fn remove<T: Entity, R>(&mut self, id: Id<T>) -> Result<T, R> {
         let state: T = self.get(id)?;
-        self.states.remove(self.place(id));
+        match self.rows {
+            Some(rows) => rows.remove(id, &state),
+            None => self.states.remove(self.place(id)),
+        }
         Ok(state)
     }
 
+    /// The ids in a range of an index, in its order. `rev` begins at the end.
+    #[track_caller]
+    pub fn scan<T: Entity, Order: Data>(
+        &self,
+        index: Index<T, Order>,
+        range: impl RangeBounds<Order>,
+    ) -> Scan<'a, T> {
+        let rows: &Rows<'a> = self.rows.expect("an event that scans needs `#[reach]`");
+        rows.check_kind::<T>();
+        index.scan(rows.view, self.version, &range)
+    }
+
+    /// Runs `rules`, and undoes their changes if they fail. The event goes on either way.
+    ///
+    /// # Errors
+    /// That of `rules`.
+    #[track_caller]
+    pub fn attempt<T, E>(
+        &mut self,
+        rules: impl FnOnce(&mut Tx<'a>) -> core::result::Result<T, E>,
+    ) -> core::result::Result<T, E> {
+        let view = self.rows.expect("an event that attempts needs `#[reach]`").view;
+        let before = view.savepoint();
+        rules(self).inspect_err(|_| view.roll_back(before))
+    }
+
+    /// Says that the rules will use this entity, so that several come from the disk at once. It changes no outcome.
+    pub fn expect<T: Entity>(&self, id: Id<T>) {
+        self.rows.inspect(|rows| rows.view.expect(id.entity()));
+    }
+
     #[inline(always)]
+    #[track_caller]
     fn place<T: Entity>(&self, id: Id<T>) -> usize {
         match self.first {
+            _ if T::KIND.key.is_some() => foreign(id),
             [first, _] if first == id.0 => 0,
             [_, second] if second == id.0 => 1,
-            first => {
-                first.len()
-                    + self.others.iter().position(|other| *other == id.0).unwrap_or_else(|| foreign(id))
-            }
+            first => match self.others.iter().position(|other| *other == id.0) {
+                Some(at) => first.len() + at,
+                None => foreign(id),
+            },
         }
     }
 }
 
 #[cold]
+#[track_caller]
 fn foreign<T: Entity>(id: Id<T>) -> ! {
-    panic!("the rules used {id:?}, which the event does not hold: give the event an `Id` field for it")
+    panic!(
+        "the rules used {id:?}, which the event does not hold: give the event an `Id` field for it, or `#[reach]`"
+    )
 }
 
 /// The length of what stands before the fields, and the state.
 #[inline(always)]
 fn read<T: Entity>(id: Id<T>, cell: &Cell) -> Option<(usize, T)> {
-    const MISFIT: &str = "a stored state does not fit its struct: only append fields, with `since`";
     let ((length, bytes), full) = (cell.padded(), const { T::SHAPE.extent().bytes });
     // Most states have one length. Once the compiler knows it, it checks no further bounds.
-    if length == Some(full as u8) && !is_long(id.0) {
+    if length.map(usize::from) == Some(full) && !is_long(id.0) {
         return Some((0, Reader::stored(&bytes[..full]).whole().expect(MISFIT)));
     }
     let (head, state) = read_state(id.0, cell.get()?).expect(MISFIT);
     Some((head.len(), state))
 }
+
+pub(crate) const MISFIT: &str = "a stored state does not fit its struct: only append fields, with `since`";

@@ -8,11 +8,13 @@
 //! | `retries.rs` | `since`, `errors=each` and the headers that clients rely on |
 //! | `joining.rs` | domains that join a cluster of released data, and wide ones |
 //! | `cores.rs` | order under any keys, events that run at home, and carriers |
+//! | `reach.rs` | TPC-C, the ledger, queries, and an index that is added |
 //! | `resharding.rs` | a restore to another number of shards |
 
 mod cores;
 mod invoices;
 mod joining;
+mod reach;
 mod resharding;
 mod retries;
 mod timers;

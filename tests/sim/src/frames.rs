@@ -1,9 +1,9 @@
 //! The client protocol as these clients speak it: frames and events as bytes, and what a replica says in return.
 
-use assize_wire::event::encode_event;
+use assize_wire::event::{Event, encode_event};
 use assize_wire::frame::{Frame, FrameKind, FrameWriter, Parsed};
 use assize_wire::message::{
-    Answers, Consistency, EntityRef, Hello, Order, Read, Refused, RefusedCode, States, Submit,
+    Answers, Consistency, EntityRef, Hello, Order, Query, Read, Refused, RefusedCode, States, Submit,
 };
 use assize_wire::{ClusterId, EntityId, EventKey, Slot, StreamTime};
 
@@ -43,6 +43,14 @@ pub fn read(request: u64, accounts: &[u128]) -> Vec<u8> {
     let entities: Vec<_> = accounts.iter().map(|account| EntityRef::new(BANK, EntityId(*account))).collect();
     let consistency = Consistency::Linearizable;
     frame(FrameKind::Read, request, |out| Read { consistency, entities: &entities }.encode(out))
+}
+
+/// A query for the state of an account.
+pub(crate) fn query(request: u64, account: u128) -> Vec<u8> {
+    let mut bytes: Vec<u8> = Vec::new();
+    encode_event(&mut bytes, EventKey(0), StreamTime(0), BANK, VERSION, &account.to_le_bytes()).unwrap();
+    let query = Query { consistency: Consistency::Linearizable, event: Event::parse(&bytes).unwrap().0 };
+    frame(FrameKind::Read, request, |out| query.encode(out))
 }
 
 /// An event of the bank.

@@ -64,7 +64,7 @@ impl LeftCheckpoint {
                 if entity.domain == assize_wire::version::ENGINE {
                     continue;
                 }
-                let balance = u64::from_le_bytes(entity.state.try_into().unwrap());
+                let balance = crate::reaching_bank::number_of(entity.id.0, entity.state);
                 let twice = left.balances.insert(entity.id.0, balance);
                 assert_eq!(twice, None, "[checkpoint] account {} is there twice", entity.id);
             }
@@ -160,7 +160,16 @@ fn entities_of(shape: &Shape, device: &mut MemoryDevice, part: &RecoveredPart) -
         for page in read(shape, device, *location).payload().chunks(BLOCK_BYTES) {
             let mut rest: &[u8] = &page[2..][..u16::from_le_bytes([page[0], page[1]]).into()];
             while let Some(length) = rest.get(ENTITY_HEAD_BYTES - 1).copied() {
-                let state_bytes: usize = if length == TOMBSTONE { 0 } else { length.into() };
+                let state_bytes: usize = match length {
+                    TOMBSTONE => 0,
+                    253 => {
+                        2 + usize::from(u16::from_le_bytes([
+                            rest[ENTITY_HEAD_BYTES],
+                            rest[ENTITY_HEAD_BYTES + 1],
+                        ]))
+                    }
+                    _ => length.into(),
+                };
                 let row: &[u8] = rest.split_off(..ENTITY_HEAD_BYTES + state_bytes).expect("a whole row");
                 rows.insert(
                     row[..ENTITY_HEAD_BYTES - 1].to_vec(),

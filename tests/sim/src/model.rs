@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 
-use assize_domain::EngineReason;
+use assize_domain::{EngineReason, StreamTime};
 use assize_wire::event::Event;
 use assize_wire::members::Parameters;
 use assize_wire::outcome::{Origin, Outcome, Status};
@@ -18,6 +18,7 @@ use assize_wire::{Control, EngineVersion, EntityId, EventKey, Hash, List, Positi
 use crate::bank::{BANK, INSUFFICIENT, NEXT_VERSION, NO_ACCOUNT, NOT_DUE, Op, UNREADABLE, VERSION, due_at};
 use crate::left::LoggedSlot;
 use crate::model_sources::ModelSources;
+use crate::reaching_bank::{is_page, state_of};
 use crate::shape::Agreed;
 
 /// How an event of the log ended.
@@ -84,6 +85,8 @@ pub struct Model {
     /// By account the stripes that changed it, ascending.
     pub(crate) changed: HashMap<u128, Vec<(Slot, ShardId)>>,
     pub(crate) balances: Arc<BTreeMap<u128, u64>>,
+    /// A bit for each entry of the index.
+    pub(crate) amounts: u64,
     /// Accounts at each home now, and after each of the last slots with the capacity then, the oldest first (D5).
     pub(crate) at_home: Vec<usize>,
     counts: VecDeque<(Vec<usize>, u32)>,
@@ -142,6 +145,7 @@ impl Model {
             is_cut: None,
             changed: HashMap::new(),
             balances: Arc::default(),
+            amounts: 0,
             at_home: vec![0; shards],
             counts: VecDeque::from([(vec![0; shards], agreed.entity_capacity)]),
             longer_ttl: (0, 0),
@@ -232,8 +236,12 @@ impl Model {
 
     /// By account, now.
     #[must_use]
-    pub fn balances(&self) -> &BTreeMap<u128, u64> {
-        &self.balances
+    pub fn balances(&self) -> BTreeMap<u128, u64> {
+        self.balances
+            .iter()
+            .map(|(account, it)| (*account, *it))
+            .filter(|(account, _)| !is_page(*account))
+            .collect()
     }
 
     /// Keys of this time or before have expired after a slot.
@@ -317,7 +325,7 @@ impl Model {
                     let from: usize = outcomes.len();
                     crate::model_transactions::encode(&ended, domain, (index, origin(&ended)), &mut outcomes);
                     digested.extend_from_slice(&outcomes[from..]);
-                    digest_changes(&mut digested, &changes);
+                    digest_changes(&mut digested, &changes, self.reaches());
                     // The key is the head's alone.
                     let key: u128 = if index == position.index { ended.key } else { 0 };
                     self.ended.insert(Position { index, ..position }, Ended { key, ..ended });
@@ -349,7 +357,7 @@ impl Model {
             let first = ended.position.slot;
             match self.compared_from.filter(|_| duplicate) {
                 Some(from) => digest_first_response(&mut digested, &ended, first >= from, has_deadline),
-                None => digest_changes(&mut digested, &changes),
+                None => digest_changes(&mut digested, &changes, self.reaches()),
             }
             self.ended.insert(position, ended);
         }
@@ -468,7 +476,8 @@ impl Model {
         op: &Op,
         position: Position,
     ) -> (Ended, Vec<(u128, Option<u64>)>) {
-        let Evaluated { status, reason, response, changes } = self.evaluate(op);
+        let Evaluated { status, reason, mut response, mut changes } = self.evaluate(op);
+        self.follow(op, &mut changes, &mut response);
         self.store(op, &changes);
         for (account, _) in &changes {
             let stripes = self.changed.entry(*account).or_default();
@@ -584,14 +593,23 @@ fn digest_first_response(digested: &mut Vec<u8>, ended: &Ended, has_check: bool,
 }
 
 /// As the Arbiter digests what an event changed: how many, and each as domain, id, present, length, state.
-fn digest_changes(digested: &mut Vec<u8>, changes: &[(u128, Option<u64>)]) {
+fn digest_changes(digested: &mut Vec<u8>, changes: &[(u128, Option<u64>)], reaches: bool) {
     digested.push(changes.len() as u8);
     for (account, state) in changes {
         digested.extend_from_slice(&BANK.0.to_le_bytes());
         digested.extend_from_slice(&account.to_le_bytes());
-        digested.push(state.is_some().into());
-        digested.push(if state.is_some() { 8 } else { 0 });
-        state.iter().for_each(|state| digested.extend_from_slice(&state.to_le_bytes()));
+        digested.push(u8::from(state.is_some()) + 2 * u8::from(is_page(*account)));
+        let state: Vec<u8> = state
+            .map(|it| if reaches { state_of(*account, it) } else { it.to_le_bytes().into() })
+            .unwrap_or_default();
+        digested.push(state.len().min(253) as u8);
+        digested.extend(
+            (state.len() as u16)
+                .to_le_bytes()
+                .into_iter()
+                .filter(|_| state.len() >= 253)
+                .chain(state.iter().copied()),
+        );
     }
 }
 

@@ -72,7 +72,8 @@ impl Model {
         ops: &[Op],
         at: impl Fn(usize) -> Position,
     ) -> (Vec<Line>, Option<usize>) {
-        let before = (self.balances.clone(), self.at_home.clone(), self.deposited, self.changed.clone());
+        let before =
+            (self.balances.clone(), self.at_home.clone(), self.deposited, self.changed.clone(), self.amounts);
         let mut lines: Vec<Line> = Vec::new();
         // A domain is asked for all entities before any event runs.
         let early: Option<usize> = ops.iter().position(|op| matches!(op, Op::PanicEarly { .. }));
@@ -86,7 +87,7 @@ impl Model {
             lines.push((ended, BANK, changes));
         }
         let Some((failed, failure)) = failure else { return (lines, None) };
-        (self.balances, self.at_home, self.deposited, self.changed) = before;
+        (self.balances, self.at_home, self.deposited, self.changed, self.amounts) = before;
         let other = |member: usize| {
             ended(key, Status::Rejected, TransactionReason::AnotherFailed.number(), at(member), &[])
         };

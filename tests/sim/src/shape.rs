@@ -112,6 +112,8 @@ pub struct Shape {
     pub leap_hold_ns: u64,
     /// Whether its bank has timers.
     pub has_timers: bool,
+    /// Whether the bank's next version reaches.
+    pub reaches: bool,
     /// The versions of the engine that its program has (V1).
     pub speaks: Speaks,
 }
@@ -119,6 +121,8 @@ pub struct Shape {
 /// What replicas agree on and evaluation can see (D2).
 #[derive(Clone, Copy, Debug)]
 pub struct Agreed {
+    /// Whether the bank's next version reaches.
+    pub reaches: bool,
     /// Which shard owns what.
     pub routing: Routing,
     /// How long a key is live.
@@ -173,6 +177,7 @@ impl Shape {
             scrub_every_ns: None,
             leap_hold_ns: 0,
             has_timers: false,
+            reaches: false,
             speaks: Speaks::THIS,
         }
     }
@@ -197,7 +202,14 @@ impl Shape {
         let Shape { ttl_ns, warden_capacity, entity_capacity, .. } = *self;
         // Its first slot is not one that switches to it. Clusters have that.
         let engine = if self.is_alone() { self.lock } else { EngineVersion::FIRST };
-        Agreed { engine, routing: self.routing(), ttl_ns, warden_capacity, entity_capacity }
+        Agreed {
+            engine,
+            reaches: self.reaches,
+            routing: self.routing(),
+            ttl_ns,
+            warden_capacity,
+            entity_capacity,
+        }
     }
 
     /// Whether it never has a peer.
@@ -287,6 +299,9 @@ fn program_of(shape: &Shape, recovered: &Recovered) -> (Arc<DomainRegistry>, Log
     let logic = part.map_or(first, |part| part.head.logic);
     let mut domains = DomainRegistry::new();
     let mut register = |bank: Bank| match shape.has_timers {
+        has_timers if shape.reaches && bank.0 == NEXT_VERSION => {
+            domains.register(crate::reaching_bank::ReachingBank { has_timers }).unwrap()
+        }
         true => domains.register(crate::timed_bank::TimedBank(bank)).unwrap(),
         false => domains.register(bank).unwrap(),
     };

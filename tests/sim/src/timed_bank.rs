@@ -18,7 +18,9 @@ impl Timers for TimedBank {
         if entity.0 == STUCK {
             return Some(StreamTime(0));
         }
-        due_at(u64::from_le_bytes(state.try_into().ok()?)).map(StreamTime)
+        due_at(u64::from_le_bytes(*state.first_chunk()?))
+            .filter(|_| !crate::reaching_bank::is_page(entity.0))
+            .map(StreamTime)
     }
 
     fn event(&self, entity: EntityId, _: &[u8]) -> Option<Payload> {

@@ -59,6 +59,8 @@ const CAUGHT: &[(Canary, Runs, u64, &str)] = &[
     (Canary::CooledWhileExamined, Drawn(Kind::SingleMemory), 1, "assertion, outputs"),
     (Canary::ColdExpiresByGroup, Drawn(Kind::SingleMemory), 276, "assertion, outputs, checkpoint"),
     (Canary::LoadNotAwaited, Drawn(Kind::SingleMemory), 0, "assertion"),
+    (Canary::MissLooksAbsent, Drawn(Kind::Reach), 1, "outputs, assertion, copies"),
+    (Canary::CheckpointInHeldTurn, Drawn(Kind::Reach), 1, "checkpoint, assertion"),
     (Canary::EvictedUnwritten, Drawn(Kind::SingleMemory), 10, "outputs, checkpoint"),
     (Canary::SpillInCheckpoint, Drawn(Kind::SingleMemory), 10, "outputs, checkpoint"),
     (Canary::TombstoneDropped, Drawn(Kind::SingleMemory), 10, "outputs, checkpoint, reads"),

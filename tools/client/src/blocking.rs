@@ -4,10 +4,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use assize_domain::DomainRegistry;
+use assize_domain::reach::{IndexScan, ReachReason};
+use assize_domain::{Domain, DomainRegistry, NotationError};
 use assize_tls::Identity;
 use assize_wire::limits::READ_ENTITIES_MAX;
-use assize_wire::message::{EntityRef, Welcome};
+use assize_wire::message::{EntityRef, QueryAnswer, Welcome};
 use assize_wire::{DomainId, EntityId, EventKey, ReplicaId, StreamTime};
 
 use crate::clock::Tick;
@@ -343,6 +344,59 @@ impl Client {
     /// Takes a linearizable read of an entity in without waiting; its number comes back from [`Client::poll_read`].
     pub fn enqueue_read(&mut self, domain: DomainId, entity: EntityId) -> u64 {
         self.core.enqueue_read(Vec::from([EntityRef::new(domain, entity)]))
+    }
+
+    /// Takes a query in. [`QueryAnswer::parse`] reads the one state that [`Client::poll_read`] brings for it.
+    ///
+    /// # Errors
+    /// [`ClientError::Event`] when it is too long.
+    pub fn enqueue_query(&mut self, query: &NewEvent) -> Result<u64, ClientError> {
+        self.core.enqueue_query(query).map_err(ClientError::Event)
+    }
+
+    /// Runs a `#[query]`, which sees every event that was answered. One that needs several shards goes through the log.
+    ///
+    /// # Errors
+    /// As [`Client::read`].
+    pub fn query(&mut self, query: &NewEvent) -> Result<QueryAnswer, ClientError> {
+        let (number, until) = (self.enqueue_query(query)?, self.shell.now().after(self.options.call_timeout));
+        let answer: Option<QueryAnswer> =
+            self.await_read(number, until, 1)?.remove(0).and_then(|bytes| QueryAnswer::parse(&bytes));
+        if let Some(answer) = answer.filter(|answer| answer.reason != ReachReason::SeveralHomes.number()) {
+            return Ok(answer);
+        }
+        let AnswerOwned { first_status, reason, response, .. } =
+            self.submit(std::slice::from_ref(query))?.remove(0);
+        Ok(QueryAnswer { status: first_status, reason, response })
+    }
+
+    /// Reads a page of an index, whose entities go to `each` with their states. `scan` then stands behind them. True
+    /// if more follow.
+    ///
+    /// # Errors
+    /// As [`Client::read`]. The inner error says why there is no such page.
+    pub fn scan(
+        &mut self,
+        domain: &dyn Domain,
+        scan: &mut IndexScan,
+        mut each: impl FnMut(EntityId, &[u8]),
+    ) -> Result<Result<bool, NotationError>, ClientError> {
+        let reach = domain.reach().ok_or_else(|| NotationError::new("this domain has no indexes"));
+        let (reach, query) = match reach.and_then(|reach| Ok((reach, reach.scan(scan)?))) {
+            Ok((reach, query)) => (reach, NewEvent::new(domain.id(), query.version, query.bytes)),
+            Err(error) => return Ok(Err(error)),
+        };
+        let QueryAnswer { status, reason, response } = self.query(&query)?;
+        let why = || {
+            NotationError::new(format!(
+                "the scan ended as {status} with the reason {reason}: is the index in force?"
+            ))
+        };
+        Ok(reach.page(&response).ok_or_else(why).map(|page| {
+            page.entities.into_iter().for_each(|(entity, state)| each(entity, state));
+            scan.from = page.next.to_vec();
+            !scan.from.is_empty()
+        }))
     }
 
     /// Gives a read of [`Client::enqueue_read`] up.

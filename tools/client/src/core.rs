@@ -21,12 +21,12 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use assize_wire::event::{EVENT_HEADER_BYTES, EventError};
+use assize_wire::event::{EVENT_HEADER_BYTES, Event, EventError, encode_event};
 use assize_wire::limits::{STRIPE_EVENTS_MAX, padded};
-use assize_wire::message::{Consistency, EntityRef, Order, Welcome};
+use assize_wire::message::{Consistency, EntityRef, Order, Query, Welcome};
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
-use assize_wire::{EventKey, ReplicaId, Slot, StreamTime};
+use assize_wire::{EntityId, EventKey, ReplicaId, Slot, StreamTime};
 
 use self::round::Round;
 use crate::clock::{StreamClock, Tick};
@@ -259,6 +259,18 @@ impl Core {
         self.pending.reads.insert(number, PendingRead::new(entities));
         self.reads.push_back(number);
         number
+    }
+
+    /// Takes a query in. Its answer comes as the one state of a read.
+    ///
+    /// # Errors
+    /// [`EventError`] when it is too long.
+    pub fn enqueue_query(&mut self, event: &NewEvent) -> Result<u64, EventError> {
+        let mut query: Vec<u8> = Vec::new();
+        encode_event(&mut query, EventKey(0), StreamTime(0), event.domain, event.version, &event.payload)?;
+        let number: u64 = self.enqueue_read(Vec::from([EntityRef::new(event.domain, EntityId(0))]));
+        self.pending.reads.get_mut(&number).expect("it was just taken in").query = query;
+        Ok(number)
     }
 
     /// Key and deadline of an event that is not done with. Once it was asked for the deadline does not change.
@@ -657,7 +669,12 @@ impl Core {
             };
             let tag = lane.track(InFlight::Read(number), now);
             let session = lane.session.as_mut().expect("the lane is ready");
-            session.read(tag, Consistency::Linearizable, &read.entities);
+            match Event::parse(&read.query) {
+                Ok((event, _)) => {
+                    session.query(tag, &Query { consistency: Consistency::Linearizable, event })
+                }
+                Err(_) => session.read(tag, Consistency::Linearizable, &read.entities),
+            }
         }
     }
 

@@ -31,7 +31,10 @@ mod telling;
 mod transaction;
 mod unfinished;
 
+#[doc(inline)]
+pub use assize_domain::reach::IndexScan;
 pub use assize_tls::{Identity, Stream, TlsError};
+pub use assize_wire::message::QueryAnswer;
 pub use blocking::Client;
 pub use clock::{StreamClock, Tick};
 pub use core::{Core, LaneAction, LaneId};

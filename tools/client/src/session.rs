@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 use assize_wire::frame::{Frame, FrameKind, FrameWriter};
 use assize_wire::limits::STRIPE_EVENTS_MAX;
 use assize_wire::message::{
-    Answers, Consistency, EntityRef, Hello, MemberAddresses, Order, Read, Refused, RefusedCode, States,
-    Submit, Welcome,
+    Answers, Consistency, EntityRef, Hello, MemberAddresses, Order, Query, Read, Refused, RefusedCode,
+    States, Submit, Welcome,
 };
 use assize_wire::{ClusterId, StreamTime};
 
@@ -200,6 +200,18 @@ impl Session {
         let number = self.open_request(tag, FrameKind::Read, entities.len() as u32);
         let writer = FrameWriter::begin(&mut self.output, FrameKind::Read, number);
         Read { consistency, entities }.encode(&mut self.output);
+        writer.finish(&mut self.output);
+    }
+
+    /// Asks a query. Its answer comes with `tag`, as the one state of a read.
+    ///
+    /// # Panics
+    /// Before the handshake.
+    pub fn query(&mut self, tag: u64, query: &Query<'_>) {
+        assert!(self.welcomed, "a query before the handshake");
+        let number = self.open_request(tag, FrameKind::Read, 1);
+        let writer = FrameWriter::begin(&mut self.output, FrameKind::Read, number);
+        query.encode(&mut self.output);
         writer.finish(&mut self.output);
     }
 

@@ -143,6 +143,8 @@ pub(super) struct FirstSent {
 /// One read without all of its states.
 #[derive(Debug)]
 pub(super) struct PendingRead {
+    /// The event of a query, or nothing.
+    pub query: Vec<u8>,
     pub entities: Vec<EntityRef>,
     pub states: Vec<EntityRead>,
     pub seen: Vec<bool>,
@@ -154,6 +156,7 @@ impl PendingRead {
     pub(super) fn new(entities: Vec<EntityRef>) -> PendingRead {
         let count = entities.len();
         PendingRead {
+            query: Vec::new(),
             entities,
             states: vec![EntityRead::default(); count],
             seen: vec![false; count],

@@ -35,6 +35,8 @@ pub enum Command {
     Get(GetCommand),
     /// List a domain's entities, or those of one entity, such as an item's open reservations
     List(ListCommand),
+    /// Run a domain's query, or read several entities at one position
+    Query(QueryCommand),
     /// Follow what is published
     Tail(TailCommand),
     /// Move the leadership to the named replica, or to the first that can lead
@@ -198,12 +200,52 @@ pub struct ListCommand {
     /// Only names that begin so, from their start or behind their first colon: leeds: is one warehouse
     #[arg(long, value_name = "TEXT")]
     pub prefix: Option<String>,
+
+    /// In the order of this index
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["of", "prefix"])]
+    pub index: Option<String>,
+
+    /// The value of a field of the index's `equal`; once for each
+    #[arg(long, value_name = "VALUE", requires = "index", allow_negative_numbers = true)]
+    pub equal: Vec<String>,
+
+    /// Only where the first field of its `order` lies above this; again for the next field
+    #[arg(long, value_name = "VALUE", requires = "index", allow_negative_numbers = true)]
+    pub after: Vec<String>,
+
+    /// Only where it does not lie above this
+    #[arg(long, value_name = "VALUE", requires = "index", allow_negative_numbers = true)]
+    pub until: Vec<String>,
+
+    /// The last comes first
+    #[arg(long, requires = "index")]
+    pub reverse: bool,
     /// At most so many
     #[arg(long, value_name = "N")]
     pub limit: Option<std::num::NonZeroUsize>,
     /// Print a table (CSV) with a column for each member of the states, which `submit` reads back
     #[arg(long)]
     pub csv: bool,
+}
+
+/// `assizectl query`.
+#[derive(Clone, Debug, Args)]
+pub struct QueryCommand {
+    /// Which cluster.
+    #[command(flatten)]
+    pub at: Where,
+
+    /// The domain's name or number
+    #[arg(value_name = "DOMAIN")]
+    pub domain: String,
+
+    /// A query in JSON, or the names of entities
+    #[arg(value_name = "JSON|ENTITY", required = true)]
+    pub what: Vec<String>,
+
+    /// How it is read
+    #[arg(long, value_enum, default_value = "linearizable")]
+    pub consistency: Consistency,
 }
 
 /// How a state is read (C8).

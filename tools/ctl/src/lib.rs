@@ -116,6 +116,7 @@ fn carry_out(
         Command::Submit(command) => remote::submit(&command, &domains, printer),
         Command::Get(command) => remote::get(&command, &domains, printer),
         Command::List(command) => remote::list(&command, &domains, printer),
+        Command::Query(command) => remote::query(&command, printer),
         Command::Tail(command) => remote::tail(&command, &domains, printer),
         Command::TransferLeadership(command) => remote::transfer_leadership(&command, printer),
         Command::Upgrade(command) => remote::upgrade(&command, printer),

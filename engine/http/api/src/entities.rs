@@ -42,7 +42,7 @@ pub enum ReadConsistency {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct EntityPage<E> {
-    /// They are in no order, and may be none.
+    /// They may be none. Only an index gives them an order.
     pub entities: Vec<E>,
     /// Where the list goes on; `null` at its end.
     pub next: Option<String>,
@@ -61,4 +61,19 @@ pub struct DomainAnswer {
     pub versions: Vec<u16>,
     /// The JSON Schemas of the newest, under `event`, `states`, `response` and `reason`; `null` if it has none.
     pub schema: Option<Value>,
+}
+
+/// What a query has found.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct QueryResult {
+    /// A published slot at which all of it holds.
+    pub slot: u64,
+    /// Of an `event`: what it returned, in its domain's own words.
+    pub response: Value,
+    /// Of a `scan`: one page. Of `entities`: those that exist, in the order of their names.
+    pub entities: Vec<EntityAnswer>,
+    /// The `from` of the scan's next page; `null` at its end.
+    pub next: Option<String>,
 }

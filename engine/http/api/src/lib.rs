@@ -23,7 +23,7 @@ pub use cluster::{
     Caller, ClusterStatus, LeadershipAnswer, Member, Members, PurgeAnswer, ReplicaSeen, Role, Source,
     Sources, UpgradeAnswer, Wish,
 };
-pub use entities::{DomainAnswer, EntityAnswer, EntityPage, ReadConsistency};
+pub use entities::{DomainAnswer, EntityAnswer, EntityPage, QueryResult, ReadConsistency};
 pub use events::{
     AcceptedAnswer, CheckAnswer, CheckDetails, ClientPort, Encoded, EventAnswer, MalformedEvent, Refusal,
 };

@@ -32,6 +32,7 @@ pub fn schemas() -> Map<String, Value> {
     generator.subschema_for::<Sources>();
     generator.subschema_for::<UpgradeAnswer>();
     generator.subschema_for::<PurgeAnswer>();
+    generator.subschema_for::<crate::QueryResult>();
     generator.take_definitions(true)
 }
 

@@ -39,7 +39,7 @@ pub(crate) use group_commit::GroupCommit;
 pub(crate) use in_order::Epoch;
 use in_order::Forwarders;
 use seat::{Sealed, Seat};
-pub(crate) use stripe_bound::StripeBound;
+pub(crate) use stripe_bound::{StripeBound, changes_bytes_max};
 
 /// The Usher of one core.
 pub(crate) struct Usher {
@@ -138,6 +138,14 @@ impl Usher {
         (order == Order::Whole && self.logic.engine() >= EngineVersion::V8).then_some(())?;
         let first: ShardId = self.routing.shard_of_key(Event::parse(events).ok()?.0.key());
         Some(self.seats.get(self.seat_index(first).unwrap_or(0)).map_or(first, |seat| seat.shard))
+    }
+
+    /// The home of a query and the entities that it names, or why it is invalid.
+    pub(crate) fn route_query(
+        &mut self,
+        event: &Event<'_>,
+    ) -> Result<(ShardId, &[assize_wire::EntityId]), u16> {
+        Ok((validation::Validator::of(self).0.query(event)?, self.entities.as_slice()))
     }
 
     /// Queues the cross events that have waited enough (X17). True if there were any.

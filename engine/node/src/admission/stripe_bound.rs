@@ -1,8 +1,9 @@
 //! How many events a stripe may have so that their changes fit one record of the outcome stream (B24).
 
 use assize_domain::DomainRegistry;
+use assize_domain::reach::Reach;
 use assize_wire::annex::Detail;
-use assize_wire::limits::ENTITY_STATE_BYTES_MAX;
+use assize_wire::limits::{ENTITY_STATE_BYTES_MAX, RESPONSE_BYTES_MAX, WIDE_EVENT_ENTITIES_MAX, padded};
 use assize_wire::submitters::RUN_BYTES_MAX;
 
 use crate::limits::OUTCOME_BYTES_MAX;
@@ -13,7 +14,7 @@ pub(crate) struct StripeBound {
     /// So many events of the widest kind fit here, and at each replica that keeps changes.
     own: u32,
     least: u32,
-    entities_max: usize,
+    changes_bytes_max: u64,
     state_bytes: usize,
 }
 
@@ -22,7 +23,7 @@ impl StripeBound {
     pub(crate) fn new(own: Option<u32>, domains: &DomainRegistry) -> StripeBound {
         let (own, state_bytes) =
             (own.unwrap_or(u32::MAX), domains.state_bytes_max().max(ENTITY_STATE_BYTES_MAX));
-        StripeBound { own, least: own, entities_max: domains.entities_max(), state_bytes }
+        StripeBound { own, least: own, changes_bytes_max: changes_bytes_max(domains), state_bytes }
     }
 
     /// A peer has room for so many events of the widest kind.
@@ -32,10 +33,11 @@ impl StripeBound {
 
     /// Of events that name at most so many entities.
     pub(super) fn events(&self, entities: usize) -> u32 {
-        let bytes = |entities| {
-            OUTCOME_BYTES_MAX + RUN_BYTES_MAX as u64 + Detail::states_bytes_max(entities, self.state_bytes)
-        };
-        (u64::from(self.least) * bytes(self.entities_max) / bytes(entities)).try_into().unwrap_or(u32::MAX)
+        let bytes = |changes: u64| OUTCOME_BYTES_MAX + RUN_BYTES_MAX as u64 + changes;
+        let changes: u64 = changes_bytes(entities, self.state_bytes).min(self.changes_bytes_max);
+        (u64::from(self.least) * bytes(self.changes_bytes_max) / bytes(changes))
+            .try_into()
+            .unwrap_or(u32::MAX)
     }
 
     /// So many stripes take no more room than this number of the widest events.
@@ -44,13 +46,39 @@ impl StripeBound {
     }
 }
 
+/// The most that any event takes in the outcome stream beyond [`OUTCOME_BYTES_MAX`].
+pub(crate) fn changes_bytes_max(domains: &DomainRegistry) -> u64 {
+    let widths = domains.reaches().map(|reach| width_of(reach, reach.changed_bytes_max()));
+    changes_bytes(
+        widths.fold(domains.entities_max(), usize::max),
+        domains.state_bytes_max().max(ENTITY_STATE_BYTES_MAX),
+    )
+}
+
+/// An event that reaches counts as one with so many entities (A9).
+pub(super) fn width_of(reach: &dyn Reach, changed_bytes: usize) -> usize {
+    (changed_bytes + padded(reach.response_bytes_max()).saturating_sub(RESPONSE_BYTES_MAX))
+        .div_ceil(ENTITY_STATE_BYTES_MAX)
+}
+
+/// No event names more entities than a wide one, so the others stand for bytes.
+fn changes_bytes(width: usize, state_bytes: usize) -> u64 {
+    Detail::states_bytes_max(width.min(WIDE_EVENT_ENTITIES_MAX), state_bytes)
+        .max(Detail::states_bytes_max(1, width * ENTITY_STATE_BYTES_MAX))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn b24_a_stripe_takes_more_events_the_fewer_entities_they_name() {
-        let mut bound = StripeBound { own: 1150, least: 1150, entities_max: 16, state_bytes: 128 };
+        let mut bound = StripeBound {
+            own: 1150,
+            least: 1150,
+            changes_bytes_max: changes_bytes(16, 128),
+            state_bytes: 128,
+        };
         let bytes = |entities| OUTCOME_BYTES_MAX + Detail::states_bytes_max(entities, 128);
         assert!(
             (0..=16).all(|entities| u64::from(bound.events(entities)) * bytes(entities) <= 1150 * bytes(16))

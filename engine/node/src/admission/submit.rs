@@ -3,7 +3,6 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use assize_domain::Homes;
 use assize_wire::event::Event;
 use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Answer, Answers, Order, Submit};
@@ -118,18 +117,8 @@ impl Usher {
         let (mut only, mut cross): (Option<usize>, u32) = (None, 0);
         let sets_apart: bool = piece.order == Order::Any && self.cross_share.is_small();
         let mut whole = true;
-        let Usher { domains, logic, guard, limits, routing, entities, batches, .. } = self;
-        let mut validator = Validator {
-            domains,
-            logic,
-            guard: &**guard,
-            limits,
-            routing: *routing,
-            entities,
-            last: None,
-            widest: 0,
-            homes: Homes::NONE,
-        };
+        let routing = self.routing;
+        let (mut validator, batches) = Validator::of(self);
         while index < piece.first + piece.count {
             let (event, mut after) = parse(rest, index)?;
             let consumed = piece.events.len() - rest.len();

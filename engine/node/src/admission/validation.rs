@@ -2,10 +2,13 @@
 
 use alloc::vec::Vec;
 
+use assize_domain::reach::{ReachReason, Scope};
 use assize_domain::{Domain, DomainId, DomainRegistry, EngineReason, Entities, Homes, TransactionReason};
 use assize_shards::PanicGuard;
 use assize_wire::event::Event;
-use assize_wire::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_EVENTS_MAX, TRANSACTION_USES_MAX};
+use assize_wire::limits::{
+    RESPONSE_BYTES_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_EVENTS_MAX, TRANSACTION_USES_MAX,
+};
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
 use assize_wire::source::{Command, carried};
@@ -13,10 +16,11 @@ use assize_wire::stripe::STRIPE_HEADER_BYTES;
 use assize_wire::submitters::RUN_BYTES_MAX;
 use assize_wire::transaction::Transaction;
 use assize_wire::version::ENGINE;
-use assize_wire::{EngineVersion, LogicVersion, LogicVersions};
+use assize_wire::{EngineVersion, EntityId, LogicVersion, LogicVersions, ShardId};
 
-use super::Reach;
+use super::stripe_bound::width_of;
 use super::submit::Turned;
+use super::{Batch, Reach, Usher};
 use crate::limits::{OUTCOME_BYTES_MAX, UsherLimits};
 
 /// The parts of an Usher that look at events.
@@ -32,9 +36,35 @@ pub(super) struct Validator<'a> {
     /// The domain of the event before.
     pub(super) last: Option<(DomainId, &'a dyn Domain)>,
     pub(super) homes: Homes<'a>,
+    /// Whether the version in force of that domain reaches, or a later one does.
+    may_reach: bool,
+    /// What the events that reach add to the outcomes of a transaction: bytes of responses, and of changes.
+    reached: (usize, usize),
 }
 
-impl Validator<'_> {
+impl<'a> Validator<'a> {
+    /// Also gives the Usher's batches, which the caller fills meanwhile.
+    pub(super) fn of(usher: &'a mut Usher) -> (Validator<'a>, &'a mut [Batch]) {
+        let Usher { domains, logic, guard, limits, routing, entities, batches, .. } = usher;
+        let (guard, routing, homes) = (&**guard, *routing, Homes::NONE);
+        (
+            Validator {
+                domains,
+                logic,
+                guard,
+                limits,
+                routing,
+                entities,
+                last: None,
+                widest: 0,
+                homes,
+                may_reach: false,
+                reached: (0, 0),
+            },
+            batches,
+        )
+    }
+
     /// Whether the event is one that its domain can read; adds what it needs to `reach`. It may leave out the homes
     /// that are `known`.
     #[inline(always)]
@@ -43,10 +73,23 @@ impl Validator<'_> {
         if domain == ENGINE && event.number().is_some() {
             return self.command(event, known).map(|needed| *reach = needed);
         }
-        let Validator { domains, logic, guard, limits, routing, entities, last, widest, homes } = self;
+        let Validator {
+            domains,
+            logic,
+            guard,
+            limits,
+            routing,
+            entities,
+            last,
+            widest,
+            homes,
+            may_reach,
+            ..
+        } = self;
         if last.is_none_or(|(last, _)| last != domain) {
             let found = logic.get(domain).and_then(|version| domains.get(LogicVersion { domain, version }));
             *last = found.map(|found| (domain, found));
+            *may_reach = domains.newest_of(domain).is_some_and(|newest| newest.reach().is_some());
             *homes = domains.homes(LogicVersion { domain, version: logic.get(domain).unwrap_or(0) });
         }
         let (_, domain) = last.ok_or(EngineReason::UnknownDomain as u16)?;
@@ -65,6 +108,9 @@ impl Validator<'_> {
             return Err(EngineReason::BadEntities as u16);
         }
         *widest = entities.as_slice().len().max(*widest);
+        if *may_reach {
+            return self.reaching(event, domain, reach);
+        }
         // The mask is a superset: once it names every home there is nothing to add (X6).
         if known != u64::MAX >> (64 - u32::from(routing.shards)) || homes.are_partitioned() {
             entities.as_slice().iter().for_each(|entity| reach.homes |= 1 << homes.of(routing, *entity).0);
@@ -74,6 +120,48 @@ impl Validator<'_> {
             reach.is_cross = entities.as_slice().len() > 1 && routing.shards > 1;
         }
         Ok(())
+    }
+
+    /// The homes of such an event, and the room for its outcome (A1, A9).
+    #[inline(never)]
+    fn reaching(&mut self, event: &Event<'_>, in_force: &dyn Domain, reach: &mut Reach) -> Result<(), u16> {
+        if let Some(own) = in_force.reach() {
+            if self.logic.engine() < EngineVersion::V8 {
+                return Err(ReachReason::NeedsUpgrade.number());
+            }
+            self.reached.0 += own.response_bytes_max().saturating_sub(RESPONSE_BYTES_MAX);
+            self.reached.1 += own.scope(event.payload()).changed_bytes;
+        }
+        let named: &[EntityId] = self.entities.as_slice();
+        named.iter().for_each(|entity| reach.homes |= 1 << self.homes.of(&self.routing, *entity).0);
+        // A later version may be in force by the time that it runs.
+        let versions =
+            self.domains.iter().filter(|it| it.id() == in_force.id() && it.version() >= in_force.version());
+        for later in versions.filter_map(Domain::reach) {
+            let scope: Scope = later.scope(event.payload());
+            self.widest = self.widest.max(width_of(later, scope.changed_bytes));
+            if scope.is_everywhere(&self.homes, named) {
+                reach.homes = u64::MAX >> (64 - self.routing.shards);
+            }
+        }
+        Ok(())
+    }
+
+    /// The one home of a query (A6).
+    pub(super) fn query(&mut self, event: &Event<'_>) -> Result<ShardId, u16> {
+        let mut reach = Reach::default();
+        self.event(event, 0, &mut reach)?;
+        let logic = self
+            .last
+            .filter(|(_, domain)| domain.reads(event.version()))
+            .and_then(|(_, domain)| domain.reach());
+        match reach.homes.count_ones() {
+            _ if !logic.is_some_and(|logic| logic.scope(event.payload()).is_query) => {
+                Err(ReachReason::NoQuery.number())
+            }
+            1 => Ok(ShardId(reach.homes.trailing_zeros() as u16)),
+            _ => Err(ReachReason::SeveralHomes.number()),
+        }
     }
 
     /// The same for a source's command, or a carrier.
@@ -129,24 +217,37 @@ impl Validator<'_> {
         if self.logic.engine() < EngineVersion::V7 {
             return Err((TransactionReason::NotYet.number(), None));
         }
-        if !fits(self.limits, transaction) {
+        if !fits(self.limits, transaction, 0) {
             return Err(TOO_LARGE);
         }
         let mut uses: usize = 0;
+        self.reached = (0, 0);
         for (member, event) in (0..).zip(transaction.members()) {
             self.event(&event, known, reach).map_err(|reason| (reason, Some(member)))?;
             uses += self.entities.as_slice().len();
         }
         reach.is_cross |= uses > 1 && self.routing.shards > 1 && !self.homes.are_partitioned();
-        if uses > TRANSACTION_USES_MAX { Err(TOO_LARGE) } else { Ok(()) }
+        let (responses, changes) = self.reached;
+        let has_room: bool = responses == 0 || fits(self.limits, transaction, responses as u64);
+        if uses + (responses + changes) / USE_BYTES > TRANSACTION_USES_MAX || !has_room {
+            Err(TOO_LARGE)
+        } else {
+            Ok(())
+        }
     }
 }
 
 /// Only agreed limits refuse, or a new leader could call a transaction invalid that was applied. It takes at most half
 /// of the agreed stripe, and so do its outcomes: every replica's segments hold that.
-fn fits(limits: &UsherLimits, transaction: &Transaction<'_>) -> bool {
-    let (half, events) = (limits.agreed_stripe_bytes / 2, u64::from(transaction.count()) + 1);
+fn fits(limits: &UsherLimits, transaction: &Transaction<'_>, response_bytes: u64) -> bool {
+    let (half, events) = (
+        limits.agreed_stripe_bytes / 2,
+        u64::from(transaction.count()) + 1 + response_bytes.div_ceil(OUTCOME_BYTES_MAX),
+    );
     usize::from(transaction.count()) <= TRANSACTION_EVENTS_MAX
         && events <= u64::from(limits.agreed_stripe_events).min(half / OUTCOME_BYTES_MAX)
         && transaction.bytes().len() as u64 <= half.min(TRANSACTION_BYTES_MAX as u64)
 }
+
+/// What one use of an entity may add to the outcomes of a transaction.
+const USE_BYTES: usize = 256;

@@ -7,7 +7,7 @@ use assize_domain::DomainRegistry;
 use assize_wire::ClusterId;
 use assize_wire::canary::{self, Canary};
 use assize_wire::frame::{Frame, FrameKind, FrameWriter, Parsed};
-use assize_wire::message::{Hello, Read, Refused, RefusedCode, Submit};
+use assize_wire::message::{Hello, Query, Read, Refused, RefusedCode, Submit};
 use assize_wire::outcome::Status;
 use assize_wire::transaction::Transaction;
 
@@ -27,6 +27,8 @@ pub(crate) enum Request<'a> {
     Submit(HeldRequest),
     /// A read, whose frame has so many bytes.
     Read(u64, Read<'a>, usize),
+    /// A query, likewise.
+    Query(u64, Query<'a>, usize),
     /// A frame of so many bytes that is dealt with.
     Done(usize),
     /// The beginning of a frame, and how many bytes it takes to know more.
@@ -93,6 +95,11 @@ impl Clients {
                     self.refuse_and_close(id, frame.request, RefusedCode::BadMessage, error.to_string(), out);
                 }
             },
+            FrameKind::Read if let Some(query) = Query::parse(frame.payload) => {
+                if !self.denies(id, frame, |caller, _| caller.check(Right::Read), out) {
+                    return Request::Query(frame.request, query, frame_bytes);
+                }
+            }
             FrameKind::Read => match Read::parse(frame.payload) {
                 Ok(_) if self.denies(id, frame, |caller, _| caller.check(Right::Read), out) => {}
                 Ok(read) => return Request::Read(frame.request, read, frame_bytes),

@@ -220,6 +220,7 @@ impl Control {
             ToControl::HandOver { ask, to } => {
                 self.leadership.take_hand_over(ask, to, &mut self.docket, at, out)
             }
+            ToControl::Filled(version) => self.logic.handle_filled(version),
             ToControl::Switch { ask, to } => {
                 self.switch.handle_order(ask, to, &self.docket, &mut self.logic, out)
             }

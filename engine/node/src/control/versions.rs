@@ -27,13 +27,19 @@ pub struct Program {
     pub speaks: Speaks,
     /// Of the domains' logic.
     pub logic: Vec<LogicVersion>,
+    /// Those of them that reach, and whether each fills an index. A peer does not say that.
+    pub(crate) reaching: BTreeMap<LogicVersion, bool>,
 }
 
 impl Program {
     /// Of a program with these domains.
     #[must_use]
     pub fn of(domains: &DomainRegistry) -> Program {
-        Program { speaks: domains.speaks(), logic: domains.versions().collect() }
+        let reaching = domains
+            .versions()
+            .filter_map(|logic| Some((logic, domains.get(logic)?.reach()?.fills())))
+            .collect();
+        Program { speaks: domains.speaks(), logic: domains.versions().collect(), reaching }
     }
 
     fn has(&self, version: LogicVersion) -> bool {
@@ -164,7 +170,33 @@ impl Logic {
         if let Some(engine) = self.engine_to_order() {
             return Vec::from([engine]);
         }
-        self.wanted.iter().filter(higher).filter(everywhere).map(Control::SwitchLogic).collect()
+        self.wanted
+            .iter()
+            .filter(higher)
+            .filter_map(|wanted| self.towards(wanted))
+            .filter(everywhere)
+            .map(Control::SwitchLogic)
+            .collect()
+    }
+
+    /// The next version on the way to this one. None is passed before its indexes are filled (A13), and none reaches
+    /// before version 8 of the engine (A7).
+    fn towards(&self, wanted: LogicVersion) -> Option<LogicVersion> {
+        let in_force: Option<u16> = self.in_force.get(wanted.domain);
+        let mut on_the_way = self
+            .program
+            .reaching
+            .range(LogicVersion { version: in_force.unwrap_or(wanted.version), ..wanted }..wanted);
+        let next: LogicVersion =
+            on_the_way.find(|(_, fills)| **fills).map_or(wanted, |(filling, _)| *filling);
+        let is_spoken: bool =
+            self.engine() >= EngineVersion::V8 || !self.program.reaching.contains_key(&next);
+        (is_spoken && Some(next.version) != in_force).then_some(next)
+    }
+
+    /// Every entity is in the indexes that this version added.
+    pub(crate) fn handle_filled(&mut self, version: LogicVersion) {
+        self.program.reaching.insert(version, false);
     }
 
     /// Whether a control event is open, or about to be ordered.
@@ -218,7 +250,7 @@ mod tests {
     }
 
     fn has(logic: Vec<LogicVersion>) -> Program {
-        Program { speaks: Speaks::THIS, logic }
+        Program { speaks: Speaks::THIS, logic, reaching: BTreeMap::new() }
     }
 
     fn at(engine: EngineVersion, version: u16) -> LogicVersions {
@@ -287,7 +319,7 @@ mod tests {
     /// EngineOrdered, EngineLacking (V6): every voter must be there and have it, and an operator must want it.
     #[test]
     fn v6_the_engine_switches_by_order_once_every_voter_has_the_version() {
-        let trial = || Program { speaks: Speaks::TRIAL, logic: vec![of(1)] };
+        let trial = || Program { speaks: Speaks::TRIAL, ..has(vec![of(1)]) };
         let start = LogicStart { program: trial(), wanted: LogicVersions::NONE };
         let in_force = at(EngineVersion::V6, 1);
         let mut logic = Logic::new(

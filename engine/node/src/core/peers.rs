@@ -37,7 +37,7 @@ impl Core {
                     match lane {
                         Lane::Control => {
                             let control = control(&mut self.control);
-                            let has = Program { speaks, logic };
+                            let has = Program { speaks, logic, reaching: Default::default() };
                             control.handle_connected(peer, generation, has, failure_domain, at, out);
                         }
                         Lane::Shard(shard) => {

@@ -47,7 +47,7 @@ use pending::Pending;
 pub use pending::StripePayload;
 pub(crate) use pending::{PendingSlot, PendingStripe, payload};
 use reads::Reads;
-pub(crate) use reads::send_to_homes;
+pub(crate) use reads::{send_query, send_to_homes};
 
 /// The shards of one core, and what runs in them.
 pub(crate) struct Execution {
@@ -272,13 +272,17 @@ impl Execution {
         (connection, request): (ConnectionRef, u64),
         home: ShardId,
         consistency: Consistency,
-        entities: Vec<assize_shards::ReadEntity>,
+        (entities, query): (Vec<assize_shards::ReadEntity>, Option<Vec<u8>>),
         at: &Standing,
     ) {
         let ballot = (consistency == Consistency::Linearizable).then_some(at.ballot);
         let token = self.reads.begin(connection, request, ballot);
         let seat = self.seat_of(home);
-        self.shards[seat].handle_read(ReadRequest { token, entities });
+        let read = ReadRequest { token, entities };
+        match query {
+            Some(event) => self.shards[seat].handle_query(&read, event, at.time_to_come()),
+            None => self.shards[seat].handle_read(read),
+        }
     }
 
     /// Answers what a shard has read. True if there was anything.

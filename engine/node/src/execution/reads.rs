@@ -9,8 +9,11 @@ use assize_domain::DomainRegistry;
 use assize_shards::{ReadAnswer, ReadEntity};
 use assize_wire::canary::{self, Canary};
 use assize_wire::frame::{FrameKind, FrameWriter};
-use assize_wire::message::{EntityState, Read, States};
-use assize_wire::{Ballot, ShardId, Slot};
+use assize_wire::large::LARGE_STATE_BYTES_MAX;
+use assize_wire::limits::{FRAME_PAYLOAD_BYTES_MAX, WIDE_STATE_BYTES_MAX};
+use assize_wire::message::{EntityState, Query, QueryAnswer, Read, States};
+use assize_wire::outcome::Status;
+use assize_wire::{Ballot, EntityId, ShardId, Slot};
 
 use crate::messages::{ConnectionId, ConnectionRef, CoreMessage, ToControl};
 use crate::outbox::Outbox;
@@ -140,8 +143,37 @@ pub(crate) fn send_to_homes(
         if !entities.is_empty() {
             let home = ShardId(home as u16);
             let consistency = read.consistency;
-            let message = CoreMessage::Read { home, connection, request, consistency, entities };
+            let message = CoreMessage::Read { home, connection, request, consistency, entities, query: None };
             out.send(at.layout.owner(home), message);
+        }
+    }
+}
+
+/// Sends a query to the home that admission has found for it, or tells the client why it is invalid.
+pub(crate) fn send_query(
+    id: ConnectionId,
+    request: u64,
+    query: &Query<'_>,
+    route: Result<(ShardId, &[EntityId]), u16>,
+    at: &Standing,
+    out: &mut Outbox,
+) {
+    let (connection, Query { consistency, event }) = (ConnectionRef { core: at.id, connection: id }, *query);
+    match route {
+        Ok((home, named)) => {
+            let entities = named
+                .iter()
+                .map(|entity| ReadEntity { index: 0, domain: event.domain(), entity: *entity })
+                .collect();
+            let query = Some(event.bytes().to_vec());
+            out.send(
+                at.layout.owner(home),
+                CoreMessage::Read { home, connection, request, consistency, entities, query },
+            );
+        }
+        Err(reason) => {
+            let states = Vec::from([(0, Some(QueryAnswer::encode((Status::Invalid, reason), &[])))]);
+            tell(connection, request, &ReadAnswer { token: 0, slot: Slot::ZERO, states }, out);
         }
     }
 }
@@ -156,11 +188,19 @@ fn refuse(connection: ConnectionRef, request: u64, at: &Standing, out: &mut Outb
 
 fn tell(connection: ConnectionRef, request: u64, answer: &ReadAnswer, out: &mut Outbox) {
     let mut bytes = Vec::new();
-    let writer = FrameWriter::begin(&mut bytes, FrameKind::States, request);
-    bytes.extend_from_slice(&States::header(answer.states.len() as u32, answer.slot));
-    for (index, state) in &answer.states {
-        EntityState { index: *index, state: state.as_deref() }.encode(&mut bytes);
+    let is_large: bool = answer
+        .states
+        .iter()
+        .any(|(_, state)| state.as_ref().is_some_and(|state| state.len() > WIDE_STATE_BYTES_MAX));
+    for states in answer.states.chunks(if is_large { LARGE_STATES_OF_A_FRAME } else { usize::MAX }) {
+        let writer = FrameWriter::begin(&mut bytes, FrameKind::States, request);
+        bytes.extend_from_slice(&States::header(states.len() as u32, answer.slot));
+        for (index, state) in states {
+            EntityState { index: *index, state: state.as_deref() }.encode(&mut bytes);
+        }
+        writer.finish(&mut bytes);
     }
-    writer.finish(&mut bytes);
     out.send(connection.core, CoreMessage::Frames { connection, answered: 0, bytes });
 }
+
+const LARGE_STATES_OF_A_FRAME: usize = FRAME_PAYLOAD_BYTES_MAX / (32 + LARGE_STATE_BYTES_MAX);

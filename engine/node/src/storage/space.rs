@@ -42,6 +42,9 @@ pub(crate) struct Room {
     /// The most that one event takes in the outcome stream, and the most events that a record then holds.
     event_bytes: u64,
     events_max: u32,
+    /// The most that one outcome takes, and all of any leader's stripe.
+    outcome_bytes_max: u64,
+    agreed_bytes: u64,
     /// Stripes of this core's shards that may wait to be sealed, and as many that may be held.
     stripes: u64,
     /// What the accept records of all that may be under way in the whole replica take of the Docket's log.
@@ -106,6 +109,9 @@ impl Room {
             usual_record_bytes,
             chunk_bytes: self::chunk_bytes(segment_bytes),
             event_bytes,
+            outcome_bytes_max: OUTCOME_BYTES_MAX,
+            agreed_bytes: u64::from(limits.agreed_stripe_events.max(limits.stripe_events))
+                * OUTCOME_BYTES_MAX,
             events_max: limits.stripe_events.max(of_transaction as u32),
             stripes: window * own_shards as u64,
             accepts: slots * SLOT_BLOCKS * BLOCK_BYTES as u64,
@@ -131,6 +137,16 @@ impl Room {
         let one_stripe = room.outcomes_wanted(Promised::default(), limits.stripe_events.into());
         room.backlog_bytes_max = OUTCOMES_BACKLOG_BYTES.max(2 * one_stripe);
         room
+    }
+
+    /// The same where responses may be large.
+    pub(crate) fn for_outcomes(self, outcome_bytes_max: u64) -> Room {
+        Room { outcome_bytes_max, agreed_bytes: self.agreed_bytes.max(outcome_bytes_max), ..self }
+    }
+
+    /// The outcomes of so many events fit the segments of every replica, and their answers fit a frame (A9).
+    pub(crate) fn agreed_events(&self) -> u32 {
+        (self.agreed_bytes / self.outcome_bytes_max) as u32
     }
 
     /// How many segments each of the core's logs must have prepared ahead so that a stripe is taken wherever they stand
@@ -301,6 +317,7 @@ impl Room {
     pub(crate) fn outcome_bytes(&self, events: u32, names_bytes: usize) -> u64 {
         (u64::from(events.min(self.events_max)) * self.event_bytes)
             .max(u64::from(events) * OUTCOME_BYTES_MAX + names_bytes as u64)
+            .max((u64::from(events) * self.outcome_bytes_max).min(self.agreed_bytes) + names_bytes as u64)
     }
 
     /// Whether the outcome stream surely takes stripes that are to run, of so many events and bytes of names each.

@@ -2,6 +2,7 @@
 
 mod handshake;
 mod members;
+mod query;
 mod read;
 mod refused;
 mod submit;
@@ -12,6 +13,7 @@ use crate::ReplicaId;
 
 pub use handshake::{Hello, Welcome};
 pub use members::MemberAddresses;
+pub use query::{Query, QueryAnswer};
 pub use read::{Consistency, EntityRef, EntityState, Read, States};
 pub use refused::{Refused, RefusedCode};
 pub use submit::{Answer, Answers, Order, SUBMIT_HEADER_BYTES, Submit};

@@ -6,7 +6,7 @@ use zerocopy::little_endian::{U16, U128};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use super::{MessageError, count_header};
-use crate::limits::{READ_ENTITIES_MAX, WIDE_STATE_BYTES_MAX, padded};
+use crate::limits::{READ_ENTITIES_MAX, padded};
 use crate::{DomainId, EntityId, Slot};
 
 /// How fresh a read must be (C8).
@@ -99,7 +99,7 @@ impl<'a> EntityState<'a> {
     /// Appends it to `out`, padded.
     pub fn encode(&self, out: &mut Vec<u8>) {
         let bytes = self.state.unwrap_or(&[]);
-        assert!(bytes.len() <= WIDE_STATE_BYTES_MAX, "a state of {} bytes", bytes.len());
+        assert!(bytes.len() <= STATE_BYTES_MAX, "a state of {} bytes", bytes.len());
         let mut header = [0; 16];
         header[..4].copy_from_slice(&self.index.to_le_bytes());
         header[4..6].copy_from_slice(&(bytes.len() as u16).to_le_bytes());
@@ -113,8 +113,8 @@ impl<'a> EntityState<'a> {
         let (header, rest) = bytes.split_first_chunk::<16>().ok_or(MessageError::Truncated)?;
         let index = u32::from_le_bytes([header[0], header[1], header[2], header[3]]);
         let length = usize::from(u16::from_le_bytes([header[4], header[5]]));
-        if length > WIDE_STATE_BYTES_MAX {
-            return Err(MessageError::BadCount { found: length, max: WIDE_STATE_BYTES_MAX });
+        if length > STATE_BYTES_MAX {
+            return Err(MessageError::BadCount { found: length, max: STATE_BYTES_MAX });
         }
         if rest.len() < padded(length) {
             return Err(MessageError::Truncated);
@@ -169,5 +169,8 @@ impl<'a> Iterator for States<'a> {
         Some(read.map(|(state, _)| state))
     }
 }
+
+/// The answer to a query is the longest.
+const STATE_BYTES_MAX: usize = 3 + crate::large::QUERY_RESPONSE_BYTES_MAX;
 
 const _: () = assert!(size_of::<EntityRef>() == 32);

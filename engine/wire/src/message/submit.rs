@@ -6,7 +6,8 @@ use zerocopy::little_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use super::{MessageError, count_header};
-use crate::limits::{RESPONSE_BYTES_MAX, STRIPE_EVENTS_MAX, padded};
+use crate::large::LARGE_RESPONSE_BYTES_MAX;
+use crate::limits::{STRIPE_EVENTS_MAX, padded};
 use crate::outcome::Status;
 use crate::{Position, ShardId, Slot, StreamTime};
 
@@ -105,7 +106,7 @@ impl<'a> Answer<'a> {
     #[inline(always)]
     pub fn encode(&self, out: &mut Vec<u8>) {
         let length = self.response.len();
-        assert!(length <= RESPONSE_BYTES_MAX, "a response of {length} bytes");
+        assert!(length <= LARGE_RESPONSE_BYTES_MAX, "a response of {length} bytes");
         let header = AnswerHeader {
             index: U32::new(self.index),
             status: self.status as u8,
@@ -126,8 +127,8 @@ impl<'a> Answer<'a> {
     fn parse(bytes: &'a [u8]) -> Result<(Answer<'a>, &'a [u8]), MessageError> {
         let (header, rest) = AnswerHeader::ref_from_prefix(bytes).map_err(|_| MessageError::Truncated)?;
         let length = header.response_bytes.get() as usize;
-        if length > RESPONSE_BYTES_MAX {
-            return Err(MessageError::BadCount { found: length, max: RESPONSE_BYTES_MAX });
+        if length > LARGE_RESPONSE_BYTES_MAX {
+            return Err(MessageError::BadCount { found: length, max: LARGE_RESPONSE_BYTES_MAX });
         }
         if rest.len() < padded(length) {
             return Err(MessageError::Truncated);

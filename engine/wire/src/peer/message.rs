@@ -98,7 +98,7 @@ pub enum ShardMessage<B> {
         /// The event's index in the stripe.
         index: u32,
         /// Its outcome, and what it changed, at most
-        /// [`EVENT_PIECE_BYTES_MAX`](crate::limits::EVENT_PIECE_BYTES_MAX) bytes.
+        /// [`LARGE_PIECE_BYTES_MAX`](crate::large::LARGE_PIECE_BYTES_MAX) bytes.
         piece: Vec<u8>,
     },
     /// Send me this record of your part of your active checkpoint.

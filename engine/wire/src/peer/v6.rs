@@ -16,9 +16,8 @@ use super::{
     CheckpointOffer, CheckpointRecord, CheckpointTold, Chosen, ControlMessage, DocketMessage, Generation,
     Meeting, PartItem, PeerMessage, PeerMessageError, Promised, ShardMessage,
 };
-use crate::limits::{
-    EVENT_PIECE_BYTES_MAX, PEER_COPIES_MAX, PEER_SLOTS_MAX, REPLICAS_MAX, STRIPE_EVENTS_MAX,
-};
+use crate::large::LARGE_PIECE_BYTES_MAX;
+use crate::limits::{PEER_COPIES_MAX, PEER_SLOTS_MAX, REPLICAS_MAX, STRIPE_EVENTS_MAX};
 use crate::manifest::{Manifest, Ordered};
 use crate::{Ballot, Hash, Slot, StreamTime};
 
@@ -333,7 +332,7 @@ impl<'a> Message<'a> {
                 Message::EventDigests { slot: slot.0, digests: &parts.digests }
             }
             PeerMessage::Shard(ShardMessage::EventDiffers { slot, index, piece }) => {
-                assert!(piece.len() <= EVENT_PIECE_BYTES_MAX, "a piece of {} bytes", piece.len());
+                assert!(piece.len() <= LARGE_PIECE_BYTES_MAX, "a piece of {} bytes", piece.len());
                 Message::EventDiffers { slot: slot.0, index: *index, piece }
             }
             PeerMessage::Shard(ShardMessage::PartWanted { slot, index }) => {
@@ -488,7 +487,7 @@ impl ArchivedMessage<'_> {
                 PeerMessage::Shard(ShardMessage::EventDigests { slot: Slot(slot.to_native()), digests })
             }
             ArchivedMessage::EventDiffers { slot, index, piece } => {
-                at_most(piece.len(), EVENT_PIECE_BYTES_MAX)?;
+                at_most(piece.len(), LARGE_PIECE_BYTES_MAX)?;
                 let (slot, index) = (Slot(slot.to_native()), index.to_native());
                 PeerMessage::Shard(ShardMessage::EventDiffers { slot, index, piece: piece.to_vec() })
             }

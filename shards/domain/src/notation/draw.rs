@@ -46,6 +46,14 @@ impl Draw<'_> {
                 let earliest: u64 = self.now.0.saturating_sub(60 * SECOND_NS);
                 moment::to_text(earliest.saturating_add((self.below)(3600) * SECOND_NS)).into()
             }
+            Some("string") if schema["format"] == "uuid" => format!("{:032x}", (self.entity)()).into(),
+            Some("string") if schema["format"] == "decimal" => match schema["x-scale"].as_u64() {
+                Some(1..13) => format!("{}.{}", self.number(schema), (self.below)(10)).into(),
+                _ => format!("{}", (self.below)(10)).into(),
+            },
+            Some("array") if let Some(items) = schema["prefixItems"].as_array() => {
+                items.iter().map(|item| self.value(item)).collect()
+            }
             Some("string") => {
                 let most: usize = schema["maxLength"].as_u64().map_or(8, |most| most as usize);
                 let letter: &str = ["a", "b", "c"][(self.below)(3) as usize];
@@ -77,6 +85,19 @@ impl Draw<'_> {
 
     fn name(&mut self, schema: &Value) -> Value {
         let number: u64 = (self.entity)();
+        if let Some((last, others)) = schema["x-key"].as_array().and_then(|fields| fields.split_last()) {
+            // The first fields are mostly equal, so that the ids of one event fit together.
+            let others: String = others
+                .iter()
+                .map(|field| key_field(field, 1 + (self.below)(8) / 7).replace(':', "%3A") + ":")
+                .collect();
+            return format!(
+                "{}{others}{}",
+                schema["x-prefix"].as_str().unwrap_or_default(),
+                key_field(last, number)
+            )
+            .into();
+        }
         if let Some(prefix) = schema["x-prefix"].as_str() {
             return format!("{prefix}{number}").into();
         }
@@ -90,6 +111,15 @@ impl Draw<'_> {
 
     fn one_of<'b, T>(&mut self, choices: &'b [T]) -> &'b T {
         &choices[(self.below)(choices.len() as u64) as usize]
+    }
+}
+
+fn key_field(schema: &Value, number: u64) -> String {
+    match (schema["format"].as_str(), schema["maxLength"].as_u64()) {
+        (Some("uuid"), _) => format!("{number:032x}"),
+        (Some(_), _) => moment::to_text(number),
+        (_, Some(most)) => format!("{number}").chars().take(most as usize).collect(),
+        _ => format!("{}", number % schema["maximum"].as_u64().unwrap_or(u64::MAX)),
     }
 }
 

@@ -68,6 +68,7 @@ impl Messages {
                         "shard {from} sends {message:?} to {to} twice"
                     );
                 }
+                Exchange::Share(_) => {}
                 Exchange::Pieces(_) => {
                     assert!(self.away.remove(&(slot, *to, from, false)), "X15: pieces of no parcel")
                 }

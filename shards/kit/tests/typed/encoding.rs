@@ -41,6 +41,7 @@ struct All {
 }
 
 #[derive(Data)]
+#[allow(clippy::large_enum_variant, reason = "a domain has no `Box`")]
 enum Tree {
     Echo { node: Id<Node>, all: All },
     Plant { node: Id<Node>, parent: Option<Id<Node>> },

@@ -5,10 +5,14 @@
 mod bank;
 mod encoding;
 mod ids;
+mod indexes;
 mod mistakes;
+mod order_book;
 mod partitions;
+mod reach;
 mod schemas;
 mod timers;
+mod values;
 mod versions;
 
 use assize_domain::{Notation, Payload};

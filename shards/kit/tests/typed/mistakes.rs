@@ -3,7 +3,7 @@
 use std::process::{Command, Output};
 use std::{env, fs};
 
-use assize_domain::{ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, RESPONSE_BYTES_MAX};
+use assize_domain::{ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX};
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 
 const RIGHT: &str = r#"
@@ -78,7 +78,8 @@ fn a_timer_with_events_of_another_domain_is_refused() {
 
 #[test]
 fn mistakes_are_compile_errors_in_plain_words() {
-    let (state, ids, response) = (ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, RESPONSE_BYTES_MAX);
+    let (state, ids, response) =
+        (ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, assize_domain::reach::LARGE_RESPONSE_BYTES_MAX);
     let (total, item, texts) = ("total: u64,", "item: Id<Item>,", EVENT_PAYLOAD_BYTES_MAX / 256);
     let cases: &[(&str, &str, &str)] = &[
         (total, &format!("note: Text<{state}>"), &format!("a state of `Cart` can take {} bytes", state + 1)),
@@ -93,12 +94,14 @@ fn mistakes_are_compile_errors_in_plain_words() {
             &format!("Response = List<u16, {}>", response / 2),
             "a response of `shop` can take",
         ),
-        (item, "note: Text<256>", "longer than 255"),
+        (item, "note: Text<4097>", "longer than 4096"),
         (total, "total: f64", "`f64` cannot be part of an event, a state or a response"),
         (item, "note: String", "for a `String` use `Text<N>`"),
         ("kind = 2", "kind = 1", "`shop::Cart` and `shop::Item` both have kind 1"),
         ("kind = 2", "kind = 128", "a kind is a number from 1 to 127"),
-        ("kind = 2, id = u64", "kind = 2, id = u32", "`u32` cannot be an entity's id"),
+        ("kind = 2, id = u64", "kind = 2, id = bool", "`bool` cannot be an entity's id"),
+        ("kind = 2, id = u64", "kind = 2, id = (shop: u8, name: Text<60>)", "may have 47 bytes"),
+        ("kind = 2, id = u64", "kind = 2, id = (shop: u8, n: u8), partition = n", "the first field of a key"),
         ("kind = 2, id = u64", "kind = 2", "an entity needs a kind and the type of its ids"),
         (item, "grown: Id<Grown>", "`Grown` is no entity"),
         ("new: Option<u8>", "new: u8", "a field with `since` must be an `Option`"),

@@ -45,6 +45,8 @@ macro_rules! meter {
                     match self {
                         Event::Open { meter, .. } => $tx.create(meter, Meter { used: 0, $($new)* }),
                         Event::Use { meter: $id, units: $units } => $rule,
+                        // A lock needs each event applied.
+                        _ if *Self::VERSIONS.end() == 3 => Ok(Meter { used: 0, $($new)* }),
                         _ => reject(Refusal::Spent),
                     }
                 }

@@ -17,6 +17,7 @@ use alloc::vec::Vec;
 
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::{ENTITY_HEAD_BYTES, SumDigest};
+use assize_wire::large::LARGE;
 use assize_wire::routing::hash_of_body;
 
 use super::entities::{CHANGED, CLEAN, Entities, FLAGS, HAS_ROW, IN_USE, NOBODY, TIMED, USED};
@@ -33,6 +34,8 @@ pub(crate) struct Cache {
     limit: u32,
     /// Records at which it turns to runs.
     turns_at: u32,
+    /// Both of those, while no state lies outside its record.
+    budget: (u32, u32),
     pub(crate) timed: u32,
     pub(super) clean: u32,
     pub(crate) sum: SumDigest,
@@ -57,7 +60,8 @@ pub(crate) struct Cache {
 impl Cache {
     pub(super) fn of(limit: u32, capacity: u32) -> Cache {
         // Where all that the capacity allows fits, nothing is to go to the disk.
-        Cache { limit, turns_at: if limit >= capacity { limit } else { limit / 2 }, ..Cache::default() }
+        let turns_at: u32 = if limit >= capacity { limit } else { limit / 2 };
+        Cache { limit, turns_at, budget: (limit, turns_at), ..Cache::default() }
     }
 }
 
@@ -122,6 +126,18 @@ impl Entities {
 
     pub(crate) fn is_loading(&self, at: u32) -> bool {
         self.load(at).mark == LOADING
+    }
+
+    /// The record of an entity that is used outside a claim. It may be loading. Only a cache gives an absent one a
+    /// record.
+    #[inline]
+    pub(crate) fn reach(&mut self, name: &Name) -> Option<u32> {
+        if !self.cache.is_on {
+            return self.find(name);
+        }
+        let at: u32 = self.find_or_add(name);
+        self.record_mut(at)[FLAGS] |= USED;
+        Some(at)
     }
 
     /// Begins as many loads as may be under way. True if one has ended at once: a merge has replaced the runs whose
@@ -242,6 +258,11 @@ impl Entities {
     /// What a record adds to a sum.
     pub(crate) fn hash_of_state(&self, at: u32) -> SumDigest {
         let Some(state) = self.state(at) else { return SumDigest::EMPTY };
+        if state.len() >= LARGE.into() {
+            let mut row: Vec<u8> = Vec::with_capacity(ENTITY_HEAD_BYTES + 2 + state.len());
+            Row::encode(self.name(at), State::of(Some(state)), &mut row);
+            return SumDigest::of(&row);
+        }
         let mut row = [0; ENTITY_HEAD_BYTES + u8::MAX as usize];
         row[..ENTITY_HEAD_BYTES].copy_from_slice(&Row::head(self.name(at), state.len() as u8));
         row[ENTITY_HEAD_BYTES..][..state.len()].copy_from_slice(state);
@@ -280,7 +301,7 @@ impl Entities {
     }
 
     fn check_of(&self, at: u32) -> u32 {
-        let state: State<'_> = self.load(at);
+        let state: State<'_> = self.load_any(at);
         hash_of_body(&state.bytes[..state.len()], self.hash(self.name(at)) ^ u64::from(state.mark)) as u32
     }
 }
@@ -290,6 +311,16 @@ impl Entities {
     /// Whether it is to turn to runs now.
     pub(crate) fn outgrow(&self) -> bool {
         !self.cache.is_on && self.records() >= self.cache.turns_at && self.saving.is_none()
+    }
+
+    /// It takes fewer records by as much as their large states add on average (A8).
+    pub(super) fn fit_budget(&mut self) {
+        // The first few states must not stand for all.
+        let own: u64 = u64::from(self.records().max(self.cache.budget.0 / 64).max(1)) * self.stride as u64;
+        let share: u64 = (own << 16) / (own + self.overflow.bytes);
+        let fitted = |records: u32| (((u64::from(records) * share) >> 16) as u32).max(records.min(8));
+        (self.cache.limit, self.cache.turns_at) = (fitted(self.cache.budget.0), fitted(self.cache.budget.1));
+        self.runs.batch_rows = (self.cache.limit / 8).max(1);
     }
 
     /// Whether one more entity of a checkpoint has room.
@@ -316,6 +347,7 @@ impl Entities {
     /// Turns have ended or rows are written, so the hands may find something again.
     pub(crate) fn look_again(&mut self) {
         (self.cache.passed, self.cache.spills_in_vain) = (0, false);
+        self.fit_budget();
     }
 
     fn is_spill_due(&self) -> bool {

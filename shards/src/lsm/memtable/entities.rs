@@ -13,10 +13,12 @@ use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use assize_wire::large::LARGE;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 use super::cache::{Cache, Note};
 use super::growth::{Growth, first_positions};
+use super::overflow::{Overflow, number_in};
 use super::saving::Saving;
 use crate::Name;
 use crate::budget::Budget;
@@ -28,7 +30,8 @@ use crate::state::{ABSENT, State};
 /// The records.
 pub(crate) struct Entities {
     chunks: Vec<Box<[CacheLine]>>,
-    stride: usize,
+    pub(super) stride: usize,
+    pub(crate) overflow: Overflow,
     pub(super) index: Index,
     pub(super) growth: Growth,
     /// That of the runs, so that a range of hashes is a range of the index, too.
@@ -62,6 +65,7 @@ impl Entities {
         Entities {
             chunks: Vec::new(),
             stride: record_bytes(state_bytes_max),
+            overflow: Overflow::default(),
             index: Index::new(first_positions(records)),
             growth: Growth::default(),
             order,
@@ -110,6 +114,11 @@ impl Entities {
         if at < self.fresh {
             prefetch(&self.record(at)[FLAGS]);
         }
+    }
+
+    /// Announces a look-up.
+    pub(crate) fn prefetch_name(&self, name: &Name) {
+        self.index.prefetch(self.hash(name));
     }
 
     /// Tells `found` the record of each name in turn, a new one if it has none. A new one is absent, and goes with
@@ -166,7 +175,7 @@ impl Entities {
         let is_new: bool = self.find(name).is_none();
         if is_new {
             let at: u32 = self.add_absent(name, self.hash(name));
-            self.store(at, State::of(Some(state)));
+            self.store_any(at, Some(state));
         }
         is_new
     }
@@ -196,8 +205,7 @@ impl Entities {
 
     /// The state has come from the disk.
     pub(super) fn put_loaded(&mut self, at: u32, state: State<'_>) {
-        state.copy_to(&mut self.record_mut(at)[STATE..]);
-        self.set_mark(at, state.mark);
+        self.put(at, state);
         if state.is_present() && self.is_watched(self.name(at)) {
             Row::encode(&{ *self.name(at) }, state, &mut self.loaded);
             self.note_changed(at);
@@ -208,7 +216,10 @@ impl Entities {
     pub(super) fn give_row(&mut self, at: u32) -> u32 {
         let from = at as usize % CHUNK_RECORDS * self.stride;
         let record: &[u8] = &self.chunks[at as usize / CHUNK_RECORDS].as_bytes()[from..from + self.stride];
-        self.runs.take(name_in(record), State { mark: record[MARK], bytes: &record[STATE..] })
+        self.runs.take(
+            name_in(record),
+            resolved(State { mark: record[MARK], bytes: &record[STATE..] }, &self.overflow),
+        )
     }
 
     /// Whether a record has a timer. The index of timers decides when such a one leaves the cache.
@@ -220,10 +231,10 @@ impl Entities {
     /// The state, or nothing if the entity is absent.
     #[inline]
     pub(crate) fn state(&self, at: u32) -> Option<&[u8]> {
-        self.load(at).get()
+        self.load_any(at).get()
     }
 
-    /// The state, to be copied.
+    /// The state of an entity whose domain does not reach, to be copied.
     #[inline]
     pub(crate) fn load(&self, at: u32) -> State<'_> {
         let (head, bytes) = self.record(at).split_at(STATE);
@@ -231,7 +242,7 @@ impl Entities {
         State { mark: head[MARK], bytes }
     }
 
-    /// Sets the state and returns by how much the number of entities changed.
+    /// Sets such a state, and returns by how much the number of entities changed.
     #[inline(always)]
     pub(crate) fn store(&mut self, at: u32, state: State<'_>) -> i64 {
         let mut record: &mut [u8] = self.record_mut(at);
@@ -253,6 +264,44 @@ impl Entities {
         self.present = self.present.checked_add_signed(change).expect("entities are counted");
         self.state_bytes = (self.state_bytes + state.len() as u64).saturating_sub(before.len() as u64);
         change
+    }
+
+    /// The state of any entity.
+    #[inline]
+    pub(super) fn load_any(&self, at: u32) -> State<'_> {
+        resolved(self.load(at), &self.overflow)
+    }
+
+    /// Sets the state of any entity.
+    pub(crate) fn store_any(&mut self, at: u32, state: Option<&[u8]>) {
+        if !self.is_changed(at) {
+            self.soil(at);
+        }
+        let (before, state): (Option<usize>, State<'_>) = (self.state(at).map(<[u8]>::len), State::of(state));
+        self.put(at, state);
+        if self.is_watched(self.name(at)) {
+            self.note_changed(at);
+        }
+        self.present = self.present + u64::from(state.is_present()) - u64::from(before.is_some());
+        self.state_bytes = (self.state_bytes + state.len() as u64).saturating_sub(before.unwrap_or(0) as u64);
+    }
+
+    /// Puts a state into its record, or beside it (A8).
+    #[inline]
+    fn put(&mut self, at: u32, state: State<'_>) {
+        let place: Option<u32> =
+            (self.record(at)[MARK] == LARGE).then(|| number_in(&self.record(at)[STATE..]));
+        if state.len() <= self.stride - STATE {
+            place.into_iter().for_each(|place| self.overflow.release(place));
+            state.copy_to(&mut self.record_mut(at)[STATE..]);
+            return self.set_mark(at, state.mark);
+        }
+        let number: [u8; 4] = self.overflow.put(place, &state.bytes[..state.len()]).to_le_bytes();
+        self.record_mut(at)[STATE..][..number.len()].copy_from_slice(&number);
+        self.set_mark(at, LARGE);
+        if place.is_none() {
+            self.fit_budget();
+        }
     }
 
     #[inline(never)]
@@ -294,7 +343,9 @@ impl Entities {
             |at: &u32| self.queue(*at) == NOBODY && self.state(*at).is_some_and(|state| !state.is_empty());
         let found = self.iter().find(at_rest);
         if let Some(at) = found {
-            self.record_mut(at)[STATE] ^= 1;
+            let mut state: Vec<u8> = self.state(at).unwrap_or_default().to_vec();
+            state[0] ^= 1;
+            self.put(at, State::of(Some(&state)));
         }
         found.is_some()
     }
@@ -327,6 +378,9 @@ impl Entities {
         let name = *self.name(at);
         let was_indexed = self.index.remove(self.hash(&name), at);
         assert!(was_indexed || self.find(&name) == Some(at), "record {at} of {name:?} is in no index");
+        if self.record(at)[MARK] == LARGE {
+            self.put(at, State::of(None));
+        }
         self.record_mut(at)[FLAGS] = 0;
         self.free.push(at);
     }
@@ -369,6 +423,11 @@ impl Entities {
             );
         }
         self.check_saving();
+        assert_eq!(
+            self.iter().filter(|at| self.record(*at)[MARK] == LARGE).count(),
+            self.overflow.in_use(),
+            "A8: large states"
+        );
         let (in_use, indexed) = (self.iter().count() as u32, self.index.used());
         assert_eq!(in_use, self.records(), "of {} records", self.fresh);
         assert!(indexed == in_use || self.growth.old.is_some(), "{indexed} of {in_use} records are indexed");
@@ -425,6 +484,11 @@ const CACHE_LINE_BYTES: usize = 64;
 #[inline]
 fn name_in(record: &[u8]) -> &Name {
     Name::ref_from_prefix(record).expect("a record begins with a name").0
+}
+
+#[inline]
+fn resolved<'a>(state: State<'a>, overflow: &'a Overflow) -> State<'a> {
+    if state.mark == LARGE { State::of(Some(overflow.get(state.bytes))) } else { state }
 }
 
 /// In place of a row: the entity is here and nobody wants it.

@@ -3,6 +3,7 @@
 mod cache;
 mod entities;
 mod growth;
+mod overflow;
 mod saving;
 #[cfg(test)]
 mod tests;

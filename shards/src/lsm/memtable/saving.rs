@@ -95,14 +95,23 @@ impl Entities {
             out.extend_from_slice(&encoded);
             return Some(count);
         }
-        let (from, to) = (saving.cursor, saving.end.min(saving.cursor + records));
-        saving.cursor = to;
+        let (from, mut to) = (saving.cursor, saving.end.min(saving.cursor + records));
+
         let mut count = 0;
-        for at in from..to {
+        // The caller has counted on states that fit their records.
+        let full: usize =
+            if self.overflow.bytes > 0 { out.len() + CHECKPOINT_STEP_PRE_IMAGE_BYTES } else { usize::MAX };
+        let wanted = from..to;
+        for at in wanted {
+            if out.len() >= full {
+                to = at;
+                break;
+            }
             if self.is_wanted(at) {
                 count += u64::from(self.save(at, out));
             }
         }
+        self.saving.as_mut()?.cursor = to;
         (from < to).then_some(count)
     }
 

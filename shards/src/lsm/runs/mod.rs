@@ -54,7 +54,7 @@ pub(crate) struct Runs {
     grain: Grain,
     pub(crate) next_id: u64,
     /// Rows at which a batch is full.
-    batch_rows: u32,
+    pub(crate) batch_rows: u32,
     open: Batch,
     sealed: VecDeque<Batch>,
     /// Of the first of `sealed`.

@@ -1,12 +1,13 @@
 //! Rows and pages.
 //!
-//! A row is an entity as a checkpoint holds it: domain 2, id 16, length 1, state. A *tombstone* has 254 for its length,
+//! A row is an entity as a checkpoint holds it: domain 2, id 16, length (A7), state. A *tombstone* has the length 254,
 //! and no state. A page is a block without its first 128 bytes, which in a record's first block are the header. It has
 //! the bytes of its rows (2), the rows, and zeros.
 
 use alloc::vec::Vec;
 
 use assize_wire::checkpoint::ENTITY_HEAD_BYTES;
+use assize_wire::large::LARGE;
 use assize_wire::routing::{hash_of_body, hash_of_name};
 use assize_wire::{DomainId, EntityId};
 
@@ -34,6 +35,9 @@ impl<'a> Row<'a> {
     #[inline]
     pub(crate) fn encode(name: &Name, state: State<'_>, out: &mut Vec<u8>) {
         out.extend_from_slice(&Row::head(name, state.mark));
+        if state.mark == LARGE {
+            out.extend_from_slice(&(state.len() as u16).to_le_bytes());
+        }
         out.extend_from_slice(&state.bytes[..state.len()]);
     }
 
@@ -41,7 +45,11 @@ impl<'a> Row<'a> {
     #[inline]
     pub(crate) fn all_in(mut bytes: &'a [u8]) -> impl Iterator<Item = Row<'a>> {
         core::iter::from_fn(move || {
-            let length: usize = State { mark: *bytes.get(ENTITY_HEAD_BYTES - 1)?, bytes: &[] }.len();
+            let length: usize = match *bytes.get(ENTITY_HEAD_BYTES - 1..)? {
+                [LARGE, low, high, ..] => 2 + usize::from(u16::from_le_bytes([low, high])),
+                [] | [LARGE, ..] => return None,
+                [mark, ..] => State { mark, bytes: &[] }.len(),
+            };
             bytes.split_off(..ENTITY_HEAD_BYTES + length).map(Row)
         })
     }
@@ -60,7 +68,8 @@ impl<'a> Row<'a> {
 
     #[inline]
     pub(crate) fn state(self) -> State<'a> {
-        State { mark: self.0[ENTITY_HEAD_BYTES - 1], bytes: &self.0[ENTITY_HEAD_BYTES..] }
+        let mark: u8 = self.0[ENTITY_HEAD_BYTES - 1];
+        State { mark, bytes: &self.0[ENTITY_HEAD_BYTES + 2 * usize::from(mark == LARGE)..] }
     }
 }
 

@@ -29,7 +29,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
             let (pattern, Parts { shape, read, write }) = of_fields(&quote!(Self), &data.fields)?;
             (Parts { shape, read, write: quote!(let #pattern = self; #write) }, Tokens::new())
         }
-        Data::Enum(data) => of_enum(name, data)?,
+        Data::Enum(data) => of_enum(name, &input.attrs, data)?,
         Data::Union(_) => {
             return Err(Error::new_spanned(name, "a union has no single encoding: use an enum"));
         }
@@ -65,7 +65,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
 }
 
 /// The parts for an enum, and its own `read_then`.
-fn of_enum(name: &Ident, data: &DataEnum) -> Result<(Parts, Tokens)> {
+fn of_enum(name: &Ident, attributes: &[Attribute], data: &DataEnum) -> Result<(Parts, Tokens)> {
     if !(1..=VARIANTS_MAX).contains(&data.variants.len()) {
         return Err(Error::new_spanned(name, format!("an enum needs 1 to {VARIANTS_MAX} variants")));
     }
@@ -96,7 +96,10 @@ fn of_enum(name: &Ident, data: &DataEnum) -> Result<(Parts, Tokens)> {
         read: quote!(match reader.byte()? { #(#arms => #reads,)* _ => return ::core::option::Option::None }),
         write: quote!(match self { #(#writes)* }),
     };
+    let reaches: Tokens = crate::reach::derive(attributes, data)?;
     let read_then: Tokens = quote! {
+        #reaches
+
         #[inline(always)]
         fn read_then<'a, __N: ::assize_typed::derived::Note<'a>, __R>(
             mut whole: ::assize_typed::derived::Reader<'a, __N>,
@@ -156,7 +159,7 @@ fn check_field(field: &Field, at: usize, since: u16, newest: u16) -> Result<()> 
 }
 
 /// The version that added a field or a variant.
-fn since(attributes: &[Attribute]) -> Result<u16> {
+pub(crate) fn since(attributes: &[Attribute]) -> Result<u16> {
     let Some(attribute) = attributes.iter().find(|attribute| attribute.path().is_ident("since")) else {
         return Ok(1);
     };

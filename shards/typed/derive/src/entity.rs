@@ -2,17 +2,23 @@
 
 use proc_macro2::TokenStream as Tokens;
 use quote::{quote, quote_spanned};
+use syn::parse::ParseStream;
 use syn::spanned::Spanned;
 use syn::{Data, DataStruct, DeriveInput, Error, Fields, FieldsNamed, Ident, LitInt, Path, Result, Type};
 
 use crate::{data, json_name};
 
-struct Settings {
+pub(crate) struct Settings {
     kind: u8,
     key: Type,
     timer: Option<Path>,
     is_wide: bool,
-    is_partitioned: bool,
+    is_large: bool,
+    pub(crate) is_partitioned: bool,
+    /// Of its key, if they have names.
+    pub(crate) fields: Vec<(Ident, Type)>,
+    /// The one partition of all.
+    pub(crate) partition: Option<u32>,
 }
 
 pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
@@ -28,8 +34,12 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
             "an entity's JSON has its `id` already: remove or rename this field",
         ));
     }
-    let (Settings { kind, key, timer, is_wide, is_partitioned }, data, owner) =
-        (settings(input)?, data::derive(input)?, owner(fields)?);
+    let (settings, data, owner) = (settings(input)?, data::derive(input)?, owner(fields)?);
+    let ((indexes, functions), id) =
+        (crate::index::derive(input, fields, &settings)?, id_function(input, &settings));
+    let Settings { kind, key, timer, is_wide, is_large, is_partitioned, fields, partition } = settings;
+    let is_declared: bool = !fields.is_empty() || partition.is_some();
+    let partition: Tokens = partition.map_or(quote!(None), |number| quote!(Some(#number)));
     let (text, json): (String, String) = (name.to_string(), json_name(name));
     let timer = timer.map(|function| {
         quote_spanned! {function.span()=>
@@ -42,7 +52,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
                 });
         }
     });
-    let check = quote_spanned!(name.span()=> ::assize_typed::derived::check_entity::<#name>(#text, #is_wide));
+    let check = quote_spanned!(name.span()=> ::assize_typed::derived::check_entity::<#name>(#text, #is_wide, #is_large));
     Ok(quote! {
         #data
 
@@ -51,9 +61,17 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
             type Key = #key;
             const KIND: ::assize_typed::derived::Kind =
                 ::assize_typed::derived::Kind::of::<Self>(#kind, #json, ::core::concat!(::core::module_path!(), "::", #text))
-                    .partitioned(#is_partitioned);
+                    .partitioned(#is_partitioned)
+                    .keyed(<#key as ::assize_typed::Data>::SHAPE, #is_declared, ::core::option::Option::#partition);
             #timer
             #owner
+            #indexes
+        }
+
+        #[allow(dead_code, unused_parens)]
+        impl #name {
+            #id
+            #functions
         }
 
         const _: () = #check;
@@ -62,7 +80,9 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
 
 fn settings(input: &DeriveInput) -> Result<Settings> {
     let (mut kind, mut key, mut timer): (Option<u8>, Option<Type>, Option<Path>) = (None, None, None);
-    let (mut is_wide, mut is_partitioned): (bool, bool) = (false, false);
+    let [mut is_wide, mut is_large, mut is_partitioned] = [false; 3];
+    let (mut fields, mut partition, mut by): (Vec<(Ident, Type)>, Option<u32>, Option<Ident>) =
+        Default::default();
     for attribute in input.attrs.iter().filter(|attribute| attribute.path().is_ident("entity")) {
         attribute.parse_nested_meta(|setting| {
             if setting.path.is_ident("kind") {
@@ -70,7 +90,15 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
                 let number: Option<u8> = number.filter(|number| (1..=127).contains(number));
                 kind = Some(number.ok_or_else(|| setting.error("a kind is a number from 1 to 127"))?);
             } else if setting.path.is_ident("id") {
-                key = Some(setting.value()?.parse()?);
+                key = Some(parse_key(setting.value()?, &mut fields)?);
+            } else if setting.path.is_ident("partition") {
+                is_partitioned = true;
+                match setting.value()? {
+                    value if value.peek(LitInt) => partition = Some(value.parse::<LitInt>()?.base10_parse()?),
+                    value => by = Some(value.parse()?),
+                }
+            } else if setting.path.is_ident("large") {
+                is_large = true;
             } else if setting.path.is_ident("timer") {
                 timer = Some(setting.value()?.parse()?);
             } else if setting.path.is_ident("wide") {
@@ -78,7 +106,8 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
             } else if setting.path.is_ident("partitioned") {
                 is_partitioned = true;
             } else {
-                return Err(setting.error("expected `kind`, `id`, `timer`, `wide` or `partitioned`"));
+                return Err(setting
+                    .error("expected `kind`, `id`, `timer`, `wide`, `large`, `partition` or `partitioned`"));
             }
             Ok(())
         })?;
@@ -86,7 +115,14 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
     let missing =
         "an entity needs a kind and the type of its ids, such as `#[entity(kind = 1, id = Text<40>)]`";
     let (kind, key) = kind.zip(key).ok_or_else(|| Error::new_spanned(&input.ident, missing))?;
-    Ok(Settings { kind, key, timer, is_wide, is_partitioned })
+    if let Some(by) = by.filter(|by| fields.first().is_none_or(|(first, _)| first != by)) {
+        return Err(Error::new_spanned(
+            by,
+            "a partition is a number, or the first field of a key such as `id = (shop: u16, n: u32)`",
+        ));
+    }
+
+    Ok(Settings { kind, key, timer, is_wide, is_large, is_partitioned, fields, partition })
 }
 
 fn owner(fields: &FieldsNamed) -> Result<Option<Tokens>> {
@@ -104,4 +140,35 @@ fn owner(fields: &FieldsNamed) -> Result<Option<Tokens>> {
             <#ty as ::assize_typed::derived::Owner>::owner(&self.#name)
         }
     }))
+}
+
+/// A type, or `(name: Type, …)`.
+fn parse_key(input: ParseStream<'_>, fields: &mut Vec<(Ident, Type)>) -> Result<Type> {
+    if !input.peek(syn::token::Paren) {
+        return input.parse();
+    }
+    let inner: syn::parse::ParseBuffer<'_>;
+    syn::parenthesized!(inner in input);
+    let named = inner.parse_terminated(syn::Field::parse_named, syn::Token![,])?;
+    *fields = named.into_iter().filter_map(|field| Some((field.ident?, field.ty))).collect();
+    let types = fields.iter().map(|(_, ty)| ty);
+    syn::parse2(if fields.len() == 1 { quote!(#(#types)*) } else { quote!((#(#types),*)) })
+}
+
+/// `id(…)`. Released kinds get none, since their authors may have used that name.
+fn id_function(input: &DeriveInput, Settings { key, fields, partition, .. }: &Settings) -> Option<Tokens> {
+    let is_new: bool =
+        ["u8", "u16", "u32", "u128", "Uuid", "Time"].contains(&quote!(#key).to_string().as_str());
+    let one = [(quote::format_ident!("key"), key.clone())];
+    let fields: &[(Ident, Type)] =
+        if fields.is_empty() { (is_new || partition.is_some()).then_some(&one)? } else { fields };
+    let ((names, types), visibility): ((Vec<Ident>, Vec<Type>), _) =
+        (fields.iter().cloned().unzip(), &input.vis);
+    Some(quote! {
+        /// The id with this key.
+        #[inline]
+        #visibility fn id(#(#names: #types),*) -> ::assize_typed::Id<Self> {
+            ::assize_typed::Id::of_key(&(#(#names),*))
+        }
+    })
 }

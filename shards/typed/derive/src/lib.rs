@@ -4,6 +4,8 @@
 
 mod data;
 mod entity;
+mod index;
+mod reach;
 mod reason;
 
 use proc_macro::TokenStream;
@@ -11,13 +13,13 @@ use proc_macro2::TokenStream as Tokens;
 use syn::{DeriveInput, Error, Result};
 
 /// Makes a struct or an enum an event, a response, or a field of one of them or of a state.
-#[proc_macro_derive(Data, attributes(since))]
+#[proc_macro_derive(Data, attributes(since, reach, query))]
 pub fn derive_data(input: TokenStream) -> TokenStream {
     derive(input, data::derive)
 }
 
 /// Makes a struct the state of an entity: `#[entity(kind = 1, id = Text<40>)]`, perhaps with `timer = function`.
-#[proc_macro_derive(Entity, attributes(entity, owner, since))]
+#[proc_macro_derive(Entity, attributes(entity, index, owner, since))]
 pub fn derive_entity(input: TokenStream) -> TokenStream {
     derive(input, entity::derive)
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use assize_node::access::Caller;
 use assize_wal::memory::Random;
 use assize_wire::event::Event;
-use assize_wire::message::{Order, RefusedCode};
+use assize_wire::message::{Order, QueryAnswer, RefusedCode};
 use assize_wire::outcome::Status;
 use assize_wire::submitters::Submitter;
 use assize_wire::{ReplicaId, Slot};
@@ -66,6 +66,7 @@ struct Client {
 }
 
 struct ReadUnderWay {
+    is_query: bool,
     asked: Asked,
     accounts: Vec<u128>,
     /// How many are not told yet.
@@ -321,9 +322,15 @@ impl Clients {
         client.next_request += 1;
         let asked = checkers.asked(accounts);
         let (left, sent_ns) = (accounts.len(), cluster.now_ns);
-        let under_way = ReadUnderWay { asked, accounts: accounts.to_vec(), left, sent_ns };
+        let is_query: bool = accounts.len() == 1 && checkers.model.reaches();
+        let under_way = ReadUnderWay { asked, is_query, accounts: accounts.to_vec(), left, sent_ns };
         client.reads.insert(client.next_request, under_way);
-        cluster.replicas[replica].send(socket, &read(client.next_request, accounts));
+        let frame: Vec<u8> = if is_query {
+            crate::frames::query(client.next_request, accounts[0])
+        } else {
+            read(client.next_request, accounts)
+        };
+        cluster.replicas[replica].send(socket, &frame);
     }
 
     fn hear(&mut self, at: usize, (replica, published): (usize, Slot), said: Said, checkers: &mut Checkers) {
@@ -388,7 +395,7 @@ impl Clients {
         at: usize,
         published: Slot,
         (request, slot): (u64, Slot),
-        states: Vec<(u32, Option<Vec<u8>>)>,
+        mut states: Vec<(u32, Option<Vec<u8>>)>,
         checkers: &mut Checkers,
     ) {
         let Client { reads, next_request, .. } = &mut self.clients[at];
@@ -397,7 +404,18 @@ impl Clients {
             assert!(request <= *next_request, "[client] states for request {request}, which was never sent");
             return;
         };
-        let balance = |state: Vec<u8>| u64::from_le_bytes(state.try_into().expect("eight bytes"));
+        if read.is_query {
+            let QueryAnswer { status, response, .. } =
+                states[0].1.as_deref().and_then(QueryAnswer::parse).expect("an answer");
+            // The model hears of a switch before the cores do.
+            if status == Status::Invalid {
+                reads.remove(&request);
+                return;
+            }
+            assert_eq!(status, Status::Applied, "[reads] a query");
+            states[0].1 = Some(response).filter(|state| !state.is_empty());
+        }
+        let balance = |state: Vec<u8>| crate::reaching_bank::number_of(0, &state);
         let states = states.into_iter();
         let states = states.map(|(index, state)| (read.accounts[index as usize], state.map(balance)));
         let states: Vec<(u128, Option<u64>)> = states.collect();

@@ -111,9 +111,13 @@ impl ClusterWorld {
 
     /// Accounts with a timer. Each must fire, whoever has led (T2).
     fn timers(&self) -> usize {
-        let balances =
-            self.checkers.model.balances().values().take_while(|_| self.cluster.replicas[0].shape.has_timers);
-        balances.filter(|balance| crate::bank::due_at(**balance).is_some()).count()
+        let balances = self
+            .checkers
+            .model
+            .balances()
+            .into_values()
+            .take_while(|_| self.cluster.replicas[0].shape.has_timers);
+        balances.filter(|balance| crate::bank::due_at(*balance).is_some()).count()
     }
 
     fn has_finished(&self, at: usize) -> bool {

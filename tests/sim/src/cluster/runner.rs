@@ -36,6 +36,8 @@ pub enum Kind {
     Memory,
     /// A cluster or a single replica, with journals in front of the logs of stripes.
     Journal,
+    /// Any of these, with a bank that reaches.
+    Reach,
     /// A single replica, and everything at once.
     SingleSwarm,
     /// The same without faults.
@@ -50,7 +52,7 @@ pub enum Kind {
 
 impl Kind {
     /// All of them, as they are named on the command line.
-    pub const NAMED: [(Kind, &str); 16] = [
+    pub const NAMED: [(Kind, &str); 17] = [
         (Kind::Swarm, "cluster"),
         (Kind::Load, "cluster-load"),
         (Kind::Checkpoints, "cluster-checkpoints"),
@@ -62,6 +64,7 @@ impl Kind {
         (Kind::Transactions, "cluster-transactions"),
         (Kind::Memory, "cluster-memory"),
         (Kind::Journal, "journal"),
+        (Kind::Reach, "reach"),
         (Kind::SingleSwarm, "swarm"),
         (Kind::SingleLoad, "load"),
         (Kind::SingleCrash, "crash"),

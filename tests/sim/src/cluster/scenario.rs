@@ -16,6 +16,25 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
     if let Some(options) = super::single::options(seed, kind) {
         return options;
     }
+    if kind == Kind::Reach {
+        let kinds = [
+            Kind::Memory,
+            Kind::SingleMemory,
+            Kind::Memory,
+            Kind::Transactions,
+            Kind::SingleSwarm,
+            Kind::Checkpoints,
+            Kind::Journal,
+        ];
+        let mut options = options(seed, kinds[seed as usize % kinds.len()]);
+        // In some runs the replicas get that version one by one, under load.
+        let is_rolled: bool = options.faults.upgrade_percent == 100 && options.faults.down_one_in > 0;
+        for shape in &mut options.shapes {
+            (shape.reaches, shape.has_next_logic, shape.lock) =
+                (true, !is_rolled, assize_wire::EngineVersion::NEWEST);
+        }
+        return options;
+    }
     if kind == Kind::Journal {
         let mut options =
             options(seed, [Kind::SingleSwarm, Kind::Checkpoints, Kind::SingleCrash][seed as usize % 3]);

@@ -15,3 +15,13 @@ fn g1_replicas_with_other_budgets_at_each_start_agree() {
         "the seeds do not reach everything: {all:?}"
     );
 }
+
+/// A2 to A4, A6 to A8, A11.
+#[test]
+fn a3_events_that_reach_come_to_the_same_wherever_their_entities_lie() {
+    let all = (0..cases(7)).map(|seed| Kind::Reach.pass(seed)).fold(Summary::default(), Summary::and);
+    assert!(
+        all.stored.page_reads > 0 && all.checkpoints > 0 || !all_seeds(),
+        "the seeds do not reach everything: {all:?}"
+    );
+}

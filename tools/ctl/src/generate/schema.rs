@@ -115,6 +115,7 @@ impl Reader {
             _ if all.iter().all(is_text) => Type::Text,
             [one] if has_type(one, "integer") => integer(one),
             [one] if has_type(one, "boolean") => Type::Bool,
+            [one] if one.get("prefixItems").is_some() => Type::List(Box::new(Type::Any)),
             [one] if has_type(one, "array") => {
                 let (Name::Claimed(list) | Name::Wished(list)) = name;
                 Type::List(Box::new(self.of(&one["items"], Name::Wished(&format!("{list}Item")))))

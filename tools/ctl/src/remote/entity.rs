@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use assize_api::{EntityAnswer, EntityPage, Received};
+use assize_api::{EntityAnswer, EntityPage, QueryResult, Received};
 use assize_domain::DomainRegistry;
+use assize_domain::notation::ExactJson;
 use assize_tools::events::{ENTITY, csv_row};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Cluster, in_path, shown};
-use crate::cli::{Consistency, GetCommand, ListCommand};
+use crate::cli::{Consistency, GetCommand, ListCommand, QueryCommand};
 use crate::exit::{Ended, Exit};
 use crate::ids::without_prefix;
 use crate::print::{Printer, on_one_line};
@@ -21,11 +22,7 @@ pub(crate) fn get(
 ) -> Result<Exit, Ended> {
     let entity = without_prefix(&command.entity, &command.domain, domains)?;
     let cluster = Cluster::at(&command.at)?;
-    let consistency = match command.consistency {
-        Consistency::Linearizable => "linearizable",
-        Consistency::Local => "local",
-        Consistency::Verified => "verified",
-    };
+    let consistency: &str = name_of(command.consistency);
     let (domain, entity) = (in_path(&command.domain), in_path(entity));
     let entity = format!("/v1/entities/{domain}/{entity}");
     let path = format!("{entity}?consistency={consistency}");
@@ -58,7 +55,13 @@ pub(crate) fn list(
     let mut left: usize = command.limit.map_or(usize::MAX, usize::from);
     let columns: Option<Vec<String>> =
         command.csv.then(|| begin_table(command, &cluster, printer)).transpose()?;
-    let query: String = owner.into_iter().chain(kind).chain(prefix).collect::<Vec<String>>().join("&");
+    let query: String = owner
+        .into_iter()
+        .chain(kind)
+        .chain(prefix)
+        .chain(by_index(command))
+        .collect::<Vec<String>>()
+        .join("&");
     let first = format!("/v1/entities/{}?{query}", in_path(&command.domain));
     let mut next = Some(first.clone());
     while let Some(path) = next.filter(|_| left > 0) {
@@ -78,6 +81,44 @@ pub(crate) fn list(
         next = page.next.map(|from| format!("{first}&from={}", in_path(&from)));
     }
     Ok(Exit::Success)
+}
+
+fn by_index(command: &ListCommand) -> Vec<String> {
+    let Some(index) = &command.index else { return Vec::new() };
+    let limit: usize = command.limit.map_or(usize::MAX, usize::from).min(u16::MAX.into());
+    let lists = [("equal", &command.equal), ("after", &command.after), ("until", &command.until)];
+    let values = lists
+        .into_iter()
+        .flat_map(|(name, values)| values.iter().map(move |value| format!("{name}={}", in_path(value))));
+    values.chain([format!("index={}&reverse={}&limit={limit}", in_path(index), command.reverse)]).collect()
+}
+
+pub(crate) fn query(command: &QueryCommand, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
+    let mut body: Value = json!({"domain": command.domain, "consistency": name_of(command.consistency)});
+    match &command.what[..] {
+        [event] if event.trim_start().starts_with('{') => {
+            let event: Result<ExactJson, _> = serde_json::from_str(event);
+            body["event"] = event.map_err(|error| Ended::Usage(format!("the query is no JSON: {error}")))?.0;
+        }
+        names => body["entities"] = names.into(),
+    }
+    let cluster = Cluster::at(&command.at)?;
+    let result: Received<QueryResult> =
+        cluster.typed(&cluster.post("/v1/queries", body.to_string().as_bytes())?)?;
+    printer.answer(&result, || match &result.entities[..] {
+        _ if body.get("event").is_some() => format!("after slot {}: {}", result.slot, result.response),
+        [] => format!("after slot {}, none of them exists", result.slot),
+        entities => entities.iter().map(text).collect::<Vec<String>>().join("\n"),
+    })?;
+    Ok(Exit::Success)
+}
+
+fn name_of(consistency: Consistency) -> &'static str {
+    match consistency {
+        Consistency::Linearizable => "linearizable",
+        Consistency::Local => "local",
+        Consistency::Verified => "verified",
+    }
 }
 
 /// Prints the header, and returns the members of the states. A domain without a schema gets one column for its state.

@@ -45,7 +45,7 @@ use ureq::Body;
 use ureq::http::{Response, StatusCode};
 
 pub(crate) use divergence::divergence;
-pub(crate) use entity::{get, list};
+pub(crate) use entity::{get, list, query};
 pub(crate) use latency::latency;
 pub(crate) use leadership::transfer_leadership;
 pub(crate) use outcomes::tail;

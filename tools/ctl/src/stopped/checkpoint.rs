@@ -33,7 +33,12 @@ pub(crate) fn checkpoint(
     let mut value = described(checkpoint);
     if verify {
         // Every record is read; what a part's head says of entities and keys is compared with what they come to.
-        let states = replica.restore(&recovered, domains)?;
+        let mut states = replica.restore(&recovered, domains)?;
+        if let Some(why) = states.compare_indexes(&replica.agreed)? {
+            return Err(Ended::No(format!(
+                "{why}. Use the program that serves the cluster, and check that its lock file holds"
+            )));
+        }
         let (entities, keys) = states.counts();
         value["verified"] = json!({"entities": entities, "live_keys": keys});
     }

@@ -1,0 +1,141 @@
+//! A domain derived from TPC-C, and the loads for it and for the ledger. `engine/examples/applications.rs` serves both,
+//! and `bench/run tpcc` and `bench/run ledger` drive them. They use only what any user has.
+#![forbid(unsafe_code)]
+
+pub mod company;
+pub mod terminals;
+pub mod tpcc;
+
+use std::time::{Duration, Instant};
+
+use assize_client::{Client, IndexScan, Options};
+use assize_domain::DomainRegistry;
+use assize_typed::{Text, Typed, TypedError, Uuid};
+use clap::{Parser, ValueEnum};
+use ledger::{Account, Answer, Ledger, Leg, Limit, Transfer};
+
+use company::Company;
+use terminals::{Call, ask, run, submit};
+
+/// Adds TPC-C, or else the ledger. The compiler keeps a domain's overflow checks only if the crate that registers it
+/// has them too, and the engine's examples have none in a release build.
+///
+/// # Errors
+/// The registry has the domain already.
+#[inline(never)]
+pub fn register(domains: &mut DomainRegistry, tpcc: bool) -> Result<(), TypedError> {
+    let panics = |probe: fn()| std::panic::catch_unwind(probe).is_err();
+    let hook = std::panic::take_hook();
+    std::panic::set_hook(Box::new(|_| {}));
+    let added = if tpcc {
+        Typed::<tpcc::Tpcc>::register(domains, panics)
+    } else {
+        Typed::<Ledger>::register(domains, panics)
+    };
+    std::panic::set_hook(hook);
+    added
+}
+
+/// Runs one step of a benchmark, and prints its figures as JSON.
+#[derive(Parser)]
+pub struct Drive {
+    step: Step,
+    /// The replicas' ports for clients
+    #[arg(long, value_delimiter = ',')]
+    to: Vec<String>,
+    /// Warehouses, or accounts
+    #[arg(long)]
+    size: u16,
+    /// Calls under way
+    #[arg(long, default_value_t = 1000)]
+    terminals: usize,
+    /// Calls a second
+    #[arg(long)]
+    rate: Option<u32>,
+    /// Seconds of the mix, or the number of transfers or statements
+    #[arg(long, default_value_t = 0)]
+    count: u32,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Step {
+    Populate,
+    Mix,
+    Audit,
+    Transfers,
+    Statements,
+}
+
+impl Drive {
+    /// Does what these words of a command line say.
+    pub fn main(words: impl Iterator<Item = String>) {
+        let Drive { step, to, size, terminals, rate, count } = Drive::parse_from(words);
+        let client: &mut Client = &mut Client::connect(&to, Options::default()).expect("the cluster answers");
+        let (mut company, mut times, began) =
+            (Company::new(size, 100, fastrand::u64(..)), Vec::new(), Instant::now());
+        match step {
+            Step::Populate => company.populate(client),
+            Step::Audit => _ = company.audit(client),
+            Step::Mix => {
+                let calls =
+                    std::iter::from_fn(|| (began.elapsed().as_secs() < count.into()).then(|| company.draw()));
+                times = run(client, (terminals, rate), calls);
+            }
+            Step::Transfers => {
+                let open = |at: u16| Ledger::Open {
+                    account: Account::id(Uuid(at.into())),
+                    currency: Text::truncated("EUR"),
+                    limit: Limit::None,
+                };
+                submit(client, (0..size).map(open));
+                times =
+                    run(client, (terminals, rate), (0..count).map(|at| Call::Applied(transfer(at, size))));
+            }
+            Step::Statements => {
+                times = (0..count).map(|at| statement(client, Uuid((at % u32::from(size)).into()))).collect()
+            }
+        }
+        let rate: f64 = times.len() as f64 / began.elapsed().as_secs_f64();
+        if let Step::Transfers = step {
+            let sums = (0..size).fold([0; 2], |[all_debits, all_credits], at| {
+                match ask(client, &Ledger::Balance { account: Account::id(Uuid(at.into())) }) {
+                    Answer::Balance { debits, credits, .. } => [all_debits + debits, all_credits + credits],
+                    _ => panic!("no balance"),
+                }
+            });
+            assert_eq!(sums, [u128::from(count); 2], "the books");
+        }
+        times.sort_unstable();
+        let [p50, p99] =
+            [50, 99].map(|at| times.get(times.len() * at / 100).map(|time| time.as_secs_f64() * 1e3));
+        println!("{}", serde_json::json!({"events/s": rate, "p50 ms": p50, "p99 ms": p99}));
+    }
+}
+
+fn transfer(number: u32, accounts: u16) -> Ledger {
+    let (accounts, first): (u128, u128) = (accounts.into(), fastrand::u16(..accounts).into());
+    let [debit, credit] =
+        [first, (first + fastrand::u128(1..accounts)) % accounts].map(Uuid).map(Account::id);
+    Ledger::Transfer(Leg {
+        transfer: Transfer::id(Uuid(number.into())),
+        debit,
+        credit,
+        amount: 1,
+        pending: None,
+    })
+}
+
+/// The time for an account's first 100 lines.
+fn statement(client: &mut Client, account: Uuid) -> Duration {
+    let mut scan = IndexScan {
+        index: "statement".into(),
+        equal: vec![account.to_string().into()],
+        limit: 100,
+        ..IndexScan::default()
+    };
+    let (domain, mut lines, began) =
+        (Typed::<Ledger>::of_version(1).expect("it has that"), 0, Instant::now());
+    client.scan(&domain, &mut scan, |_, _| lines += 1).expect("the cluster answers").expect("a page");
+    assert_eq!(lines, 100, "too few transfers for a statement");
+    began.elapsed()
+}

@@ -1,0 +1,81 @@
+//! Callers that each wait for their answer, all on one client. A wrong or missing answer panics.
+
+use std::collections::HashMap;
+use std::time::{Duration, Instant};
+
+use assize_client::{Client, NewEvent, Outcome, QueryAnswer};
+use assize_domain::{DomainId, Payload};
+use assize_typed::{Logic, Typed};
+
+/// What a terminal sends, and how that must end.
+pub enum Call<L> {
+    /// An event.
+    Applied(L),
+    /// An event that its rules refuse.
+    Rejected(L),
+    /// A query at one home.
+    Query(L),
+}
+
+/// An event for the client.
+pub fn event<L: Logic>(event: &L) -> NewEvent {
+    let Payload { version, bytes } = Typed::encode(event);
+    NewEvent::new(DomainId(L::ID), version, bytes)
+}
+
+/// Runs a query.
+pub fn ask<L: Logic>(client: &mut Client, query: &L) -> L::Response {
+    let answer: QueryAnswer = client.query(&event(query)).expect("the cluster answers");
+    Typed::<L>::decode(&answer.response).unwrap_or_else(|| panic!("{answer:?}"))
+}
+
+/// Has all of these applied, in any order.
+pub fn submit<L: Logic>(client: &mut Client, events: impl IntoIterator<Item = L>) {
+    run(client, (4000, None), events.into_iter().map(Call::Applied));
+}
+
+/// Makes these calls from so many terminals, perhaps so many a second, and returns the time that each took. With a
+/// rate, that counts from when it was due.
+pub fn run<L: Logic>(
+    client: &mut Client,
+    (terminals, rate): (usize, Option<u32>),
+    calls: impl Iterator<Item = Call<L>>,
+) -> Vec<Duration> {
+    let (mut events, mut queries, mut times) = (HashMap::new(), HashMap::new(), Vec::new());
+    let (mut calls, began) = ((0..).zip(calls).peekable(), Instant::now());
+    while calls.peek().is_some() || events.len() + queries.len() > 0 {
+        let now = Instant::now();
+        let due = |number: u32| rate.map_or(now, |rate| began + Duration::from_secs(number.into()) / rate);
+        while let Some((number, call)) =
+            calls.next_if(|(number, _)| events.len() + queries.len() < terminals && due(*number) <= now)
+        {
+            match &call {
+                Call::Query(query) => {
+                    _ = queries.insert(client.enqueue_query(&event(query)).expect("it fits"), due(number))
+                }
+                Call::Applied(one) | Call::Rejected(one) => {
+                    events.insert(
+                        client.enqueue(&event(one)).expect("it fits"),
+                        (due(number), matches!(call, Call::Applied(_))),
+                    );
+                }
+            }
+        }
+        let done = client.poll(Duration::from_millis(1)).expect("the client waits");
+        let now = Instant::now();
+        for done in done {
+            let (since, applies): (Instant, bool) = events.remove(&done.ticket).expect("it was sent");
+            assert!(
+                matches!(&done.outcome, Outcome::Answered(answer) if answer.took_effect() == applies),
+                "{done:?}"
+            );
+            times.push(now - since);
+        }
+        while let Some((number, read)) = client.poll_read() {
+            let answer: Option<QueryAnswer> = read[0].state.as_deref().and_then(QueryAnswer::parse);
+            assert!(answer.as_ref().is_some_and(|answer| !answer.response.is_empty()), "{answer:?}");
+            times.push(now - queries.remove(&number).expect("it was sent"));
+        }
+    }
+    times
+}

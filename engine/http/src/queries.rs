@@ -1,0 +1,257 @@
+//! `POST /v1/queries`, and lists by an index: answers that hold at one position of the log (A6).
+
+use assize_api::{EntityAnswer, QueryResult, ReadConsistency};
+use assize_client::{AnswerOwned, EntityRead, IndexScan, NewEvent, QueryAnswer};
+use assize_domain::notation::{DomainName, ExactJson};
+use assize_domain::reach::ReachReason;
+use assize_domain::{Domain, Payload};
+use assize_node::access::is_inspection;
+use assize_wire::event::{Event, encode_event};
+use assize_wire::outcome::Status;
+use assize_wire::{DomainId, EntityId, EventKey, Slot, StreamTime};
+use axum::Json;
+use axum::body::Bytes;
+use axum::http::HeaderMap;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::Deserialize;
+use serde_json::Value;
+use tokio::time::timeout;
+
+use crate::entities::entity_answer;
+use crate::events::is_json;
+use crate::gateway::Order;
+use crate::guard::Acting;
+use crate::notation::{domain_name, domain_of, entity_of, event_of, inspected, inspection_of};
+use crate::sorted::sorted;
+use crate::{Faces, Problem};
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct QueryBody {
+    domain: DomainName,
+    #[serde(default)]
+    consistency: ReadConsistency,
+    event: Option<ExactJson>,
+    scan: Option<ScanBody>,
+    entities: Option<Vec<String>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct ScanBody {
+    index: String,
+    kind: Option<String>,
+    equal: Vec<ExactJson>,
+    after: Vec<ExactJson>,
+    until: Vec<ExactJson>,
+    reverse: bool,
+    limit: Option<std::num::NonZeroU32>,
+    from: Option<String>,
+}
+
+pub(crate) async fn query(
+    Acting(faces, _): Acting,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Json<Value>, Problem> {
+    if !is_json(&headers) {
+        return Err(Problem::not_json());
+    }
+    let body: QueryBody =
+        serde_json::from_slice(&body).map_err(|error| Problem::malformed(error.to_string()))?;
+    let asker = Asker {
+        faces: &faces,
+        domain: domain_of(&faces.domains, &body.domain)?,
+        consistency: body.consistency,
+    };
+    let result: QueryResult = match (body.event, body.scan, body.entities) {
+        (Some(ExactJson(event)), None, None) => asker.event(&event).await?,
+        (None, Some(scan), None) => asker.scan(scan).await?,
+        (None, None, Some(names)) => asker.entities(&names).await?,
+        _ => return Err(Problem::malformed("a query has one of `event`, `scan` and `entities`".to_owned())),
+    };
+    Ok(sorted(&result))
+}
+
+/// The page that these parameters of a list ask for.
+pub(crate) async fn scan_by(
+    faces: &Faces,
+    domain: DomainId,
+    parameters: Vec<(String, String)>,
+) -> Result<QueryResult, Problem> {
+    let mut scan = ScanBody::default();
+    for (name, text) in parameters {
+        let refused = |accepted: &str| Problem::malformed(format!("`{name}`: expected {accepted}"));
+        match name.as_str() {
+            "index" => scan.index = text,
+            "kind" => scan.kind = Some(text),
+            "equal" => scan.equal.push(ExactJson(text.into())),
+            "after" => scan.after.push(ExactJson(text.into())),
+            "until" => scan.until.push(ExactJson(text.into())),
+            "reverse" => scan.reverse = text.parse().map_err(|_| refused("true or false"))?,
+            "limit" => scan.limit = Some(text.parse().map_err(|_| refused("a number from 1"))?),
+            "from" => scan.from = Some(text),
+            _ => {
+                return Err(refused(
+                    "only kind, equal, after, until, reverse, limit and from beside `index`",
+                ));
+            }
+        }
+    }
+    Asker { faces, domain, consistency: ReadConsistency::Linearizable }.scan(scan).await
+}
+
+struct Asker<'a> {
+    faces: &'a Faces,
+    domain: DomainId,
+    consistency: ReadConsistency,
+}
+
+impl Asker<'_> {
+    async fn event(&self, event: &Value) -> Result<QueryResult, Problem> {
+        let (domains, query) = (&self.faces.domains, event_of(&self.faces.domains, self.domain, event)?);
+        if !is_inspection(domains, self.domain, query.version, &query.bytes) {
+            return Err(Problem::malformed(
+                "this event is no `#[query]`: submit it to /v1/events".to_owned(),
+            ));
+        }
+        let (slot, response) = self.ask(query).await?;
+        let response: Value =
+            domains.response_to_json(self.domain, (Status::Applied, 0), None, &response).unwrap_or_default();
+        Ok(QueryResult { slot: slot.0, response, ..QueryResult::default() })
+    }
+
+    async fn scan(
+        &self,
+        ScanBody { index, kind, equal, after, until, reverse, limit, from }: ScanBody,
+    ) -> Result<QueryResult, Problem> {
+        let reach = self.faces.domains.newest_of(self.domain).and_then(Domain::reach);
+        let reach = reach.ok_or_else(|| Problem::malformed("this domain has no indexes".to_owned()))?;
+        let from = URL_SAFE_NO_PAD
+            .decode(from.unwrap_or_default())
+            .map_err(|_| Problem::malformed("`from` is no `next` of an index".to_owned()))?;
+        let [equal, after, until] =
+            [equal, after, until].map(|values| values.into_iter().map(|value| value.0).collect());
+        let limit: u16 = limit.and_then(|limit| limit.get().try_into().ok()).unwrap_or(0);
+        let query = reach.scan(&IndexScan { index, kind, equal, after, until, reverse, limit, from });
+        let (slot, response) =
+            self.ask(query.map_err(|error| Problem::malformed(error.to_string()))?).await?;
+        let page = reach
+            .page(&response)
+            .ok_or_else(|| Problem::query_failed("the leader's answer is no page".to_owned()))?;
+        let entities = page
+            .entities
+            .iter()
+            .map(|(entity, state)| self.shown(*entity, (self.consistency, slot), state))
+            .collect();
+        let next: Option<String> = (!page.next.is_empty()).then(|| URL_SAFE_NO_PAD.encode(page.next));
+        Ok(QueryResult { slot: slot.0, entities, next, response: Value::Null })
+    }
+
+    /// They may have any homes, so this is a transaction of verified reads.
+    async fn entities(&self, names: &[String]) -> Result<QueryResult, Problem> {
+        let (domains, domain) = (&self.faces.domains, self.domain);
+        let ids: Vec<EntityId> =
+            names.iter().map(|name| entity_of(domains, domain, name)).collect::<Result<_, _>>()?;
+        let reads = ids.iter().map(|id| {
+            inspection_of(domains, domain, *id).map(|read| NewEvent::new(domain, read.version, read.bytes))
+        });
+        let reads: Vec<NewEvent> = reads
+            .collect::<Option<_>>()
+            .ok_or_else(|| Problem::no_verified_read(&domain_name(domains, domain)))?;
+        let answer = self
+            .log(
+                NewEvent::all(&reads)
+                    .map_err(|error| Problem::malformed(error.to_string()).within("entities"))?,
+            )
+            .await?;
+        let at = (ReadConsistency::Verified, answer.position.slot);
+        let found = |(id, read): (&EntityId, AnswerOwned)| {
+            Some(self.shown(*id, at, &inspected(domains, domain, &read.response)??))
+        };
+        Ok(QueryResult {
+            slot: at.1.0,
+            entities: ids.iter().zip(answer.members()).filter_map(found).collect(),
+            ..QueryResult::default()
+        })
+    }
+
+    /// Under its whole name, also where the engine has only a hash of that.
+    fn shown(&self, entity: EntityId, at: (ReadConsistency, Slot), state: &[u8]) -> EntityAnswer {
+        let mut answer: EntityAnswer = entity_answer(&self.faces.domains, (self.domain, entity), at, state);
+        if let (Some((kind, _)), Some(id)) = (answer.entity.split_once(":~"), answer.state["id"].as_str()) {
+            answer.entity = format!("{kind}:{id}");
+        }
+        answer
+    }
+
+    /// The response of a query, and the slot at which it holds.
+    async fn ask(&self, Payload { version, bytes }: Payload) -> Result<(Slot, Vec<u8>), Problem> {
+        let (query, within) = (NewEvent::new(self.domain, version, bytes), self.faces.limits.request_timeout);
+        let read = timeout(within, self.read(&query))
+            .await
+            .map_err(|_| Problem::unanswered(within).with_cause(self.faces))??;
+        let needs_log = [ReachReason::SeveralHomes, ReachReason::NoQuery].map(ReachReason::number);
+        match read.and_then(|read| Some((read.slot, QueryAnswer::parse(&read.state?)?))) {
+            Some((slot, answer)) if !needs_log.contains(&answer.reason) => {
+                self.check(answer.status, answer.reason).map(|()| (slot, answer.response))
+            }
+            _ => self.log(query).await.map(|answer| (answer.position.slot, answer.response)),
+        }
+    }
+
+    /// Without the log, if that may be.
+    async fn read(&self, query: &NewEvent) -> Result<Option<EntityRead>, Problem> {
+        let (faces, mut bytes) = (self.faces, Vec::new());
+        match self.consistency {
+            // A leader of an earlier release closes the connection on a query.
+            _ if faces.board.read().control.engine < assize_wire::EngineVersion::V8.0.into() => Ok(None),
+            ReadConsistency::Verified => Ok(None),
+            ReadConsistency::Linearizable => {
+                faces.gateway.query(query.clone()).await.map(Some).map_err(Problem::of_gateway)
+            }
+            ReadConsistency::Local => {
+                encode_event(
+                    &mut bytes,
+                    EventKey(0),
+                    StreamTime(0),
+                    query.domain,
+                    query.version,
+                    &query.payload,
+                )
+                .map_err(|error| Problem::malformed(error.to_string()))?;
+                let (event, _) = Event::parse(&bytes).expect("it was just encoded");
+                faces.local.query(event).await.map(Some).map_err(|error| Problem::no_local_read(&error))
+            }
+        }
+    }
+
+    /// As an ordinary event.
+    async fn log(&self, query: NewEvent) -> Result<AnswerOwned, Problem> {
+        let within = self.faces.limits.request_timeout;
+        let submitted = timeout(within, self.faces.gateway.submit(vec![query].into(), Order::Any)).await;
+        let one = submitted
+            .map_err(|_| Problem::unanswered(within).with_cause(self.faces))?
+            .map_err(Problem::of_gateway)?
+            .remove(0);
+        match one.answer {
+            Some(answer) if answer.first_status.is_recorded() || answer.first_status == Status::Invalid => {
+                self.check(answer.first_status, answer.reason).map(|()| answer)
+            }
+            _ => Err(Problem::of(&one, None).unwrap_or_else(|| Problem::unanswered(within))),
+        }
+    }
+
+    fn check(&self, status: Status, reason: u16) -> Result<(), Problem> {
+        let (domains, domain) = (&self.faces.domains, self.domain);
+        Err(Problem::query_failed(
+            match (status, domains.reason_name(domain, reason), domains.reason(domain, reason)) {
+                (Status::Applied, ..) => return Ok(()),
+                (_, Some(name), Some(words)) if name != words => format!("{name}: {words}"),
+                (_, Some(name), _) => name,
+                _ => format!("{status}: the replica's log says why"),
+            },
+        ))
+    }
+}

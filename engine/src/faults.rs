@@ -1,0 +1,41 @@
+//! Says in the log why an event ended as `fault` (D4). Its outcome cannot: a panic's text may differ between builds.
+
+use std::cell::{Cell, RefCell};
+use std::fmt::Write;
+use std::panic::PanicHookInfo;
+use std::time::{Duration, Instant};
+
+use assize_wire::{EventKey, Slot};
+
+thread_local! {
+    /// The last panic of a domain on this thread.
+    static LAST: RefCell<String> = const { RefCell::new(String::new()) };
+    /// Until when lines count against the limit, how many did, and the faults that got none.
+    static TOLD: Cell<(Option<Instant>, u32, u64)> = const { Cell::new((None, 0, 0)) };
+}
+
+/// A domain panics.
+pub(crate) fn note(panic: &PanicHookInfo<'_>) {
+    LAST.with_borrow_mut(|last| {
+        last.clear();
+        last.extend(panic.payload_as_str().unwrap_or("a panic without text").chars().take(TEXT_CHARS_MAX));
+        let _always = panic.location().map(|place| write!(last, ", at {place}"));
+    });
+}
+
+/// Logs the last panic, unless this thread has logged too many lately.
+pub(crate) fn tell(slot: Slot, key: EventKey) {
+    let (now, why): (Instant, String) = (Instant::now(), LAST.take());
+    let (until, lines, untold) = TOLD.get();
+    let (until, lines) = if until > Some(now) { (until, lines) } else { (Some(now + PERIOD), 0) };
+    if lines == LINES_MAX {
+        return TOLD.set((until, lines, untold + 1));
+    }
+    TOLD.set((until, lines + 1, 0));
+    let why: &str = if why.is_empty() { "a state is too long, or a reason is out of range" } else { &why };
+    tracing::warn!(code = %"domain-fault", %slot, %key, untold, why, "a domain's logic failed, and the event changed nothing");
+}
+
+const PERIOD: Duration = Duration::from_secs(10);
+const LINES_MAX: u32 = 10;
+const TEXT_CHARS_MAX: usize = 500;

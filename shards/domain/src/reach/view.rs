@@ -1,0 +1,100 @@
+//! What the logic of an event that reaches sees of its draft.
+
+use alloc::vec::Vec;
+use core::cell::{Ref, RefCell};
+
+use super::LARGE_STATE_BYTES_MAX;
+use super::draft::{Call, Rows, Version};
+use crate::EntityId;
+
+/// The entities within one event's reach. Using any other panics, and so does a call while a state is still borrowed.
+#[derive(Clone, Copy)]
+pub struct View<'a> {
+    pub(super) rows: &'a RefCell<Rows>,
+    pub(super) call: &'a Call<'a>,
+}
+
+/// The writes so far.
+pub struct Savepoint(usize);
+
+impl<'a> View<'a> {
+    /// An entity's state, if it exists.
+    #[must_use]
+    pub fn get(self, entity: EntityId) -> Option<Ref<'a, [u8]>> {
+        let row: usize = self.rows.borrow_mut().row(entity, self.call)?;
+        Ref::filter_map(self.rows.borrow(), |rows| rows.state(row)).ok()
+    }
+
+    /// Gives an entity a state: the first `kept` bytes of the one that it has, and what `write` appends.
+    pub fn set(self, entity: EntityId, kept: usize, write: impl FnOnce(&mut Vec<u8>)) {
+        self.write(entity, Some(kept), write);
+    }
+
+    /// Makes an entity absent.
+    pub fn remove(self, entity: EntityId) {
+        self.write(entity, None, |_| {});
+    }
+
+    fn write(self, entity: EntityId, kept: Option<usize>, write: impl FnOnce(&mut Vec<u8>)) {
+        let rows: &mut Rows = &mut self.rows.borrow_mut();
+        assert!(!rows.scope.is_query, "a query must not change an entity");
+        let Some(row) = rows.row(entity, self.call) else { return };
+        let from: usize = rows.bytes.len();
+        let old = rows.rows[row].now.from as usize;
+        rows.bytes.extend_from_within(old..old + kept.unwrap_or(0));
+        write(&mut rows.bytes);
+        let length: usize = rows.bytes.len() - from;
+        assert!(length <= LARGE_STATE_BYTES_MAX, "a state of {length} bytes");
+        let now = Version {
+            from: from as u32,
+            length: length as u16,
+            is_present: kept.is_some(),
+            is_written: true,
+        };
+        rows.undo.push((row as u16, core::mem::replace(&mut rows.rows[row].now, now)));
+    }
+
+    /// Whether an entity is within reach.
+    #[must_use]
+    pub fn may_use(self, entity: EntityId) -> bool {
+        self.rows.borrow().may_use(entity, self.call)
+    }
+
+    /// A hint that the entity is used soon. No outcome depends on it.
+    pub fn expect(self, entity: EntityId) {
+        if self.may_use(entity) {
+            self.call.source.expect(entity);
+        }
+    }
+
+    /// Whether hints can save waits for the disk. Replicas differ in this, so nothing but hints may depend on it.
+    #[must_use]
+    pub fn is_cold(self) -> bool {
+        self.call.source.is_cold()
+    }
+
+    /// For [`View::roll_back`].
+    #[must_use]
+    pub fn savepoint(self) -> Savepoint {
+        Savepoint(self.rows.borrow().undo.len())
+    }
+
+    /// Undoes all later writes.
+    pub fn roll_back(self, to: Savepoint) {
+        let Rows { rows, undo, .. } = &mut *self.rows.borrow_mut();
+        undo.drain(to.0..).rev().for_each(|(row, before)| rows[usize::from(row)].now = before);
+    }
+
+    /// The most that the response may have.
+    #[must_use]
+    pub fn response_bytes_max(self) -> usize {
+        self.call.response_bytes_max
+    }
+
+    /// Lets `write` append to the response.
+    pub fn respond(self, write: impl FnOnce(&mut Vec<u8>)) {
+        let response: &mut Vec<u8> = &mut self.rows.borrow_mut().response;
+        write(response);
+        assert!(response.len() <= self.call.response_bytes_max, "a response of {} bytes", response.len());
+    }
+}

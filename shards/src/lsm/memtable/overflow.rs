@@ -1,0 +1,55 @@
+//! States that have outgrown their records (A8). Such a record has the mark `LARGE`, and the number of a place here.
+
+use alloc::vec::Vec;
+
+/// The allocator has size classes, so each state gets memory of its own.
+#[derive(Default)]
+pub(crate) struct Overflow {
+    states: Vec<Vec<u8>>,
+    free: Vec<u32>,
+    /// Of all states, with what each takes beside its bytes.
+    pub(crate) bytes: u64,
+}
+
+impl Overflow {
+    /// The state of a record that has these bytes in its place.
+    #[inline]
+    pub(super) fn get(&self, record: &[u8]) -> &[u8] {
+        &self.states[number_in(record) as usize]
+    }
+
+    /// Stores a state in the place that a record has, or in a new one.
+    pub(super) fn put(&mut self, place: Option<u32>, state: &[u8]) -> u32 {
+        self.bytes += place.map_or(BESIDE_BYTES, |_| 0);
+        let at: u32 = place.or_else(|| self.free.pop()).unwrap_or_else(|| {
+            self.states.push(Vec::new());
+            self.states.len() as u32 - 1
+        });
+        let (kept, room): (&mut Vec<u8>, usize) =
+            (&mut self.states[at as usize], state.len().next_multiple_of(GRAIN_BYTES));
+        if !(room..=2 * room).contains(&kept.capacity()) {
+            self.bytes -= core::mem::replace(kept, Vec::with_capacity(room)).capacity() as u64;
+            self.bytes += kept.capacity() as u64;
+        }
+        kept.clear();
+        kept.extend_from_slice(state);
+        at
+    }
+
+    pub(super) fn release(&mut self, at: u32) {
+        self.bytes -= BESIDE_BYTES + core::mem::take(&mut self.states[at as usize]).capacity() as u64;
+        self.free.push(at);
+    }
+
+    pub(super) fn in_use(&self) -> usize {
+        self.states.len() - self.free.len()
+    }
+}
+
+#[inline]
+pub(super) fn number_in(record: &[u8]) -> u32 {
+    u32::from_le_bytes(*record.first_chunk().expect("the smallest record has room for a number"))
+}
+
+const GRAIN_BYTES: usize = 64;
+const BESIDE_BYTES: u64 = size_of::<Vec<u8>>() as u64;

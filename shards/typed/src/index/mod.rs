@@ -1,0 +1,165 @@
+//! Indexes: which trees an entity is in, and under which entries (A11, A12).
+
+pub(crate) mod page;
+mod scan;
+mod tree;
+
+pub use scan::{Index, Scan};
+pub use tree::Tree;
+pub(crate) use tree::{ENTRY_BYTES_MAX, Entry};
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use assize_domain::reach::View;
+use assize_domain::{EntityId, text_id};
+
+use crate::data::{Reader, StoredReader};
+use crate::entity::{Kind, read_state};
+use crate::id::{ID_BYTES, LONG};
+use crate::key::{self, Bytes};
+use crate::shape::Shape;
+use crate::{Entity, Id};
+
+/// What `#[index]` says. Several with one name fill the same trees.
+#[derive(Clone, Copy)]
+pub struct Declared {
+    /// It is part of the names of the pages.
+    pub name: &'static str,
+    /// The first version that keeps it.
+    pub since: u16,
+    /// A tuple of the fields that choose a tree.
+    pub equal: &'static Shape,
+    /// One of the fields that sort it.
+    pub order: &'static Shape,
+    /// The names of both kinds of fields, for people.
+    pub fields: [&'static [&'static str]; 2],
+}
+
+/// The values of `equal` and of `order`, as a state holds them.
+pub type Fields = [Bytes<ENTRY_BYTES_MAX>; 2];
+
+impl Declared {
+    pub(crate) fn tree(&self, kind: &Kind, equal: &[u8]) -> Tree {
+        let mut named: Bytes<255> = Bytes::of(&[kind.number, self.name.len() as u8]);
+        named.extend(self.name.as_bytes());
+        named.extend(equal);
+        let root: EntityId = match kind.is_partitioned {
+            true => {
+                key::hashed(LONG, kind.partition.unwrap_or_else(|| key::partition(self.equal, equal)), &named)
+            }
+            false => key::hashed(0, 0, &named),
+        };
+        Tree { root, width: self.order_bytes() + kind.key_bytes }
+    }
+
+    /// Later variants of an enum have no fields, so they change nothing here.
+    fn order_bytes(&self) -> usize {
+        self.order.extent().bytes
+    }
+
+    /// Whether a version may scan it. The version that adds it only fills it (A13).
+    pub(crate) fn is_whole_in(&self, version: u16) -> bool {
+        self.since == 1 || self.since < version
+    }
+
+    fn entry<T: Entity>(&self, id: Id<T>, [equal, order]: &Fields) -> (Tree, Entry) {
+        let (tree, mut entry): (Tree, Entry) =
+            (self.tree(&T::KIND, equal), sortable(self.order, order).and(&id));
+        entry.fill(0, tree.width);
+        (tree, entry)
+    }
+}
+
+/// No kind has the number 0.
+pub(crate) fn is_page(entity: EntityId) -> bool {
+    text_id::tag_of(entity) & !LONG == 0
+}
+
+/// A value in a form of one length, whose bytes sort as the values do.
+fn sortable(shape: &Shape, value: &[u8]) -> Entry {
+    let mut entry: Entry = Entry::EMPTY;
+    sort_into(shape, &mut Reader::stored(value), &mut entry).expect("it was written from that shape");
+    entry
+}
+
+/// `None` if the bytes are no such value.
+fn sort_into(shape: &Shape, reader: &mut StoredReader<'_>, out: &mut Entry) -> Option<()> {
+    let (from, bytes): (usize, usize) = (out.len(), shape.extent().bytes);
+    match *shape {
+        Shape::Number(..) | Shape::Time | Shape::Decimal(_) | Shape::Id(Kind { key: None, .. }) => {
+            out.extend(reader.take(bytes.min(ID_BYTES))?);
+            out.padded[from..][..bytes].reverse();
+            out.padded[from] ^= u8::from(matches!(shape, Shape::Number(_, true) | Shape::Decimal(_))) << 7;
+        }
+        Shape::Unit | Shape::Bool | Shape::Uuid | Shape::Enum(_) => out.extend(reader.take(bytes)?),
+        Shape::Text(most) => out.extend(reader.text(most)?.as_bytes()),
+        Shape::Id(Kind { key: Some(key), .. }) => sort_into(key, reader, out)?,
+        Shape::Option(value) if reader.byte()? == 1 => {
+            out.extend(&[1]);
+            sort_into(value, reader, out)?;
+        }
+        Shape::Option(_) => {}
+        Shape::Tuple(parts) => parts.iter().try_for_each(|part| sort_into(part.shape, reader, out))?,
+        Shape::Array(item, count) => (0..count).try_for_each(|_| sort_into(item, reader, out))?,
+        Shape::List(..) | Shape::Struct(_) => return None,
+    }
+    out.fill(0, from + bytes);
+    Some(())
+}
+
+/// Moves an entity in its indexes. Where no indexed field has changed, it touches no page (A12).
+pub(crate) fn keep<T: Entity>(view: View<'_>, version: u16, id: Id<T>, [old, new]: [Option<&T>; 2]) {
+    let kept = || T::INDEXES.iter().enumerate().filter(|(_, index)| index.since <= version);
+    // An entity may have one entry twice, as a transfer from an account to itself does.
+    let has = |state: Option<&T>, index: &Declared, fields: &Fields| {
+        state.is_some_and(|state| {
+            kept().any(|(at, other)| other.name == index.name && state.indexed(id, at) == *fields)
+        })
+    };
+    for (at, index) in kept() {
+        if let Some(fields) = old.map(|old| old.indexed(id, at)).filter(|fields| !has(new, index, fields)) {
+            let (tree, entry) = index.entry(id, &fields);
+            tree.remove(view, &entry);
+        }
+        if let Some(fields) = new.map(|new| new.indexed(id, at)).filter(|fields| !has(old, index, fields)) {
+            let (tree, entry) = index.entry(id, &fields);
+            tree.insert(view, &entry);
+        }
+    }
+}
+
+pub(crate) fn entries<T: Entity>(entity: EntityId, state: &[u8], version: u16) -> Vec<(Tree, Entry)> {
+    let (id, (_, state)) =
+        Id::stored(entity, state).zip(read_state::<T>(entity, state)).expect(crate::tx::MISFIT);
+    let kept = T::INDEXES.iter().enumerate().filter(|(_, index)| index.since <= version);
+    kept.map(|(at, index)| index.entry(id, &state.indexed(id, at))).collect()
+}
+
+/// Compares the trees with the entities. All replicas would agree on a wrong tree, so no digest shows one.
+pub(crate) fn check(kinds: &[Kind], version: u16, states: &BTreeMap<EntityId, &[u8]>) -> Result<(), String> {
+    let mut trees: BTreeMap<Tree, BTreeSet<Entry>> = BTreeMap::new();
+    for (entity, state) in states {
+        let entries = kinds
+            .iter()
+            .filter(|kind| kind.has(*entity))
+            .flat_map(|kind| ((kind.stored)().entries)(*entity, state, version));
+        entries.for_each(|(tree, entry)| _ = trees.entry(tree).or_default().insert(entry));
+    }
+    let mut pages: usize = states.keys().filter(|entity| is_page(**entity)).count();
+    for (tree, entries) in trees {
+        let mut found: Vec<Entry> = Vec::new();
+        pages -= tree.walk(0, &|page| states.get(&page).copied(), &mut |entry| found.push(Entry::of(entry)));
+        if !found.iter().eq(&entries) {
+            return Err(format!(
+                "the {} entries of the tree {} are not those of its {} entities",
+                found.len(),
+                tree.root,
+                entries.len()
+            ));
+        }
+    }
+    if pages > 0 { Err(format!("{pages} pages of indexes belong to no entity")) } else { Ok(()) }
+}

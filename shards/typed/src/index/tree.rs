@@ -1,0 +1,277 @@
+//! A B+tree whose pages are entities (A11). Replays depend on every byte here, so its form never changes.
+//!
+//! A page has its level (1 byte; 0 is a leaf), in a root the number of pages that the tree has made (6), and its cells
+//! in order. A leaf's cell is an entry. Any other is the lowest entry that its child may have, and the child's number
+//! (6). The first child also takes all that is lower. A page splits in half, or before a cell that came at its end. It
+//! goes when it is empty.
+//!
+//! After a miss any page may look absent (A3). That only ends the work.
+
+use alloc::vec::Vec;
+use core::ops::{Bound, ControlFlow};
+
+use assize_domain::EntityId;
+use assize_domain::reach::View;
+
+use crate::key::Bytes;
+
+/// The fields of `order` in a form whose bytes sort, and an id.
+pub(crate) type Entry = Bytes<ENTRY_BYTES_MAX>;
+type Cell = Bytes<{ ENTRY_BYTES_MAX + NUMBER_BYTES }>;
+
+/// The entries that share one value of `equal`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Tree {
+    /// The name of its root.
+    pub root: EntityId,
+    /// Bytes of each entry.
+    pub width: usize,
+}
+
+struct Page<'a> {
+    level: u8,
+    cells: &'a [u8],
+    width: usize,
+    stride: usize,
+}
+
+impl Page<'_> {
+    fn count(&self) -> usize {
+        self.cells.len() / self.stride
+    }
+
+    fn entry(&self, at: usize) -> &[u8] {
+        &self.cells[at * self.stride..][..self.width]
+    }
+
+    fn child(&self, at: usize) -> u64 {
+        number_in(&self.cells[at * self.stride + self.width..])
+    }
+
+    /// The first cell that is not below some bound. The first one of an inner page always is.
+    fn rank(&self, is_below: impl Fn(&[u8]) -> bool) -> usize {
+        let (mut low, mut high): (usize, usize) = (usize::from(self.level > 0), self.count());
+        while low < high {
+            let middle: usize = low.midpoint(high);
+            (low, high) = if is_below(self.entry(middle)) { (middle + 1, high) } else { (low, middle) };
+        }
+        low
+    }
+}
+
+impl Tree {
+    /// The root is page 0. The others lie in its partition, and far from the pages of other trees.
+    fn name(self, page: u64) -> EntityId {
+        const HASH: u128 = ((1 << 88) - 1) << 32;
+        EntityId(self.root.0 ^ u128::from(page).wrapping_mul(0x9e_3779_b97f_4a7c_15f3_9cc1) << 32 & HASH)
+    }
+
+    fn parse(self, bytes: &[u8]) -> Page<'_> {
+        let (level, width): (u8, usize) = (bytes[0], self.width);
+        Page {
+            level,
+            cells: &bytes[HEAD_BYTES..],
+            width,
+            stride: width + if level > 0 { NUMBER_BYTES } else { 0 },
+        }
+    }
+
+    /// How many cells of a page are not above an entry; and of the last of those its child, or whether it is equal.
+    fn find(self, view: View<'_>, page: u64, entry: &[u8]) -> Option<(usize, Result<u64, bool>)> {
+        let bytes = view.get(self.name(page))?;
+        let page: Page<'_> = self.parse(&bytes);
+        let rank: usize = page.rank(|other| other <= entry);
+        Some((
+            rank,
+            if page.level > 0 {
+                Ok(page.child(rank - 1))
+            } else {
+                Err(rank > 0 && page.entry(rank - 1) == entry)
+            },
+        ))
+    }
+
+    /// Adds an entry, unless it is there.
+    pub fn insert(self, view: View<'_>, entry: &[u8]) {
+        if view.get(self.root).is_none() {
+            return self.put(view, 0, [&[0; HEAD_BYTES], entry]);
+        }
+        self.insert_below(view, 0, entry);
+    }
+
+    /// Returns the cell of a new page to the right of this one.
+    fn insert_below(self, view: View<'_>, page: u64, entry: &[u8]) -> Option<Cell> {
+        let (at, found) = self.find(view, page, entry)?;
+        let cell: Cell = match found {
+            Ok(child) => self.insert_below(view, child, entry)?,
+            Err(is_there) => (!is_there).then(|| Cell::of(entry))?,
+        };
+        let mut room = [0; PAGE_BYTES + size_of::<Cell>()];
+        let bytes: &[u8] = self.spliced(view, page, at..at, &cell, &mut room)?;
+        if bytes.len() <= PAGE_BYTES {
+            self.put(view, page, [bytes]);
+            return None;
+        }
+        let full: Page<'_> = self.parse(bytes);
+        let (left, right) =
+            full.cells.split_at(full.stride * if at + 1 == full.count() { at } else { full.count() / 2 });
+        let add = |cells: &[u8]| {
+            let (number, mut cell): (u64, Cell) = (self.draw_number(view)?, Cell::of(&cells[..self.width]));
+            self.put(view, number, [&head(full.level, 0), cells]);
+            cell.extend(&number.to_le_bytes()[..NUMBER_BYTES]);
+            Some(cell)
+        };
+        if page > 0 {
+            self.put(view, page, [&head(full.level, 0), left]);
+            return add(right);
+        }
+        // The root keeps its name, so both halves move.
+        let (left, right): (Cell, Cell) = (add(left)?, add(right)?);
+        self.put(view, 0, [&head(full.level + 1, number_in(&right[self.width..])), &left, &right]);
+        None
+    }
+
+    fn draw_number(self, view: View<'_>) -> Option<u64> {
+        let mut room = [0; PAGE_BYTES];
+        let root: &[u8] = self.spliced(view, 0, 0..0, &[], &mut room)?;
+        let number: u64 = number_in(&root[1..]) + 1;
+        self.put(view, 0, [&head(root[0], number), &root[HEAD_BYTES..]]);
+        Some(number)
+    }
+
+    /// Takes an entry out, if it is there.
+    pub fn remove(self, view: View<'_>, entry: &[u8]) {
+        self.remove_below(view, 0, entry);
+    }
+
+    /// Returns something if this page is gone.
+    fn remove_below(self, view: View<'_>, page: u64, entry: &[u8]) -> Option<()> {
+        let (rank, found) = self.find(view, page, entry)?;
+        found
+            .map_or_else(|is_there| is_there.then_some(()), |child| self.remove_below(view, child, entry))?;
+        let mut room = [0; PAGE_BYTES];
+        let bytes: &[u8] = self.spliced(view, page, rank - 1..rank, &[], &mut room)?;
+        self.put(view, page, [bytes]);
+        (bytes.len() == HEAD_BYTES).then(|| view.remove(self.name(page)))
+    }
+
+    /// A copy of a page, with `new` in the place of some cells.
+    fn spliced<'a>(
+        self,
+        view: View<'_>,
+        page: u64,
+        cells: core::ops::Range<usize>,
+        new: &[u8],
+        room: &'a mut [u8],
+    ) -> Option<&'a [u8]> {
+        let (bytes, mut length) = (view.get(self.name(page))?, 0);
+        let [from, end] = [cells.start, cells.end].map(|at| HEAD_BYTES + at * self.parse(&bytes).stride);
+        for part in [&bytes[..from], new, &bytes[end..]] {
+            room[length..][..part.len()].copy_from_slice(part);
+            length += part.len();
+        }
+        Some(&room[..length])
+    }
+
+    fn put<const N: usize>(self, view: View<'_>, page: u64, parts: [&[u8]; N]) {
+        view.set(self.name(page), 0, |out| parts.iter().for_each(|part| out.extend_from_slice(part)));
+    }
+
+    /// The first entry from a bound on, upwards or in `reverse`. `ahead` gets all such entries of its leaf.
+    pub fn seek(
+        self,
+        view: View<'_>,
+        from: Bound<&Entry>,
+        reverse: bool,
+        ahead: &dyn Fn(&[u8]),
+    ) -> Option<Entry> {
+        let is_below = |entry: &[u8]| match (from, reverse) {
+            (Bound::Included(bound), false) | (Bound::Excluded(bound), true) => *entry < **bound,
+            (Bound::Included(bound), true) | (Bound::Excluded(bound), false) => *entry <= **bound,
+            (Bound::Unbounded, _) => reverse,
+        };
+        self.seek_below(view, 0, (&is_below, reverse), ahead).break_value()?
+    }
+
+    fn seek_below(
+        self,
+        view: View<'_>,
+        page: u64,
+        (is_below, reverse): (&impl Fn(&[u8]) -> bool, bool),
+        ahead: &dyn Fn(&[u8]),
+    ) -> ControlFlow<Option<Entry>> {
+        let Some(bytes) = view.get(self.name(page)) else { return ControlFlow::Break(None) };
+        let page: Page<'_> = self.parse(&bytes);
+        let rank: usize = page.rank(is_below);
+        if page.level == 0 {
+            let (below, above) = page.cells.split_at(rank * self.width);
+            ahead(if reverse { below } else { above });
+            let found: Option<&[u8]> =
+                if reverse { below.rchunks(self.width).next() } else { above.chunks(self.width).next() };
+            return found
+                .map_or(ControlFlow::Continue(()), |entry| ControlFlow::Break(Some(Entry::of(entry))));
+        }
+        // No page is empty, so if one child has nothing beyond the bound, its neighbour has.
+        let children = [rank - 1, if reverse { rank.wrapping_sub(2) } else { rank }]
+            .map(|at| (at < page.count()).then(|| page.child(at)));
+        drop(bytes);
+        children
+            .into_iter()
+            .flatten()
+            .try_for_each(|child| self.seek_below(view, child, (is_below, reverse), ahead))
+    }
+
+    /// For checks: whether a search from this page finds the entry.
+    pub(crate) fn has(
+        self,
+        page: u64,
+        entry: &[u8],
+        state: &mut dyn FnMut(EntityId) -> Option<Vec<u8>>,
+    ) -> bool {
+        let Some(bytes) = state(self.name(page)) else { return false };
+        let page: Page<'_> = self.parse(&bytes);
+        match page.rank(|other| other <= entry) {
+            rank if page.level > 0 => self.has(page.child(rank - 1), entry, state),
+            rank => rank > 0 && page.entry(rank - 1) == entry,
+        }
+    }
+
+    /// For checks: the bytes of entries in a page. Only a leaf has any.
+    pub(crate) fn entry_bytes(page: &[u8]) -> usize {
+        if page[0] == 0 { page.len() - HEAD_BYTES } else { 0 }
+    }
+
+    /// For checks: tells `found` every entry below a page in the order of the leaves, and counts the pages.
+    pub(crate) fn walk<'a>(
+        self,
+        page: u64,
+        state: &dyn Fn(EntityId) -> Option<&'a [u8]>,
+        found: &mut dyn FnMut(&[u8]),
+    ) -> usize {
+        let Some(page) = state(self.name(page)).map(|bytes| self.parse(bytes)) else { return 0 };
+        if page.level == 0 {
+            page.cells.chunks(self.width).for_each(found);
+            return 1;
+        }
+        1 + (0..page.count()).map(|at| self.walk(page.child(at), state, found)).sum::<usize>()
+    }
+}
+
+fn head(level: u8, made: u64) -> [u8; HEAD_BYTES] {
+    let [head @ .., _] = (made << 8 | u64::from(level)).to_le_bytes();
+    head
+}
+
+fn number_in(bytes: &[u8]) -> u64 {
+    bytes[..NUMBER_BYTES].iter().rfold(0, |number, byte| number << 8 | u64::from(*byte))
+}
+
+pub(crate) const ENTRY_BYTES_MAX: usize = 120;
+const PAGE_BYTES: usize = 512;
+const NUMBER_BYTES: usize = 6;
+const HEAD_BYTES: usize = 1 + NUMBER_BYTES;
+
+const _: () = assert!(
+    HEAD_BYTES + 4 * (ENTRY_BYTES_MAX + NUMBER_BYTES) <= PAGE_BYTES,
+    "a page has four cells at least"
+);

@@ -1,0 +1,172 @@
+//! Keys: ids of several fields, UUIDs, and any id with a `partition` (A10).
+//!
+//! Events and states hold the key itself. The engine's name for it has the partition (4 bytes), the key (11) and the
+//! kind. A key that may be longer is hashed, the top bit says so, and the entity's state begins with the key.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use assize_domain::{EntityId, NotationError, partition_of};
+use assize_wire::Hash;
+use serde_json::Value;
+
+use crate::data::{Note, Reader, Writer};
+use crate::entity::Kind;
+use crate::id::{ID_BYTES, LONG};
+use crate::json::{decode, encode};
+use crate::shape::Shape;
+
+/// The bytes of a key, or of other short values.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Bytes<const N: usize> {
+    /// Zeros from `length` on.
+    pub(crate) padded: [u8; N],
+    length: u8,
+}
+
+impl<const N: usize> Bytes<N> {
+    pub(crate) const EMPTY: Bytes<N> = Bytes { padded: [0; N], length: 0 };
+
+    #[inline]
+    pub(crate) fn of(bytes: &[u8]) -> Bytes<N> {
+        let mut all: Bytes<N> = Bytes::EMPTY;
+        all.extend(bytes);
+        all
+    }
+
+    /// Appends a value as a state holds it.
+    #[inline]
+    #[must_use]
+    pub fn and(mut self, value: &impl crate::Data) -> Bytes<N> {
+        crate::data::emit(value, u16::MAX, |piece| self.extend(piece));
+        self
+    }
+
+    #[inline]
+    pub(crate) fn extend(&mut self, bytes: &[u8]) {
+        self.padded[self.length.into()..][..bytes.len()].copy_from_slice(bytes);
+        self.length += bytes.len() as u8;
+    }
+
+    /// Appends this byte up to that length.
+    pub(crate) fn fill(&mut self, byte: u8, length: usize) {
+        self.padded[self.length.into()..length].fill(byte);
+        self.length = length as u8;
+    }
+}
+
+impl<const N: usize> Default for Bytes<N> {
+    fn default() -> Bytes<N> {
+        Bytes::EMPTY
+    }
+}
+
+impl<const N: usize> core::ops::Deref for Bytes<N> {
+    type Target = [u8];
+
+    #[inline]
+    fn deref(&self) -> &[u8] {
+        &self.padded[..self.length.into()]
+    }
+}
+
+/// What the engine calls the entity with this key.
+#[inline]
+pub(crate) fn name(kind: &Kind, key: &[u8]) -> EntityId {
+    let first = || kind.key.filter(|_| kind.is_partitioned).map(|shape| partition(shape, key));
+    let partition: u32 = kind.partition.or_else(first).unwrap_or(0);
+    match kind.key_bytes > INLINE_BYTES {
+        true => hashed(kind.number | LONG, partition, key),
+        false => inline(kind.number, partition, key),
+    }
+}
+
+pub(crate) fn hashed(tag: u8, partition: u32, bytes: &[u8]) -> EntityId {
+    inline(tag, partition, &Hash::of(bytes).0[..INLINE_BYTES])
+}
+
+#[inline]
+fn inline(tag: u8, partition: u32, bytes: &[u8]) -> EntityId {
+    let mut name: [u8; ID_BYTES] = (u128::from(tag) << 120 | u128::from(partition)).to_le_bytes();
+    name[PARTITION_BYTES..][..bytes.len()].copy_from_slice(bytes);
+    EntityId(u128::from_le_bytes(name))
+}
+
+/// Bytes that begin with an entity's key, if its name or this state has it.
+pub(crate) fn key_in(kind: &Kind, entity: EntityId, state: &[u8]) -> Option<Bytes<KEY_BYTES_MAX>> {
+    if kind.key_bytes <= INLINE_BYTES {
+        return Some(Bytes::of(&entity.0.to_le_bytes()[PARTITION_BYTES..][..INLINE_BYTES]));
+    }
+    state.get(1..=usize::from(*state.first()?).min(KEY_BYTES_MAX)).map(Bytes::of)
+}
+
+/// The partition that the first field of a value stands for. A small number is its own, so that neighbours spread.
+pub(crate) fn partition(shape: &Shape, bytes: &[u8]) -> u32 {
+    let folded = |length: usize| (0..length).fold(0, |all, at| all ^ u32::from(bytes[at]) << (at % 4 * 8));
+    match *shape {
+        Shape::Tuple([first, ..]) => partition(first.shape, bytes),
+        Shape::Number(length, _) => folded(length),
+        Shape::Text(_) => partition_of(&bytes[1..][..bytes[0].into()]),
+
+        _ => folded(shape.extent().bytes),
+    }
+}
+
+pub(crate) fn fields(shape: &'static Shape) -> Vec<&'static Shape> {
+    match shape {
+        Shape::Tuple(parts) => parts.iter().map(|part| part.shape).collect(),
+        Shape::Unit => Vec::new(),
+        one => [one].into(),
+    }
+}
+
+/// A key from a list of its fields, or from their texts with `:` between them.
+pub(crate) fn from_json(
+    kind: &Kind,
+    shape: &'static Shape,
+    json: &Value,
+) -> Result<Bytes<KEY_BYTES_MAX>, NotationError> {
+    let fields: Vec<&Shape> = fields(shape);
+    let unescaped = |(at, part): (usize, &str)| match at + 1 < fields.len() {
+        true => Value::from(part.replace("%3A", ":").replace("%25", "%")),
+        false => part.into(),
+    };
+    let values: Vec<Value> = match json {
+        Value::Array(values) => values.clone(),
+        Value::String(text) => text.splitn(fields.len(), ':').enumerate().map(unescaped).collect(),
+        one => [one.clone()].into(),
+    };
+    if values.len() != fields.len() {
+        return Err(NotationError::new(format!(
+            "{} ids have {} parts, with `:` between them",
+            kind.name,
+            fields.len()
+        )));
+    }
+    let mut key: Bytes<KEY_BYTES_MAX> = Bytes::EMPTY;
+    for (field, value) in fields.iter().zip(&values) {
+        encode(field, value, &mut Writer::stored(u16::MAX, |piece| key.extend(piece)))?;
+    }
+    Ok(key)
+}
+
+/// That text. Only the last field keeps its colons.
+pub(crate) fn to_text<'a>(shape: &'static Shape, reader: &mut Reader<'a, impl Note<'a>>) -> Option<String> {
+    let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_string);
+    let mut parts: Vec<String> =
+        fields(shape).iter().map(|field| decode(field, reader).map(text)).collect::<Option<_>>()?;
+    parts.iter_mut().rev().skip(1).for_each(|part| *part = part.replace('%', "%25").replace(':', "%3A"));
+    Some(parts.join(":"))
+}
+
+/// The text of an entity's key, if its name or this state has it.
+pub(crate) fn text_of(kind: &Kind, entity: EntityId, state: &[u8]) -> Option<String> {
+    let key = key_in(kind, entity, state).filter(|key| ((kind.stored)().name)(key) == Some(entity))?;
+    to_text(kind.key?, &mut Reader::stored(&key))
+}
+
+/// With its length and a name, an id then fills a cache line.
+pub(crate) const KEY_BYTES_MAX: usize = 47;
+pub(crate) const INLINE_BYTES: usize = ID_BYTES - 1 - PARTITION_BYTES;
+const PARTITION_BYTES: usize = size_of::<u32>();

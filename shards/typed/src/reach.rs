@@ -1,0 +1,261 @@
+//! Evaluates the versions that need reach: for `#[reach]`, `#[query]`, keys, indexes or large values (A1).
+
+use alloc::vec::Vec;
+
+use assize_domain::reach::{
+    CHANGE_BYTES, IndexPage, IndexScan, LARGE_RESPONSE_BYTES_MAX, Reach, Scope, View,
+};
+use assize_domain::{
+    EntityId, Event, NotationError, Payload, RESPONSE_BYTES_MAX, States, StreamTime, Verdict,
+    WIDE_STATE_BYTES_MAX,
+};
+
+use crate::data::{Reader, emit};
+use crate::domain::is_text_of;
+use crate::entity::Kind;
+use crate::envelope::{
+    ANSWER, FILL, INSPECT, OWN_HEAD_BYTES, RESPONSE_HEAD_BYTES, SCAN, Wrapped, inspect, own_event,
+};
+use crate::index::page::{self, PageQuery};
+use crate::index::{Declared, ENTRY_BYTES_MAX};
+use crate::reason::OwnReason;
+use crate::rows::Rows;
+use crate::shape::{Shape, of_version};
+use crate::{Data, Logic, Time, Tx, Typed};
+
+/// What one `#[reach]` or `#[query]` says of one variant. The last that a version has counts.
+#[derive(Clone, Copy)]
+pub struct Reaches {
+    /// Its number.
+    pub variant: u8,
+    /// The first version that has this.
+    pub since: u16,
+    /// The most that its changes take.
+    pub kib: u8,
+    /// It changes nothing.
+    pub is_query: bool,
+    /// Kinds of which no event or state holds an id.
+    pub kinds: &'static [Kind],
+}
+
+/// The bounds of one version. They depend on nothing that a later version adds.
+pub(crate) struct Bounds {
+    /// By variant.
+    scopes: Vec<Scope>,
+    response_bytes: usize,
+    /// A bit for each kind.
+    kinds: u128,
+    pub(crate) is_needed: bool,
+}
+
+impl Bounds {
+    pub(crate) fn of<L: Logic>(version: u16, kinds: &[Kind]) -> Bounds {
+        let Shape::Enum(variants) = *L::SHAPE else { unreachable!("other events do not compile") };
+        let is_indexed = |kind: &Kind| indexes(kind).any(|index| index.since <= version);
+        let scopes = (0..).zip(of_version(variants, version)).map(|(number, variant)| {
+            let (mut follows, mut state_bytes): (bool, usize) = (false, 0);
+            variant.shape.each_kind(version, &mut |kind| {
+                (follows, state_bytes) =
+                    (follows || is_indexed(&kind), state_bytes.max(kind.state_bytes(version)));
+            });
+            let named: usize =
+                (variant.shape.extent_in(version).ids * (CHANGE_BYTES + state_bytes)).min(60 << 10);
+            match L::REACHES.iter().rfind(|it| it.variant == number && it.since <= version) {
+                Some(it) => {
+                    Scope { follows: true, is_query: it.is_query, changed_bytes: usize::from(it.kib) << 10 }
+                }
+                None => Scope { follows, is_query: false, changed_bytes: named },
+            }
+        });
+        let scopes: Vec<Scope> = scopes.collect();
+        let state_bytes: usize = kinds.iter().map(|kind| kind.state_bytes(version)).max().unwrap_or(0);
+        let answer_bytes: usize = RESPONSE_HEAD_BYTES + L::Response::SHAPE.extent_in(version).bytes;
+        // A page in the log has one entity at least. Without partitions every page goes through the log.
+        let pages = kinds.iter().filter(|kind| is_indexed(kind)).map(|kind| match kind.is_partitioned {
+            true => 4 + ENTRY_BYTES_MAX + OWN_HEAD_BYTES + kind.state_bytes(version),
+            false => LARGE_RESPONSE_BYTES_MAX,
+        });
+        Bounds {
+            response_bytes: pages.fold(answer_bytes.max(OWN_HEAD_BYTES + state_bytes), usize::max),
+            kinds: kinds.iter().fold(0, |all, kind| all | 1 << kind.number),
+            is_needed: scopes.iter().any(|scope| scope.follows)
+                || kinds.iter().any(|kind| kind.key.is_some() || is_indexed(kind))
+                || state_bytes > WIDE_STATE_BYTES_MAX
+                || answer_bytes > RESPONSE_BYTES_MAX,
+            scopes,
+        }
+    }
+}
+
+pub(crate) fn indexes(kind: &Kind) -> impl Iterator<Item = &'static Declared> + Clone + use<> {
+    (kind.stored)().indexes.iter()
+}
+
+/// The id of [`FILL`] or [`SCAN`], which of them it is, and what follows.
+fn own(payload: &[u8]) -> Option<(EntityId, u8, &[u8])> {
+    let ([id @ .., which], rest) = payload.strip_prefix(&[INSPECT])?.split_first_chunk::<OWN_HEAD_BYTES>()?;
+    Some((EntityId(u128::from_le_bytes(*id)), *which, rest))
+}
+
+impl<L: Logic> Typed<L> {
+    /// The entity that one of those names.
+    pub(crate) fn named_by_own(&self, payload: &[u8]) -> Option<EntityId> {
+        match own(payload).filter(|_| self.bounds.is_needed)? {
+            (entity, FILL, []) => Some(entity),
+            (EntityId(0), SCAN, rest) => {
+                Some(PageQuery::parse(&self.kinds_in_use, self.version, rest)?.tree.root)
+            }
+            _ => None,
+        }
+    }
+
+    fn add_to_indexes(&self, entity: EntityId, view: View<'_>) {
+        let kind: Option<&Kind> = self.kinds_in_use.iter().find(|kind| kind.has(entity));
+        let entries = kind
+            .zip(view.get(entity))
+            .map(|(kind, state)| ((kind.stored)().entries)(entity, &state, self.version));
+        entries.into_iter().flatten().for_each(|(tree, entry)| tree.insert(view, &entry));
+    }
+
+    fn run_reaching(&self, timer: Option<EntityId>, bytes: &[u8], now: Time, view: View<'_>) -> Verdict {
+        let mut texts: Vec<(EntityId, &[u8])> = Vec::new();
+        let note = |entity, text| {
+            texts.extend(Some((entity, text)).filter(|(_, text): &(_, &[u8])| !text.is_empty()))
+        };
+        let event: L = Reader::event(bytes, self.version, note)
+            .whole()
+            .expect("its entities were read from these bytes");
+        if !texts
+            .iter()
+            .all(|(entity, text)| is_text_of(&self.kinds, *entity, text, view.get(*entity).as_deref()))
+        {
+            return Verdict::Rejected(OwnReason::WrongId.number());
+        }
+        let is_due = |entity| {
+            view.may_use(entity)
+                && view.get(entity).is_some_and(|state| self.is_due(entity, &state, now, bytes))
+        };
+        if !timer.is_none_or(is_due) {
+            return Verdict::Rejected(OwnReason::NotDue.number());
+        }
+        let (version, first) = (self.version, [EntityId(0); 2]);
+        let rows = Rows { view, texts: &texts, kinds: self.bounds.kinds, version };
+        match event.apply(&mut Tx {
+            states: States::new(&mut []),
+            first,
+            others: &[],
+            texts: &[],
+            now,
+            version,
+            rows: Some(&rows),
+        }) {
+            Err(rejection) => return Verdict::Rejected(rejection.0),
+            Ok(_) if matches!(L::Response::SHAPE, Shape::Unit) => {}
+            Ok(answer) => {
+                view.respond(|out| emit(&(ANSWER, answer), version, |piece| out.extend_from_slice(piece)))
+            }
+        }
+        Verdict::Applied
+    }
+
+    fn is_filled(&self, kind: &Kind) -> bool {
+        indexes(kind).any(|index| index.since > 1 && index.since == self.version)
+    }
+}
+
+impl<L: Logic> Reach for Typed<L> {
+    fn changed_bytes_max(&self) -> usize {
+        self.bounds.scopes.iter().map(|scope| scope.changed_bytes).max().unwrap_or(0)
+    }
+
+    fn response_bytes_max(&self) -> usize {
+        self.bounds.response_bytes
+    }
+
+    fn scope(&self, payload: &[u8]) -> Scope {
+        match (own(payload), Wrapped::of(payload)) {
+            (Some((_, which, _)), _) => Scope { follows: true, is_query: which == SCAN, changed_bytes: 0 },
+            (_, Wrapped::Inspect(_)) => Scope { is_query: true, ..Scope::default() },
+            (_, Wrapped::Event(_, bytes)) => bytes
+                .first()
+                .and_then(|at| self.bounds.scopes.get(usize::from(*at)))
+                .copied()
+                .unwrap_or_default(),
+        }
+    }
+
+    fn evaluate(&self, event: &Event<'_>, now: StreamTime, view: View<'_>) -> Verdict {
+        match (own(event.payload()), Wrapped::of(event.payload())) {
+            (Some((entity, FILL, _)), _) => self.add_to_indexes(entity, view),
+            (Some((.., rest)), _) => match PageQuery::parse(&self.kinds_in_use, self.version, rest) {
+                Some(query) => query.answer(view),
+                None => return Verdict::Rejected(OwnReason::Malformed.number()),
+            },
+            (_, Wrapped::Inspect(entity)) => {
+                let state: Option<Vec<u8>> =
+                    view.get(entity).filter(|_| !self.is_page(entity)).map(|state| state.to_vec());
+                return inspect(entity, state.as_deref(), |piece| {
+                    view.respond(|out| out.extend_from_slice(piece))
+                });
+            }
+            (_, Wrapped::Event(timer, bytes)) => return self.run_reaching(timer, bytes, Time(now.0), view),
+        }
+        Verdict::Applied
+    }
+
+    fn is_page(&self, entity: EntityId) -> bool {
+        crate::index::is_page(entity)
+    }
+
+    fn fills(&self) -> bool {
+        self.kinds_in_use.iter().any(|kind| self.is_filled(kind))
+    }
+
+    fn fill(&self, entity: EntityId) -> Option<Payload> {
+        self.kinds_in_use.iter().find(|kind| kind.has(entity) && self.is_filled(kind))?;
+        let mut payload: Payload = own_event(INSPECT, entity);
+        payload.bytes.push(FILL);
+        Some(payload)
+    }
+
+    fn scan(&self, scan: &IndexScan) -> Result<Payload, NotationError> {
+        page::query(&self.kinds_in_use, scan)
+    }
+
+    fn page<'a>(&self, response: &'a [u8]) -> Option<IndexPage<'a>> {
+        page::parse(response)
+    }
+
+    fn indexes(&self) -> Vec<serde_json::Value> {
+        let of_kind = |kind: &Kind| {
+            let (kind, kept) = (kind.name, indexes(kind).filter(|index| index.since <= self.version));
+            kept.map(move |Declared { name, fields: [equal, order], .. }| {
+                serde_json::json!({"name": name, "kind": kind, "equal": equal, "order": order})
+            })
+        };
+        self.kinds_in_use.iter().flat_map(of_kind).collect()
+    }
+
+    fn tally(
+        &self,
+        entity: EntityId,
+        state: &[u8],
+        page: &mut dyn FnMut(EntityId) -> Option<Vec<u8>>,
+    ) -> Option<i64> {
+        if self.is_page(entity) {
+            return Some(-(crate::index::Tree::entry_bytes(state) as i64));
+        }
+        let kinds = self.kinds_in_use.iter().filter(|kind| kind.has(entity));
+        // An index that is declared twice may enter an entity under one value, and then does so once.
+        let entries: alloc::collections::BTreeSet<_> =
+            kinds.flat_map(|kind| ((kind.stored)().entries)(entity, state, self.version)).collect();
+        entries.iter().map(|(tree, entry)| tree.has(0, entry, page).then_some(tree.width as i64)).sum()
+    }
+
+    fn check(
+        &self,
+        states: &alloc::collections::BTreeMap<EntityId, &[u8]>,
+    ) -> Result<(), alloc::string::String> {
+        crate::index::check(&self.kinds_in_use, self.version, states)
+    }
+}

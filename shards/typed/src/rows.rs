@@ -1,0 +1,115 @@
+//! What [`Tx`](crate::Tx) does in a version that reaches.
+
+use assize_domain::EntityId;
+use assize_domain::reach::View;
+
+use crate::data::emit;
+use crate::entity::read_state;
+use crate::id::{is_long, is_well_formed};
+use crate::reason::OwnReason;
+use crate::tx::MISFIT;
+use crate::{Entity, Id, Result, index};
+
+pub(crate) struct Rows<'a> {
+    pub(crate) view: View<'a>,
+    /// Of the event's long ids.
+    pub(crate) texts: &'a [(EntityId, &'a [u8])],
+    /// A bit for each kind that the version knows.
+    pub(crate) kinds: u128,
+    pub(crate) version: u16,
+}
+
+impl Rows<'_> {
+    #[track_caller]
+    pub(crate) fn check_kind<T: Entity>(&self) {
+        let (kind, path) = (T::KIND.number, T::KIND.path);
+        assert!(
+            self.kinds >> kind & 1 == 1,
+            "no event or state of this version holds an id of {path}: name it in `#[reach(…)]`"
+        );
+    }
+
+    #[track_caller]
+    fn entity<T: Entity>(&self, id: Id<T>) -> EntityId {
+        self.check_kind::<T>();
+        let entity: EntityId = id.entity();
+        assert!(
+            self.view.may_use(entity),
+            "the rules used {id:?}: the event needs that id, or `#[reach]` and an id of its partition"
+        );
+        entity
+    }
+
+    /// The bytes before the fields, and the state. Another key with the same hash is not this one.
+    fn read<T: Entity>(&self, id: Id<T>, entity: EntityId) -> Option<(usize, T)> {
+        let bytes = self.view.get(entity)?;
+        let (head, state) = read_state(entity, &bytes).expect(MISFIT);
+        (T::KIND.key.is_none() || head.is_empty() || head[1..] == *id.1).then_some((head.len(), state))
+    }
+
+    #[track_caller]
+    #[inline(never)]
+    pub(crate) fn find<T: Entity>(&self, id: Id<T>) -> Option<T> {
+        self.read(id, self.entity(id)).map(|(_, state)| state)
+    }
+
+    #[track_caller]
+    #[inline(never)]
+    pub(crate) fn create<T: Entity, R>(&self, id: Id<T>, state: T) -> Result<T, R> {
+        let entity: EntityId = self.entity(id);
+        if self.view.get(entity).is_some() {
+            return Err(self.read(id, entity).map_or(OwnReason::WrongId, |_| OwnReason::Exists).rejection());
+        }
+        let text: &[u8] = match self.texts.iter().find(|(named, _)| *named == entity) {
+            Some((_, text)) => text,
+            None if T::KIND.key.is_some() || is_well_formed(&T::KIND, entity) => &id.1,
+            None => return Err(OwnReason::WrongId.rejection()),
+        };
+        self.view.set(entity, 0, |out| {
+            if is_long(entity) {
+                out.push(text.len() as u8);
+                out.extend_from_slice(text);
+            }
+            emit(&state, self.version, |piece| out.extend_from_slice(piece));
+        });
+        self.keep_indexes(id, entity, None, &state);
+        Ok(state)
+    }
+
+    #[track_caller]
+    #[inline(never)]
+    pub(crate) fn update<T: Entity, R>(
+        &self,
+        id: Id<T>,
+        change: impl FnOnce(&mut T) -> Result<(), R>,
+    ) -> Result<T, R> {
+        let entity: EntityId = self.entity(id);
+        let (head_bytes, mut state) = self.read(id, entity).ok_or(OwnReason::NotFound.rejection())?;
+        change(&mut state)?;
+        let old: Option<(usize, T)> = if T::INDEXES.is_empty() { None } else { self.read(id, entity) };
+        self.view
+            .set(entity, head_bytes, |out| emit(&state, self.version, |piece| out.extend_from_slice(piece)));
+        self.keep_indexes(id, entity, old.as_ref().map(|(_, old)| old), &state);
+        Ok(state)
+    }
+
+    fn keep_indexes<T: Entity>(&self, id: Id<T>, entity: EntityId, old: Option<&T>, new: &T) {
+        if !T::INDEXES.is_empty() {
+            // The fields of later versions were not stored, so they must not count.
+            let stored: Option<(usize, T)> =
+                if const { T::SHAPE.is_open() } { self.read(id, entity) } else { None };
+            index::keep(
+                self.view,
+                self.version,
+                id,
+                [old, Some(stored.as_ref().map_or(new, |(_, stored)| stored))],
+            );
+        }
+    }
+
+    #[inline(never)]
+    pub(crate) fn remove<T: Entity>(&self, id: Id<T>, state: &T) {
+        self.view.remove(id.entity());
+        index::keep(self.view, self.version, id, [Some(state), None]);
+    }
+}
