@@ -39,8 +39,9 @@ func newReplica(t testing.TB, handle handler) *replica {
 		w.Header().Set(clusterHeader, testCluster)
 		w.Header().Set(timeHeader, testTime)
 		var events []Prepared
-		if body, _ := io.ReadAll(r.Body); len(body) > 0 {
-			if err := json.Unmarshal(body, &events); err != nil {
+		if r.URL.Path == "/v1/events" {
+			body, _ := io.ReadAll(r.Body)
+			if err := json.Unmarshal(body, &events); err != nil && len(body) > 0 {
 				t.Errorf("the body %q is invalid: %v", body, err)
 			}
 		}

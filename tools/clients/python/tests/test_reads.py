@@ -47,3 +47,10 @@ def test_a_cursor_of_another_cluster_is_refused(client):
     client.prepare("bank", {})
     with pytest.raises(assize.AnotherCluster):
         next(client.outcomes(after=f"{'0' * 32}/1.0.0"))
+
+
+def test_a_scan_goes_on_at_its_cursor_until_its_limit(replica, client):
+    replica.script = [page("ba", "x"), (503, {}), page("c", "y"), (200, {"entities": [], "response": 7})]
+    assert [entity.name for entity in client.scan("ledger", "statement", equal=[1], limit=3)] == ["b", "a", "c"]
+    assert [(body["scan"]["from"], body["scan"]["limit"]) for body in replica.arrays] == [(None, 3), ("x", 1), ("x", 1)]
+    assert client.query(assize.Event("ledger", {"balance": {}}, read=str)) == "7"

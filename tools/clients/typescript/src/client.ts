@@ -9,9 +9,11 @@ import { type Limits, retry } from "./failover.js";
 import { checkMembers, printable } from "./json.js";
 import { followOutcomes } from "./outcomes.js";
 import { type Draft, draft, Prepared, type PreparedJson } from "./prepared.js";
+import { runQuery, scanIndex } from "./queries.js";
 import { submitInOrder } from "./sequence.js";
 import type { Kind, Name, ResponseOf } from "./typed.js";
 import type {
+    DomainEvent, ScanOptions,
     Answer, CallOptions, ClientOptions, Entity, GetOptions, ListOptions, Outcome, OutcomesOptions, Submission, SubmitOptions, Value,
 } from "./types.js";
 
@@ -83,6 +85,24 @@ export class Client implements Disposable {
         if (typeof what === "string") return getEntity(this.#cluster, what, second as string, this.#limits(options, "consistency"));
         const state = await this.get(what.domain, what.entity, second as GetOptions | undefined);
         return state === undefined ? undefined : printable(what.read(state));
+    }
+
+    /** Gives the response of a domain's query. One that its rules reject throws `Refused`. */
+    query<Event extends DomainEvent>(query: Event, options?: GetOptions): Promise<ResponseOf<Event>>;
+    async query(query: DomainEvent & { read?: (json: Value) => unknown }, options: GetOptions = {}): Promise<unknown> {
+        const response = await runQuery(this.#cluster, query, this.#limits(options, "consistency"));
+        return printable(query.read === undefined ? response : query.read(response));
+    }
+
+    /** Yields entities in the order of an index. Each page holds at one position. */
+    scan<State>(kind: Kind<never, State>, index: string, options?: Omit<ScanOptions, "kind">): AsyncGenerator<Entity<State>, void>;
+    scan(domain: string, index: string, options?: ScanOptions): AsyncGenerator<Entity, void>;
+    async *scan(what: string | Kind<never, unknown>, index: string, options: ScanOptions = {}): AsyncGenerator<Entity<unknown>, void> {
+        const limits = this.#limits(options, "kind", "equal", "after", "until", "reverse", "limit");
+        if (typeof what === "string") return yield* scanIndex(this.#cluster, what, index, limits);
+        for await (const { entity, state } of scanIndex(this.#cluster, what.domain, index, { ...limits, kind: what.kind })) {
+            yield { entity, state: printable(what.read(state)) };
+        }
     }
 
     /** Yields a domain's entities once each, in no order. The list is not a snapshot. */

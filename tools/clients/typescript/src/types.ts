@@ -128,6 +128,21 @@ export interface ListOptions extends CallOptions {
     readonly of?: string | undefined;
 }
 
+export interface ScanOptions extends CallOptions {
+    /** The kind of entity, if several have an index of that name. */
+    readonly kind?: string | undefined;
+    /** A value for each field of the index's `equal`. */
+    readonly equal?: readonly unknown[] | undefined;
+    /** The first fields of its `order` lie above these. */
+    readonly after?: readonly unknown[] | undefined;
+    /** They do not lie above these. */
+    readonly until?: readonly unknown[] | undefined;
+    /** The last comes first. */
+    readonly reverse?: boolean | undefined;
+    /** So many at most. */
+    readonly limit?: number | undefined;
+}
+
 export interface OutcomesOptions extends CallOptions {
     /** A cursor, `"oldest"` or `"now"`. The default is `"now"`, which means the start of the iteration. */
     readonly after?: string | undefined;

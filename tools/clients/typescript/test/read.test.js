@@ -60,3 +60,13 @@ test("a cursor must be whole, and of this cluster", async (t) => {
     await assert.rejects(collect(client.outcomes({ after: "1.0.0" })), TypeError);
     await assert.rejects(collect(client.outcomes({ after: `${"f".repeat(32)}/1.0.0` })), AnotherCluster);
 });
+
+test("a scan goes on at its cursor until its limit, and a query reads its response", async (t) => {
+    const page = (names, next) => ({ entities: names.map((entity) => ({ entity, state: 1 })), next });
+    const answers = [page(["b", "a"], "x"), page(["c"], "y"), { response: 7 }];
+    const { client, requests } = await connect(t, ({ count }) => answers[count - 1]);
+    const found = await collect(client.scan("ledger", "statement", { equal: [1n], limit: 3 }));
+    assert.deepEqual(found.map(({ entity }) => entity), ["b", "a", "c"]);
+    assert.deepEqual(requests.map(({ events }) => [events.scan.from, events.scan.limit]), [[null, 3], ["x", 1]]);
+    assert.equal(await client.query({ domain: "ledger", event: { balance: {} }, read: String }), "7");
+});

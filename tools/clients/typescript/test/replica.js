@@ -25,6 +25,7 @@ export async function replica(t, script, { cluster = CLUSTER, members = [], keys
         response.setHeader("assize-cluster", cluster).setHeader("assize-time", TIME);
         if ((request.headers["assize-cluster"] ?? cluster) !== cluster) return problem(response, 409, "Another cluster");
         if (url.pathname === "/v1/whoami") return response.end(JSON.stringify({ keys_live_ms: keysLiveMs, addresses: members }));
+        if (request.method === "POST" && request.headers["content-type"] !== "application/json") return problem(response, 415, "No JSON");
         const events = request.method === "POST" ? await json(request).catch(() => []) : undefined;
         const count = requests.push({ url, events });
         const answer = await script({ url, events, response, count });

@@ -4,14 +4,14 @@ import asyncio
 import builtins
 import contextlib
 from collections.abc import AsyncGenerator, Iterable, Mapping
-from typing import Any, Self, TypeVar, overload
+from typing import Any, Self, TypeVar, Unpack, overload
 
 from . import _fork
 from ._async_network import AsyncNetwork
 from ._batcher import Batcher
 from ._call import Call, Ending
 from ._core import Core
-from ._entities import Consistency, name_of, selection_of
+from ._entities import Consistency, Range, name_of, selection_of
 from ._errors import ClientClosed
 from ._events import Prepared, Submission, TypedEvent, encode
 from ._results import Answer, Entity, Outcome
@@ -118,6 +118,26 @@ class AsyncClient:
     ) -> AsyncGenerator[Entity, None]:
         """Yields a domain's entities once each, in no order. See `Client.list`."""
         return _flatten(self._start().entities.pages(*selection_of(what, kind), of, self._settings.seconds(timeout)))
+
+    async def query(self, query: TypedEvent[T], /, *, consistency: Consistency = "linearizable", timeout: float | None = None) -> T:
+        """Returns the response of a domain's query. See `Client.query`."""
+        seconds = self._settings.seconds(timeout)
+        response: T = await self._start().entities.query(query, consistency, seconds)
+        return response
+
+    @overload
+    def scan(
+        self, what: str, index: str, /, *, timeout: float | None = None, **part: Unpack[Range]
+    ) -> AsyncGenerator[Entity, None]: ...
+    @overload
+    def scan(
+        self, what: Kind[Any, T], index: str, /, *, timeout: float | None = None, **part: Unpack[Range]
+    ) -> AsyncGenerator[Entity[T], None]: ...
+    def scan(
+        self, what: str | Kind[Any, Any], index: str, /, *, timeout: float | None = None, **part: Unpack[Range]
+    ) -> AsyncGenerator[Entity, None]:
+        """Yields entities in the order of an index. See `Client.scan`."""
+        return _flatten(self._start().entities.scan(what, index, part, self._settings.seconds(timeout)))
 
     def outcomes(self, *, after: str, duplicates: bool = False, timeout: float | None = None) -> AsyncGenerator[Outcome, None]:
         """Yields the outcomes in their order, and waits for new ones. See `Client.outcomes`."""

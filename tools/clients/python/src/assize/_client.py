@@ -4,14 +4,14 @@ import builtins
 import sys
 import threading
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable, Mapping
-from typing import Any, Self, TypeVar, overload
+from typing import Any, Self, TypeVar, Unpack, overload
 
 from . import _fork
 from ._blocking_network import BlockingNetwork
 from ._call import Ending
 from ._combiner import Combiner
 from ._core import Core
-from ._entities import Consistency, name_of, selection_of
+from ._entities import Consistency, Range, name_of, selection_of
 from ._errors import ClientClosed
 from ._events import Prepared, Submission, TypedEvent, encode
 from ._results import Answer, Entity, Outcome
@@ -140,6 +140,35 @@ class Client:
         """
         combiner = self._start()
         return _iterate(combiner.network, combiner.core.entities.pages(*selection_of(what, kind), of, self._settings.seconds(timeout)))
+
+    def query(self, query: TypedEvent[T], /, *, consistency: Consistency = "linearizable", timeout: float | None = None) -> T:
+        """Returns the response of a domain's query. One that its rules reject raises `Refused`."""
+        seconds = self._settings.seconds(timeout)
+        response: T = self._run(lambda core: core.entities.query(query, consistency, seconds))
+        return response
+
+    @overload
+    def scan(
+        self, what: str, index: str, /, *, timeout: float | None = None, **part: Unpack[Range]
+    ) -> Generator[Entity, None, None]: ...
+    @overload
+    def scan(
+        self, what: Kind[Any, T], index: str, /, *, timeout: float | None = None, **part: Unpack[Range]
+    ) -> Generator[Entity[T], None, None]: ...
+    def scan(
+        self, what: str | Kind[Any, Any], index: str, /, *, timeout: float | None = None, **part: Unpack[Range]
+    ) -> Generator[Entity, None, None]:
+        """Yields the entities of a domain or a generated kind in the order of an index. Each page holds at one position.
+
+        Args:
+            equal: A value for each field of the index's `equal`.
+            after: The first fields of its `order` lie above these.
+            until: They do not lie above these.
+            reverse: The last comes first.
+            limit: So many at most.
+        """
+        combiner = self._start()
+        return _iterate(combiner.network, combiner.core.entities.scan(what, index, part, self._settings.seconds(timeout)))
 
     def outcomes(self, *, after: str, duplicates: bool = False, timeout: float | None = None) -> Generator[Outcome, None, None]:
         """Yields the outcomes in their order, without a gap or a repeat, and waits for new ones.

@@ -1,15 +1,15 @@
-"""`get` and `list`."""
+"""`get`, `list`, `query` and `scan`."""
 
 import time
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Sequence
 from functools import partial
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal, TypeAlias, TypedDict
 from urllib.parse import quote, urlencode
 
 import msgspec
 
 from ._errors import Refused, TimedOut
-from ._events import Reader
+from ._events import Reader, TypedEvent
 from ._failover import Retry
 from ._results import Entity
 from ._transport import Decoder, Transport
@@ -24,9 +24,20 @@ _READS_MAX = 32
 class _Page(msgspec.Struct):
     entities: list[Entity]
     next: str | None = None
+    response: Any = None
 
 
 _read_entity, _read_page = Decoder(Entity), Decoder(_Page)
+
+
+class Range(TypedDict, total=False):
+    """Which part of an index a scan gives."""
+
+    equal: Sequence[object]
+    after: Sequence[object]
+    until: Sequence[object]
+    reverse: bool
+    limit: int
 
 
 def name_of(what: str | Name[Any], entity: str | None) -> Name[Any]:
@@ -61,6 +72,32 @@ class Entities:
             if refusal.title == "No such entity":
                 return None
             raise
+
+    async def query(self, query: TypedEvent[Any], consistency: Consistency, seconds: float) -> Any:
+        event = query.to_event()
+        found = await self._ask({"domain": event.domain, "event": event.body, "consistency": consistency}, seconds)
+        return found.response if event.read is None else event.read(found.response)
+
+    async def scan(self, what: str | Kind[Any, Any], index: str, part: Range, seconds: float) -> AsyncGenerator[list[Entity], None]:
+        domain, kind, read = selection_of(what, None)
+        place: str | None = None
+        left = part.get("limit")
+        while left != 0:
+            scan = {**part, "index": index, "kind": kind, "from": place, "limit": left}
+            page = await self._ask({"domain": domain, "scan": scan}, seconds)
+            yield [entity if read is None else msgspec.structs.replace(entity, state=read(entity.state)) for entity in page.entities]
+            place, left = page.next, left and left - len(page.entities)
+            if place is None:
+                return
+
+    async def _ask(self, query: dict[str, object], seconds: float) -> _Page:
+        body = msgspec.json.encode(query)
+
+        async def attempt(retry: Retry) -> _Page:
+            async with self._turns:
+                return _read_page(await self._transport.request(retry, "/v1/queries", body))
+
+        return await self._transport.persist(attempt, seconds)
 
     async def pages(
         self, domain: str, kind: str | None, read: Reader, of: str | None, seconds: float

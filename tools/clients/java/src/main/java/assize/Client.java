@@ -202,6 +202,25 @@ public final class Client implements AutoCloseable {
         return states;
     }
 
+    /**
+     * Returns the response of a domain's query.
+     *
+     * @throws RequestException if its rules reject it, or the read fails
+     */
+    public JsonNode query(Event query) {
+        return Json.orNull(reads.query(query.domain(), "event", query.json(), timeout).path("response"));
+    }
+
+    /** Returns entities in the order of an index, page by page. Each page holds at one position. */
+    public Stream<Entity> scan(String domain, Scan scan) {
+        return reads.scan(domain, scan, timeout);
+    }
+
+    /** Does {@link #scan(String, Scan)} for a generated kind, and returns the states. */
+    public <T> Stream<T> scan(Kind<T> kind, Scan scan) {
+        return scan(kind.domain(), scan.kind(kind.name())).map(Entity::state).map(kind.reader());
+    }
+
     /** Starts {@link #list(String, Filter)}. */
     public CompletableFuture<List<Entity>> listAsync(String domain, Filter filter) {
         return async(threads.readers, () -> list(domain, filter));

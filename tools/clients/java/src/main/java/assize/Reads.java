@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
@@ -36,6 +37,20 @@ final class Reads {
     Stream<Entity> stream(String domain, Filter filter, Duration timeout) {
         var walk = new Walk(domain, filter);
         return Stream.iterate(List.<Entity>of(), Objects::nonNull, page -> walk.nextPage(Deadline.after(timeout))).flatMap(List::stream);
+    }
+
+    JsonNode query(String domain, String member, Object what, Duration timeout) {
+        byte[] body = Json.bytes(Map.of("domain", domain, member, what, "consistency", consistency.name().toLowerCase(Locale.ROOT)));
+        Deadline deadline = Deadline.after(timeout);
+        return cluster.persist(deadline, (address, retry) ->
+                cluster.request(address, Cluster.url(address, "v1/queries").build(), body, retry, deadline).orThrow());
+    }
+
+    Stream<Entity> scan(String domain, Scan scan, Duration timeout) {
+        Stream<JsonNode> pages = Stream.iterate(query(domain, "scan", scan.members, timeout), Objects::nonNull, page ->
+                page.hasNonNull("next") ? query(domain, "scan", scan.with("from", page.get("next")).members, timeout) : null);
+        Stream<Entity> entities = pages.flatMap(page -> Json.stream(page.path("entities"))).map(Entity::from);
+        return scan.members.get("limit") instanceof Integer limit ? entities.limit(limit) : entities;
     }
 
     private static HttpUrl.Builder entities(HttpUrl address, String domain) {

@@ -68,6 +68,19 @@ class ReadTest {
     }
 
     @Test
+    void aScanGoesOnAtItsCursorUntilItsLimit() throws Exception {
+        var names = CompletableFuture.supplyAsync(() -> client.scan("d", Scan.of("i", 1).limit(3)).map(Entity::name).toList());
+        replica.take().answer(200, "{'entities':[{'entity':'b'},{'entity':'a'}],'next':'x'}");
+        var second = replica.take();
+        assertEquals("x", Json.parse(second.body()).at("/scan/from").asText());
+        second.answer(200, "{'entities':[{'entity':'c'},{'entity':'d'}],'next':'y'}");
+        assertEquals(List.of("b", "a", "c"), names.join());
+        var response = CompletableFuture.supplyAsync(() -> client.query(Event.of("d", 1)));
+        replica.take().answer(200, "{'response':7}");
+        assertEquals(7, response.join().asInt());
+    }
+
+    @Test
     void aStreamResumesAfterTheLastWholeFrame() throws Exception {
         var seen = new ArrayList<String>();
         var reader = CompletableFuture.runAsync(() -> {

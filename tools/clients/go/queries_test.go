@@ -1,0 +1,29 @@
+package assize
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"testing"
+)
+
+func TestAScanGoesOnAtItsCursorUntilItsLimit(t *testing.T) {
+	steps := [][2]string{
+		{`{"domain":"d","scan":{"index":"i","limit":3}}`, `{"entities":[{"entity":"b"},{"entity":"a"}],"next":"x"}`},
+		{`{"domain":"d","scan":{"index":"i","limit":1,"from":"x"}}`, `{"entities":[{"entity":"c"}],"next":"y"}`},
+		{`{"consistency":"local","domain":"d","event":1}`, `{"response":7}`},
+	}
+	client := newReplica(t, func(w http.ResponseWriter, r *http.Request, n int, _ []Prepared) {
+		body, _ := io.ReadAll(r.Body)
+		equal(t, string(body), steps[n][0])
+		fmt.Fprint(w, steps[n][1])
+	}).connect(t)
+	var names string
+	for entity, err := range client.Scan(t.Context(), "d", Range{Index: "i", Limit: 3}) {
+		matches(t, err, nil)
+		names += entity.Name
+	}
+	response, err := client.Query(t.Context(), JSON("d", 1), Local)
+	matches(t, err, nil)
+	equal(t, names+response.String(), "bac7")
+}
