@@ -37,7 +37,13 @@ fn a_schema_is_served_and_a_load_draws_from_it() {
             "--json",
             "-",
         ];
-        assize_load().arg(engine.address()).args(["--connections", "2"]).args(options).output().unwrap()
+        // A slow host answers only the first requests, so those have enough events.
+        assize_load()
+            .arg(engine.address())
+            .args(["--connections", "2", "--batch", "200"])
+            .args(options)
+            .output()
+            .unwrap()
     };
     let report: Value = serde_json::from_slice(&load("adjust,set_limits").stdout).unwrap();
     assert!(
