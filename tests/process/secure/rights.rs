@@ -31,7 +31,7 @@ fn right_of(method: &str, path: &str) -> Option<&'static str> {
         "/v1/leadership" | "/v1/engine" | "/v1/purge" | "/v1/members" => "operate",
         "/v1/kafka" => "report",
         "/v1/events" | "/v1/events/check" => "submit inventory",
-        "/v1/entities/{domain}" | "/v1/entities/{domain}/{entity}" => "read",
+        "/v1/entities/{domain}" | "/v1/entities/{domain}/{entity}" | "/v1/queries" => "read",
         "/v1/outcomes" => "follow",
         _ => panic!("which right does {path} need?"),
     })
