@@ -126,9 +126,7 @@ class AsyncClient:
         return response
 
     @overload
-    def scan(
-        self, what: str, index: str, /, *, timeout: float | None = None, **part: Unpack[Range]
-    ) -> AsyncGenerator[Entity, None]: ...
+    def scan(self, what: str, index: str, /, *, timeout: float | None = None, **part: Unpack[Range]) -> AsyncGenerator[Entity, None]: ...
     @overload
     def scan(
         self, what: Kind[Any, T], index: str, /, *, timeout: float | None = None, **part: Unpack[Range]

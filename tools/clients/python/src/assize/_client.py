@@ -148,9 +148,7 @@ class Client:
         return response
 
     @overload
-    def scan(
-        self, what: str, index: str, /, *, timeout: float | None = None, **part: Unpack[Range]
-    ) -> Generator[Entity, None, None]: ...
+    def scan(self, what: str, index: str, /, *, timeout: float | None = None, **part: Unpack[Range]) -> Generator[Entity, None, None]: ...
     @overload
     def scan(
         self, what: Kind[Any, T], index: str, /, *, timeout: float | None = None, **part: Unpack[Range]
@@ -158,7 +156,7 @@ class Client:
     def scan(
         self, what: str | Kind[Any, Any], index: str, /, *, timeout: float | None = None, **part: Unpack[Range]
     ) -> Generator[Entity, None, None]:
-        """Yields the entities of a domain or a generated kind in the order of an index. Each page holds at one position.
+        """Yields entities of a domain or a generated kind in the order of an index. Each page holds at one position.
 
         Args:
             equal: A value for each field of the index's `equal`.
