@@ -258,6 +258,7 @@ fn enter(
     let (w, d, c) = buyer.key();
     let district = tx.update(District::id(w, d), |it| it.orders += 1)?;
     let (o, is_local) = (district.orders, lines.iter().all(|line| line.stock.key().0 == w));
+    lines_of((w, d, o), lines.len() as u8).for_each(|line| tx.expect(line));
     tx.create(Order::id(w, d, o), Order { c, at: tx.now(), carrier, lines: lines.len() as u8, is_local })?;
     if carrier.is_none() {
         tx.create(NewOrder::id(w, d, o), NewOrder {})?;
@@ -297,7 +298,15 @@ fn payment(tx: &mut Tx, district: Id<District>, who: Who, amount: Money) -> Resu
 fn delivery(tx: &mut Tx, w: u16, carrier: u8) -> Result<Screen, Refusal> {
     let oldest = |at: usize| tx.scan(NewOrder::waiting(w, at as u8 + 1), ..).next().map(|it| it.key().2);
     let (orders, now): ([Option<u32>; 10], _) = (std::array::from_fn(oldest), Some(tx.now()));
-    for (d, o) in (1..).zip(orders).filter_map(|(d, o)| Some((d, o?))) {
+    let due = (1..).zip(orders).filter_map(|(d, o)| Some((d, o?)));
+    // Old orders lie on the disk. This loads those of all districts at once.
+    for (d, o) in due.clone() {
+        tx.expect(NewOrder::id(w, d, o));
+        let Some(order) = tx.find(Order::id(w, d, o)) else { continue };
+        tx.expect(Customer::id(w, d, order.c));
+        lines_of((w, d, o), order.lines).for_each(|line| tx.expect(line));
+    }
+    for (d, o) in due {
         tx.remove(NewOrder::id(w, d, o))?;
         let order = tx.update(Order::id(w, d, o), |it| it.carrier = Some(carrier))?;
         let deliver = |line| Ok(tx.update(line, |it: &mut Line| it.delivered = now)?.amount);
@@ -327,6 +336,7 @@ fn stock_level(tx: &Tx, (w, d): (u16, u8), below: i16) -> Result<Screen, Refusal
     let mut items: Vec<u32> = lines.flatten().filter_map(|it| Some(tx.find(it)?.stock.key().1)).collect();
     items.sort_unstable();
     items.dedup();
+    items.iter().for_each(|i| tx.expect(Stock::id(w, *i)));
     items.retain(|i| tx.find(Stock::id(w, *i)).is_some_and(|it| it.quantity < below));
     Ok(Screen::Low(items.len() as u16))
 }

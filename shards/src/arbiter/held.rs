@@ -153,6 +153,7 @@ impl Held {
                 .take(16)
                 .for_each(|name| tools.records.entities.prefetch_name(name));
         }
+        tools.records.entities.prefetch_states(&parcel.names[parcel.steps[at].uses()]);
         let Decision::Begin { count, .. } = parcel.steps[at].decision else {
             parcel.pieces[at] = self.runner.run(parcel, at, Role::Alone, tools)?;
             return Some(1);

@@ -139,6 +139,16 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
         str::from_utf8(self.take(length)?).ok().filter(|text| !text.contains('\0'))
     }
 
+    /// The same as bytes. Most texts are ASCII, which one pass without a branch shows.
+    #[inline]
+    pub(crate) fn text_bytes(&mut self, bytes_max: usize) -> Option<&'a [u8]> {
+        let length: usize = self.length(bytes_max)?;
+        self.take(length).filter(|text| {
+            text.iter().fold(0, |bits, byte| bits | byte | byte.wrapping_sub(1)) < 0x80
+                || str::from_utf8(text).is_ok() && !text.contains(&0)
+        })
+    }
+
     #[inline]
     pub(crate) fn take(&mut self, length: usize) -> Option<&'a [u8]> {
         self.rest.split_off(..length)

@@ -47,8 +47,8 @@ impl<const N: usize> Data for Text<N> {
     const SHAPE: &'static Shape = &Shape::Text(N);
 
     fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Text<N>> {
-        let (text, mut bytes): (&str, [u8; N]) = (reader.text(N)?, [0; N]);
-        bytes[..text.len()].copy_from_slice(text.as_bytes());
+        let (text, mut bytes): (&[u8], [u8; N]) = (reader.text_bytes(N)?, [0; N]);
+        bytes[..text.len()].copy_from_slice(text);
         Some(Text { bytes, length: text.len() })
     }
 

@@ -121,6 +121,18 @@ impl Entities {
         self.index.prefetch(self.hash(name));
     }
 
+    /// Announces the use of some states, once their look-ups were announced. The misses of each pass overlap.
+    pub(crate) fn prefetch_states(&self, names: &[Name]) {
+        let mut guesses = [u32::MAX; 16];
+        for (guess, name) in guesses.iter_mut().zip(names) {
+            *guess = self.index.guess(self.hash(name));
+            self.prefetch_record(*guess);
+        }
+        for (at, _) in guesses.into_iter().zip(names).filter(|(at, name)| self.is_of(*at, name)) {
+            self.load_any(at).bytes.iter().step_by(64).for_each(prefetch);
+        }
+    }
+
     /// Tells `found` the record of each name in turn, a new one if it has none. A new one is absent, and goes with
     /// [`Entities::tidy`]. The misses of a block overlap: first in the index, then in the records.
     #[inline]
