@@ -68,6 +68,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
             #indexes
         }
 
+        // A domain need not call all of these, and a single field stands in parentheses, too.
         #[allow(dead_code, unused_parens)]
         impl #name {
             #id
