@@ -1,6 +1,6 @@
 //! The ledger and TPC-C in one program, for tests and benchmarks. `applications drive` sends their loads.
 //!
-//! The domain `tickets` shows how entities that exist get an index.
+//! The domain `tickets` shows how entities that exist get an index, and how a version sweeps them.
 
 use std::process::ExitCode;
 
@@ -8,7 +8,7 @@ use assize_applications::{Drive, register};
 use assize_typed::*;
 
 #[derive(Entity)]
-#[entity(kind = 1, id = u64)]
+#[entity(kind = 1, id = u64, sweep(2, close_if_disbanded))]
 #[index(queue, equal(team), order(urgency), since = 2)]
 struct Ticket {
     team: u8,
@@ -19,6 +19,10 @@ struct Ticket {
 enum Tickets {
     Put { ticket: Id<Ticket>, team: u8, urgency: i32 },
     Close { ticket: Id<Ticket> },
+}
+
+fn close_if_disbanded(ticket: Id<Ticket>, it: &Ticket) -> Option<Tickets> {
+    (it.team == 99).then_some(Tickets::Close { ticket })
 }
 
 #[derive(Reason)]

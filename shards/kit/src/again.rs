@@ -6,7 +6,7 @@ use std::thread;
 
 use assize_domain::{DomainId, DomainRegistry, EntityId};
 
-use crate::books::{Evaluated, evaluate, keep};
+use crate::books::{Asked, Evaluated, evaluate, keep};
 use crate::contract;
 use crate::drive::Guard;
 use crate::failure::{Failure, Kind};
@@ -68,7 +68,8 @@ fn one_after_the_other(run: &Run) -> Result<Serial, Failure> {
     for at in 0..run.sequence.entries.len() {
         let states = &serial.states;
         let once = evaluate(&domains, &run.guard, run.asked(at), |name| states.get(name));
-        let twice = evaluate(&domains, &run.guard, run.asked(at), |name| states.get(name));
+        let twice =
+            evaluate(&domains, &run.guard, Asked { misses: true, ..run.asked(at) }, |name| states.get(name));
         if (&once.ending, &once.entities) != (&twice.ending, &twice.entities) {
             return Err(differs(run, Kind::Undetermined, at, &domains, &once.ending, &twice.ending));
         }

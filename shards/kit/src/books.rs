@@ -64,7 +64,7 @@ impl Books {
     pub fn submit(&mut self, draft: &Draft, now: StreamTime) -> Ending {
         self.submitted += 1;
         let bytes = encoded(draft, EventKey(self.submitted.into()), StreamTime(u64::MAX));
-        let asked = Asked { bytes: &bytes, logic: &self.logic, now };
+        let asked = Asked { misses: false, bytes: &bytes, logic: &self.logic, now };
         let evaluated = evaluate(&self.domains, &self.guard, asked, |name| self.states.get(name));
         self.keep(&evaluated.ending);
         evaluated.ending
@@ -115,6 +115,8 @@ pub(crate) struct Asked<'a> {
     pub(crate) bytes: &'a [u8],
     pub(crate) logic: &'a LogicVersions,
     pub(crate) now: StreamTime,
+    /// Whether it also runs with a miss at each use, as beside a disk (A3).
+    pub(crate) misses: bool,
 }
 
 /// What came of it, and what of it is not in the outcome.
@@ -173,6 +175,7 @@ pub(crate) fn evaluate<'a>(
                 response_bytes_max: reach.response_bytes_max(),
             },
             guard,
+            asked.misses,
         );
     }
     let mut cells = vec![Cell::absent(); ids.len()];
@@ -213,7 +216,7 @@ pub(crate) fn evaluate<'a>(
     Evaluated { ending, reached: Vec::new(), entities: ids, fault: None }
 }
 
-fn reaching(call: &Call<'_>, guard: &Guard) -> Evaluated {
+fn reaching(call: &Call<'_>, guard: &Guard, misses: bool) -> Evaluated {
     let (mut draft, mut fault) = (assize_domain::reach::Draft::default(), None);
     let ended = draft.run(call, |body| {
         guard.call(body).map_err(|said| fault = Some(format!("the domain panicked: {said}"))).is_ok()
@@ -225,11 +228,28 @@ fn reaching(call: &Call<'_>, guard: &Guard) -> Evaluated {
         state: it.state.map(<[u8]>::to_vec),
     });
     let ending = Ending { status, reason, response: response.to_vec(), changes: changes.collect() };
+    let reached: Vec<EntityId> = draft.used().collect();
+    for &missing in reached.iter().filter(|_| misses) {
+        let ended = draft
+            .run(&Call { source: &Without(call.source, missing), ..*call }, |body| guard.call(body).is_ok());
+        if ended.is_some() {
+            return self::fault(call.named.to_vec(), format!("another run did not use the entity {missing}"));
+        }
+    }
     Evaluated {
         ending,
         entities: call.named.to_vec(),
-        reached: draft.used().collect(),
+        reached,
         fault: fault.filter(|_| status == Status::Fault),
+    }
+}
+
+/// A source that misses one entity.
+struct Without<'a>(&'a dyn Source, EntityId);
+
+impl Source for Without<'_> {
+    fn load(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
+        if entity == self.1 { None } else { self.0.load(entity, out) }
     }
 }
 

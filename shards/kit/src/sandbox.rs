@@ -50,14 +50,24 @@ impl<L: Logic> Sandbox<L> {
     /// Puts a version of the logic in force, and fills the indexes that are new on the way.
     ///
     /// # Panics
-    /// When the domain lacks it.
+    /// When the domain lacks it, or the event of a sweep is not applied.
     pub fn switch_to(&mut self, version: u16) {
         assert!(L::VERSIONS.contains(&version), "{} has no version {version}", L::NAME);
         for passed in self.logic.version + 1..=version {
             self.logic.version = passed;
-            let fills: Vec<Payload> =
-                self.states.keys().filter_map(|(_, entity)| self.domain().reach()?.fill(*entity)).collect();
-            fills.iter().for_each(|fill| drop(self.evaluate(fill)));
+            let fills: Vec<Payload> = self
+                .states
+                .iter()
+                .filter_map(|((_, entity), state)| self.domain().reach()?.fill(*entity, Some(state)))
+                .flatten()
+                .collect();
+            for fill in &fills {
+                let Ending { status, reason, .. } = self.evaluate(fill).ending;
+                assert!(
+                    status == crate::Status::Applied,
+                    "the sweep of version {passed} would never end: an event is {status}, for reason {reason}"
+                );
+            }
         }
         self.logic.version = version;
     }
@@ -184,7 +194,7 @@ impl<L: Logic> Sandbox<L> {
             Draft { domain: self.logic.domain, version: payload.version, payload: payload.bytes.clone() };
         let bytes: Vec<u8> = encoded(&draft, EventKey(1), StreamTime(u64::MAX));
         let logic: LogicVersions = [self.logic].into_iter().collect();
-        let asked = Asked { bytes: &bytes, logic: &logic, now: self.now };
+        let asked = Asked { misses: false, bytes: &bytes, logic: &logic, now: self.now };
         let evaluated: Evaluated =
             evaluate(&self.domains, &Guard::default(), asked, |name| self.states.get(name));
         keep(&mut self.states, &evaluated.ending);

@@ -84,6 +84,7 @@ impl<L: Logic> Typed<L> {
             .map(Shape::newest)
             .chain(L::REACHES.iter().map(|it| it.since))
             .chain(whole)
+            .chain(kinds.iter().flat_map(|kind| (kind.stored)().sweeps).map(|sweep| sweep.version))
             .max()
             .unwrap_or(1);
         if newest > *L::VERSIONS.end() {
@@ -101,7 +102,10 @@ impl<L: Logic> Typed<L> {
         }
         let timers: Vec<(Kind, Timer)> =
             kinds.iter().filter_map(|kind| Some((*kind, (kind.stored)().timer?))).collect();
-        if let Some((kind, _)) = timers.iter().find(|(_, timer)| (timer.logic)() != TypeId::of::<L>()) {
+        let sweeps =
+            kinds.iter().flat_map(|kind| (kind.stored)().sweeps.iter().map(move |sweep| (kind, sweep.logic)));
+        let mut senders = timers.iter().map(|(kind, timer)| (kind, timer.logic)).chain(sweeps);
+        if let Some((kind, _)) = senders.find(|(_, logic)| logic() != TypeId::of::<L>()) {
             return Err(TypedError::ForeignTimer { domain: L::NAME, entity: kind.path });
         }
         let kinds_in_use: Vec<Kind> = kinds_of::<L>(version);

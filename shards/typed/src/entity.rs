@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::any::TypeId;
 
-use assize_domain::{EntityId, Placement, text_id};
+use assize_domain::{EntityId, Payload, Placement, text_id};
 
 use crate::data::{Reader, Writer};
 use crate::id::{self, Key, LONG, SHORT_BYTES_MAX};
@@ -19,6 +19,7 @@ use crate::{Data, Id, Logic, Time};
 /// | `#[entity(kind = 1)]` | Its number, from 1 to 127. It is part of each id, so it never changes. |
 /// | `#[entity(id = Text<40>)]` | What its ids are: a number, `Text<N>`, `Uuid`, or a key: `(shop: u16, n: u32)`. |
 /// | `#[entity(timer = f)]` | `fn f(Id<Self>, &Self) -> Option<(Time, Event)>` gives its due time and its event. |
+/// | `#[entity(sweep(2, f))]` | In version 2 the leader sends what `fn f(Id<Self>, &Self) -> Option<Event>` gives. |
 /// | `#[entity(wide)]` | Its state may take 232 bytes instead of 128. |
 /// | `#[entity(partitioned)]` | Ids with the same text before `/`, or the same upper 32 bits, share a core. |
 /// | `#[entity(partition = shop)]` | The first field of its key, or a constant, is its partition. |
@@ -42,6 +43,8 @@ pub trait Entity: Data {
 
     #[doc(hidden)]
     const INDEXES: &'static [Declared] = &[];
+    #[doc(hidden)]
+    const SWEEPS: &'static [Sweep] = &[];
 
     /// The fields of `equal` and of `order` of one of those.
     #[doc(hidden)]
@@ -81,6 +84,7 @@ pub struct Stored {
     pub(crate) shape: &'static Shape,
     pub(crate) owner: fn(EntityId, &[u8]) -> Option<EntityId>,
     pub(crate) timer: Option<Timer>,
+    pub(crate) sweeps: &'static [Sweep],
     pub(crate) indexes: &'static [Declared],
     /// The name of the id at the front of these bytes.
     pub(crate) name: fn(&[u8]) -> Option<EntityId>,
@@ -163,6 +167,7 @@ fn stored<T: Entity>() -> Stored {
         shape: T::SHAPE,
         owner: |entity, state| read_state::<T>(entity, state)?.1.owner(),
         timer: T::TIMER,
+        sweeps: T::SWEEPS,
         indexes: T::INDEXES,
         name: |bytes| Id::<T>::read(&mut Reader::stored(bytes)).map(Id::entity),
         entries: crate::index::entries::<T>,
@@ -192,6 +197,26 @@ pub struct Timer {
     pub ask: Ask,
     /// The type of its events.
     pub logic: fn() -> TypeId,
+}
+
+/// The event that a version sends for each entity of a kind, without its types (A13).
+#[derive(Clone, Copy)]
+pub struct Sweep {
+    /// That version.
+    pub version: u16,
+    /// [`swept`] with the author's function.
+    pub event: fn(EntityId, &[u8]) -> Option<Payload>,
+    /// The type of its events.
+    pub logic: fn() -> TypeId,
+}
+
+/// The event for one entity, unless it needs none.
+pub fn swept<T: Entity, L: Logic>(
+    event: impl Fn(Id<T>, &T) -> Option<L>,
+    entity: EntityId,
+    state: &[u8],
+) -> Option<Payload> {
+    Some(crate::Typed::encode(&event(Id::stored(entity, state)?, &read_state(entity, state)?.1)?))
 }
 
 type Entries = fn(EntityId, &[u8], u16) -> Vec<(Tree, Entry)>;

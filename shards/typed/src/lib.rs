@@ -92,7 +92,7 @@ pub mod derived {
 
     pub use crate::checks::{check_data, check_entity};
     pub use crate::data::{Note, Reader, Writer};
-    pub use crate::entity::{Kind, Owner, Stored, Timer, ask, logic_of};
+    pub use crate::entity::{Kind, Owner, Stored, Sweep, Timer, ask, logic_of, swept};
     pub use crate::id::Key;
     pub use crate::index::{Declared, Fields, Tree};
     pub use crate::key::Bytes;

@@ -12,7 +12,7 @@ use assize_domain::{
 
 use crate::data::{Reader, emit};
 use crate::domain::is_text_of;
-use crate::entity::Kind;
+use crate::entity::{Kind, Sweep};
 use crate::envelope::{
     ANSWER, FILL, INSPECT, OWN_HEAD_BYTES, RESPONSE_HEAD_BYTES, SCAN, Wrapped, inspect, own_event,
 };
@@ -80,11 +80,16 @@ impl Bounds {
             kinds: kinds.iter().fold(0, |all, kind| all | 1 << kind.number),
             is_needed: scopes.iter().any(|scope| scope.follows)
                 || kinds.iter().any(|kind| kind.key.is_some() || is_indexed(kind))
+                || kinds.iter().flat_map(|kind| (kind.stored)().sweeps).any(|sweep| sweep.version <= version)
                 || state_bytes > WIDE_STATE_BYTES_MAX
                 || answer_bytes > RESPONSE_BYTES_MAX,
             scopes,
         }
     }
+}
+
+fn sweep_of(kind: &Kind, version: u16) -> Option<&'static Sweep> {
+    (kind.stored)().sweeps.iter().find(|sweep| sweep.version == version)
 }
 
 pub(crate) fn indexes(kind: &Kind) -> impl Iterator<Item = &'static Declared> + Clone + use<> {
@@ -208,14 +213,22 @@ impl<L: Logic> Reach for Typed<L> {
     }
 
     fn fills(&self) -> bool {
-        self.kinds_in_use.iter().any(|kind| self.is_filled(kind))
+        self.kinds_in_use.iter().any(|kind| self.is_filled(kind) || sweep_of(kind, self.version).is_some())
     }
 
-    fn fill(&self, entity: EntityId) -> Option<Payload> {
-        self.kinds_in_use.iter().find(|kind| kind.has(entity) && self.is_filled(kind))?;
-        let mut payload: Payload = own_event(INSPECT, entity);
-        payload.bytes.push(FILL);
-        Some(payload)
+    fn fill(&self, entity: EntityId, state: Option<&[u8]>) -> Option<Vec<Payload>> {
+        let mut events: Vec<Payload> = Vec::new();
+        for kind in self.kinds_in_use.iter().filter(|kind| kind.has(entity)) {
+            if self.is_filled(kind) {
+                let mut payload: Payload = own_event(INSPECT, entity);
+                payload.bytes.push(FILL);
+                events.push(payload);
+            }
+            if let Some(sweep) = sweep_of(kind, self.version) {
+                events.extend((sweep.event)(entity, state?));
+            }
+        }
+        Some(events)
     }
 
     fn scan(&self, scan: &IndexScan) -> Result<Payload, NotationError> {

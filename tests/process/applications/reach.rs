@@ -253,13 +253,15 @@ fn a13_an_index_is_added_under_load_and_is_never_scanned_half_filled() {
         running.engine(0),
         &(0..1500).map(|ticket| put(ticket, 1 + ticket % 2, -(ticket as i64))).collect(),
     );
+    // The sweep closes these, or the two lists below would differ.
+    apply(running.engine(0), &(2000..2100).map(|ticket| put(ticket, 99, 0)).collect());
     for replica in 0..3 {
         cluster.sites[replica].application.set(Some("all"));
         cluster.sites[replica].more.borrow_mut().push_str("[logic]\ntickets = 3\n");
         running.restart(replica);
     }
     let leader = cluster.leader();
-    running.engine(leader).wait_until_said("filling new indexes", 1);
+    running.engine(leader).wait_until_said("sweeping for a new version", 1);
     running.kill(leader);
     let engine = running.engine((leader + 1) % 3);
     let moves = (0..100_000).find(|at| {

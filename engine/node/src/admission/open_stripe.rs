@@ -34,6 +34,8 @@ pub struct Reach {
     pub(crate) slices: u64,
     /// Each has several homes, and they were set apart for that (X17).
     pub(crate) is_cross: bool,
+    /// They reach, so their homes wait for each other at each of them. Those are set apart under any load.
+    pub(crate) holds_homes: bool,
 }
 
 /// Events of one request that go to one shard, validated, in the request's order.

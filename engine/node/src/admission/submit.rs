@@ -72,7 +72,8 @@ impl Usher {
             let bytes = if one_shard { &piece.events[..length] } else { &batch.bytes };
             match self.seat_index(shard) {
                 Some(seat) => {
-                    batch.reach.is_cross &= self.seats[seat].is_loaded(self.limits.stripe_events);
+                    batch.reach.is_cross &=
+                        batch.reach.holds_homes || self.seats[seat].is_loaded(self.limits.stripe_events);
                     self.place(seat, origin, piece.request, &batch, bytes, room, at, &mut turned);
                 }
                 None => self.forward(shard, origin, piece, &batch, bytes),
@@ -96,7 +97,8 @@ impl Usher {
         let mut turned = Vec::new();
         if self.forwarders.admits(origin.core, batch.serial, self.epoch(at)) {
             let seat: usize = self.seat_index(shard).expect("events are forwarded to their shard's owner");
-            batch.reach.is_cross &= self.seats[seat].is_loaded(self.limits.stripe_events);
+            batch.reach.is_cross &=
+                batch.reach.holds_homes || self.seats[seat].is_loaded(self.limits.stripe_events);
             self.place(seat, origin, request, &batch, &batch.bytes, room, at, &mut turned);
         } else {
             self.tell_busy(&batch.indexes, &mut turned);
@@ -127,7 +129,7 @@ impl Usher {
             let mut number = usize::from(shard.0);
             let known: u64 = batches[number].reach.homes;
             let reach =
-                &mut Reach { homes: 0, slices: u64::from(slice != shard) << slice.0, is_cross: false };
+                &mut Reach { homes: 0, slices: u64::from(slice != shard) << slice.0, ..Reach::default() };
             let mut transaction: Option<Transaction<'_>> = None;
             let is_valid: bool = if event.is_head() {
                 let read: Transaction<'_>;
@@ -140,8 +142,10 @@ impl Usher {
             rest = after;
             if reach.is_cross {
                 cross += 1 + transaction.map_or(0, |transaction| u32::from(transaction.count()));
-                if sets_apart && event.number().is_none() {
+                if (sets_apart || reach.holds_homes && piece.order == Order::Any) && event.number().is_none()
+                {
                     (number, reach.homes) = (number + usize::from(routing.shards), reach.homes | known);
+                    batches[number].reach.holds_homes |= reach.holds_homes;
                 }
             }
             if whole && (!is_valid || only.is_some_and(|only| only != number)) {

@@ -144,6 +144,8 @@ impl<'a> Validator<'a> {
                 reach.homes = u64::MAX >> (64 - self.routing.shards);
             }
         }
+        reach.is_cross = reach.homes.count_ones() > 1;
+        reach.holds_homes = reach.is_cross && in_force.reach().is_some() && self.homes.are_partitioned();
         Ok(())
     }
 

@@ -38,14 +38,14 @@ pub trait Reach: Sync {
         false
     }
 
-    /// Whether this version adds an index to entities that exist. The next one waits until that is filled (A13).
+    /// Whether this version sweeps entities that exist, for a new index or for its author. The next one waits (A13).
     fn fills(&self) -> bool {
         false
     }
 
-    /// The event that adds an entity to those indexes, if its kind has one.
-    fn fill(&self, _entity: EntityId) -> Option<Payload> {
-        None
+    /// The events of that sweep for one entity. None if they depend on its state, and that is not given.
+    fn fill(&self, _entity: EntityId, _state: Option<&[u8]>) -> Option<Vec<Payload>> {
+        Some(Vec::new())
     }
 
     /// The query for a page of an index.

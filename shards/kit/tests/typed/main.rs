@@ -11,6 +11,7 @@ mod order_book;
 mod partitions;
 mod reach;
 mod schemas;
+mod sweeps;
 mod timers;
 mod values;
 mod versions;

@@ -12,6 +12,7 @@ pub(crate) struct Settings {
     kind: u8,
     key: Type,
     timer: Option<Path>,
+    sweeps: Vec<Tokens>,
     is_wide: bool,
     is_large: bool,
     pub(crate) is_partitioned: bool,
@@ -37,7 +38,8 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
     let (settings, data, owner) = (settings(input)?, data::derive(input)?, owner(fields)?);
     let ((indexes, functions), id) =
         (crate::index::derive(input, fields, &settings)?, id_function(input, &settings));
-    let Settings { kind, key, timer, is_wide, is_large, is_partitioned, fields, partition } = settings;
+    let Settings { kind, key, timer, sweeps, is_wide, is_large, is_partitioned, fields, partition } =
+        settings;
     let is_declared: bool = !fields.is_empty() || partition.is_some();
     let partition: Tokens = partition.map_or(quote!(None), |number| quote!(Some(#number)));
     let (text, json): (String, String) = (name.to_string(), json_name(name));
@@ -64,6 +66,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
                     .partitioned(#is_partitioned)
                     .keyed(<#key as ::assize_typed::Data>::SHAPE, #is_declared, ::core::option::Option::#partition);
             #timer
+            const SWEEPS: &'static [::assize_typed::derived::Sweep] = &[#(#sweeps),*];
             #owner
             #indexes
         }
@@ -81,6 +84,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
 
 fn settings(input: &DeriveInput) -> Result<Settings> {
     let (mut kind, mut key, mut timer): (Option<u8>, Option<Type>, Option<Path>) = (None, None, None);
+    let mut sweeps: Vec<Tokens> = Vec::new();
     let [mut is_wide, mut is_large, mut is_partitioned] = [false; 3];
     let (mut fields, mut partition, mut by): (Vec<(Ident, Type)>, Option<u32>, Option<Ident>) =
         Default::default();
@@ -102,13 +106,16 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
                 is_large = true;
             } else if setting.path.is_ident("timer") {
                 timer = Some(setting.value()?.parse()?);
+            } else if setting.path.is_ident("sweep") {
+                sweeps.push(sweep(setting.input)?);
             } else if setting.path.is_ident("wide") {
                 is_wide = true;
             } else if setting.path.is_ident("partitioned") {
                 is_partitioned = true;
             } else {
-                return Err(setting
-                    .error("expected `kind`, `id`, `timer`, `wide`, `large`, `partition` or `partitioned`"));
+                return Err(setting.error(
+                    "expected `kind`, `id`, `timer`, `sweep`, `wide`, `large`, `partition` or `partitioned`",
+                ));
             }
             Ok(())
         })?;
@@ -123,7 +130,7 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
         ));
     }
 
-    Ok(Settings { kind, key, timer, is_wide, is_large, is_partitioned, fields, partition })
+    Ok(Settings { kind, key, timer, sweeps, is_wide, is_large, is_partitioned, fields, partition })
 }
 
 fn owner(fields: &FieldsNamed) -> Result<Option<Tokens>> {
@@ -141,6 +148,21 @@ fn owner(fields: &FieldsNamed) -> Result<Option<Tokens>> {
             <#ty as ::assize_typed::derived::Owner>::owner(&self.#name)
         }
     }))
+}
+
+/// `(VERSION, function)`.
+fn sweep(input: ParseStream<'_>) -> Result<Tokens> {
+    let inner: syn::parse::ParseBuffer<'_>;
+    syn::parenthesized!(inner in input);
+    let (version, _, function): (LitInt, syn::Token![,], Path) =
+        (inner.parse()?, inner.parse()?, inner.parse()?);
+    Ok(quote_spanned! {function.span()=>
+        ::assize_typed::derived::Sweep {
+            version: #version,
+            event: |entity, state| ::assize_typed::derived::swept::<Self, _>(#function, entity, state),
+            logic: || ::assize_typed::derived::logic_of::<Self, _>(|id, state| ::core::option::Option::None.zip(#function(id, state))),
+        }
+    })
 }
 
 /// A type, or `(name: Type, …)`.
