@@ -2,7 +2,7 @@
 #
 #   docker build -f engine/packaging/Dockerfile -t assize .
 #
-# What io_uring and locked memory need of whoever runs it: engine/docs/operating/install.md.
+# What io_uring and locked memory need of whoever runs it: engine/docs/operating/containers.md.
 FROM rust:1.95-trixie AS build
 WORKDIR /assize
 # With .git the programs know their commit. Without it, give --build-arg ASSIZE_COMMIT.
@@ -15,7 +15,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends libssl3t64 ca-c
     && rm -rf /var/lib/apt/lists/*
 # The number stays the same in every release, because volumes remember it.
 RUN useradd --system --uid 999 --home-dir /var/lib/assize assize \
-    && install -d -o assize -g assize -m 700 /var/lib/assize
+    && install -d -o assize -g assize -m 700 /var/lib/assize /var/lib/assize/data /var/lib/assize-shared
 COPY --from=build /assize/target/dist/assize /assize/target/dist/assizectl \
     /assize/target/dist/assize-load /assize/target/dist/assize-kafka /usr/local/bin/
 COPY engine/packaging/entrypoint.sh /usr/local/bin/

@@ -60,3 +60,9 @@ groups:
         for: 1m
       - alert: AuditLosesLines
         expr: increase(assize_audit_lost_total[5m]) > 0
+      - alert: BackupBehind
+        expr: assize_backup_up == 0 or assize_backup_behind_seconds > 15
+        for: 1m
+      - alert: BackupLacksBase
+        expr: assize_backup_lacks_base == 1
+        for: 1h

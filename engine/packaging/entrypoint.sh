@@ -3,7 +3,7 @@
 config=/etc/assize/replica.toml
 if [ $# -gt 0 ]; then
     exec assize "$@"
-elif [ -e $config ] || [ -n "$(ls /var/lib/assize)" ]; then
+elif [ -e $config ] || [ -n "$(find /var/lib/assize -type f -print -quit)" ]; then
     # A volume with files and no configuration is a mistake, and must not end with the demo's 0.
     exec assize serve --config $config
 fi

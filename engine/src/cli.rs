@@ -5,6 +5,8 @@ use crate::exit;
 use assize_shards::Rehearsal;
 use assize_wire::Slot;
 use clap::{Args, Parser, Subcommand, ValueEnum};
+
+pub use crate::deploy::{ClusterCommand, InstallCommand};
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -40,6 +42,11 @@ pub enum Command {
     Serve(ServeCommand),
     /// Format, serve and load a cluster in one go, check its books, report latencies
     Demo(DemoCommand),
+    /// Set up a cluster of hosts, with TLS and pinned cores
+    #[command(subcommand)]
+    Cluster(ClusterCommand),
+    /// Make this host the replica of a bundle from `cluster new`, and start its service
+    Install(InstallCommand),
     /// Check this host, and say how to mend what stops or slows a replica
     Doctor(DoctorCommand),
     /// Print a commented configuration
@@ -157,6 +164,11 @@ pub struct ServeCommand {
     /// The replica's configuration. Give it several times to serve several independent clusters (rings) in one process
     #[arg(long, value_name = "FILE", required = true)]
     pub config: Vec<PathBuf>,
+
+    /// Stay up and not ready after a failure that needs a person, until SIGTERM or a change of the configuration.
+    /// Docker and Kubernetes restart after every exit code
+    #[arg(long)]
+    pub hold: bool,
 
     /// Write the latencies of each stage to this file at the end, as JSON
     #[arg(long, value_name = "FILE")]

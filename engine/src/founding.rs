@@ -13,7 +13,7 @@ use assize_node::Ailment;
 use assize_wal::Superblock;
 use assize_wire::Ballot;
 
-use crate::config::Config;
+use crate::config::{Agreed, Config};
 use crate::reactor::Notice;
 
 /// Whether one start may vote with a mere majority.
@@ -27,8 +27,12 @@ impl Founding {
     pub(crate) fn of(config: &Config, superblock: &Superblock) -> io::Result<Founding> {
         let directory = config.data_directory.clone();
         let is_new = superblock.promised == Ballot::NONE && !superblock.generation().is_rejoined();
-        let awaits_all =
-            is_new && config.federation.await_founders || directory.join(REFUSED).try_exists()?;
+        let is_founder: bool = config.cluster.is_some()
+            && Agreed::decode(&superblock.parameters)
+                .is_ok_and(|agreed| assize_node::bootstrap::is_founding(superblock, agreed.replicas));
+        let awaits_all = is_founder
+            || is_new && config.federation.await_founders
+            || directory.join(REFUSED).try_exists()?;
         let awaits_all = awaits_all && config.has_peers(superblock.list.as_deref());
         Ok(Founding { directory, awaits_all, is_refused: false })
     }

@@ -21,9 +21,11 @@
 mod addresses;
 mod alarms;
 pub mod boot;
+mod bootstrap;
 mod certificates;
 pub mod cli;
 mod demo;
+mod deploy;
 pub mod doctor;
 pub mod exit;
 mod faces;

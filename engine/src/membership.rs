@@ -147,6 +147,12 @@ pub(crate) fn follow(file: &ConfigFile, replica: &mut Replica, bulletin: &Bullet
         entities = parameters.entity_capacity,
         "the list of members has changed"
     );
+    if file.config.cluster.is_some() && file.config.federation.replicas.len() <= 1 && !members.is_alone() {
+        tracing::warn!(
+            code = %"founders-outdated",
+            "name all members in [federation] replicas: with an empty disk this replica would found another cluster"
+        );
+    }
     if let Err(error) = replica.handle_list(file, list) {
         tracing::error!(code = %"members-unreached", %error, "this replica cannot reach all members of the new list");
     }

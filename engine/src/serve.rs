@@ -155,6 +155,12 @@ impl Life {
         // Recovery takes as long as the logs are. A day, in microseconds.
         self.notify("EXTEND_TIMEOUT_USEC=86400000000");
         standby.take_if(|standby| standby.port_for(&file.config).is_none());
+        if standby.is_none() {
+            *standby = Standby::open(file, &self.domains);
+        }
+        if crate::bootstrap::is_due(&file.config) {
+            return self.bootstrap(file, standby.as_ref());
+        }
         let kept = standby.as_ref().and_then(|standby| standby.port_for(&file.config));
         if !is_marked {
             boot::unmark_unreadable(file, self.domains.speaks()).map_err(|error| self.refuse(&error))?;
@@ -165,6 +171,7 @@ impl Life {
         }
         let mut replica = replica.map_err(|error| self.refuse(&error))?;
         log_recovered(file, &replica);
+        crate::bootstrap::answer_inquiries(&file.config, &replica);
         if let Some(claim) = self.claim() {
             claim.add_memory(assize_setup::full_bytes(
                 &replica.agreed.under(replica.list.as_deref()),
@@ -200,6 +207,28 @@ impl Life {
             *standby = port.map(|port| Standby::start(port, file, members, &self.domains));
         }
         end
+    }
+
+    /// Waits until the empty directory is formatted, or the configuration has changed.
+    fn bootstrap(&self, file: &ConfigFile, standby: Option<&Standby>) -> Result<Next, RingError> {
+        let (mut next, mut said, mut pause) = (Next::Start, String::new(), Duration::ZERO);
+        let wait = |why: &str| {
+            if std::mem::replace(&mut said, why.to_owned()) != why {
+                tracing::warn!(code = %"disk-empty", "{why}");
+                standby.inspect(|standby| standby.explain(Some(why)));
+                // The next host may be started only once this start has returned.
+                self.notify("READY=1");
+                pause = Duration::ZERO;
+            }
+            pause = Duration::from_secs(5).min(pause + Duration::from_millis(100));
+            if let Ok(Request::Stop(_)) = self.requests.recv_timeout(pause) {
+                next = Next::Stop;
+            }
+            matches!(next, Next::Start) && file.source.is_unchanged()
+        };
+        crate::bootstrap::run(file, &self.domains, wait).map_err(|error| self.refuse(&error))?;
+        standby.inspect(|standby| standby.explain(None));
+        Ok(next)
     }
 
     /// Listens to the cores until all have halted, or until the replica cannot go on.

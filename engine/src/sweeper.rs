@@ -1,4 +1,4 @@
-//! Removes the entities that an earlier version of a domain's logic left behind, or adds them to a new index. The
+//! Removes the entities that an earlier version of a domain's logic left behind, or sweeps them for a new one. The
 //! leader looks for them and submits ordinary events, so every replica changes the same at the same positions.
 
 use std::convert::Infallible;
@@ -19,6 +19,8 @@ use crate::boot::Replica;
 use crate::config::{Agreed, Config};
 use crate::faces::reachable;
 use crate::scanner::Scanner;
+
+type Found = (EntityId, Option<Vec<u8>>);
 
 struct Sweeper {
     scanner: Arc<Scanner>,
@@ -81,14 +83,19 @@ pub(crate) fn start(config: &Config, replica: &Replica) -> io::Result<Sender<Inf
 impl Sweeper {
     /// Says how many entities it removed. None if it could not finish.
     fn remove(&self, domain: &dyn Domain, sweep: &dyn Sweep) -> Option<usize> {
-        let is_left_over =
-            |id: EntityId, state: Option<&[u8]>| state.is_some_and(|state| sweep.is_left_over(id, state));
-        self.pass(domain, is_left_over, |ids| {
-            ids.chunks(self.agreed.event_entities_max as usize).map(|ids| sweep.removal(ids)).collect()
+        self.pass(domain, |entities| {
+            let left = entities
+                .iter()
+                .filter(|(id, state)| state.as_ref().is_some_and(|state| sweep.is_left_over(*id, state)));
+            let ids: Vec<EntityId> = left.map(|(id, _)| *id).collect();
+            Some((
+                ids.len(),
+                ids.chunks(self.agreed.event_entities_max as usize).map(|ids| sweep.removal(ids)).collect(),
+            ))
         })
     }
 
-    /// Ends once this replica has added every entity to the indexes of a version. None if nobody needs that any more.
+    /// Ends once this replica has swept every entity for a version. None if nobody needs that any more.
     fn fill(&self, domain: &dyn Domain, reach: &dyn Reach, board: &Board) -> Option<()> {
         // The slots through this one include all that ran without the indexes.
         let mut switched: Option<u64> = None;
@@ -101,10 +108,20 @@ impl Sweeper {
                 && control.published >= *switched.get_or_insert(step.examined.0)
                 && control.leads == 1
             {
-                tracing::info!(domain = domain.name(), version = domain.version(), "filling new indexes");
-                let events = |ids: &[EntityId]| ids.iter().filter_map(|id| reach.fill(*id)).collect();
-                if let Some(entities) = self.pass(domain, |id, _| reach.fill(id).is_some(), events) {
-                    tracing::info!(domain = domain.name(), entities, "the new indexes are filled");
+                tracing::info!(
+                    domain = domain.name(),
+                    version = domain.version(),
+                    "sweeping for a new version"
+                );
+                let events = |entities: &[Found]| {
+                    let each: Vec<Vec<Payload>> = entities
+                        .iter()
+                        .map(|(id, state)| reach.fill(*id, state.as_deref()))
+                        .collect::<Option<_>>()?;
+                    Some((each.iter().filter(|events| !events.is_empty()).count(), each.concat()))
+                };
+                if let Some(entities) = self.pass(domain, events) {
+                    tracing::info!(domain = domain.name(), entities, "the sweep is complete");
                     return Some(());
                 }
             }
@@ -116,8 +133,7 @@ impl Sweeper {
     fn pass(
         &self,
         domain: &dyn Domain,
-        is_wanted: impl Fn(EntityId, Option<&[u8]>) -> bool,
-        events: impl Fn(&[EntityId]) -> Vec<Payload>,
+        events: impl Fn(&[Found]) -> Option<(usize, Vec<Payload>)>,
     ) -> Option<usize> {
         let (mut client, mut count) = (None, 0);
         for shard in (0..self.agreed.shard_count).map(ShardId) {
@@ -126,23 +142,18 @@ impl Sweeper {
                 let step = self.scanner.step(shard, domain.id(), from)?;
                 step.logic.filter(|in_force| *in_force >= domain.version())?;
                 next = step.next;
-                let ids: Vec<EntityId> = step
-                    .entities
-                    .iter()
-                    .filter(|(id, state)| is_wanted(*id, state.as_deref()))
-                    .map(|(id, _)| *id)
-                    .collect();
-                if ids.is_empty() {
+                let (entities, events) = events(&step.entities)?;
+                if events.is_empty() {
                     continue;
                 }
                 client = client.or_else(|| self.connect());
                 self.submit(
                     client.as_mut()?,
-                    events(&ids)
+                    events
                         .into_iter()
                         .map(|Payload { version, bytes }| NewEvent::new(domain.id(), version, bytes)),
                 )?;
-                count += ids.len();
+                count += entities;
             }
         }
         Some(count)
@@ -154,8 +165,15 @@ impl Sweeper {
         let until = Instant::now() + Options::default().call_timeout;
         while open > 0 && Instant::now() < until && self.is_wanted_after(Duration::ZERO) {
             for completion in client.poll(TURN).ok()? {
-                open -= matches!(completion.outcome, Outcome::Answered(answer) if answer.took_effect())
-                    .then_some(1)?;
+                let Outcome::Answered(answer) = completion.outcome else { return None };
+                if !answer.took_effect() {
+                    tracing::warn!(
+                        code = %"sweep-repeated", status = %answer.status, reason = answer.reason,
+                        "an event of a sweep was not applied, so the sweep begins again"
+                    );
+                    return None;
+                }
+                open -= 1;
             }
         }
         (open == 0).then_some(())

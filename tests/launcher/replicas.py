@@ -91,8 +91,9 @@ class Replicas:
             federation = {inline({"replicas": peers, "secret_file": str(self.folder / "assize-secret")})}
         """
         path = self.folder / f"replica-{at}.toml"
-        path.write_text(configuration(self.program_of(at), place, *self.changes_of(at)))
-        return path
+        # A replica that waits reads its file again, and must never see half of it.
+        path.with_suffix(".new").write_text(configuration(self.program_of(at), place, *self.changes_of(at)))
+        return path.with_suffix(".new").replace(path)
 
     def format(self, options: str = "") -> None:
         agreed = f"--replicas {self.founders} --cluster {self.id} --routing-seed 5 --body-seed 6 {options}"

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Command, FromArgMatches};
 
-/// Reads `arguments` as `command` describes them. No path may be a URL (H2).
+/// Reads `arguments` as `command` describes them. No path may be a URL, unless its name in the help says so (H2).
 ///
 /// # Errors
 /// What to print: a refusal, the help or the version.
@@ -24,7 +24,9 @@ fn without_urls(command: Command) -> Command {
     let parser = PathBufValueParser::new().try_map(|path| refuse_url(&path).map(|()| path));
     command.mut_subcommands(without_urls).mut_args(|arg| {
         let is_path = arg.get_value_parser().type_id() == TypeId::of::<PathBuf>();
-        if is_path { arg.value_parser(parser.clone()) } else { arg }
+        let takes_url: bool =
+            arg.get_value_names().is_some_and(|names| names.iter().any(|name| name.ends_with("|URL")));
+        if is_path && !takes_url { arg.value_parser(parser.clone()) } else { arg }
     })
 }
 

@@ -139,7 +139,9 @@ impl Web {
     }
 }
 
-fn is_this_machine(address: &str) -> bool {
+/// Whether `HOST:PORT` must not go through a proxy.
+#[must_use]
+pub fn is_this_machine(address: &str) -> bool {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
     host.eq_ignore_ascii_case("localhost")
         || host.parse().is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback() || ip.is_unspecified())

@@ -46,6 +46,7 @@ mod packing;
 pub mod recovery;
 pub mod salvage;
 pub mod superblock;
+pub mod tail;
 
 pub use block::{Block, BlockBuffer, BufferPool};
 pub use header::{Entry, LogIdentity, Mark, RecordHeader, RecordKind, RecordLocation};

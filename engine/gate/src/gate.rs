@@ -42,6 +42,7 @@ pub struct Gate {
     pub(crate) audit: Arc<Audit>,
     pub(crate) replica: u8,
     pub(crate) asks_for_proofs: AtomicBool,
+    pub(crate) reporter: Mutex<Option<crate::inquiry::Reporter>>,
     cores: Cores,
     /// The crew waits for whoever holds the gate.
     _badge: Option<Badge>,
@@ -57,6 +58,27 @@ impl Gate {
         members: Members,
         domains: Arc<DomainRegistry>,
     ) -> Result<Arc<Gate>, ConfigError> {
+        let gate: Arc<Gate> = Gate::before_start(file, members, domains)?;
+        let logic =
+            file.config.logic.iter().map(|(domain, version)| format!("; asks for {domain} {version}"));
+        let list = if gate.has_tls() {
+            format!("access list {}", gate.trust().list.hash)
+        } else {
+            "no TLS".to_owned()
+        };
+        gate.note(Entry::of_replica(Happened::Start, list + &logic.collect::<String>()));
+        Ok(gate)
+    }
+
+    /// The same for a replica that only waits, of which the audit log notes no start.
+    ///
+    /// # Errors
+    /// As [`Gate::open`].
+    pub fn before_start(
+        file: &ConfigFile,
+        members: Members,
+        domains: Arc<DomainRegistry>,
+    ) -> Result<Arc<Gate>, ConfigError> {
         let config = &file.config;
         let (files, trust) = Files::read(file, members, &domains)?;
         let audit = Audit::start(config).map_err(|error| {
@@ -66,10 +88,7 @@ impl Gate {
                 "a file that this replica may append to".into(),
             )
         })?;
-        let logic = config.logic.iter().map(|(domain, version)| format!("; asks for {domain} {version}"));
-        let list =
-            trust.own.as_ref().map_or("no TLS".to_owned(), |_| format!("access list {}", trust.list.hash));
-        audit.note(Entry::of_replica(Happened::Start, list + &logic.collect::<String>()));
+
         Ok(Arc::new(Gate {
             domains,
             trust: Mutex::new(Arc::new(trust)),
@@ -79,6 +98,7 @@ impl Gate {
             audit,
             replica: config.replica,
             asks_for_proofs: AtomicBool::new(false),
+            reporter: Mutex::default(),
             cores: config.cores.clone(),
             _badge: Badge::of_this_thread(),
         }))

@@ -24,6 +24,7 @@ pub mod crew;
 mod dial;
 mod expiry;
 mod gate;
+pub mod inquiry;
 pub mod issue;
 mod list;
 mod lobby;

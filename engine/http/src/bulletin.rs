@@ -37,6 +37,8 @@ pub struct News {
     pub alarms: VecDeque<Alarm>,
     /// What `assize-kafka` has reported, if the replica has `[kafka]`.
     pub kafka: Option<KafkaNews>,
+    /// What `backup follow` has reported, if the replica has `[backup]`.
+    pub backup: Option<assize_api::BackupStatus>,
 }
 
 /// Where a replica is.
@@ -98,6 +100,8 @@ pub enum Passing {
     Stuck,
     /// A connection to this peer is missing.
     Unreached(u8),
+    /// The archive does not keep up.
+    Backup,
     /// No checkpoint becomes active.
     Checkpoint,
     /// A certificate, the access list or the audit log: the number of the alarm.
@@ -151,6 +155,11 @@ impl Bulletin {
             .for_each(|place| place.resolved = Some(address));
     }
 
+    /// `backup follow` has reported.
+    pub fn set_backup(&self, status: assize_api::BackupStatus) {
+        self.news().backup = Some(status);
+    }
+
     /// `assize-kafka` should report from now on.
     pub fn expect_kafka(&self) {
         self.news().kafka = Some(KafkaNews::new());
@@ -177,6 +186,7 @@ impl Bulletin {
                     | Passing::Outcomes
                     | Passing::NotReady
                     | Passing::LeaderPort
+                    | Passing::Backup
                     | Passing::Unreached(_)
             )
         );

@@ -459,7 +459,8 @@ fn event(domains: &DomainRegistry, body: &EventBody) -> Result<NewEvent, Problem
             "the idempotency key is empty: give one of its own to each event, or none to have it drawn";
         return Err(Problem::malformed(detail.to_owned()));
     }
-    let key: Option<EventKey> = key.map(EventKey::of_text);
+    let key: Option<EventKey> =
+        key.map(|text| assize_api::hashed_key(text).map_or_else(|| EventKey::of_text(text), EventKey));
     let domain = match (&body.all, &body.domain) {
         (Some(members), None) if (&body.event, body.version, &body.payload) == (&None, None, &None) => {
             return Ok(NewEvent { key, deadline: deadline_of(body)?, ..transaction(domains, members)? });

@@ -8,6 +8,7 @@
 //! | `entities.rs` | `GET /v1/entities/{domain}/{entity}` |
 //! | `listing.rs`, `cursor.rs` | `GET /v1/entities/{domain}` |
 //! | `kafka.rs` | `POST /v1/kafka` |
+//! | `backup.rs` | the metrics of the archive |
 //! | `sources.rs` | `GET /v1/sources` |
 //! | `whole.rs` | objects whose members have names |
 //! | `notation.rs` | domains, entities, events and states as JSON names them |
@@ -41,6 +42,7 @@
 
 mod answer;
 mod asking;
+mod backup;
 mod bounded;
 mod bulletin;
 mod check;

@@ -30,7 +30,7 @@ impl Deref for Problem {
 }
 
 impl Problem {
-    fn new(status: u16, title: &'static str, detail: String) -> Problem {
+    pub(crate) fn new(status: u16, title: &'static str, detail: String) -> Problem {
         let kind = format!("urn:problem-type:assize:{}", title.to_lowercase().replace(' ', "-"));
         Problem(Box::new(assize_api::Problem {
             kind,

@@ -1,6 +1,6 @@
 //! Which path is what.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use assize_api::Status;
@@ -114,10 +114,15 @@ async fn submit(Acting(faces, caller): Acting, head: Parts, body: Bytes) -> Resp
 }
 
 /// The routes of a replica that is between two starts.
-pub(crate) fn restarting(limits: crate::HttpLimits) -> Router {
+pub(crate) fn restarting(limits: crate::HttpLimits, why: Arc<Mutex<Option<String>>>) -> Router {
+    let not_ready = move || {
+        let (why, starting) =
+            (why.lock().unwrap_or_else(PoisonError::into_inner).clone(), Problem::not_ready(false));
+        std::future::ready(why.map_or(starting, |why| Problem::new(503, "Not ready", why)))
+    };
     Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
-        .fallback(|| async { Problem::not_ready(false) })
+        .fallback(not_ready)
         // It takes the body in: a connection that closes with unread bytes may lose its answer.
         .layer(axum::middleware::from_fn(move |request: Request, next: Next| async move {
             let (head, body) = request.into_parts();
@@ -143,6 +148,7 @@ async fn metrics(State(faces): State<Faces>, headers: HeaderMap) -> Response {
     let process = process::numbers(SystemTime::now() - began.elapsed());
     let mut extras = faces.bulletin.read().kafka.map(|kafka| kafka.metrics()).unwrap_or_default();
     extras.extend(faces.gate.metrics());
+    extras.extend(faces.bulletin.read().backup.iter().flat_map(crate::backup::metrics));
     match exposition(Scrape { identity, process, readings: faces.board.read() }) {
         Ok(text) if prefers(&headers, "text/plain", "application/openmetrics-text") => {
             ([(header::CONTENT_TYPE, PLAIN_CONTENT_TYPE)], with_extras(&plain(&text), &extras))

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use assize_gate::{Gate, Io, Lobby, Port, Proof, crew};
@@ -80,12 +80,17 @@ impl Bound {
         })
     }
 
-    /// The same for a replica that is between two starts: it lives, and answers all else with 503 (H5).
+    /// The same for a replica that has not started: it lives, and answers all else with 503 (H5).
     ///
     /// # Errors
     /// As [`Bound::serve`].
-    pub fn stand_by(self, gate: Arc<Gate>, limits: HttpLimits) -> io::Result<Serving> {
-        self.spawn(Routes(restarting(limits), None), gate, limits, || ())
+    pub fn stand_by(
+        self,
+        gate: Arc<Gate>,
+        limits: HttpLimits,
+        why: Arc<Mutex<Option<String>>>,
+    ) -> io::Result<Serving> {
+        self.spawn(Routes(restarting(limits, why), None), gate, limits, || ())
     }
 
     fn spawn(

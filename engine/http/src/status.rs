@@ -74,6 +74,7 @@ format!("the list has it at {address}, but it listens on port {port}: unless tha
         quarantine: news.quarantine,
         alarms: news.alarms.into_iter().map(alarm_shown).collect(),
         kafka: news.kafka.map(|kafka| kafka.status()),
+        backup: news.backup,
         slots: Slots {
             formed: control.formed,
             accepted: control.accepted,

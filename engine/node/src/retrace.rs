@@ -113,6 +113,11 @@ impl Retrace {
         self.tip.slot = slot;
     }
 
+    /// These events end as `fault` from now on (D4).
+    pub fn declare(&mut self, declared: &[(Slot, assize_wire::EventKey)]) {
+        self.shards = self.shards.drain(..).map(|shard| shard.with_declared_faults(declared)).collect();
+    }
+
     /// All shards as they stand, by id: for a checkpoint of them.
     pub fn shards_mut(&mut self) -> &mut [Shard] {
         &mut self.shards

@@ -1,63 +1,86 @@
 # Three replicas on one host, to try the engine with. They share its disk and its power: what they survive is a killed
-# process, not a lost machine. engine/docs/operating/install.md says how to begin.
+# process, not a lost machine. engine/docs/operating/containers.md says how to begin.
 name: assize
 
-x-replica: &replica
+x-program: &program
   image: assize
-  build:
-    context: ../../..
-    dockerfile: engine/packaging/Dockerfile
-  entrypoint: [/etc/assize/start.sh]
-  command: []
+  # The service `setup` builds it.
+  pull_policy: never
   environment:
-    ASSIZE_CLUSTER: ${ASSIZE_CLUSTER:?write .env first, see docs/operating/install.md}
-    ASSIZE_ROUTING_SEED: ${ASSIZE_ROUTING_SEED:?write .env first, see docs/operating/install.md}
-    ASSIZE_BODY_SEED: ${ASSIZE_BODY_SEED:?write .env first, see docs/operating/install.md}
-    ASSIZE_SECRET: ${ASSIZE_SECRET:?write .env first, see docs/operating/install.md}
     # Docker passes its client's proxy on to every container.
     no_proxy: &direct replica-0,replica-1,replica-2
     NO_PROXY: *direct
-  # Docker's own profile forbids io_uring; docs/operating/install.md has one that allows it and nothing else.
-  security_opt: ["seccomp=unconfined"]
-  # start.sh stays up after the exit codes that wait for a person.
   restart: unless-stopped
+  depends_on:
+    setup: { condition: service_completed_successfully }
+
+x-replica: &replica
+  <<: *program
+  command: [serve, --hold, --config, /var/lib/assize-shared/replica.toml]
+  # Docker's own profile forbids io_uring.
+  security_opt: ["seccomp=../chart/seccomp.json", no-new-privileges]
+  cap_drop: [ALL]
   healthcheck:
-    # The image has no curl.
-    test: [CMD, bash, -c, 'exec 3<> /dev/tcp/127.0.0.1/7600 && printf "GET /readyz HTTP/1.0\r\nHost: localhost\r\n\r\n" >&3 && grep -qx ready <&3']
+    test: [CMD, assizectl, ready]
     interval: 2s
     start_period: 60s
   stop_grace_period: 60s
-  depends_on:
-    kafka: { condition: service_healthy, required: false }
+
+x-connector: &connector
+  <<: *program
+  profiles: [kafka]
+  volumes: ["shared:/var/lib/assize-shared:ro"]
 
 services:
+  # Draws the secret once, and puts the configuration beside it.
+  setup:
+    image: assize
+    pull_policy: never
+    build:
+      context: ../../..
+      dockerfile: engine/packaging/Dockerfile
+    working_dir: /var/lib/assize-shared
+    entrypoint: [sh, -ec]
+    command:
+      - |
+        test -e secret || assize secret secret
+        cat /etc/assize/replica.toml > next
+        # The broker's name exists only with the profile `kafka`.
+        if getent hosts kafka. > /dev/null; then cat /etc/assize/kafka.toml >> next; fi
+        for id in 0 1 2; do
+          sed "s/^replica = .*/replica = $$id/; s/0[.]0[.]0[.]0/replica-$$id/" next > "connector-$$id.toml"
+        done
+        mv next replica.toml
+    volumes:
+      - shared:/var/lib/assize-shared
+      - ./replica.toml:/etc/assize/replica.toml:ro
+      - ./kafka.toml:/etc/assize/kafka.toml:ro
+    depends_on:
+      kafka: { condition: service_healthy, required: false }
   replica-0:
     <<: *replica
     hostname: replica-0
-    volumes:
-      - data-0:/var/lib/assize
-      - ./start.sh:/etc/assize/start.sh:ro
-      - ./replica-0.toml:/etc/assize/replica.toml:ro
-      - ./kafka.toml:/etc/assize/kafka.toml:ro
+    volumes: ["data-0:/var/lib/assize", "shared:/var/lib/assize-shared:ro"]
     ports: ["127.0.0.1:7600:7600"]
   replica-1:
     <<: *replica
     hostname: replica-1
-    volumes:
-      - data-1:/var/lib/assize
-      - ./start.sh:/etc/assize/start.sh:ro
-      - ./replica-1.toml:/etc/assize/replica.toml:ro
-      - ./kafka.toml:/etc/assize/kafka.toml:ro
+    volumes: ["data-1:/var/lib/assize", "shared:/var/lib/assize-shared:ro"]
     ports: ["127.0.0.1:7601:7600"]
   replica-2:
     <<: *replica
     hostname: replica-2
-    volumes:
-      - data-2:/var/lib/assize
-      - ./start.sh:/etc/assize/start.sh:ro
-      - ./replica-2.toml:/etc/assize/replica.toml:ro
-      - ./kafka.toml:/etc/assize/kafka.toml:ro
+    volumes: ["data-2:/var/lib/assize", "shared:/var/lib/assize-shared:ro"]
     ports: ["127.0.0.1:7602:7600"]
+  connector-0:
+    <<: *connector
+    command: [kafka, serve, --config, /var/lib/assize-shared/connector-0.toml]
+  connector-1:
+    <<: *connector
+    command: [kafka, serve, --config, /var/lib/assize-shared/connector-1.toml]
+  connector-2:
+    <<: *connector
+    command: [kafka, serve, --config, /var/lib/assize-shared/connector-2.toml]
   kafka:
     profiles: [kafka]
     image: &kafka apache/kafka:4.1.0
@@ -88,6 +111,7 @@ services:
       kafka: { condition: service_healthy }
 
 volumes:
+  shared:
   kafka:
   data-0:
   data-1:

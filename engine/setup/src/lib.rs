@@ -7,6 +7,7 @@
 //! | `agreed_options.rs` | what was agreed, as the options of `format` that mean it |
 //! | `agreed_file.rs` | what was agreed, as a file |
 //! | `format.rs` | a data directory for both |
+//! | `report.rs` | what a replica tells an empty one of its disk |
 //! | `tables.rs` | whether this host has the memory for what was agreed |
 //! | `journals.rs` | which journals a data directory relies on |
 //! | `cpus.rs` | which CPUs there are |
@@ -23,6 +24,7 @@ pub mod config;
 mod cpus;
 mod format;
 mod journals;
+pub mod report;
 mod tables;
 
 pub use agreed_file::{AgreedFile, AgreedFileError};

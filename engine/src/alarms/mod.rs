@@ -2,6 +2,7 @@
 //!
 //! The cores send notices. For all else the replica's own thread looks once a second, with [`Alarms`].
 
+mod backup;
 mod disk;
 mod filling;
 mod missing_lanes;
@@ -27,6 +28,7 @@ pub(crate) struct Alarms {
     gate: GateWatch,
     tables: TableAlarm,
     disk: DiskAlarm,
+    backup: Option<backup::BackupAlarm>,
     bad_certificate: bool,
     stuck: bool,
 }
@@ -38,6 +40,7 @@ impl Alarms {
             gate: GateWatch::default(),
             tables: TableAlarm::new(),
             disk: DiskAlarm::new(config.data_directory.clone()),
+            backup: backup::BackupAlarm::new(config),
             bad_certificate: false,
             stuck: false,
         }
@@ -60,6 +63,7 @@ impl Alarms {
             _ => {}
         }
         self.lanes.look(bulletin);
+        self.backup.iter_mut().for_each(|backup| backup.look(bulletin));
         if readings.control.engine >= EngineVersion::V7.0.into() {
             replica.gate.ask_for_proofs();
         }

@@ -41,6 +41,8 @@ pub enum BootError {
     FormatUnfinished(PathBuf),
     /// Its newest list has dropped this replica (M18).
     Removed(PathBuf),
+    /// An empty replica finds no directory (F4).
+    NoDirectory(PathBuf),
     /// A single replica has nobody to be rebuilt from.
     NobodyToRebuildFrom(PathBuf),
     /// It may hold the only copy of answered events, so it is not rebuilt (N13).
@@ -85,6 +87,7 @@ impl BootError {
     pub fn exit(&self) -> Exit {
         match self {
             BootError::Removed(_) => Exit::Removed,
+            BootError::NoDirectory(_) => Exit::DataDirectory,
             // H3: another start may succeed.
             BootError::Device(error) if error.is_shortage() => Exit::Host,
             BootError::Listen { error, .. } if error.raw_os_error().and_then(shortage_advice).is_some() => {
@@ -165,6 +168,11 @@ impl fmt::Display for BootError {
                 f,
                 "{} is not formatted: an `assize format` was cut off there, and nothing was ever served from it. Run \
                  `assize format --config FILE` again",
+                path.display()
+            ),
+            BootError::NoDirectory(path) => write!(
+                f,
+                "the data directory {} is missing: mount its disk, or create it if this replica is to begin empty",
                 path.display()
             ),
             BootError::Removed(path) => write!(

@@ -12,7 +12,7 @@ use crate::config::Address;
 use crate::reactor::Listener;
 
 /// A listener for each core, on the ports from the address's on.
-pub(super) fn bind(key: &'static str, address: &Address, cores: usize) -> Result<Vec<Listener>, BootError> {
+pub(crate) fn bind(key: &'static str, address: &Address, cores: usize) -> Result<Vec<Listener>, BootError> {
     let of_core = |index| {
         let too_high = || io::Error::other("the port of the last core is above 65535");
         let of_core = address.of_core(index).ok_or_else(too_high);

@@ -30,12 +30,12 @@ mod start;
 pub use assize_setup::NewDisk;
 pub use error::BootError;
 pub use format::{FormatReport, format, format_on};
-pub(crate) use listen::resolve;
+pub(crate) use listen::{bind, resolve};
 pub(crate) use ports::check_exposed;
 pub use rebuild::rebuild;
 pub(crate) use rebuild::{declare_fault, mark_unreadable, unmark_unreadable};
-pub(crate) use start::start_at;
 pub use start::{Replica, start, start_on};
+pub(crate) use start::{check_host, start_at};
 
 use assize_domain::DomainRegistry;
 
@@ -60,6 +60,6 @@ pub(crate) fn list_in(directory: &std::path::Path) -> Option<assize_wire::manife
     superblock_in(directory)?.list
 }
 
-fn superblock_in(directory: &std::path::Path) -> Option<assize_wal::Superblock> {
+pub(crate) fn superblock_in(directory: &std::path::Path) -> Option<assize_wal::Superblock> {
     Some(assize_wal::superblock::find(assize_device::read_superblocks(directory).ok()?).ok()?.superblock)
 }

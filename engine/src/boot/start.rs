@@ -240,7 +240,7 @@ pub fn start_on(
 }
 
 /// Refuses a host that cannot serve, and warns of what would puzzle an operator later.
-fn check_host(file: &ConfigFile) -> Result<doctor::HostFacts, BootError> {
+pub(crate) fn check_host(file: &ConfigFile) -> Result<doctor::HostFacts, BootError> {
     let config = &file.config;
     file.check_cpus(&doctor::allowed_cpus())?;
     let host = doctor::collect(&config.data_directory, false);

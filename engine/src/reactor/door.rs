@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use assize_gate::{Admitted, Gate, Lobby, Port, crew};
+use assize_gate::{Admitted, Gate, Lobby, Port, crew, inquiry};
 use assize_node::Dial;
 use assize_wire::CoreId;
 use crossbeam_channel::{Receiver, Sender, unbounded};
@@ -85,8 +85,9 @@ impl Door {
 
 async fn accept(listener: TcpListener, port: Port, gate: Arc<Gate>, lobby: Arc<Lobby>, entrance: Entrance) {
     let waiting = Arc::new(Semaphore::new(WAITING_MAX));
+    let inquiries = Arc::new(Semaphore::new(if port == Port::Federation { INQUIRIES_MAX } else { 0 }));
     loop {
-        let (socket, from) = match listener.accept().await {
+        let (mut socket, from) = match listener.accept().await {
             Ok((socket, from)) => (socket, from.ip().to_canonical()),
             // The core has shut the listener down.
             Err(error) if error.raw_os_error() == Some(libc::EINVAL) => return,
@@ -105,8 +106,21 @@ async fn accept(listener: TcpListener, port: Port, gate: Arc<Gate>, lobby: Arc<L
         let seat = lobby.enter(&gate, from).await;
         let (has_tls, gate, waiting, entrance) =
             (gate.has_tls(), Arc::clone(&gate), Arc::clone(&waiting), entrance.clone());
+        // While strangers take these places, peers still come in at once. Only an empty replica must ask again.
+        let may_inquire: Option<OwnedSemaphorePermit> = Arc::clone(&inquiries).try_acquire_owned().ok();
+        let may_wait: bool = has_tls || may_inquire.is_some();
         let admit = async move {
             let seat = seat?;
+            if let Some(permit) = may_inquire
+                && inquiry::begins(&mut socket).await
+            {
+                let link: Admitted =
+                    seat.during(gate.accept(port, socket, from, Arc::clone(&seat))).await??;
+                seat.leave();
+                return tokio::task::spawn_blocking(move || drop((inquiry::answer(&gate, link), permit)))
+                    .await
+                    .ok();
+            }
             let admitted = async {
                 Some((
                     gate.accept(port, socket, from, Arc::clone(&seat)).await?,
@@ -117,7 +131,7 @@ async fn accept(listener: TcpListener, port: Port, gate: Arc<Gate>, lobby: Arc<L
             seat.leave();
             entrance.deliver(Arrival::Accepted(port, admitted, permit)).then_some(())
         };
-        if has_tls {
+        if may_wait {
             tokio::spawn(admit);
             // Handshakes that are under way come before new ones.
             tokio::task::yield_now().await;
@@ -135,3 +149,4 @@ fn is_shortage(error: &io::Error) -> bool {
 /// Connections that one turn of a core takes, so that it stays short.
 const WAITING_MAX: usize = 64;
 const SHORTAGE_PAUSE: Duration = Duration::from_millis(250);
+const INQUIRIES_MAX: usize = 16;

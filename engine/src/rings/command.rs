@@ -9,7 +9,7 @@ use assize_domain::DomainRegistry;
 use crossbeam_channel::{Sender, unbounded};
 
 use super::supervisor::Supervisor;
-use super::{Claim, RingError, claims};
+use super::{Claim, RingError, claims, held};
 use crate::boot::BootError;
 use crate::cli::ServeCommand;
 use crate::config::{ConfigError, ConfigFile};
@@ -37,8 +37,8 @@ pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
     crate::last_event::tell_at_abort();
     let end = match &command.config[..] {
         [path] => alone(command, path, files.remove(0), Arc::new(domains)),
-        _ if command.fault.is_some() || command.stages.is_some() => {
-            return complain(&"--fault and --stages need a process with one --config", Exit::Usage);
+        _ if command.fault.is_some() || command.stages.is_some() || command.hold => {
+            return complain(&"--hold, --fault and --stages need a process with one --config", Exit::Usage);
         }
         _ => several(command, &files, Arc::new(domains)),
     };
@@ -59,7 +59,15 @@ fn alone(
         return Ok(error.exit);
     }
     watch(command, signals::block(), asked)?;
-    Ok(RingError::exit_of(&life.live(Some(file))))
+    if let Some(failure) = command.hold.then(held::enable).flatten() {
+        held::wait(&failure, &file, &life.domains, &life.requests);
+        return Ok(failure.exit);
+    }
+    let end: Result<(), RingError> = life.live(Some(file));
+    if let Err(error) = &end {
+        held::begin(&error.to_string(), error.exit);
+    }
+    Ok(RingError::exit_of(&end))
 }
 
 fn several(

@@ -203,7 +203,7 @@ impl Watched {
 }
 
 /// Whether another start may help, and does no harm. The packaged service restarts a process after the same codes.
-fn may_pass(exit: Exit) -> bool {
+pub(super) fn may_pass(exit: Exit) -> bool {
     matches!(exit, Exit::Internal | Exit::Host)
 }
 

@@ -28,6 +28,7 @@ mod keys;
 mod pem;
 mod public;
 mod records;
+pub mod sealed;
 mod stream;
 mod twins;
 
@@ -36,6 +37,7 @@ pub use error::TlsError;
 pub use files::{Stamp, listed, read_text};
 pub use identity::{Credentials, Identity};
 pub use keys::{Accepting, Keys, Protocol};
+pub use pem::provider;
 pub use public::PublicCertificate;
 pub use records::Records;
 pub use stream::Stream;

@@ -95,7 +95,9 @@ fn read_pem(file: &str) -> Result<String, TlsError> {
     Ok(text.replace("----------", "-----\n-----").lines().flat_map(|line| [line.trim(), "\n"]).collect())
 }
 
-pub(crate) fn provider() -> Arc<CryptoProvider> {
+/// The ciphers of every connection.
+#[must_use]
+pub fn provider() -> Arc<CryptoProvider> {
     #[allow(
         deprecated,
         reason = "it has no post-quantum key exchange, but seals faster: engine/docs/internals/runtime.md"

@@ -3,6 +3,7 @@
 //! This crate never starts a replica. It stands apart from `tests/support`, so that the tests of a low crate do not
 //! wait for the high ones to build.
 
+mod archive;
 mod bookmark;
 mod checkpoint;
 mod configuration;
@@ -13,6 +14,7 @@ mod identity;
 mod journal;
 mod notation;
 mod peer;
+mod reach;
 mod superblock;
 mod transaction;
 
@@ -47,7 +49,7 @@ pub fn targets() -> impl Iterator<Item = Target> {
 }
 
 /// The targets with several parsers.
-pub fn groups() -> [Target; 12] {
+pub fn groups() -> [Target; 14] {
     [
         group("journal", journal::journal, journal::seeds),
         group("superblock", superblock::superblock, superblock::seeds),
@@ -61,6 +63,8 @@ pub fn groups() -> [Target; 12] {
         group("configuration", configuration::configuration, configuration::seeds),
         group("envelope", envelope::envelope, envelope::seeds),
         group("bookmark", bookmark::bookmark, bookmark::seeds),
+        group("archive", archive::archive, archive::seeds),
+        group("reach", reach::reach, reach::seeds),
     ]
 }
 

@@ -31,7 +31,7 @@ pub(crate) fn notation(parser: u8, data: &[u8]) -> Option<()> {
 }
 
 /// An event keeps its bytes on its way through JSON. No member of the request before it gets into it.
-fn from_json(notation: &dyn Notation, text: &[u8]) -> Option<()> {
+pub(crate) fn from_json(notation: &dyn Notation, text: &[u8]) -> Option<()> {
     let ExactJson(json) = serde_json::from_slice(text).ok()?;
     let spare = json!({"adjust": {"item": "sku:1:a", "delta": [1, 2], "reason": null}, "a": "b"});
     let reused = ExactJson::reusing(spare, &mut serde_json::Deserializer::from_slice(text));
@@ -45,7 +45,7 @@ fn from_json(notation: &dyn Notation, text: &[u8]) -> Option<()> {
 }
 
 /// The version and the payload. A replay of the JSON must submit the same bytes.
-fn from_bytes(notation: &dyn Notation, data: &[u8]) -> Option<()> {
+pub(crate) fn from_bytes(notation: &dyn Notation, data: &[u8]) -> Option<()> {
     let (&version, bytes) = data.split_first()?;
     let json = notation.event_to_json(version.into(), bytes)?;
     assert_eq!(
@@ -57,7 +57,7 @@ fn from_bytes(notation: &dyn Notation, data: &[u8]) -> Option<()> {
 }
 
 /// An id, and bytes that stand for its state and for a response. Every name that is shown leads back to the id.
-fn state(notation: &dyn Notation, data: &[u8]) -> Option<()> {
+pub(crate) fn state(notation: &dyn Notation, data: &[u8]) -> Option<()> {
     let ([low, high], bytes) = words(data)?;
     let id = EntityId(u128::from(high) << 64 | u128::from(low));
     assert_eq!(notation.entity_from_text(&notation.entity_to_text(id)), Ok(id));
@@ -74,7 +74,7 @@ fn state(notation: &dyn Notation, data: &[u8]) -> Option<()> {
     Some(())
 }
 
-fn name(notation: &dyn Notation, text: &str) -> Option<()> {
+pub(crate) fn name(notation: &dyn Notation, text: &str) -> Option<()> {
     let id = notation.entity_from_text(text).ok()?;
     for name in notation.name_in(id, Mention::Text(text)).into_iter().chain([notation.entity_to_text(id)]) {
         assert_eq!(notation.entity_from_text(&name), Ok(id), "{name}");

@@ -54,6 +54,8 @@ pub struct Shape {
     pub clock_skew_ns: u64,
     /// What it makes of leases, and how far the rates of clocks may be off (P11).
     pub leases: LeaseUse,
+    /// Whether a new disk waits for all founders, as with `[cluster]` (R9).
+    pub bootstraps: bool,
     /// What its nonces and timeouts are drawn from.
     pub entropy: u64,
     /// Cores with shards.
@@ -148,6 +150,7 @@ impl Shape {
             election: ElectionTimes::DEFAULT,
             clock_skew_ns: 500_000_000,
             leases: LeaseUse { reads: true, clock_rate_error_ppm: 500 },
+            bootstraps: false,
             entropy: 0,
             cores: 1 + random.below(u64::from(shards.min(4))) as u16,
             first_core: 0,
@@ -387,7 +390,13 @@ pub fn build_core(
             times: shape.election,
             memory: 0,
             // Short, so that runs spend their steps on elections and not on waiting.
-            peers_wait_ns: shape.election.timeout_ns / 2,
+            peers_wait_ns: if shape.bootstraps
+                && assize_node::bootstrap::is_founding(superblock, shape.replicas)
+            {
+                u64::MAX
+            } else {
+                shape.election.timeout_ns / 2
+            },
             seed: drawn(shape, superblock).next_u64(),
             clock_skew_ns: shape.clock_skew_ns,
             leases: shape.leases,

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use assize_tools::events::{Run, TableFlags};
 use clap::{Args, Parser, Subcommand, ValueEnum};
+
+pub use crate::backup::Point;
 use clap_complete::Shell;
 
 use crate::exit;
@@ -29,6 +31,8 @@ pub struct Cli {
 pub enum Command {
     /// Show the state of each replica
     Status(StatusCommand),
+    /// Exit with 0 if every replica of --http is ready. It needs no identity, so it suits a health check
+    Ready(Where),
     /// Submit events. A repeat under the same key has no second effect
     Submit(SubmitCommand),
     /// Read an entity's state
@@ -500,8 +504,16 @@ pub struct BackupCommand {
 pub enum Backup {
     /// Copy the directory of a replica, running or not, evaluate the copy and keep it
     Take(BackupTake),
-    /// List the backups of a folder
+    /// Send a replica's slots and bases to the archive of its `[backup]`, until SIGTERM
+    Follow {
+        /// The replica's configuration
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+    },
+    /// List the backups of a folder, or the bases of an archive
     List(BackupList),
+    /// Print the events that were applied after a time or a slot, as a file for `submit`
+    Events(BackupEvents),
 }
 
 /// `assizectl backup take`.
@@ -523,17 +535,45 @@ pub struct BackupTake {
 /// `assizectl backup list`.
 #[derive(Clone, Debug, Args)]
 pub struct BackupList {
-    /// The folder
-    #[arg(value_name = "BACKUPS")]
+    /// The folder, or s3://BUCKET/PREFIX
+    #[arg(value_name = "BACKUPS|URL")]
     pub backups: PathBuf,
+    /// Of an archive.
+    #[command(flatten)]
+    pub key: KeyFile,
+}
+
+/// The key of an archive.
+#[derive(Clone, Debug, Args)]
+pub struct KeyFile {
+    /// The file with the key of an archive
+    #[arg(long, value_name = "FILE", default_value = "backup-key")]
+    pub key_file: PathBuf,
+}
+
+/// `assizectl backup events`.
+#[derive(Clone, Debug, Args)]
+pub struct BackupEvents {
+    /// Where they are.
+    #[command(flatten)]
+    pub of: BackupList,
+    /// Begin after this slot, or after this time, such as 2026-03-02T09:14:00Z
+    #[arg(long, value_name = "SLOT|TIME")]
+    pub after: Point,
+    /// End with this one [default: the last]
+    #[arg(long, value_name = "SLOT|TIME")]
+    pub to: Option<Point>,
 }
 
 /// `assizectl restore`.
 #[derive(Clone, Debug, Args)]
 pub struct RestoreCommand {
-    /// A backup, or a folder of them
-    #[arg(value_name = "BACKUP")]
+    /// A backup, a folder of them, or an archive: s3://BUCKET/PREFIX or its folder
+    #[arg(value_name = "BACKUP|URL")]
     pub backup: PathBuf,
+    /// Of an archive.
+    #[command(flatten)]
+    pub key: KeyFile,
 
     /// The data directory to be made
     #[arg(long, value_name = "DIR")]
@@ -559,9 +599,9 @@ pub struct RestoreCommand {
     /// Deal the data to this many shards. The capacities keep their totals [default: as in the backup]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=64))]
     pub shards: Option<u16>,
-    /// Restore through this slot only [default: the last of the last backup]
-    #[arg(long, value_name = "SLOT", value_parser = slot)]
-    pub to: Option<u64>,
+    /// Restore through this slot, or this time, such as 2026-03-02T09:14:00Z [default: the last of the last backup]
+    #[arg(long, value_name = "SLOT|TIME")]
+    pub to: Option<Point>,
 }
 
 /// `assizectl completions`.
@@ -586,7 +626,7 @@ fn voters(text: &str) -> Result<u8, String> {
     text.parse().ok().filter(|count| [1, 3, 5].contains(count)).ok_or_else(|| "expected 1, 3 or 5".to_owned())
 }
 
-fn slot(text: &str) -> Result<u64, String> {
+pub(crate) fn slot(text: &str) -> Result<u64, String> {
     text.parse().map_err(|_| "expected the number of a slot, such as 4711".to_owned())
 }
 

@@ -112,6 +112,8 @@ pub enum Ended {
     },
     /// A record that was whole cannot be read any more.
     Unreadable(String),
+    /// The archive or the backups lack what was asked for, or have it damaged.
+    Archive(String),
     /// A journal of the data directory cannot be read.
     Journal(assize_device::JournalError),
     /// No backup, or nothing that came of one.
@@ -170,6 +172,7 @@ impl Ended {
             | Ended::Superblock(..)
             | Ended::Agreed(_)
             | Ended::Unreadable(_)
+            | Ended::Archive(_)
             | Ended::Journal(_)
             | Ended::Recovery(_)
             | Ended::Format(FormatError::Directory(_) | FormatError::AlreadyFormatted(_)) => {
@@ -232,6 +235,7 @@ impl fmt::Display for Ended {
             Ended::SlotNotKept { asked, first, last } => {
                 write!(f, "slot {asked} is not there: expected {first}, the checkpoint's, to {last}")
             }
+            Ended::Archive(why) => f.write_str(why),
             Ended::Unreadable(why) => {
                 write!(f, "what was whole is not any more: {why}. Check the disk (dmesg, SMART)")
             }

@@ -13,6 +13,7 @@
 //! | `rejoin` | an empty disk for a new member, or for a replica whose disk was lost |
 //! | `remote` | commands that ask a running cluster, by HTTP |
 //! | `backup` | copies of a replica's directory, and the cluster that one of them becomes |
+//! | [`archive`] | continuous backups, in a bucket or a folder |
 //! | `superblock` | what a directory's superblock says while a replica may be writing it |
 //! | `stopped` | commands that look into a stopped replica's directory, which they never write to |
 //!
@@ -23,6 +24,7 @@
 #![warn(missing_docs)]
 
 mod agreed;
+pub mod archive;
 mod backup;
 pub mod cli;
 pub mod exit;
@@ -113,6 +115,7 @@ fn carry_out(
 ) -> Result<Exit, Ended> {
     match command {
         Command::Status(command) => remote::status(&command, printer),
+        Command::Ready(at) => remote::ready(&at, printer),
         Command::Submit(command) => remote::submit(&command, &domains, printer),
         Command::Get(command) => remote::get(&command, &domains, printer),
         Command::List(command) => remote::list(&command, &domains, printer),
@@ -140,6 +143,9 @@ fn carry_out(
         }
         Command::Backup(command) => match command.what {
             cli::Backup::Take(command) => backup::take(&command, domains, printer),
+            cli::Backup::Follow { config } => archive::follow(&config, &domains),
+            cli::Backup::Events(command) => backup::events(&command, &domains, printer),
+            cli::Backup::List(command) if archive::list(&command, printer)? => Ok(Exit::Success),
             cli::Backup::List(command) => backup::list(&command, printer),
         },
         Command::Restore(command) => backup::restore(&command, domains, printer),

@@ -54,6 +54,10 @@ pub const EVENT_MEMBERS: [&str; 9] =
 impl GivenEvent {
     /// From the members of an object; the error says what is wrong, and what is accepted.
     pub(super) fn of(line: u64, mut members: Map<String, Value>) -> Result<GivenEvent, String> {
+        // `assizectl backup events` notes there where an event comes from.
+        if members.get("origin").is_some_and(Value::is_object) {
+            members.remove("origin");
+        }
         let all: Option<Value> = members.remove(ALL).filter(|all| !all.is_null());
         if let Some(unknown) = members.keys().find(|name| !EVENT_MEMBERS.contains(&name.as_str())) {
             let accepted = format!("{}, {ALL}", EVENT_MEMBERS.join(", "));

@@ -157,7 +157,7 @@ impl Keys<'_> {
         self.events += 1;
         if let Some(key) = event.key {
             out.push_str(key);
-            return EventKey::of_text(key);
+            return assize_api::hashed_key(key).map_or_else(|| EventKey::of_text(key), EventKey);
         }
         out.push_str(&self.run.name);
         if let Some(group) = event.group {

@@ -166,3 +166,12 @@ pub struct Encoded {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub needs_logic: Option<String>,
 }
+
+/// A key that is this and 32 hexadecimal digits names the engine's key itself. The log does not keep the caller's text.
+pub const HASHED_KEY: &str = "urn:assize:key:";
+
+/// The engine's key, if a text names it so.
+#[must_use]
+pub fn hashed_key(text: &str) -> Option<u128> {
+    u128::from_str_radix(text.strip_prefix(HASHED_KEY).filter(|digits| digits.len() == 32)?, 16).ok()
+}

@@ -25,7 +25,8 @@ pub use cluster::{
 };
 pub use entities::{DomainAnswer, EntityAnswer, EntityPage, QueryResult, ReadConsistency};
 pub use events::{
-    AcceptedAnswer, CheckAnswer, CheckDetails, ClientPort, Encoded, EventAnswer, MalformedEvent, Refusal,
+    AcceptedAnswer, CheckAnswer, CheckDetails, ClientPort, Encoded, EventAnswer, HASHED_KEY, MalformedEvent,
+    Refusal, hashed_key,
 };
 pub use outcomes::{Change, Outcome, TransactionPart};
 pub use problem::Problem;
@@ -33,6 +34,6 @@ pub use received::Received;
 #[cfg(feature = "schemas")]
 pub use schemas::schemas;
 pub use status::{
-    Alarm, Checkpoints, CoreStatus, DomainStatus, EngineStatus, KafkaStatus, KafkaTask, LogStatus,
-    ShardStatus, Slots, StageStatus, Status,
+    Alarm, BackupStatus, Checkpoints, CoreStatus, DomainStatus, EngineStatus, KafkaStatus, KafkaTask,
+    LogStatus, ShardStatus, Slots, StageStatus, Status,
 };

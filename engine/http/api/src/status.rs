@@ -81,6 +81,9 @@ pub struct Status {
     /// Only with `[kafka]`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kafka: Option<KafkaStatus>,
+    /// Only with `[backup]`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupStatus>,
     /// By core.
     pub cores: Vec<CoreStatus>,
     /// By shard.
@@ -160,6 +163,27 @@ pub struct KafkaStatus {
     pub silent: bool,
     /// What it works on; none while it is silent.
     pub tasks: Vec<KafkaTask>,
+}
+
+/// What `assizectl backup follow` has reported.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct BackupStatus {
+    /// Whether it has not reported lately. The other members are old then.
+    pub silent: bool,
+    /// The last slot of the archive.
+    pub slot: u64,
+    /// For how long this replica has had outcomes that the archive lacks, in milliseconds.
+    pub behind_ms: u64,
+    /// Whether this replica's follower wrote the last slots.
+    pub writes: bool,
+    /// The last slot of the newest base; `null` before the first one.
+    pub base_slot: Option<u64>,
+    /// The end of a gap that no base has followed yet; else `null`.
+    pub gap_through: Option<u64>,
+    /// Why its last attempt failed; else `null`.
+    pub last_error: Option<String>,
 }
 
 /// The reader of a partition, the writer, or the member of the group.

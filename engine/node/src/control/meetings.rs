@@ -179,8 +179,11 @@ impl Meetings {
     }
 
     pub(super) fn poll(&mut self, now: u64) -> Option<Step> {
+        // R9: a founder votes only once both superblocks have the meeting. So any one disk proves that all existed.
+        let is_founder: bool = matches!(self.wait, Wait::For(u64::MAX) | Wait::Until(u64::MAX));
+        let is_met = |pair: &Pair| pair.compared && (!is_founder || pair.durable.number >= 2);
         self.wait = match self.wait {
-            _ if self.pairs.iter().all(|pair| pair.compared || !self.voters.has(pair.durable.peer)) => {
+            _ if self.pairs.iter().all(|pair| is_met(pair) || !self.voters.has(pair.durable.peer)) => {
                 Wait::Over
             }
             Wait::For(wait_ns) => Wait::Until(now.saturating_add(wait_ns)),

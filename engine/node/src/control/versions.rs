@@ -167,16 +167,19 @@ impl Logic {
         let everywhere = |wanted: &LogicVersion| {
             self.program.has(*wanted) && self.peers.values().all(|has| has.has(*wanted))
         };
-        if let Some(engine) = self.engine_to_order() {
-            return Vec::from([engine]);
-        }
-        self.wanted
+        let domains = self
+            .wanted
             .iter()
             .filter(higher)
             .filter_map(|wanted| self.towards(wanted))
             .filter(everywhere)
-            .map(Control::SwitchLogic)
-            .collect()
+            .map(Control::SwitchLogic);
+        // Requests wait only for a new cluster's first slot, so that brings the versions of `[logic]`, too.
+        let is_new: bool = self.engine() < self.program.speaks.lowest && self.lock >= EngineVersion::V8;
+        match self.engine_to_order() {
+            Some(engine) if !is_new => Vec::from([engine]),
+            engine => engine.into_iter().chain(domains).take(assize_wire::limits::DOMAINS_MAX).collect(),
+        }
     }
 
     /// The next version on the way to this one. None is passed before its indexes are filled (A13), and none reaches

@@ -81,6 +81,12 @@ impl Source {
         }
     }
 
+    /// Whether the file still has this text.
+    #[must_use]
+    pub fn is_unchanged(&self) -> bool {
+        std::fs::read_to_string(&self.file).is_ok_and(|text| text == self.text)
+    }
+
     /// Whether the file holds `key`.
     pub(super) fn has(&self, key: &str) -> bool {
         self.locate(key).1

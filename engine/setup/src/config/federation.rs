@@ -309,7 +309,11 @@ impl fmt::Display for SecretError {
 
 impl std::error::Error for SecretError {}
 
-fn read_secret(path: &Path) -> Result<Vec<Secret>, SecretError> {
+/// The secret in a file, and a second one while it is being replaced.
+///
+/// # Errors
+/// [`SecretError`]
+pub fn read_secret(path: &Path) -> Result<Vec<Secret>, SecretError> {
     let mode = fs::metadata(path).map_err(SecretError::Io)?.mode() & 0o777;
     if mode & 0o007 != 0 {
         return Err(SecretError::Open { mode });

@@ -12,6 +12,8 @@
 //! | `format_args.rs` | the options of `format` that make the agreed parameters (`engine/node/src/agreed.rs`) |
 //! | `federation.rs` | the other replicas, and the secret that all share |
 //! | `tls.rs` | certificates, and who may connect without one |
+//! | `cluster.rs`, `own_entry.rs` | what an empty replica founds, and one file for all replicas |
+//! | `backup.rs` | continuous backups |
 //! | `kafka.rs` | topics to read and to write |
 //! | `memory.rs` | how much of the state lies in memory |
 //! | `http.rs` | bounds of the HTTP server |
@@ -19,12 +21,15 @@
 //! | `example.toml` | every key with its default, as `assize config --example` prints it |
 
 mod address;
+mod backup;
+mod cluster;
 mod error;
 mod federation;
 mod format_args;
 mod http;
 mod kafka;
 mod memory;
+mod own_entry;
 mod tls;
 mod units;
 mod unnamed_cpus;
@@ -32,8 +37,10 @@ mod validate;
 
 pub use address::{Address, AddressError};
 pub use assize_node::agreed::{Agreed, AgreedError, DomainVersion, default_copies};
+pub use backup::BackupSection;
+pub use cluster::ClusterSection;
 pub use error::{ConfigError, Source};
-pub use federation::{FederationSection, Peer, SecretError, Transport, create_secret};
+pub use federation::{FederationSection, Peer, SecretError, Transport, create_secret, read_secret};
 pub use format_args::{Entropy, FormatArgs};
 pub use http::HttpSection;
 pub use kafka::{
@@ -70,14 +77,20 @@ impl ConfigFile {
     /// # Errors
     /// Text that is not TOML, an unknown key, a value of another type.
     pub fn parse(text: &str, file: &str) -> Result<ConfigFile, ConfigError> {
-        ConfigFile::parse_on(text, file, &BTreeSet::new())
+        ConfigFile::parse_on(text, file, &BTreeSet::new(), "localhost")
     }
 
-    /// The same on a host that lets this process use these CPUs.
-    fn parse_on(text: &str, file: &str, allowed: &BTreeSet<Cpu>) -> Result<ConfigFile, ConfigError> {
+    /// The same on a host of this name that lets this process use these CPUs.
+    fn parse_on(
+        text: &str,
+        file: &str,
+        allowed: &BTreeSet<Cpu>,
+        host: &str,
+    ) -> Result<ConfigFile, ConfigError> {
         let source = Source { file: file.to_owned(), text: text.to_owned() };
         let mut config: Config = toml::from_str(text).map_err(|error| source.refuse_toml(&error))?;
         unnamed_cpus::choose(&mut config.cores, &source, allowed);
+        own_entry::fill_in(&mut config, &source, host)?;
         // H2: these are created if they are missing. Any other path that is a URL names no file, and fails so.
         for (key, path) in
             [("data_directory", &config.data_directory), ("logging.audit", &config.logging.audit)]
@@ -87,7 +100,10 @@ impl ConfigFile {
                 return Err(source.refuse(key, found, "a path on this machine".to_owned()));
             }
         }
-        Ok(ConfigFile { config, source })
+        let file = ConfigFile { config, source };
+        file.config.cluster.iter().try_for_each(|cluster| cluster.format_args(&file).map(drop))?;
+        file.config.backup.iter().try_for_each(|backup| backup.check(&file.source))?;
+        Ok(file)
     }
 
     /// Reads a configuration from a file. A relative `data_directory` stays relative to the working directory.
@@ -107,7 +123,12 @@ impl ConfigFile {
                 _ => ConfigError::of_file(&file, error.to_string(), accepted),
             }
         })?;
-        ConfigFile::parse_on(&text, &file, &crate::allowed_cpus())
+        let host: String = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+        let mut file = ConfigFile::parse_on(&text, &file, &crate::allowed_cpus(), host.trim())?;
+        if file.config.failure_domain.is_empty() {
+            file.config.failure_domain = std::env::var("ASSIZE_FAILURE_DOMAIN").unwrap_or_default();
+        }
+        Ok(file)
     }
 }
 
@@ -116,6 +137,7 @@ impl ConfigFile {
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
     /// Which replica of the cluster this is, from 0.
+    #[serde(deserialize_with = "own_entry::id_or_auto")]
     pub replica: u8,
     /// The directory with this replica's logs, superblock and outcome stream.
     pub data_directory: PathBuf,
@@ -150,6 +172,10 @@ pub struct Config {
     pub logic: BTreeMap<String, u16>,
     /// Topics to read and to write.
     pub kafka: Option<Kafka>,
+    /// With it an empty replica finds out what it is.
+    pub cluster: Option<ClusterSection>,
+    /// Continuous backups.
+    pub backup: Option<BackupSection>,
 }
 
 impl Config {
@@ -196,6 +222,8 @@ impl Default for Config {
             rehearsal: Rehearsal::default(),
             logic: BTreeMap::new(),
             kafka: None,
+            cluster: None,
+            backup: None,
         }
     }
 }

@@ -26,7 +26,7 @@ mod tests {
 
     fn chosen(text: &str, allowed: &[u32]) -> (Vec<u32>, u32) {
         let allowed = allowed.iter().copied().map(Cpu).collect();
-        let cores = ConfigFile::parse_on(text, "f", &allowed).unwrap().config.cores;
+        let cores = ConfigFile::parse_on(text, "f", &allowed, "host").unwrap().config.cores;
         (cores.assignments.iter().map(|assignment| assignment.cpu.0).collect(), cores.control.0)
     }
 

@@ -114,7 +114,7 @@ impl ClusterWorld {
     }
 
     /// Nothing is wrong, so each replica that is not quarantined must come to say that it is ready.
-    pub(super) fn expect_all_ready(&mut self) {
+    pub fn expect_all_ready(&mut self) {
         self.run_until("all that are well say that they are ready (R6)", STEPS, |world| {
             world.cluster.replicas.iter().all(Replica::is_as_well_as_can_be)
         });

@@ -12,7 +12,7 @@ use crate::exit::Ended;
 
 /// A backup's contents in numbers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Catalog {
+pub(crate) struct Catalog {
     /// Of this file's form.
     pub version: u32,
     /// The cluster that it is of, 32 hexadecimal digits.
@@ -50,15 +50,15 @@ pub(super) struct Catalog {
 
 impl Catalog {
     /// The form that this program writes.
-    pub(super) const VERSION: u32 = 1;
+    pub(crate) const VERSION: u32 = 1;
 
     /// The last slot that is known to be chosen.
-    pub(super) fn chosen(&self) -> u64 {
+    pub(crate) fn chosen(&self) -> u64 {
         self.chosen_slot.unwrap_or(self.slot)
     }
 
     /// What it has of unknown fate through a slot, in words.
-    pub(super) fn undecided(&self, through: u64) -> Option<String> {
+    pub(crate) fn undecided(&self, through: u64) -> Option<String> {
         let chosen = self.chosen();
         (through > chosen).then(|| {
             format!(
@@ -69,7 +69,7 @@ impl Catalog {
         })
     }
 
-    pub(super) fn read(backup: &Path) -> Result<Catalog, Ended> {
+    pub(crate) fn read(backup: &Path) -> Result<Catalog, Ended> {
         let path = backup.join(BACKUP_FILE);
         let bytes =
             fs::read(&path).map_err(|error| Ended::Io(format!("reading {}", path.display()), error))?;
@@ -83,7 +83,7 @@ impl Catalog {
     }
 
     /// When it was taken, by the clock of whoever took it: UTC, to the second.
-    pub(super) fn taken_at(&self) -> String {
+    pub(crate) fn taken_at(&self) -> String {
         let seconds = self.taken_at_ns / 1_000_000_000;
         let (days, of_day) = (seconds / 86_400, seconds % 86_400);
         let (mut year, mut day) = (1970, days);
@@ -106,7 +106,7 @@ impl Catalog {
     }
 
     /// Writes it durably.
-    pub(super) fn write(&self, backup: &Path) -> Result<(), Ended> {
+    pub(crate) fn write(&self, backup: &Path) -> Result<(), Ended> {
         let path = backup.join(BACKUP_FILE);
         let text = serde_json::to_string_pretty(self).expect("a catalog is JSON") + "\n";
         let write = || {

@@ -146,7 +146,8 @@ pub(super) fn copy(
         drop(pins);
         write_superblock(into, &before)?;
         progress(Step::Recovering)?;
-        let copy = Replica::open(into)?;
+        // Its files may be links to the replica's, whose locks nobody must wait for.
+        let copy = Replica::of(ReadOnlyDirectory::unlocked(into))?;
         match copy.recover() {
             Ok(recovered) => {
                 // With peers what is missing is no loss, but damage: without this the backup would end below it.

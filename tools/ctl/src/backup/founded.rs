@@ -21,6 +21,7 @@ use assize_wire::{Ballot, EngineVersion, Hash, LogId, ReplicaId, ShardId, Slot, 
 
 use super::BackupError;
 use super::progress::Doing;
+use super::source::Source;
 use crate::exit::Ended;
 use crate::stopped::Replica;
 
@@ -35,17 +36,16 @@ pub(super) struct Identity<'a> {
     pub(super) goes_on_after: Slot,
 }
 
-/// Writes it into `into`, with everything through the slot `to`, and returns the digest of the states there,
+/// Writes it into `into`, with everything that the source has, and returns the digest of the states there,
 /// before any capacity was raised. `progress` is told how far it is.
 pub(super) fn write(
-    backup: &Replica,
-    recovered: &Recovered,
+    source: &Source,
     states: &mut Retrace,
-    to: Slot,
     who: Identity<'_>,
     into: &Path,
     progress: &mut dyn FnMut(Doing, u64, u64) -> Result<(), Ended>,
 ) -> Result<Hash, Ended> {
+    let (Source { backup, recovered, .. }, to) = (source, source.tip.slot);
     let directory = DataDirectory::open(into, true)?;
     let ring = RingDevice::new(into, DurabilityMode::default());
     let mut device = ring.map_err(|error| Ended::Io("opening an io_uring".to_owned(), error))?;
@@ -63,7 +63,7 @@ pub(super) fn write(
         .min(PEER_PART_BYTES_MAX)
         .saturating_sub(CHUNK_BYTES + 2 * assize_wal::BLOCK_BYTES);
     let mut chunks: BTreeMap<ShardId, Chunk> = BTreeMap::new();
-    backup.retrace(recovered, states, Some(to.0), |_, published| {
+    source.retrace(states, |_, published| {
         if stored.get(&published.shard).is_none_or(|stored| *stored < published.slot) {
             let chunk = chunks.entry(published.shard).or_insert_with(|| Chunk::of(published.shard));
             chunk.add(published, stripe_bytes_max);
@@ -76,7 +76,8 @@ pub(super) fn write(
     })?;
     chunks.values_mut().try_for_each(|chunk| chunk.write(&mut founding))?;
     // The new cluster begins with list 0, and takes no ballot of another.
-    let ballot = Some(ballot_of(recovered, to)).filter(|ballot| ballot.list() == 0);
+    let ballot =
+        (!source.is_archived()).then(|| ballot_of(recovered, to)).filter(|ballot| ballot.list() == 0);
     let ballot = ballot.unwrap_or(Ballot::new(1, ReplicaId(0)));
     states.skip_to(who.goes_on_after);
     let tip = states.tip();

@@ -82,7 +82,10 @@ mod tests {
     fn listed(folder: &Path, json: bool) -> (Result<Exit, Ended>, String) {
         let mut out = Vec::new();
         let mut printer = Printer::new(&mut out, json);
-        let ended = list(&cli::BackupList { backups: folder.to_owned() }, &mut printer);
+        let ended = list(
+            &cli::BackupList { key: cli::KeyFile { key_file: "key".into() }, backups: folder.to_owned() },
+            &mut printer,
+        );
         printer.finish().expect("it is written");
         drop(printer);
         (ended, String::from_utf8(out).expect("text"))

@@ -16,6 +16,8 @@
 //! | `take.rs`, `list.rs` | `backup take`, `backup list` |
 //! | `progress.rs` | how far it is |
 //! | `restore.rs` | `restore` |
+//! | `source.rs` | the backup and the archived slots that reach a time or a slot |
+//! | `events.rs` | `backup events` |
 //! | `heir.rs` | the new cluster's id, and the slots that it skips |
 //! | `target.rs` | the directory that it works in |
 //! | `founded.rs` | the directory that a restored replica starts from |
@@ -31,6 +33,7 @@
 mod catalog;
 mod copying;
 mod error;
+mod events;
 mod founded;
 mod heir;
 mod list;
@@ -40,6 +43,7 @@ mod progress;
 mod restore;
 mod segment;
 mod signals;
+mod source;
 mod take;
 mod target;
 
@@ -52,12 +56,16 @@ use assize_device::Place;
 use assize_device::directory::BACKUP_FILE;
 use assize_tools::aside;
 
-use catalog::Catalog;
+pub(crate) use catalog::Catalog;
 pub(crate) use error::BackupError;
+pub(crate) use events::events;
 pub(crate) use list::list;
 pub(crate) use restore::restore;
-use segment::private;
-pub(crate) use take::take;
+pub(crate) use segment::private;
+pub(crate) use signals::Signals;
+pub use source::Point;
+pub(crate) use take::{take, take_by_links};
+pub(crate) use target::was_moving;
 
 use crate::exit::Ended;
 
@@ -159,7 +167,7 @@ fn refuse_data(root: &Path) -> Result<(), Ended> {
 }
 
 /// Makes a folder for its owner alone, and those above it; one that is there stays as it is.
-fn make_folder(path: &Path) -> Result<(), Ended> {
+pub(crate) fn make_folder(path: &Path) -> Result<(), Ended> {
     let made = DirBuilder::new().recursive(true).mode(0o700).create(path);
     made.map_err(|error| Ended::Io(format!("creating {}", path.display()), error))
 }
@@ -171,7 +179,7 @@ fn sync_directory(path: &Path) -> Result<(), Ended> {
 }
 
 /// Removes a folder that may not be there.
-fn remove_folder(path: &Path) -> Result<(), Ended> {
+pub(crate) fn remove_folder(path: &Path) -> Result<(), Ended> {
     match fs::remove_dir_all(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             Err(Ended::Io(format!("removing {}", path.display()), error))

@@ -2,28 +2,26 @@
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use assize_device::directory::BACKUP_FILE;
 use assize_device::owner::user_name;
 use assize_domain::DomainRegistry;
 use assize_node::agreed::{Agreed, default_copies};
 use assize_node::retrace::Retrace;
 use assize_shards::limits::{ENTITY_CAPACITY_MAX, WARDEN_CAPACITY_MAX};
 use assize_tools::aside;
-use assize_wal::recovery::Recovered;
-use assize_wire::accept::Accept;
 use assize_wire::{ClusterId, ReplicaId, Slot};
 use serde_json::json;
 
-use super::catalog::Catalog;
+use super::BackupError;
 use super::founded::{self, Identity};
 use super::heir::Origin;
 use super::progress::{Doing, Progress};
+use super::source::{Point, Source};
 use super::target::{self, Target};
-use super::{BackupError, Backups, Kept};
+use crate::archive::Archive;
+use crate::archive::founding::note_restored;
 use crate::cli::RestoreCommand;
 use crate::exit::{Ended, Exit};
 use crate::print::Printer;
@@ -35,18 +33,29 @@ pub(crate) fn restore(
     domains: Arc<DomainRegistry>,
     printer: &mut Printer<'_>,
 ) -> Result<Exit, Ended> {
-    let kept = choose(&command.backup, command.to)?;
+    let archive: Option<Archive> = Archive::find(&command.backup, &command.key.key_file)?;
+    let (source, target): (Source, Option<Target>) = match &archive {
+        Some(archive) => {
+            let target = Target::begin(&command.data)?;
+            (Source::of_archive(archive, command.to, command.to, &target.work)?, Some(target))
+        }
+        None => (Source::of_backups(&command.backup, command.to, command.to)?, None),
+    };
     target::check(&command.data)?;
-    let backup = Replica::open(&kept.path)?;
-    let old = backup.superblock.cluster;
-    let (to, recovered) = (Slot(command.to.unwrap_or(kept.catalog.slot)), backup.recover()?);
-    let mut states = backup.restore(&recovered, Arc::clone(&domains))?;
-    let agreed = raised(in_force(&backup, &recovered, &mut states, to, command.replicas), command, &domains)?;
+    check_end(&source, command.to)?;
+    let (Source { backup, recovered, catalog, .. }, to, time) =
+        (&source, source.tip.slot, Point::Time(source.tip.time.0));
+    let (old, had_lists) =
+        (backup.superblock.cluster, backup.superblock.list.is_some() || source.list.is_some());
+    let (chosen, undecided) =
+        if archive.is_some() { (to.0, None) } else { (catalog.chosen().min(to.0), catalog.undecided(to.0)) };
+    let mut states = backup.restore(recovered, Arc::clone(&domains))?;
+    let agreed = raised(in_force(&source, &mut states, command.replicas), command, &domains)?;
     let replicas = agreed.replicas;
     if command.replica >= replicas {
         return Err(BackupError::NoSuchReplica { asked: command.replica, replicas }.into());
     }
-    let (cluster, goes_on_after) = found(command, &kept.catalog, old, &recovered, to)?;
+    let (cluster, goes_on_after) = found(command, &source)?;
     let mut agreed = Agreed { cluster, ..agreed };
     let who = Identity {
         agreed: &mut agreed,
@@ -54,12 +63,11 @@ pub(crate) fn restore(
         record_key: drawn()?,
         goes_on_after,
     };
-    let target = Target::begin(&command.data)?;
+    let target: Target = target.map_or_else(|| Target::begin(&command.data), Ok)?;
     let mut progress = Progress::default();
-    let digest =
-        founded::write(&backup, &recovered, &mut states, to, who, &target.work, &mut |what, done, all| {
-            progress.tell(printer, what, done, all)
-        })?;
+    let digest = founded::write(&source, &mut states, who, &target.work, &mut |what, done, all| {
+        progress.tell(printer, what, done, all)
+    })?;
     // Another number of shards has another digest, and the same sum.
     let is_dealt: bool = agreed.shard_count != backup.agreed.shard_count;
     let digest_of = |states: &Retrace| {
@@ -67,12 +75,12 @@ pub(crate) fn restore(
     };
     let written = digest_of(&states).map(|(_, digest)| (goes_on_after, digest));
     let differs = |expected: String, found: String| BackupError::Differs { slot: to.0, expected, found };
-    if to.0 == kept.catalog.slot && digest.to_string() != kept.catalog.digest {
-        return Err(differs(kept.catalog.digest, digest.to_string()).into());
+    if to.0 == catalog.slot && digest.to_string() != catalog.digest {
+        return Err(differs(catalog.digest.clone(), digest.to_string()).into());
     }
     let (entities, live_keys) = states.counts();
     // Both at once would need the memory of two replicas.
-    drop((states, recovered));
+    drop((states, source));
     // What counts is what a start finds.
     progress.tell(printer, Doing::ReadBack, 0, entities)?;
     let restored = Replica::open(&target.work)?;
@@ -82,6 +90,10 @@ pub(crate) fn restore(
         return Err(differs(digest.to_string(), found).into());
     }
     drop(restored);
+    if archive.is_some() {
+        note_restored(&command.data, cluster, to)
+            .map_err(|error| Ended::Io(format!("writing {}", command.data.display()), error))?;
+    }
     target.finish()?;
     progress.end();
     let owner = std::fs::metadata(command.data.join("lock")).map(|lock| user_name(lock.uid()));
@@ -90,8 +102,8 @@ pub(crate) fn restore(
     let value = json!({
         "data": command.data, "cluster": cluster.to_string(), "replica": command.replica, "replicas": replicas,
         "slot": to.0, "digest": digest.to_string(), "entities": entities, "live_keys": live_keys,
-        "chosen_slot": kept.catalog.chosen().min(to.0), "next_slot": goes_on_after.0 + 1, "owner": owner,
-        "shards": agreed.shard_count,
+        "chosen_slot": chosen, "next_slot": goes_on_after.0 + 1, "owner": owner,
+        "shards": agreed.shard_count, "time": time.to_string(),
     });
     printer.answer(&value, || {
         let mut lines = vec![format!(
@@ -101,29 +113,38 @@ pub(crate) fn restore(
             command.replica,
             goes_on_after.next(),
         )];
-        lines.extend(kept.catalog.undecided(to.0));
-        lines.extend(next_steps(command, &agreed, &owner, to, backup.superblock.list.is_some()));
+        lines.push(format!("the last restored slot is of {time}")); lines.extend(undecided);
+        lines.extend(next_steps(command, &agreed, &owner, to, had_lists, archive.as_ref()));
         lines.join("\n")
     })?;
     Ok(Exit::Success)
 }
 
+/// Refuses a point that the source does not have. A time after its end may just have been quiet.
+fn check_end(source: &Source, to: Option<Point>) -> Result<(), Ended> {
+    let (slot, time) = (source.tip.slot.0, Point::Time(source.tip.time.0));
+    match to {
+        Some(Point::Slot(asked)) if asked != slot || asked == 0 => Err(BackupError::NoneHasSlot {
+            asked,
+            kept: vec![(source.catalog.first_slot, slot.max(source.catalog.slot))],
+        }
+        .into()),
+        Some(to) if slot == 0 => Err(Ended::Usage(format!("the cluster began after {to}"))),
+        Some(to @ Point::Time(_)) if !source.is_cut && to != time => {
+            aside::say(format_args!(
+                "assizectl: warning: the last slot there is of {time}, which is before {to}"
+            ));
+            Ok(())
+        }
+        _ => Ok(()),
+    }
+}
+
 /// The new cluster, and the slot after which it goes on.
-fn found(
-    command: &RestoreCommand,
-    catalog: &Catalog,
-    old: ClusterId,
-    recovered: &Recovered,
-    to: Slot,
-) -> Result<(ClusterId, Slot), Ended> {
-    let checkpoint = recovered.checkpoint.as_ref().map(|checkpoint| checkpoint.at);
-    let accepted =
-        recovered.accepted.iter().find(|accepted| accepted.slot == to).map(|accepted| accepted.manifest);
-    let last = recovered.accepted_through;
-    let Some(manifest) = accepted.or(checkpoint.filter(|at| at.slot == to).map(|at| at.manifest)) else {
-        return Err(BackupError::NoneHasSlot { asked: to.0, kept: vec![(catalog.first_slot, last.0)] }.into());
-    };
-    if command.to.is_none() && last > to {
+fn found(command: &RestoreCommand, source: &Source) -> Result<(ClusterId, Slot), Ended> {
+    let (Source { catalog, tip, .. }, old) = (source, source.backup.superblock.cluster);
+    let (to, manifest, last) = (tip.slot, tip.hash, source.recovered.accepted_through.max(tip.slot));
+    if command.to.is_none() && last > to && !source.is_archived() {
         aside::say(format_args!(
             "assizectl: this backup also has slots through {last}, whose events may have been answered; --to {last} includes them"
         ));
@@ -149,15 +170,16 @@ fn next_steps(
     owner: &str,
     to: Slot,
     had_lists: bool,
+    archive: Option<&Archive>,
 ) -> Vec<String> {
     let Agreed { cluster, entity_capacity, warden_capacity, .. } = agreed;
     let data = command.data.display();
-    let mut lines = vec![
-        format!(
-            "the files belong to the user {owner}; if the replica runs as another one: chown -R USER: {data}"
-        ),
-        "give the new cluster's backups a new folder".to_owned(),
-    ];
+    let mut lines = vec![format!(
+        "the files belong to the user {owner}; if the replica runs as another one: chown -R USER: {data}"
+    )];
+    lines.push(archive.map_or("give the new cluster's backups a new folder".to_owned(), |it| {
+        format!("the old cluster's archive is {}", it.place())
+    }));
     if let Some(shards) = command.shards {
         lines.push(format!("assign its {shards} shards in [cores]; each holds {entity_capacity} entities and {warden_capacity} keys"));
     }
@@ -179,26 +201,20 @@ fn next_steps(
     lines
 }
 
-/// The parameters after slot `to`, for so many replicas or else for as many as vote by the newest list. `states` are
+/// The parameters at the end, for so many replicas or else for as many as vote by the newest list. `states` are
 /// those of the checkpoint.
-fn in_force(
-    backup: &Replica,
-    recovered: &Recovered,
-    states: &mut Retrace,
-    to: Slot,
-    replicas: Option<u8>,
-) -> Agreed {
-    let newest: Agreed = backup.agreed.under(backup.superblock.list.as_deref());
+fn in_force(source: &Source, states: &mut Retrace, replicas: Option<u8>) -> Agreed {
+    let lists = [source.backup.superblock.list.as_deref(), source.list.as_deref()];
+    let newest: Agreed =
+        source.backup.agreed.under(lists.into_iter().flatten().max_by_key(|list| list.number));
     let shard = &states.shards_mut()[0];
     let ((warden_capacity, entity_capacity), warden_ttl_ns) =
         (shard.capacities(), shard.key_lifetime().ttl_ns);
     let at_checkpoint = Agreed { warden_capacity, entity_capacity, warden_ttl_ns, ..newest.clone() };
-    let accepts = recovered.accepted.iter().filter(|accepted| accepted.slot <= to);
-    let last =
-        accepts.rev().find_map(|accepted| Accept::parse(&accepted.payload).ok()?.manifest.list().cloned());
+
     let replicas: u8 = replicas.unwrap_or(newest.replicas);
     let copies: u8 = if replicas == newest.replicas { newest.copies } else { default_copies(replicas) };
-    Agreed { replicas, copies, ..at_checkpoint.under(last.as_deref()) }
+    Agreed { replicas, copies, ..at_checkpoint.under(source.list.as_deref()) }
 }
 
 /// The parameters with the shards and capacities that the command asks for.
@@ -228,30 +244,6 @@ fn raised(mut agreed: Agreed, command: &RestoreCommand, domains: &DomainRegistry
         Err(tables) if is_raised => Err(Ended::Usage(tables.to_string())),
         _ => Ok(agreed),
     }
-}
-
-/// The backup itself, or of a folder of them the last one that reaches the slot.
-fn choose(path: &Path, to: Option<u64>) -> Result<Kept, Ended> {
-    let kept = match path.join(BACKUP_FILE).exists() {
-        true => vec![Kept { path: path.to_owned(), catalog: Catalog::read(path)? }],
-        false => {
-            let backups = Backups::look(path)?;
-            backups.warn();
-            backups.kept
-        }
-    };
-    let slots = kept.iter().map(|kept| (kept.catalog.first_slot, kept.catalog.slot)).collect();
-    if kept.is_empty() {
-        return Err(BackupError::None(path.to_owned()).into());
-    }
-    let reaches = |kept: &Kept| {
-        let Catalog { first_slot, slot, .. } = kept.catalog;
-        to.is_none_or(|to| to > 0 && (first_slot..=slot).contains(&to))
-    };
-    // A backup of the first releases may have accepted slots above those that it names.
-    let may_reach = |kept: &&Kept| kept.catalog.chosen_slot.is_none() && to > Some(kept.catalog.slot);
-    let chosen = kept.iter().rfind(|kept| reaches(kept)).or(kept.last().filter(may_reach)).cloned();
-    chosen.ok_or_else(|| BackupError::NoneHasSlot { asked: to.unwrap_or_default(), kept: slots }.into())
 }
 
 fn drawn() -> Result<u128, Ended> {

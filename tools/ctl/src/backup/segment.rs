@@ -246,7 +246,7 @@ pub(super) fn bytes_below(folder: &Path) -> u64 {
 }
 
 /// A file that only its owner reads: it has the events, and the key that the replica's records are checked with.
-pub(super) fn private() -> OpenOptions {
+pub(crate) fn private() -> OpenOptions {
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(0o600);
     options

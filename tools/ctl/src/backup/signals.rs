@@ -11,13 +11,14 @@ use super::BackupError;
 use crate::exit::{Ended, Exit};
 
 /// Which signal came, if one did.
-pub(super) struct Signals {
+#[derive(Clone)]
+pub(crate) struct Signals {
     came: Arc<AtomicUsize>,
 }
 
 impl Signals {
     /// From here on the first one is only remembered. A second one ends the process where it is.
-    pub(super) fn watch() -> Result<Signals, Ended> {
+    pub(crate) fn watch() -> Result<Signals, Ended> {
         let (came, again) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
         let watch = |signal: i32| -> io::Result<()> {
             flag::register_conditional_default(signal, Arc::clone(&again))?;
@@ -31,7 +32,7 @@ impl Signals {
     }
 
     /// To be asked between two pieces.
-    pub(super) fn check(&self) -> Result<(), Ended> {
+    pub(crate) fn check(&self) -> Result<(), Ended> {
         match self.came() {
             None => Ok(()),
             Some(_) => Err(BackupError::Interrupted.into()),
@@ -39,7 +40,7 @@ impl Signals {
     }
 
     /// Ends the process as the signal would have: whoever started it sees of what it died, a shell 130 or 143.
-    pub(super) fn end(&self) -> Exit {
+    pub(crate) fn end(&self) -> Exit {
         if let Some(signal) = self.came() {
             // Should it live on all the same, it has failed.
             let _ = low_level::emulate_default_handler(signal);

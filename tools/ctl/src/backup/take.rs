@@ -1,15 +1,16 @@
 //! `assizectl backup take`.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use assize_device::ReadOnlyDirectory;
+use assize_device::directory::PINNED_FOLDER;
 use assize_domain::DomainRegistry;
 use assize_node::agreed::Agreed;
 use assize_tools::aside;
-use assize_wal::Superblock;
+use assize_wal::{Recovered, Superblock};
 use serde_json::json;
 
 use super::catalog::Catalog;
@@ -21,7 +22,7 @@ use super::{BackupError, Backups, INCOMPLETE, make_folder, remove_folder, sync_d
 use crate::cli;
 use crate::exit::{Ended, Exit};
 use crate::print::Printer;
-use crate::stopped::known_chosen;
+use crate::stopped::{Replica, known_chosen};
 use crate::superblock::superblock_in;
 
 /// Copies a running replica's directory, evaluates the copy and keeps it.
@@ -90,43 +91,12 @@ fn take_held(
         copy((&from, !command.without_journals), &incomplete, &earlier, signals, &mut on_step)?;
     // Copying may have found some of them damaged.
     let backups = Backups::look(&command.backups)?;
-    let mut states = backup.restore(&recovered, domains)?;
-    let first_slot = states.slot().0;
-    let (chosen, last) =
-        (known_chosen(&recovered, &backup.agreed).0, recovered.accepted_through.0.max(first_slot));
-    backup.retrace(&recovered, &mut states, Some(last), |_, published| {
-        let done = published.slot.0 - first_slot;
+    let catalog: Catalog = evaluate(&backup, &recovered, &copied, domains, &mut |done, all| {
         signals.check()?;
-        progress.tell(printer, Doing::Evaluated, done, last - first_slot)
+        progress.tell(printer, Doing::Evaluated, done, all)
     })?;
     progress.end();
-    let (slot, digest) = states.digest().unwrap_or_else(|| panic!("a replica without shards"));
-    if slot.0 == 0 {
-        return Err(BackupError::Nothing.into());
-    }
-    let (entities, live_keys) = states.counts();
-    let mut lacks = Vec::new();
-    for chunk in recovered.outcomes.iter() {
-        signals.check()?;
-        lacks.extend(backup.read_outcomes(&chunk)?.err());
-    }
-    let catalog = Catalog {
-        lacks,
-        version: Catalog::VERSION,
-        cluster: source.cluster.to_string(),
-        replica,
-        replicas: members.voters.count() as u8,
-        first_slot,
-        slot: slot.0,
-        chosen_slot: Some(chosen),
-        time_ns: states.tip().time.0,
-        digest: digest.to_string(),
-        entities,
-        live_keys,
-        taken_at_ns: SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as u64),
-        bytes: copied.bytes,
-        shared_bytes: copied.shared_bytes,
-    };
+    let (slot, chosen) = (assize_wire::Slot(catalog.slot), catalog.chosen());
     // Of the survivors of a lost majority, the one with the highest ballot here has the most (P4).
     let ballot = super::founded::ballot_of(&recovered, slot);
     drop(backup);
@@ -149,7 +119,82 @@ fn take_held(
         return Ok(Exit::Success);
     }
     let path = keep(&backups, &catalog)?;
+    if let Some(before) =
+        backups.kept.last().map(|kept| kept.catalog.slot).filter(|before| *before < catalog.first_slot)
+    {
+        aside::say(format_args!(
+            "assizectl: warning: no backup has the events of slots {} to {}, because a checkpoint came between. Take \
+             backups more often, or use `backup follow`",
+            before + 1,
+            catalog.first_slot
+        ));
+    }
     tell_kept(&path, &catalog, ballot, &copied, printer)
+}
+
+/// Takes one into a folder on the replica's own filesystem. Its full segments are links, and take no space.
+pub(crate) fn take_by_links(
+    data: &Path,
+    into: &Path,
+    domains: Arc<DomainRegistry>,
+    signals: &Signals,
+) -> Result<Catalog, Ended> {
+    make_folder(into)?;
+    let own: [PathBuf; 2] = [data.join(PINNED_FOLDER), data.to_owned()];
+    let (copied, backup, mut recovered) =
+        copy((&ReadOnlyDirectory::unlocked(data), true), into, &own, signals, &mut |_| Ok(()))?;
+    // The archive's slots go on from its last one, so that must be chosen.
+    recovered.may_be_only_copy = false;
+    recovered.accepted_through = known_chosen(&recovered, &backup.agreed);
+    evaluate(&backup, &recovered, &copied, domains, &mut |_, _| signals.check())
+}
+
+/// Evaluates a copy, and describes it. `progress` is told how many slots are done, and of how many.
+fn evaluate(
+    backup: &Replica,
+    recovered: &Recovered,
+    copied: &super::copying::Copied,
+    domains: Arc<DomainRegistry>,
+    progress: &mut dyn FnMut(u64, u64) -> Result<(), Ended>,
+) -> Result<Catalog, Ended> {
+    let source: &Superblock = &backup.superblock;
+    let (replica, members) = (source.replica.0, backup.agreed.members(source.list.as_deref()));
+    let mut states = backup.restore(recovered, domains)?;
+    let first_slot = states.slot().0;
+    let (chosen, last) =
+        (known_chosen(recovered, &backup.agreed).0, recovered.accepted_through.0.max(first_slot));
+    backup.retrace(recovered, &mut states, Some(last), |_, published| {
+        let done = published.slot.0 - first_slot;
+        progress(done, last - first_slot)
+    })?;
+    let (slot, digest) = states.digest().unwrap_or_else(|| panic!("a replica without shards"));
+    if slot.0 == 0 {
+        return Err(BackupError::Nothing.into());
+    }
+    let (entities, live_keys) = states.counts();
+    let mut lacks = Vec::new();
+    for chunk in recovered.outcomes.iter() {
+        progress(last - first_slot, last - first_slot)?;
+        lacks.extend(backup.read_outcomes(&chunk)?.err());
+    }
+    let catalog = Catalog {
+        lacks,
+        version: Catalog::VERSION,
+        cluster: source.cluster.to_string(),
+        replica,
+        replicas: members.voters.count() as u8,
+        first_slot,
+        slot: slot.0,
+        chosen_slot: Some(chosen),
+        time_ns: states.tip().time.0,
+        digest: digest.to_string(),
+        entities,
+        live_keys,
+        taken_at_ns: SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as u64),
+        bytes: copied.bytes,
+        shared_bytes: copied.shared_bytes,
+    };
+    Ok(catalog)
 }
 
 fn tell_kept(

@@ -81,11 +81,16 @@ impl Drop for Target {
 /// No replica lies there, nor what is left of one. Other files, such as `lost+found`, are nobody's concern.
 pub(super) fn check(data: &Path) -> Result<(), Ended> {
     let has_superblock = |folder: &Path| (0..2).any(|copy| Place::Superblock(copy).path(folder).exists());
-    let was_moving = Place::Superblock(0).path(&data.join(WORK)).exists();
-    match has_superblock(data) || !(was_moving || logs_in(data)?.is_empty()) {
+
+    match has_superblock(data) || !(was_moving(data) || logs_in(data)?.is_empty()) {
         true => Err(BackupError::NotEmpty(data.to_owned()).into()),
         false => Ok(()),
     }
+}
+
+/// Whether a restore was killed after it had written the replica, and before that was in place.
+pub(crate) fn was_moving(data: &Path) -> bool {
+    Place::Superblock(0).path(&data.join(WORK)).exists()
 }
 
 fn logs_in(folder: &Path) -> Result<Vec<PathBuf>, Ended> {

@@ -110,7 +110,12 @@ impl Given {
             // Without a run nobody knows the key of an event that has none.
             if let Some(key) = keys.as_mut().map(|keys| keys.next(&event)).or_else(|| event.key.clone()) {
                 let entities = mentions.of(&event);
-                given.insert(EventKey::of_text(&key).to_string(), (key, entities));
+                given.insert(
+                    assize_api::hashed_key(&key)
+                        .map_or_else(|| EventKey::of_text(&key), EventKey)
+                        .to_string(),
+                    (key, entities),
+                );
             }
         }
         Ok(Given(given))

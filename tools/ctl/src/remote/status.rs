@@ -182,6 +182,16 @@ fn notes_of(replica: &ReplicaSeen) -> Vec<String> {
     let lacks =
         replica.current().into_iter().flat_map(|status| [troubles(status), status.warnings.clone()].concat());
     notes.extend(lacks.map(|lack| format!("replica {number}: {lack}")));
+    if let Some(backup) =
+        replica.current().and_then(|status| status.backup.as_ref()).filter(|it| it.writes && !it.silent)
+    {
+        let base: String =
+            backup.base_slot.map_or("no base yet".to_owned(), |slot| format!("a base through slot {slot}"));
+        notes.push(format!(
+            "replica {number}: writes the archive, which is {} s behind and has {base}",
+            backup.behind_ms / 1000
+        ));
+    }
     if let Some(kafka) = replica.current().and_then(|status| status.kafka.as_ref()) {
         if kafka.silent {
             notes.push(format!("replica {number}: assize-kafka does not report"));

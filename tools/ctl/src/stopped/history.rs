@@ -43,9 +43,10 @@ pub(crate) fn history(
             printer.answer(&value, || {
                 let by = by.name().map(|name| format!("\n  by      {name}")).unwrap_or_default();
                 format!(
-                    "{position}  {key}  {event}{by}\n  before  {}\n  after   {}",
+                    "{position}  {key}  {event}{by}\n  before  {}\n  after   {}\n  at      {}",
                     or_absent(&before),
-                    or_absent(&known)
+                    or_absent(&known),
+                    assize_domain::notation::moment::to_text(published.time.0)
                 )
             })?;
         }

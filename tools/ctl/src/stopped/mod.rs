@@ -75,11 +75,15 @@ pub(crate) struct Replica {
 impl Replica {
     pub(crate) fn open(path: &Path) -> Result<Replica, Ended> {
         find_directory(path)?;
-        let mut directory = ReadOnlyDirectory::stopped(path)?;
+        Replica::of(ReadOnlyDirectory::stopped(path)?)
+    }
+
+    pub(crate) fn of(mut directory: ReadOnlyDirectory) -> Result<Replica, Ended> {
+        let path: std::path::PathBuf = directory.root().to_owned();
         let superblock = match formatted(&mut directory)? {
             Formatted::Yes(found) => found.superblock,
-            Formatted::No | Formatted::Unfinished => return Err(Ended::NotFormatted(path.to_owned())),
-            Formatted::Corrupt(error) => return Err(Ended::Superblock(path.to_owned(), error)),
+            Formatted::No | Formatted::Unfinished => return Err(Ended::NotFormatted(path)),
+            Formatted::Corrupt(error) => return Err(Ended::Superblock(path, error)),
         };
         let agreed = Agreed::decode(&superblock.parameters)?;
         let directory: ReadOnlyDirectory = directory.with_journals(assize_setup::journals_of(&superblock))?;
@@ -148,7 +152,8 @@ impl Replica {
         recovered: &Recovered,
         domains: Arc<DomainRegistry>,
     ) -> Result<Retrace, Ended> {
-        silence_domains();
+        static SILENCED: std::sync::Once = std::sync::Once::new();
+        SILENCED.call_once(silence_domains);
         let guard: Arc<dyn PanicGuard> = Arc::new(CatchUnwind);
         let (reader, scratch) = (Box::new(self.directory.clone()), Box::new(scratch::ScratchFile::default()));
         let disk = OfflineDisk { reader, identity: self.identity(), scratch };
@@ -177,19 +182,28 @@ impl Replica {
         let mut reader = SlotReader::new(self.identity(), recovered.outcomes.clone());
         for slot in recovered.accepted.iter().take_while(|slot| slot.slot <= to) {
             let slot = reader.slot(&mut directory, slot)?;
-            let stripes = slot.stripes.clone();
-            for published in states.evaluate(slot)? {
-                let bytes =
-                    stripes.iter().find(|(shard, _)| *shard == published.shard).map(|(_, bytes)| bytes);
-                let bytes = bytes
-                    .unwrap_or_else(|| panic!("shard {} published what it did not get", published.shard));
-                let stripe = Stripe::parse((**bytes).as_ref());
-                // What is no stripe has no events, and so nothing came of it.
-                stripe.map_or(Ok(()), |stripe| tell(&stripe, &published))?;
-            }
+            evaluate(states, slot, &mut tell)?;
         }
         Ok(())
     }
+}
+
+/// Evaluates the next slot. `tell` is given each stripe in order: its bytes, and what came of it.
+pub(crate) fn evaluate(
+    states: &mut Retrace,
+    slot: assize_node::ReplayedSlot,
+    tell: &mut impl FnMut(&Stripe<'_>, &Published) -> Result<(), Ended>,
+) -> Result<(), Ended> {
+    let stripes = slot.stripes.clone();
+    for published in states.evaluate(slot)? {
+        let bytes = stripes.iter().find(|(shard, _)| *shard == published.shard).map(|(_, bytes)| bytes);
+        let bytes =
+            bytes.unwrap_or_else(|| panic!("shard {} published what it did not get", published.shard));
+        let stripe = Stripe::parse((**bytes).as_ref());
+        // What is no stripe has no events, and so nothing came of it.
+        stripe.map_or(Ok(()), |stripe| tell(&stripe, &published))?;
+    }
+    Ok(())
 }
 
 /// The last slot that is known to be chosen and can be evaluated: what was published was chosen, whether or not a later

@@ -3,8 +3,10 @@
 //! | file | is |
 //! |---|---|
 //! | `options.rs` | the command line |
+//! | `matching.rs` | the change that leads to a given list |
 //! | `view.rs` | the list and its members, as the leader sees them |
 
+mod matching;
 mod options;
 mod view;
 
@@ -30,6 +32,13 @@ use crate::print::Printer;
 pub(crate) fn members(command: &MembersCommand, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
     let mut viewer = Viewer::at(&command.at)?;
     let mut view: View = viewer.look()?;
+    let is_match: bool = matches!(command.change, Some(Change::Match { .. }));
+    let command: &MembersCommand = match &command.change {
+        Some(Change::Match { members }) => {
+            &MembersCommand { change: matching::change(&view.list, members)?, ..command.clone() }
+        }
+        _ => command,
+    };
     if let Some(change) = &command.change {
         if !command.confirm {
             ask_before_weakening(change, &view.list)?;
@@ -43,7 +52,8 @@ pub(crate) fn members(command: &MembersCommand, printer: &mut Printer<'_>) -> Re
         let is_done = |view: &View| view.list.leader.is_some() && (are_gone(view) || view.is_even());
         view = wait(&mut viewer, view, Some(REMOVED_WITHIN), is_done, &mut |_| Ok(()))?;
     }
-    let steps: Vec<String> = command.change.iter().flat_map(|change| next_steps(change, &view)).collect();
+    let steps: Vec<String> =
+        command.change.iter().filter(|_| !is_match).flat_map(|change| next_steps(change, &view)).collect();
     printer
         .answer(&view.list, || [view.text()].into_iter().chain(steps).collect::<Vec<String>>().join("\n"))?;
     if command.watch && !view.is_fulfilled() {

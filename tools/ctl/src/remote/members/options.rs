@@ -1,6 +1,6 @@
 //! The command line of `assizectl members`, and the order that it stands for.
 
-use assize_setup::config::{count, duration_ns};
+use assize_setup::config::{Peer, count, duration_ns};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
@@ -50,6 +50,12 @@ pub enum Change {
         #[arg(value_name = "ID", required = true, value_delimiter = ',', value_parser = replica)]
         members: Vec<u8>,
     },
+    /// Add and remove members until they are those of this list, as `[federation] replicas` has it
+    Match {
+        /// All members to be
+        #[arg(value_name = "ID=HOST:PORT", required = true, value_delimiter = ',', value_parser = peer)]
+        members: Vec<Peer>,
+    },
     /// Give a member another address
     Move {
         /// Its id
@@ -83,6 +89,7 @@ impl Change {
         match self {
             Change::Add { addresses, learner } => json!({"add": addresses, "learner": learner}),
             Change::Replace { member, address } => json!({"replace": {"member": member, "address": address}}),
+            Change::Match { .. } => unreachable!("it is ordered as other changes"),
             Change::Remove { members } => json!({"remove": members}),
             Change::Move { member, address } => json!({"move": {"member": member, "address": address}}),
             Change::Set { entity_capacity, warden_capacity, warden_ttl, copies } => json!({"set": {
@@ -99,7 +106,7 @@ impl Change {
         match self {
             Change::Add { addresses, .. } => addresses,
             Change::Replace { address, .. } => std::slice::from_ref(address),
-            Change::Remove { .. } | Change::Move { .. } | Change::Set { .. } => &[],
+            Change::Remove { .. } | Change::Match { .. } | Change::Move { .. } | Change::Set { .. } => &[],
         }
     }
 }
@@ -110,4 +117,8 @@ fn copies(text: &str) -> Result<Value, String> {
         Err(_) if text == "majority" => Ok(text.into()),
         Err(_) => Err("expected a number, or majority".to_owned()),
     }
+}
+
+fn peer(text: &str) -> Result<Peer, String> {
+    Peer::try_from(text.to_owned()).map_err(|why| why.to_string())
 }

@@ -1,0 +1,64 @@
+"""What continuous backups cost, what they lack after a disaster, and how long a restore takes."""
+
+import json
+import os
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import datetime
+
+from launcher import processes
+from launcher.bucket import Bucket
+from launcher.checks import require
+from launcher.replicas import Replicas
+
+from .round import BATCHES, SINGLES, Cases, Figures, Round, load
+
+
+@contextmanager
+def followed(run: Round, replicas: int, follows: bool = True) -> Iterator[tuple[Replicas, list[processes.Process]]]:
+    with run.cluster(replicas, *[f'backup.to = "{Bucket.url}"'] * follows) as cluster:
+        cluster.command("secret", "backup-key")
+        words = ["nice", str(cluster.program), "ctl", "backup", "follow", "--config"]
+        followers = [cluster.spawn("follower", *words, f"replica-{at}.toml") for at in range(replicas * follows)]
+        load(cluster, 0.1, "--rate 100")
+        if follows:
+            cluster.wait_until("the archive has a base", lambda: cluster.get(0).get("backup", {}).get("base_slot"))
+        yield cluster, followers
+
+
+def restored(cluster: Replicas) -> tuple[float, Figures]:
+    """The time of the last slot, and what it took."""
+    words = [str(cluster.program), "ctl", "restore", f"{Bucket.url}/{cluster.id}", "--data", "restored", "--replica", "0", "--json"]
+    began = time.monotonic()
+    with subprocess.Popen(words, cwd=cluster.folder, stdout=subprocess.PIPE) as process:
+        assert process.stdout
+        told, (_, status, used) = json.loads(process.stdout.read().splitlines()[-1]), os.wait4(process.pid, 0)
+    require(status == 0, f"the restore has failed: {told}")
+    figures = {"keys": told["live_keys"], "restore s": time.monotonic() - began, "MiB": used.ru_maxrss / 1024}
+    return datetime.fromisoformat(told["time"]).timestamp(), figures
+
+
+def following(run: Round, *, seconds: int = 10) -> Cases:
+    """The rate with and without `backup follow`. SeaweedFS runs on the same CPUs and the same disk."""
+    with run.scratch() as folder, Bucket(folder / "bucket"):
+        for name, replicas, options in [("three replicas, singles", 3, SINGLES), ("one replica, batches", 1, BATCHES)]:
+            for follows in run.in_turn([False, True]):
+                with followed(run, replicas, follows) as (cluster, _):
+                    figures = load(cluster, seconds, options) | {"behind s": max(0, cluster.metric(0, "backup_behind_seconds"))}
+                    yield f"{name}: {'followed' if follows else 'alone'}", figures
+
+
+def restore(run: Round, *, seconds: int = 10, rate: int = 300_000) -> Cases:
+    """Kills a replica and its follower under load and restores it, after so many seconds and after ten times as many."""
+    with run.scratch() as folder, Bucket(folder / "bucket"):
+        for lasts in (seconds, 10 * seconds):
+            with followed(run, 1) as (cluster, followers):
+                sending = cluster.start_load(f"--rate {rate} --batch 1000 --connections 4 --seconds {2 * lasts}")
+                time.sleep(lasts)
+                lost = time.time()
+                for process in (*followers, cluster.running[0], sending):
+                    processes.end(process)
+                last, figures = restored(cluster)
+                yield f"restore: after {lasts} s", figures | {"lacks s": lost - last}

@@ -1,0 +1,45 @@
+//! Chosen slots for the archive: their bytes, and how they are found in the logs of a running replica (Y1).
+
+mod reader;
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use assize_shards::StripeBytes;
+use assize_wire::Hash;
+use assize_wire::manifest::{Manifest, Ordered};
+
+pub use assize_consensus::LogTip;
+pub use reader::{ChosenReader, outcome_tail};
+
+use crate::ReplayedSlot;
+
+/// Appends the length of the manifest in four bytes and the manifest. For each stripe follow the digest of its
+/// outcomes, or zeros, and its bytes.
+pub fn encode_slot(slot: &ReplayedSlot, out: &mut Vec<u8>) {
+    let manifest: Vec<u8> = slot.ordered.manifest.encode();
+    out.extend_from_slice(&(manifest.len() as u32).to_le_bytes());
+    out.extend_from_slice(&manifest);
+    for (shard, bytes) in &slot.stripes {
+        out.extend_from_slice(
+            &slot.digests.iter().find(|(of, _)| of == shard).map_or(Hash::ZERO, |(_, digest)| *digest).0,
+        );
+        out.extend_from_slice((**bytes).as_ref());
+    }
+}
+
+/// Takes a slot off the front. None unless its stripes are those that its manifest names.
+pub fn parse_slot(rest: &mut &[u8]) -> Option<ReplayedSlot> {
+    let length = u32::from_le_bytes(rest.split_off(..4)?.try_into().ok()?);
+    let bytes: &[u8] = rest.split_off(..length as usize)?;
+    let ordered = Ordered { manifest: Manifest::parse(bytes).ok()?, hash: Hash::of(bytes) };
+    let (mut stripes, mut digests) = (Vec::new(), Vec::new());
+    for named in &ordered.manifest.stripes {
+        let digest = Hash(rest.split_off(..32)?.try_into().ok()?);
+        let bytes: &[u8] =
+            rest.split_off(..named.bytes as usize).filter(|bytes| Hash::of(bytes) == named.id.hash)?;
+        digests.extend((digest != Hash::ZERO).then_some((named.id.shard, digest)));
+        stripes.push((named.id.shard, Arc::new(bytes.to_vec()) as StripeBytes));
+    }
+    Some(ReplayedSlot { ordered, stripes, digests })
+}

@@ -1,0 +1,206 @@
+//! The shell of `assize_node::bootstrap`: an empty replica asks the others, and formats its directory (F1 to F5).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::thread;
+
+use assize_ctl::archive::founding;
+use assize_device::{DataDirectory, DeviceOptions, ReadOnlyDirectory};
+use assize_domain::DomainRegistry;
+use assize_gate::{Gate, Port, inquiry};
+use assize_node::bootstrap::{Bootstrap, Decision, Report, Wait};
+use assize_setup::report::{self, PeerDisk};
+use assize_setup::{NewDisk, allowed_cpus};
+use assize_wal::formatted::{Formatted, formatted};
+use assize_wire::manifest::ChosenList;
+use assize_wire::{CoreId, Members, ReplicaId, ReplicaSet};
+
+use crate::boot::{self, BootError, Replica};
+use crate::config::{Address, ClusterSection, Config, ConfigFile};
+use crate::reactor::{Door, Entrance};
+
+/// Has a running replica answer those that are empty.
+pub(crate) fn answer_inquiries(config: &Config, replica: &Replica) {
+    let (data, board) = (config.data_directory.clone(), Arc::clone(&replica.board));
+    let reporter = move || {
+        let (superblock, control) = (boot::superblock_in(&data)?, board.read().control);
+        let restored: u64 = founding::restored_slot(&data, superblock.cluster).unwrap_or(0);
+        Some(report::of_formatted(
+            superblock,
+            restored,
+            [control.connected, control.connected_64, control.connected_128, control.connected_192],
+        ))
+    };
+    inquiry::report_with(&replica.gate, Arc::new(reporter));
+}
+
+/// Whether the replica has to find out what it is. A start names every other fault of the directory.
+pub(crate) fn is_due(config: &Config) -> bool {
+    let is_empty = || {
+        matches!(
+            formatted(&mut ReadOnlyDirectory::unlocked(&config.data_directory)),
+            Ok(Formatted::No | Formatted::Unfinished)
+        )
+    };
+    config.cluster.is_some()
+        && (!config.data_directory.exists()
+            || is_empty()
+            || founding::was_interrupted(&config.data_directory))
+}
+
+/// Returns when the directory is formatted, or when `wait` says no. That is told what the replica waits for.
+pub(crate) fn run(
+    file: &ConfigFile,
+    domains: &Arc<DomainRegistry>,
+    mut wait: impl FnMut(&str) -> bool,
+) -> Result<(), BootError> {
+    let (config, own) = (&file.config, file.config.replica_id());
+    if !config.data_directory.is_dir() {
+        return Err(BootError::NoDirectory(config.data_directory.clone()));
+    }
+    // Nobody shall count on a founder that cannot start.
+    boot::check_host(file)?;
+    file.validate(&allowed_cpus(), None)?;
+    drop(DataDirectory::open(&config.data_directory, false)?);
+    let founders: ReplicaSet = config.federation.peers().map(|(id, _)| id).chain([own]).collect();
+    if founders.count() == 1 && own.0 > 0 {
+        let accepted: String =
+            "the members' addresses, since an empty replica with [cluster] asks them".to_owned();
+        return Err(file
+            .source
+            .refuse("federation.replicas", "no other replica".to_owned(), accepted)
+            .into());
+    }
+    let members = Members { all: founders, voters: founders, next_id: 0, ..Members::first(1, 1) };
+    let gate: Arc<Gate> = Gate::before_start(file, members, Arc::clone(domains))?;
+    let failed = |error| BootError::Io("listening for peers", error);
+    let door = Door::start(Port::Federation, &gate, &[Entrance::new(Arc::new(|| ())).0]).map_err(failed)?;
+    let ports =
+        boot::bind("[listen] federation", &config.listen.federation, usize::from(founders.count() > 1))?;
+    ports.iter().try_for_each(|port| door.open(CoreId(0), port)).map_err(failed)?;
+
+    let (mut bootstrap, mut round) = (Bootstrap::new(own, founders), Round::default());
+    loop {
+        let told: Report = bootstrap.report();
+        inquiry::report_with(&gate, Arc::new(move || Some(report::of_empty(told))));
+        round = Round::ask(config, &gate, round.newest_list());
+        let why: Option<String> = match bootstrap.decide(&round.reports) {
+            Decision::Wait(why) => Some(round.explain(why)),
+            decision => carry_out(file, domains, decision, &round)?,
+        };
+        if !why.is_some_and(|why| wait(&format!("this replica's disk is empty, and {why}"))) {
+            return Ok(());
+        }
+    }
+}
+
+/// Formats the directory, or says why it must wait all the same.
+fn carry_out(
+    file: &ConfigFile,
+    domains: &Arc<DomainRegistry>,
+    decision: Decision,
+    round: &Round,
+) -> Result<Option<String>, BootError> {
+    let section: &ClusterSection = file.config.cluster.as_ref().expect("only such a replica bootstraps");
+    let restore = |like| {
+        founding::restore(file, like, Arc::clone(domains))
+            .err()
+            .map(|why| format!("its restore has failed: {why}"))
+    };
+    let (Decision::Cofound(from) | Decision::Rejoin(from)) = decision else {
+        if let Err(why) = founding::check_archive(&file.config) {
+            return Ok(Some(format!("it founds no cluster: {why}")));
+        }
+        if !section.restore.is_empty() {
+            return Ok(restore(None));
+        }
+        let founded = boot::format(file, &section.format_args(file)?, NewDisk::First, domains)?;
+        founded
+            .warnings
+            .iter()
+            .for_each(|warning| assize_tools::aside::say(format_args!("assize: warning: {warning}")));
+        tracing::info!(cluster = %founded.agreed.cluster, "all disks are empty, so this replica has founded a cluster");
+        return Ok(None);
+    };
+    let PeerDisk { superblock, agreed, restored } = &round.disks[&from];
+    let disk: NewDisk = if decision == Decision::Rejoin(from) { NewDisk::Rejoins } else { NewDisk::First };
+    if disk == NewDisk::First && superblock.checkpoint.is_some() {
+        return Ok(match *restored > 0 && !section.restore.is_empty() {
+            true => restore(Some((agreed, *restored))),
+            false => Some(format!(
+                "replica {from} has begun with a backup. Restore this one too, or run `assizectl rejoin`"
+            )),
+        });
+    }
+    assize_setup::format(
+        file,
+        (agreed, superblock.list.as_ref()),
+        domains.state_bytes_max(),
+        disk,
+        &allowed_cpus(),
+        &DeviceOptions::default(),
+    )?;
+    tracing::info!(cluster = %agreed.cluster, rejoins = disk == NewDisk::Rejoins, "the empty disk is formatted");
+    Ok(None)
+}
+
+/// The answers to one question each.
+#[derive(Default)]
+struct Round {
+    reports: Vec<(ReplicaId, Report)>,
+    disks: BTreeMap<ReplicaId, PeerDisk>,
+    failures: BTreeMap<ReplicaId, String>,
+}
+
+impl Round {
+    /// Asks the replicas of the configuration and those of the list, side by side.
+    fn ask(config: &Config, gate: &Arc<Gate>, list: Option<&ChosenList>) -> Round {
+        let mut others: BTreeMap<ReplicaId, Vec<Address>> =
+            config.federation.addresses(list.map(|list| &**list));
+        for (id, addresses) in config.federation.addresses(None) {
+            others.entry(id).or_insert(addresses);
+        }
+        others.remove(&config.replica_id());
+        let ask = |id: ReplicaId, at: &Address| {
+            let bytes: Vec<u8> =
+                inquiry::ask(gate, id, (&at.host, at.port)).map_err(|error| format!("{at}: {error}"))?;
+            report::parse(&bytes).ok_or_else(|| format!("{at}: its disk needs a newer program"))
+        };
+        let mut round = Round::default();
+        thread::scope(|scope| {
+            let asking: Vec<_> = others
+                .iter()
+                .map(|(&id, at)| {
+                    (
+                        id,
+                        scope.spawn(move || {
+                            ask(id, &at[0]).or_else(|why| at.get(1).map_or(Err(why), |at| ask(id, at)))
+                        }),
+                    )
+                })
+                .collect();
+            for (id, asking) in asking {
+                match asking.join().expect("a panic ends the process") {
+                    Ok((report, disk)) => {
+                        round.reports.push((id, report));
+                        round.disks.extend(disk.map(|disk| (id, disk)));
+                    }
+                    Err(why) => drop(round.failures.insert(id, why)),
+                }
+            }
+        });
+        round
+    }
+
+    fn newest_list(&self) -> Option<&ChosenList> {
+        self.disks.values().filter_map(|disk| disk.superblock.list.as_ref()).max_by_key(|list| list.number)
+    }
+
+    fn explain(&self, why: Wait) -> String {
+        let Wait::Answers(silent) = why else { return why.to_string() };
+        silent
+            .iter()
+            .filter_map(|id| self.failures.get(&id))
+            .fold(why.to_string(), |text, failure| format!("{text}; {failure}"))
+    }
+}

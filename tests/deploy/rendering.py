@@ -1,0 +1,55 @@
+"""The chart and the Compose file, as far as they can be checked without containers. `tests/containers/run` runs them."""
+
+import base64
+import json
+import re
+import subprocess
+import textwrap
+import tomllib
+
+from launcher.configuration import example
+from launcher.processes import output
+
+from .shop import PROGRAMS, TOP, refusal
+
+CHART, COMPOSE = TOP / "engine/packaging/chart", TOP / "engine/packaging/compose"
+
+
+def accepted(folder, text):
+    """The doctor reads a configuration and its files as a start does."""
+    text = re.sub("/etc/assize|/var/lib/assize(-shared)?", str(folder), text).replace('replica = "auto"', "replica = 1")
+    assert tomllib.loads(text)["logic"] == tomllib.loads(example(PROGRAMS / "assize"))["logic"]
+    # The doctor would look the peers' names up.
+    numbers = iter(range(1, 9))
+    (folder / "replica.toml").write_text(re.sub(r"(stock|replica)-[\w.-]+:7500", lambda _: f"127.0.0.{next(numbers)}:7500", text))
+    refusal(folder, "secret", "secret")
+    assert refusal(folder, "doctor", "--config", "replica.toml") == (0, "")
+
+
+def the_chart_renders_files_that_a_replica_accepts(folder):
+    output(["helm", "lint", "--strict", CHART])
+    assert f"appVersion: {output([PROGRAMS / 'assize', '--version']).split()[1]}" in (CHART / "Chart.yaml").read_text()
+    render = ["helm", "template", "stock", CHART, "--set"]
+    for values in ("replicas=3", "replicas=5,cores=3,backup.to=s3://a/b,backup.keySecret=key,config.cluster.entity_capacity=2000000"):
+        text = output([*render, values])
+        files = {name: textwrap.dedent(body) for name, body in re.findall(r"  (\w+).toml: \|\n((?:    .*\n)+)", text)}
+        (folder / "access.toml").write_text(files["access"])
+        secret = re.search(r"name: stock-replica-1\n.*?tls.key: (\S+).*?tls.crt: (\S+).*?ca.crt: (\S+)", text, re.DOTALL)
+        for ending, content in zip(("key", "crt", "ca"), secret.groups()):
+            (folder / f"replica-1.{ending}").touch(0o600)
+            (folder / f"replica-1.{ending}").write_bytes(base64.b64decode(content))
+        accepted(folder, files["replica"])
+    assert output([*render, "tls.issuerRef.name=own"]).count("kind: Certificate") == 5
+    assert ",6=stock-4." in output([*render, "replicas=5,ids={0,1,2,5,6}", "--is-upgrade", "--show-only", "templates/members-hook.yaml"])
+    for wrong, named in [("replicas=2", "1, 3 or 5"), ("cores=5", "1 to shards"), ("backup.to=s3://a", "keySecret")]:
+        assert named in subprocess.run([*render, wrong], capture_output=True, text=True, check=False).stderr
+
+
+def compose_needs_no_variables_and_its_configuration_is_accepted(folder):
+    for profile, count in [([], 4), (["--profile", "kafka"], 9)]:
+        assert len(json.loads(output(["docker-compose", *profile, "config", "--format", "json"], COMPOSE))["services"]) == count
+    assert "io_uring_setup" in json.loads((CHART / "seccomp.json").read_text())["syscalls"][0]["names"]
+    accepted(folder, (COMPOSE / "replica.toml").read_text() + (COMPOSE / "kafka.toml").read_text())
+
+
+CASES = [the_chart_renders_files_that_a_replica_accepts, compose_needs_no_variables_and_its_configuration_is_accepted]

@@ -1,0 +1,177 @@
+//! Empty replicas find out what they are, while they crash and lose their disks between any two questions (F1 to F3).
+
+use assize_node::bootstrap::{Bootstrap, Decision, Formatted, Report};
+use assize_sim::cluster::ClusterWorld;
+use assize_sim::cluster::options::ClusterOptions;
+use assize_sim::disk::Down;
+use assize_sim::seeds::each_seed;
+use assize_sim::shape::{EPOCH_NS, Shape};
+use assize_wal::memory::Random;
+use assize_wire::{Ballot, Members, ReplicaId, ReplicaSet};
+
+/// An empty replica in the middle of a round.
+struct Asking {
+    bootstrap: Bootstrap,
+    heard: Vec<(ReplicaId, Report)>,
+    left: Vec<usize>,
+    /// Formatting takes a step of its own.
+    decided: Option<Decision>,
+}
+
+struct Hosts {
+    world: ClusterWorld,
+    empty: Vec<Option<Asking>>,
+    random: Random,
+    formats: u64,
+}
+
+impl Hosts {
+    fn new(seed: u64) -> Hosts {
+        let count = if seed % 5 == 4 { 5 } else { 3 };
+        let mut world = ClusterWorld::format(
+            &ClusterOptions::calm(count, Shape { bootstraps: true, ..Shape::smallest() }),
+            seed,
+        );
+        world.keep_down();
+        world.cluster.replicas.iter_mut().for_each(|replica| replica.expected.lost_disks = true);
+        let mut hosts =
+            Hosts { world, empty: (0..count).map(|_| None).collect(), random: Random(seed), formats: 0 };
+        (0..count.into()).for_each(|at| hosts.crash(at, true));
+        hosts
+    }
+
+    fn draw(&mut self) -> usize {
+        self.random.below(self.empty.len() as u64) as usize
+    }
+
+    fn crash(&mut self, at: usize, wipes: bool) {
+        if self.world.cluster.replicas[at].is_up() {
+            self.world.down(at, Down::Power);
+        }
+        if wipes || self.empty[at].is_some() {
+            let bootstrap = Bootstrap::new(ReplicaId(at as u8), ReplicaSet::first(self.empty.len() as u8));
+            self.empty[at] =
+                Some(Asking { bootstrap, heard: Vec::new(), left: self.others(at), decided: None });
+        }
+    }
+
+    fn others(&self, at: usize) -> Vec<usize> {
+        (0..self.empty.len()).filter(|other| *other != at).collect()
+    }
+
+    fn report(&mut self, at: usize) -> Option<Report> {
+        let (replica, members) =
+            (&mut self.world.cluster.replicas[at], Members::first(self.empty.len() as u8, 2));
+        let formatted = || {
+            replica.is_up().then(|| {
+                Report::Formatted(Formatted::of(&replica.superblock(), members, ReplicaSet::default()))
+            })
+        };
+        self.empty[at].as_ref().map(|asking| asking.bootstrap.report()).or_else(formatted)
+    }
+
+    /// One replica takes one step, or several.
+    fn step(&mut self) {
+        let at = self.draw();
+        (0..=self.random.below(2) * self.random.below(8)).for_each(|_| self.step_of(at));
+        if self.world.cluster.replicas.iter().any(|replica| replica.is_up()) {
+            self.world.run(self.random.below(60));
+        }
+    }
+
+    fn step_of(&mut self, at: usize) {
+        let Some(mut asking) = self.empty[at].take() else {
+            return if !self.world.cluster.replicas[at].is_up() {
+                self.world.start(at)
+            };
+        };
+        if let Some(decision) = asking.decided {
+            return self.format(at, decision);
+        } else if asking.left.is_empty() {
+            asking.decided = Some(asking.bootstrap.decide(&std::mem::take(&mut asking.heard)))
+                .filter(|it| !matches!(it, Decision::Wait(_)));
+            asking.left = self.others(at);
+        } else {
+            let other = asking.left.swap_remove(self.random.below(asking.left.len() as u64) as usize);
+            asking.heard.extend(
+                self.report(other)
+                    .filter(|_| self.random.below(10) > 0)
+                    .map(|report| (ReplicaId(other as u8), report)),
+            );
+        }
+        self.empty[at] = Some(asking);
+    }
+
+    fn format(&mut self, at: usize, decision: Decision) {
+        self.formats += 1;
+        let now_ns = EPOCH_NS + self.world.cluster.now_ns + self.formats;
+        if let Decision::Rejoin(_) = decision {
+            self.world.cluster.replicas[at].lose_disk(now_ns, None);
+            return self.world.checkers.lost_disk(at);
+        }
+        assert!(!self.has_voted(), "replica {at} gets a vote without rejoining: {decision:?}");
+        let is_alone = self
+            .others(at)
+            .iter()
+            .all(|other| self.empty[*other].as_ref().is_some_and(|it| it.decided.is_none()));
+        assert!(decision != Decision::Found || is_alone, "replica {at} founds a second cluster");
+        self.world.cluster.replicas[at].format_anew(now_ns);
+    }
+
+    /// Also with a disk that is wiped by now.
+    fn has_voted(&mut self) -> bool {
+        self.world.cluster.replicas.iter_mut().any(|replica| replica.superblock().promised != Ballot::NONE)
+    }
+
+    fn until(&mut self, is_so: impl Fn(&mut Hosts) -> bool) {
+        for _ in 0..20_000 {
+            if is_so(self) {
+                return;
+            }
+            self.step();
+        }
+        panic!(
+            "the replicas stand still: {:?}",
+            (0..self.empty.len()).map(|at| self.report(at)).collect::<Vec<_>>()
+        );
+    }
+}
+
+#[test]
+fn f2_one_cluster_is_founded_whenever_replicas_crash_and_a_disk_is_wiped() {
+    each_seed("f2_one_cluster", 0..300, |seed| {
+        let mut hosts = Hosts::new(seed);
+        // The wipe follows a certain format, at once or much later.
+        let (formats, steps) =
+            (1 + (seed % 2) * hosts.draw() as u64, hosts.random.below([4, 10, 100][seed as usize % 3]));
+        hosts.until(|hosts| hosts.formats >= formats);
+        for step in 0..steps + 30 {
+            let at = if step == steps && formats == 1 { 0 } else { hosts.draw() };
+            if step == steps || hosts.random.below(15) == 0 {
+                hosts.crash(at, step == steps);
+            }
+            hosts.step();
+        }
+        hosts.until(|hosts| {
+            hosts.world.cluster.replicas.iter().all(|it| it.is_up()) && hosts.world.cluster.leader().is_some()
+        });
+        hosts.world.restart_again();
+        hosts.world.run(200);
+        hosts.world.finish();
+        hosts.world.expect_all_ready();
+        hosts.world.count();
+    });
+}
+
+#[test]
+fn f3_no_disk_is_formatted_beside_the_last_one_with_data() {
+    each_seed("f3_no_disk", 0..60, |seed| {
+        let mut hosts = Hosts::new(seed);
+        hosts.until(Hosts::has_voted);
+        (0..seed % 2 * seed).for_each(|_| hosts.step());
+        let (survivor, formats) = (hosts.draw(), hosts.formats);
+        (0..hosts.empty.len()).for_each(|at| hosts.crash(at, at != survivor));
+        (0..100).for_each(|_| hosts.step());
+        assert_eq!(hosts.formats, formats);
+    });
+}

@@ -1,0 +1,45 @@
+//! `assizectl members match`: the one change after which the members are those of a list.
+
+use assize_api::{Members, Role, Wish};
+use assize_setup::config::Peer;
+use assize_wire::manifest::ChosenList;
+
+use super::Change;
+use crate::exit::Ended;
+
+/// None if they are those already. Learners that the list does not name stay.
+pub(super) fn change(now: &Members, wanted: &[Peer]) -> Result<Option<Change>, Ended> {
+    let mut wanted: Vec<(u8, String)> = (0..u8::MAX)
+        .zip(wanted)
+        .map(|(place, peer)| (peer.id.unwrap_or(place), peer.address.to_string()))
+        .collect();
+    wanted.sort_unstable();
+    let voting = now.members.iter().filter(|member| member.role == Role::Voter || member.wish != Wish::Learn);
+    let going = voting.filter(|member| wanted.iter().all(|(id, _)| *id != member.id));
+    // One that is being replaced goes when its successor has caught up.
+    let is_replacing: bool =
+        now.members.iter().any(|member| member.role != Role::Voter && member.wish == Wish::Vote);
+    let going: Vec<u8> =
+        going.filter(|member| member.wish != Wish::Go || !is_replacing).map(|member| member.id).collect();
+    wanted.retain(|(id, _)| now.members.iter().all(|member| member.id != *id));
+    let next_id: u8 = now
+        .manifest
+        .as_deref()
+        .and_then(ChosenList::from_hex)
+        .map_or(now.members.len() as u8, |list| list.next_id);
+    if let Some((due, (id, address))) = (next_id..u8::MAX).zip(&wanted).find(|(due, (id, _))| id != due) {
+        return Err(Ended::No(format!(
+            "{address} would get the id {due} and not {id}, because no id is given out twice"
+        )));
+    }
+    let addresses: Vec<String> = wanted.into_iter().map(|(_, address)| address).collect();
+    match (&going[..], &addresses[..]) {
+        ([], []) => Ok(None),
+        ([], _) => Ok(Some(Change::Add { addresses, learner: false })),
+        (_, []) => Ok(Some(Change::Remove { members: going })),
+        (&[member], [address]) => Ok(Some(Change::Replace { member, address: address.clone() })),
+        _ => Err(Ended::No(
+            "one step can add members, remove members, or replace one member: take several steps".to_owned(),
+        )),
+    }
+}
