@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
+from uuid import uuid4
 
 from launcher import processes
 from launcher.checks import PATIENCE_S, Failure, Json, require, wait_until
@@ -34,6 +35,8 @@ class Shape:
     """Machines that join later."""
     shards: int = 2
     keys: int = 100_000
+    ledger: bool = False
+    """The example `applications` serves."""
 
 
 @dataclass(frozen=True)
@@ -47,7 +50,7 @@ class Programs:
     def of(folder: Path, server: str) -> "Programs":
         found = [path for path in (folder / server, folder / "examples" / server) if path.is_file()]
         if not found or not (folder / "assizectl").is_file():
-            raise Failure(f"{folder} lacks {server} or assizectl: run `cargo build --bins --example more_domains`, or set ASSIZE_BIN")
+            raise Failure(f"{folder} lacks {server} or assizectl: run `cargo build --bins --examples`, or set ASSIZE_BIN")
         return Programs(found[0], folder / "assizectl")
 
 
@@ -55,6 +58,8 @@ class Cluster(Replicas):
     def __init__(self, programs: Programs, shape: Shape, folder: Path) -> None:
         super().__init__(programs.ctl.parent, folder, SMALL, "http.waiting_max = 65536", founders=shape.replicas, shards=shape.shards)
         self.built, self.program, self.shape = programs, programs.server, shape
+        if shape.ledger:
+            self.program = Programs.of(programs.ctl.parent, "applications").server
         self._members = list(range(shape.replicas))
         self.tokens: dict[str, str] = {}
         self.ports = [self.port(at) for at in range(shape.replicas + shape.spares)]
@@ -182,5 +187,7 @@ def running(programs: Programs, shape: Shape, folder: Path) -> Iterator[Cluster]
         # The leader switches the domains' logic on a moment after the start.
         probes = [{"domain": "bank", "event": {"deposit": {"account": "nobody", "amount": 1}}}]
         probes += [{"domain": "post", "event": {"scan": {"parcels": [0], "times": 1}}}]
+        if shape.ledger:
+            probes = [{"domain": "ledger", "event": {"void": {"transfer": str(uuid4())}}}]
         wait_until("the domains take events", lambda: all(each["status"] == "rejected" for each in cluster.ask("/v1/events", probes)))
         yield cluster

@@ -2,7 +2,7 @@
 
 from ..cluster import Shape
 from ..trial import Case
-from . import calls, doubt, expiry, failover, histories, load, members, mirror, neighbours, packages, retries, security, stream
+from . import calls, doubt, expiry, failover, histories, load, members, mirror, neighbours, packages, queries, retries, security, stream
 
 ONE = Shape(replicas=1)
 PACKAGES = ("python", "typescript", "java", "go")
@@ -44,6 +44,7 @@ LANES = [
         Case(packages.examples, ONE, languages=PACKAGES),
         Case(packages.from_git, ONE, languages=("python", "typescript", "go")),
         Case(security.plain_token, ONE),
+        Case(queries.statement, Shape(replicas=1, ledger=True)),
         Case(load.crowd, alone=True),
         Case(members.members_change, Shape(replicas=1, spares=2)),
         Case(expiry.after_the_ttl, Shape(ttl_s=expiry.TTL_S)),

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -63,6 +64,11 @@ func run(client *assize.Client, c *call) object {
 		return orFailure(object{"state": entity.State}, err)
 	case "list":
 		return list(ctx, client, c)
+	case "query":
+		response, err := client.Query(ctx, c.event(), assize.Linearizable)
+		return orFailure(object{"response": response}, err)
+	case "scan":
+		return collect(client.Scan(ctx, c.Domain, c.Range))
 	case "outcomes":
 		return outcomes(ctx, client, c)
 	case "close":
@@ -104,8 +110,12 @@ func list(ctx context.Context, client *assize.Client, c *call) object {
 	if c.Of != "" {
 		options = append(options, assize.Of(c.Of))
 	}
+	return collect(client.List(ctx, c.Domain, options...))
+}
+
+func collect(found iter.Seq2[assize.Entity, error]) object {
 	entities := []object{}
-	for entity, err := range client.List(ctx, c.Domain, options...) {
+	for entity, err := range found {
 		if err != nil {
 			return failure(err)
 		}

@@ -35,6 +35,7 @@ type call struct {
 	Entity     string        `json:"entity"`
 	Kind       string        `json:"kind"`
 	Of         string        `json:"of"`
+	Range      assize.Range  `json:"range"`
 	After      assize.Cursor `json:"after"`
 	Limit      int           `json:"limit"`
 	Duplicates bool          `json:"duplicates"`

@@ -14,6 +14,7 @@ import assize.OutcomeUnknownException;
 import assize.Outcomes;
 import assize.Prepared;
 import assize.RequestException;
+import assize.Scan;
 import assize.Start;
 import assize.Submission;
 import assize.Transaction;
@@ -81,6 +82,8 @@ public final class Driver {
                     .getAsync(call.get("domain").asText(), call.get("entity").asText())
                     .thenApply(state -> object().set("state", state.orElse(null)));
                 case "list" -> list(call);
+                case "query" -> CompletableFuture.completedFuture(object().set("response", client(call).query(event(call))));
+                case "scan" -> CompletableFuture.completedFuture(scan(call, call.get("range")));
                 case "outcomes" -> CompletableFuture.supplyAsync(() -> outcomes(call), task -> new Thread(task).start());
                 case "close" -> CompletableFuture.completedFuture(close());
                 case "cpu" -> CompletableFuture.completedFuture(object().put("cpu_us", cpuMicros()));
@@ -140,6 +143,17 @@ public final class Driver {
         }
         return client(call).listAsync(call.get("domain").asText(), filter)
             .thenApply(entities -> object().set("entities", array(entities.stream().map(Driver::entity).toList())));
+    }
+
+    private ObjectNode scan(JsonNode call, JsonNode range) {
+        Scan scan = Scan.of(range.get("index").asText(), Json.stream(range.get("equal")).map(JsonNode::asText).toArray());
+        if (range.path("reverse").asBoolean()) {
+            scan = scan.reverse();
+        }
+        if (range.has("limit")) {
+            scan = scan.limit(range.get("limit").asInt());
+        }
+        return object().set("entities", array(client(call).scan(call.get("domain").asText(), scan).map(Driver::entity).toList()));
     }
 
     private ObjectNode outcomes(JsonNode call) {

@@ -42,7 +42,7 @@ class Threaded:
         self._threads = ThreadPoolExecutor(THREADS_MAX)
 
     def __getattr__(self, name: str) -> Callable[..., Any]:
-        return partial(self._iterate if name in ("list", "outcomes") else self._call, getattr(self._client, name))
+        return partial(self._iterate if name in ("list", "scan", "outcomes") else self._call, getattr(self._client, name))
 
     def latency(self, call: Json) -> Json:
         """Runs on one thread, so the times hold nothing of this class."""
@@ -114,6 +114,13 @@ class Driver:
 
     async def list(self, call: Json) -> Json:
         entities = self.client.list(call["domain"], kind=call.get("kind"), of=call.get("of"), timeout=timeout_of(call))
+        return {"entities": [{"entity": entity.name, "state": entity.state} async for entity in entities]}
+
+    async def query(self, call: Json) -> Json:
+        return {"response": await self.client.query(assize.Event(call["domain"], call["event"]))}
+
+    async def scan(self, call: Json) -> Json:
+        entities = self.client.scan(str(call["domain"]), call["range"].pop("index"), **call["range"])
         return {"entities": [{"entity": entity.name, "state": entity.state} async for entity in entities]}
 
     async def outcomes(self, call: Json) -> Json:

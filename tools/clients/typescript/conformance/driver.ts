@@ -29,6 +29,7 @@ interface Line extends Item {
     entity: string;
     kind?: string;
     of?: string;
+    range: { index: string; equal: string[]; reverse?: boolean; limit?: number };
     after: string;
     limit: number;
     duplicates?: boolean;
@@ -62,6 +63,14 @@ async function run(line: Line): Promise<object> {
         case "list": {
             const entities = [];
             for await (const entity of client.list(line.domain, { ...options, kind: line.kind, of: line.of })) entities.push(entity);
+            return { entities };
+        }
+        case "query":
+            return { response: await client.query({ domain: line.domain, event: line.event }, options) };
+        case "scan": {
+            const { index, ...range } = line.range;
+            const entities = [];
+            for await (const entity of client.scan(line.domain, index, range)) entities.push(entity);
             return { entities };
         }
         case "outcomes":

@@ -1,0 +1,33 @@
+"""A query has its exact response. A scan keeps the order of its index across pages, also if answers are lost."""
+
+import itertools
+from uuid import uuid4
+
+from launcher.checks import equal, require
+
+from ..faults import lose_answer
+from ..trial import Trial
+
+LINES = 1100
+AMOUNT = 2**70
+
+
+def statement(trial: Trial) -> None:
+    cash, wallet, *transfers = (str(uuid4()) for _ in range(2 + LINES))
+    events = [{"open": {"account": account, "currency": "EUR", "limit": "none"}} for account in (cash, wallet)]
+    events += [{"transfer": {"transfer": each, "debit": cash, "credit": wallet, "amount": str(AMOUNT)}} for each in transfers]
+    driver = trial.connect()
+    endings = driver.call("submit_all", events=[{"domain": "ledger", "event": event} for event in events])["endings"]
+    equal("events that were not applied", [ending for ending in endings if not ending.get("applied")][:1], [])
+
+    requests = itertools.count()
+    trial.proxy.rule = lambda exchange: lose_answer(exchange) if "queries" in exchange.path and next(requests) % 2 else exchange.relay()
+    for part, expected in [({}, transfers), ({"reverse": True, "limit": LINES - 7}, transfers[:6:-1])]:
+        found = driver.call("scan", domain="ledger", range={"index": "statement", "equal": [wallet]} | part)
+        require("entities" in found, f"the scan with {part} ended as {found}")
+        require([each["entity"] for each in found["entities"]] == [f"transfer:{each}" for each in expected], f"wrong lines with {part}")
+    require(next(requests) >= 7, "each scan must have had several pages")
+
+    balance = driver.call("query", domain="ledger", event={"balance": {"account": wallet}})["response"]["balance"]
+    equal("the balance", (int(balance["credits"]), balance["last"]), (LINES * AMOUNT, transfers[-1]))
+    require("error" in driver.call("query", domain="ledger", event={"balance": {"account": transfers[0]}}), "nobody has a balance")
