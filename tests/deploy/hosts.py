@@ -84,4 +84,14 @@ def f6_hosts_become_a_cluster_that_changes_and_heals_under_load(folder):
             assert code == 4 and "holds replica 0" in said and before == {path: path.read_text() for path in installed.iterdir()}, said
 
 
-CASES = [f6_hosts_become_a_cluster_that_changes_and_heals_under_load]
+def install_refuses_a_missing_folder_for_backups(folder):
+    with Shop(folder) as shop:
+        shop.command("cluster", "new", "stock", "--hosts", HOSTS[0], "--backup", folder / "archive")
+        install = ["install", f"stock/{HOSTS[0]}.bundle", "--prefix", "host"]
+        code, said = refusal(folder, *install)
+        assert code == 2 and "[backup] needs the folder" in said and not (folder / "host").exists(), said
+        (folder / "archive").mkdir()
+        shop.command(*install)
+
+
+CASES = [f6_hosts_become_a_cluster_that_changes_and_heals_under_load, install_refuses_a_missing_folder_for_backups]

@@ -50,6 +50,17 @@ pub(super) fn install(command: &InstallCommand, domains: &DomainRegistry) -> Res
     check(&file, old.as_ref().map(|old| &old.config), is_own)?;
 
     let (user, group) = prefix.is_empty().then(service_user).transpose()?.unzip();
+    if let Some(backup) = file.config.backup.as_ref().filter(|backup| !backup.to.contains("://")) {
+        // The services would start, and wait for this folder for ever.
+        let may_write =
+            || run(Command::new("runuser").args(["-u", "assize", "--", "test", "-w", &backup.to]));
+        if !Path::new(&backup.to).is_dir() || user.is_some() && may_write().is_err() {
+            Err(format!(
+                "[backup] needs the folder {}: mount it, and let the user assize write there",
+                backup.to
+            ))?;
+        }
+    }
     let failed = |path: &Path, error: io::Error| format!("{}: {error}", path.display());
     fs::create_dir_all(&etc)
         .and_then(|()| fs::set_permissions(&etc, Permissions::from_mode(0o755)))

@@ -52,7 +52,7 @@ fn query(payload: &[u8]) -> Vec<u8> {
 }
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
-    let (mut rng, name) = (Rng::seeded(1), "line:1/a");
+    let (mut rng, name) = (Rng::seeded(1), "line:1:a");
     let json = Draw { below: &mut |bound| rng.below(bound), entity: &mut || 1, now: StreamTime(1 << 60) }
         .event(&DOMAIN.schema().unwrap().events[..1]);
     let scan = DOMAIN

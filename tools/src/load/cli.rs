@@ -149,7 +149,7 @@ pub struct SampleDayCommand {
 /// Which cluster.
 #[derive(Args, Clone, Debug)]
 pub struct ClusterArguments {
-    /// Where the replicas of a cluster listen, host:port, one or more; the leader is found among them
+    /// Where the replicas listen, host:port. Name each of them, because the leader is found among these
     #[arg(default_value = "localhost:7400", value_name = "ADDRESS,...", value_delimiter = ',', value_parser = address)]
     pub addresses: Vec<String>,
 

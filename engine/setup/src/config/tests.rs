@@ -82,7 +82,7 @@ fn a_wrong_type_is_refused_in_plain_words() {
     let error = refusal("[limits]\nwindow = \"many\"");
     assert_eq!((error.line, error.accepted.as_str()), (Some(2), "a whole number from 0 to 4294967295"));
     let error = refusal("replica = 300");
-    assert_eq!(error.accepted, "a whole number from 0 to 255");
+    assert_eq!(error.accepted, "a whole number from 0 to 254, or \"auto\"");
     let error = refusal("[cores]\nidle = \"nap\"");
     assert_eq!(error.accepted, "`park` or `spin`");
     let error = refusal("[log]\n\nsegment_bytes = \"64 parsecs\"");
