@@ -22,4 +22,4 @@ class Cluster(Replicas):
 
     def start(self, replica, *options):
         super().start(replica, *options)
-        self.wait_until("it answers by HTTP", lambda: self.request(replica, "/healthz")[0] != 503)
+        self.wait_until("it answers by HTTP", lambda: self.request(replica, "/v1/status")[0] != 503)

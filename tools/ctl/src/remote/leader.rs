@@ -93,7 +93,9 @@ fn ask(
         Err(Failure::Ailing) => return Ok(Said::Nothing("it is not ready".to_owned())),
         // It may be doing it: somebody else who leads then is not to do it once more.
         Err(Failure::Final(words)) => return Err(Ended::Unanswered(vec![(address.to_owned(), words)])),
-        Err(Failure::NotNow(ended) | Failure::Ended(ended)) => *ended,
+        // It is starting.
+        Err(Failure::NotNow(ended)) => return Ok(Said::Nothing(ended.to_string())),
+        Err(Failure::Ended(ended)) => *ended,
     };
     match problem_in(&ended) {
         None => Err(ended),

@@ -547,6 +547,12 @@ mod tests {
         let ended = at(&[&starts, &ready], LONG).post("/v1/events", b"{}").expect_err("it had the event");
         assert_eq!(ended.to_string(), "Not ready: it starts");
         assert!(asked.try_iter().any(|line| line.starts_with("POST /v1/events")));
+
+        let (reads_logs, _asked) = stub(vec![("/", not_ready)]);
+        let (leads, _asked) = stub(vec![("/", STATUS)]);
+        let done =
+            leader::have_leader_do(&at(&[&reads_logs, &leads], LONG), "/v1/members", &Value::Null, Err);
+        assert_eq!(done.expect("the leader's")["replica"], 0);
     }
 
     /// PieceRefused: nothing is sent behind a piece without answers.
