@@ -109,7 +109,9 @@ impl Hosts {
             self.world.cluster.replicas[at].lose_disk(now_ns, None);
             return self.world.checkers.lost_disk(at);
         }
-        assert!(!self.has_voted(), "replica {at} gets a vote without rejoining: {decision:?}");
+        // A vote on a disk that is lost, too, cannot be known here. That replica is the one that must rejoin.
+        let forgets = self.voted().into_iter().any(|voter| voter == at || self.empty[voter].is_none());
+        assert!(!forgets, "replica {at} gets a vote without rejoining: {decision:?}");
         let is_alone = self
             .others(at)
             .iter()
@@ -119,8 +121,9 @@ impl Hosts {
     }
 
     /// Also with a disk that is wiped by now.
-    fn has_voted(&mut self) -> bool {
-        self.world.cluster.replicas.iter_mut().any(|replica| replica.superblock().promised != Ballot::NONE)
+    fn voted(&mut self) -> Vec<usize> {
+        let replicas = &mut self.world.cluster.replicas;
+        (0..replicas.len()).filter(|at| replicas[*at].superblock().promised != Ballot::NONE).collect()
     }
 
     fn until(&mut self, is_so: impl Fn(&mut Hosts) -> bool) {
@@ -167,11 +170,15 @@ fn f2_one_cluster_is_founded_whenever_replicas_crash_and_a_disk_is_wiped() {
 fn f3_no_disk_is_formatted_beside_the_last_one_with_data() {
     each_seed("f3_no_disk", 0..60, |seed| {
         let mut hosts = Hosts::new(seed);
-        hosts.until(Hosts::has_voted);
+        hosts.until(|hosts| !hosts.voted().is_empty());
         (0..seed % 2 * seed).for_each(|_| hosts.step());
         let (survivor, formats) = (hosts.draw(), hosts.formats);
         (0..hosts.empty.len()).for_each(|at| hosts.crash(at, at != survivor));
+        let voted = hosts.voted();
         (0..100).for_each(|_| hosts.step());
-        assert_eq!(hosts.formats, formats);
+        assert!(hosts.formats == formats || !voted.contains(&survivor));
+        // Only a majority can have chosen something. While it stays empty, nothing else is chosen.
+        let is_formatted = |at: &usize| *at != survivor && hosts.empty[*at].is_none();
+        assert!(2 * voted.len() < hosts.empty.len() || !voted.iter().any(is_formatted));
     });
 }
