@@ -2,6 +2,7 @@
 
 import json
 import re
+import threading
 import time
 from collections import deque
 
@@ -51,13 +52,16 @@ def stream_cut(trial: Trial) -> None:
     # A stream ends with a broken connection or, behind some proxies, like a whole answer.
     cuts = deque([(at, whole) for at in range(-4, 0) for whole in (False, True)] + [(at, at % 2 == 0) for at in range(longest)])
     fetched: dict[str, tuple[Reply, list[bytes]]] = {}
+    fetching = threading.Lock()
 
     def rule(exchange: Exchange) -> None:
         if not exchange.follows:
             exchange.relay()
             return
-        if _after(exchange) not in fetched:
-            fetched[_after(exchange)] = _fetch(exchange, 2)
+        # The streams of all languages together are more than a replica takes.
+        with fetching:
+            if _after(exchange) not in fetched:
+                fetched[_after(exchange)] = _fetch(exchange, 2)
         reply, events = fetched[_after(exchange)]
         try:
             at, whole = cuts.popleft()
