@@ -179,7 +179,7 @@ impl Meetings {
     }
 
     pub(super) fn poll(&mut self, now: u64) -> Option<Step> {
-        // R9: a founder votes only once both superblocks have the meeting. So any one disk proves that all existed.
+        // R9: a founder votes only once both superblocks have the meeting. So each disk knows all that voted.
         let is_founder: bool = matches!(self.wait, Wait::For(u64::MAX) | Wait::Until(u64::MAX));
         let is_met = |pair: &Pair| pair.compared && (!is_founder || pair.durable.number >= 2);
         self.wait = match self.wait {
