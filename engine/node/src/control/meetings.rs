@@ -314,6 +314,18 @@ mod tests {
     }
 
     #[test]
+    fn r9_a_founder_talks_only_once_the_third_disk_has_their_meeting() {
+        let mut both = connected([2, 2]);
+        both[0].wait = Wait::For(u64::MAX);
+        both[0].pairs[1].compared = true;
+        talk(&mut both, 0);
+        for (number, talks) in [(0, false), (1, false), (2, true)] {
+            both[0].pairs[1].durable.number = number;
+            assert_eq!(talk(&mut both, WAIT_NS).1, talks, "at {number}");
+        }
+    }
+
+    #[test]
     fn n9_two_behind_is_set_back() {
         let mut both = connected([7, 5]);
         talk(&mut both, 0);
