@@ -39,8 +39,8 @@ class Test:
         print(f"{time.monotonic() - self.began:5.1f} s  {what}", flush=True)
 
     def check(self, state, dead=None):
-        """Nothing complained, nothing scrolls sideways, no number is none; and takes pictures. Polls of an address at
-        which nobody answers fail, and browsers say so."""
+        """Nothing complained, nothing scrolls sideways, no number is none; and takes pictures. Polls of the replica
+        at `dead` fail, and browsers say so: nobody answers there, or 503 while it starts (H5)."""
         page = self.page
         page.look(*NARROW)
         width = page.evaluate("document.documentElement.scrollWidth")
@@ -56,7 +56,8 @@ class Test:
                 if self.screens:
                     page.save(self.screens / f"{state}-{name}-{'dark' if dark else 'light'}.png")
         page.look(*SIZES["desktop"][:2])
-        expected = [c for c in page.complaints if dead and c[2] == f"{dead}/v1/cluster" and "net::ERR_" in c[1]]
+        polls = [c for c in page.complaints if dead and c[2] == f"{dead}/v1/cluster"]
+        expected = [c for c in polls if "net::ERR_" in c[1] or " 503" in c[1]]
         others = [complaint for complaint in page.complaints if complaint not in expected]
         assert not others, f"{state}: the browser complains: {others}"
         page.complaints.clear()
