@@ -10,6 +10,15 @@ pub(crate) fn prefetch<T: Copy>(value: &T) {
     core::hint::black_box(*value);
 }
 
+/// The same for the pointer and the length of a vector.
+#[inline]
+pub(crate) fn prefetch_header<T>(vector: &alloc::vec::Vec<T>) {
+    #[cfg(target_arch = "x86_64")]
+    safe_arch::prefetch_t0(vector);
+    #[cfg(not(target_arch = "x86_64"))]
+    core::hint::black_box(vector.len());
+}
+
 /// Asks for the line that a walk through `all` reaches a little later than this place. A processor that does so by
 /// itself stops at the end of each page, and loses track of many walks at once.
 #[inline]

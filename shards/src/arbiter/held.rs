@@ -13,6 +13,7 @@ use assize_wire::{EntityId, EventKey, Position, ShardId, Slot};
 
 use super::evaluate::{PAGE, Piece, Stock};
 use super::ground::{Ground, Known, Share, store};
+use super::lookahead::{Lookahead, NAMED_WITH_TRAILS};
 use super::plan::{Decision, Step};
 use super::transaction::{Ending, append};
 use super::{Arbiter, Logic, Parcel, Records, Rules, homes_in};
@@ -43,6 +44,7 @@ pub(crate) struct Held {
 struct Runner {
     draft: Draft,
     known: Known,
+    lookahead: Lookahead,
     named: Vec<EntityId>,
     scratch: Vec<u8>,
     /// Of this step, in plain events.
@@ -77,6 +79,7 @@ impl Held {
         );
         parcel.pieces.resize(parcel.steps.len(), Piece::NONE);
         (self.parcel, self.next, self.tried) = (Some(parcel), 0, 0);
+        self.runner.lookahead.restart();
     }
 
     pub(crate) fn take_share(&mut self, share: Share) {
@@ -147,13 +150,7 @@ impl Held {
     /// Runs the next event or transaction, and says how many steps that was. `None` after a miss.
     fn run_next(&mut self, parcel: &mut Parcel, tools: &mut Tools<'_>) -> Option<usize> {
         let at: usize = self.next;
-        if let Some(later) = parcel.steps.get(at + 1) {
-            parcel.names[later.uses()]
-                .iter()
-                .take(16)
-                .for_each(|name| tools.records.entities.prefetch_name(name));
-        }
-        tools.records.entities.prefetch_states(&parcel.names[parcel.steps[at].uses()]);
+        self.runner.lookahead.advance(at, parcel, tools.records.entities);
         let Decision::Begin { count, .. } = parcel.steps[at].decision else {
             parcel.pieces[at] = self.runner.run(parcel, at, Role::Alone, tools)?;
             return Some(1);
@@ -193,17 +190,22 @@ impl Held {
         Some(1 + usize::from(count))
     }
 
-    /// While the disk reads, the next events run on the states of now, so that their loads begin, too (A4).
+    /// While the disk reads, the next events run on the states of now, so that their loads begin, too (A4). A try
+    /// costs as much as a run, so they stop where misses are rare, such as those of a filter's false matches.
     fn try_ahead(&mut self, parcel: &mut Parcel, tools: &mut Tools<'_>) {
         let waiting: usize = self.next + self.transaction.map_or(0, |(_, member)| 1 + usize::from(member));
         let known: Known = core::mem::take(&mut self.runner.known);
         self.tried = self.tried.max(waiting + 1);
+        let mut in_vain: usize = 0;
         while !self.awaits_share
+            && in_vain < TRIES_IN_VAIN_MAX
             && self.tried < parcel.steps.len().min(waiting + TRIES_MAX)
             && tools.records.entities.takes_hints()
         {
             if !matches!(parcel.steps[self.tried].decision, Decision::Begin { .. }) {
+                let loads: usize = tools.records.entities.cache.wanted.len();
                 self.runner.run(parcel, self.tried, Role::Try, tools);
+                in_vain = if tools.records.entities.cache.wanted.len() > loads { 0 } else { in_vain + 1 };
             }
             self.tried += 1;
         }
@@ -214,8 +216,10 @@ impl Held {
 impl Runner {
     /// Runs one event, and appends its piece. `None` after a miss, and after a try.
     fn run(&mut self, parcel: &mut Parcel, at: usize, role: Role, tools: &mut Tools<'_>) -> Option<Piece> {
-        let (Tools { rules, logic, arbiter, records }, Runner { draft, known, named, scratch, work }) =
-            (tools, self);
+        let (
+            Tools { rules, logic, arbiter, records },
+            Runner { draft, known, lookahead, named, scratch, work },
+        ) = (tools, self);
         let (ordered, bytes, versions) = parcel.stripe.as_ref().expect("it has not run");
         let (step, index, slot, out) =
             (&parcel.steps[at], u32::from(parcel.indexes[at]), parcel.slot, &mut parcel.ran);
@@ -262,7 +266,13 @@ impl Runner {
         let ended =
             draft.run(&call, |body| rules.guard.evaluate(slot, EventKey(key.0 ^ u128::from(number)), body));
         *work += draft.used().len();
-        let ((status, reason), (response, changes)) = (ended.filter(|_| role != Role::Try)?, draft.result());
+        let (status, reason) = ended.filter(|_| role != Role::Try)?;
+        let (first, present) = (&named[..named.len().min(NAMED_WITH_TRAILS)], draft.present());
+        lookahead.learn(
+            present.clone().filter_map(|(entity, record)| first.contains(&entity).then_some(record)),
+            present.filter_map(|(entity, record)| reach.is_page(entity).then_some(record)),
+        );
+        let (response, changes) = draft.result();
         if status == Status::Fault && parcel.spans[at].trailing_zeros() == u32::from(rules.shard.0) {
             rules.guard.tell_fault(slot, key);
         }
@@ -336,3 +346,5 @@ impl<K: Fn(&Name, Option<&[u8]>, Loaded)> Stock for Named<'_, K> {
 }
 
 const TRIES_MAX: usize = 128;
+/// So many take about as long as a read.
+const TRIES_IN_VAIN_MAX: usize = 8;

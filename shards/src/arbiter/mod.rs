@@ -10,6 +10,7 @@
 //! | `parcel.rs` | events that run at the home of their entities |
 //! | `holds.rs` | a stripe that reaches holds its homes, and deals its events to them |
 //! | `held.rs` | runs those at one home |
+//! | `lookahead.rs` | prefetches the states of the next ones |
 //! | `ground.rs` | the states that they find there, and those that other homes share |
 //! | `query.rs` | queries, between two turns |
 //! | `loans.rs` | the entities of a stripe while it has them |
@@ -34,6 +35,7 @@ mod groups;
 mod held;
 mod holds;
 mod loans;
+mod lookahead;
 mod parcel;
 mod plan;
 mod query;

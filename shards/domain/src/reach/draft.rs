@@ -113,6 +113,16 @@ impl Draft {
     pub fn used(&mut self) -> impl ExactSizeIterator<Item = EntityId> {
         self.0.get_mut().rows.iter().map(|row| row.entity)
     }
+
+    /// Those of them that existed before it, each with its [`Loaded::token`].
+    pub fn present(&mut self) -> impl Iterator<Item = (EntityId, u32)> + Clone {
+        self.0
+            .get_mut()
+            .rows
+            .iter()
+            .filter(|row| row.loaded.is_present)
+            .map(|row| (row.entity, row.loaded.token))
+    }
 }
 
 impl Rows {

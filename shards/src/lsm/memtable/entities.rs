@@ -121,15 +121,27 @@ impl Entities {
         self.index.prefetch(self.hash(name));
     }
 
-    /// Announces the use of some states, once their look-ups were announced. The misses of each pass overlap.
-    pub(crate) fn prefetch_states(&self, names: &[Name]) {
-        let mut guesses = [u32::MAX; 16];
-        for (guess, name) in guesses.iter_mut().zip(names) {
-            *guess = self.index.guess(self.hash(name));
-            self.prefetch_record(*guess);
+    /// Probably the record of an entity, once its look-up was announced; else any number.
+    pub(crate) fn guess(&self, name: &Name) -> u32 {
+        self.index.guess(self.hash(name))
+    }
+
+    /// Once a record was announced: announces its look-up, and where its state lies.
+    pub(crate) fn prefetch_place(&self, at: u32) {
+        if at < self.fresh {
+            let record: &[u8] = self.record(at);
+            self.prefetch_name(name_in(record));
+            match record[MARK] {
+                LARGE => self.overflow.prefetch(&record[STATE..]),
+                _ => record.iter().step_by(CACHE_LINE_BYTES).skip(1).for_each(prefetch),
+            }
         }
-        for (at, _) in guesses.into_iter().zip(names).filter(|(at, name)| self.is_of(*at, name)) {
-            self.load_any(at).bytes.iter().step_by(64).for_each(prefetch);
+    }
+
+    /// After that: announces a state that lies outside its record.
+    pub(crate) fn prefetch_state(&self, at: u32) {
+        if at < self.fresh && self.record(at)[MARK] == LARGE {
+            self.overflow.get(&self.record(at)[STATE..]).iter().step_by(CACHE_LINE_BYTES).for_each(prefetch);
         }
     }
 

@@ -52,6 +52,7 @@ impl Entities {
                 self.index.insert(hash, at);
             }
         }
+        (end..old.positions().min(end + BROUGHT_OVER)).for_each(|at| self.prefetch_name(self.name(at)));
         self.growth.old = (end < old.positions()).then_some((old, end));
     }
 }

@@ -2,6 +2,8 @@
 
 use alloc::vec::Vec;
 
+use crate::prefetch::prefetch_header;
+
 /// The allocator has size classes, so each state gets memory of its own.
 #[derive(Default)]
 pub(crate) struct Overflow {
@@ -16,6 +18,11 @@ impl Overflow {
     #[inline]
     pub(super) fn get(&self, record: &[u8]) -> &[u8] {
         &self.states[number_in(record) as usize]
+    }
+
+    /// Announces a call of [`Overflow::get`].
+    pub(super) fn prefetch(&self, record: &[u8]) {
+        prefetch_header(&self.states[number_in(record) as usize]);
     }
 
     /// Stores a state in the place that a record has, or in a new one.
