@@ -17,6 +17,7 @@ mod peer;
 mod reach;
 mod superblock;
 mod transaction;
+mod workbook;
 
 use assize_test_support::fuzz::{inventory, telemetry, tls, wire, wire_seeds};
 
@@ -49,7 +50,7 @@ pub fn targets() -> impl Iterator<Item = Target> {
 }
 
 /// The targets with several parsers.
-pub fn groups() -> [Target; 14] {
+pub fn groups() -> [Target; 15] {
     [
         group("journal", journal::journal, journal::seeds),
         group("superblock", superblock::superblock, superblock::seeds),
@@ -65,6 +66,7 @@ pub fn groups() -> [Target; 14] {
         group("bookmark", bookmark::bookmark, bookmark::seeds),
         group("archive", archive::archive, archive::seeds),
         group("reach", reach::reach, reach::seeds),
+        group("workbook", workbook::workbook, workbook::seeds),
     ]
 }
 

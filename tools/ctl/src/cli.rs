@@ -602,6 +602,9 @@ pub struct RestoreCommand {
     /// Restore through this slot, or this time, such as 2026-03-02T09:14:00Z [default: the last of the last backup]
     #[arg(long, value_name = "SLOT|TIME")]
     pub to: Option<Point>,
+    /// Memory for keys and entities. More is faster if the events use many different entities
+    #[arg(long, value_name = "SIZE", default_value = "256MiB", value_parser = assize_setup::config::bytes)]
+    pub memory: u64,
 }
 
 /// `assizectl completions`.

@@ -58,6 +58,8 @@ pub fn restore(
         warden_capacity: None,
         shards: Some(args.shards.unwrap_or(config.cores.shard_count() as u16)),
         to: like.map(|(_, slot)| Point::Slot(slot)).or(to),
+        // The replica takes as much afterwards.
+        memory: config.memory.entities.or(assize_setup::memory().map(|host| host / 8)).unwrap_or(1 << 30),
     };
     backup::restore(&command, domains, &mut Printer::new(io::stderr(), true)).map(drop)
 }

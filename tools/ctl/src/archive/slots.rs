@@ -19,7 +19,7 @@ pub struct Head {
     pub(crate) writer: u8,
 }
 
-/// The rest of it.
+/// The rest of it, which is packed with LZ4.
 #[derive(Default)]
 pub struct Body {
     /// What its writer evaluated as `fault` (D4).
@@ -65,7 +65,7 @@ impl Body {
                 it.stripes.iter().fold(4 + it.encoded_bytes(), |sum, named| sum + 32 + named.bytes as usize)
             })
             .sum();
-        let mut out: Vec<u8> = Vec::with_capacity(8 + 24 * self.declared.len() + bytes + OVERHEAD_BYTES);
+        let mut out: Vec<u8> = Vec::with_capacity(8 + 24 * self.declared.len() + bytes);
         let declared =
             self.declared.iter().flat_map(|(slot, key)| [slot.0, key.0 as u64, (key.0 >> 64) as u64]);
         out.extend([self.declared.len() as u64].into_iter().chain(declared).flat_map(u64::to_le_bytes));
@@ -91,10 +91,10 @@ impl Body {
 
 /// False if another writer was first.
 pub(super) fn append(archive: &Archive, first: Slot, head: &Head, body: &Body) -> Result<bool, Ended> {
-    let name: String = name(first);
+    let (name, packed) = (name(first), lz4_flex::block::compress_prepend_size(&body.encode()));
     archive.bucket.create(
         &name,
-        [archive.seal(&format!("{name} (its head)"), head.encode()), archive.seal(&name, body.encode())],
+        [archive.seal(&format!("{name} (its head)"), head.encode()), archive.seal(&name, packed)],
     )
 }
 
@@ -116,10 +116,10 @@ fn open_head(archive: &Archive, first: Slot, bytes: &[u8]) -> Result<Head, Ended
 pub(crate) fn read(archive: &Archive, first: Slot) -> Result<(Head, Body), Ended> {
     let (name, bytes) = (name(first), archive.fetch(&name(first))?);
     let (head, body) = bytes.split_at(HEAD_BYTES.min(bytes.len()));
-    Ok((
-        open_head(archive, first, head)?,
-        Body::parse(&archive.unseal(&name, body)?).ok_or_else(|| archive.damaged(&name, "is damaged"))?,
-    ))
+    let (head, body) = (open_head(archive, first, head)?, archive.unseal(&name, body)?);
+    let body: Option<Body> =
+        lz4_flex::block::decompress_size_prepended(&body).ok().and_then(|body| Body::parse(&body));
+    Ok((head, body.ok_or_else(|| archive.damaged(&name, "is damaged"))?))
 }
 
 /// The first slots of the objects, from the one on that has this slot.

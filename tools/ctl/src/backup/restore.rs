@@ -49,7 +49,7 @@ pub(crate) fn restore(
         (backup.superblock.cluster, backup.superblock.list.is_some() || source.list.is_some());
     let (chosen, undecided) =
         if archive.is_some() { (to.0, None) } else { (catalog.chosen().min(to.0), catalog.undecided(to.0)) };
-    let mut states = backup.restore(recovered, Arc::clone(&domains))?;
+    let mut states = backup.restore_within(command.memory, recovered, Arc::clone(&domains))?;
     let agreed = raised(in_force(&source, &mut states, command.replicas), command, &domains)?;
     let replicas = agreed.replicas;
     if command.replica >= replicas {
@@ -84,7 +84,7 @@ pub(crate) fn restore(
     // What counts is what a start finds.
     progress.tell(printer, Doing::ReadBack, 0, entities)?;
     let restored = Replica::open(&target.work)?;
-    let found = digest_of(&restored.restore(&restored.recover()?, domains)?);
+    let found = digest_of(&restored.restore_within(command.memory, &restored.recover()?, domains)?);
     if found != written {
         let found = found.map_or_else(String::new, |(_, digest)| digest.to_string());
         return Err(differs(digest.to_string(), found).into());

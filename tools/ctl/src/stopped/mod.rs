@@ -152,14 +152,24 @@ impl Replica {
         recovered: &Recovered,
         domains: Arc<DomainRegistry>,
     ) -> Result<Retrace, Ended> {
+        // A replica may run on the same host, so the share is small.
+        let bytes: u64 = assize_setup::memory().map_or(1 << 30, |memory| memory / 12);
+        self.restore_within(bytes, recovered, domains)
+    }
+
+    /// The same with so many bytes for keys and entities.
+    pub(crate) fn restore_within(
+        &self,
+        bytes: u64,
+        recovered: &Recovered,
+        domains: Arc<DomainRegistry>,
+    ) -> Result<Retrace, Ended> {
         static SILENCED: std::sync::Once = std::sync::Once::new();
         SILENCED.call_once(silence_domains);
         let guard: Arc<dyn PanicGuard> = Arc::new(CatchUnwind);
         let (reader, scratch) = (Box::new(self.directory.clone()), Box::new(scratch::ScratchFile::default()));
         let disk = OfflineDisk { reader, identity: self.identity(), scratch };
-        // A replica may run on the same host, so the shares are small.
-        let share = |of: u64| assize_setup::memory().map(|memory| memory / of);
-        let memory = Memory { keys: share(64), entities: share(16), prewarm: false };
+        let memory = Memory { keys: Some(bytes / 8), entities: Some(bytes - bytes / 8), prewarm: false };
         let budget = memory.budget(&self.agreed, domains.state_bytes_max());
         Ok(Retrace::restore(disk, budget, &self.agreed, recovered, domains, &guard)?)
     }
