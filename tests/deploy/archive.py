@@ -33,7 +33,7 @@ def await_recycled(shop):
 
 
 def y1_all_disks_are_lost_and_the_bucket_has_the_cluster(folder):
-    with Bucket(folder / "bucket") as bucket, Shop(folder, OFTEN, f'backup.to = "{bucket.url}"', shards=2, cpus=(0, 1)) as shop:
+    with Bucket(folder / "bucket", tls=True) as bucket, Shop(folder, OFTEN, f'backup.to = "{bucket.url}"', shards=2, cpus=(0, 1)) as shop:
         shop.start_empty(0, 1, 2)
         shop.follow(0, 1, 2)
         shop.await_ready()
