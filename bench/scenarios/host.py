@@ -64,6 +64,16 @@ def control_group(first: dict[str, str], second: dict[str, str]) -> Iterator[Pat
 
 
 @contextmanager
+def little_memory(most: int) -> Iterator[list[str]]:
+    """Gives the words that run a command within so many bytes, its page cache included. 0 stands for no limit."""
+    if not most:
+        yield []
+        return
+    with control_group({"memory.limit_in_bytes": str(most), "memory.swappiness": "0"}, {"memory.max": str(most)}) as members:
+        yield ["sh", "-c", f'echo $$ > {members} && exec "$@"', "sh"]
+
+
+@contextmanager
 def slow_disk(folder: Path, megabytes: int, operations: int) -> Iterator[None]:
     """Limits the direct writes of this process and its children."""
     require(disk_of(folder).exists(), f"{folder} is on no disk that can be limited")

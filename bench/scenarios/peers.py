@@ -5,7 +5,7 @@ import re
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
@@ -54,8 +54,11 @@ def of_redis(run: Round, seconds: int, connections: int, batch: int) -> Figures:
 
 
 @contextmanager
-def postgres(run: Round, schema: bytes, buffers: str = "1GB") -> Iterator[Callable[[int, int, str], Figures]]:
-    """Gives a function that runs a script of pgbench: for so many seconds, on so many connections."""
+def postgres(run: Round, schema: bytes, buffers: str = "1GB", within: Sequence[str] = ()) -> Iterator[Callable[[int, int, str], Figures]]:
+    """Gives a function that runs a script of pgbench: for so many seconds, on so many connections.
+
+    Once the schema is loaded, the server starts again behind the words of `within`.
+    """
     found = sorted(Path("/usr/lib/postgresql").glob("*/bin/pgbench"))
     require(found, "this scenario needs PostgreSQL: apt-get install postgresql")
     with run.scratch() as folder, ExitStack() as held:
@@ -75,6 +78,14 @@ def postgres(run: Round, schema: bytes, buffers: str = "1GB") -> Iterator[Callab
         tool("pg_ctl", "-D data -l log -w start")
         held.callback(tool, "pg_ctl", "-D data -m immediate stop")
         tool("psql", f"-h {HOST} -p {port} -v ON_ERROR_STOP=1 postgres", schema)
+        if within:
+            tool("pg_ctl", "-D data -m fast stop")
+            # Pages that were cached outside the limit would not count against it.
+            for path in filter(Path.is_file, folder.rglob("*")):
+                with path.open("rb") as file:
+                    os.fsync(file.fileno())
+                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            output([*within, *user, found[-1].with_name("pg_ctl"), "-D", "data", "-l", "log", "-w", "start"], folder)
 
         def measure(seconds: int, connections: int, script: str) -> Figures:
             options = f"-n -M prepared -h {HOST} -p {port} -c {connections} -j 2 -T {seconds} -f - -l postgres"

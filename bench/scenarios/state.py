@@ -4,13 +4,12 @@ import itertools
 import re
 import time
 from collections.abc import Sequence
-from contextlib import nullcontext
 from pathlib import Path
 
 from launcher.checks import Failure
 from launcher.replicas import Replicas
 
-from .host import control_group
+from .host import little_memory
 from .loads import NO_CHECKPOINT, ballots
 from .round import BATCHES, CPUS, Cases, Figures, Round, load
 
@@ -63,11 +62,9 @@ def large(run: Round, *, items: int = 20_000_000, keys: int = 64_000_000, second
 
     With --limit the kernel kills it above so many MB, which needs root.
     """
-    most, memory = str(limit * 10**6), 'memory = { keys = "16MiB", entities = "80MiB" }'
-    group = control_group({"memory.limit_in_bytes": most, "memory.swappiness": "0"}, {"memory.max": most}) if limit else nullcontext()
+    memory = 'memory = { keys = "16MiB", entities = "80MiB" }'
     agreed = f"--warden-capacity {keys * 3 // 2 + 20_000_000} --entity-capacity {items * 11 // 10}"
-    with group as members, run.cluster(1, memory, agreed=agreed) as cluster:
-        within = ["sh", "-c", f'echo $$ > {members} && exec "$@"', "sh"] if members else []
+    with little_memory(limit * 10**6) as within, run.cluster(1, memory, agreed=agreed) as cluster:
         single = f"{SAME_ITEMS} --rate 10000 --connections 16"
 
         def measure(options: str) -> Figures:

@@ -45,7 +45,7 @@ impl Company {
                     client,
                     [Tpcc::AddDistrict((
                         District::id(w, d),
-                        District { name, address, tax, ytd: Decimal(3_000_000), orders: 0 },
+                        District { name, address, tax: tax.0 as u16, ytd: Decimal(3_000_000), orders: 0 },
                     ))],
                 );
                 submit(

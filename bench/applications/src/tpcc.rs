@@ -27,7 +27,8 @@ pub struct Warehouse {
 pub struct District {
     pub name: Text<10>,
     pub address: Address,
-    pub tax: Decimal<4>,
+    /// In hundredths of a percent. With a decimal this state would add a cache line to every record.
+    pub tax: u16,
     pub ytd: Money,
     pub orders: u32,
 }
@@ -243,7 +244,8 @@ fn new_order(
         lines.push(Line { stock, delivered: None, quantity, amount, info })?;
     }
     let District { orders: order, tax, .. } = enter(tx, buyer, None, lines)?;
-    let (taxes, sum) = ([tx.get(Warehouse::id(w))?.tax, tax], sold.iter().map(|it| it.amount).sum::<Money>());
+    let taxes = [tx.get(Warehouse::id(w))?.tax, Decimal(tax.into())];
+    let sum: Money = sold.iter().map(|it| it.amount).sum();
     let total = sum.times(Decimal::ONE - discount).times(Decimal::ONE + taxes[0] + taxes[1]);
     Ok(Screen::Order { order, at: tx.now(), last, credit, discount, taxes, total, lines: sold })
 }

@@ -2,7 +2,7 @@
 //!
 //! A state is up to four cache misses away: bucket, record, place of a large state, and its bytes. A walk down an index
 //! takes that for each page, one after the other. So the events pass through a pipeline with one stage for each miss.
-//! Nobody knows an event's pages before it runs, but they are mostly those of the last events that named the same entity.
+//! Nobody knows an event's pages before it runs, but they are mostly those of the last events on the same entity.
 
 use alloc::vec::Vec;
 
@@ -15,7 +15,7 @@ use crate::prefetch::prefetch;
 pub(super) struct Lookahead {
     /// The step that enters the pipeline next.
     entered: usize,
-    /// The records of the three steps that are furthest in it, the nearest first. Each may be free, or another entity's.
+    /// The records of the three steps that are furthest in it, the nearest first. Each is only a guess.
     stages: [Vec<u32>; 3],
     /// By the record of a named entity. Several share one.
     trails: Vec<Trail>,
