@@ -4,8 +4,11 @@ use crate::documented;
 use assize_test_support::mock as support;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use assize_test_support::wait::wait_until;
 use assize_tools::client::{Client, Options};
 use assize_tools::load::{
     LoadError, LoadPlan, LoadReport, Mix, Quiet, Rate, Skew, Workload, print_report, run, verify_journal,
@@ -215,7 +218,18 @@ fn a_leader_that_hands_over_redirects_the_load() {
     let mut plan = plan(&models[0]);
     plan.addresses = models.iter().map(Model::address).collect();
     cluster.elect_after(&[(300, 1), (1500, 2), (3000, 0)]);
+    // The load ends by its events and not by the clock, so that a slow host comes to the last election, too.
+    let (stop, answered) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
+    (plan.stop, plan.answered) = (Some(stop.clone()), Some(answered.clone()));
+    plan.duration = Duration::from_secs(50);
+    let patience = plan.duration;
+    let stopper = std::thread::spawn(move || {
+        let reached = wait_until(patience, || (answered.load(Ordering::Relaxed) >= 5000).then_some(()));
+        stop.store(true, Ordering::Relaxed);
+        reached
+    });
     let report = balanced(plan);
+    stopper.join().unwrap().expect("the load has its events");
     assert_eq!(report.run.failed_calls, 0);
     let (changes, redirects) = (report.run.leader_changes, report.run.redirects);
     assert!(changes >= 3 && redirects >= 3, "{changes} {redirects}");
