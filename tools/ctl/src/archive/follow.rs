@@ -20,6 +20,7 @@ use assize_wal::{Entry, Superblock};
 use assize_wire::{Incarnation, LogId, Slot};
 
 use super::bases::{self, Name};
+use super::claim::{Claims, RENEWED_EVERY};
 use super::pins::Pins;
 use super::slots::Head;
 use super::writer::Writer;
@@ -77,9 +78,10 @@ pub(crate) fn follow(config: &Path, domains: &Arc<DomainRegistry>) -> Result<Exi
             news: Mutex::default(),
         });
         let (mut writer, domains) = (Writer::new(archive.clone()), Arc::clone(domains));
+        let mut claims: Claims = Claims::new(archive.bucket.clone(), follower.replica);
         let threads = [
             repeat(&follower, "slots", move |follower| writer.step(follower)),
-            repeat(&follower, "bases", move |follower| follower.send_base(&archive, &domains)),
+            repeat(&follower, "bases", move |follower| follower.send_base(&archive, &mut claims, &domains)),
         ];
         let mut watch = Watch { pins: Pins::of(&data), tails: BTreeMap::new(), lacking: BTreeMap::new() };
         let mut stopped: Option<Instant> = None;
@@ -167,8 +169,13 @@ impl Follower {
         }
     }
 
-    /// Takes a base if one is due and this replica wrote the last slots. Then it prunes.
-    fn send_base(&self, archive: &Archive, domains: &Arc<DomainRegistry>) -> Result<Duration, Ended> {
+    /// Takes a base if one is due, this replica wrote the last slots, and no other is at it. Then it prunes.
+    fn send_base(
+        &self,
+        archive: &Archive,
+        claims: &mut Claims,
+        domains: &Arc<DomainRegistry>,
+    ) -> Result<Duration, Ended> {
         let Some(head) = self.news().head.filter(|head| *head != Head::NONE) else { return Ok(LOOKED_EVERY) };
         let is_due = |base: Option<Name>| {
             base.is_none_or(|base| {
@@ -187,12 +194,16 @@ impl Follower {
         if !is_due(newest) || head.writer != self.replica && !is_orphaned {
             return Ok(Duration::from_secs(2));
         }
+        let Some(claim) = claims.take(newest.map_or(0, |base| base.taken_ns), Instant::now())? else {
+            return Ok(Duration::from_secs(2));
+        };
         let folder: PathBuf = self.data.join(FOLDER).join("base");
         let go_on =
             || if self.is_same_disk() { self.signals.check() } else { Err(BackupError::Interrupted.into()) };
-        let taken = backup::take_by_links(&self.data, &folder, Arc::clone(domains), &self.signals);
-        let sent: Result<Name, Ended> =
-            taken.and_then(|catalog| bases::upload(archive, &folder, catalog, &go_on));
+        let sent: Result<Name, Ended> = claims.hold(claim, RENEWED_EVERY, || {
+            let catalog = backup::take_by_links(&self.data, &folder, Arc::clone(domains), &self.signals)?;
+            bases::upload(archive, &folder, catalog, &go_on)
+        });
         remove_folder(&folder)?;
         aside::say(format_args!("{}/{} is whole", archive.place(), self.news().base.insert(sent?).path()));
         // One wrong clock must not end the history, so the cluster's time has to agree.

@@ -1,16 +1,17 @@
-//! Continuous backups (Y1 to Y7). `engine/docs/internals/archive.md` has the objects and the reasons.
+//! Continuous backups (Y1 to Y8). `engine/docs/internals/archive.md` has the objects and the reasons.
 //!
 //! | file | is |
 //! |---|---|
 //! | `mod.rs` | the archive of one cluster: its place and its keys |
 //! | `bucket.rs`, `transport.rs` | objects in S3 or in a folder |
 //! | `slots.rs`, `bases.rs`, `prune.rs` | the two kinds of contents, and what goes when it is old |
-//! | `follow.rs`, `writer.rs`, `pins.rs` | `backup follow` |
+//! | `follow.rs`, `writer.rs`, `claim.rs`, `pins.rs` | `backup follow` |
 //! | `list.rs` | `backup list` |
 //! | `founding.rs` | what an empty replica asks of it |
 
 pub mod bases;
 mod bucket;
+mod claim;
 mod follow;
 pub mod founding;
 mod list;
