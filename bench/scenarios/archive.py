@@ -28,9 +28,10 @@ def followed(run: Round, replicas: int, follows: bool = True) -> Iterator[tuple[
         yield cluster, followers
 
 
-def restored(cluster: Replicas) -> tuple[float, Figures]:
+def restored(cluster: Replicas, mib: int) -> tuple[float, Figures]:
     """The time of the last slot, and what it took."""
     words = [str(cluster.program), "ctl", "restore", f"{Bucket.url}/{cluster.id}", "--data", "restored", "--replica", "0", "--json"]
+    words += ["--memory", f"{mib}MiB"]
     began = time.monotonic()
     with subprocess.Popen(words, cwd=cluster.folder, stdout=subprocess.PIPE) as process:
         assert process.stdout
@@ -50,7 +51,7 @@ def following(run: Round, *, seconds: int = 10) -> Cases:
                     yield f"{name}: {'followed' if follows else 'alone'}", figures
 
 
-def restore(run: Round, *, seconds: int = 10, rate: int = 300_000) -> Cases:
+def restore(run: Round, *, seconds: int = 10, rate: int = 300_000, mib: int = 256) -> Cases:
     """Kills a replica and its follower under load and restores it, after so many seconds and after ten times as many."""
     with run.scratch() as folder, Bucket(folder / "bucket"):
         for lasts in (seconds, 10 * seconds):
@@ -60,5 +61,5 @@ def restore(run: Round, *, seconds: int = 10, rate: int = 300_000) -> Cases:
                 lost = time.time()
                 for process in (*followers, cluster.running[0], sending):
                     processes.end(process)
-                last, figures = restored(cluster)
+                last, figures = restored(cluster, mib)
                 yield f"restore: after {lasts} s", figures | {"lacks s": lost - last}

@@ -16,7 +16,8 @@ pub(crate) fn files(parser: u8, data: &[u8]) -> Option<()> {
     let flags = &FLAGS[usize::from(parser & 63) % FLAGS.len()];
     let open = |bytes: Vec<u8>| EventFile::of("file", bytes, flags);
     let file = open(data.to_vec()).ok()?;
-    let read: Vec<Result<GivenEvent, FileError>> = file.events().collect();
+    let read: Vec<Result<GivenEvent, FileError>> = file.events().take(EVENTS_MAX).collect();
+    (read.len() < EVENTS_MAX).then_some(())?;
     assert!(read.iter().flatten().is_sorted_by_key(|event| (event.line, event.before_on_line)));
     check_encoder(&file, &read);
 
@@ -65,6 +66,9 @@ fn packed(bytes: &[u8]) -> Vec<u8> {
     packer.write_all(bytes).unwrap();
     packer.finish().unwrap()
 }
+
+/// A few bytes of a workbook can repeat a row a million times. The tools stream those, but this function holds them.
+const EVENTS_MAX: usize = 1 << 14;
 
 static FLAGS: LazyLock<[TableFlags; 6]> = LazyLock::new(|| {
     let of = |line: &str| {

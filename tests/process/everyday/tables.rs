@@ -141,6 +141,11 @@ fn past_a_limit_a_table_is_refused_by_that_limit() {
     let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
     packer.write_all(&vec![b'\n'; 1 << 20]).unwrap();
     says(&shop.load(COUNT, packer.finish().unwrap().repeat(300), "", 2), &["200 times its size"]);
+    let mut book = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
+    book.start_file("content.xml", zip::write::SimpleFileOptions::default()).unwrap();
+    let cell = r#"<table:table-cell table:number-columns-repeated="9000" office:value="1"/>"#;
+    write!(book, r#"<table:table-row table:number-rows-repeated="9000">{cell}</table:table-row>"#).unwrap();
+    says(&shop.load(COUNT, book.finish().unwrap().into_inner(), "", 2), &["millions of cells"]);
 }
 
 #[test]

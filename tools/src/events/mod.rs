@@ -3,7 +3,7 @@
 //! | file | is |
 //! |---|---|
 //! | `spool.rs`, `text.rs` | a private copy of the file, and its text, however it was saved |
-//! | `workbook.rs` | the text of a sheet |
+//! | `workbook.rs`, `ods.rs` | the text of a sheet |
 //! | `bad_lines.rs`, `rejects.rs`, `csv_out.rs` | all that is wrong in it, and a file of those rows |
 //! | `recounts.rs` | items that it counts twice |
 //! | `documents.rs` | its JSON objects |
@@ -26,6 +26,7 @@ mod gather;
 mod given;
 mod header;
 mod member;
+mod ods;
 mod recounts;
 mod rejects;
 mod rows;

@@ -1,12 +1,13 @@
 //! A sheet of a workbook (xlsx, xls, ods) as the text of a table. Its lines are the sheet's rows.
 
-use std::io::{self, Cursor, Read};
+use std::io::{self, BufReader, Cursor, Read};
 
-use calamine::{Data, Reader, SheetType, SheetVisible, Sheets};
+use calamine::{Data, Reader, SheetType, SheetVisible, Sheets, Xls, XlsError, XlsOptions};
 
 use super::TableFlags;
 use super::cells::{Decimal, value};
 use super::header::Header;
+use super::ods;
 use super::rows::COLUMNS_MAX;
 use super::spool::Spool;
 use super::text::Text;
@@ -15,7 +16,7 @@ use crate::shown::shown;
 type Book<'a> = Sheets<Cursor<&'a [u8]>>;
 
 pub(super) fn is_workbook(head: &[u8]) -> bool {
-    head.starts_with(b"PK\x03\x04") || head.starts_with(b"\xd0\xcf\x11\xe0")
+    head.starts_with(b"PK\x03\x04") || head.starts_with(COMPOUND_FILE)
 }
 
 /// The sheet that was named, or the only one that has the columns.
@@ -25,9 +26,7 @@ pub(super) fn read(file: &Spool, flags: &TableFlags) -> Result<Text, String> {
     if bytes.len() > BYTES_MAX || unpacked_in_memory(&bytes) > BYTES_MAX as u64 {
         return Err("the workbook or its texts have more than 128 MiB: save the sheet as CSV".to_owned());
     }
-    let mut book: Book<'_> = calamine::open_workbook_auto_from_rs(Cursor::new(&bytes[..])).map_err(|_| {
-"it is a zip archive, or a workbook that is damaged or has a password: unpack it, or save the sheet as CSV"
-})?;
+    let mut book: Book<'_> = open(&bytes)?;
     let sheets = book.sheets_metadata().to_vec();
     let all: String = sheets.iter().map(|sheet| shown(&sheet.name)).collect::<Vec<String>>().join(", ");
     let wanted = sheets.iter().filter(|sheet| match &flags.sheet {
@@ -53,6 +52,28 @@ pub(super) fn read(file: &Spool, flags: &TableFlags) -> Result<Text, String> {
             misses.join("; ")
         }
     })
+}
+
+/// The readers of xls and ods hold each sheet whole, with all empty cells between its values.
+fn open(bytes: &[u8]) -> Result<Book<'_>, &'static str> {
+    const TOO_LARGE: &str =
+        "its sheets span millions of cells: delete stray cells far from the table, or save the sheet as CSV";
+    const DAMAGED: &str = "it is a zip archive, or a workbook that is damaged or has a password: unpack it, or save the sheet as CSV";
+    if bytes.starts_with(COMPOUND_FILE) {
+        let mut options: XlsOptions = XlsOptions::default();
+        options.max_cells = SHEETS_BYTES_MAX / size_of::<Data>();
+        return match Xls::new_with_options(Cursor::new(bytes), options) {
+            Err(XlsError::CellLimitExceeded { .. }) => Err(TOO_LARGE),
+            book => book.map(Sheets::Xls).map_err(|_| DAMAGED),
+        };
+    }
+    if let Ok(mut archive) = zip::ZipArchive::new(Cursor::new(bytes))
+        && let Ok(content) = archive.by_name("content.xml")
+        && ods::expanded_bytes(BufReader::new(content)) > SHEETS_BYTES_MAX as u64
+    {
+        return Err(TOO_LARGE);
+    }
+    calamine::open_workbook_auto_from_rs(Cursor::new(bytes)).map_err(|_| DAMAGED)
 }
 
 /// How much the reader would hold. Only the sheets of xlsx are read cell by cell. An archive may lie about its sizes.
@@ -163,5 +184,7 @@ fn as_shown(number: f64) -> String {
     }
 }
 
+const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0";
 const BYTES_MAX: usize = 128 << 20;
+const SHEETS_BYTES_MAX: usize = 256 << 20;
 const ROWS_MAX: u32 = 1 << 24;
