@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import datetime
+from tempfile import TemporaryDirectory
 
 from launcher import processes
 from launcher.bucket import Bucket
@@ -17,8 +18,8 @@ from .round import BATCHES, SINGLES, Cases, Figures, Round, load
 
 
 @contextmanager
-def followed(run: Round, replicas: int, follows: bool = True) -> Iterator[tuple[Replicas, list[processes.Process]]]:
-    with run.cluster(replicas, *[f'backup.to = "{Bucket.url}"'] * follows) as cluster:
+def followed(run: Round, replicas: int, follows: bool = True, to: str = Bucket.url) -> Iterator[tuple[Replicas, list[processes.Process]]]:
+    with run.cluster(replicas, *[f'backup.to = "{to}"'] * follows) as cluster:
         cluster.command("secret", "backup-key")
         words = ["nice", str(cluster.program), "ctl", "backup", "follow", "--config"]
         followers = [cluster.spawn("follower", *words, f"replica-{at}.toml") for at in range(replicas * follows)]
@@ -41,12 +42,16 @@ def restored(cluster: Replicas, mib: int) -> tuple[float, Figures]:
     return datetime.fromisoformat(told["time"]).timestamp(), figures
 
 
-def following(run: Round, *, seconds: int = 10) -> Cases:
-    """The rate with and without `backup follow`. SeaweedFS runs on the same CPUs and the same disk."""
-    with run.scratch() as folder, Bucket(folder / "bucket"):
+def following(run: Round, *, seconds: int = 10, below: str = "") -> Cases:
+    """The rate with and without `backup follow`. SeaweedFS runs on the same CPUs and the same disk.
+
+    With `below`, the archive is a new folder there. In /dev/shm it shows what the followers alone cost.
+    """
+    with run.scratch() as folder, TemporaryDirectory(dir=below) if below else Bucket(folder / "bucket") as store:
+        to = store if isinstance(store, str) else Bucket.url
         for name, replicas, options in [("three replicas, singles", 3, SINGLES), ("one replica, batches", 1, BATCHES)]:
             for follows in run.in_turn([False, True]):
-                with followed(run, replicas, follows) as (cluster, _):
+                with followed(run, replicas, follows, to) as (cluster, _):
                     figures = load(cluster, seconds, options) | {"behind s": max(0, cluster.metric(0, "backup_behind_seconds"))}
                     yield f"{name}: {'followed' if follows else 'alone'}", figures
 

@@ -114,12 +114,13 @@ fn open_head(archive: &Archive, first: Slot, bytes: &[u8]) -> Result<Head, Ended
 
 /// A whole object.
 pub(crate) fn read(archive: &Archive, first: Slot) -> Result<(Head, Body), Ended> {
-    let (name, bytes) = (name(first), archive.fetch(&name(first))?);
+    let (name, mut bytes) = (name(first), archive.fetch(&name(first))?);
     let (head, body) = bytes.split_at(HEAD_BYTES.min(bytes.len()));
-    let (head, body) = (open_head(archive, first, head)?, archive.unseal(&name, body)?);
-    let body: Option<Body> =
-        lz4_flex::block::decompress_size_prepended(&body).ok().and_then(|body| Body::parse(&body));
-    Ok((head, body.ok_or_else(|| archive.damaged(&name, "is damaged"))?))
+    let (head, damaged) = (open_head(archive, first, head)?, || archive.damaged(&name, "is damaged"));
+    // Each form replaces the one before it, because a restore reads several objects at once.
+    bytes = archive.unseal(&name, body)?;
+    bytes = lz4_flex::block::decompress_size_prepended(&bytes).map_err(|_| damaged())?;
+    Ok((head, Body::parse(&bytes).ok_or_else(damaged)?))
 }
 
 /// The first slots of the objects, from the one on that has this slot.
