@@ -59,7 +59,8 @@ def tpcc(run: Round, *, warehouses: int = 4, seconds: int = 30, sides: str = "Po
             schema = f"\\set warehouses {warehouses}\n{(PEERS / 'tpcc.sql').read_text()}"
             with little_memory(mib and (mib + 128) << 20) as within, postgres(run, schema.encode(), f"{mib or 2048}MB", within) as measure:
                 mix = MIX.replace("WAREHOUSES", str(warehouses))
-                rates = {clients: measure(2, clients, mix)["events/s"] for clients in (32, 16, 8, 4)}
+                # In little memory the kernel kills it with 32 clients.
+                rates = {clients: measure(2, clients, mix)["events/s"] for clients in (32, 16, 8, 4)[bool(mib) :]}
                 yield "mix: PostgreSQL", measure(seconds, max(rates, key=rates.__getitem__), mix)
             continue
         replicas, cores = map(int, f"{side}x1".split("x")[:2])
