@@ -1,4 +1,4 @@
-//! What the sheets of an ods take in memory. A row or a cell says how often it repeats, so a few bytes can mean billions.
+//! What the sheets of an ods take in memory. Rows and cells say how often they repeat, so a few bytes can mean many.
 
 use std::io::BufRead;
 
