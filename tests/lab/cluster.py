@@ -105,6 +105,10 @@ class Cluster(Replicas):
         super().format(options)
         self.old = old
 
+    def await_ready(self) -> None:
+        """The earlier release does not tell this in `/v1/whoami`."""
+        self.wait_until("all replicas are ready", lambda: all(ask(at, "/readyz") for at in self.running))
+
     def lines(self, replica: int, text: str) -> list[str]:
         return [line for line in (FOLDER / f"replica-{replica}.log").read_text().splitlines() if text in line]
 
