@@ -44,6 +44,7 @@ pub(crate) fn members(command: &MembersCommand, printer: &mut Printer<'_>) -> Re
             ask_before_weakening(change, &view.list)?;
         }
         view.list = order(&mut viewer, change, command.confirm, view.list)?;
+        viewer.renew_statuses(&mut view);
     }
     let removed: &[u8] = if let Some(Change::Remove { members }) = &command.change { members } else { &[] };
     let are_gone = |view: &View| view.members().all(|member| !removed.contains(&member.id));

@@ -59,6 +59,14 @@ impl Viewer {
         };
         Ok(View { list: self.0.typed(&list)?, seen, asked })
     }
+
+    /// What the members said before an order lacks their warnings about the new list. The order stands even if nobody
+    /// answers now.
+    pub(super) fn renew_statuses(&mut self, view: &mut View) {
+        if let Ok(View { seen, asked, .. }) = self.look() {
+            (view.seen, view.asked) = (seen, asked);
+        }
+    }
 }
 
 impl View {
