@@ -351,8 +351,7 @@ impl Coordinator {
         // Nobody tells the digest of one that is not active there but who took it.
         if digest.is_some() && active.is_none_or(|active| slot > active.slot) {
             self.offers.note_taken(from, slot);
-        }
-        if digest.is_some_and(|_| slot >= self.active_slot()) {
+            // E4: one that only has the active checkpoint may still lack the slots above it.
             self.space.forget_away(from);
         }
         if self.offers.is_behind(from, self.active_slot()) {

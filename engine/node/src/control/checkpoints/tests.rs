@@ -1,6 +1,6 @@
 //! What the coordinator makes of what it is told, without any core.
 
-use crate::messages::{CheckpointReport, PartFailure};
+use crate::messages::{CheckpointReport, PartFailure, SpaceFound};
 use alloc::borrow::ToOwned;
 use alloc::vec::Vec;
 
@@ -122,6 +122,27 @@ fn l6_a_checkpoint_is_put_off_until_a_peer_that_begins_again_has_the_time_for_it
     let later = CheckpointTold { slot: SLOT, digest: None, active: Some(offer(SLOT)) };
     coordinator.handle_told(ReplicaId(2), later);
     assert_eq!(flagged_after(&mut coordinator), 30);
+}
+
+/// LogKeptForPeer: a peer that is back has the active checkpoint, but it may still lack the slots above that.
+#[test]
+fn e4_the_log_is_kept_for_a_peer_that_is_back_until_it_takes_a_checkpoint() {
+    let (mut coordinator, peer) = (coordinator(2), ReplicaId(1));
+    let log_from = |coordinator: &mut Coordinator, slot: Slot| {
+        coordinator.stage = Stage::None;
+        assert!(coordinator.handle_chosen(slot, true, StreamTime(4), Hash([4; 32]), Ballot::NONE));
+        coordinator.handle_space(SpaceFound { slot: Some(slot), has: true, roomy: true });
+        coordinator.poll_space().map(|(_, _, from)| from)
+    };
+    coordinator.handle_told(peer, told(A));
+    assert_eq!(log_from(&mut coordinator, Slot(10)), Some(Slot(10)));
+    coordinator.handle_disconnected(peer);
+    coordinator.handle_connected(peer);
+    coordinator.handle_told(peer, CheckpointTold { active: Some(offer(SLOT)), ..told(A) });
+    assert_eq!(log_from(&mut coordinator, Slot(11)), Some(SLOT));
+    coordinator
+        .handle_told(peer, CheckpointTold { slot: Slot(11), digest: Some(A), active: Some(offer(SLOT)) });
+    assert_eq!(log_from(&mut coordinator, Slot(12)), Some(Slot(12)));
 }
 
 /// Cores that are told of the same peer again begin anew what is not complete, so they are not, for as long
