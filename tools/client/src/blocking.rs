@@ -488,10 +488,17 @@ impl Client {
     }
 
     fn timed_out(&self, unanswered: usize, completions: Vec<Completion>) -> ClientError {
+        let mut causes: Vec<String> = vec![self.shell.last()];
+        causes.extend(self.core.leader_out_of_reach().map(|leader| {
+            format!(
+                "replica {leader} leads, but it answers at none of the given addresses; name every replica"
+            )
+        }));
+        causes.retain(|cause| !cause.is_empty());
         ClientError::TimedOut {
             waited: self.options.call_timeout,
             unanswered,
-            last: self.shell.last(),
+            last: causes.join("; "),
             completions,
         }
     }

@@ -150,6 +150,10 @@ impl Core {
         self.finder.leader().map(|found| found.welcome.replica)
     }
 
+    pub(crate) fn leader_out_of_reach(&self) -> Option<ReplicaId> {
+        self.finder.leader_out_of_reach()
+    }
+
     /// Redirects and changes of leader so far.
     #[must_use]
     pub fn finder_counts(&self) -> FinderCounts {

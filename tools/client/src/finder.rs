@@ -81,6 +81,8 @@ pub struct Finder {
     unproven_since: Option<Tick>,
     /// Who led last.
     last: Option<ReplicaId>,
+    /// Who leads according to the last welcome.
+    named: Option<ReplicaId>,
     counts: FinderCounts,
 }
 
@@ -150,6 +152,7 @@ impl Finder {
             round_began: None,
             unproven_since: None,
             last: None,
+            named: None,
             counts: FinderCounts::default(),
         }
     }
@@ -177,6 +180,12 @@ impl Finder {
     #[must_use]
     pub fn leader(&self) -> Option<&Found> {
         self.leader.as_ref()
+    }
+
+    /// A replica that is said to lead, and that answers at none of the addresses.
+    pub(crate) fn leader_out_of_reach(&self) -> Option<ReplicaId> {
+        let is_met = |id: &ReplicaId| self.scouts.iter().any(|scout| scout.met == Some(*id));
+        self.named.filter(|id| self.leader.is_none() && !is_met(id))
     }
 
     /// A number that is raised whenever [`Finder::leader`] becomes another or none.
@@ -320,7 +329,7 @@ impl Finder {
         if self.cluster != ClusterId(0) && self.cluster != welcome.cluster {
             return Err(SessionError::OtherCluster);
         }
-        self.cluster = welcome.cluster;
+        (self.cluster, self.named) = (welcome.cluster, welcome.leader);
         let (list, asks) = (session.list(), session.ask_members());
         self.scouts[site.0].met = Some(welcome.replica);
         if !asks {

@@ -115,6 +115,17 @@ fn events_are_pipelined_and_completed_by_ticket() {
 }
 
 #[test]
+fn a_timeout_names_a_leader_whose_address_is_missing() {
+    within_a_minute(|| {
+        let (models, _) = Model::cluster(3, 1, &Faults::default());
+        let options = Options { connect_timeout: Duration::from_secs(30), ..quick() };
+        let mut client = Client::connect(&[models[1].address()], options).unwrap();
+        let error = client.submit(&[adjust(1, 1)]).unwrap_err().to_string();
+        assert!(error.contains("replica 0 leads, but it answers at none of the given addresses"), "{error}");
+    });
+}
+
+#[test]
 fn no_answer_is_a_timeout_with_what_is_missing() {
     within_a_minute(|| {
         let model = Model::start(1, Faults { mute: true, ..Faults::default() });
