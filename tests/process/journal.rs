@@ -36,33 +36,42 @@ pub(crate) fn site_with_journals(settings: Settings) -> Site {
     site
 }
 
-/// Kills the replica while an answered event is in a journal, and takes from the disk all that the journals hold.
+/// Kills the replica after two answered events, and leaves all that it wrote since its start in the journals alone.
 /// Returns the stock of item 1.
 fn kill_ahead_of_the_disk(site: &Site) -> u64 {
-    for _ in 0..100 {
-        let engine = site.start();
-        let mut client = engine.client();
-        assert!(client.submit_in_any_order(&[adjust(1, 1)]).unwrap()[0].took_effect());
-        let stock = quantities_of(&mut client, &[1])[0] + 1;
-        assert!(client.submit_in_any_order(&[adjust(1, 1)]).unwrap()[0].took_effect());
-        engine.kill();
-        let mut held = 0;
-        for journal in journals(site) {
-            for record in journal.read(false).unwrap().records {
-                let segment = Place::Segment(journal.log, record.segment).path(&site.data());
-                let segment = File::options().write(true).open(segment).unwrap();
-                segment.lock().unwrap();
-                segment.write_all_at(&vec![0; record.bytes.len()], record.offset).unwrap();
-                segment.sync_all().unwrap();
-                held += 1;
-            }
-        }
-        // The stripe, and both copies of its accept.
-        if held >= 3 {
-            return stock;
+    let engine = site.start();
+    let mut client = engine.client();
+    assert!(client.submit_in_any_order(&[adjust(1, 1)]).unwrap()[0].took_effect());
+    let stock = quantities_of(&mut client, &[1])[0] + 1;
+    assert!(client.submit_in_any_order(&[adjust(1, 1)]).unwrap()[0].took_effect());
+    engine.kill();
+    let mut held = 0;
+    for journal in journals(site) {
+        move_head_back(&journal);
+        for record in journal.read(false).unwrap().records {
+            let segment = Place::Segment(journal.log, record.segment).path(&site.data());
+            let segment = File::options().write(true).open(segment).unwrap();
+            segment.lock().unwrap();
+            segment.write_all_at(&vec![0; record.bytes.len()], record.offset).unwrap();
+            segment.sync_all().unwrap();
+            held += 1;
         }
     }
-    panic!("the disk always had the event before the kill");
+    assert!(held >= 2, "each event has a record of its own, but the journals have {held}");
+    stock
+}
+
+/// As if no flush had ended since the start (J4). On a busy host no kill comes within the 5 ms before one.
+fn move_head_back(journal: &JournalFile) {
+    let file = File::options().read(true).write(true).open(&journal.path).unwrap();
+    for at in [64, 128] {
+        let mut cell = [0; 64];
+        file.read_exact_at(&mut cell, at).unwrap();
+        cell[40..48].fill(0);
+        let checksum = xxhash_rust::xxh3::xxh3_64(&cell[..56]);
+        cell[56..].copy_from_slice(&checksum.to_le_bytes());
+        file.write_all_at(&cell, at).unwrap();
+    }
 }
 
 fn stock_at_a_start(site: &Site) -> u64 {
