@@ -2,11 +2,12 @@
 
 use std::cell::{Cell, RefCell};
 use std::fs::File;
-use std::net::TcpListener;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::{Mutex, OnceLock, PoisonError};
 
+use socket2::{Domain, Socket, Type};
 use tempfile::TempDir;
 use toml::{Table, Value};
 
@@ -415,12 +416,18 @@ pub(crate) fn free_ports(count: u16) -> u16 {
             *block = Some(PortBlock::claim());
             continue;
         };
-        let listeners: Result<Vec<_>, _> =
-            (first..first + count).map(|port| TcpListener::bind(("127.0.0.1", port))).collect();
-        if listeners.is_ok() {
+        if (first..first + count).all(is_free) {
             return first;
         }
     }
+}
+
+/// It binds without listening. A child that another test is starting holds a copy of the socket until its `exec`, and a
+/// copy that listened would keep the port in use.
+fn is_free(port: u16) -> bool {
+    let probe = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
+    probe.set_reuse_address(true).expect("SO_REUSEADDR");
+    probe.bind(&SocketAddr::from(([127, 0, 0, 1], port)).into()).is_ok()
 }
 
 /// Neighbouring ports that belong to this process for as long as it lives. A replica that is down for a while listens
