@@ -38,9 +38,11 @@ final class RecordCases {
         shop.open().connect();
         var records = IntStream.range(0, 30_000).mapToObj(n -> new ProducerRecord<String, String>(shop.in, Books.adjust(ITEM, 1))).toList();
         IntStream.range(0, 30_000).forEach(n -> records.get(n).headers().add("id", ("order-" + n / 2).getBytes(StandardCharsets.UTF_8)));
-        shop.send(Map.of(), records);
+        shop.send(Map.of(), records.subList(0, 29_999));
         Site.until("the first", () -> shop.quantity(ITEM) > 0);
         shop.site.kill(shop.connector());
+        // The next reader gets a record even if this one has read all others.
+        shop.send(Map.of(), records.subList(29_999, 30_000));
         shop.connect().await(shop.outcomes, 15_000);
         shop.task(shop.in + "/0", task -> task.get("lag").asInt() == 0 && task.get("records").asInt() > 0);
         Site.require(shop.quantity(ITEM) == 15_000, shop.quantity(ITEM));
