@@ -1,8 +1,8 @@
-//! The page for authors of domains, the recipes and the README's event, carried out as they stand. Their commands run
-//! in a folder outside of this workspace, and what they print is compared with what the pages show.
+//! The page for authors of domains, the recipes and the README's example, carried out as they stand. Their commands
+//! run in a folder outside of this workspace, and what they print is compared with what the pages show.
 //!
-//! What is not as on the page: ports, which are free ones; and nothing is fetched, so that dependencies have the
-//! versions that this workspace has.
+//! What is not as on the page: ports, which are free ones; nothing is fetched, so that dependencies have the versions
+//! that this workspace has; and for the README, the script `cargo` in this folder stands in for Cargo.
 
 mod page;
 mod terminal;
@@ -50,14 +50,27 @@ fn an_empty_folder_becomes_three_replicas_of_a_domain_of_its_own() {
     carry_out(steps(&read_page(DOMAIN_PAGE)), &Place::new("bank"), free_ports(FREE_FROM));
 }
 
+/// `tests/hosts/run` runs the README's first block, and `tests/deploy/readme.py` those that deploy.
 #[test]
-fn the_recipes_and_the_readme_show_what_their_commands_print() {
+fn the_example_of_the_readme_shows_what_its_commands_print() {
+    let page = read_page("README.md");
+    let (before, deploying) = page.split_once("\n## Deploy it\n").expect("the section on deploying");
+    let (_, after) = deploying.split_once("\n## ").expect("a section after it");
+    let mut example = steps(&format!("{before}\n{after}")).split_off(1);
+    assert!(example.iter().any(|step| matches!(step, Step::Run { output: Some(_), .. })), "{example:?}");
+    let stand_in = tree::top().join("tests/walkthrough");
+    for step in &mut example {
+        if let Step::Run { script, .. } | Step::Demo { script } = step {
+            *script = format!("export PATH='{}':$PATH ASSIZE_BIN=target/debug\n{script}", stand_in.display());
+        }
+    }
+    carry_out(example, &Place::new("readme"), free_ports(FREE_FROM + 750));
+}
+
+#[test]
+fn the_recipes_show_what_their_commands_print() {
     let mut recipes = steps(&read_page("engine/docs/coding/recipes.md"));
-    let shown = steps(&read_page("README.md"))
-        .into_iter()
-        .find(|step| matches!(step, Step::Run { output: Some(_), .. }));
-    recipes.insert(1, shown.expect("the README shows an answer"));
-    // The pages rely on the default port, which may be taken here.
+    // The page relies on the default port, which may be taken here.
     let assize = r#"assize() { [ $1 = demo ] && exec target/debug/assize "$@"; target/debug/assize "$@" --http 127.0.0.1:7600; }"#;
     for step in &mut recipes {
         if let Step::Run { script, .. } | Step::Demo { script } = step {
