@@ -22,6 +22,7 @@ use crate::id::{ID_BYTES, LONG};
 use crate::key::{self, Bytes};
 use crate::shape::Shape;
 use crate::{Entity, Id};
+use tree::Pages;
 
 /// What `#[index]` says. Several with one name fill the same trees.
 #[derive(Clone, Copy)]
@@ -138,7 +139,8 @@ pub(crate) fn entries<T: Entity>(entity: EntityId, state: &[u8], version: u16) -
     kept.map(|(at, index)| index.entry(id, &state.indexed(id, at))).collect()
 }
 
-/// Compares the trees with the entities. All replicas would agree on a wrong tree, so no digest shows one.
+/// Checks the trees, and compares them with the entities. All replicas would agree on a wrong tree, so no digest shows
+/// one.
 pub(crate) fn check(kinds: &[Kind], version: u16, states: &BTreeMap<EntityId, &[u8]>) -> Result<(), String> {
     let mut trees: BTreeMap<Tree, BTreeSet<Entry>> = BTreeMap::new();
     for (entity, state) in states {
@@ -148,11 +150,11 @@ pub(crate) fn check(kinds: &[Kind], version: u16, states: &BTreeMap<EntityId, &[
             .flat_map(|kind| ((kind.stored)().entries)(*entity, state, version));
         entries.for_each(|(tree, entry)| _ = trees.entry(tree).or_default().insert(entry));
     }
-    let mut pages: usize = states.keys().filter(|entity| is_page(**entity)).count();
+    let mut unclaimed: Pages<'_> = states.clone();
+    unclaimed.retain(|entity, _| is_page(*entity));
     for (tree, entries) in trees {
-        let mut found: Vec<Entry> = Vec::new();
-        pages -= tree.walk(0, &|page| states.get(&page).copied(), &mut |entry| found.push(Entry::of(entry)));
-        if !found.iter().eq(&entries) {
+        let found = tree.check_invariants(&mut unclaimed)?;
+        if !found.iter().copied().eq(entries.iter().map(|entry| &entry[..])) {
             return Err(format!(
                 "the {} entries of the tree {} are not those of its {} entities",
                 found.len(),
@@ -161,5 +163,6 @@ pub(crate) fn check(kinds: &[Kind], version: u16, states: &BTreeMap<EntityId, &[
             ));
         }
     }
+    let pages = unclaimed.len();
     if pages > 0 { Err(format!("{pages} pages of indexes belong to no entity")) } else { Ok(()) }
 }

@@ -138,6 +138,12 @@ impl<'a> PageQuery<'a> {
             }
             given += 1;
         }
+        // Else its caller would never get further.
+        assert!(
+            given > 0 || entries.is_empty(),
+            "A6: a page of {} bytes takes no entity",
+            view.response_bytes_max()
+        );
         view.respond(|out| {
             out.push(PAGE);
             push_state(if given < entries.len() { &entries[given - 1] } else { &[] }, out);

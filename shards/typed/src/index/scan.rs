@@ -103,6 +103,11 @@ pub(super) struct Cursor<'a> {
 
 impl<'a> Cursor<'a> {
     pub(super) fn new(view: View<'a>, kind: &Kind, tree: Tree, bounds: [Bound<Entry>; 2]) -> Cursor<'a> {
+        for bound in &bounds {
+            if let Bound::Included(entry) | Bound::Excluded(entry) = bound {
+                tree.assert_width(entry);
+            }
+        }
         Cursor { view, kind: *kind, tree, bounds, given: 0 }
     }
 

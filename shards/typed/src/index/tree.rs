@@ -6,9 +6,25 @@
 //! goes when it is empty.
 //!
 //! After a miss any page may look absent (A3). That only ends the work.
+//!
+//! Invariants, between two events:
+//! * a page has its head and one or more whole cells, in 512 bytes at most;
+//! * a child lies one level below its parent, so all leaves have one depth;
+//! * only the root counts the pages that were made, and each child has a number from 1 to that count;
+//! * the cells of a page ascend, and no two are equal. The first cell of an inner page is exempt: no search reads it;
+//! * those cells lie in the range that the pages above give to their page;
+//! * each page but the root is the child of one cell, and no other page is stored.
+//!
+//! Pages never merge. So a page may have one cell, and a root may have one child.
+//!
+//! A panic in an event is an outcome, and a replay must repeat it. So the assertions on an event's way look only at
+//! arguments and at what this code has computed. They never judge a stored page, and they read no further one.
 
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
-use core::ops::{Bound, ControlFlow};
+use core::ops::{Bound, ControlFlow, RangeBounds};
 
 use assize_domain::EntityId;
 use assize_domain::reach::View;
@@ -35,12 +51,12 @@ struct Page<'a> {
     stride: usize,
 }
 
-impl Page<'_> {
+impl<'a> Page<'a> {
     fn count(&self) -> usize {
         self.cells.len() / self.stride
     }
 
-    fn entry(&self, at: usize) -> &[u8] {
+    fn entry(&self, at: usize) -> &'a [u8] {
         &self.cells[at * self.stride..][..self.width]
     }
 
@@ -93,6 +109,7 @@ impl Tree {
 
     /// Adds an entry, unless it is there.
     pub fn insert(self, view: View<'_>, entry: &[u8]) {
+        self.assert_width(entry);
         if view.get(self.root).is_none() {
             return self.put(view, 0, [&[0; HEAD_BYTES], entry]);
         }
@@ -115,6 +132,10 @@ impl Tree {
         let full: Page<'_> = self.parse(bytes);
         let (left, right) =
             full.cells.split_at(full.stride * if at + 1 == full.count() { at } else { full.count() / 2 });
+        assert!(
+            !left.is_empty() && !right.is_empty(),
+            "A11: a split at cell {at} leaves page {page} an empty half"
+        );
         let add = |cells: &[u8]| {
             let (number, mut cell): (u64, Cell) = (self.draw_number(view)?, Cell::of(&cells[..self.width]));
             self.put(view, number, [&head(full.level, 0), cells]);
@@ -141,6 +162,7 @@ impl Tree {
 
     /// Takes an entry out, if it is there.
     pub fn remove(self, view: View<'_>, entry: &[u8]) {
+        self.assert_width(entry);
         self.remove_below(view, 0, entry);
     }
 
@@ -174,7 +196,20 @@ impl Tree {
     }
 
     fn put<const N: usize>(self, view: View<'_>, page: u64, parts: [&[u8]; N]) {
+        let bytes: usize = parts.iter().map(|part| part.len()).sum();
+        assert!((HEAD_BYTES..=PAGE_BYTES).contains(&bytes), "A11: page {page} would have {bytes} bytes");
         view.set(self.name(page), 0, |out| parts.iter().for_each(|part| out.extend_from_slice(part)));
+    }
+
+    /// An entry of another length would shift all later cells of its page, and such a bound would sort wrongly.
+    #[track_caller]
+    pub(super) fn assert_width(self, entry: &[u8]) {
+        assert!(
+            entry.len() == self.width,
+            "A11: an entry of {} bytes in a tree of width {}",
+            entry.len(),
+            self.width
+        );
     }
 
     /// The first entry from a bound on, upwards or in `reverse`. `ahead` gets all such entries of its leaf.
@@ -241,19 +276,97 @@ impl Tree {
         if page[0] == 0 { page.len() - HEAD_BYTES } else { 0 }
     }
 
-    /// For checks: tells `found` every entry below a page in the order of the leaves, and counts the pages.
-    pub(crate) fn walk<'a>(
-        self,
-        page: u64,
-        state: &dyn Fn(EntityId) -> Option<&'a [u8]>,
-        found: &mut dyn FnMut(&[u8]),
-    ) -> usize {
-        let Some(page) = state(self.name(page)).map(|bytes| self.parse(bytes)) else { return 0 };
-        if page.level == 0 {
-            page.cells.chunks(self.width).for_each(found);
-            return 1;
+    /// Walks the whole tree, and returns its entries in order. The error names an invariant that does not hold.
+    ///
+    /// It takes the tree's pages out of `unclaimed`. So a page that remains after all trees has leaked.
+    pub(super) fn check_invariants<'a>(self, unclaimed: &mut Pages<'a>) -> Result<Vec<&'a [u8]>, String> {
+        let mut walk = Walk { tree: self, unclaimed, made: 0, entries: Vec::new() };
+        if walk.unclaimed.contains_key(&self.root) {
+            walk.visit(Expected { number: 0, level: None, from: Bound::Unbounded, below: Bound::Unbounded })?;
         }
-        1 + (0..page.count()).map(|at| self.walk(page.child(at), state, found)).sum::<usize>()
+        Ok(walk.entries)
+    }
+}
+
+/// Stored pages, by their names.
+pub(super) type Pages<'a> = BTreeMap<EntityId, &'a [u8]>;
+
+/// One run of [`Tree::check_invariants`].
+struct Walk<'a, 'b> {
+    tree: Tree,
+    unclaimed: &'b mut Pages<'a>,
+    /// The root's count of pages.
+    made: u64,
+    entries: Vec<&'a [u8]>,
+}
+
+/// What the pages above a page say of it.
+#[derive(Clone, Copy)]
+struct Expected<'a> {
+    number: u64,
+    /// None for the root.
+    level: Option<u8>,
+    from: Bound<&'a [u8]>,
+    below: Bound<&'a [u8]>,
+}
+
+impl<'a> Walk<'a, '_> {
+    fn visit(&mut self, expected: Expected<'a>) -> Result<(), String> {
+        let page = self
+            .claim(expected)
+            .map_err(|how| format!("page {} of the tree {} {how}", expected.number, self.tree.root))?;
+        if page.level == 0 {
+            self.entries.extend(page.cells.chunks(page.width));
+            return Ok(());
+        }
+        for at in 0..page.count() {
+            self.visit(Expected {
+                number: page.child(at),
+                level: Some(page.level - 1),
+                from: if at == 0 { expected.from } else { Bound::Included(page.entry(at)) },
+                below: if at + 1 == page.count() {
+                    expected.below
+                } else {
+                    Bound::Excluded(page.entry(at + 1))
+                },
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Takes one page, and checks it without its children.
+    fn claim(&mut self, expected: Expected<'a>) -> Result<Page<'a>, String> {
+        let bytes = self
+            .unclaimed
+            .remove(&self.tree.name(expected.number))
+            .ok_or("is missing, or is reached twice")?;
+        if bytes.len() <= HEAD_BYTES || bytes.len() > PAGE_BYTES {
+            return Err(format!("has {} bytes", bytes.len()));
+        }
+        let page = self.tree.parse(bytes);
+        if !page.cells.len().is_multiple_of(page.stride) {
+            return Err(format!("ends within a cell of {} bytes", page.stride));
+        }
+        let made = number_in(&bytes[1..]);
+        match expected.level {
+            None => self.made = made,
+            Some(level) if level != page.level => {
+                return Err(format!("has level {}, not {level}", page.level));
+            }
+            Some(_) if made > 0 => return Err(format!("is no root, and counts {made} pages")),
+            Some(_) if expected.number > self.made => {
+                return Err(format!("lies above the root's count of {}", self.made));
+            }
+            Some(_) => {}
+        }
+        let mut from = expected.from;
+        for at in usize::from(page.level > 0)..page.count() {
+            if !RangeBounds::<[u8]>::contains(&(from, expected.below), page.entry(at)) {
+                return Err(format!("has cell {at} out of order"));
+            }
+            from = Bound::Excluded(page.entry(at));
+        }
+        Ok(page)
     }
 }
 
@@ -275,3 +388,6 @@ const _: () = assert!(
     HEAD_BYTES + 4 * (ENTRY_BYTES_MAX + NUMBER_BYTES) <= PAGE_BYTES,
     "a page has four cells at least"
 );
+
+#[cfg(test)]
+mod tests;
