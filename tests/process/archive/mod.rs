@@ -42,3 +42,31 @@ fn y10_a_restore_has_the_promised_slot_or_an_alarm_stands() {
     println!("{tally:?}");
     assert!(given.is_some() || tally.alarms > 0 && tally.promises_kept > 0 && tally.pruned > 0, "{tally:?}");
 }
+
+#[test]
+fn y5_pruning_keeps_the_objects_that_a_listing_has_twice() {
+    let _alone = ALONE.lock();
+    run::run_calmly(History::recorded(), |store| store.lists_twice = true).unwrap();
+}
+
+#[test]
+fn y10_names_that_no_follower_writes_disturb_none() {
+    let _alone = ALONE.lock();
+    let highest = u64::MAX;
+    let strays = [
+        "bases/1-1".to_owned(),
+        format!("bases/{highest}-{highest}"),
+        "slots/99999".to_owned(),
+        format!("slots/{highest}"),
+        "marks/1".to_owned(),
+        format!("marks/{highest}"),
+        "keys/7-notes".to_owned(),
+        "pieces/notes".to_owned(),
+    ];
+    let plant = |store: &mut store::State| {
+        for name in &strays {
+            store.plant(name);
+        }
+    };
+    run::run_calmly(History::recorded(), plant).unwrap();
+}

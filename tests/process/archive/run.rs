@@ -4,6 +4,9 @@
 //! 2. After one round of the scrub an alarm stands, or a restore reaches the slot that the status promised (Y10).
 //! 3. A store that only delays and refuses never ends a restore (Y14).
 //! 4. In calm weather the archive heals, also without the right to delete (Y10, Y15).
+//! 5. In a store that has harmed nothing, the scrub finds no damage but recorded gaps. So pruning causes none (Y5).
+//!
+//! Each step of a task also checks the follower's own invariants, and panics if one is broken.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,7 +21,7 @@ use assize_wire::ClusterId;
 use tempfile::TempDir;
 
 use super::history::History;
-use super::store::{SeededStore, Weather};
+use super::store::{SeededStore, State, Weather};
 use crate::rng::Rng;
 
 /// What the runs have met, so that a test can tell that they met anything.
@@ -57,22 +60,7 @@ const SCRUB_EVERY: Duration = Duration::from_secs(20);
 const ONE_ROUND: Duration = Duration::from_secs(40);
 
 pub(super) fn run(history: &History, seed: u64, tally: &mut Tally) -> Result<(), String> {
-    let mut rng = Rng::seeded(seed);
-    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let span_ns = history.moments.last().unwrap().wall_ns - history.moments[0].wall_ns;
-    let section = BackupSection {
-        key_file: folder.path().join("key"),
-        base_every: span_ns / [1, 3, 6][rng.below(3) as usize],
-        keep: span_ns / [1, 5, 50][rng.below(3) as usize],
-        scrub_every: SCRUB_EVERY.as_nanos() as u64,
-        ..BackupSection::default()
-    };
-    assert!(crate::site::assize().arg("secret").arg(&section.key_file).output().unwrap().status.success());
-    std::fs::create_dir_all(folder.path().join("data").join(FOLDER)).unwrap();
-    let store = Arc::new(SeededStore::new(rng.fork(), Default::default()));
-    store.state().may_delete = rng.below(5) > 0;
-    let domains = Arc::new(assize_tools::client::bundled_domains());
-    let mut run = Run { history, tally, rng, folder, store, section, domains, process: None };
+    let mut run = Run::new(history, seed, tally);
     let ended = run.through_all_moments();
     let state = run.store.state();
     run.tally.pruned += state.pruned;
@@ -80,28 +68,78 @@ pub(super) fn run(history: &History, seed: u64, tally: &mut Tally) -> Result<(),
     ended.map_err(|why| format!("seed {seed}: {why}\nfaults: {:#?}\nobjects: {objects:#?}", state.harmed))
 }
 
-impl Run<'_> {
+/// A run in calm weather that takes many bases and prunes. `disturb` changes the store once the archive has begun.
+pub(super) fn run_calmly(history: &History, disturb: impl FnOnce(&mut State)) -> Result<(), String> {
+    let mut tally = Tally::default();
+    let mut run = Run::new(history, 0, &mut tally);
+    run.section.base_every = 1;
+    run.section.keep = 1;
+    run.store.state().may_delete = true;
+    run.go_to(0);
+    run.start();
+    run.follow(ONE_ROUND, true)?;
+    disturb(&mut run.store.state());
+    for at in 1..history.moments.len() {
+        run.go_to(at);
+        run.follow(ONE_ROUND, true)?;
+    }
+    let status = run.follower().status();
+    let last = history.moments.last().unwrap().slot;
+    if trouble(&status).is_some() || status.restorable_slot < Some(last) || run.store.state().pruned == 0 {
+        return Err(format!("it has not reached slot {last}, or has never pruned: {status:?}"));
+    }
+    Ok(())
+}
+
+impl<'a> Run<'a> {
+    fn new(history: &'a History, seed: u64, tally: &'a mut Tally) -> Run<'a> {
+        let mut rng = Rng::seeded(seed);
+        let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        let span_ns = history.moments.last().unwrap().wall_ns - history.moments[0].wall_ns;
+        let section = BackupSection {
+            key_file: folder.path().join("key"),
+            base_every: span_ns / [1, 3, 6][rng.below(3) as usize],
+            keep: span_ns / [1, 5, 50][rng.below(3) as usize],
+            scrub_every: SCRUB_EVERY.as_nanos() as u64,
+            // With no room for pins, the follower releases each segment as soon as the replica gives it up (Y3).
+            pinned_bytes_max: if seed % 4 == 3 { 0 } else { u64::MAX },
+            ..BackupSection::default()
+        };
+        assert!(
+            crate::site::assize().arg("secret").arg(&section.key_file).output().unwrap().status.success()
+        );
+        std::fs::create_dir_all(folder.path().join("data").join(FOLDER)).unwrap();
+        let store = Arc::new(SeededStore::new(rng.fork(), Default::default()));
+        store.state().may_delete = rng.below(5) > 0;
+        let domains = Arc::new(assize_tools::client::bundled_domains());
+        Run { history, tally, rng, folder, store, section, domains, process: None }
+    }
+
+    fn go_to(&self, moment: usize) {
+        self.history.lay(moment, &self.data());
+        self.store.state().wall_ns = self.history.moments[moment].wall_ns;
+    }
+
     fn through_all_moments(&mut self) -> Result<(), String> {
         let weather = Weather {
             harms: [0, 10, 30][self.rng.below(3) as usize],
             hinders: [0, 10, 50][self.rng.below(3) as usize],
         };
-        for (at, moment) in self.history.moments.iter().enumerate() {
-            self.history.lay(at, &self.data());
-            self.store.state().wall_ns = moment.wall_ns;
+        for at in 0..self.history.moments.len() {
+            self.go_to(at);
             self.store.state().weather = weather;
             if self.process.is_none() || self.rng.below(6) == 0 {
                 self.start();
             }
             let lasts = Duration::from_secs(1 + self.rng.below(12));
-            self.follow(lasts, true);
+            self.follow(lasts, true)?;
             if self.rng.below(4) == 0 {
                 self.judge()?;
             }
         }
         // An idle cluster has no new slots and no new pieces to hide old damage behind.
         self.store.state().calm();
-        self.follow(ONE_ROUND, true);
+        self.follow(ONE_ROUND, true)?;
         for _ in 0..5 {
             self.store.state().harm();
         }
@@ -126,7 +164,7 @@ impl Run<'_> {
     }
 
     /// Each second the tasks that are due take a step, in any order.
-    fn follow(&mut self, lasts: Duration, takes_bases: bool) {
+    fn follow(&mut self, lasts: Duration, takes_bases: bool) -> Result<(), String> {
         let Process { follower, tasks } = self.process.as_mut().unwrap();
         let end = self.store.now() + lasts;
         while self.store.now() < end {
@@ -138,8 +176,15 @@ impl Run<'_> {
                     *due = self.store.now() + pause;
                 }
             }
+            if let Some(damage) = follower.status().damage
+                && self.store.state().is_faithful()
+                && !damage.contains("no replica had the slots")
+            {
+                return Err(format!("the store has harmed nothing, and the scrub says: {damage}"));
+            }
             self.store.sleep(Duration::from_secs(1));
         }
+        Ok(())
     }
 
     /// No base is taken meanwhile, so none hides what the scrub has missed.
@@ -149,7 +194,7 @@ impl Run<'_> {
         if self.rng.below(2) == 0 {
             self.store.state().harm();
         }
-        self.follow(ONE_ROUND, false);
+        self.follow(ONE_ROUND, false)?;
         let status = self.follower().status();
         let promised = promised.max(status.restorable_slot);
         if trouble(&status).is_some() {
@@ -172,7 +217,7 @@ impl Run<'_> {
     fn heal(&mut self) -> Result<(), String> {
         let last = self.history.moments.last().unwrap().slot;
         for _ in 0..10 {
-            self.follow(ONE_ROUND, true);
+            self.follow(ONE_ROUND, true)?;
             let status = self.follower().status();
             if trouble(&status).is_none() && status.restorable_slot >= Some(last) {
                 return match self.restore(Weather::default())? {

@@ -24,12 +24,15 @@ pub(super) struct State {
     pub(super) objects: BTreeMap<String, Object>,
     pub(super) weather: Weather,
     pub(super) may_delete: bool,
+    /// Each listing has each name twice, as it has beside a copy in a subfolder.
+    pub(super) lists_twice: bool,
     pub(super) now: Instant,
     pub(super) wall_ns: u64,
     /// What has happened to objects, for the message of a failure.
     pub(super) harmed: Vec<String>,
     /// How many objects of slots were deleted on request.
     pub(super) pruned: u64,
+    has_spoiled_a_read: bool,
     rng: Rng,
     /// All calls are refused until then.
     throttled_until: Instant,
@@ -51,10 +54,12 @@ impl SeededStore {
             objects,
             weather: Weather::default(),
             may_delete: true,
+            lists_twice: false,
             now,
             wall_ns: 0,
             harmed: Vec::new(),
             pruned: 0,
+            has_spoiled_a_read: false,
             rng,
             throttled_until: now,
             earlier: BTreeMap::new(),
@@ -88,6 +93,17 @@ impl State {
     pub(super) fn calm(&mut self) {
         self.weather = Weather::default();
         self.throttled_until = self.now;
+    }
+
+    /// Whether the store has kept and returned every object as it got it.
+    pub(super) fn is_faithful(&self) -> bool {
+        self.harmed.is_empty() && !self.has_spoiled_a_read
+    }
+
+    /// Adds an object that no follower has written, below the cluster's id.
+    pub(super) fn plant(&mut self, name: &str) {
+        let cluster = &self.objects.keys().next().expect("the archive has begun")[..32];
+        self.objects.insert(format!("{cluster}/{name}"), Object { bytes: b"stray".to_vec(), stamp: 0 });
     }
 
     fn is_hindered(&mut self) -> bool {
@@ -169,6 +185,7 @@ impl Store for SeededStore {
         found.truncate(bytes.unwrap_or(usize::MAX));
         if state.rng.below(1000) < state.weather.harms {
             spoil(&mut found, &mut state.rng);
+            state.has_spoiled_a_read = true;
         }
         Ok(Some(Fetched { bytes: found, stamp: stamp.to_string() }))
     }
@@ -179,7 +196,8 @@ impl Store for SeededStore {
             let name = path.strip_prefix(folder)?.strip_prefix('/').filter(|name| *name > after)?;
             Some(Listed { name: name.to_owned(), stamp: object.stamp.to_string(), written_ns: 0 })
         });
-        Ok(listed.rev().collect())
+        let once: Vec<Listed> = listed.rev().collect();
+        Ok(if state.lists_twice { [once.clone(), once].concat() } else { once })
     }
 
     fn folders(&self, _: &str) -> Result<Vec<String>, StoreError> {

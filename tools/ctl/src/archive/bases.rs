@@ -1,4 +1,8 @@
 //! The objects `bases/SLOT-TAKEN` and their pieces: a backup as `backup take` makes it.
+//!
+//! Invariants of [`PieceSender`]:
+//! * each piece stands under the hash that its name ends with;
+//! * no hash is both offered and proven, so a piece that has failed is not offered again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -11,7 +15,7 @@ use assize_wire::canary::{self, Canary};
 use serde::{Deserialize, Serialize};
 
 use super::chain::Start;
-use super::{Archive, Bucket, Fault, NEEDS_NEWER_PROGRAM};
+use super::{Archive, Bucket, Fault, NEEDS_NEWER_PROGRAM, number_in, slot_in};
 use crate::backup::{Catalog, make_folder, private};
 use crate::exit::Ended;
 
@@ -26,7 +30,7 @@ pub(crate) struct Name {
 impl Name {
     fn parse(name: &str) -> Option<Name> {
         let (slot, taken_ns) = name.split_once('-')?;
-        Some(Name { slot: Slot(slot.parse().ok()?), taken_ns: taken_ns.parse().ok()? })
+        Some(Name { slot: slot_in(slot)?, taken_ns: number_in(taken_ns)? })
     }
 
     pub(super) fn path(self) -> String {
@@ -181,11 +185,32 @@ pub(super) fn upload(
     if let Some(gone) = base.pieces().find(|piece| there.binary_search(piece).is_err()) {
         return Err(Ended::Archive(archive.about(&piece_path(gone), "was deleted while its base was sent")));
     }
-    base.heals = base.heals.or(sender.spoiled.map(|damage| Healing { damage, last_object: 0 }));
-    let text = serde_json::to_vec(&base).expect("a base is JSON");
-    archive.bucket.create(&name.path(), [archive.seal(&name.path(), text)])?;
+    base.heals = base.heals.or(sender.spoiled.take().map(|damage| Healing { damage, last_object: 0 }));
+    create(archive, name, &base, &sender)?;
     Base::read(archive, name)?;
     Ok(name)
+}
+
+/// Writes a base's own object. From then on restores use the base, and pruning may delete older ones.
+fn create(archive: &Archive, name: Name, base: &Base, sender: &PieceSender<'_>) -> Result<(), Ended> {
+    let path = name.path();
+    sender.check_invariants();
+    assert_eq!(base.start().slot, name.slot, "Y6: {path} would hold another slot than it names");
+    let proven: BTreeSet<&String> = sender.proven.values().collect();
+    for piece in base.pieces() {
+        assert!(proven.contains(piece), "Y9: {path} would name the piece {piece}, which was not read back");
+    }
+    for Stored { path: file, bytes, pieces } in &base.files {
+        let count = pieces.len() as u64;
+        assert!(
+            count == bytes.div_ceil(PIECE_BYTES),
+            "{count} pieces hold the {bytes} bytes of {}",
+            file.display()
+        );
+    }
+    let text = serde_json::to_vec(base).expect("a base is JSON");
+    assert!(Base::parse(&text).is_some(), "this program could not read {path}");
+    archive.bucket.create(&path, [archive.seal(&path, text)]).map(drop)
 }
 
 /// Gives the pieces of one base their objects.
@@ -231,6 +256,8 @@ impl<'a> PieceSender<'a> {
 
     /// The name of an object that was seen to hold these bytes.
     fn send(&mut self, bytes: &[u8]) -> Result<String, Ended> {
+        // A restore writes each piece at a multiple of that size.
+        assert!((1..=PIECE_BYTES).contains(&(bytes.len() as u64)), "a piece of {} bytes", bytes.len());
         let hash: String = blake3::keyed_hash(&self.hash_key, bytes).to_string();
         if let Some(piece) = self.proven.get(&hash) {
             return Ok(piece.clone());
@@ -272,6 +299,16 @@ impl<'a> PieceSender<'a> {
                 Err(Fault::Damaged(_)) if sent_ns < self.taken_ns + TRIES_OF_A_PIECE => {}
                 Err(fault) => return Err(fault.into()),
             }
+        }
+    }
+
+    fn check_invariants(&self) {
+        for (hash, piece) in self.offered.iter().chain(&self.proven) {
+            let named = piece.split_once('-').map(|(_, named)| named);
+            assert!(named == Some(hash), "Y9: the piece {piece} stands for the bytes with the hash {hash}");
+        }
+        for hash in self.proven.keys() {
+            assert!(!self.offered.contains_key(hash), "Y9: the hash {hash} is proven, and is still offered");
         }
     }
 }

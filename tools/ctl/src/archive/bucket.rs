@@ -100,6 +100,7 @@ impl Bucket {
 
     /// False if the name is taken. That may be by an earlier try of this call, whose answer was lost.
     pub(super) fn create(&self, name: &str, parts: impl IntoIterator<Item = Vec<u8>>) -> Result<bool, Ended> {
+        assert_is_object(name);
         let payload: Payload = parts.into_iter().flat_map(Payload::from).collect();
         self.call("writing to", || self.store.create(&self.path(name), payload.clone()))
     }
@@ -108,12 +109,14 @@ impl Bucket {
         self.call("reading", || self.store.get(&self.path(name), bytes))
     }
 
-    /// The objects in a folder whose names come after one, in order.
+    /// The objects in a folder whose names come after one, in order and each once.
     pub(super) fn list(&self, folder: &str, after: &str) -> Result<Vec<Listed>, Ended> {
         let mut listed = self.call("listing", || self.store.list(&self.path(folder), after))?;
         // Not every server honours the offset.
         listed.retain(|object| object.name.as_str() > after);
         listed.sort_unstable_by(|one, other| one.name.cmp(&other.name));
+        // A copy in a subfolder has the same name. Pruning would take one of the two for an older object.
+        listed.dedup_by(|one, other| one.name == other.name);
         Ok(listed)
     }
 
@@ -127,7 +130,11 @@ impl Bucket {
     }
 
     pub(super) fn delete(&self, names: impl IntoIterator<Item = String>) -> Result<(), Ended> {
-        let paths: Vec<String> = names.into_iter().map(|name| self.path(&name)).collect();
+        let mut paths = Vec::new();
+        for name in names {
+            assert_is_object(&name);
+            paths.push(self.path(&name));
+        }
         if paths.is_empty() {
             return Ok(());
         }
@@ -173,6 +180,18 @@ impl Bucket {
         is_due
     }
 }
+
+/// Nothing else in a bucket is ours to write or delete, and `backup remove` would leave it behind (Y17).
+fn assert_is_object(name: &str) {
+    let is_object = name.split_once('/').map_or(name == ABOUT, |(folder, _)| FOLDERS.contains(&folder));
+    assert!(is_object, "{name} is no object of an archive");
+}
+
+/// The folders of one cluster, in the order in which `backup remove` empties them. Bases go first, so what an
+/// interrupted run leaves cannot be restored to a wrong past. Slots go last, so the next run finds the cluster.
+pub(super) const FOLDERS: [&str; 6] = ["bases", "pieces", "claims", "keys", "marks", "slots"];
+/// The one object beside those.
+pub(super) const ABOUT: &str = "about";
 
 /// For each call, so a long restore outlasts any number of shorter outages.
 const PATIENCE: Duration = Duration::from_secs(600);

@@ -3,6 +3,12 @@
 //!
 //! Objects may overlap, because a writer fills a hole again if it still has the slots. A listing may lack an object
 //! that was created while it ran, so the chain asks for a name before it calls that missing.
+//!
+//! Invariants:
+//! * the last object that was asked for begins at or before the slot after `end`, so no slot is skipped;
+//! * the listed objects that remain lie above that one, so the chain asks for none twice;
+//! * `known` is not below the name of any of those, so the chain is whole only when none remains;
+//! * a recorded gap that counts ends above `end`.
 
 use assize_wire::Slot;
 use assize_wire::canary::{self, Canary};
@@ -65,6 +71,7 @@ impl<'a> Chain<'a> {
     /// `firsts` are the listed objects in order. `known` must have been learned before they were listed.
     pub(crate) fn new(start: Start, firsts: &'a [Slot], known: Slot) -> Chain<'a> {
         let listed = slots::from(firsts, start.slot.next());
+        assert!(listed.is_sorted_by(|one, next| one < next), "the objects {listed:?} are out of order");
         let known = match canary::armed(Canary::LaterSlotsIgnored) {
             true => Slot::ZERO,
             false => known.max(listed.last().copied().unwrap_or_default()),
@@ -82,6 +89,7 @@ impl<'a> Chain<'a> {
     }
 
     pub(crate) fn step(&mut self) -> Step {
+        self.check_invariants();
         let next = self.end.next();
         if let [first, rest @ ..] = self.listed
             && *first <= next
@@ -106,6 +114,7 @@ impl<'a> Chain<'a> {
     pub(crate) fn take(&mut self, state: &State) {
         assert!(self.asked <= self.end.next(), "object {} does not continue slot {}", self.asked, self.end);
         let last: Option<Slot> = state.head().map(|head| head.tip.slot);
+        assert!(last.is_none_or(|last| last >= self.asked), "object {} ends with slot {last:?}", self.asked);
         self.known = self.known.max(last.unwrap_or_default());
         let is_needed = last.map_or(self.asked > self.replaced, |last| last > self.end);
         match state {
@@ -118,6 +127,25 @@ impl<'a> Chain<'a> {
             }
             State::Spoiled { why, .. } if is_needed => self.doubt = Some(Cause::Spoiled(why.clone())),
             State::Spoiled { .. } | State::Missing => {}
+        }
+    }
+
+    fn check_invariants(&self) {
+        let Chain { end, known, asked, .. } = *self;
+        assert!(asked <= end.next(), "Y6: object {asked} does not continue slot {end}");
+        if let Some(&first) = self.listed.first() {
+            assert!(
+                first > asked || asked == Slot::ZERO,
+                "object {first} would be read after object {asked}"
+            );
+        }
+        if let Some(&last) = self.listed.last()
+            && !canary::armed(Canary::LaterSlotsIgnored)
+        {
+            assert!(last <= known, "Y12: object {last} is listed, and only slot {known} is known");
+        }
+        if let Some(Cause::Recorded(through)) = self.doubt {
+            assert!(through > end, "Y3: a gap through slot {through} counts, though slot {end} is there");
         }
     }
 }

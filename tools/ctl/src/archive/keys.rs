@@ -9,9 +9,10 @@ use assize_wire::Slot;
 
 use super::bases::{self, Base};
 use super::slots::{self, Depth};
-use super::{Archive, Fault};
+use super::{Archive, Fault, number_in};
 use crate::exit::Ended;
 
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Record {
     number: u64,
     fingerprint: String,
@@ -20,7 +21,7 @@ struct Record {
 impl Record {
     fn parse(name: &str) -> Option<Record> {
         let (number, fingerprint) = name.split_once('-')?;
-        Some(Record { number: number.parse().ok()?, fingerprint: fingerprint.to_owned() })
+        Some(Record { number: number_in(number)?, fingerprint: fingerprint.to_owned() })
     }
 
     fn path(&self) -> String {
@@ -52,11 +53,12 @@ pub(super) fn record(archive: &Archive) -> Result<(), Ended> {
     archive.bucket.create(&Record { number, fingerprint }.path(), [CONTENTS.to_vec()]).map(drop)
 }
 
-/// The paths of all records but the last.
-pub(super) fn former(archive: &Archive) -> Result<Vec<String>, Ended> {
-    let mut paths: Vec<String> = records(archive)?.iter().map(Record::path).collect();
-    paths.pop();
-    Ok(paths)
+/// Deletes all records but the last.
+pub(super) fn delete_former(archive: &Archive) -> Result<(), Ended> {
+    let mut former = records(archive)?;
+    let Some(last) = former.pop() else { return Ok(()) };
+    assert!(former.iter().all(|record| *record < last), "Y11: {last:?} does not replace {former:?}");
+    archive.bucket.delete(former.iter().map(Record::path))
 }
 
 fn newest(archive: &Archive) -> Result<Option<Record>, Ended> {

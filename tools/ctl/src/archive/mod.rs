@@ -35,7 +35,7 @@ use std::path::Path;
 use assize_node::Secret;
 use assize_tls::sealed;
 use assize_tools::aside;
-use assize_wire::ClusterId;
+use assize_wire::{ClusterId, Slot};
 
 pub use bucket::{Bucket, Fetched, Listed, Payload, Store, StoreError};
 pub use clock::Clock;
@@ -205,6 +205,17 @@ impl Place<'_> {
 
 fn cluster_id(name: &str) -> Option<ClusterId> {
     u128::from_str_radix(name, 16).ok().filter(|_| name.len() == 32).map(ClusterId)
+}
+
+/// A number in the name of an object. With 20 digits names sort as their numbers do, so any other name is not ours.
+fn number_in(text: &str) -> Option<u64> {
+    let has_form = text.len() == 20 && text.bytes().all(|byte| byte.is_ascii_digit());
+    text.parse().ok().filter(|_| has_form)
+}
+
+/// The same for a slot. The highest number is none, because no slot could follow it.
+fn slot_in(text: &str) -> Option<Slot> {
+    number_in(text).filter(|number| *number < u64::MAX).map(Slot)
 }
 
 /// A bit may also flip on the way here.

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use serde_json::json;
 
+use super::bucket::{ABOUT, FOLDERS};
 use super::clusters::{self, Life};
 use super::survey::{Scope, Survey};
 use super::{Archive, Place};
@@ -25,29 +26,43 @@ pub(crate) fn remove(command: &BackupList, printer: &mut Printer<'_>) -> Result<
     let Some(at) = archives.iter().position(|archive| archive.cluster == cluster) else {
         return Err(Ended::Usage(format!("{root} has no cluster {cluster}")));
     };
-    let mut is_replaced = false;
+    let mut successor: Option<&Life> = None;
     for (other, life) in archives.iter().zip(&lives) {
-        is_replaced = is_replaced || life.last_ns > lives[at].last_ns && can_be_restored(other)?;
+        if other.cluster != cluster && life.last_ns > lives[at].last_ns && can_be_restored(other)? {
+            successor = Some(life);
+            break;
+        }
     }
-    if !is_replaced {
+    let Some(successor) = successor else {
         return Err(Ended::No(format!(
             "{} stays, because no other cluster there has gone on after it and can be restored",
             lives[at]
         )));
-    }
+    };
     let archive = &archives[at];
+    let objects = delete_all(archive, &lives[at], successor)?;
+    let value = json!({"archive": archive.place(), "removed_objects": objects});
+    printer.answer(&value, || format!("{} is removed, with {objects} objects", archive.place()))?;
+    Ok(Exit::Success)
+}
+
+/// Returns how many objects the folders had.
+fn delete_all(archive: &Archive, life: &Life, successor: &Life) -> Result<usize, Ended> {
+    assert!(
+        archive.cluster == life.cluster
+            && successor.cluster != life.cluster
+            && successor.last_ns > life.last_ns,
+        "Y17: {} would go because {successor} has replaced {life}",
+        archive.place()
+    );
     let mut objects = 0;
-    // Bases go first, so what an interrupted run leaves cannot be restored to a wrong past. Slots go last, so the next
-    // run finds the cluster.
-    for folder in ["bases", "pieces", "claims", "keys", "marks", "slots"] {
+    for folder in FOLDERS {
         let names: Vec<String> = archive.bucket.names(folder, "")?;
         objects += names.len();
         archive.bucket.delete(names.iter().map(|name| format!("{folder}/{name}")))?;
     }
-    archive.bucket.delete(["about".to_owned()])?;
-    let value = json!({"archive": archive.place(), "removed_objects": objects});
-    printer.answer(&value, || format!("{} is removed, with {objects} objects", archive.place()))?;
-    Ok(Exit::Success)
+    archive.bucket.delete([ABOUT.to_owned()])?;
+    Ok(objects)
 }
 
 fn can_be_restored(archive: &Archive) -> Result<bool, Ended> {

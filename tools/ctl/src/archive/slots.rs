@@ -1,4 +1,9 @@
 //! The objects `slots/FIRST`. Each begins where the one before it ends, so its name follows from that one (Y2).
+//!
+//! An object has each slot from its name through its head's, 4,096 at most, and their hashes chain. Or it has none, and
+//! its head records a gap. [`append`] writes no other.
+//!
+//! Invariant of [`ReadAhead`]: it holds fewer objects than it reads at once, which bounds its memory.
 
 use std::collections::BTreeMap;
 use std::thread;
@@ -9,7 +14,7 @@ use assize_tls::sealed::OVERHEAD_BYTES;
 use assize_wire::source::words;
 use assize_wire::{EventKey, Hash, Slot, StreamTime};
 
-use super::{Archive, DOES_NOT_OPEN, Fetched, NEEDS_NEWER_PROGRAM, READS_OF_A_BAD_OBJECT};
+use super::{Archive, DOES_NOT_OPEN, Fetched, NEEDS_NEWER_PROGRAM, READS_OF_A_BAD_OBJECT, slot_in};
 use crate::exit::Ended;
 
 /// The first bytes of an object. They are sealed apart, so a follower reads only them.
@@ -99,11 +104,37 @@ impl Body {
 
 /// False if another writer was first.
 pub(super) fn append(archive: &Archive, first: Slot, head: &Head, body: &Body) -> Result<bool, Ended> {
+    assert_is_object(first, head, body);
     let (name, packed) = (name(first), lz4_flex::block::compress_prepend_size(&body.encode()));
     archive.bucket.create(
         &name,
         [archive.seal(&format!("{name} (its head)"), head.encode()), archive.seal(&name, packed)],
     )
+}
+
+/// Nobody can replace an object, so a wrong one would stay until a base heals it.
+fn assert_is_object(first: Slot, head: &Head, body: &Body) {
+    let last = head.tip.slot;
+    assert!(Slot::ZERO < first && first <= last, "Y2: object {first} would end with slot {last}");
+    let Some(ReplayedSlot { ordered: newest, .. }) = body.slots.last() else {
+        return assert!(head.is_gap(), "Y3: object {first} has no slots, and records no gap: {head:?}");
+    };
+    let tip = LogTip { slot: newest.manifest.slot, hash: newest.hash, time: newest.manifest.time };
+    assert_eq!(head.tip, tip, "Y1: the head of object {first} does not name its last slot");
+    assert!(
+        body.slots.len() <= SLOTS_MAX,
+        "no reader would find all of {} slots in object {first}",
+        body.slots.len()
+    );
+    let mut expected = first;
+    let mut before: Option<Hash> = None;
+    for ReplayedSlot { ordered, .. } in &body.slots {
+        assert_eq!(ordered.manifest.slot, expected, "Y1: the slots of object {first} are out of order");
+        let follows = before.is_none_or(|hash| hash == ordered.manifest.previous);
+        assert!(follows, "Y1: slot {expected} of object {first} is of another history");
+        expected = expected.next();
+        before = Some(ordered.hash);
+    }
 }
 
 /// How much of an object is checked.
@@ -211,13 +242,14 @@ impl<'a> ReadAhead<'a> {
 
     /// `upcoming` are the objects that will probably be asked for after this one.
     pub(crate) fn read(&mut self, first: Slot, upcoming: &[Slot]) -> Result<Object, Ended> {
+        self.check_invariants();
         if let Some(object) = self.ready.remove(&first) {
             return object;
         }
         self.ready.clear();
         let archive = self.archive;
         let depth = self.depth;
-        let further = if depth == Depth::Head { HEADS_AT_ONCE } else { OBJECTS_AT_ONCE } - 1;
+        let further = self.at_once() - 1;
         thread::scope(|scope| {
             let spawn = |&later: &Slot| (later, scope.spawn(move || read(archive, later, depth)));
             let reading: Vec<_> = upcoming.iter().take(further).map(spawn).collect();
@@ -228,13 +260,21 @@ impl<'a> ReadAhead<'a> {
             object
         })
     }
+
+    fn at_once(&self) -> usize {
+        if self.depth == Depth::Head { HEADS_AT_ONCE } else { OBJECTS_AT_ONCE }
+    }
+
+    fn check_invariants(&self) {
+        assert!(self.ready.len() < self.at_once(), "the objects {:?} wait in memory", self.ready.keys());
+    }
 }
 
 /// The objects by their first slots, with their stamps. It may begin well before the one that has this slot.
 pub(super) fn listed(archive: &Archive, near: Slot) -> Result<BTreeMap<Slot, String>, Ended> {
     let after = format!("{:020}", near.0.saturating_sub(SLOTS_MAX as u64 + 1));
     let listed = archive.bucket.list("slots", &after)?.into_iter();
-    Ok(listed.filter_map(|object| Some((Slot(object.name.parse().ok()?), object.stamp))).collect())
+    Ok(listed.filter_map(|object| Some((slot_in(&object.name)?, object.stamp))).collect())
 }
 
 /// The same without the stamps.

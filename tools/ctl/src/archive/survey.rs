@@ -1,5 +1,10 @@
 //! What the archive of one cluster has and lacks, from its objects alone (Y16). `backup list` and `backup verify` tell
 //! it. A follower may write and prune meanwhile.
+//!
+//! Invariants, before the losses of pruned bases are dropped:
+//! * the bases are in order, and each that is not whole has a loss;
+//! * there is a reach exactly if a base is whole, and it is not below that base;
+//! * the survey reaches the end from a whole base, or it names a loss.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -79,6 +84,7 @@ impl Survey {
             survey.losses.push(Loss { what, healed: false, base: None });
         }
         survey.note_healed();
+        survey.check_invariants();
         survey.forget_pruned(archive)?;
         Ok(survey)
     }
@@ -189,6 +195,30 @@ impl Survey {
             self.losses.retain(|loss| loss.base.is_none_or(|base| base >= *oldest));
         }
         Ok(())
+    }
+
+    fn check_invariants(&self) {
+        assert!(self.bases.is_sorted_by(|one, next| one.name < next.name), "the bases are out of order");
+        let mut newest_whole: Option<Slot> = None;
+        for Surveyed { name, base, is_whole } in &self.bases {
+            if *is_whole {
+                newest_whole = Some(base.start().slot);
+            } else {
+                let is_named = self.losses.iter().any(|loss| loss.base == Some(*name));
+                assert!(is_named, "Y16: {} is not whole, and no loss says so", name.path());
+            }
+        }
+        let reach = self.reach;
+        assert!(
+            reach.is_some() == newest_whole.is_some() && reach >= newest_whole,
+            "Y16: the reach is {reach:?}, and the newest whole base has {newest_whole:?}"
+        );
+        match self.reaches_end {
+            true => assert!(reach.is_some(), "Y16: the end is reached without a base"),
+            false => {
+                assert!(!self.losses.is_empty(), "Y16: the slots end at {reach:?}, and no loss says why")
+            }
+        }
     }
 }
 

@@ -1,4 +1,8 @@
 //! Takes a base when the last one is old, and when the scrub has found damage (Y10). Then it prunes.
+//!
+//! Invariants:
+//! * there is no pause before the first healing. After it the pause lies between 2 seconds and 5 minutes;
+//! * those of its claims.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -66,6 +70,18 @@ impl Task for BaseTaker {
         let before_ns = follower.wall_ns().min(head.tip.time.0).saturating_sub(follower.section.keep);
         note_pruning(follower, prune::prune(&follower.archive, sent, before_ns).err());
         Ok(Duration::from_secs(1))
+    }
+
+    fn check_invariants(&self, follower: &Follower) {
+        let pause = self.healing_pause;
+        match self.last_healing {
+            Some(_) => assert!(
+                (HEALING_PAUSE_MIN..=HEALING_PAUSE_MAX).contains(&pause),
+                "Y10: healing pauses for {pause:?}"
+            ),
+            None => assert!(pause.is_zero(), "Y10: the first healing has a pause of {pause:?}"),
+        }
+        self.claims.check_invariants(follower.now());
     }
 }
 

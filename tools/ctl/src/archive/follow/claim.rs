@@ -1,11 +1,13 @@
 //! The objects `claims/AFTER-NUMBER`: a lease on the next base (Y8). A base slows its follower, so another one may
 //! become the writer meanwhile, and would take a second. A lease that lapses too early only costs that work.
+//!
+//! Invariant: the claim of another follower was first seen in the past of this follower's own clock, so it lapses.
 
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::archive::Bucket;
+use crate::archive::{Bucket, number_in};
 use crate::exit::Ended;
 
 /// The claims of one follower.
@@ -26,7 +28,7 @@ pub(super) struct Claim {
 impl Claim {
     fn parse(name: &str) -> Option<Claim> {
         let (after_ns, number) = name.split_once('-')?;
-        Some(Claim { after_ns: after_ns.parse().ok()?, number: number.parse().ok()? })
+        Some(Claim { after_ns: number_in(after_ns)?, number: number_in(number)? })
     }
 
     fn path(self) -> String {
@@ -63,6 +65,10 @@ impl Claims {
 
     /// Renews a claim for as long as some work takes.
     pub(super) fn hold<T>(&self, mut claim: Claim, every: Duration, work: impl FnOnce() -> T) -> T {
+        assert!(
+            2 * every < LAPSES_AFTER,
+            "Y8: a claim that is renewed every {every:?} lapses after one failure"
+        );
         thread::scope(|scope| {
             let (_working, ended) = mpsc::channel::<()>();
             scope.spawn(move || {
@@ -78,7 +84,16 @@ impl Claims {
     }
 
     fn create(&self, claim: Claim) -> Result<bool, Ended> {
-        self.bucket.create(&claim.path(), [vec![self.replica]])
+        let path = claim.path();
+        let read = path.strip_prefix("claims/").and_then(Claim::parse);
+        assert_eq!(read, Some(claim), "Y8: other followers would not see the claim {path}");
+        self.bucket.create(&path, [vec![self.replica]])
+    }
+
+    pub(super) fn check_invariants(&self, now: Instant) {
+        if let Some((claim, since)) = self.seen {
+            assert!(since <= now, "Y8: {claim:?} was first seen {:?} from now", since - now);
+        }
     }
 }
 

@@ -1,4 +1,10 @@
 //! What the tasks of one disk share, and the report that the replica passes on.
+//!
+//! Invariants of the news:
+//! * there is a finding only after the writer has found the archive's end, and so has checked the key;
+//! * a finding has a restorable slot only with a base. With a base it has such a slot, or damage;
+//! * damage was counted;
+//! * the archive is settled only after the signal to stop.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -28,6 +34,12 @@ pub trait Task: Send {
     /// # Errors
     /// Whatever failed. The next step tries again.
     fn step(&mut self, follower: &Follower) -> Result<Duration, Ended>;
+
+    /// Checks the list at the head of its file. It follows each step, also one that has failed.
+    ///
+    /// # Panics
+    /// If this program has broken one of them. Nothing in a bucket or on a disk can cause that.
+    fn check_invariants(&self, follower: &Follower);
 }
 
 /// The follower of one disk.
@@ -68,6 +80,30 @@ pub(super) struct News {
     errors: BTreeMap<&'static str, String>,
 }
 
+impl News {
+    fn check_invariants(&self) {
+        assert!(
+            !self.is_settled || self.stops_at.is_some(),
+            "Y13: the archive is settled, and no signal has come"
+        );
+        let Some(finding) = &self.finding else { return };
+        assert!(self.head.is_some(), "Y11: {finding:?} was found before the key was checked");
+        match finding.base {
+            Some(_) => assert!(
+                finding.restorable.is_some() || finding.damage.is_some(),
+                "Y10: no alarm stands for {finding:?}"
+            ),
+            None => {
+                assert!(finding.restorable.is_none(), "Y9: {finding:?} promises a restore without a base")
+            }
+        }
+        assert!(
+            finding.damage.is_none() || self.damages > 0,
+            "Y10: the damage of {finding:?} was not counted"
+        );
+    }
+}
+
 impl Follower {
     /// For the disk that this data directory has now.
     ///
@@ -90,7 +126,10 @@ impl Follower {
     pub fn run(&self, task: &mut dyn Task) -> Duration {
         let name = task.name();
         let began = self.now();
-        match task.step(self) {
+        let stepped = task.step(self);
+        task.check_invariants(self);
+        self.news().check_invariants();
+        match stepped {
             Ok(pause) => {
                 if self.news().errors.remove(name).is_some() {
                     aside::say(format_args!("{name}: the error is over"));

@@ -1,4 +1,8 @@
 //! Keeps the segments that the archive lacks, by hard links, and never so many that the disk fills up (Y3).
+//!
+//! Invariants:
+//! * the archive has reached none of the checkpoints that it remembers;
+//! * it remembers only the cuts of logs of stripes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,12 +24,25 @@ pub(super) struct Pins {
     pinned: ReadOnlyDirectory,
     /// Where the logs began after each checkpoint that the archive has not reached.
     checkpoints: BTreeMap<Slot, Vec<LogCut>>,
+    /// The archive's end, as it was last told.
+    archived: Slot,
+}
+
+/// A pinned segment.
+struct Pin {
+    log: LogId,
+    segment: SegmentId,
 }
 
 impl Pins {
     pub(super) fn of(data: &Path) -> Pins {
         let pinned = ReadOnlyDirectory::unlocked(&data.join(crate::archive::FOLDER).join("pins"));
-        Pins { data: ReadOnlyDirectory::unlocked(data), pinned, checkpoints: BTreeMap::new() }
+        Pins {
+            data: ReadOnlyDirectory::unlocked(data),
+            pinned,
+            checkpoints: BTreeMap::new(),
+            archived: Slot::ZERO,
+        }
     }
 
     /// Pins the new segments, and releases those that the archive has or that are too many.
@@ -44,21 +61,17 @@ impl Pins {
             .last()
             .map(|(_, cuts)| cuts)
             .unwrap_or_default();
+        self.archived = archived;
         let root: PathBuf = self.pinned.root().to_owned();
-        let done = |result: io::Result<()>| match result {
-            Err(error) if error.kind() != ErrorKind::NotFound => {
-                Err(Ended::Io(format!("keeping segments in {}", root.display()), error))
-            }
-            _ => Ok(()),
-        };
-        let (mut given_up, mut new): (Vec<PathBuf>, Vec<Place>) = Default::default();
+        let mut given_up: Vec<Pin> = Vec::new();
+        let mut new: Vec<Place> = Vec::new();
         for &LogCut { log, first_segment, .. } in &cuts {
             let needed: SegmentId =
                 reached.iter().find(|cut| cut.log == log).map_or(SegmentId(0), |cut| cut.first_segment);
             let pinned: Vec<(SegmentId, u64)> = self.pinned.segments(log).unwrap_or_default();
             for &(segment, _) in pinned.iter().filter(|(segment, _)| *segment < first_segment) {
-                let pin: PathBuf = Place::Segment(log, segment).path(&root);
-                if segment < needed { done(fs::remove_file(pin))? } else { given_up.push(pin) }
+                let pin = Pin { log, segment };
+                if segment < needed { self.release(&pin, &cuts)? } else { given_up.push(pin) }
             }
             let unpinned = self
                 .data
@@ -70,14 +83,54 @@ impl Pins {
         let free: u64 = rustix::fs::statvfs(self.data.root())
             .map_or(0, |found| found.f_bavail.saturating_mul(found.f_frsize));
         if given_up.len() as u64 * superblock.segment_bytes > bytes_max.min(free) {
-            given_up.iter().try_for_each(|pin| done(fs::remove_file(pin)))?;
+            for pin in &given_up {
+                self.release(pin, &cuts)?;
+            }
             self.checkpoints.clear();
         }
         for place in new {
             make_folder(place.path(&root).parent().unwrap_or(&root))?;
-            done(fs::hard_link(place.path(self.data.root()), place.path(&root)))?;
+            self.done(fs::hard_link(place.path(self.data.root()), place.path(&root)))?;
         }
         Ok(())
+    }
+
+    /// Removes a pin. A segment that the replica still has keeps its pin, because the next checkpoint may give it up.
+    fn release(&self, &Pin { log, segment }: &Pin, cuts: &[LogCut]) -> Result<(), Ended> {
+        let is_given_up = cuts.iter().any(|cut| cut.log == log && segment < cut.first_segment);
+        assert!(
+            is_given_up,
+            "Y3: segment {segment} of log {log} would lose its pin, and the replica has {cuts:?}"
+        );
+        self.done(fs::remove_file(Place::Segment(log, segment).path(self.pinned.root())))
+    }
+
+    /// A file that has gone meanwhile is no error.
+    fn done(&self, result: io::Result<()>) -> Result<(), Ended> {
+        match result {
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                Err(Ended::Io(format!("keeping segments in {}", self.pinned.root().display()), error))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn check_invariants(&self) {
+        if let Some((&oldest, _)) = self.checkpoints.first_key_value() {
+            assert!(
+                oldest > self.archived,
+                "Y3: checkpoint {oldest} keeps its pins, and the archive has slot {}",
+                self.archived
+            );
+        }
+        // Each checkpoint is the newest one at first, and an outage may leave many.
+        for cut in self.checkpoints.values().next_back().into_iter().flatten() {
+            assert!(
+                LogIds::purpose(cut.log) == "stripes",
+                "Y3: log {} has no stripes, and is pinned",
+                cut.log
+            );
+        }
     }
 }
 

@@ -5,7 +5,12 @@
 //! 2. A *check* lists the objects, and reads those that are new to it or were replaced. That finds what is lost.
 //! 3. A *round* is a check that reads all of them again. That finds what has decayed.
 //!
-//! Invariant: `restorable` of a finding is a slot through which this process has opened every object that is needed.
+//! `restorable` of a finding is a slot through which this process has opened every object that is needed.
+//!
+//! Invariants:
+//! * it continues only a finding without damage, and skips no slot after that one's `restorable`;
+//! * `known` has each slot that it has marked or has continued through, so a later check misses those if they go;
+//! * it remembers that a finding had a base, so a later check misses that, too.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -48,6 +53,12 @@ impl Finding {
     /// The last slot of the newest base, if that is whole.
     pub(super) fn whole_base(&self) -> Option<Slot> {
         self.restorable.and(self.base).map(|base| base.slot)
+    }
+
+    #[track_caller]
+    fn assert_proves(&self, slot: Slot) {
+        let reaches = self.restorable >= Some(slot) || canary::armed(Canary::LaterSlotsIgnored);
+        assert!(reaches && self.damage.is_none(), "Y9: slot {slot} counts as read back, after {self:?}");
     }
 }
 
@@ -106,6 +117,19 @@ impl Task for Scrub {
         }
         Ok(LOOKED_EVERY)
     }
+
+    fn check_invariants(&self, follower: &Follower) {
+        let finding: Option<Finding> = follower.news().finding.clone();
+        let known = self.known;
+        assert!(self.marked <= known, "Y12: slot {} is marked, and only slot {known} is known", self.marked);
+        if let Some(next) = self.next_object {
+            let passed = Slot(next.0 - 1);
+            assert!(passed <= known, "Y12: object {next} is read next, and only slot {known} is known");
+            finding.as_ref().expect("Y9: only a finding is continued").assert_proves(passed);
+        }
+        let base: Option<Name> = finding.and_then(|finding| finding.base);
+        assert!(self.has_seen_base || base.is_none(), "Y10: the loss of {base:?} would go unnoticed");
+    }
 }
 
 impl Scrub {
@@ -154,6 +178,7 @@ impl Scrub {
         let is_whole = finding.restorable.is_some() && finding.damage.is_none();
         let last_tip: Slot = finding.last_head.map_or(head.tip.slot, |last| last.tip.slot.max(head.tip.slot));
         if is_whole && head.writer == follower.replica {
+            finding.assert_proves(last_tip);
             self.mark(follower, last_tip)?;
         }
         self.next_object = is_whole.then(|| last_tip.next());
@@ -201,7 +226,20 @@ impl Scrub {
                 };
             finding.last_head = state.head().or(finding.last_head);
             chain.take(&state);
+            if Some(chain.end()) > finding.restorable {
+                self.assert_opened(first, chain.end());
+            }
         }
+    }
+
+    /// Only an object that has opened, and that has slots, makes more of them restorable.
+    fn assert_opened(&self, first: Slot, restorable: Slot) {
+        let opened = self.opened.get(&slots::name(first)).filter(|opened| opened.check == self.checks);
+        let head: Option<Head> = opened.and_then(|opened| opened.head);
+        assert!(
+            head.is_some_and(|head| head.tip.slot == restorable && !head.is_gap()),
+            "Y9: object {first} makes slot {restorable} restorable, and this check has opened it as {head:?}"
+        );
     }
 
     fn examine_base(&mut self, follower: &Follower, name: Name) -> Result<Start, Fault> {

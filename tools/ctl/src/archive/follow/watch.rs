@@ -1,5 +1,11 @@
 //! Looks at the replica's logs: pins what the archive lacks, and tells the replica how far that is behind (Y3). It
 //! never calls the bucket.
+//!
+//! Invariants:
+//! * the other tasks know since when its oldest lacking slot lacks, and know no later published slot than it does;
+//! * a slot lacks only if the replica has published it, or if the follower has to reach it before it stops;
+//! * all tails are of one start of the replica;
+//! * those of its pins.
 
 use std::collections::{BTreeMap, btree_map};
 use std::io::Write;
@@ -45,6 +51,35 @@ impl Task for Watch {
         let looked = self.look(follower);
         report(follower)?;
         looked.map(|()| LOOKED_EVERY)
+    }
+
+    fn check_invariants(&self, follower: &Follower) {
+        let news = follower.news();
+        let published: Slot = self.published.slot;
+        assert_eq!(
+            news.lacks_since.as_ref(),
+            self.lacking.values().next(),
+            "Y13: the status has another lag"
+        );
+        assert!(
+            news.published <= published,
+            "Y13: slot {} is told, and {published} is published",
+            news.published
+        );
+        if let Some((&last, _)) = self.lacking.last_key_value() {
+            assert!(
+                last <= published || Some(last) <= news.stops_at,
+                "Y13: slot {last} lacks, and {published} is published"
+            );
+        }
+        let mut starts = self.tails.keys().map(|(incarnation, _)| incarnation);
+        let first = starts.next();
+        assert!(
+            starts.all(|other| Some(other) == first),
+            "the tails {:?} are of several starts",
+            self.tails.keys()
+        );
+        self.pins.check_invariants();
     }
 }
 

@@ -1,8 +1,14 @@
 //! Appends slots to the archive. The replica that wrote the last object writes the next one. The others read only the
 //! heads, and step in when the archive stands still. If two write, one loses and goes on behind the other (Y2).
+//!
+//! Invariants:
+//! * it knows an end, and tells the other tasks of one, only after it has checked the key;
+//! * the other tasks have the end that it knows;
+//! * the reader has not passed that end, because it forgets the slots that it has passed.
 
 use std::time::{Duration, Instant};
 
+use assize_node::ReplayedSlot;
 use assize_node::archive::{ChosenReader, LogTip};
 use assize_tools::aside;
 use assize_wal::Superblock;
@@ -11,11 +17,13 @@ use assize_wire::Slot;
 use super::pins::Pins;
 use super::{Follower, Task};
 use crate::archive::slots::{self, Body, Depth, End, Head, SLOTS_MAX, State};
-use crate::archive::{Archive, bases, keys};
+use crate::archive::{Archive, bases, bucket, keys};
 use crate::exit::Ended;
 
 pub(super) struct Writer {
     reader: ChosenReader,
+    /// The reader has forgotten the slots through this one.
+    passed: Slot,
     known: Option<Known>,
     /// When the archive last grew, or the bucket came back.
     moved: Instant,
@@ -62,16 +70,43 @@ impl Task for Writer {
             has_more = appended.has_more;
             follower.news().head = Some(end.head);
         } else {
-            self.reader = ChosenReader::default();
+            self.reset_reader();
         }
         self.known = Some(Known { end, at: began });
         Ok(if has_more { Duration::ZERO } else { PERIOD.saturating_sub(follower.now() - began) })
+    }
+
+    fn check_invariants(&self, follower: &Follower) {
+        let told: Option<Head> = follower.news().head;
+        assert!(
+            self.has_checked_key || told.is_none(),
+            "Y11: the end {told:?} is told, and the key is not checked"
+        );
+        if let Some(Known { end, .. }) = self.known {
+            assert_eq!(told, Some(end.head), "Y13: the other tasks have another end than the writer");
+            assert!(
+                self.passed <= end.head.tip.slot,
+                "Y1: the reader has passed slot {} of {end:?}",
+                self.passed
+            );
+        }
     }
 }
 
 impl Writer {
     pub(super) fn new(follower: &Follower) -> Writer {
-        Writer { reader: ChosenReader::default(), known: None, moved: follower.now(), has_checked_key: false }
+        Writer {
+            reader: ChosenReader::default(),
+            passed: Slot::ZERO,
+            known: None,
+            moved: follower.now(),
+            has_checked_key: false,
+        }
+    }
+
+    fn reset_reader(&mut self) {
+        self.reader = ChosenReader::default();
+        self.passed = Slot::ZERO;
     }
 
     /// Follows the objects that others have written. After a failure nothing is known of the end.
@@ -112,10 +147,10 @@ impl Writer {
             keys::record(archive)?;
             self.has_checked_key = true;
         }
-        let create = || archive.bucket.create("about", [ABOUT.to_vec()]);
+        let create = || archive.bucket.create(bucket::ABOUT, [ABOUT.to_vec()]);
         if create()? && create()? {
             let how = "was overwritten: the server ignores If-None-Match, which the archive needs";
-            return Err(Ended::Archive(archive.about("about", how)));
+            return Err(Ended::Archive(archive.about(bucket::ABOUT, how)));
         }
         self.moved = follower.now();
         self.list_end(archive, bases::of(archive)?.last().map_or(Slot::ZERO, |base| base.slot))
@@ -123,7 +158,7 @@ impl Writer {
 
     fn list_end(&mut self, archive: &Archive, near: Slot) -> Result<End, Ended> {
         // The end may have fallen, and the reader goes only forward.
-        self.reader = ChosenReader::default();
+        self.reset_reader();
         let end = slots::end(archive, near)?;
         if end.last_name > end.head.tip.slot {
             keys::check(archive)?;
@@ -131,15 +166,44 @@ impl Writer {
         Ok(end)
     }
 
+    /// The chosen slots after the archive's end, as many as one object takes.
+    fn read_slots(
+        &mut self,
+        follower: &Follower,
+        superblock: &Superblock,
+        end: LogTip,
+    ) -> Result<Vec<ReplayedSlot>, Ended> {
+        assert!(
+            self.passed <= end.slot,
+            "Y1: the reader has passed slot {}, and {} is the end",
+            self.passed,
+            end.slot
+        );
+        self.passed = end.slot;
+        let slots =
+            self.reader.read(&mut Pins::of(&follower.data), superblock, end, (BYTES_MAX, SLOTS_MAX))?;
+        // The reader goes by the headers of records. What their manifests say comes from the disk unchecked.
+        for (slot, number) in slots.iter().zip(end.slot.next().0..) {
+            let named: Slot = slot.ordered.manifest.slot;
+            if named != Slot(number) {
+                let data = follower.data.display();
+                return Err(Ended::Archive(format!(
+                    "the log in {data} has slot {named} in the place of slot {number}"
+                )));
+            }
+        }
+        Ok(slots)
+    }
+
     fn append(&mut self, follower: &Follower, end: End, still: Duration) -> Result<Appended, Ended> {
+        assert!(self.has_checked_key, "Y11: slots would follow {end:?}, and the key is not checked");
         let End { head, last_name } = end;
         let unchanged = Appended { head, has_more: false };
         let superblock: Superblock = follower.superblock()?;
         if superblock.quarantine.is_some() {
             return Ok(unchanged);
         }
-        let mut slots =
-            self.reader.read(&mut Pins::of(&follower.data), &superblock, head.tip, (BYTES_MAX, SLOTS_MAX))?;
+        let mut slots = self.read_slots(follower, &superblock, head.tip)?;
         if self.reader.has_forked() {
             follower.news().is_foreign = true;
             return Ok(unchanged);
