@@ -124,7 +124,7 @@ impl Core {
                 checkpoints.take_part(from, execution.seat_of(shard), part);
             }
             ShardMessage::RecordWanted(datum) => {
-                self.repair.lending.handle_wanted((from, shard), datum, storage, checkpoints)
+                self.repair.peer_copies.handle_wanted((from, shard), datum, storage, checkpoints)
             }
             ShardMessage::Record(copy) => self.repair.handle_copy(from, shard, &copy),
             ShardMessage::News(ShardNews::Sent { done, total }) => {
@@ -199,7 +199,9 @@ impl Core {
             engine: self.admission.logic.engine(),
         };
         let any = self.repair.step(&mut self.storage, witnesses, &self.standing, &mut self.out);
-        while let Some((peer, shard, RecordCopy { of, is_guess, bytes })) = self.repair.lending.ready.pop() {
+        while let Some((peer, shard, RecordCopy { of, is_guess, bytes })) =
+            self.repair.peer_copies.ready.pop()
+        {
             let copy = RecordCopy { of, is_guess, bytes: &bytes[..] };
             self.send(To::One(peer), Lane::Shard(shard), &PeerMessage::Shard(ShardMessage::Record(copy)));
         }

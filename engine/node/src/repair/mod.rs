@@ -5,13 +5,13 @@
 //! | `mod.rs` | [`Repair`]: what is suspect, what stays damaged, and who hears of it |
 //! | `job.rs` | one record, from its header to its rewrite |
 //! | `fetch.rs` | its payload, put together from the records of peers |
-//! | `lending.rs` | the other side of that |
+//! | `peer_copies.rs` | the other side of that: copies of records for peers that repair their own |
 //!
 //! A read that fails waits in its log until the job is over, and is then tried again. So no reader knows of repairs.
 
 mod fetch;
 mod job;
-mod lending;
+mod peer_copies;
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -29,14 +29,14 @@ use crate::outbox::Outbox;
 use crate::standing::Standing;
 use crate::storage::{LogIds, Storage};
 use job::{End, Job};
-use lending::Lending;
+use peer_copies::PeerCopies;
 
 /// The repairs of one core, one at a time.
 #[derive(Default)]
 pub(crate) struct Repair {
     suspects: VecDeque<RecordLocation>,
     job: Option<Job>,
-    pub(crate) lending: Lending,
+    pub(crate) peer_copies: PeerCopies,
     /// Records that could not be repaired, and when each is tried again.
     damaged: BTreeMap<RecordLocation, u64>,
     /// Those whose logs have not left their segments yet.
@@ -95,7 +95,7 @@ impl Repair {
         }
         while let Some((id, blocks)) = storage.parts.poll_unchecked() {
             self.suspects.extend(
-                self.lending
+                self.peer_copies
                     .handle_blocks(id, &blocks, storage.parts.identity())
                     .filter(|it| !self.damaged.contains_key(it)),
             );

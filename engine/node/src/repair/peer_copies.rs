@@ -17,13 +17,13 @@ use crate::checkpoint::Checkpoints;
 use crate::storage::Storage;
 
 #[derive(Default)]
-pub(crate) struct Lending {
+pub(crate) struct PeerCopies {
     reading: BTreeMap<OperationId, (ReplicaId, ShardId, Datum, RecordLocation)>,
     /// Answers that are to be sent.
     pub(crate) ready: Vec<(ReplicaId, ShardId, RecordCopy<Vec<u8>>)>,
 }
 
-impl Lending {
+impl PeerCopies {
     pub(crate) fn handle_wanted<T: Copy>(
         &mut self,
         (peer, shard): (ReplicaId, ShardId),
