@@ -49,6 +49,11 @@ impl Exit {
         i32::from(self as u8)
     }
 
+    /// Whether another start may help, and does no harm. The packaged service restarts a process after the same codes.
+    pub(crate) fn may_pass(self) -> bool {
+        matches!(self, Exit::Internal | Exit::Host)
+    }
+
     /// Ends the process at once.
     pub fn now(self) -> ! {
         std::process::exit(self.code())

@@ -44,6 +44,7 @@ pub mod program;
 mod purger;
 mod rdma;
 pub mod reactor;
+mod relaunch;
 mod rings;
 mod run;
 mod scanner;

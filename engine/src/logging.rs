@@ -225,7 +225,7 @@ fn end_process(panic: &std::panic::PanicHookInfo<'_>, caught: fn() -> bool) {
     let name = thread.name().unwrap_or("without a name");
     let words = last_words(name, panic.location().map(ToString::to_string), panic.payload_as_str());
     assize_tools::aside::say(words.clone() + &ring_field());
-    crate::rings::held::begin(&words, Exit::Assertion);
+    crate::relaunch::after(&words, Exit::Assertion);
     Exit::Assertion.now()
 }
 

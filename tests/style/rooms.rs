@@ -11,7 +11,7 @@ const NODE: &str = "engine/node/src/";
 const KNOWS: [(&str, &[&str]); 7] = [
     ("admission", &["storage"]),
     ("checkpoint", &["federation", "storage"]),
-    ("clients", &["admission", "storage"]),
+    ("clients", &["admission"]),
     ("control", &[]),
     ("execution", &["storage"]),
     ("federation", &[]),

@@ -283,7 +283,7 @@ impl Core {
             .storage
             .outcomes
             .sought()
-            .map(|wanted| (wanted.then.connection(), 1 + u32::from(wanted.members)));
+            .map(|wanted| (wanted.then.connection, 1 + u32::from(wanted.members)));
         (!says).then(|| runs.chain(unfilled).collect())
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! | part of a core | does | knows |
 //! |---|---|---|
-//! | `clients/` | reads clients' frames, keeps their credit, writes their answers | `admission`, `storage` |
+//! | `clients/` | reads clients' frames, keeps their credit, writes their answers | `admission` |
 //! | `admission/` | the Usher: checks events, finds their shard, fills and seals stripes | `storage` |
 //! | `storage/` | has all that is on disk, and knows what room is left | |
 //! | `control/` | on one core: who leads, what the next slot holds, when a checkpoint is due | |
@@ -63,6 +63,7 @@ mod start;
 mod steady_clock;
 mod storage;
 mod timers;
+mod wanted;
 
 pub use boot::CoreStart;
 pub use checkpoint::{Founded, Founding, FoundingError};

@@ -1,14 +1,15 @@
 //! Bounds of one core's composition.
 
 use assize_domain::DomainRegistry;
+use assize_domain::reach::Reach;
 use assize_shards::limits::CHECKPOINT_STEP_KEYS;
 use assize_wal::BLOCK_BYTES;
 use assize_wal::limits::{PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES};
 use assize_wire::accept::ACCEPT_HEADER_BYTES;
 use assize_wire::annex::Detail;
 use assize_wire::limits::{
-    PEER_COPIES_MAX, PEER_PART_BYTES_MAX, PEER_PAYLOAD_BYTES_MAX, RESPONSE_BYTES_MAX, SHARDS_MAX,
-    STRIPE_EVENTS_MAX, padded,
+    ENTITY_STATE_BYTES_MAX, PEER_COPIES_MAX, PEER_PART_BYTES_MAX, PEER_PAYLOAD_BYTES_MAX, RESPONSE_BYTES_MAX,
+    SHARDS_MAX, STRIPE_EVENTS_MAX, WIDE_EVENT_ENTITIES_MAX, padded,
 };
 use assize_wire::outcome::OUTCOME_HEADER_BYTES;
 use assize_wire::peer::PEER_FRAME_HEADER_BYTES;
@@ -52,7 +53,7 @@ impl UsherLimits {
             return self;
         }
         let beside: u64 = self.annex_bytes.checked_sub(usual).unwrap_or(self.annex_bytes);
-        let annex_bytes: u64 = beside + crate::admission::changes_bytes_max(domains);
+        let annex_bytes: u64 = beside + changes_bytes_max(domains);
         let stripe_bytes: u64 = u64::from(self.stripe_events) * (OUTCOME_BYTES_MAX + self.annex_bytes);
         let stripe_events = (stripe_bytes / (OUTCOME_BYTES_MAX + annex_bytes)).max(1) as u32;
         UsherLimits { annex_bytes, stripe_events, ..self }
@@ -63,6 +64,27 @@ impl UsherLimits {
 pub(crate) fn outcome_bytes_max(domains: &DomainRegistry) -> u64 {
     let responses = domains.reaches().map(|reach| reach.response_bytes_max());
     (OUTCOME_HEADER_BYTES + padded(responses.fold(RESPONSE_BYTES_MAX, usize::max))) as u64
+}
+
+/// The most that any event takes in the outcome stream beyond [`OUTCOME_BYTES_MAX`].
+pub(crate) fn changes_bytes_max(domains: &DomainRegistry) -> u64 {
+    let widths = domains.reaches().map(|reach| width_of(reach, reach.changed_bytes_max()));
+    changes_bytes(
+        widths.fold(domains.entities_max(), usize::max),
+        domains.state_bytes_max().max(ENTITY_STATE_BYTES_MAX),
+    )
+}
+
+/// An event that reaches counts as one with so many entities (A9).
+pub(crate) fn width_of(reach: &dyn Reach, changed_bytes: usize) -> usize {
+    (changed_bytes + padded(reach.response_bytes_max()).saturating_sub(RESPONSE_BYTES_MAX))
+        .div_ceil(ENTITY_STATE_BYTES_MAX)
+}
+
+/// No event names more entities than a wide one, so the others stand for bytes.
+pub(crate) fn changes_bytes(width: usize, state_bytes: usize) -> u64 {
+    Detail::states_bytes_max(width.min(WIDE_EVENT_ENTITIES_MAX), state_bytes)
+        .max(Detail::states_bytes_max(1, width * ENTITY_STATE_BYTES_MAX))
 }
 
 /// The outcome stream is appended to its log in chunks of about this many bytes; fewer where segments are small, or

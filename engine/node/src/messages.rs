@@ -10,22 +10,46 @@ use assize_shards::{Exchange, Name, ReadEntity, StripeBytes};
 use assize_wal::{LogCut, Mark, Quarantine};
 use assize_wire::checkpoint::PartHead;
 use assize_wire::manifest::{ChosenList, Ordered};
-use assize_wire::message::{Consistency, Order};
+use assize_wire::message::{Answer, Consistency, Order};
 use assize_wire::peer::Generations;
 use assize_wire::submitters::Submitter;
+use assize_wire::transaction::Summary;
 use assize_wire::{
     Ballot, CoreId, DomainId, EngineVersion, Hash, ReplicaId, ReplicaSet, ShardId, Slot, StreamTime, StripeId,
 };
 
-use crate::admission::Reach;
-use crate::clients::Unfilled;
 use crate::list_order::ListOrder;
 use crate::notices::Ailment;
-use crate::storage::Wanted;
+use crate::wanted::Wanted;
 
 /// An answer that lacks its response, and where that is.
 #[derive(Clone)]
 pub struct WantedResponse(pub(crate) Box<Wanted<Unfilled>>);
+
+/// An answer that lacks only its response, which the outcome stream has.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Unfilled {
+    pub(crate) connection: ConnectionRef,
+    pub(crate) request: u64,
+    pub(crate) answer: Answer<'static>,
+    /// Of the response, as the key's entry has it and the replicas compared it; 0 where they did not.
+    pub(crate) check: u64,
+    /// Of the head of a duplicate transaction. It lacks the first outcomes of all members, and `check` is of those.
+    pub(crate) summary: Option<Summary>,
+}
+
+/// What some events need of the shards.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Reach {
+    /// The homes that they may touch (X6).
+    pub(crate) homes: u64,
+    /// The slices that their stripe must ask (W9).
+    pub(crate) slices: u64,
+    /// Each has several homes, and they were set apart for that (X17).
+    pub(crate) is_cross: bool,
+    /// They reach, so their homes wait for each other at each of them. Those are set apart under any load.
+    pub(crate) holds_homes: bool,
+}
 
 /// One message. Between two cores they arrive in the order they were sent.
 #[derive(Clone)]

@@ -37,6 +37,8 @@ pub(crate) use rebuild::{declare_fault, mark_unreadable, unmark_unreadable};
 pub use start::{Replica, start, start_on};
 pub(crate) use start::{check_host, start_at};
 
+use std::collections::BTreeMap;
+
 use assize_domain::DomainRegistry;
 
 use crate::config::DomainVersion;
@@ -53,6 +55,13 @@ pub(crate) fn domain_versions(domains: &DomainRegistry) -> Vec<DomainVersion> {
             name: domain.name().to_owned(),
         })
         .collect()
+}
+
+/// The section `[logic]` that brings a new cluster to the newest version of each domain.
+pub(crate) fn newest_logic(domains: &DomainRegistry) -> BTreeMap<String, u16> {
+    let (newest, initial) = (domains.newest(), domains.initial());
+    let later = newest.iter().filter(|logic| initial.get(logic.domain) != Some(logic.version));
+    later.filter_map(|logic| Some((domains.get(logic)?.name().to_owned(), logic.version))).collect()
 }
 
 /// The newest list of the replica in this directory, if it has one and that can be read. It takes no lock.

@@ -88,7 +88,7 @@ pub(crate) fn demo(command: &DemoCommand, domains: &DomainRegistry) -> Exit {
     };
     if let Part::Serve(_) = part {
         // People bring their own events, as they would to the example configuration.
-        sizing.configs.iter_mut().for_each(|config| config.logic = crate::run::newest_logic(domains));
+        sizing.configs.iter_mut().for_each(|config| config.logic = crate::boot::newest_logic(domains));
     }
     println!("{sizing}");
     let ran = match part {

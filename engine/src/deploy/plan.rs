@@ -213,7 +213,7 @@ fn first_configuration(command: &NewCluster, domains: &DomainRegistry) -> String
         .backup
         .as_deref()
         .map(|to| format!("\n[backup]\nto = {}\nkey_file = \"{ETC}/backup-key\"\n", Value::from(to)));
-    let logic: String = crate::run::newest_logic(domains)
+    let logic: String = crate::boot::newest_logic(domains)
         .iter()
         .map(|(name, version)| format!("{name} = {version}\n"))
         .collect();

@@ -15,7 +15,7 @@ use crate::cli::ServeCommand;
 use crate::config::{ConfigError, ConfigFile};
 use crate::exit::{Exit, complain};
 use crate::serve::{Life, Request, Setting};
-use crate::{logging, signals};
+use crate::{logging, relaunch, signals};
 
 /// Runs each configured replica in this process until SIGTERM or SIGINT.
 pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
@@ -65,7 +65,7 @@ fn alone(
     }
     let end: Result<(), RingError> = life.live(Some(file));
     if let Err(error) = &end {
-        held::begin(&error.to_string(), error.exit);
+        relaunch::after(&error.to_string(), error.exit);
     }
     Ok(RingError::exit_of(&end))
 }

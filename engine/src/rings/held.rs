@@ -1,46 +1,25 @@
 //! `assize serve --hold` stays up where a person must look first, because a container restarts after every exit.
 //!
-//! The process replaces itself, so that no thread, file or ring of the failed replica lives on.
+//! This is the process that has taken the place of the failed one (`relaunch.rs`).
 
-use std::os::unix::process::CommandExt;
-use std::process::Command;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use assize_domain::DomainRegistry;
 use crossbeam_channel::Receiver;
 
 use super::RingError;
-use super::supervisor::may_pass;
 use crate::config::ConfigFile;
 use crate::exit::Exit;
+use crate::relaunch;
 use crate::serve::Request;
 use crate::standby::Standby;
 
-static IS_WANTED: AtomicBool = AtomicBool::new(false);
-/// Carries the exit code and the reason into the new process.
-const FAILURE: &str = "ASSIZE_HELD_AFTER";
-
 /// Failures are held from now on. Returns the one that has brought this process about.
 pub(super) fn enable() -> Option<RingError> {
-    IS_WANTED.store(true, Ordering::Relaxed);
-    let failure: String = std::env::var(FAILURE).ok()?;
-    let (code, why) = failure.split_once(' ')?;
-    Some(RingError::new(&why, *Exit::ALL.get(code.parse::<usize>().ok()?)?))
-}
-
-/// Returns only if this failure is not held.
-pub(crate) fn begin(why: &str, exit: Exit) {
-    if IS_WANTED.load(Ordering::Relaxed)
-        && !may_pass(exit)
-        && let Ok(program) = std::env::current_exe()
-    {
-        let _ = Command::new(program)
-            .args(std::env::args_os().skip(1))
-            .env(FAILURE, format!("{} {why:.4000}", exit.code()))
-            .exec();
-    }
+    relaunch::enable();
+    let (why, exit) = relaunch::cause()?;
+    Some(RingError::new(&why, exit))
 }
 
 /// Answers probes until it is stopped, or the configuration changes.

@@ -11,7 +11,7 @@
 mod claims;
 mod command;
 mod handle;
-pub(crate) mod held;
+mod held;
 mod supervisor;
 
 pub(crate) use claims::Claim;

@@ -189,7 +189,7 @@ impl Watched {
         let (ring, code) = (self.claim.ring(), exit.code());
         if exit == Exit::Success {
             tracing::info!(%ring, "the ring has stopped");
-        } else if may_pass(exit) && !stopping && !self.held {
+        } else if exit.may_pass() && !stopping && !self.held {
             tracing::warn!(code, %ring, "the ring has failed and starts again");
             self.retries.push(Instant::now());
             let pause = if self.retries.len() <= QUICK_RETRIES { RETRY_AFTER } else { 10 * RETRY_AFTER };
@@ -200,11 +200,6 @@ impl Watched {
             self.start_at = None;
         }
     }
-}
-
-/// Whether another start may help, and does no harm. The packaged service restarts a process after the same codes.
-pub(super) fn may_pass(exit: Exit) -> bool {
-    matches!(exit, Exit::Internal | Exit::Host)
 }
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);

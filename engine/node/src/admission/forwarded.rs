@@ -6,8 +6,8 @@ use assize_wire::event::Event;
 use assize_wire::submitters::Submitter;
 use assize_wire::transaction::Transaction;
 
-use super::Reach;
 use super::open_stripe::Batch;
+use crate::messages::Reach;
 
 impl Batch {
     /// From the bytes of events that were validated where they came in, back to back.

@@ -15,7 +15,7 @@ mod stripe_bound;
 mod submit;
 mod validation;
 
-pub(crate) use open_stripe::{Batch, Reach, Run};
+pub(crate) use open_stripe::{Batch, Run};
 pub(crate) use submit::{Piece, Turned, check_form, write_turned};
 
 use alloc::collections::VecDeque;
@@ -39,7 +39,7 @@ pub(crate) use group_commit::GroupCommit;
 pub(crate) use in_order::Epoch;
 use in_order::Forwarders;
 use seat::{Sealed, Seat};
-pub(crate) use stripe_bound::{StripeBound, changes_bytes_max};
+pub(crate) use stripe_bound::StripeBound;
 
 /// The Usher of one core.
 pub(crate) struct Usher {

@@ -10,7 +10,7 @@ use assize_wire::stripe::STRIPE_HEADER_BYTES;
 use assize_wire::submitters::{Submitter, SubmitterList};
 use assize_wire::transaction::Transaction;
 
-use crate::messages::ConnectionRef;
+use crate::messages::{ConnectionRef, Reach};
 
 /// Events of one request that follow each other in a stripe: who is to be answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,19 +23,6 @@ pub(crate) struct Run {
     pub first: u32,
     /// Events in the run.
     pub events: u32,
-}
-
-/// What some events need of the shards.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Reach {
-    /// The homes that they may touch (X6).
-    pub(crate) homes: u64,
-    /// The slices that their stripe must ask (W9).
-    pub(crate) slices: u64,
-    /// Each has several homes, and they were set apart for that (X17).
-    pub(crate) is_cross: bool,
-    /// They reach, so their homes wait for each other at each of them. Those are set apart under any load.
-    pub(crate) holds_homes: bool,
 }
 
 /// Events of one request that go to one shard, validated, in the request's order.

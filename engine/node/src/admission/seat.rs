@@ -11,14 +11,13 @@ use assize_wire::stripe::{STRIPE_HEADER_BYTES, StripeHead};
 use assize_wire::submitters::{RUN_BYTES_MAX, Submitter};
 use assize_wire::{Ballot, EngineVersion, Hash, ShardId, StripeId};
 
-use super::Reach;
 use super::apart::Apart;
 use super::held::{HeldStripe, HeldStripes};
 use super::open_stripe::{Batch, OpenStripe, Run, add_to_runs};
 use super::queue::{Queue, Queued};
 use super::refusals::{Refusals, Rest};
 use crate::limits::UsherLimits;
-use crate::messages::ConnectionRef;
+use crate::messages::{ConnectionRef, Reach};
 use crate::stages::StripeStages;
 use crate::standing::Standing;
 use crate::storage::Promised;

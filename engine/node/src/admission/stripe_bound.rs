@@ -1,12 +1,10 @@
 //! How many events a stripe may have so that their changes fit one record of the outcome stream (B24).
 
 use assize_domain::DomainRegistry;
-use assize_domain::reach::Reach;
-use assize_wire::annex::Detail;
-use assize_wire::limits::{ENTITY_STATE_BYTES_MAX, RESPONSE_BYTES_MAX, WIDE_EVENT_ENTITIES_MAX, padded};
+use assize_wire::limits::ENTITY_STATE_BYTES_MAX;
 use assize_wire::submitters::RUN_BYTES_MAX;
 
-use crate::limits::OUTCOME_BYTES_MAX;
+use crate::limits::{OUTCOME_BYTES_MAX, changes_bytes, changes_bytes_max};
 
 /// An event changes only the entities that it names, so narrow events need less room than the widest.
 #[derive(Clone, Copy, Debug)]
@@ -46,29 +44,10 @@ impl StripeBound {
     }
 }
 
-/// The most that any event takes in the outcome stream beyond [`OUTCOME_BYTES_MAX`].
-pub(crate) fn changes_bytes_max(domains: &DomainRegistry) -> u64 {
-    let widths = domains.reaches().map(|reach| width_of(reach, reach.changed_bytes_max()));
-    changes_bytes(
-        widths.fold(domains.entities_max(), usize::max),
-        domains.state_bytes_max().max(ENTITY_STATE_BYTES_MAX),
-    )
-}
-
-/// An event that reaches counts as one with so many entities (A9).
-pub(super) fn width_of(reach: &dyn Reach, changed_bytes: usize) -> usize {
-    (changed_bytes + padded(reach.response_bytes_max()).saturating_sub(RESPONSE_BYTES_MAX))
-        .div_ceil(ENTITY_STATE_BYTES_MAX)
-}
-
-/// No event names more entities than a wide one, so the others stand for bytes.
-fn changes_bytes(width: usize, state_bytes: usize) -> u64 {
-    Detail::states_bytes_max(width.min(WIDE_EVENT_ENTITIES_MAX), state_bytes)
-        .max(Detail::states_bytes_max(1, width * ENTITY_STATE_BYTES_MAX))
-}
-
 #[cfg(test)]
 mod tests {
+    use assize_wire::annex::Detail;
+
     use super::*;
 
     #[test]

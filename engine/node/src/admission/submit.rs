@@ -11,12 +11,12 @@ use assize_wire::submitters::{RUN_BYTES_MAX, Submitter};
 use assize_wire::transaction::Transaction;
 use assize_wire::{Position, ShardId, StreamTime};
 
+use super::Usher;
 use super::queue::Queued;
 use super::refusals::Rest;
 use super::validation::Validator;
-use super::{Reach, Usher};
 use crate::limits::BUSY_RETRY_AFTER_US;
-use crate::messages::{ConnectionId, ConnectionRef, CoreMessage};
+use crate::messages::{ConnectionId, ConnectionRef, CoreMessage, Reach};
 use crate::standing::Standing;
 use crate::storage::Room;
 

@@ -18,10 +18,10 @@ use assize_wire::transaction::Transaction;
 use assize_wire::version::ENGINE;
 use assize_wire::{EngineVersion, EntityId, LogicVersion, LogicVersions, ShardId};
 
-use super::stripe_bound::width_of;
 use super::submit::Turned;
-use super::{Batch, Reach, Usher};
-use crate::limits::{OUTCOME_BYTES_MAX, UsherLimits};
+use super::{Batch, Usher};
+use crate::limits::{OUTCOME_BYTES_MAX, UsherLimits, width_of};
+use crate::messages::Reach;
 
 /// The parts of an Usher that look at events.
 pub(super) struct Validator<'a> {

@@ -12,28 +12,10 @@ use assize_wire::{EngineVersion, Position, ShardId};
 
 use super::Clients;
 use crate::admission::{Run, Turned, write_turned};
-use crate::messages::{ConnectionId, ConnectionRef, CoreMessage};
+use crate::messages::{ConnectionId, CoreMessage, Unfilled};
 use crate::outbox::Outbox;
 use crate::standing::Standing;
-use crate::storage::Wanted;
-
-/// An answer that lacks only its response, which the outcome stream has.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Unfilled {
-    connection: ConnectionRef,
-    request: u64,
-    answer: Answer<'static>,
-    /// Of the response, as the key's entry has it and the replicas compared it; 0 where they did not.
-    check: u64,
-    /// Of the head of a duplicate transaction. It lacks the first outcomes of all members, and `check` is of those.
-    summary: Option<Summary>,
-}
-
-impl Unfilled {
-    pub(crate) fn connection(&self) -> ConnectionRef {
-        self.connection
-    }
-}
+use crate::wanted::Wanted;
 
 impl Clients {
     /// Answers who waits for these `runs` of a published stripe's events. Returns the answers that lack a response

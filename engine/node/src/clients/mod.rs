@@ -21,7 +21,6 @@ use assize_domain::DomainRegistry;
 use assize_wire::message::{Refused, RefusedCode};
 use assize_wire::submitters::Submitter;
 
-pub(crate) use answers::Unfilled;
 use connections::Connections;
 pub(crate) use connections::HeldRequest;
 pub(crate) use frames::Request;

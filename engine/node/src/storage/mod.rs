@@ -47,7 +47,7 @@ use crate::standing::Standing;
 use accept_records::AcceptRecords;
 pub use fresh::Fresh;
 pub use logs::{CoreLogs, LogIds};
-pub(crate) use outcome_stream::{Found, OutcomeStream, Wanted};
+pub(crate) use outcome_stream::{Found, OutcomeStream};
 pub(crate) use read_back::ReadFor;
 use read_back::Reading;
 pub(crate) use retention::Retention;

@@ -14,18 +14,7 @@ use super::fresh::Fresh;
 use super::retention::Retention;
 use super::space;
 use crate::limits::{OUTCOME_CHUNK_AGE_NS, OUTCOME_CHUNK_WAIT_NS};
-
-/// A first response that somebody waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Wanted<T> {
-    pub(crate) shard: ShardId,
-    pub(crate) slot: Slot,
-    pub(crate) index: u32,
-    /// Above 0: not the response of this event is wanted, but the outcomes of so many members behind it (O16).
-    pub(crate) members: u16,
-    /// What to do with it.
-    pub(crate) then: T,
-}
+use crate::wanted::Wanted;
 
 /// What was looked up.
 pub(crate) enum Found<'a, T> {
