@@ -8,7 +8,8 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 
-use crate::guard::{Needs, Visit};
+use crate::guard::Visit;
+use crate::needs::Needs;
 use crate::{Faces, bounded, hosts, stamps};
 
 /// `route` gets no caller and no body from a stranger, on a path that needs no identity.

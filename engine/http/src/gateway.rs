@@ -12,12 +12,14 @@ use assize_client::{
 use assize_domain::DomainRegistry;
 use assize_gate::{Gate, crew};
 use assize_wire::event::EventError;
+use assize_wire::outcome::Status;
 use assize_wire::submitters::Submitter;
 use assize_wire::{ClusterId, DomainId, EntityId, EventKey, StreamTime};
 use serde::Deserialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use crate::bulletin::{Bulletin, Place};
+use crate::problem::{DEADLINE_PASSED, NO_ROOM_FOR_KEYS, Problem};
 use crate::stamps::LeaderClock;
 
 /// Where events and reads go that came by HTTP.
@@ -131,6 +133,74 @@ pub enum GatewayError {
         /// Events and reads that may be waited for.
         max: usize,
     },
+}
+
+impl Problem {
+    /// Nothing was taken in.
+    #[must_use]
+    pub(crate) fn of_gateway(error: GatewayError) -> Problem {
+        match error {
+            GatewayError::Event(error) => Problem::malformed(error.to_string()),
+            GatewayError::Identities { max } => {
+                let detail = format!(
+                    "a replica acts for at most {max} identities at once: ask another one, or wait a minute"
+                );
+                Problem::new(503, "Too many identities", detail)
+            }
+            GatewayError::Full { max } => {
+                let detail = format!(
+                    "{max} events and reads are waited for already ([http] waiting_max): send less at once, or try again \
+                     later, under the same keys"
+                );
+                Problem::new(503, "Too much under way", detail)
+            }
+        }
+    }
+
+    /// Of an event that was not evaluated, with its reason in words; none of one that was.
+    #[must_use]
+    pub fn of(submitted: &Submitted, reason: Option<&str>) -> Option<Problem> {
+        let Some(answer) = &submitted.answer else {
+            let detail = format!(
+                "its deadline passed without an answer: it may have taken effect, and it may still. To learn which, send it \
+                 again under the same key with deadline_ns {}",
+                submitted.accepted.deadline
+            );
+            return Some(Problem::new(504, "Outcome unknown", detail));
+        };
+        let (status, title, detail) = match answer.first_status {
+            Status::Applied | Status::Rejected | Status::Duplicate => return None,
+            Status::Conflict => (
+                422,
+                "Key in use",
+                "this key is live with another event or for another identity. Draw a new one for a new event only: if this is a \
+                 retry under another name, the event has taken effect, and a new key would apply it twice",
+            ),
+            Status::Full => {
+                let detail = "as many keys are live as may be, each for one TTL after its event (`assizectl agreed` \
+                    tells it): try again when some have run out, under the same key";
+                (503, NO_ROOM_FOR_KEYS, detail)
+            }
+            Status::Expired => {
+                let detail = "the deadline has passed, or lies further ahead than keys live: this copy had no effect. \
+                    An earlier one may have had, if its key has run out: give `since`, and this answer rules that out";
+                (422, DEADLINE_PASSED, detail)
+            }
+            Status::Invalid => (422, "Invalid event", "its domain cannot read the payload"),
+            Status::Fault => (
+                500,
+                "Domain fault",
+                "the domain's logic failed on this event, which changed nothing; the replica's log says why",
+            ),
+            Status::Busy | Status::NotLeader => (503, "Not admitted", "try again, under the same key"),
+        };
+        let reason = match (answer.reason, reason) {
+            (0, _) => String::new(),
+            (number, None) => format!(" (reason {number})"),
+            (number, Some(words)) => format!(": {words} (reason {number})"),
+        };
+        Some(Problem::new(status, title, format!("{detail}{reason}")))
+    }
 }
 
 impl Gateway {

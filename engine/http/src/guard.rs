@@ -20,22 +20,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 
 use crate::hosts::Reached;
+use crate::needs::{Needs, ROUTES};
 use crate::sorted::sorted;
 use crate::status::leader_of;
-use crate::{Faces, Problem, ROUTES};
-
-/// What a route asks of its caller.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Needs {
-    /// Nothing, not even TLS: a load balancer asks this.
-    Nothing,
-    /// No identity, but TLS: the page asks for a token.
-    Tls,
-    /// Any identity.
-    Identity,
-    /// This right.
-    Right(Right),
-}
+use crate::{Faces, Problem};
 
 /// One connection.
 pub(crate) struct Visit {

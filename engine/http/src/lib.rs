@@ -3,6 +3,7 @@
 //! | file | is |
 //! |---|---|
 //! | `routes.rs` | which path is what |
+//! | `needs.rs` | what each path asks of its caller |
 //! | `../api/` | the types of the answers, which the tools share |
 //! | `events.rs` | `POST /v1/events`, `POST /v1/events/check` |
 //! | `entities.rs` | `GET /v1/entities/{domain}/{entity}` |
@@ -27,6 +28,7 @@
 //! | `openapi.rs` | `GET /v1/openapi.json`: all of this, for programs, in `openapi.json` |
 //! | `dashboard.rs` | `GET /`: the live dashboard, whose files are in `assets/` |
 //! | `problem.rs` | errors, as RFC 9457 has them |
+//! | `order_problems.rs` | why an order was not carried out |
 //! | `limits.rs`, `bounded.rs`, `silence.rs` | how much of anybody's asking is put up with |
 //! | `front.rs` | what every request passes before its route |
 //! | `guard.rs` | who calls and whether it may; `GET /v1/whoami` |
@@ -63,9 +65,11 @@ mod limits;
 mod listing;
 mod local;
 mod members;
+mod needs;
 mod negotiation;
 mod notation;
 mod openapi;
+mod order_problems;
 mod outcomes;
 mod problem;
 mod process;
@@ -98,20 +102,20 @@ pub use entities::ReadQuery;
 pub use events::probe_body;
 pub use events::{SubmitQuery, Wait};
 pub use gateway::{Accepted, Gateway, GatewayError, Submitted};
-pub use guard::Needs;
 pub use hosts::Hosts;
 pub use kafka::KafkaNews;
-pub use leadership::{Leadership, LeadershipBody, LeadershipProblem};
+pub use leadership::{Leadership, LeadershipBody};
 pub use limits::HttpLimits;
 pub use listing::Walk;
 pub use local::{LocalError, LocalReader};
-pub use members::{Changing, MembersProblem, Wanted};
+pub use members::{Changing, Wanted};
+pub use needs::{Needs, ROUTES};
+pub use order_problems::{LeadershipProblem, MembersProblem, UpgradeProblem};
 pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, Outcomes, OutcomesStart, Tap};
 pub use problem::Problem;
 pub use purge::Purge;
-pub use routes::ROUTES;
 pub use server::{Bound, Serving};
-pub use upgrade::{Upgrade, UpgradeBody, UpgradeProblem};
+pub use upgrade::{Upgrade, UpgradeBody};
 
 /// What is served.
 #[derive(Clone)]

@@ -16,6 +16,7 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::asking::Asking;
+use crate::order_problems::MembersProblem;
 use crate::sorted::sorted;
 use crate::status::leader_of;
 use crate::whole::{Named, Whole, number, perhaps_number, read};
@@ -33,37 +34,6 @@ pub struct Wanted {
     pub seen: Option<u32>,
     /// The operator accepts that the cluster survives less.
     pub confirmed: bool,
-}
-
-/// Why an order was not carried out.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MembersProblem {
-    /// Another replica leads, or none.
-    NotLeading {
-        /// Who does.
-        leader: Option<u8>,
-    },
-    /// The list is no longer the one that the operator saw.
-    Changed,
-    /// The operator has to confirm it.
-    Unconfirmed,
-    /// It cannot be done, or not now.
-    Refused,
-    /// It is not known whether it was decided.
-    Undecided,
-}
-
-impl MembersProblem {
-    /// Its status, its title, and who leads.
-    pub(crate) fn parts(self) -> (u16, &'static str, Option<u8>) {
-        match self {
-            MembersProblem::NotLeading { leader } => (409, "Not leading", leader),
-            MembersProblem::Changed => (409, "List changed", None),
-            MembersProblem::Unconfirmed => (409, "Not confirmed", None),
-            MembersProblem::Refused => (409, "Change refused", None),
-            MembersProblem::Undecided => (504, "Not decided", None),
-        }
-    }
 }
 
 #[derive(Deserialize)]

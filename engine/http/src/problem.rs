@@ -4,18 +4,14 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use assize_wire::Slot;
-use assize_wire::outcome::Status;
 use axum::Json;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
-use crate::gateway::{GatewayError, Submitted};
-use crate::leadership::LeadershipProblem;
 use crate::local::LocalError;
-use crate::members::MembersProblem;
+use crate::order_problems::{LeadershipProblem, MembersProblem, UpgradeProblem};
 use crate::outcomes::After;
-use crate::upgrade::UpgradeProblem;
 
 /// A problem document.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -186,27 +182,6 @@ impl Problem {
         Problem::new(503, "Too many connections", detail)
     }
 
-    /// Nothing was taken in.
-    #[must_use]
-    pub(crate) fn of_gateway(error: GatewayError) -> Problem {
-        match error {
-            GatewayError::Event(error) => Problem::malformed(error.to_string()),
-            GatewayError::Identities { max } => {
-                let detail = format!(
-                    "a replica acts for at most {max} identities at once: ask another one, or wait a minute"
-                );
-                Problem::new(503, "Too many identities", detail)
-            }
-            GatewayError::Full { max } => {
-                let detail = format!(
-                    "{max} events and reads are waited for already ([http] waiting_max): send less at once, or try again \
-                     later, under the same keys"
-                );
-                Problem::new(503, "Too much under way", detail)
-            }
-        }
-    }
-
     /// Outcomes that are wanted are not kept any more.
     #[must_use]
     pub(crate) fn outcomes_gone(oldest: String) -> Problem {
@@ -315,55 +290,10 @@ impl Problem {
     pub(crate) fn transaction_too_large(limit: &str) -> Problem {
         Problem::new(413, "Transaction too large", format!("{limit}, and is never split. Nothing was sent"))
     }
-
-    /// Of an event that was not evaluated, with its reason in words; none of one that was.
-    #[must_use]
-    pub fn of(submitted: &Submitted, reason: Option<&str>) -> Option<Problem> {
-        let Some(answer) = &submitted.answer else {
-            let detail = format!(
-                "its deadline passed without an answer: it may have taken effect, and it may still. To learn which, send it \
-                 again under the same key with deadline_ns {}",
-                submitted.accepted.deadline
-            );
-            return Some(Problem::new(504, "Outcome unknown", detail));
-        };
-        let (status, title, detail) = match answer.first_status {
-            Status::Applied | Status::Rejected | Status::Duplicate => return None,
-            Status::Conflict => (
-                422,
-                "Key in use",
-                "this key is live with another event or for another identity. Draw a new one for a new event only: if this is a \
-                 retry under another name, the event has taken effect, and a new key would apply it twice",
-            ),
-            Status::Full => {
-                let detail = "as many keys are live as may be, each for one TTL after its event (`assizectl agreed` \
-                    tells it): try again when some have run out, under the same key";
-                (503, NO_ROOM_FOR_KEYS, detail)
-            }
-            Status::Expired => {
-                let detail = "the deadline has passed, or lies further ahead than keys live: this copy had no effect. \
-                    An earlier one may have had, if its key has run out: give `since`, and this answer rules that out";
-                (422, DEADLINE_PASSED, detail)
-            }
-            Status::Invalid => (422, "Invalid event", "its domain cannot read the payload"),
-            Status::Fault => (
-                500,
-                "Domain fault",
-                "the domain's logic failed on this event, which changed nothing; the replica's log says why",
-            ),
-            Status::Busy | Status::NotLeader => (503, "Not admitted", "try again, under the same key"),
-        };
-        let reason = match (answer.reason, reason) {
-            (0, _) => String::new(),
-            (number, None) => format!(" (reason {number})"),
-            (number, Some(words)) => format!(": {words} (reason {number})"),
-        };
-        Some(Problem::new(status, title, format!("{detail}{reason}")))
-    }
 }
 
-const DEADLINE_PASSED: &str = "Deadline passed";
-const NO_ROOM_FOR_KEYS: &str = "No room for keys";
+pub(crate) const DEADLINE_PASSED: &str = "Deadline passed";
+pub(crate) const NO_ROOM_FOR_KEYS: &str = "No room for keys";
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use assize_api::Status;
 use assize_metrics::{CONTENT_TYPE, Identity, PLAIN_CONTENT_TYPE, Scrape, exposition, plain, with_extras};
-use assize_node::access::{Caller, Right};
+use assize_node::access::Caller;
 use axum::body::{Body, Bytes};
 use axum::extract::{DefaultBodyLimit, Extension, Request, State};
 use axum::http::request::Parts;
@@ -15,41 +15,14 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 
-use crate::guard::{Acting, Needs, Visit, audited, whoami};
+use crate::guard::{Acting, Visit, audited, whoami};
 
+use crate::needs::Needs;
 use crate::negotiation::prefers;
 use crate::{
     About, Faces, Problem, cluster, dashboard, entities, events, front, leadership, listing, members,
     openapi, outcomes, process, upgrade,
 };
-
-/// Every path that is served, with a method that it takes and what it needs. Each event needs its domain's right, too.
-pub const ROUTES: &[(&str, &str, Needs)] = &[
-    ("/", "GET", Needs::Tls),
-    ("/assets/{name}", "GET", Needs::Tls),
-    ("/healthz", "GET", Needs::Nothing),
-    ("/readyz", "GET", Needs::Nothing),
-    ("/metrics", "GET", Needs::Right(Right::Watch)),
-    ("/v1/openapi.json", "GET", Needs::Tls),
-    ("/v1/domains/{domain}", "GET", Needs::Tls),
-    ("/v1/whoami", "GET", Needs::Identity),
-    ("/v1/status", "GET", Needs::Right(Right::Watch)),
-    ("/v1/cluster", "GET", Needs::Right(Right::Watch)),
-    ("/v1/sources", "GET", Needs::Right(Right::Watch)),
-    ("/v1/leadership", "POST", Needs::Right(Right::Operate)),
-    ("/v1/engine", "POST", Needs::Right(Right::Operate)),
-    ("/v1/purge", "POST", Needs::Right(Right::Operate)),
-    ("/v1/members", "GET", Needs::Right(Right::Watch)),
-    ("/v1/members", "POST", Needs::Right(Right::Operate)),
-    ("/v1/kafka", "POST", Needs::Right(Right::Report)),
-    ("/v1/events", "POST", Needs::Identity),
-    ("/v1/events/check", "POST", Needs::Identity),
-    ("/v1/entities/{domain}", "GET", Needs::Right(Right::Read)),
-    ("/v1/entities/{domain}/{entity}", "GET", Needs::Right(Right::Read)),
-    ("/v1/entities/{domain}/{entity}", "POST", Needs::Right(Right::Read)),
-    ("/v1/queries", "POST", Needs::Right(Right::Read)),
-    ("/v1/outcomes", "GET", Needs::Right(Right::Follow)),
-];
 
 /// All of them.
 pub(crate) fn router(faces: Faces) -> Router {

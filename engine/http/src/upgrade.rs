@@ -9,6 +9,7 @@ use serde::Deserialize;
 use tokio::time::timeout;
 
 use crate::asking::Asking;
+use crate::order_problems::UpgradeProblem;
 use crate::whole::{Named, Whole, number, read};
 use crate::{Faces, Problem};
 
@@ -27,34 +28,6 @@ impl Named for UpgradeBody {
 
 /// Where the control core is asked: for a version, and answers with the one that is in force.
 pub type Upgrade = Asking<u16, u16>;
-
-/// Why it was not done.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum UpgradeProblem {
-    /// Another replica leads, or none.
-    NotLeading {
-        /// Who does.
-        leader: Option<u8>,
-    },
-    /// Replicas are not there, or do not have the version.
-    Lacking,
-    /// Another order is under way.
-    UnderWay,
-    /// It is not known whether it was decided.
-    Undecided,
-}
-
-impl UpgradeProblem {
-    /// Its status, its title, and who leads.
-    pub(crate) fn parts(self) -> (u16, &'static str, Option<u8>) {
-        match self {
-            UpgradeProblem::NotLeading { leader } => (409, "Not leading", leader),
-            UpgradeProblem::Lacking => (409, "Version missing", None),
-            UpgradeProblem::UnderWay => (409, "Under way already", None),
-            UpgradeProblem::Undecided => (504, "Not decided", None),
-        }
-    }
-}
 
 pub(crate) async fn switch(
     State(faces): State<Faces>,

@@ -9,6 +9,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 pub use crate::backup::Point;
 use clap_complete::Shell;
 
+use crate::backup::slot;
 use crate::exit;
 pub use crate::generate::{GenerateCommand, Language};
 pub use crate::remote::members::MembersCommand;
@@ -683,10 +684,6 @@ pub(crate) fn replica(text: &str) -> Result<u8, String> {
 
 fn voters(text: &str) -> Result<u8, String> {
     text.parse().ok().filter(|count| [1, 3, 5].contains(count)).ok_or_else(|| "expected 1, 3 or 5".to_owned())
-}
-
-pub(crate) fn slot(text: &str) -> Result<u64, String> {
-    text.parse().map_err(|_| "expected the number of a slot, such as 4711".to_owned())
 }
 
 fn seconds(text: &str) -> Result<Duration, String> {

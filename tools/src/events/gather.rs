@@ -10,19 +10,10 @@ use assize_wire::limits::TRANSACTION_EVENTS_MAX;
 
 use super::Mistake;
 use super::encoder::{EncodedEvent, Encoder};
-use super::given::{GivenEvent, What};
+use super::given::{GivenEvent, Group, What};
 use super::member::check_name;
 use super::table::Table;
 use crate::shown::shown;
-
-/// The transaction of a row.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Group {
-    /// Counted from 0, in the order of their first rows.
-    pub number: u32,
-    /// `COLUMN=CELL`.
-    pub name: String,
-}
 
 /// Tells the transaction of each row of one pass.
 pub(super) struct Groups {

@@ -8,9 +8,17 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 
-use super::gather::Group;
 use super::origin::Origin;
 use crate::shown::shown;
+
+/// The transaction of a row.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Group {
+    /// Counted from 0, in the order of their first rows.
+    pub number: u32,
+    /// `COLUMN=CELL`.
+    pub name: String,
+}
 
 /// An event as a file has it.
 #[derive(Clone, Debug, PartialEq)]

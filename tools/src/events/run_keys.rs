@@ -13,8 +13,7 @@ use assize_wire::EventKey;
 use assize_wire::limits::SHARDS_MAX;
 use assize_wire::routing::Routing;
 
-use super::gather::Group;
-use super::given::GivenEvent;
+use super::given::{GivenEvent, Group};
 
 /// A run: once through a file, however often that takes.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -14,7 +14,8 @@ use assize_wire::version::ENGINE;
 
 use super::Catalog;
 use super::logged::Logged;
-use super::source::{Point, Source, kept_in};
+use super::point::Point;
+use super::source::{Source, kept_in};
 use super::work_folder::WorkFolder;
 use crate::archive::Archive;
 use crate::cli::BackupEvents;

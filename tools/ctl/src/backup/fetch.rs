@@ -6,9 +6,9 @@ use std::path::Path;
 use assize_tools::aside;
 use assize_wire::Slot;
 
-use super::reach::{Beginning, OutOfReach};
+use super::point::{Beginning, OutOfReach, Point};
 use super::remove_folder;
-use super::source::{Point, Source};
+use super::source::Source;
 use crate::archive::bases::{self, Base, Name};
 use crate::archive::chain::{Chain, Start, Step};
 use crate::archive::slots::{self, Depth, Object, ReadAhead, State};

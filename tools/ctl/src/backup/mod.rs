@@ -16,6 +16,7 @@
 //! | `take.rs`, `list.rs` | `backup take`, `backup list` |
 //! | `progress.rs` | how far it is |
 //! | `restore.rs` | `restore` |
+//! | `point.rs` | the time or slot that it goes to, and why that cannot be had |
 //! | `source.rs` | the backup and the archived slots that reach a time or a slot |
 //! | `fetch.rs` | how those come from the archive |
 //! | `reach.rs` | whether they reach the point that was asked for |
@@ -46,6 +47,7 @@ mod list;
 mod logged;
 mod made;
 mod pins;
+mod point;
 mod progress;
 mod reach;
 mod restore;
@@ -71,12 +73,12 @@ pub(crate) use catalog::Catalog;
 pub(crate) use error::BackupError;
 pub(crate) use events::events;
 pub(crate) use list::list;
-pub(crate) use reach::OutOfReach;
+pub use point::Point;
+pub(crate) use point::{OutOfReach, slot};
 pub(crate) use restore::restore;
 pub use restore::restore_archive;
 pub(crate) use segment::private;
 pub(crate) use signals::Signals;
-pub use source::Point;
 pub(crate) use take::{take, take_by_links};
 pub(crate) use target::{was_begun, was_moving};
 pub(crate) use verify::verify;

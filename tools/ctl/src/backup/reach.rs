@@ -1,50 +1,14 @@
 //! Whether a source reaches the point that was asked for. One that falls short is refused, unless the command allows
 //! the loss (Y12).
 
-use std::fmt;
-
-use assize_node::archive::LogTip;
 use assize_tools::aside;
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{Hash, ShardId, Slot};
 
 use super::BackupError;
-use super::source::{Point, Source};
-use crate::exit::{Ended, Exit};
-
-/// Why a point cannot be had.
-#[derive(Debug)]
-pub enum OutOfReach {
-    /// Slots are known to follow the last one that can be had.
-    Lost {
-        /// What is missing or spoiled.
-        cause: String,
-        /// The last slot that can be had.
-        last: LogTip,
-        /// Where the next base begins.
-        later: Option<Beginning>,
-    },
-    /// The slots end before the time. The cluster may have been quiet, or its last events were not saved.
-    PastTheEnd {
-        /// The time.
-        asked: Point,
-        /// The last slot that is there.
-        last: LogTip,
-    },
-    /// The oldest base begins after the point.
-    BeforeTheBases(Beginning),
-    /// The cluster had no slot of its own by then.
-    BeforeTheCluster(Point),
-}
-
-/// The first moment that a base has.
-#[derive(Clone, Copy, Debug)]
-pub struct Beginning {
-    pub(super) slot: u64,
-    pub(super) time_ns: u64,
-    /// Where that base ends.
-    pub(super) last_slot: u64,
-}
+use super::point::{OutOfReach, Point};
+use super::source::Source;
+use crate::exit::Ended;
 
 impl Source {
     /// Refuses a point that it does not have. Returns what `allow_loss` has let pass, in words.
@@ -106,73 +70,5 @@ impl Source {
         let Ok(record) = self.backup.read_outcomes(&chunk)? else { return Ok(false) };
         let stripe = PublishedStripe::parse(record.buffer.payload());
         Ok(stripe.is_ok_and(|(stripe, _)| stripe.events == 0 && stripe.digest == Hash::ZERO))
-    }
-}
-
-impl OutOfReach {
-    pub(crate) fn exit(&self) -> Exit {
-        match self {
-            OutOfReach::Lost { .. } => Exit::DataDirectory,
-            _ => Exit::Usage,
-        }
-    }
-
-    /// For a replica that restores by `[cluster]`, and has no options.
-    pub(crate) fn for_founders(&self) -> String {
-        match self {
-            OutOfReach::Lost { last, .. } | OutOfReach::PastTheEnd { last, .. } => format!(
-                "{}. To give up all after {}, set restore_to = \"{}\".",
-                self.lack(),
-                Point::Time(last.time.0),
-                last.slot
-            ),
-            OutOfReach::BeforeTheBases(_) | OutOfReach::BeforeTheCluster(_) => {
-                format!("{self} If that line is left from an earlier restore, remove it.")
-            }
-        }
-    }
-
-    fn lack(&self) -> String {
-        match self {
-            OutOfReach::Lost { cause, .. } => cause.clone(),
-            OutOfReach::PastTheEnd { asked, last } => format!(
-                "the last slot there is of {}, which is before {asked}, and later events may not have been saved",
-                Point::Time(last.time.0)
-            ),
-            OutOfReach::BeforeTheBases(_) => "the archive does not reach so far back".to_owned(),
-            OutOfReach::BeforeTheCluster(asked) => format!("the cluster began after {asked}"),
-        }
-    }
-}
-
-impl From<OutOfReach> for Ended {
-    fn from(refusal: OutOfReach) -> Ended {
-        Ended::OutOfReach(Box::new(refusal))
-    }
-}
-
-impl fmt::Display for OutOfReach {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.", self.lack())?;
-        let later: Option<Beginning> = match self {
-            OutOfReach::Lost { last, .. } | OutOfReach::PastTheEnd { last, .. } => {
-                let time = Point::Time(last.time.0);
-                write!(
-                    f,
-                    " The nearest earlier time is {time} (--to {}). --allow-loss ends there, too.",
-                    last.slot
-                )?;
-                if let OutOfReach::Lost { later, .. } = self { *later } else { None }
-            }
-            OutOfReach::BeforeTheBases(oldest) => Some(*oldest),
-            OutOfReach::BeforeTheCluster(_) => None,
-        };
-        later.map_or(Ok(()), |later| write!(f, " {later}"))
-    }
-}
-
-impl fmt::Display for Beginning {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "The nearest later time is {} (slot {}).", Point::Time(self.time_ns), self.slot)
     }
 }

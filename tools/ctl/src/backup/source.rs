@@ -1,11 +1,9 @@
 //! What a restore reads: a backup, and behind it perhaps slots of the archive (Y6).
 
-use std::fmt;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::str::FromStr;
 use std::sync::Arc;
 
 use assize_device::directory::BACKUP_FILE;
@@ -19,55 +17,12 @@ use assize_wire::manifest::Manifest;
 use assize_wire::stripe::Stripe;
 use assize_wire::{Hash, List, Slot};
 
-use super::reach::Beginning;
+use super::point::{Beginning, Point};
 use super::{BackupError, Backups, Catalog, Kept};
 use crate::archive::slots::Body;
 use crate::exit::Ended;
 use crate::stopped::{Replica, evaluate};
 use crate::superblock::superblock_in;
-
-/// A place in a cluster's history.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Point {
-    /// After this slot.
-    Slot(u64),
-    /// After the last slot at or before this stream time, in nanoseconds.
-    Time(u64),
-}
-
-impl Point {
-    /// Whether a slot of this time lies at or before it.
-    pub(super) fn includes(self, slot: u64, time_ns: u64) -> bool {
-        match self {
-            Point::Slot(last) => slot <= last,
-            Point::Time(last) => time_ns <= last,
-        }
-    }
-}
-
-impl FromStr for Point {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Point, String> {
-        // A time without a zone would be hours off for most people.
-        let has_zone: bool = text.get(16..).is_some_and(|end| end.contains(['Z', 'z', '+', '-']));
-        let time: Option<Point> = moment::from_lenient_text(text).filter(|_| has_zone).map(Point::Time);
-        let slot = || {
-            crate::cli::slot(text)
-                .map_err(|why| format!("{why}, or a time with its zone, such as 2026-03-02T09:14:00+01:00"))
-        };
-        time.map_or_else(|| slot().map(Point::Slot), Ok)
-    }
-}
-
-impl fmt::Display for Point {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Point::Slot(slot) => write!(f, "slot {slot}"),
-            Point::Time(ns) => f.write_str(&moment::to_text(*ns)),
-        }
-    }
-}
 
 /// The history from a checkpoint through `tip`.
 pub(super) struct Source {

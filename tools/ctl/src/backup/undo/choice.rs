@@ -16,7 +16,7 @@ use assize_wire::{EventKey, Hash, Position, Slot, StreamTime};
 
 use crate::backup::Point;
 use crate::backup::logged::Logged;
-use crate::backup::reach::OutOfReach;
+use crate::backup::point::OutOfReach;
 use crate::cli::RestoreCommand;
 use crate::exit::Ended;
 
