@@ -35,3 +35,69 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
 /// Tests that sleep, and why.
 pub(crate) const SLEEPING_TESTS: &[(&str, &str)] =
     &[("tests/support/src/wait.rs", "the one pause between two questions")];
+
+/// Circles of imports that have more than eight files, each with exactly its files.
+pub(crate) const LARGE_CIRCLES: &[&[&str]] = &[
+    // The Arbiter and the shard.
+    &[
+        "shards/src/arbiter/asks.rs",
+        "shards/src/arbiter/carriers.rs",
+        "shards/src/arbiter/compose.rs",
+        "shards/src/arbiter/dictated.rs",
+        "shards/src/arbiter/duplicate.rs",
+        "shards/src/arbiter/evaluate.rs",
+        "shards/src/arbiter/examine.rs",
+        "shards/src/arbiter/groups.rs",
+        "shards/src/arbiter/held.rs",
+        "shards/src/arbiter/holds.rs",
+        "shards/src/arbiter/loans.rs",
+        "shards/src/arbiter/lookahead.rs",
+        "shards/src/arbiter/mod.rs",
+        "shards/src/arbiter/parcel.rs",
+        "shards/src/arbiter/plan.rs",
+        "shards/src/arbiter/transaction.rs",
+        "shards/src/checkpoint/mod.rs",
+        "shards/src/exchange/mod.rs",
+        "shards/src/shard.rs",
+        "shards/src/shard/lend.rs",
+        "shards/src/shard/own.rs",
+        "shards/src/shard/waits.rs",
+        "shards/src/timers/mod.rs",
+    ],
+    // The memtable and the runs, which `budget.rs` ties together.
+    &[
+        "shards/src/budget.rs",
+        "shards/src/lsm/memtable/cache.rs",
+        "shards/src/lsm/memtable/entities.rs",
+        "shards/src/lsm/memtable/growth.rs",
+        "shards/src/lsm/memtable/saving.rs",
+        "shards/src/lsm/runs/batch.rs",
+        "shards/src/lsm/runs/compaction.rs",
+        "shards/src/lsm/runs/mod.rs",
+        "shards/src/lsm/runs/writer.rs",
+    ],
+    // Typed domains: data, kinds, ids and the logic name each other.
+    &[
+        "shards/typed/src/checks.rs",
+        "shards/typed/src/data.rs",
+        "shards/typed/src/decimal.rs",
+        "shards/typed/src/domain.rs",
+        "shards/typed/src/entity.rs",
+        "shards/typed/src/envelope.rs",
+        "shards/typed/src/id.rs",
+        "shards/typed/src/index/mod.rs",
+        "shards/typed/src/index/page.rs",
+        "shards/typed/src/index/scan.rs",
+        "shards/typed/src/index/tree.rs",
+        "shards/typed/src/json.rs",
+        "shards/typed/src/key.rs",
+        "shards/typed/src/logic.rs",
+        "shards/typed/src/reach.rs",
+        "shards/typed/src/rows.rs",
+        "shards/typed/src/shape.rs",
+        "shards/typed/src/text.rs",
+        "shards/typed/src/time.rs",
+        "shards/typed/src/tx.rs",
+        "shards/typed/src/uuid.rs",
+    ],
+];

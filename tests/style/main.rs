@@ -2,6 +2,7 @@
 //! and what to do. What is excused stands, with its reason, in `allowances.rs`, and may only become less.
 
 mod allowances;
+mod imports;
 mod layout;
 mod lengths;
 mod operating;
