@@ -232,6 +232,7 @@ impl Core {
         self.control.iter().for_each(|control| control.check_invariants());
         self.federation.check_invariants();
         self.clients.check_invariants();
+        self.admission.check_invariants(&self.standing);
     }
 
     /// The same for the rows of its shards. `read` gives blocks of the disk.

@@ -1,7 +1,14 @@
 //! One event with several homes makes its whole stripe borrow (X14). So while stripes fill up and few events are
 //! *cross*, those wait apart for a stripe of their own (X17).
+//!
+//! Invariants:
+//! 1. The share counts at most as many cross events as events.
+//! 2. Only cross events of requests in any order wait apart, and none of them has a place (X17).
+//! 3. While any wait, `events` is their number, and `since` counts only stripes that were opened.
 
 use alloc::vec::Vec;
+
+use assize_wire::message::Order;
 
 use super::queue::Queued;
 
@@ -21,6 +28,11 @@ impl CrossShare {
     /// With more, shipping the rest loses more than it gains.
     pub(super) fn is_small(&self) -> bool {
         self.cross > 0 && self.cross <= self.events / 8
+    }
+
+    /// Panics when the first invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self) {
+        assert!(self.cross <= self.events, "X17: {self:?}");
     }
 }
 
@@ -46,6 +58,19 @@ impl Apart {
     pub(super) fn is_due(&self, opened: u64, under_way: usize, stripe_events: u32) -> bool {
         let is_full: bool = self.events >= stripe_events as usize;
         !self.parts.is_empty() && (is_full || opened >= self.since + PASSING_STRIPES || under_way <= 1)
+    }
+
+    /// Panics when one of the other invariants is broken. Their seat has `opened` so many stripes.
+    pub(super) fn check_invariants(&self, opened: u64) {
+        let mut events = 0;
+        for part in &self.parts {
+            part.check_invariants();
+            let may_wait = part.batch.reach.is_cross && part.batch.order == Order::Any && part.placed == 0;
+            assert!(may_wait, "X17: {part:?} waits apart");
+            events += part.indexes().len();
+        }
+        assert!(events == 0 || self.events == events, "{events} events apart count as {}", self.events);
+        assert!(self.since <= opened, "events wait apart since stripe {} of {opened}", self.since);
     }
 }
 

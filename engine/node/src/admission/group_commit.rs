@@ -2,6 +2,10 @@
 //!
 //! A flush writes a whole block however few events it has, and disks allow only so many flushes a second. So under a
 //! steady stream of single events, stripes keep a distance. It grows while the disk stalls, as a throttled one does.
+//!
+//! Invariants:
+//! 1. The distance is at least the configured one, and at most eight times that.
+//! 2. Events wait until some time just while more are awaited, and those are fewer than fill a block.
 
 /// The pace of one core.
 #[derive(Debug, Default)]
@@ -52,6 +56,12 @@ impl GroupCommit {
         self.stalled_ns += if took_ns > 4 * self.interval_ns { took_ns } else { 0 };
     }
 
+    /// Panics when an invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self) {
+        assert!((self.least_ns..=8 * self.least_ns).contains(&self.interval_ns), "B25: {self:?}");
+        assert!(self.due.is_some() == (self.awaited > 0) && self.awaited < BLOCK_EVENTS, "B25: {self:?}");
+    }
+
     /// The time of the stalls is spread over all stripes, and is taken back slowly.
     fn end_period(&mut self, now: u64) {
         let stalled_ns: u64 = if self.has_waited { self.stalled_ns.min(PERIOD_NS / 8) } else { 0 };
@@ -91,6 +101,7 @@ mod tests {
                 (flying, waiting, sealed, used) = (waiting, 0, tick, used + 1);
                 found.0 += u64::from(tick >= 80_000);
             }
+            pace.check_invariants();
         }
         found
     }

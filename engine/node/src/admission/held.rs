@@ -1,12 +1,17 @@
 //! Who waits for a stripe: the clients whose events are in it, from its sealing until it is published. Its bytes are
 //! with [`crate::storage`], and what it comes to with [`crate::execution`].
+//!
+//! Invariants:
+//! 1. All stripes are of one shard, and `events` is their sum.
+//! 2. At most a window of them is sealed and not chosen. Those have no slot, and their runs answer each event once.
+//! 3. The chosen ones have ascending slots. Their runs answer each event once, or nobody waits for them.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use assize_wire::{Slot, StripeId};
+use assize_wire::{ShardId, Slot, StripeId};
 
-use super::Run;
+use super::open_stripe::{Run, events_of};
 use crate::stages::StripeStages;
 
 /// A stripe that is not published yet.
@@ -103,5 +108,26 @@ impl HeldStripes {
         self.sealed = kept.into();
         self.events -= gone.iter().map(|stripe| u64::from(stripe.stages.events)).sum::<u64>();
         gone
+    }
+
+    /// Panics when an invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self, shard: ShardId, window: usize) {
+        let mut events = 0;
+        for stripe in self.sealed.iter().chain(&self.chosen) {
+            assert_eq!(stripe.id.shard, shard, "the shard of a held stripe");
+            let is_foreign = stripe.slot.is_some() && stripe.runs.is_empty();
+            assert!(is_foreign || events_of(&stripe.runs) == stripe.stages.events, "the runs of {stripe:?}");
+            events += u64::from(stripe.stages.events);
+        }
+        assert_eq!(self.events, events, "the held events of shard {shard}");
+        assert!(self.sealed.len() <= window, "{} stripes of shard {shard} are sealed", self.sealed.len());
+        for stripe in &self.sealed {
+            assert_eq!(stripe.slot, None, "{:?} is not chosen", stripe.id);
+        }
+        let mut before = None;
+        for stripe in &self.chosen {
+            assert!(stripe.slot > before, "shard {shard} holds slot {:?} behind {before:?}", stripe.slot);
+            before = stripe.slot;
+        }
     }
 }

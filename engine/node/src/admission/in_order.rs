@@ -1,4 +1,8 @@
 //! A request enters in pieces (B12). Once one of them may have been turned away, no later one is taken (N16).
+//!
+//! Invariants:
+//! 1. Only requests that have come are cut off.
+//! 2. The epoch counts no more events as `busy` than the Usher has told so. It would miss the next ones otherwise.
 
 use alloc::vec::Vec;
 
@@ -43,6 +47,14 @@ impl Forwarders {
     /// load it would never end.
     pub(super) fn note_turned(&mut self, events: u64) {
         self.epoch.told_busy += events;
+    }
+
+    /// Panics when an invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self, told_busy: u64) {
+        for (core, numbers) in self.by_core.iter().enumerate() {
+            assert!(numbers.cut <= numbers.seen, "N16: core {core} has {numbers:?}");
+        }
+        assert!(self.epoch.told_busy <= told_busy, "N16: {:?}, and {told_busy} heard busy", self.epoch);
     }
 }
 

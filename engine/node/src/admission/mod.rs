@@ -1,5 +1,13 @@
 //! The **Usher**: takes events in, validates them, applies admission control, routes each to the shard that owns its
 //! key and seals stripes. It never evaluates and never decides order.
+//!
+//! Invariants:
+//! 1. While it leads, it seals under the highest ballot that it has had (P1).
+//! 2. While it does not, no event waits to be sealed (P10).
+//! 3. It forwards events only to the owner of their shard, which is another core.
+//! 4. Those of its seats and of its other parts hold. Each stands at the head of its file.
+//!
+//! The contracts on an event's way cost the same for each piece of a request, however many events that has.
 
 mod apart;
 mod forwarded;
@@ -194,6 +202,7 @@ impl Usher {
         if at.ballot == Ballot::NONE {
             return None;
         }
+        assert_eq!(at.ballot, self.ballot_max, "P1: the counters of stripes began under another ballot");
         self.seats[seat].seal(at.ballot, self.limits.window, at.now.monotonic_ns)
     }
 
@@ -246,5 +255,25 @@ impl Usher {
     /// Whether nothing that was admitted is waiting or unpublished.
     pub(crate) fn is_drained(&self) -> bool {
         self.outgoing.is_empty() && self.seats.iter().all(Seat::is_drained)
+    }
+
+    /// Panics when an invariant at the head of this file is broken.
+    pub(crate) fn check_invariants(&self, at: &Standing) {
+        let leads = at.ballot != Ballot::NONE;
+        assert!(!leads || at.ballot == self.ballot_max, "P1: {} after {}", at.ballot, self.ballot_max);
+        for seat in &self.seats {
+            assert!(leads || !seat.has_unsealed(), "P10: events wait at shard {} of a follower", seat.shard);
+            seat.check_invariants(self.limits.window);
+        }
+        for (to, message) in &self.outgoing {
+            if let CoreMessage::Forward { shard, .. } = message {
+                let is_owner = *to == self.layout.owner(*shard) && *to != self.core;
+                assert!(is_owner, "core {} forwards events of shard {shard} to core {to}", self.core);
+            }
+        }
+        self.forwarders.check_invariants(self.told_busy);
+        self.cross_share.check_invariants();
+        self.group_commit.check_invariants();
+        self.bound.check_invariants();
     }
 }

@@ -1,4 +1,13 @@
 //! A stripe that takes events, and the part of a request that goes to one shard.
+//!
+//! Invariants of a batch that has its own bytes:
+//! 1. Its indexes ascend, and each has an end. The ends ascend to the end of the bytes.
+//! 2. Its transactions follow each other within it, and their indexes have no gap (O9).
+//!
+//! Invariants of an open stripe:
+//! 1. It has events, and its bytes are exactly those. Each transaction has all its members here (O9).
+//! 2. Its runs answer each event once.
+//! 3. It has at most as many events as its widest one allows (B24), unless it is one transaction.
 
 use alloc::vec::Vec;
 
@@ -91,6 +100,23 @@ impl Batch {
         self.transactions.clear();
         (self.reach, self.deadline) = (Reach::default(), None);
     }
+
+    /// Panics when an invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self) {
+        let Batch { indexes, ends, .. } = self;
+        assert!(indexes.is_sorted_by(|one, next| one < next), "indexes {indexes:?}");
+        assert!(ends.is_sorted_by(|one, next| one < next), "ends {ends:?}");
+        assert_eq!(ends.len(), indexes.len(), "a batch's ends and indexes");
+        assert_eq!(ends.last().map(|end| *end as usize), Some(self.bytes.len()), "a batch's end and bytes");
+        let mut free_from = 0;
+        for transaction in &self.transactions {
+            let is_in_place = free_from <= transaction.start && transaction.end <= indexes.len();
+            assert!(is_in_place, "O9: transactions {:?} in {} events", self.transactions, indexes.len());
+            let span = indexes[transaction.end - 1] - indexes[transaction.start] + 1;
+            assert_eq!(span as usize, transaction.len(), "O9: transaction {transaction:?} in {indexes:?}");
+            free_from = transaction.end;
+        }
+    }
 }
 
 /// A stripe before it is sealed. Its bytes stand where they will be written from.
@@ -156,6 +182,34 @@ impl OpenStripe {
             _ => indexes.iter().for_each(|index| add_to_runs(&mut self.runs, connection, request, *index)),
         }
     }
+
+    /// Panics when an invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self) {
+        let mut rest = &self.buffer.payload()[STRIPE_HEADER_BYTES..];
+        let mut events = 0;
+        // A transaction is one submission.
+        let mut submissions = 0;
+        while !rest.is_empty() {
+            let (event, mut after) = Event::parse(rest).expect("an open stripe has whole events");
+            if event.is_head() {
+                let transaction;
+                (transaction, after) = Transaction::parse(rest, u32::MAX).expect("O9: no transaction is cut");
+                events += u32::from(transaction.count());
+            }
+            events += 1;
+            submissions += 1;
+            rest = after;
+        }
+        assert!(events > 0 && events == self.events, "an open stripe has {events} of {} events", self.events);
+        assert_eq!(events_of(&self.runs), events, "who is to be answered: {:?}", self.runs);
+        let is_bounded = events <= self.events_max || submissions == 1;
+        assert!(is_bounded, "B24: {events} events where {} fit", self.events_max);
+    }
+}
+
+/// How many events these answer.
+pub(super) fn events_of(runs: &[Run]) -> u32 {
+    runs.iter().map(|run| run.events).sum()
 }
 
 /// The next event to be answered.

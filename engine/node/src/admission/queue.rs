@@ -1,6 +1,10 @@
 //! Events that were taken from clients and find no place at their shard: its stripes are full, or its log is short of
 //! room for a moment. They wait here, first come, first served (B15), unless nothing moves: then their clients are told
 //! `busy`, and so are those who come next, until there is a place again (B16).
+//!
+//! Invariants:
+//! 1. Each part has events that wait, and what it has placed does not end within a transaction (O9).
+//! 2. Only the first part has placed events: nobody passes it (B15).
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -33,6 +37,17 @@ impl Queued {
     /// Of the events that wait, their index in the request.
     pub(super) fn indexes(&self) -> &[u32] {
         &self.batch.indexes[self.placed..]
+    }
+
+    /// Panics when the first invariant at the head of this file is broken, or one of the batch.
+    pub(super) fn check_invariants(&self) {
+        let Queued { request, batch, placed, .. } = self;
+        batch.check_invariants();
+        assert!(*placed < batch.indexes.len(), "request {request} waits with all {placed} events placed");
+        for transaction in &batch.transactions {
+            let is_cut = transaction.start < *placed && *placed < transaction.end;
+            assert!(!is_cut, "O9: {placed} events are placed, and a transaction is {transaction:?}");
+        }
     }
 }
 
@@ -88,5 +103,17 @@ impl Queue {
 
     pub(super) fn take_all(&mut self) -> Vec<Queued> {
         self.events.drain(..).collect()
+    }
+
+    /// Panics when an invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self) {
+        for (place, part) in self.events.iter().enumerate() {
+            part.check_invariants();
+            assert!(
+                place == 0 || part.placed == 0,
+                "B15: request {} has passed {place} others",
+                part.request
+            );
+        }
     }
 }

@@ -4,6 +4,8 @@
 //! One slot judges events with equal deadlines alike. Two slots may not: in between keys expire, and a deadline that
 //! lay too far ahead comes within the TTL. So events that the log may refuse go into one stripe, and the rest of their
 //! request waits for its outcomes. A deadline that has passed needs no care, because stream time never falls.
+//!
+//! Invariant: each risk names a stripe that its seat has opened. The rest of its request would wait for ever otherwise.
 
 use alloc::collections::BTreeMap;
 
@@ -92,6 +94,13 @@ impl Refusals {
             Some(risk) if risk.stripe > published => Rest::Waits,
             Some(risk) if risk.is_refused => Rest::IsBusy,
             _ => Rest::Goes,
+        }
+    }
+
+    /// Panics when the invariant at the head of this file is broken. The seat has `opened` so many stripes.
+    pub(super) fn check_invariants(&self, opened: u64) {
+        for risk in self.risks.values() {
+            assert!((1..=opened).contains(&risk.stripe), "N17: {risk:?} after {opened} stripes");
         }
     }
 }

@@ -1,4 +1,9 @@
 //! One shard's place at the Usher: the stripes that wait to be sealed and those that are not published yet.
+//!
+//! Invariants:
+//! 1. At most `window` stripes wait, and at most `window` are sealed and not chosen.
+//! 2. `waiting_events` and `waiting_bytes` are the sums of the waiting stripes. The logs keep room by them.
+//! 3. Those of its stripes, its queue, its cross events and its refusals hold.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -22,10 +27,7 @@ use crate::stages::StripeStages;
 use crate::standing::Standing;
 use crate::storage::Promised;
 
-/// A shard at its Usher.
-///
-/// Invariants: every waiting stripe has events, and all but the last are full. At most `window` stripes wait and at
-/// most `window` are held. Events in the queue came after those in stripes.
+/// A shard at its Usher. Events in the queue came after those in stripes.
 #[derive(Debug)]
 pub(crate) struct Seat {
     pub(crate) shard: ShardId,
@@ -110,10 +112,12 @@ impl Seat {
     }
 
     pub(crate) fn is_drained(&self) -> bool {
-        self.waiting.is_empty()
-            && self.queue.is_empty()
-            && self.apart.parts.is_empty()
-            && self.held.len() == 0
+        !self.has_unsealed() && self.held.len() == 0
+    }
+
+    /// Whether events wait: in open stripes, in the queue or apart.
+    pub(super) fn has_unsealed(&self) -> bool {
+        !self.waiting.is_empty() || !self.queue.is_empty() || !self.apart.parts.is_empty()
     }
 
     /// Whether its stripes fill up.
@@ -143,6 +147,12 @@ impl Seat {
         // Stripes leave in the order in which they were opened.
         let published: u64 = self.opened.saturating_sub(self.stripes() as u64);
         self.refusals.rest(of, serial, published)
+    }
+
+    /// Events that the log may refuse went into the stripe that [`Seat::confine`] has named.
+    pub(super) fn note_risk(&mut self, of: ConnectionRef, request: u64, serial: u64, stripe: u64) {
+        assert_eq!(stripe, self.opened, "N17: request {request} of {of:?} has left its one stripe");
+        self.refusals.note_risk(of, request, serial, stripe);
     }
 
     /// The first ones in the queue, if they must not follow the earlier events of their request.
@@ -199,6 +209,7 @@ impl Seat {
         confined: Option<u64>,
         now: u64,
     ) -> usize {
+        assert_eq!(indexes.len(), ends.len(), "indexes and ends of request {request}");
         let mut taken = 0;
         while taken < indexes.len() {
             let fits = self
@@ -237,6 +248,8 @@ impl Seat {
             taken += fits;
             start = end;
         }
+        let is_cut = one && taken > 0 && taken < indexes.len();
+        assert!(!is_cut, "O9: {taken} of a transaction's {} events have a place", indexes.len());
         taken
     }
 
@@ -279,6 +292,25 @@ impl Seat {
         let bytes = buffer.payload_len() as u32;
         let stripe = StripeRef { id, home_mask, slices, events, bytes };
         Some(Sealed { buffer, offer: Offer { ballot, stripe, in_docket_log: false } })
+    }
+
+    /// Panics when an invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self, window: usize) {
+        let shard = self.shard;
+        assert!(self.waiting.len() <= window, "{} stripes wait at shard {shard}", self.waiting.len());
+        let mut events = 0;
+        let mut bytes = 0;
+        for open in &self.waiting {
+            open.check_invariants();
+            events += u64::from(open.events);
+            bytes += (open.buffer.payload_len() - STRIPE_HEADER_BYTES + open.submitters.bytes()) as u64;
+        }
+        assert_eq!(self.waiting_events, events, "the events that wait at shard {shard}");
+        assert_eq!(self.waiting_bytes, bytes, "the bytes that wait at shard {shard}");
+        self.held.check_invariants(shard, window);
+        self.queue.check_invariants();
+        self.apart.check_invariants(self.opened);
+        self.refusals.check_invariants(self.opened);
     }
 }
 

@@ -1,4 +1,6 @@
 //! How many events a stripe may have so that their changes fit one record of the outcome stream (B24).
+//!
+//! Invariant: whatever peers say, a stripe may have one event, and no more of the widest kind than fit here.
 
 use assize_domain::DomainRegistry;
 use assize_wire::limits::ENTITY_STATE_BYTES_MAX;
@@ -41,6 +43,11 @@ impl StripeBound {
     /// So many stripes take no more room than this number of the widest events.
     pub(super) fn widest_in(&self, stripes: usize) -> u64 {
         u64::from(self.own) * stripes as u64
+    }
+
+    /// Panics when the invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self) {
+        assert!((1..=self.own).contains(&self.least), "B24: {self:?}");
     }
 }
 

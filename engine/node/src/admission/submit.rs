@@ -57,9 +57,13 @@ impl Usher {
         room: &mut Room,
         at: &Standing,
     ) -> Result<(u32, usize, Vec<Turned>), String> {
+        let Piece { request, first, count, of, .. } = *piece;
+        assert!(count > 0 && first + count <= of, "B12: {count} events from {first} on, of {of}");
         self.batches.iter_mut().for_each(super::Batch::clear);
         let mut turned = Vec::new();
         let (one_shard, count, length) = self.sort(piece, &mut turned)?;
+        let sorted = self.batches.iter().map(|batch| batch.indexes.len()).sum::<usize>() + turned.len();
+        assert_eq!(sorted, count as usize, "each event of request {request} has a shard or an answer");
         let origin = ConnectionRef { core: self.core, connection: id };
         for number in 0..self.batches.len() {
             if self.batches[number].indexes.is_empty() {
@@ -74,7 +78,7 @@ impl Usher {
                 Some(seat) => {
                     batch.reach.is_cross &=
                         batch.reach.holds_homes || self.seats[seat].is_loaded(self.limits.stripe_events);
-                    self.place(seat, origin, piece.request, &batch, bytes, room, at, &mut turned);
+                    self.place(seat, origin, request, &batch, bytes, room, at, &mut turned);
                 }
                 None => self.forward(shard, origin, piece, &batch, bytes),
             }
@@ -222,6 +226,8 @@ impl Usher {
         turned: &mut Vec<Turned>,
     ) {
         let (all, now) = (batch.indexes.len(), at.now.monotonic_ns);
+        let end = batch.ends.last().map(|end| *end as usize);
+        assert_eq!(end, Some(bytes.len()), "the end of {all} events of request {request}, and their bytes");
         let placed = match at.is_admitting() && self.seats[seat].queue.is_empty() && !batch.reach.is_cross {
             true => self.fit(seat, origin, request, batch, 0, bytes, room, at),
             false => 0,
@@ -311,7 +317,7 @@ impl Usher {
         if through > placed {
             self.seats[seat].queue.note_moved(now);
             if let Some(stripe) = confined {
-                self.seats[seat].refusals.note_risk(origin, request, batch.serial, stripe);
+                self.seats[seat].note_risk(origin, request, batch.serial, stripe);
             }
         }
         through - placed
