@@ -233,6 +233,7 @@ impl Core {
         self.federation.check_invariants();
         self.clients.check_invariants();
         self.admission.check_invariants(&self.standing);
+        self.repair.check_invariants(&self.storage, self.standing.now.monotonic_ns);
     }
 
     /// The same for the rows of its shards. `read` gives blocks of the disk.

@@ -155,6 +155,12 @@ impl Log {
         self.reads.suspects.pop()
     }
 
+    /// Where reads wait for [`Log::resume`], of the places that [`Log::poll_suspect`] has given.
+    pub fn awaited(&self) -> impl Iterator<Item = RecordLocation> {
+        let parked = self.reads.parked.iter().map(|(_, read)| read.location);
+        parked.filter(|location| !self.reads.suspects.contains(location))
+    }
+
     /// Those reads get this copy of the record, or are tried once more.
     pub fn resume(&mut self, location: RecordLocation, copy: Option<&ReadRecord>) {
         let Reads { parked, queued, records, .. } = &mut self.reads;

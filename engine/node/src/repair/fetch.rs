@@ -2,6 +2,12 @@
 //!
 //! Each replica cuts its records elsewhere, and each may have damage of its own. So every piece comes from the first
 //! peer that has it.
+//!
+//! Invariants, whatever peers answer:
+//! 1. `next` has not moved, or lies above `first` and at most at `end`.
+//! 2. The payload has exactly what lies from `first` to `next`: whole keys, or whole stripes in the order of slots.
+//! 3. Only a payload with bytes is a guess.
+//! 4. A peer counts as asked only after a question for `next`.
 
 use alloc::vec::Vec;
 
@@ -72,6 +78,7 @@ impl Fetch {
             return Some(Fetched::Nothing);
         }
         if self.next == self.end {
+            self.check_invariants();
             (self.next, self.payloads) = (self.first, self.payloads + 1);
             return Some(Fetched::Payload {
                 bytes: core::mem::take(&mut self.payload),
@@ -119,6 +126,47 @@ impl Fetch {
             (self.is_guess, self.asked, self.questions) = (self.is_guess || copy.is_guess, None, 0);
         }
     }
+
+    /// Panics when an invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self) {
+        let first = number_of(self.first);
+        let next = number_of(self.next);
+        let end = number_of(self.end);
+        // A damaged header may name an end below its beginning.
+        assert!(next == first || first < next && next <= end, "E7: {next} is outside {first} to {end}");
+        let reached = match self.end {
+            Datum::Key(_) => {
+                let bytes = self.payload.len();
+                assert!(bytes.is_multiple_of(SAVED_KEY_BYTES), "E7: {bytes} bytes are no whole keys");
+                first + (bytes / SAVED_KEY_BYTES) as u64
+            }
+            Datum::Outcomes(end) => self.check_stripes(former::split(self.shard, end).0),
+        };
+        assert_eq!(reached, next, "E7: the end of the payload from {first} on, and what is asked for next");
+        assert!(!self.is_guess || !self.payload.is_empty(), "an empty payload is a guess");
+        assert!(self.asked.is_none() || self.questions > 0, "{:?} was asked no question", self.asked);
+    }
+
+    /// Returns the name of the slot behind the payload's last stripe. `of` is the shard whose outcomes they are.
+    fn check_stripes(&self, of: ShardId) -> u64 {
+        let mut reached = number_of(self.first);
+        let mut rest = &self.payload[..];
+        while !rest.is_empty() {
+            let (stripe, after) = PublishedStripe::parse(rest).expect("E7: only whole stripes are taken");
+            let slot = former::name(self.shard, of, stripe.slot).0;
+            assert!(slot >= reached, "E7: the payload has slot {slot} where {reached} was due");
+            reached = slot + 1;
+            rest = after;
+        }
+        reached
+    }
+}
+
+fn number_of(datum: Datum) -> u64 {
+    match datum {
+        Datum::Key(number) => number,
+        Datum::Outcomes(slot) => slot.0,
+    }
 }
 
 /// A late answer counts all the same.
@@ -126,3 +174,6 @@ const ANSWER_NS: u64 = 250_000_000;
 
 /// So often each peer is asked for one piece.
 const ROUNDS: usize = 6;
+
+#[cfg(test)]
+mod tests;

@@ -3,6 +3,12 @@
 //! 2. Its blocks are read. Their payload may be whole, or have one wrong bit that a second check confirms (E8).
 //! 3. Keys and outcomes come from peers otherwise (E7).
 //! 4. It is written where it was, if it has the checksum that it had.
+//!
+//! Invariants, between two steps:
+//! 1. A job waits for something. It has a read under way in just those stages that wait for one.
+//! 2. It has the record's header from the stage `Record` on, and that record has the suspect's first block.
+//! 3. Only the contents tell of a next record.
+//! 4. Waiting reads get a copy only from peers, and only under this record's header (E7).
 
 use alloc::format;
 use alloc::string::String;
@@ -195,10 +201,46 @@ impl Job {
                 }
             };
             let Some(log) = storage.log_mut(log) else { return in_vain };
+            self.check_rewrite(&record);
             log.rewrite(self.record(), record);
             self.stage = Stage::Rewriting;
         }
         None
+    }
+
+    /// E6. A rewrite cannot be taken back, so this computes the checksum once more from the bytes that go to the disk.
+    fn check_rewrite(&self, record: &BlockBuffer) {
+        let bytes = record.as_blocks_bytes();
+        let sealed = self.salvage.and_then(|salvage| salvage.of_blocks(bytes));
+        let is_as_it_was = sealed.is_some_and(|sealed| sealed.as_blocks_bytes() == bytes);
+        assert!(is_as_it_was, "E6: {} bytes for {} lack its old checksum", bytes.len(), self.record());
+    }
+
+    /// Panics when an invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self) {
+        let suspect = self.suspect;
+        let (awaits_read, has_header) = match &self.stage {
+            Stage::New => panic!("the job for {suspect} has not begun"),
+            Stage::Contents(_) | Stage::Header => (true, false),
+            Stage::Record(_) => (true, true),
+            Stage::Fetching(..) | Stage::Rewriting => (false, true),
+        };
+        assert_eq!(self.reading.is_some(), awaits_read, "whether the job for {suspect} reads");
+        assert_eq!(self.salvage.is_some(), has_header, "whether the job for {suspect} has a header");
+
+        let record = self.record();
+        let is_same_segment = record.log == suspect.log && record.segment == suspect.segment;
+        let offsets = record.offset..record.offset + u64::from(record.bytes);
+        assert!(is_same_segment && offsets.contains(&suspect.offset), "the job for {suspect} is at {record}");
+        assert!(self.is_listed || !self.has_next, "no contents list a record behind {record}");
+
+        if let Some(copy) = &self.copy {
+            assert!(!awaits_read, "E7: {record} has a copy before a peer was asked");
+            assert_eq!(Some(copy.header), self.salvage.map(|it| it.header), "E7: the copy of {record}");
+        }
+        if let Stage::Fetching(_, fetch) = &self.stage {
+            fetch.check_invariants();
+        }
     }
 
     fn find<T: Copy>(
@@ -230,6 +272,7 @@ impl Job {
     }
 
     fn read<T: Copy>(&mut self, location: RecordLocation, stage: Stage, storage: &mut Storage<T>) {
+        assert_eq!(self.reading, None, "a read is under way, and the job asks for {location}");
         (self.reading, self.stage) = (Some(storage.parts.read_unchecked(location)), stage);
     }
 }

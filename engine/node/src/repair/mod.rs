@@ -8,6 +8,12 @@
 //! | `peer_copies.rs` | the other side of that: copies of records for peers that repair their own |
 //!
 //! A read that fails waits in its log until the job is over, and is then tried again. So no reader knows of repairs.
+//!
+//! Invariants:
+//! 1. Each read that waits in a log has its place among the suspects, or in the job. So it is tried again (E6).
+//! 2. Suspects wait only behind a job.
+//! 3. A record that stays damaged lies in a log of this core, and is tried again within `AGAIN_NS`.
+//! 4. Those of the job and of the copies for peers hold.
 
 mod fetch;
 mod job;
@@ -199,6 +205,25 @@ impl Repair {
     /// When [`Repair::step`] has something to do though nothing came.
     pub(crate) fn next_due(&self) -> Option<u64> {
         self.damaged.values().copied().chain(self.job.as_ref().and_then(Job::next_due)).min()
+    }
+
+    /// Panics when an invariant at the head of this file is broken.
+    pub(crate) fn check_invariants<T: Copy>(&self, storage: &Storage<T>, now: u64) {
+        let in_work = self.job.as_ref().map(|job| job.suspect);
+        for awaited in storage.all_logs().flat_map(Log::awaited) {
+            let is_known = in_work == Some(awaited) || self.suspects.contains(&awaited);
+            assert!(is_known, "E6: a read of {awaited} waits, and nobody repairs that");
+        }
+        assert!(in_work.is_some() || self.suspects.is_empty(), "{:?} wait behind no job", self.suspects);
+        for (record, again) in &self.damaged {
+            let is_own = storage.all_logs().any(|log| log.identity().log == record.log);
+            assert!(is_own, "{record} counts as damaged here, and lies in another core's log");
+            assert!(*again <= now + AGAIN_NS, "at {now}, {record} is not tried again before {again}");
+        }
+        if let Some(job) = &self.job {
+            job.check_invariants();
+        }
+        self.peer_copies.check_invariants();
     }
 }
 

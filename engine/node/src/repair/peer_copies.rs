@@ -1,6 +1,11 @@
 //! Copies of records for peers that repair their own (E7).
 //!
 //! These reads never wait for a repair here: two replicas would wait for each other.
+//!
+//! Invariants:
+//! 1. At most `READS_MAX` reads are under way (E13).
+//! 2. Keys are read from a log of keys, and outcomes from a log of outcomes.
+//! 3. Each answer fits one message.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -8,13 +13,14 @@ use alloc::vec::Vec;
 use assize_wal::salvage::Salvage;
 use assize_wal::{Block, Entry, LogIdentity, OperationId, RecordHeader, RecordLocation};
 use assize_wire::checkpoint::SAVED_KEY_BYTES;
+use assize_wire::limits::PEER_PART_BYTES_MAX;
 use assize_wire::peer::{Datum, RecordCopy, former};
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{ReplicaId, ShardId};
 use zerocopy::IntoBytes;
 
 use crate::checkpoint::Checkpoints;
-use crate::storage::Storage;
+use crate::storage::{LogIds, Storage};
 
 #[derive(Default)]
 pub(crate) struct PeerCopies {
@@ -41,7 +47,9 @@ impl PeerCopies {
         };
         match location.filter(|_| self.reading.len() < READS_MAX) {
             Some(location) => {
-                self.reading.insert(storage.parts.read_unchecked(location), (peer, shard, of, location));
+                let read = storage.parts.read_unchecked(location);
+                let before = self.reading.insert(read, (peer, shard, of, location));
+                assert_eq!(before, None, "E7: {read:?} is under way for another question");
             }
             None => self.ready.push((peer, shard, RecordCopy { of, is_guess: false, bytes: Vec::new() })),
         }
@@ -71,11 +79,25 @@ impl PeerCopies {
                 .or_else(|| salvage.guess(blocks.as_bytes()))?;
             from_on(of, header.entry, salvage.unpacked(record)?.payload()).map(<[u8]>::to_vec)
         };
-        let bytes = read()
-            .filter(|bytes| bytes.len() <= assize_wire::limits::PEER_PART_BYTES_MAX)
-            .unwrap_or_default();
+        let bytes = read().filter(|bytes| bytes.len() <= PEER_PART_BYTES_MAX).unwrap_or_default();
         self.ready.push((peer, shard, RecordCopy { of, is_guess, bytes }));
         is_guess.then_some(location)
+    }
+
+    /// Panics when an invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self) {
+        assert!(self.reading.len() <= READS_MAX, "E13: {} reads for peers", self.reading.len());
+        for (_, _, datum, location) in self.reading.values() {
+            let purpose = match datum {
+                Datum::Key(_) => "keys",
+                Datum::Outcomes(_) => "outcomes",
+            };
+            assert_eq!(LogIds::purpose(location.log), purpose, "E7: {datum:?} is read at {location}");
+        }
+        for (peer, _, copy) in &self.ready {
+            let bytes = copy.bytes.len();
+            assert!(bytes <= PEER_PART_BYTES_MAX, "replica {peer} gets {bytes} bytes for {:?}", copy.of);
+        }
     }
 }
 

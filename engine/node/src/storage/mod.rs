@@ -141,6 +141,11 @@ impl<T: Copy> Storage<T> {
         [&self.log, &self.outcomes.log, &self.parts, &self.keys]
     }
 
+    /// Those, and the logs of runs.
+    pub(crate) fn all_logs(&self) -> impl Iterator<Item = &Log> {
+        self.logs().into_iter().chain(self.shelves.iter().map(|shelf| &shelf.log))
+    }
+
     pub(crate) fn logs_mut(&mut self) -> impl Iterator<Item = &mut Log> {
         let own = [&mut self.log, &mut self.outcomes.log, &mut self.parts, &mut self.keys];
         own.into_iter().chain(self.shelves.iter_mut().map(|shelf| &mut shelf.log))
@@ -293,8 +298,7 @@ impl<T: Copy> Storage<T> {
 
     /// Panics when a promise of a log, or of the index, is broken.
     pub(crate) fn check_invariants(&self) {
-        self.logs().into_iter().for_each(Log::check_invariants);
-        self.shelves.iter().for_each(|shelf| shelf.log.check_invariants());
+        self.all_logs().for_each(Log::check_invariants);
         self.stripes.check_invariants();
     }
 }
