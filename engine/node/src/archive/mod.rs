@@ -6,8 +6,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use assize_shards::StripeBytes;
-use assize_wire::Hash;
 use assize_wire::manifest::{Manifest, Ordered};
+use assize_wire::{Hash, ShardId};
 
 pub use assize_consensus::LogTip;
 pub use reader::{ChosenReader, outcome_tail};
@@ -16,7 +16,11 @@ use crate::ReplayedSlot;
 
 /// Appends the length of the manifest in four bytes and the manifest. For each stripe follow the digest of its
 /// outcomes, or zeros, and its bytes.
+///
+/// # Panics
+/// Unless the slot has a stripe for each that its manifest names, in that order. Nobody could parse it otherwise.
 pub fn encode_slot(slot: &ReplayedSlot, out: &mut Vec<u8>) {
+    check_stripes(slot);
     let manifest: Vec<u8> = slot.ordered.manifest.encode();
     out.extend_from_slice(&(manifest.len() as u32).to_le_bytes());
     out.extend_from_slice(&manifest);
@@ -26,6 +30,14 @@ pub fn encode_slot(slot: &ReplayedSlot, out: &mut Vec<u8>) {
         );
         out.extend_from_slice((**bytes).as_ref());
     }
+}
+
+/// Y1. It looks at shards alone: lengths and hashes come from a disk, and [`parse_slot`] judges those.
+fn check_stripes(slot: &ReplayedSlot) {
+    let manifest = &slot.ordered.manifest;
+    let named: Vec<ShardId> = manifest.stripes.iter().map(|named| named.id.shard).collect();
+    let present: Vec<ShardId> = slot.stripes.iter().map(|(shard, _)| *shard).collect();
+    assert_eq!(present, named, "Y1: the stripes of slot {}", manifest.slot);
 }
 
 /// Takes a slot off the front. None unless its stripes are those that its manifest names.

@@ -2,6 +2,11 @@
 //!
 //! A log also has accepts that were never chosen. So a slot counts only if it chains to the one before it, and if it or
 //! a later one of that chain has a proof: published outcomes, an accept that calls it chosen, or the checkpoint.
+//!
+//! Invariants:
+//! 1. Each place lies in a log that has a tail, and is filed under what its header says.
+//! 2. It keeps no accept and no chunk of outcomes that the archive has.
+//! 3. It forgets a stripe when the archive has grown by twice `SLOTS_AROUND` since it saw that stripe.
 
 use alloc::collections::{BTreeMap, btree_map};
 use alloc::sync::Arc;
@@ -28,6 +33,8 @@ type Place = (LogId, RecordHeader);
 #[derive(Debug, Default)]
 pub struct ChosenReader {
     incarnation: Option<Incarnation>,
+    /// The archive's end at the last read.
+    archived: Slot,
     tails: BTreeMap<LogId, Tail>,
     /// The last accept of each slot.
     accepts: BTreeMap<Slot, Place>,
@@ -40,11 +47,13 @@ pub struct ChosenReader {
 }
 
 impl ChosenReader {
-    /// The chosen slots after `tip` that are here by now, up to about so many bytes and exactly so many slots. `tip`
-    /// must not fall from call to call.
+    /// The chosen slots after `tip` that are here by now, up to about so many bytes and exactly so many slots.
     ///
     /// # Errors
     /// The device failed.
+    ///
+    /// # Panics
+    /// If `tip` is below that of the call before: the reader has forgotten those slots.
     pub fn read(
         &mut self,
         disk: &mut dyn SegmentReader,
@@ -52,6 +61,7 @@ impl ChosenReader {
         tip: LogTip,
         (bytes_max, slots_max): (usize, usize),
     ) -> Result<Vec<ReplayedSlot>, DeviceError> {
+        assert!(tip.slot >= self.archived, "Y1: the archive fell from {} to {}", self.archived, tip.slot);
         self.scan(disk, superblock, tip.slot)?;
         let (mut slots, mut proven, mut bytes) = (Vec::<ReplayedSlot>::new(), tip.slot, 0);
         while proven == tip.slot || bytes < bytes_max && slots.len() < slots_max {
@@ -71,6 +81,11 @@ impl ChosenReader {
             slots.push(slot);
         }
         slots.truncate(slots_max.min((proven.0 - tip.slot.0) as usize));
+        let mut previous = tip.hash;
+        for ReplayedSlot { ordered, .. } in &slots {
+            assert_eq!(ordered.manifest.previous, previous, "Y1: the slot before {}", ordered.manifest.slot);
+            previous = ordered.hash;
+        }
         Ok(slots)
     }
 
@@ -78,6 +93,36 @@ impl ChosenReader {
     #[must_use]
     pub fn has_forked(&self) -> bool {
         self.has_forked
+    }
+
+    /// # Panics
+    /// When an invariant at the head of this file is broken.
+    pub fn check_invariants(&self) {
+        let archived = self.archived;
+        let entry_at = |(log, header): &Place| {
+            assert!(self.tails.contains_key(log), "log {log} has no tail, and {header:?} lies there");
+            header.entry
+        };
+        for (slot, place) in &self.accepts {
+            let is_filed = matches!(entry_at(place), Entry::Accept { slot: own, .. } if own == *slot);
+            assert!(is_filed, "{place:?} is no accept of slot {slot}");
+            assert!(*slot > archived, "the accept of slot {slot} stays, and the archive has {archived}");
+        }
+        for (key @ (_, slot), place) in &self.chunks {
+            let is_filed =
+                matches!(entry_at(place), Entry::Outcomes { shard, last, .. } if (shard, last) == *key);
+            assert!(is_filed, "{place:?} is no chunk of {key:?}");
+            assert!(*slot > archived, "the chunk of {key:?} stays, and the archive has {archived}");
+        }
+        for (hash, (place, seen)) in &self.stripes {
+            let is_filed = match entry_at(place) {
+                Entry::Stripe(id) => id.hash == *hash,
+                _ => place.1.encloses(),
+            };
+            assert!(is_filed, "{place:?} cannot have stripe {hash:?}");
+            let is_recent = *seen <= archived && archived.0 - seen.0 < 2 * SLOTS_AROUND;
+            assert!(is_recent, "a stripe that was seen at {seen} stays, and the archive has {archived}");
+        }
     }
 
     /// Notes the new records. Outcomes come first: the accept that they prove was written before them.
@@ -90,6 +135,7 @@ impl ChosenReader {
         if self.incarnation != Some(superblock.incarnation) {
             *self = ChosenReader { incarnation: Some(superblock.incarnation), ..ChosenReader::default() };
         }
+        self.archived = archived;
         self.accepts = self.accepts.split_off(&archived.next());
         self.published = self.published.split_off(&(archived.next(), ShardId(0)));
         self.chunks.retain(|(_, last), _| *last > archived);

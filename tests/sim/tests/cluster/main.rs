@@ -1,5 +1,6 @@
 //! Several replicas, simulated: see `engine/docs/internals/simulator.md`.
 
+mod archive;
 mod bootstrap;
 mod copies;
 mod hand_over;
