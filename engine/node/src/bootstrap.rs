@@ -5,6 +5,12 @@
 //!
 //! It can ask only those that its file names, and the members may have changed since. So it also listens for members
 //! that dial it (F10), and a running replica checks what its file lacks (F11).
+//!
+//! Invariants:
+//! 1. The silence that it waits for ends within [`SILENCE_NS`]. Once somebody has dialled, there is one (F10).
+//! 2. It is announced only while its last round has met a cluster that it may found with others (F2).
+//!
+//! Each decision to format is also held against its rule, because nothing takes a format back.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -149,6 +155,8 @@ pub struct Bootstrap {
     own: ReplicaId,
     founders: ReplicaSet,
     announced: Option<ClusterId>,
+    /// What its last round came to.
+    decided: Option<Decision>,
     /// Those that have dialled it, and have not said since that they are empty.
     callers: ReplicaSet,
     /// From then on it has listened for long enough, unless somebody dials.
@@ -164,6 +172,7 @@ impl Bootstrap {
             own,
             founders,
             announced: None,
+            decided: None,
             callers: ReplicaSet::default(),
             silent_enough_at_ns: listens_since_ns.map_or(0, |since| since + SILENCE_NS),
         }
@@ -176,7 +185,26 @@ impl Bootstrap {
     }
 
     /// Takes the answers of one round, and the replicas that have dialled it since the round before.
+    ///
+    /// # Panics
+    /// If the round has asked this replica itself, or another one twice. That one's vote would count twice.
     pub fn decide(&mut self, heard: &[(ReplicaId, Report)], dialled: ReplicaSet, now_ns: u64) -> Decision {
+        let answered: ReplicaSet = heard.iter().map(|(id, _)| *id).collect();
+        let is_one_round = answered.count() == heard.len() && !answered.has(self.own);
+        assert!(is_one_round, "replica {} has heard {heard:?}", self.own);
+        let was_announced = self.announced;
+        let decision = self.judge(heard, dialled, now_ns);
+        match decision {
+            Decision::Found => self.check_founding(heard, now_ns),
+            Decision::Cofound(_) => self.check_cofounding(heard, was_announced),
+            Decision::Rejoin(from) => self.check_rejoining(heard, from),
+            Decision::Wait(_) => {}
+        }
+        self.decided = Some(decision);
+        decision
+    }
+
+    fn judge(&mut self, heard: &[(ReplicaId, Report)], dialled: ReplicaSet, now_ns: u64) -> Decision {
         for (id, report) in heard {
             if *report == Report::Empty {
                 self.callers.remove(*id);
@@ -189,12 +217,7 @@ impl Bootstrap {
         let (own, announced) = (self.own, self.announced.take());
         let silent =
             |among: ReplicaSet| heard.iter().fold(among.without(own), |rest, (id, _)| rest.without(*id));
-        let disks: Vec<(ReplicaId, &Formatted)> = heard
-            .iter()
-            .filter_map(
-                |(id, report)| if let Report::Formatted(disk) = report { Some((*id, disk)) } else { None },
-            )
-            .collect();
+        let disks: Vec<(ReplicaId, &Formatted)> = disks_of(heard).collect();
         let whose = |is_so: &dyn Fn(&Formatted) -> bool| {
             disks.iter().find(|(_, disk)| is_so(disk)).map(|(id, _)| *id)
         };
@@ -258,6 +281,58 @@ impl Bootstrap {
             None
         }
     }
+
+    fn check_founding(&self, heard: &[(ReplicaId, Report)], now_ns: u64) {
+        assert!(self.own.0 == 0 && can_found(self.founders), "F1, F11: {self:?} founds");
+        for founder in self.founders.without(self.own).iter() {
+            assert!(
+                heard.contains(&(founder, Report::Empty)),
+                "F1: replica {founder} is not empty in {heard:?}"
+            );
+        }
+        assert!(
+            self.callers.is_empty() && now_ns >= self.silent_enough_at_ns,
+            "F10: {self:?} founds at {now_ns}"
+        );
+    }
+
+    fn check_cofounding(&self, heard: &[(ReplicaId, Report)], was_announced: Option<ClusterId>) {
+        for (id, disk) in disks_of(heard) {
+            assert_eq!(
+                was_announced,
+                Some(disk.cluster),
+                "F2: what it had announced, and replica {id}'s cluster"
+            );
+            assert!(disk.is_new && !disk.known.has(self.own), "F2: replica {id} has taken part: {disk:?}");
+        }
+    }
+
+    fn check_rejoining(&self, heard: &[(ReplicaId, Report)], from: ReplicaId) {
+        let (_, newest) = disks_of(heard).find(|(id, _)| *id == from).expect("F3: it rejoins by a disk");
+        let mut votes = 0;
+        for (id, disk) in disks_of(heard) {
+            assert!(!disk.connected.has(self.own), "F3: replica {id} is connected to replica {}", self.own);
+            votes += usize::from(disk.has_vote && newest.members.voters.has(id));
+        }
+        assert!(votes >= newest.members.majority(), "F3: {votes} of {:?} have answered", newest.members);
+    }
+
+    /// # Panics
+    /// When an invariant at the head of this file is broken.
+    pub fn check_invariants(&self, now_ns: u64) {
+        assert!(self.silent_enough_at_ns <= now_ns + SILENCE_NS, "F10: at {now_ns} it is {self:?}");
+        assert!(self.callers.is_empty() || self.silent_enough_at_ns >= SILENCE_NS, "F10: {self:?}");
+        let may_cofound = matches!(self.decided, Some(Decision::Cofound(_) | Decision::Wait(Wait::Founding)));
+        assert!(self.announced.is_none() || may_cofound, "F2: {self:?}");
+    }
+}
+
+/// The formatted disks among the answers.
+fn disks_of(heard: &[(ReplicaId, Report)]) -> impl Iterator<Item = (ReplicaId, &Formatted)> {
+    heard.iter().filter_map(|(id, report)| match report {
+        Report::Formatted(disk) => Some((*id, disk)),
+        Report::Empty | Report::Announced => None,
+    })
 }
 
 impl fmt::Display for Wait {

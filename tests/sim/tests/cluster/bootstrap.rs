@@ -94,7 +94,10 @@ impl Hosts {
         let callers =
             (at + 1..self.empty.len()).filter(|other| is_due && self.world.cluster.replicas[*other].is_up());
         let dialled: ReplicaSet = callers.map(|other| ReplicaId(other as u8)).collect();
-        asking.bootstrap.decide(&std::mem::take(&mut asking.heard), dialled, asking.listened_ns)
+        let decision =
+            asking.bootstrap.decide(&std::mem::take(&mut asking.heard), dialled, asking.listened_ns);
+        asking.bootstrap.check_invariants(asking.listened_ns);
+        decision
     }
 
     fn others(&self, at: usize) -> Vec<usize> {
