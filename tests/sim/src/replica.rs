@@ -95,6 +95,8 @@ pub struct Seen {
     pub bad_blocks: u64,
     /// Records that it has repaired.
     pub repaired: u64,
+    /// How often it has said that no record is damaged any more.
+    pub blocks_whole: u64,
     /// Leaps of its clock that it has held back.
     pub leaps: u64,
     /// How often it has slowed its clients down.

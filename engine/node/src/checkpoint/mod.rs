@@ -81,6 +81,7 @@ pub(crate) struct Checkpoints {
 }
 
 /// What recovery left of checkpoints for one core.
+#[cfg_attr(test, derive(Default))]
 pub(crate) struct CheckpointsStart {
     /// By shard, the number of the oldest key that was live at the checkpoint.
     pub(crate) live: Vec<(ShardId, u64)>,

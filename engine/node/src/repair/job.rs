@@ -284,3 +284,6 @@ fn is_confirmed(salvage: &Salvage, payload: &[u8], witnesses: Witnesses<'_>) -> 
         entry => witnesses.confirm(entry, payload),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -75,8 +75,8 @@ impl Replica {
             Notice::Throttled(halvings) => self.seen.throttled += u64::from(halvings > 0),
             Notice::ClockLeapt { .. } => self.seen.leaps += 1,
             Notice::BlockRepaired { .. } => self.seen.repaired += 1,
+            Notice::BlocksWhole(_) => self.seen.blocks_whole += 1,
             Notice::ClockSteady
-            | Notice::BlocksWhole(_)
             | Notice::ClocksTogether
             | Notice::StreamTimeRight
             | Notice::PeerReplaced(_) => {}
