@@ -688,6 +688,8 @@ impl Shard {
                 self.turns.under_way()
             );
         }
+        self.own.iter().chain(&self.examining).for_each(Plan::check_invariants);
+        self.held.check_invariants(self.rules.shard);
         self.warden.check_invariants();
         self.slice.check_invariants(&self.warden);
         self.store.check_invariants();

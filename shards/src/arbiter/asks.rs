@@ -143,6 +143,19 @@ impl Asks {
         self.recorded.insert(key, seen);
     }
 
+    /// Panics when a question lies with the wrong slice or out of order, or a recorded key has none.
+    pub(super) fn check_invariants(&self) {
+        assert_eq!(self.awaited & !self.slices, 0, "it waits for a slice that it does not ask");
+        for (slice, ask) in self.by_slice.iter().enumerate() {
+            assert!(self.slices >> slice & 1 == 1 || ask.questions.is_empty(), "slice {slice} is not asked");
+            assert!(ask.questions.is_sorted_by(|a, b| a.index < b.index), "the questions to slice {slice}");
+        }
+        for (key, seen) in &self.recorded {
+            let question = &self.by_slice[slice_of(*seen)].questions[seen.0 as u32 as usize];
+            assert!(question.entry.key() == *key && question.ruling == Ruling::Recorded, "{question:?}");
+        }
+    }
+
     #[inline(always)]
     fn question(&mut self, seen: Seen) -> &mut Question {
         &mut self.by_slice[slice_of(seen)].questions[seen.0 as u32 as usize]

@@ -95,6 +95,26 @@ impl Held {
         self.runner.known.waits_for_disk(entities)
     }
 
+    /// Panics when the parcel is not the turn's, or the turn waits for what cannot come.
+    pub(crate) fn check_invariants(&self, home: ShardId) {
+        let Some(parcel) = &self.parcel else {
+            assert!(self.transaction.is_none() && !self.awaits_share, "it waits without a parcel");
+            return;
+        };
+        assert_eq!(self.turn.map(|(slot, _)| slot), Some(parcel.slot), "A2: the turn of {parcel:?}");
+        assert!(parcel.spans.iter().all(|span| span >> home.0 & 1 == 1), "{parcel:?} is for other homes");
+        assert!(parcel.pieces[..self.next].iter().all(|piece| piece.bytes > 0), "a step has left no piece");
+        if self.transaction.is_some() {
+            assert!(
+                matches!(parcel.steps[self.next].decision, Decision::Begin { .. }),
+                "it waits in no head"
+            );
+        }
+        if self.awaits_share {
+            assert!(parcel.spans[self.next].count_ones() > 1, "A3: no other home can send a share");
+        }
+    }
+
     /// Does about the work of so many plain events, and says how much it was. Its messages go to `out`.
     pub(crate) fn run(
         &mut self,

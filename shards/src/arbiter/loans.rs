@@ -189,6 +189,27 @@ impl Loans {
         self.long.clear();
     }
 
+    /// Panics when a promise at the head of this file is broken.
+    pub(super) fn check_invariants(&self) {
+        let late = self.rows.iter().filter(|row| row.stage == Stage::Late).count();
+        assert_eq!(late, self.late as usize, "late rows");
+        let mut rows = 0;
+        for (number, home) in self.homes.iter().enumerate() {
+            rows += home.rows.len();
+            assert!(home.rows.clone().all(|at| usize::from(self.rows[at as usize].home) == number));
+            assert_eq!(self.awaited >> number & 1 == 1, !home.uses.is_empty(), "uses at home {number}");
+            assert_eq!(self.returning >> number & 1 == 1, !home.returning.is_empty(), "returns to {number}");
+            for at in &home.returning {
+                let stage = self.rows[*at as usize].stage;
+                assert!(
+                    matches!(stage, Stage::Here | Stage::Changed),
+                    "row {at} goes back, and is {stage:?}"
+                );
+            }
+        }
+        assert_eq!(rows, self.rows.len(), "each row has one home");
+    }
+
     #[inline(always)]
     fn put(&mut self, at: u32, state: State<'_>, stage: Stage) {
         let row = &mut self.rows[at as usize];

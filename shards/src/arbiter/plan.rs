@@ -161,6 +161,43 @@ impl Plan {
         self.ordered.manifest.slot
     }
 
+    /// Panics when the steps, the asks or the loans are out of order.
+    pub(crate) fn check_invariants(&self) {
+        let sheet = &self.sheet;
+        assert_eq!(sheet.first as usize + sheet.steps.len(), self.examined as usize, "a step for each event");
+        let mut next_use = 0;
+        for (at, step) in sheet.steps.iter().enumerate() {
+            let is_evaluated =
+                matches!(step.decision, Decision::Evaluate(_) | Decision::Next | Decision::Begin { .. });
+            assert_eq!(step.entities > 0, is_evaluated, "the uses of {step:?}");
+            if !is_evaluated {
+                continue;
+            }
+            assert!(next_use <= step.uses().start, "{step:?} shares a use with an earlier step");
+            next_use = step.uses().end;
+            if let Decision::Begin { count, .. } = step.decision {
+                let mut member_use = step.entities_from;
+                for member in &sheet.steps[at + 1..][..count.into()] {
+                    let Decision::Member { uses } = member.decision else {
+                        panic!("{member:?} is no member")
+                    };
+                    assert_eq!(member.entities_from, member_use, "the uses of {member:?}");
+                    member_use += u32::from(uses);
+                }
+                assert_eq!(member_use as usize, next_use, "O14: {step:?} has the uses of its members");
+            }
+        }
+        assert!(next_use <= sheet.names.len(), "use {next_use} of {}", sheet.names.len());
+        if sheet.has_run().is_some() {
+            for (step, piece) in sheet.steps.iter().zip(&sheet.pieces) {
+                assert!(!step.runs() || piece.bytes > 0, "the stripe has run, and {step:?} has no piece");
+            }
+        }
+        assert!(sheet.way == Way::Open || self.has_verdicts(), "W10: it runs before its keys are judged");
+        sheet.asks.check_invariants();
+        sheet.loans.check_invariants();
+    }
+
     /// Ends it. The stripe's buffer is free for another stripe from here on.
     pub(crate) fn into_sheet(self) -> Sheet {
         let mut sheet = self.sheet;
