@@ -3,18 +3,18 @@
 //! A slot goes through it in four stages, each as early as it can be, and each in short steps (X12):
 //! 1. *examined*, in slot order: the Warden and the domains say what each event of the own stripe is and which entities
 //!    it needs, and the Warden judges what other stripes ask (`warden/slice.rs`). Later slots are examined meanwhile.
-//! 2. *turns*, in (slot, shard) order: each stripe that may touch this home gets a row for each entity that it claims.
-//! 3. *running*: a parcel runs on its rows here. An own stripe that borrows runs whole or in groups, and gives back.
-//! 4. *composed*: its outcomes and their digest are put together; own stripes do so in slot order.
+//! 2. *turns*, in (slot, shard) order: each stripe that may touch this home gets its turn here (`home.rs`).
+//! 3. *running*: a parcel runs on the records here. An own stripe that borrows runs whole or in groups, and gives back.
+//! 4. *composed*: its outcomes and their digest are put together; own stripes do so in slot order (`own.rs`).
 //!
-//! The only shard of a replica lends nothing. It takes a few events at a time through all stages (`own.rs`).
+//! The only shard of a replica takes no turns while it has all entities in memory and no domain reaches. It then takes a
+//! few events at a time through all stages (`arbiter/alone.rs`).
 //!
-//! A slot is finished here when every stripe has given back what it had of this home. A slot is not examined before
-//! the one [`WINDOW_SLOTS_MAX`] below it is finished, which bounds everything and fixes its room for new entities (D5).
+//! A slot is *executed* here when every stripe has given back what it had of this home (`window.rs`).
 //!
 //! X4, why this never comes to a standstill. Let (n, s) be the least (slot, shard) whose stripe is not composed or has
 //! not given everything back.
-//! 1. Every stripe of a slot below n is finished, so once the messages under way have arrived, every shard has executed
+//! 1. Every stripe of a slot below n has ended, so once the messages under way have arrived, every shard has executed
 //!    n - 1 and, as n is chosen, examines n. Asks leave first, and a slice waits only for stripes before (n, s). So
 //!    that stripe gets its verdicts, and sends its claims or parcels.
 //! 2. A home opens turns in (slot, shard) order, and waits in that for claims only. So the turn of (n, s) opens at
@@ -28,22 +28,20 @@
 //!
 //! No step waits for room in a channel (X3): what is sent is queued at the sender.
 //!
-//! Invariants:
-//! * `executed <= turned <= examined <= chosen`, each at most [`WINDOW_SLOTS_MAX`] above `executed`, but for `chosen`;
-//! * own stripes wait in slot order; an entity has at most one holder (see the Registrar).
+//! Invariants, beside those of its parts: when no slot is under way, nothing is lent and the entities are counted right.
 
-mod lend;
+mod home;
+mod messages;
 mod own;
 mod reads;
 mod waits;
+mod window;
 
-use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
-use alloc::vec;
 use alloc::vec::Vec;
 
-use assize_domain::{DomainRegistry, Entities as EntityList};
+use assize_domain::DomainRegistry;
 use assize_wire::annex::Detail;
 use assize_wire::canary::{self, Canary};
 use assize_wire::routing::Routing;
@@ -53,19 +51,24 @@ use assize_wire::{
     StreamTime,
 };
 
-use crate::arbiter::{Arbiter, Composer, Dictated, Held, PanicGuard, Parcel, Plan, Queries, Rules, Sheet};
+use self::home::{Home, Visiting};
+use self::own::{OwnStripes, ToExamine};
+use self::waits::{Delays, Wait};
+use self::window::Window;
+use crate::arbiter::{Dictated, PanicGuard, Rules, Scratch};
 use crate::budget::Budget;
 use crate::checkpoint::Taking;
 use crate::clerk::{Clerk, CopyFate, Finding};
-use crate::endings::{DomainEndings, Endings};
-use crate::exchange::{Buffers, Exchange};
-use crate::limits::{STEP_EVENTS, WINDOW_SLOTS_MAX};
+use crate::counters::Counters;
+use crate::exchange::{Exchange, Outbox};
+use crate::limits::STEP_EVENTS;
 use crate::parameters::Parameters;
-use crate::registrar::{ReadAnswer, ReadRequest, TurnId, Turns};
+use crate::registrar::{ReadAnswer, ReadRequest};
 use crate::rehearsal::Rehearsal;
 use crate::sources::Sources;
 use crate::timers::TimerIndex;
 use crate::warden::{KeyLifetime, Slice, Warden};
+use crate::work::Work;
 use crate::{DueEvent, Store};
 use crate::{Effort, OrderedSlot, Published, StripeBytes};
 
@@ -102,151 +105,48 @@ impl ShardConfig {
     }
 }
 
-/// What a shard has and has done.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Counters {
-    /// Keys in the Warden that are live as of the last stripe.
-    pub live_keys: u64,
-    /// Entities that exist.
-    pub entities: u64,
-    /// Events that ran through here.
-    pub events: u64,
-    /// How they ended.
-    pub endings: Endings,
-    /// What their domains decided.
-    pub domains: DomainEndings,
-    /// Stripes that ran here.
-    pub stripes: u64,
-    /// Of those, stripes that were divided into groups while they waited.
-    pub stripes_divided: u64,
-    /// Those that shipped their events, that borrowed their entities, and that asked about their keys.
-    pub stripes_shipped: u64,
-    /// See `stripes_shipped`.
-    pub stripes_borrowing: u64,
-    /// See `stripes_shipped`.
-    pub stripes_asking: u64,
-    /// Events that ran here in parcels.
-    pub events_hosted: u64,
-    /// Entities borrowed from other shards.
-    pub entities_borrowed: u64,
-    /// Entities lent to other shards.
-    pub entities_lent: u64,
-}
-
-/// What a step of a shard does, the most urgent first (X12).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Work {
-    /// It runs a parcel, or events on borrowed entities, for which later stripes may wait.
-    Run,
-    /// It runs a query, for which the next turn waits.
-    Query,
-    /// It answers a claim.
-    Turn,
-    /// It answers an ask.
-    Judge,
-    /// It puts outcomes and digest together.
-    Compose,
-    /// It examines events. The only shard of a replica also runs and composes them.
-    Examine,
-    /// It runs a query after many others.
-    LateQuery,
-    /// It divides a stripe that waits into groups. That costs time, so it comes last.
-    Divide,
-}
-
 /// The deterministic core of one shard.
 ///
 /// Call order: any `handle_*` or [`Shard::step`], then every `poll_*` until it returns nothing. Slots come in slot
 /// order without a gap, beginning at slot 1; messages of one shard in the order in which it sent them.
 pub struct Shard {
     pub(crate) rules: Rules,
+    pub(crate) parameters: Parameters,
+    /// What evaluates the next slot to be examined (P12, R5).
+    pub(crate) logic: LogicVersions,
+
+    /// Its keys, and the asks about them.
     pub(crate) warden: Warden,
     slice: Slice,
-    /// Events of all slots since this start, and by slice up to which such count their keys surely fit (W13).
-    events_chosen: u64,
-    room_for_keys: Vec<u64>,
     pub(crate) sources: Sources,
     /// Its entities. Whoever drives the shard does the disk work that this asks for.
     pub store: Store,
     /// Which of them are due.
     pub timers: TimerIndex,
-    pub(crate) turns: Turns,
-    arbiter: Arbiter,
-    composer: Composer,
-    clerk: Clerk,
-    pub(crate) entity_capacity: u64,
-    pub(crate) parameters: Parameters,
-    /// What evaluates the next slot to be examined (P12, R5).
-    pub(crate) logic: LogicVersions,
 
-    /// Slots above `executed`, by slot.
-    slots: VecDeque<SlotWork>,
-    executed: Slot,
-    /// Slots of `slots` that are examined, and those whose turns are all opened.
-    examined: usize,
-    turned: usize,
-    /// The slot of the last turn: what a read may show.
-    last_turn: Slot,
-    /// The own stripe that is being examined.
-    examining: Option<Plan>,
-    /// Own stripes that are examined and not composed, by slot.
-    own: VecDeque<Plan>,
-    /// The turn that is being opened.
-    opening: Option<lend::Opening>,
-    reads: reads::Reads,
-    held: Held,
-    queries: Queries,
-    /// Claims of each shard that came before their turn, by slot.
-    claims: Vec<VecDeque<lend::Demand>>,
-    /// Parcels whose turns are open, the oldest first, and whose they are.
-    parcels: Vec<(TurnId, ShardId, Box<Parcel>)>,
-    /// Entities after slot `executed`, and room by slot modulo the window, fixed when the slot below it finished (D5).
-    pub(crate) entities_executed: u64,
-    pub(crate) room: [bool; WINDOW_SLOTS_MAX as usize],
+    /// The slots under way, its own stripes in them, and the turns that all stripes take here.
+    pub(crate) window: Window,
+    own: OwnStripes,
+    home: Home,
+    scratch: Scratch,
+    clerk: Clerk,
 
     /// The checkpoint's part that is being taken.
     pub(crate) taking: Option<Taking>,
-
     /// Whether it may write runs and tables, which no program before version 7 of the engine reads.
     may_spill: bool,
     /// Why the next slot cannot begin, until something has changed.
-    waits: Option<waits::Wait>,
-    /// Slots that had to wait for room, and the last of them.
-    slots_held: u64,
-    held_slot: u64,
-
+    waits: Option<Wait>,
     /// A fault that is still to be committed.
     rehearsal: Option<Rehearsal>,
 
-    outbox: VecDeque<(ShardId, Exchange)>,
-    counters: Counters,
-    pub(crate) effort: Effort,
-    /// Of spent plans and messages, to be used again.
-    sheets: Vec<Sheet>,
-    buffers: Buffers,
-    scratch: EntityList,
-    dispatched: Vec<(ShardId, Exchange)>,
-}
+    outbox: Outbox,
+    /// The messages that [`Shard::poll_exchange`] gives out.
+    for_others: VecDeque<(ShardId, Exchange)>,
 
-/// One slot under way.
-struct SlotWork {
-    ordered: Arc<OrderedSlot>,
-    stripe: Option<StripeBytes>,
-    /// A checkpoint is taken after it.
-    checkpoint: bool,
-    /// The manifest's stripe whose turn is looked at next.
-    next_stripe: usize,
-    /// Whom the own stripe asks, and the shards whose stripes the Warden still has to judge.
-    slices: u64,
-    unjudged: u64,
-    /// Its events among those of all slots since this start.
-    events: core::ops::Range<u64>,
-    /// It has waited for room and for the expiry of cold keys.
-    has_begun: bool,
-    /// Turns and asks that are open, and one more until the own stripe is composed.
-    turns_open: u32,
-    /// By how much this slot changed the number of entities.
-    entities_change: i64,
+    counters: Counters,
+    delays: Delays,
+    pub(crate) effort: Effort,
 }
 
 impl Shard {
@@ -301,12 +201,13 @@ impl Shard {
     ) -> Shard {
         let ShardConfig { shard, routing, .. } = config;
         assert!(shard.0 < routing.shards, "shard {shard} of {} shards", routing.shards);
-        let (state_bytes_max, reaches) = (domains.state_bytes_max(), domains.reaches().next().is_some());
+        let state_bytes_max = domains.state_bytes_max();
+        let reaches = domains.reaches().next().is_some();
         Shard {
             rules: Rules {
                 shard,
                 routing,
-                lends: routing.shards > 1,
+                takes_turns: routing.shards > 1,
                 ships: true,
                 body_seed: config.body_seed,
                 domains,
@@ -316,49 +217,28 @@ impl Shard {
                 dictated: Dictated::default(),
                 detail: Detail::None,
             },
-            warden: Warden::within(&config.budget, config.warden_capacity, config.ttl_ns, config.body_seed),
-            store: Store::new(config.entity_capacity, state_bytes_max, config.body_seed, config.budget)
-                .with_large_states(reaches),
-            sources: Sources::default(),
-            timers: TimerIndex::default(),
-            turns: Turns::default(),
-            composer: Composer::default(),
-            arbiter: Arbiter::new(),
-            clerk: Clerk::new(config.replica, config.members, executed),
-            entity_capacity: config.entity_capacity.into(),
             parameters: Parameters::default(),
             logic: config.logic,
-            slots: VecDeque::new(),
-            executed,
-            examined: 0,
-            turned: 0,
-            last_turn: executed,
-            examining: None,
-            own: VecDeque::new(),
-            opening: None,
-            reads: reads::Reads::default(),
-            held: Held::default(),
-            queries: Queries::default(),
-            claims: vec![VecDeque::new(); routing.shards.into()],
-            entities_executed: 0,
-            room: [config.entity_capacity > 0; WINDOW_SLOTS_MAX as usize],
+            warden: Warden::within(&config.budget, config.warden_capacity, config.ttl_ns, config.body_seed),
+            slice: Slice::new(routing.shards),
+            sources: Sources::default(),
+            store: Store::new(config.entity_capacity, state_bytes_max, config.body_seed, config.budget)
+                .with_large_states(reaches),
+            timers: TimerIndex::default(),
+            window: Window::after(executed, config.entity_capacity.into()),
+            own: OwnStripes::new(routing.shards),
+            home: Home::new(shard, routing.shards, executed),
+            scratch: Scratch::default(),
+            clerk: Clerk::new(config.replica, config.members, executed),
             taking: None,
             may_spill: false,
             waits: None,
-            slots_held: 0,
-            held_slot: 0,
             rehearsal: None,
-            outbox: VecDeque::new(),
+            outbox: Outbox::default(),
+            for_others: VecDeque::new(),
             counters: Counters::default(),
+            delays: Delays::default(),
             effort: Effort::default(),
-            sheets: Vec::new(),
-            buffers: Buffers::default(),
-            scratch: EntityList::new(),
-            dispatched: Vec::new(),
-            parcels: Vec::new(),
-            slice: Slice::new(routing.shards),
-            events_chosen: 0,
-            room_for_keys: vec![0; routing.shards.into()],
         }
     }
 
@@ -370,33 +250,7 @@ impl Shard {
     /// A slot is chosen; `stripe` are the bytes of this shard's stripe, if the manifest has one. With `checkpoint` this
     /// shard's part of one is taken after the slot; not while another one is being taken.
     pub fn handle_chosen(&mut self, slot: Arc<OrderedSlot>, stripe: Option<StripeBytes>, checkpoint: bool) {
-        let expected = Slot(self.executed.0 + self.slots.len() as u64 + 1);
-        let manifest = &slot.manifest;
-        assert!(manifest.slot == expected, "slot {} is chosen after {expected}", manifest.slot);
-        assert!(
-            manifest.stripe_of(self.rules.shard).is_some() == stripe.is_some(),
-            "slot {expected} and its stripe of shard {} do not go together",
-            self.rules.shard
-        );
-        let (own, before, mut slices, mut unjudged) = (self.rules.shard, self.events_chosen, 0, 0);
-        for stripe in &manifest.stripes {
-            slices = if stripe.id.shard == own { stripe.slices } else { slices };
-            unjudged |=
-                u64::from(stripe.id.shard == own || stripe.slices >> own.0 & 1 == 1) << stripe.id.shard.0;
-            self.events_chosen += u64::from(stripe.events);
-        }
-        self.slots.push_back(SlotWork {
-            slices,
-            unjudged,
-            events: before..self.events_chosen,
-            has_begun: false,
-            ordered: slot,
-            turns_open: stripe.is_some().into(),
-            stripe,
-            checkpoint,
-            next_stripe: 0,
-            entities_change: 0,
-        });
+        self.window.push(slot, self.rules.shard, stripe, checkpoint);
         self.advance();
     }
 
@@ -417,20 +271,19 @@ impl Shard {
             let home = self.home_of(wanted.domain, wanted.entity);
             assert!(home == self.rules.shard, "a read of entity {}, at home in shard {home}", wanted.entity);
         }
-        self.reads.new.push_back(read);
+        self.home.push_read(read);
         self.serve_reads();
     }
 
     /// Runs the query with these bytes, which names the entities of `read`. Its answer is the one state of a read.
     pub fn handle_query(&mut self, read: &ReadRequest, event: Vec<u8>, now: StreamTime) {
-        self.queries.push(read, event, now);
+        self.home.push_query(read, event, now);
     }
 
     #[inline]
     fn serve_reads(&mut self) {
-        if !self.reads.is_empty() && !self.store.is_starting() {
-            let is_between: bool = self.is_between_turns();
-            self.reads.serve(is_between.then_some(self.last_turn), &mut self.turns, &mut self.store.entities);
+        if self.home.has_reads() && !self.store.is_starting() {
+            self.home.serve_reads(self.is_running_alone(), &mut self.store.entities);
         }
     }
 
@@ -456,75 +309,104 @@ impl Shard {
     /// What the next step would do, once [`Shard::poll_exchange`] has nothing more.
     #[must_use]
     pub fn due(&self) -> Option<Work> {
-        // Beyond their allowance, queries come after all else.
-        let query: Option<Work> = self.is_query_due().then_some(if self.queries.allowance > 0 {
-            Work::Query
-        } else {
-            Work::LateQuery
-        });
-        if self.slots.is_empty() {
+        let entities = &self.store.entities;
+        let query =
+            self.home.query_due(self.is_running_alone(), entities).filter(|_| !self.store.is_starting());
+        if self.window.is_empty() {
             return query;
         }
-        let composes = self.own.front().is_some_and(|plan| {
-            plan.sheet.has_run().is_some() && (plan.sheet.asks.slices != 0 || self.slice.is_own_next())
-        });
-        let examined: Option<own::Examined> = self.next_examined();
-        let has_room: bool = !(canary::armed(Canary::WaitsForRoomInVain) && self.store.entities.is_full());
-        let others = [
-            (has_room && self.opening.as_ref().is_some_and(|opening| !opening.is_joined()), Work::Turn),
-            (composes, Work::Compose),
-            (self.ready_parcel().is_some() || self.is_held_turn_due(), Work::Run),
-            (matches!(examined, Some(own::Examined::Ask(_))), Work::Judge),
-            (examined == Some(own::Examined::Own), Work::Examine),
-        ];
-        let others = others.into_iter().filter_map(|(is_due, work)| is_due.then_some(work));
-        self.own.iter().filter_map(|plan| plan.sheet.due()).chain(others).chain(query).min()
+        let examination = match self.to_examine() {
+            Some(ToExamine::OwnStripe) => Some(Work::Examine),
+            Some(ToExamine::Ask(_)) => Some(Work::Judge),
+            Some(ToExamine::Nothing) | None => None,
+        };
+        [examination, self.home.due(entities), self.own_due()].into_iter().fold(query, Work::most_urgent)
     }
 
     /// Whether a slot is chosen that can be examined now, or once the disk has done its part.
     #[must_use]
     pub fn examines(&self) -> bool {
-        self.examined < self.slots.len() && (self.examined as u64) < WINDOW_SLOTS_MAX
+        self.window.may_examine()
     }
 
     /// One step of what is due, with about as much work as so many events take from their bytes to their digest (X12).
     /// Says how much of that it did; 0 only if nothing was due.
     pub fn step(&mut self, events: u32) -> u32 {
-        self.post();
+        self.send_rows();
         let Some(work) = self.due() else { return 0 };
-        if !self.composer.has_begun() {
+        if !self.own.composer.has_begun() {
             self.rules.keeps_pieces = self.clerk.has_peers();
         }
-        if work == Work::Examine && self.examining.is_none() && !self.prepare_stripe()
-            || work == Work::Judge && self.slice.judging().is_none() && !self.prepare_ask()
-        {
+        let is_prepared = match work {
+            Work::Examine => self.own.examining.is_some() || self.prepare_stripe(),
+            Work::Judge => self.slice.judging().is_some() || self.prepare_ask(),
+            _ => true,
+        };
+        if !is_prepared {
             self.advance();
             return if self.waits.is_some() { 1 } else { events };
         }
         // How many of its things each kind of step gets through in the time of a whole event.
         let pace = match work {
-            Work::Examine if self.is_alone() => 1,
+            Work::Examine if !self.rules.takes_turns => 1,
             Work::Examine | Work::Compose => 2,
             Work::Run | Work::Judge | Work::Query | Work::LateQuery => 4,
             Work::Turn | Work::Divide => 8,
         };
-        let count = events.saturating_mul(pace);
-        let (done, counted) = match work {
-            Work::Judge => (self.step_judging(count), &mut self.effort.judged),
-            Work::Query | Work::LateQuery => (self.step_query(), &mut self.effort.hosted),
-            Work::Run if self.is_held_turn_due() => (self.step_held(count), &mut self.effort.hosted),
-            Work::Run if self.ready_parcel().is_some() => (self.step_parcel(count), &mut self.effort.hosted),
-            Work::Run => (self.step_own(work, count), &mut self.effort.ran),
-            Work::Turn => (self.step_turn(count), &mut self.effort.joined),
-            Work::Compose => (self.step_composing(count), &mut self.effort.composed),
-            Work::Examine if self.is_alone() => (self.step_alone(count), &mut self.effort.alone),
-            Work::Examine => (self.step_examining(count), &mut self.effort.examined),
-            Work::Divide => (self.step_own(work, count), &mut self.effort.divided),
-        };
-        *counted += u64::from(done);
-        self.post();
+        let done = self.take_step(work, events.saturating_mul(pace));
+        self.send_rows();
         self.advance();
         done.div_ceil(pace).max(1)
+    }
+
+    /// Does so many things of the work that is due, counts them as effort, and says how many they were.
+    fn take_step(&mut self, work: Work, count: u32) -> u32 {
+        let (done, effort) = match work {
+            Work::Examine if self.rules.takes_turns => {
+                (self.step_examining(count), &mut self.effort.examined)
+            }
+            Work::Examine => (self.step_alone(count), &mut self.effort.alone),
+            Work::Judge => (self.step_judging(count), &mut self.effort.judged),
+            Work::Turn => (self.step_turn(count), &mut self.effort.joined),
+            Work::Run => match self.home.ready_visit(&self.store.entities) {
+                Some(visit) => (self.step_visit(visit, count), &mut self.effort.hosted),
+                None => (self.step_borrowed(count), &mut self.effort.ran),
+            },
+            Work::Divide => (self.step_dividing(count), &mut self.effort.divided),
+            Work::Compose => (self.step_composing(count), &mut self.effort.composed),
+            Work::Query | Work::LateQuery => (self.step_query(), &mut self.effort.hosted),
+        };
+        *effort += u64::from(done);
+        done
+    }
+
+    /// Finds the rows of so many names of the turn that is being opened.
+    fn step_turn(&mut self, names: u32) -> u32 {
+        let done = self.home.join(names as usize, &mut self.store.entities);
+        self.home.end_opening(&self.store.entities, &mut self.outbox, &mut self.counters);
+        done as u32
+    }
+
+    /// Runs this visit of the home for about the work of so many plain events.
+    fn step_visit(&mut self, visit: usize, work: u32) -> u32 {
+        if canary::armed(Canary::ParcelByLaterLogic) {
+            self.home.replace_versions(visit, self.logic);
+        }
+        let visiting = Visiting {
+            rules: &self.rules,
+            window: &mut self.window,
+            entities: &mut self.store.entities,
+            scratch: &mut self.scratch,
+            outbox: &mut self.outbox,
+            counters: &mut self.counters,
+        };
+        let done = self.home.run_visit(visit, work as usize, visiting);
+        self.send_outbox();
+        done as u32
+    }
+
+    fn step_query(&mut self) -> u32 {
+        self.home.run_query(&self.rules, &self.logic, &mut self.store.entities) as u32
     }
 
     /// Takes every step that is due.
@@ -555,10 +437,10 @@ impl Shard {
     /// The next message to another shard. What the inputs since the last call set free is put together here, so that it
     /// goes in as few messages as possible.
     pub fn poll_exchange(&mut self) -> Option<(ShardId, Exchange)> {
-        if self.outbox.is_empty() {
-            self.post();
+        if self.for_others.is_empty() {
+            self.send_rows();
         }
-        self.outbox.pop_front()
+        self.for_others.pop_front()
     }
 
     /// The next stripe to be released, in slot order (C3).
@@ -584,13 +466,13 @@ impl Shard {
 
     /// The next read that is answered.
     pub fn poll_read(&mut self) -> Option<ReadAnswer> {
-        self.turns.poll_answer().or_else(|| self.queries.answers.pop_front())
+        self.home.poll_answer()
     }
 
     /// The highest slot through which every stripe has run, as far as this home is concerned, and given back its loans.
     #[must_use]
     pub fn executed(&self) -> Slot {
-        self.executed
+        self.window.executed()
     }
 
     /// Which shard it is.
@@ -619,10 +501,7 @@ impl Shard {
 
     /// Raises the entity capacity, from the next slot on.
     pub(crate) fn raise_entity_capacity(&mut self, capacity: u64) {
-        if capacity > self.entity_capacity {
-            self.entity_capacity = capacity;
-            self.room.fill(self.entities_executed < capacity);
-        }
+        self.window.raise_entity_capacity(capacity);
     }
 
     /// Raises the capacities for a checkpoint that founds another cluster. Only a restore may: all replicas must do it
@@ -646,17 +525,14 @@ impl Shard {
     /// # Panics
     /// When slots are under way, or the distance is no whole number of windows: room is kept by slot (D5).
     pub fn skip_to(&mut self, slot: Slot) {
-        assert!(
-            self.slots.is_empty() && (slot.0 - self.executed.0).is_multiple_of(WINDOW_SLOTS_MAX),
-            "skipping to {slot}"
-        );
-        (self.executed, self.last_turn) = (slot, slot);
+        self.window.skip_to(slot);
+        self.home.pass_to(slot);
     }
 
     /// Live keys and entities at which it stops taking new ones.
     #[must_use]
     pub fn capacities(&self) -> (u64, u64) {
-        (self.warden.capacity(), self.entity_capacity)
+        (self.warden.capacity(), self.window.entity_capacity)
     }
 
     /// How many new keys it takes at least, beyond those of the stripes that it has examined.
@@ -667,65 +543,54 @@ impl Shard {
 
     /// Panics when a promise at the head of this file, or of a component, is broken.
     pub fn check_invariants(&self) {
-        let (turned, examined, chosen) = (self.turned, self.examined, self.slots.len());
-        assert!(turned <= examined && examined <= chosen, "{turned} <= {examined} <= {chosen}");
-        assert!(examined as u64 <= WINDOW_SLOTS_MAX, "{examined} slots are examined and not finished");
-        let slots = self.own.iter().map(|own| own.slot());
-        assert!(slots.is_sorted(), "own stripes wait out of order");
-        if self.slots.is_empty() && self.store.intake.is_none() {
-            assert!(
-                self.entities_executed == self.store.entities.present(),
-                "{} entities after slot {}, {} counted",
-                self.store.entities.present(),
-                self.executed,
-                self.entities_executed
+        let entities = &self.store.entities;
+        if self.window.is_empty() && self.store.intake.is_none() {
+            assert_eq!(
+                entities.present(),
+                self.window.entities_executed,
+                "entities after slot {}",
+                self.executed()
             );
-            let is_tidy: bool = self.store.entities.cache.is_on
-                || self.store.entities.records() as u64 == self.store.entities.present();
             assert!(
-                self.turns.under_way() == 0 && is_tidy,
-                "nothing is under way, and {} turns are open",
-                self.turns.under_way()
+                self.home.has_lent_nothing() && !self.home.is_held(),
+                "no slot is under way, and a turn is"
             );
+            let is_tidy = entities.cache.is_on || u64::from(entities.records()) == entities.present();
+            assert!(is_tidy, "no slot is under way, and an absent entity has a record");
         }
-        self.own.iter().chain(&self.examining).for_each(Plan::check_invariants);
-        self.held.check_invariants(self.rules.shard);
+        self.window.check_invariants();
+        self.own.check_invariants(&self.rules);
+        self.home.check_invariants(entities);
         self.warden.check_invariants();
         self.slice.check_invariants(&self.warden);
         self.store.check_invariants();
         self.timers.check_invariants();
-        self.turns.check_invariants(&self.store.entities);
         self.clerk.check_invariants();
     }
 
     /// Does whatever takes no time.
     pub(crate) fn advance(&mut self) {
-        loop {
+        let mut has_moved = true;
+        while has_moved {
             self.serve_reads();
-            let is_examined: bool = self.next_examined() == Some(own::Examined::Nothing) && self.may_begin();
-            if is_examined {
-                self.end_examining();
-            }
-            if !(is_examined
-                | self.settle_ask()
-                | self.dispatch_next()
-                | self.begin_next_turn()
-                | self.finish_next())
-            {
-                break;
-            }
+            has_moved = self.end_examining_when_due();
+            has_moved |= self.settle_ask();
+            has_moved |= self.dispatch_next();
+            has_moved |= self.begin_next_turn();
+            has_moved |= self.finish_next();
         }
         self.turn_to_runs_when_due();
         self.count();
     }
 
-    fn is_alone(&self) -> bool {
-        !self.rules.lends
+    /// Whether a stripe that takes no turn has run in part.
+    fn is_running_alone(&self) -> bool {
+        !self.rules.takes_turns && self.own.examining.is_some()
     }
 
     /// Whether a slot is chosen that is not executed.
     pub(crate) fn has_slots_under_way(&self) -> bool {
-        !self.slots.is_empty()
+        !self.window.is_empty()
     }
 
     pub(crate) fn count(&mut self) {
@@ -734,76 +599,91 @@ impl Shard {
         self.counters.entities = self.store.entities.present();
     }
 
-    /// The next slot is examined: its own stripe and all that ask here.
+    /// True if the next slot had nothing left to be examined, and is so now.
+    fn end_examining_when_due(&mut self) -> bool {
+        let is_due = self.to_examine() == Some(ToExamine::Nothing) && self.may_begin();
+        if is_due {
+            self.end_examining();
+        }
+        is_due
+    }
+
+    /// The next slot is examined: its own stripe and all that ask here. Its control events count from here on.
     fn end_examining(&mut self) {
-        let SlotWork { ordered, checkpoint, .. } = &self.slots[self.examined];
-        let (manifest, checkpoint) = (&ordered.manifest, *checkpoint);
-        let (slot, time, flagged) = (manifest.slot, manifest.time, manifest.checkpoint);
-        let had_sum: bool = self.logic.engine() >= EngineVersion::V7;
-        manifest.switches().for_each(|version| self.logic.set(version));
-        self.store.scans.examined = slot;
+        let work = self.window.examining();
+        let manifest = &work.ordered.manifest;
+        let had_sum = self.logic.engine() >= EngineVersion::V7;
+        for version in manifest.switches() {
+            self.logic.set(version);
+        }
+        self.store.scans.examined = manifest.slot;
         // W7: older heads have no sum, so replicas that started from different ones begin theirs together.
         if !had_sum && self.logic.engine() >= EngineVersion::V7 {
             self.warden.sum_from_here(0);
         }
-        if let Some(list) = manifest.list().cloned() {
-            self.parameters.handle_list(&list, time, &mut self.warden);
+        if let Some(list) = manifest.list() {
+            self.parameters.handle_list(list, manifest.time, &mut self.warden);
         }
-        self.examined += 1;
-        if checkpoint {
+        let slot = manifest.slot;
+        let time = manifest.time;
+        let takes_checkpoint = work.checkpoint;
+        let is_flagged = manifest.checkpoint;
+        self.window.note_examined();
+        if takes_checkpoint {
             self.checkpoint_examined(slot, time);
         }
-        if flagged || checkpoint {
+        if is_flagged || takes_checkpoint {
             self.flagged_examined();
         }
     }
 
-    /// The lowest slot under way, if everything of this home is back from it.
-    fn finish_next(&mut self) -> bool {
-        if self.turned == 0 || self.slots[0].turns_open > 0 {
+    /// Goes on to the next turn at this home, in the order of the manifests (X1). False if it has to wait.
+    fn begin_next_turn(&mut self) -> bool {
+        let Some(work) = self.window.turning() else { return false };
+        let slot = work.slot();
+        let next = work
+            .ordered
+            .manifest
+            .stripes
+            .get(work.next_stripe)
+            .map(|stripe| (stripe.id.shard, stripe.home_mask));
+        if !self.home.lets_turn_begin(next.is_none(), &self.store.entities) {
             return false;
         }
-        let work = self.slots.pop_front().expect("a slot is under way");
-        self.turned -= 1;
-        self.examined -= 1;
-        self.executed = work.ordered.manifest.slot;
-        self.entities_executed = self
-            .entities_executed
-            .checked_add_signed(work.entities_change)
-            .expect("a slot removes no more entities than there are");
-        if let Some(list) = work.ordered.manifest.list() {
-            self.entity_capacity = self.entity_capacity.max(list.parameters.entity_capacity.into());
+        // Under load one held turn follows another, and only between two may the records become a cache.
+        if self.rules.takes_turns {
+            self.turn_to_runs_when_due();
         }
-        // D5: whatever runs in between, the slot a window above sees exactly this count.
-        self.room[(self.executed.0 % WINDOW_SLOTS_MAX) as usize] =
-            self.entities_executed < self.entity_capacity;
-        self.checkpoint_finished(self.executed);
+        let Some((claimant, mask)) = next.filter(|_| self.rules.takes_turns) else {
+            let is_turned = self.window.note_turned();
+            if is_turned {
+                self.checkpoint_turned(slot);
+            }
+            return is_turned;
+        };
+        let has_turn = mask >> self.rules.shard.0 & 1 == 1;
+        if has_turn && !self.home.begin_turn_of(slot, claimant, &mut self.window, &mut self.outbox) {
+            return false;
+        }
+        self.window.work_of(slot).next_stripe += 1;
+        true
+    }
+
+    /// Executes the lowest slot under way, if everything of this home is back from it. True if it did.
+    fn finish_next(&mut self) -> bool {
+        if !self.window.finish_next() {
+            return false;
+        }
+        self.checkpoint_finished(self.executed());
         self.store.entities.look_again();
-        let committed = match self.rehearsal.filter(|fault| self.executed >= fault.slot()) {
+        let is_committed = match self.rehearsal.filter(|fault| self.executed() >= fault.slot()) {
             Some(Rehearsal::FlipBit(_)) => self.store.entities.flip_bit(),
             Some(Rehearsal::FlipResponse(_)) => self.warden.flip_response(),
             _ => false,
         };
-        if committed {
+        if is_committed {
             self.rehearsal = None;
         }
         true
-    }
-
-    fn work_of(&mut self, slot: Slot) -> &mut SlotWork {
-        &mut self.slots[(slot.0 - self.executed.0 - 1) as usize]
-    }
-
-    /// Whether this home has room for new entities in a slot under way.
-    fn room_in(&self, slot: Slot) -> bool {
-        assert!(
-            slot > self.executed && slot.0 <= self.executed.0 + WINDOW_SLOTS_MAX,
-            "slot {slot} is not under way after {}",
-            self.executed
-        );
-        if canary::armed(Canary::RoomFromNow) {
-            return self.store.entities.present() < self.entity_capacity;
-        }
-        self.room[(slot.0 % WINDOW_SLOTS_MAX) as usize]
     }
 }

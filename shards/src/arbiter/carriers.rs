@@ -1,19 +1,123 @@
-//! A stripe with carriers runs one event after the other (K34, K35). A carrier takes its number only if its event ends
-//! for good. That depends on the key and on room for entities, and the next event of its source depends on that.
+//! Stripes with *carriers*: events that give another event both a number of a source and a key (K34, K35).
+//!
+//! A carrier takes its number only if its event ends for good. That depends on the key and on room for entities, and
+//! the next event of the source depends on that. So such a stripe is *serial*: each event is decided only when all
+//! events before it are committed. The examination has named the entities of every event that may run.
+
+use alloc::vec::Vec;
 
 use assize_domain::EngineReason;
 use assize_wire::EventKey;
 use assize_wire::event::{EVENT_HEADER_BYTES, Event};
 use assize_wire::outcome::Status;
 use assize_wire::routing::body_hash;
-use assize_wire::source::carried;
+use assize_wire::source::{COMMAND_VERSION, Command, SourceId, carried};
+use assize_wire::version::ENGINE;
 
-use super::examine::decide_command;
-use super::groups::run_step;
-use super::plan::{Decision, Step};
-use super::{Arbiter, Plan, Rules, Sheet};
-use crate::sources::Sources;
+use super::asks::Asks;
+use super::piece::PieceAt;
+use super::rules::Rules;
+use super::sheet::{Decision, Reply, Sheet, Unrun};
+use super::stripe::{ChosenStripe, event_at};
+use crate::sources::{Ending, Sources};
 use crate::warden::Seen;
+
+/// Decides the events of a serial stripe, one after the other.
+pub(super) struct Serial<'a> {
+    pub(super) rules: &'a Rules,
+    pub(super) stripe: &'a ChosenStripe,
+    pub(super) sheet: &'a mut Sheet,
+    pub(super) asks: &'a mut Asks,
+    pub(super) sources: &'a mut Sources,
+}
+
+/// An event whose key and number are not taken yet.
+#[must_use]
+pub(super) struct Decided {
+    pub(super) index: usize,
+    pub(super) is_carrier: bool,
+    new_key: Option<Seen>,
+    number: Option<SourceNumber>,
+}
+
+/// The next number of a source.
+#[derive(Clone, Copy)]
+struct SourceNumber {
+    source: EventKey,
+    number: u64,
+    /// The hash of the event's body. A carried event has none here, because its key covers that.
+    body: Option<u64>,
+}
+
+impl Serial<'_> {
+    /// Asks an event's source and its key. `None` if there is nothing to run and nothing to commit.
+    pub(super) fn decide(&mut self, index: usize) -> Option<Decided> {
+        let step = &self.sheet.steps[index];
+        if matches!(step.decision, Decision::Unreadable | Decision::Member { .. } | Decision::UnrunMember) {
+            return None;
+        }
+        let outer = event_at(self.stripe.bytes(), step);
+        let inner = carried(&outer);
+        let number = match outer.number().map(|number| self.ask_source(&outer, inner, number)).transpose() {
+            Ok(number) => number,
+            Err(decision) => {
+                self.stop(index, decision);
+                return None;
+            }
+        };
+        if let Some(inner) = inner {
+            // From here on the step is that of the carried event.
+            let step = &mut self.sheet.steps[index];
+            step.offset += EVENT_HEADER_BYTES as u32;
+            step.domain = inner.domain();
+        }
+        let new_key = self.asks.decide_key(index, self.rules, self.sheet);
+        Some(Decided { index, is_carrier: inner.is_some(), new_key, number })
+    }
+
+    /// Takes the event's key and number, unless its piece says that a carried event has found no room (K35).
+    pub(super) fn commit(&mut self, decided: Decided, piece: PieceAt) {
+        if decided.is_carrier && piece.reason == EngineReason::NoRoom.number() {
+            return self.stop(decided.index, of_source((Status::Full, piece.reason)));
+        }
+        if let Some(seen) = decided.new_key {
+            self.asks.record(seen);
+        }
+        let is_refused = matches!(
+            self.sheet.steps[decided.index].decision,
+            Decision::Unrun(Unrun::Conflict | Unrun::Full | Unrun::Expired | Unrun::Invalid(_))
+        );
+        if let Some(SourceNumber { source, number, body }) = decided.number
+            && !is_refused
+        {
+            self.sources.expecting(source, number, body).expect("it was asked before").take(number, body);
+        }
+    }
+
+    /// The number that a numbered event may take, or what becomes of the event instead.
+    fn ask_source(
+        &mut self,
+        outer: &Event<'_>,
+        inner: Option<Event<'_>>,
+        number: u64,
+    ) -> Result<SourceNumber, Decision> {
+        if let Some(decision) =
+            decide_command(self.rules, outer, self.sources, &mut self.sheet.replies, inner.is_some())
+        {
+            return Err(decision);
+        }
+        let event = inner.unwrap_or(*outer);
+        let body = event.number().map(|_| body_hash(&event, self.rules.body_seed));
+        self.sources.expecting(outer.key(), number, body).map_err(of_source)?;
+        Ok(SourceNumber { source: outer.key(), number, body })
+    }
+
+    fn stop(&mut self, index: usize, decision: Decision) {
+        let step = &mut self.sheet.steps[index];
+        step.decision = decision;
+        step.claims = 0;
+    }
+}
 
 /// Whether one of these events is a carrier.
 pub(super) fn has_carriers(mut events: &[u8]) -> bool {
@@ -26,93 +130,36 @@ pub(super) fn has_carriers(mut events: &[u8]) -> bool {
     false
 }
 
-impl Plan {
-    /// Decides and runs these events. The stripe has borrowed the entities of all that are fit to run.
-    pub(super) fn run_serially(
-        &mut self,
-        events: core::ops::Range<usize>,
-        rules: &Rules,
-        arbiter: &mut Arbiter,
-        sources: &mut Sources,
-    ) {
-        for index in events {
-            let Some(decided) = self.decide_serially(index, rules, sources) else { continue };
-            let Sheet { steps, names, places, loans, ran, pieces, .. } = &mut self.sheet;
-            if steps[index].entities > 0 {
-                let mut bench = arbiter.bench(
-                    rules,
-                    (&self.ordered, (*self.bytes).as_ref(), &self.logic),
-                    (names, places),
-                );
-                run_step(&mut bench, (steps, index), loans, ran, pieces);
-            }
-            decided.commit(&mut self.sheet, sources);
-        }
+/// Carries a numbered event out if it is a command, or refuses it if its source is another shard's. `None` for any
+/// other event.
+pub(super) fn decide_command(
+    rules: &Rules,
+    event: &Event<'_>,
+    sources: &mut Sources,
+    replies: &mut Vec<Reply>,
+    is_carrier: bool,
+) -> Option<Decision> {
+    let number = event.number()?;
+    let key = event.key();
+    if SourceId::in_key(key).0.shard(rules.routing.shards) != rules.shard {
+        return Some(Decision::Unrun(Unrun::Invalid(EngineReason::WrongShard.number())));
     }
-
-    /// Asks an event's source and its key, after all events before it are committed. `None` if nothing is left to do.
-    pub(super) fn decide_serially(
-        &mut self,
-        index: usize,
-        rules: &Rules,
-        sources: &mut Sources,
-    ) -> Option<Decided> {
-        let Sheet { steps, asks, unrun, replies, .. } = &mut self.sheet;
-        let step: &mut Step = &mut steps[index];
-        if matches!(step.decision, Decision::Unreadable | Decision::Member { .. } | Decision::Follows) {
-            return None;
-        }
-        let (outer, _) =
-            Event::parse(&(*self.bytes).as_ref()[step.offset as usize..]).expect("it was read before");
-        let (inner, mut next) = (carried(&outer), None);
-        if let Some(number) = outer.number() {
-            let event: Event<'_> = inner.unwrap_or(outer);
-            let body: Option<u64> = event.number().map(|_| body_hash(&event, rules.body_seed));
-            let ended: Option<Decision> = decide_command(rules, (&outer, inner.is_some()), sources, replies)
-                .or_else(|| {
-                    Some(Decision::OfSource(sources.expecting(outer.key(), number, body).err()?, None))
-                });
-            if let Some(decision) = ended {
-                (step.decision, step.entities) = (decision, 0);
-                return None;
-            }
-            next = Some((outer.key(), number, body));
-            step.offset += inner.map_or(0, |_| EVENT_HEADER_BYTES as u32);
-            step.domain = event.domain();
-        }
-        Some(Decided {
-            index,
-            is_carrier: inner.is_some(),
-            new_key: asks.decide(index, rules, steps, unrun),
-            next,
-        })
+    if event.domain() != ENGINE || is_carrier {
+        return None;
     }
+    let Some(command) = Command::parse(event.payload()).filter(|_| event.version() == COMMAND_VERSION) else {
+        return Some(Decision::Unrun(Unrun::Invalid(EngineReason::Unreadable.number())));
+    };
+    let (status, reason) = sources.command(key, number, body_hash(event, rules.body_seed), command);
+    let mut reply = None;
+    if matches!(command, Command::Open { .. }) {
+        reply = Some(replies.len() as u16);
+        replies.push(sources.progress(key).encode());
+    }
+    Some(Decision::OfSource { status, reason, reply })
 }
 
-/// An event whose key and number are not taken yet.
-pub(super) struct Decided {
-    index: usize,
-    pub(super) is_carrier: bool,
-    new_key: Option<Seen>,
-    next: Option<(EventKey, u64, Option<u64>)>,
-}
-
-impl Decided {
-    /// Takes them, unless the event has run and found no room.
-    pub(super) fn commit(self, sheet: &mut Sheet, sources: &mut Sources) {
-        let (step, reason): (&mut Step, u16) =
-            (&mut sheet.steps[self.index], sheet.pieces[self.index].reason);
-        if self.is_carrier && reason == EngineReason::NoRoom.number() {
-            (step.decision, step.entities) = (Decision::OfSource((Status::Full, reason), None), 0);
-            return;
-        }
-        self.new_key.into_iter().for_each(|seen| sheet.asks.record(seen));
-        let is_refused: bool = matches!(
-            step.decision,
-            Decision::Conflict | Decision::Full | Decision::Expired | Decision::Invalid(_)
-        );
-        if let Some((source, number, body)) = self.next.filter(|_| !is_refused) {
-            sources.expecting(source, number, body).expect("it was asked before").take(number, body);
-        }
-    }
+/// An event of a source ends so, without running and without a response.
+pub(super) fn of_source((status, reason): Ending) -> Decision {
+    Decision::OfSource { status, reason, reply: None }
 }

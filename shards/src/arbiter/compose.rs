@@ -1,336 +1,243 @@
-//! Outcomes and digest of a stripe, put together by index. That is when the Warden learns how events ended, so that a
-//! duplicate finds the outcome of the first.
+//! Composing: puts the outcomes and the digest of a stripe together, by index, wherever its events have run (X16).
 //!
-//! The digest is blake3 over the manifest's hash, the shard (2 bytes), and the piece of each event (`evaluate.rs`).
-//! From version 6 of the engine on the piece of a duplicate has one change, for what its key remembers: domain 0, the
-//! key, and the first response or its check. What a version of the engine digests otherwise counts from the slot on in
-//! which it is in force (V3).
+//! That is also when the Warden learns how each event has ended. A shard composes one stripe at a time, in the order of
+//! the slots.
 
 use alloc::vec::Vec;
 
-use assize_domain::Event;
-use assize_wire::annex::{Change, Detail, Tag, Touched};
-use assize_wire::canary::{self, Canary};
-use assize_wire::checkpoint::ListDigest;
+use assize_wire::annex::{Detail, Tag, Touched};
 use assize_wire::event::EVENT_HEADER_BYTES;
-use assize_wire::large::take_state;
 use assize_wire::limits::padded;
-use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Outcome};
-use assize_wire::{EngineVersion, EntityId, Hash, Speaks};
+use assize_wire::outcome::Outcome;
+use assize_wire::stripe::Stripe;
+use assize_wire::{EngineVersion, EntityId};
 
-use super::duplicate::{settle, settle_transaction};
-use super::evaluate::{CHANGE_HEAD_BYTES, PAGE, Piece};
-use super::plan::Step;
-use super::transaction::{Ending, append};
-use super::{Arbiter, Decision, Keys, Plan, Records, Rules, Sheet, Way};
+use super::books::{Books, StripeBooks};
+use super::digest::Digested;
+use super::piece::{PieceAt, read_changes, write_unchanged};
+use super::plan::{Plan, Way};
+use super::rules::Rules;
+use super::sheet::{Decision, Step};
+use super::transaction::HeadOutcome;
+use super::unrun;
 use crate::prefetch::{AHEAD, prefetch, prefetch_stream};
-use crate::shard::Counters;
-use crate::{DuplicateResponse, Evaluated, Outcomes, Published};
+use crate::{DuplicateResponse, Outcomes, Published};
 
 /// Composes one stripe at a time, in steps.
 #[derive(Default)]
 pub(crate) struct Composer {
-    /// What is digested, where its pieces begin, where the composed ones end, and how much of it is hashed.
-    digested: Vec<u8>,
-    head: usize,
-    end: usize,
-    hashed: usize,
-    hasher: Option<ListDigest>,
+    pub(super) digested: Digested,
     outcomes: Outcomes,
     duplicate_responses: Vec<DuplicateResponse>,
+    /// For the annex of the outcome stream: the entities of each event, and its tag.
     touched: Vec<u8>,
     tags: Vec<u8>,
-    /// Whether the digest covers the first responses of duplicates.
-    checked: bool,
-    /// Bytes that an event took in the last stripe: in the outcomes, in what is digested, and in the annex.
-    event_bytes: [usize; 3],
-    /// The last transaction that was not evaluated.
-    unrun: Option<Ending>,
-    /// Where the pieces of a transaction lie that has just run.
-    pieces: Vec<Piece>,
-    /// The next event that is evaluated gets a wrong outcome: a rehearsed fault.
-    pub(crate) wrong_outcome: bool,
+    /// The last transaction that did not run. The outcomes of its members follow from it.
+    unrun_head: Option<HeadOutcome>,
+    last_sizes: EventSizes,
+    /// The next event that has run gets a wrong outcome: a rehearsed fault.
+    pub(crate) spoils_outcome: bool,
 }
 
-/// What composing asks and changes beside the plan.
-pub(crate) struct Books<'a> {
-    pub(crate) rules: &'a Rules,
-    pub(crate) keys: Keys<'a>,
-    pub(crate) counters: &'a mut Counters,
+/// The bytes that an event has taken on average. The buffers of the next stripe get room by them.
+#[derive(Clone, Copy, Default)]
+struct EventSizes {
+    outcome: usize,
+    piece: usize,
+    touched: usize,
 }
 
 impl Composer {
-    /// What a stripe's digest begins with.
-    pub(super) fn write_head(rules: &Rules, plan: &Plan, out: &mut Vec<u8>) {
-        out.extend_from_slice(&plan.ordered.hash.0);
-        out.extend_from_slice(&rules.shard.0.to_le_bytes());
-        let at_once = canary::armed(Canary::CorrectedAtOnce) && rules.domains.speaks() == Speaks::TRIAL;
-        if plan.logic.engine() >= EngineVersion::TRIAL || at_once {
-            out.extend_from_slice(&plan.logic.engine().0.to_le_bytes());
-        }
-    }
-
     /// Whether it is in the middle of a stripe.
     pub(crate) fn has_begun(&self) -> bool {
-        self.head > 0
+        self.digested.has_begun()
     }
 
-    /// How many events of the stripe are composed.
-    pub(crate) fn composed(&self) -> u32 {
-        self.outcomes.count()
+    /// Whether each event of the stripe is composed.
+    pub(crate) fn is_done(&self, plan: &Plan) -> bool {
+        self.outcomes.count() == plan.stripe.events
     }
 
+    /// Begins a stripe that has run, or that runs alone.
     pub(crate) fn begin(&mut self, rules: &Rules, plan: &mut Plan) {
-        let [outcome_bytes, piece_bytes, touched_bytes] =
-            self.event_bytes.map(|bytes| bytes * (plan.events as usize + 1));
-        self.outcomes = Outcomes::with_capacity(outcome_bytes);
-        self.checked = plan.logic.engine() >= RESPONSES_COMPARED_FROM;
-        self.touched.reserve(touched_bytes);
+        let events = plan.stripe.events as usize + 1;
+        self.outcomes = Outcomes::with_capacity(events * self.last_sizes.outcome);
+        self.touched.reserve(events * self.last_sizes.touched);
         self.tags.clear();
-        self.digested.clear();
-        self.digested.reserve(piece_bytes);
-        Composer::write_head(rules, plan, &mut self.digested);
-        (self.head, self.end, self.hashed) = (self.digested.len(), self.digested.len(), 0);
-        if plan.sheet.has_run() == Some(true) {
-            // The pieces lie as they are digested.
-            core::mem::swap(&mut self.digested, &mut plan.sheet.ran);
+        self.digested.begin(&plan.stripe, rules, events * self.last_sizes.piece);
+        if let Way::Borrows(borrowing) = &mut plan.way
+            && borrowing.is_in_order()
+        {
+            core::mem::swap(&mut self.digested.bytes, borrowing.bytes_mut());
         }
     }
 
-    /// Composes so many more events of a stripe that has run, or all that are left.
-    pub(crate) fn compose(&mut self, plan: &Plan, events: u32, books: &mut Books<'_>) {
-        let (sheet, from) = (&plan.sheet, self.composed());
-        let in_order = sheet.has_run() == Some(true);
-        for index in from..plan.events.min(from.saturating_add(events)) {
-            let (step, mut piece) = (&sheet.steps[index as usize], sheet.pieces[index as usize]);
+    /// Composes so many more events of a stripe that has run, or all that are left. Says how many they were.
+    pub(crate) fn compose(&mut self, plan: &mut Plan, events: u32, books: Books<'_>) -> u32 {
+        let books = &mut books.open(&plan.stripe, &plan.sheet, plan.asks.as_mut());
+        let from = self.outcomes.count();
+        let through = plan.stripe.events.min(from.saturating_add(events));
+        let steps = &plan.sheet.steps;
+        for (index, step) in (from as usize..).zip(&steps[from as usize..through as usize]) {
             if !step.runs() {
-                self.settle(plan, step, index, books);
+                self.add_unrun(&steps[index..], books);
                 continue;
             }
-            assert!(piece.bytes > 0, "event {index} has not run");
-            prefetch_stream(&sheet.steps, index as usize);
-            if sheet.way != Way::Borrows {
-                // Each parcel's pieces lie in their order.
-                [0, 64]
-                    .into_iter()
-                    .for_each(|line| prefetch_stream(sheet.ran_of(step), piece.from as usize + line));
-            } else if let Some(later) = sheet.pieces.get(index as usize + AHEAD / 2) {
-                let ran = if in_order { &self.digested } else { &sheet.ran };
-                [0, 64, 128]
-                    .into_iter()
-                    .filter_map(|line| ran.get(later.from as usize + line))
-                    .for_each(prefetch);
+            prefetch_stream(steps, index);
+            if let Decision::Run(seen) = step.decision {
+                books.prefetch_behind(seen);
             }
-            if let (Decision::Evaluate(seen), Keys::Own(warden)) = (step.decision, &books.keys) {
-                warden.prefetch_behind(seen);
-            }
-            if !in_order {
-                let from = core::mem::replace(&mut piece.from, self.end as u32);
-                self.digested.extend_from_slice(&sheet.ran_of(step)[from as usize..][..piece.bytes.into()]);
-            }
-            self.take(sheet, step, piece, books);
+            let piece = self.fetch_piece(&plan.way, index);
+            self.add_ran(step, piece, books);
         }
-        self.note_tags(plan, &sheet.steps[from as usize..self.composed() as usize]);
-        self.hash_some(books.rules.keeps_pieces || in_order);
-    }
-
-    /// Runs and composes the events that are examined, in one go. Their places are records.
-    pub(crate) fn run(
-        &mut self,
-        plan: &Plan,
-        arbiter: &mut Arbiter,
-        mut records: Records<'_>,
-        books: &mut Books<'_>,
-    ) {
-        let Plan { ordered, bytes, logic, sheet, .. } = plan;
-        let stripe = (&**ordered, (**bytes).as_ref(), logic);
-        let mut bench = arbiter.bench(books.rules, stripe, (&sheet.names, &sheet.places));
-        for (index, step) in (sheet.first..).zip(&sheet.steps) {
-            match step.decision {
-                Decision::Evaluate(_) | Decision::Next => {
-                    let piece = bench.run(step, index, &mut records, &mut self.digested);
-                    self.take(sheet, step, piece, books);
-                }
-                Decision::Begin { count, .. } => {
-                    let steps: &[Step] = &sheet.steps[(index - sheet.first) as usize..][..=count.into()];
-                    let mut pieces: Vec<Piece> = core::mem::take(&mut self.pieces);
-                    pieces.resize(steps.len(), Piece::NONE);
-                    bench.run_transaction((steps, index), &mut records, &mut self.digested, &mut pieces);
-                    self.take_all(sheet, steps, &pieces, books);
-                    self.pieces = pieces;
-                }
-                Decision::Member { .. } => {}
-                _ => self.settle(plan, step, index, books),
-            }
-        }
-        self.note_tags(plan, &sheet.steps);
-        self.hash_some(books.rules.keeps_pieces);
-    }
-
-    fn note_tags(&mut self, plan: &Plan, steps: &[Step]) {
-        let payloads: &[u8] = (*plan.bytes).as_ref().get(EVENT_HEADER_BYTES..).unwrap_or_default();
-        self.tags.extend(
-            steps.iter().map(|step| Tag::of(payloads.get(step.offset as usize..).unwrap_or_default()).0),
+        // Pieces that lie in order must stay where they are.
+        let is_in_order = matches!(&plan.way, Way::Borrows(borrowing) if borrowing.is_in_order());
+        self.end_step(
+            &steps[from as usize..through as usize],
+            books.script.bytes,
+            books.rules.keeps_pieces || is_in_order,
         );
+        through - from
     }
 
-    #[inline(never)]
-    fn take_all(&mut self, sheet: &Sheet, steps: &[Step], pieces: &[Piece], books: &mut Books<'_>) {
-        steps.iter().zip(pieces).for_each(|(step, piece)| self.take(sheet, step, *piece, books));
-    }
-
-    /// The next event was evaluated, and its piece lies in `digested`.
+    /// Brings the piece of the next event into the digested bytes, and says where it lies there.
     #[inline(always)]
-    fn take(&mut self, sheet: &Sheet, step: &Step, piece: Piece, books: &mut Books<'_>) {
-        self.end = piece.from as usize + usize::from(piece.bytes);
-        let bytes = &mut self.digested[piece.from as usize..self.end];
-        if self.wrong_outcome {
-            self.wrong_outcome = false;
-            change_outcome(bytes);
+    fn fetch_piece(&mut self, way: &Way, index: usize) -> PieceAt {
+        match way {
+            Way::Travels(travel) => {
+                let (piece, buffer) = travel.piece(index);
+                // The pieces of each parcel lie in their order.
+                prefetch_stream(buffer, piece.from as usize);
+                prefetch_stream(buffer, piece.from as usize + 64);
+                self.digested.copy_in(piece, buffer)
+            }
+            Way::Borrows(borrowing) if borrowing.is_in_order() => {
+                prefetch_piece(borrowing.pieces(), index + AHEAD / 2, &self.digested.bytes);
+                borrowing.pieces()[index]
+            }
+            Way::Borrows(borrowing) => {
+                prefetch_piece(borrowing.pieces(), index + AHEAD / 2, borrowing.bytes());
+                self.digested.copy_in(borrowing.pieces()[index], borrowing.bytes())
+            }
+            Way::Alone | Way::Undecided => unreachable!("event {index} has not run"),
         }
-        let (outcome, changes) = bytes.split_at(OUTCOME_HEADER_BYTES + padded(piece.response_bytes.into()));
-        if let Decision::Evaluate(seen) | Decision::Begin { seen, .. } = step.decision {
-            let response = &outcome[OUTCOME_HEADER_BYTES..][..piece.response_bytes.into()];
-            books.keys.decide(seen, piece.status, piece.reason, response, self.checked);
+    }
+
+    /// The next event has run, and its piece lies in the digested bytes.
+    #[inline(always)]
+    pub(super) fn add_ran(&mut self, step: &Step, piece: PieceAt, books: &mut StripeBooks<'_>) {
+        if self.spoils_outcome {
+            self.spoil_outcome(piece);
         }
-        books.counters.endings.note(piece.status);
-        let is_head: bool = matches!(step.decision, Decision::Begin { .. });
+        if let Decision::Run(seen) | Decision::Head(seen) = step.decision {
+            books.record_ending(seen, piece.status, piece.reason, piece.response(&self.digested.bytes));
+        }
+        let is_head = step.members > 0;
         if !is_head {
             books.counters.domains.note(step.domain, piece.status);
         }
-        self.outcomes.push_encoded(outcome);
-        if books.rules.detail != Detail::None {
-            let first = (!is_head).then(|| sheet.names[step.entities_from as usize].id());
-            write_touched(books.rules.detail, first, changes, &mut self.touched);
-        }
+        let names = books.script.names;
+        self.add_outcome(piece, || (!is_head).then(|| names[step.first_use as usize].id()), books);
     }
 
-    /// The next event is the head or a member of a transaction that is not evaluated.
-    fn settle_part(&mut self, plan: &Plan, step: &Step, index: u32, books: &mut Books<'_>) {
-        let piece: Piece = if let Decision::Unrun(at) = step.decision {
-            let (head, _) =
-                Event::parse(&(*plan.bytes).as_ref()[step.offset as usize..]).expect("it was read before");
-            let members: &[Step] = &plan.sheet.steps[(index - plan.sheet.first) as usize + 1..];
-            let unrun = plan.sheet.unrun[usize::from(at)];
-            let ending: Ending = settle_transaction((plan.slot(), index, &head), unrun, members, books);
-            append(&self.unrun.insert(ending).of_head(&ending.summary.encode()), &mut self.digested)
-        } else {
-            let ending: Ending = self.unrun.expect("its head came before it");
-            append(&ending.of_member((index - ending.index - 1) as u16, step.domain), &mut self.digested)
-        };
-        books.counters.endings.note(piece.status);
-        let (_, outcome) = self.digested[self.end..].split_last().expect("a piece ends with its changes");
-        self.outcomes.push_encoded(outcome);
-        if books.rules.detail != Detail::None {
-            write_touched(books.rules.detail, None, &[0], &mut self.touched);
-        }
-        self.end = self.digested.len();
-    }
-
-    /// The next event is not evaluated.
+    /// The next event, the first of `steps`, does not run.
     #[inline(never)]
-    fn settle(&mut self, plan: &Plan, step: &Step, index: u32, books: &mut Books<'_>) {
-        if matches!(step.decision, Decision::Unrun(_) | Decision::Follows) {
-            return self.settle_part(plan, step, index, books);
-        }
-        let (event, replies) = (((*plan.bytes).as_ref(), step, index), &plan.sheet.replies);
-        let (status, response) =
-            settle(&plan.ordered, event, replies, books, self.checked, &mut self.digested);
-        books.counters.endings.note(status);
-        self.duplicate_responses.extend(response);
-        let replied = matches!(step.decision, Decision::OfSource(_, Some(_)));
-        let length = OUTCOME_HEADER_BYTES + if replied { padded(size_of_val(&replies[0])) } else { 0 };
-        let (outcome, changes) = self.digested[self.end..].split_at(length);
-        self.outcomes.push_encoded(outcome);
-        if books.rules.detail != Detail::None {
-            write_touched(books.rules.detail, None, changes, &mut self.touched);
-        }
-        self.end = self.digested.len();
+    pub(super) fn add_unrun(&mut self, steps: &[Step], books: &mut StripeBooks<'_>) {
+        let step = &steps[0];
+        let out = &mut self.digested.bytes;
+        let piece = match step.decision {
+            Decision::UnrunHead(at) => {
+                let head = unrun::head_outcome(steps, books.sheet.unrun[usize::from(at)], books);
+                self.unrun_head.insert(head).write_head(out)
+            }
+            Decision::UnrunMember => {
+                let head = self.unrun_head.expect("its head came before it");
+                write_unchanged(&head.of_member(step.index - head.index as u16 - 1, step.domain), out)
+            }
+            _ => unrun::write_event(step, books, &mut self.duplicate_responses, out),
+        };
+        self.add_outcome(piece, || None, books);
     }
 
-    /// Hashes whole blocks while they are in the cache. Unless they are to be kept, the next ones take their place
-    /// there.
-    fn hash_some(&mut self, keeps: bool) {
-        let through = self.end / HASHED_TOGETHER * HASHED_TOGETHER;
-        if through > self.hashed {
-            self.hasher.get_or_insert_default().add(&self.digested[self.hashed..through]);
-            self.hashed = if keeps { through } else { 0 };
-            if !keeps {
-                self.digested.drain(..through);
-                self.end -= through;
-            }
+    /// Takes the outcome and the annex of the next event from its piece. The annex names the event's first entity.
+    #[inline(always)]
+    fn add_outcome(
+        &mut self,
+        piece: PieceAt,
+        first_entity: impl FnOnce() -> Option<EntityId>,
+        books: &mut StripeBooks<'_>,
+    ) {
+        let (outcome, changes) = piece.split(&self.digested.bytes);
+        books.counters.endings.note(piece.status);
+        self.outcomes.push_encoded(outcome);
+        if books.rules.detail != Detail::None {
+            write_touched(books.rules.detail, first_entity(), changes, &mut self.touched);
         }
+        self.digested.note_composed(piece);
+    }
+
+    /// These steps of a stripe are composed. Without `keeps_pieces` their bytes may go.
+    pub(super) fn end_step(&mut self, steps: &[Step], stripe: &[u8], keeps_pieces: bool) {
+        let payloads = stripe.get(EVENT_HEADER_BYTES..).unwrap_or_default();
+        let tag_of = |step: &Step| Tag::of(payloads.get(step.offset as usize..).unwrap_or_default()).0;
+        self.tags.extend(steps.iter().map(tag_of));
+        self.digested.hash_blocks(keeps_pieces);
     }
 
     /// All events are composed.
     pub(crate) fn finish(&mut self, rules: &Rules, plan: &Plan) -> Published {
-        let rest = &self.digested[self.hashed..];
-        let digest = match &mut self.hasher {
-            None => Hash::of(rest),
-            Some(hasher) => {
-                hasher.add(rest);
-                hasher.hash()
-            }
-        };
-        self.hasher = None;
-        if plan.logic.engine() >= EngineVersion::V8 {
-            assert_eq!(self.tags.len(), plan.events as usize, "U2: each event has a tag");
-            // Empty entries go before them, so that a released reader takes no tag for an entry.
+        let stripe = &plan.stripe;
+        if stripe.versions.engine() >= EngineVersion::V8 {
+            assert_eq!(self.tags.len(), stripe.events as usize, "U2: each event has a tag");
+            // Empty entries go before the tags, so that a released reader takes no tag for an entry.
             self.touched.resize(self.touched.len().max(self.tags.len()), 0);
             self.touched.extend_from_slice(&self.tags);
         }
-        let all = [self.outcomes.bytes().len(), self.digested.len(), self.touched.len()];
-        self.event_bytes = all.map(|bytes| bytes / plan.events.max(1) as usize + 1);
-        self.touched.resize(padded(self.touched.len()), 0);
-        let from = core::mem::take(&mut self.head);
-        let evaluated = match rules.keeps_pieces {
-            true => Evaluated::behind(from, &mut self.digested),
-            false => Evaluated::default(),
+        let average = |bytes: usize| bytes / stripe.events.max(1) as usize + 1;
+        self.last_sizes = EventSizes {
+            outcome: average(self.outcomes.bytes().len()),
+            piece: average(self.digested.bytes.len()),
+            touched: average(self.touched.len()),
         };
+        self.touched.resize(padded(self.touched.len()), 0);
+        let (digest, evaluated) = self.digested.finish(rules.keeps_pieces);
         Published {
-            slot: plan.slot(),
+            slot: stripe.slot(),
             shard: rules.shard,
             digest,
-            time: plan.ordered.manifest.time,
+            time: stripe.time(),
             outcomes: core::mem::take(&mut self.outcomes),
             duplicate_responses: core::mem::take(&mut self.duplicate_responses),
             evaluated,
             touched: core::mem::take(&mut self.touched),
-            submitters: plan.submitters().to_vec(),
+            submitters: Stripe::parse(stripe.bytes()).map_or(Vec::new(), |stripe| stripe.submitters.to_vec()),
+        }
+    }
+
+    /// Gives the event whose piece this is another reason than it had.
+    #[cold]
+    fn spoil_outcome(&mut self, piece: PieceAt) {
+        self.spoils_outcome = false;
+        let bytes = &mut self.digested.bytes[piece.from as usize..];
+        let (outcome, _) = Outcome::parse(bytes).expect("it was encoded just now");
+        let mut spoilt = Vec::new();
+        Outcome { reason: outcome.reason ^ 1, ..outcome }.encode(&mut spoilt);
+        bytes[..spoilt.len()].copy_from_slice(&spoilt);
+    }
+}
+
+/// Asks for the first lines of the piece of a later event, if there is one.
+#[inline(always)]
+fn prefetch_piece(pieces: &[PieceAt], index: usize, buffer: &[u8]) {
+    let Some(piece) = pieces.get(index) else { return };
+    for line in [0, 64, 128] {
+        if let Some(byte) = buffer.get(piece.from as usize + line) {
+            prefetch(byte);
         }
     }
 }
 
-/// What the outcome stream gets about an event's entities. `changes` are its piece behind the outcome.
+/// Appends what the outcome stream gets about an event's entities.
 fn write_touched(detail: Detail, first: Option<EntityId>, changes: &[u8], out: &mut Vec<u8>) {
-    Touched::encode(first, (detail == Detail::States).then(|| changes_in(&changes[1..])), out);
+    Touched::encode(first, (detail == Detail::States).then(|| read_changes(changes)), out);
 }
-
-/// All but those of pages.
-fn changes_in(mut bytes: &[u8]) -> impl Iterator<Item = Change<'_>> {
-    core::iter::from_fn(move || {
-        loop {
-            let head: [u8; CHANGE_HEAD_BYTES] = bytes.split_off(..CHANGE_HEAD_BYTES)?.try_into().ok()?;
-            let [_, _, id @ .., present, length] = head;
-            let state: &[u8] = take_state(length, &mut bytes)?;
-            if present < PAGE {
-                return Some((EntityId(u128::from_le_bytes(id)), (present == 1).then_some(state)));
-            }
-        }
-    })
-}
-
-/// Gives the event whose piece this is another reason than it had: a rehearsed fault.
-#[cold]
-fn change_outcome(piece: &mut [u8]) {
-    let (outcome, _) = Outcome::parse(piece).expect("it was encoded just now");
-    let mut changed = Vec::new();
-    Outcome { reason: outcome.reason ^ 1, ..outcome }.encode(&mut changed);
-    piece[..changed.len()].copy_from_slice(&changed);
-}
-
-/// Before, a response that had decayed in the leader's memory left as a duplicate's answer (C2).
-const RESPONSES_COMPARED_FROM: EngineVersion = EngineVersion(6);
-
-/// Blake3 fills its vector registers only from many chunks that begin at such a boundary.
-const HASHED_TOGETHER: usize = 128 << 10;

@@ -4,22 +4,21 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use assize_wire::event::Event;
-use assize_wire::outcome::{Origin, Outcome, Status};
-use assize_wire::{EventKey, Slot};
+use assize_wire::EventKey;
+use assize_wire::outcome::{Outcome, Status};
 
-use super::evaluate::Piece;
-use super::transaction::append;
+use super::piece::{PieceAt, write_unchanged};
+use super::stripe::Task;
 
 /// Those of one slot. None of them changes an entity.
 #[derive(Clone, Debug, Default)]
 pub struct Dictated {
     /// By the key that the outcome has, and the event's index in its stripe.
-    outcomes: BTreeMap<(EventKey, u32), Ending>,
+    outcomes: BTreeMap<(EventKey, u32), DictatedOutcome>,
 }
 
 #[derive(Clone, Debug)]
-struct Ending {
+struct DictatedOutcome {
     status: Status,
     reason: u16,
     response: Vec<u8>,
@@ -28,40 +27,23 @@ struct Ending {
 impl Dictated {
     /// The event with this outcome's key and index gets its status, reason and response.
     pub fn add(&mut self, outcome: &Outcome<'_>) {
-        let ending =
-            Ending { status: outcome.status, reason: outcome.reason, response: outcome.response.to_vec() };
-        self.outcomes.insert((outcome.key, outcome.index), ending);
+        let dictated = DictatedOutcome {
+            status: outcome.status,
+            reason: outcome.reason,
+            response: outcome.response.to_vec(),
+        };
+        self.outcomes.insert((outcome.key, outcome.index), dictated);
     }
 
     #[inline(always)]
-    pub(super) fn has(&self, key: EventKey, index: u32) -> bool {
-        !self.outcomes.is_empty() && self.outcomes.contains_key(&(key, index))
+    pub(super) fn has(&self, task: Task<'_>) -> bool {
+        !self.outcomes.is_empty() && self.outcomes.contains_key(&(task.key, task.index))
     }
 
-    /// Appends the piece of an event that it [has](Dictated::has). The key of a member is that of its head.
+    /// Appends the piece of an event that it [has](Dictated::has).
     #[cold]
-    pub(super) fn piece(
-        &self,
-        event: &Event<'_>,
-        key: EventKey,
-        slot: Slot,
-        index: u32,
-        out: &mut Vec<u8>,
-    ) -> Piece {
-        let ending: &Ending = &self.outcomes[&(key, index)];
-        let outcome = Outcome {
-            key,
-            domain: event.domain(),
-            status: ending.status,
-            first_status: ending.status,
-            reason: ending.reason,
-            index,
-            original_slot: slot,
-            original_index: index,
-            origin: Origin::HERE,
-            number: event.number().unwrap_or(0),
-            response: &ending.response,
-        };
-        append(&outcome, out)
+    pub(super) fn write_piece(&self, task: Task<'_>, out: &mut Vec<u8>) -> PieceAt {
+        let dictated = &self.outcomes[&(task.key, task.index)];
+        write_unchanged(&task.outcome(dictated.status, dictated.reason, &dictated.response), out)
     }
 }

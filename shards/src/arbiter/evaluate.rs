@@ -1,253 +1,169 @@
-//! Evaluation: runs one event on its entities, and writes down what it did.
+//! Evaluates one event of a domain that names its entities: loads their states into cells, calls the domain, stores
+//! what it has changed, and writes the piece.
 //!
-//! That is its *piece*, exactly the bytes of it that the digest covers: its encoded outcome, the number of entities it
-//! changed (1 byte) and for each of those domain (2), id (16), present (1), length of the state (1), state. Integers
-//! are little-endian. Nothing else, so no padding and no order of a table (D3).
+//! The domain sees only the cells. So an event that is not applied has changed nothing, even if its domain panicked
+//! halfway (D4).
 
 use alloc::vec;
 use alloc::vec::Vec;
 
-use assize_domain::{Cell, ENGINE_REASONS, EngineReason, Event, Response, States, Verdict};
+use assize_domain::reach::Ended;
+use assize_domain::{Cell, ENGINE_REASONS, EngineReason, Response, States, Verdict};
+use assize_wire::LogicVersions;
 use assize_wire::canary::{self, Canary};
 use assize_wire::limits::WIDE_EVENT_ENTITIES_MAX;
-use assize_wire::outcome::{Origin, Outcome, Status};
-use assize_wire::{EventKey, LogicVersions, Slot, StreamTime};
+use assize_wire::outcome::Status;
 
-use super::loans::Loans;
-use super::plan::Step;
-use super::transaction::Copies;
-use super::{Logic, Rules};
-use crate::lsm::memtable::Entities;
-use crate::prefetch::prefetch;
+use super::piece::{PieceAt, PieceWriter};
+use super::rules::{LogicFinder, Rules};
+use super::stock::{Copies, Stock};
+use super::stripe::Task;
+use crate::Name;
 use crate::state::{ABSENT, State};
-use crate::{Name, OrderedSlot};
 
-/// The scratch of evaluation: nothing is allocated for an event.
-pub(crate) struct Arbiter {
+/// The memory in which a shard's events run, so that nothing is allocated for one. It holds nothing between two steps.
+#[derive(Default)]
+pub(crate) struct Scratch {
+    pub(super) arguments: Arguments,
+    pub(super) copies: Copies,
+}
+
+/// What a domain is called with.
+pub(super) struct Arguments {
     cells: Vec<Cell>,
     response: Response,
-    copies: Copies,
 }
 
-/// Where the entities of a stripe are.
-pub(super) trait Stock {
-    fn load(&self, at: u32) -> State<'_>;
-    fn store(&mut self, at: u32, state: State<'_>);
-    /// Whether the entity's home has room for new ones in this slot (D5).
-    fn has_room(&self, at: u32) -> bool;
-}
-
-/// The only shard of a replica runs its events on the records themselves (X7).
-pub(crate) struct Records<'a> {
-    pub(crate) entities: &'a mut Entities,
-    pub(crate) room: bool,
-}
-
-impl Stock for Records<'_> {
-    #[inline]
-    fn load(&self, at: u32) -> State<'_> {
-        self.entities.load(at)
-    }
-
-    #[inline(always)]
-    fn store(&mut self, at: u32, state: State<'_>) {
-        self.entities.store(at, state);
-    }
-
-    #[inline]
-    fn has_room(&self, _: u32) -> bool {
-        self.room
+impl Default for Arguments {
+    fn default() -> Arguments {
+        Arguments { cells: vec![Cell::absent(); WIDE_EVENT_ENTITIES_MAX], response: Response::new() }
     }
 }
 
-/// Where an event's piece lies, and how the event ended.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Piece {
-    pub(super) from: u32,
-    pub(super) bytes: u16,
-    pub(super) response_bytes: u16,
-    pub(super) reason: u16,
-    pub(super) status: Status,
+/// The entities of one event, in the order in which its domain has named them.
+#[derive(Clone, Copy)]
+pub(super) struct Used<'a> {
+    pub(super) names: &'a [Name],
+    /// Where each lies in the stock.
+    pub(super) places: &'a [u32],
 }
 
-impl Piece {
-    /// Of an event that has not run.
-    pub(super) const NONE: Piece =
-        Piece { from: 0, bytes: 0, response_bytes: 0, reason: 0, status: Status::Invalid };
-}
-
-/// What the events of one stripe are run with.
-pub(super) struct Bench<'a> {
+/// Evaluates the events of one stripe.
+pub(super) struct Evaluator<'a> {
     rules: &'a Rules,
-    logic: Logic<'a>,
-    pub(super) slot: Slot,
-    now: StreamTime,
-    pub(super) bytes: &'a [u8],
-    names: &'a [Name],
-    places: &'a [u32],
+    pub(super) logic: LogicFinder<'a>,
     cells: &'a mut [Cell],
     response: &'a mut Response,
-    pub(super) copies: &'a mut Copies,
 }
 
-impl Arbiter {
-    pub(crate) fn new() -> Arbiter {
-        Arbiter {
-            cells: vec![Cell::absent(); WIDE_EVENT_ENTITIES_MAX],
-            response: Response::new(),
-            copies: Copies::default(),
-        }
-    }
-
-    pub(super) fn bench<'a>(
-        &'a mut self,
+impl<'a> Evaluator<'a> {
+    pub(super) fn new(
         rules: &'a Rules,
-        (ordered, bytes, logic): (&OrderedSlot, &'a [u8], &'a LogicVersions),
-        (names, places): (&'a [Name], &'a [u32]),
-    ) -> Bench<'a> {
-        let (slot, now, logic) = (ordered.manifest.slot, ordered.manifest.time, Logic::new(rules, logic));
-        Bench {
+        versions: &'a LogicVersions,
+        arguments: &'a mut Arguments,
+    ) -> Evaluator<'a> {
+        Evaluator {
             rules,
-            logic,
-            slot,
-            now,
-            bytes,
-            names,
-            places,
-            cells: &mut self.cells,
-            response: &mut self.response,
-            copies: &mut self.copies,
+            logic: LogicFinder::new(rules, versions),
+            cells: &mut arguments.cells,
+            response: &mut arguments.response,
         }
     }
-}
 
-impl Bench<'_> {
-    /// Announces an event that runs on borrowed entities.
-    #[inline]
-    pub(super) fn prefetch(&self, step: &Step, loans: &Loans) {
-        let bytes = [0, 64].into_iter().filter_map(|line| self.bytes.get(step.offset as usize + line));
-        bytes.for_each(prefetch);
-        self.places[step.uses()].iter().take(WIDE_EVENT_ENTITIES_MAX).for_each(|at| loans.prefetch(*at));
-    }
-
-    /// Runs one event: stores what it changed, and appends its piece to `out`.
+    /// Evaluates an event, stores what it has changed, and appends its piece to `out`.
     #[inline(always)]
-    pub(super) fn run(
+    pub(super) fn evaluate(
         &mut self,
-        step: &Step,
-        index: u32,
+        task: Task<'_>,
+        used: Used<'_>,
         stock: &mut impl Stock,
         out: &mut Vec<u8>,
-    ) -> Piece {
-        let (event, _) = Event::parse(&self.bytes[step.offset as usize..]).expect("it was read before");
-        self.run_event((&event, event.key()), step.uses(), index, stock, out)
-    }
-
-    /// The same for an event under this key, which is its head's if it has one.
-    #[inline(always)]
-    pub(super) fn run_event(
-        &mut self,
-        (event, key): (&Event<'_>, EventKey),
-        uses: core::ops::Range<usize>,
-        index: u32,
-        stock: &mut impl Stock,
-        out: &mut Vec<u8>,
-    ) -> Piece {
-        if self.rules.dictated.has(key, index) {
-            return self.rules.dictated.piece(event, key, self.slot, index, out);
+    ) -> PieceAt {
+        if self.rules.dictated.has(task) {
+            return self.rules.dictated.write_piece(task, out);
         }
-        let (places, from) = (&self.places[uses.clone()], out.len());
-        let (status, reason) = self.evaluate((event, key), places, stock);
+        let barred = self.load_cells(used.places, stock);
+        let (status, reason) = self.call_domain(task, used.places.len(), barred);
         if status == Status::Fault {
-            self.rules.guard.tell_fault(self.slot, key);
+            self.rules.guard.tell_fault(task.slot, task.key);
         }
-        let has_response = status != Status::Fault && reason != EngineReason::NoRoom as u16;
+        let has_response = status != Status::Fault && reason != EngineReason::NoRoom.number();
         let response = if has_response { self.response.as_slice() } else { &[] };
-        Outcome {
-            key,
-            domain: event.domain(),
-            status,
-            first_status: status,
-            reason,
-            index,
-            original_slot: self.slot,
-            original_index: index,
-            origin: Origin::HERE,
-            number: event.number().unwrap_or(0),
-            response,
-        }
-        .encode(out);
-        let count_at = out.len();
-        out.push(0);
+        let mut piece = PieceWriter::begin(&task.outcome(status, reason, response), out);
         if status == Status::Applied || status == Status::Fault && canary::armed(Canary::PanicKeepsChanges) {
-            let mut count = 0;
-            for ((cell, at), name) in self.cells.iter().zip(places).zip(&self.names[uses]) {
-                if cell.is_changed() {
-                    count += 1;
-                    let state = state_in(cell);
-                    // Twice the same: the compiler leaves out all that a short state does not need.
-                    if state.short().is_some() {
-                        stock.store(*at, state);
-                        write_change(name, state, out);
-                    } else {
-                        write_back(stock, *at, name, state, out);
-                    }
-                }
-            }
-            out[count_at] = count;
+            self.store_cells(used, stock, &mut piece);
         }
-        let (bytes, response_bytes) = ((out.len() - from) as u16, response.len() as u16);
-        Piece { from: from as u32, bytes, response_bytes, reason, status }
+        piece.finish()
     }
 
-    /// Calls the domain. What it changed is in `cells`.
-    #[inline]
-    fn evaluate(
-        &mut self,
-        (event, key): (&Event<'_>, EventKey),
-        places: &[u32],
-        stock: &impl Stock,
-    ) -> (Status, u16) {
-        let (domain, state_bytes_max) = self.logic.of(event.domain()).expect("it was found before");
-        let (cells, response, now) = (&mut self.cells[..places.len()], &mut *self.response, self.now);
-        // A bit for each entity that does not exist, and for which there is no room (D5).
-        let mut barred = 0_u64;
-        for (number, (cell, at)) in cells.iter_mut().zip(places).enumerate() {
-            let state = stock.load(*at);
+    /// Returns a bit for each cell whose entity is absent, and has no room to be created (D5).
+    #[inline(always)]
+    fn load_cells(&mut self, places: &[u32], stock: &impl Stock) -> u64 {
+        let mut barred = 0;
+        for (number, (cell, place)) in self.cells.iter_mut().zip(places).enumerate() {
+            let state = stock.load(*place);
             if let Some(short) = state.short() {
                 cell.load_padded(short, state.mark);
             } else {
                 cell.load(state.get());
-                barred |= u64::from(!state.is_present() && !stock.has_room(*at)) << number;
+                barred |= u64::from(!state.is_present() && !stock.has_room(*place)) << number;
             }
         }
+        barred
+    }
+
+    /// Calls the domain on so many cells, and says how the event ends.
+    #[inline(always)]
+    fn call_domain(&mut self, task: Task<'_>, cells: usize, barred: u64) -> Ended {
+        let logic = self.logic.find(task.event.domain()).expect("the examination has found it");
+        let domain = logic.domain;
+        let state_bytes_max = logic.state_bytes_max;
+        let cells = &mut self.cells[..cells];
+        let response = &mut *self.response;
         response.clear();
+        let Task { event, time, .. } = task;
         let mut verdict = Verdict::Rejected(0);
-        let completed = self.rules.guard.evaluate(
-            self.slot,
-            EventKey(key.0 ^ u128::from(event.number().unwrap_or(0))),
-            &mut || {
-                verdict = domain.evaluate(event, now, &mut States::within(cells, state_bytes_max), response);
-            },
-        );
+        let has_returned = self.rules.guard.evaluate(task.slot, task.unique_key(), &mut || {
+            verdict = domain.evaluate(event, time, &mut States::within(cells, state_bytes_max), response);
+        });
         match verdict {
-            Verdict::Applied if completed => {
-                let is_new =
-                    |(number, cell): (usize, &Cell)| barred >> number & 1 == 1 && cell.get().is_some();
-                if cells.iter().any(|cell| cell.is_changed() && state_in(cell).len() > state_bytes_max) {
-                    (Status::Fault, 0)
-                } else if barred != 0 && cells.iter().enumerate().any(is_new) {
-                    (Status::Rejected, EngineReason::NoRoom as u16)
-                } else {
-                    (Status::Applied, 0)
-                }
-            }
-            Verdict::Rejected(reason) if completed && (1..ENGINE_REASONS).contains(&reason) => {
-                (Status::Rejected, reason)
-            }
-            // A panic, or a reason that is not a domain's: its logic failed (D4).
+            Verdict::Applied if has_returned => judge_changes(cells, state_bytes_max, barred),
+            Verdict::Rejected(reason @ 1..ENGINE_REASONS) if has_returned => (Status::Rejected, reason),
+            // A panic, or a reason that is not a domain's: its logic has failed (D4).
             _ => (Status::Fault, 0),
         }
+    }
+
+    #[inline(always)]
+    fn store_cells(&self, used: Used<'_>, stock: &mut impl Stock, piece: &mut PieceWriter<'_>) {
+        for ((cell, place), name) in self.cells.iter().zip(used.places).zip(used.names) {
+            if !cell.is_changed() {
+                continue;
+            }
+            let state = state_in(cell);
+            // Both branches do the same. In the first, the compiler leaves out all that a short state does not need.
+            if state.short().is_some() {
+                stock.store(*place, state);
+                piece.change(name, state, false);
+            } else {
+                store_long(stock, *place, state);
+                piece.change(name, state, false);
+            }
+        }
+    }
+}
+
+/// How an event ends that its domain has applied.
+#[inline(always)]
+fn judge_changes(cells: &[Cell], state_bytes_max: usize, barred: u64) -> Ended {
+    let is_too_long = |cell: &Cell| cell.is_changed() && state_in(cell).len() > state_bytes_max;
+    let lacks_room = |(number, cell): (usize, &Cell)| barred >> number & 1 == 1 && cell.get().is_some();
+    if cells.iter().any(is_too_long) {
+        (Status::Fault, 0)
+    } else if barred != 0 && cells.iter().enumerate().any(lacks_room) {
+        (Status::Rejected, EngineReason::NoRoom.number())
+    } else {
+        (Status::Applied, 0)
     }
 }
 
@@ -258,30 +174,6 @@ fn state_in(cell: &Cell) -> State<'_> {
 }
 
 #[inline(never)]
-fn write_back(stock: &mut impl Stock, at: u32, name: &Name, state: State<'_>, out: &mut Vec<u8>) {
-    stock.store(at, state);
-    write_change(name, state, out);
+fn store_long(stock: &mut impl Stock, place: u32, state: State<'_>) {
+    stock.store(place, state);
 }
-
-#[inline(always)]
-fn write_change(name: &Name, state: State<'_>, out: &mut Vec<u8>) {
-    let mut head = [0; CHANGE_HEAD_BYTES];
-    head[..2].copy_from_slice(&name.domain().0.to_le_bytes());
-    head[2..18].copy_from_slice(&name.id().0.to_le_bytes());
-    (head[18], head[19]) = (state.is_present().into(), state.len() as u8);
-    out.extend_from_slice(&head);
-    match state.short() {
-        Some(short) => {
-            let end = out.len() + usize::from(state.mark);
-            out.extend_from_slice(short);
-            out.truncate(end);
-        }
-        None => out.extend_from_slice(&state.bytes[..state.len()]),
-    }
-}
-
-/// Domain, entity, whether it is present, and the length of its state.
-pub(super) const CHANGE_HEAD_BYTES: usize = 20;
-
-/// Added to the byte "present" of the page of an index (A12).
-pub(super) const PAGE: u8 = 2;

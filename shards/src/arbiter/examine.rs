@@ -1,112 +1,143 @@
-//! Examination: what the log alone says of each event of a stripe (W1 to W3, X6, D4).
+//! The examination: walks through a stripe, and writes a step for each event (W1 to W3, X6, D4).
 //!
-//! The order of the checks is the order in which they are answered: unreadable bytes; a key of another shard; a
-//! live key (a duplicate is answered with its first outcome even where its domain has changed since); an event that
-//! its domain cannot read or that reaches outside the stripe's mask; the deadline; the Warden's capacity.
+//! It reads the stripe twice. One reader is [`AHEAD`] events in front, hashes their keys, and *announces* them to the
+//! processor's cache. The other hands each event to the [`Decider`].
+//!
+//! A shard examines one stripe at a time, in the order of the slots. A transaction is examined in one step.
 
-use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::ops::Range;
 
-use assize_domain::{EngineReason, Entities as EntityList, Event, WIDE_EVENT_ENTITIES_MAX};
-use assize_wire::canary::{self, Canary};
-use assize_wire::outcome::Status;
-use assize_wire::routing::{body_hash, hash_of_body};
-use assize_wire::source::{COMMAND_VERSION, Command, SourceId, carried};
-use assize_wire::stripe::{STRIPE_HEADER_BYTES, Stripe};
-use assize_wire::submitters::{self, Submitter};
+use assize_domain::{EngineReason, Entities as EntityList, Event};
+use assize_wire::source::carried;
+use assize_wire::stripe::STRIPE_HEADER_BYTES;
+use assize_wire::submitters;
 use assize_wire::transaction::Transaction;
-use assize_wire::version::ENGINE;
-use assize_wire::{DomainId, EngineVersion, LogicVersion, LogicVersions, ShardId, Slot, StreamTime};
+use assize_wire::{LogicVersion, LogicVersions, ShardId};
 
-use super::asks::Asks;
-use super::carriers::has_carriers;
-use super::holds::EVERYWHERE;
-use super::plan::{Seeds, Step};
-use super::{Decision, Logic, Plan, Rules, Sheet};
+use super::decide::{Consulted, Decider, Keyed, Seeds};
+use super::plan::Plan;
+use super::rules::Rules;
+use super::sheet::{Decision, Step, Unrun};
+use super::stripe::ChosenStripe;
+use crate::Name;
 use crate::prefetch::{AHEAD, prefetch_stream};
-use crate::sources::Sources;
-use crate::warden::{Entry, Look, Question, Refusal, Ruling, Seen, Vacancy, Warden};
-use crate::{Name, OrderedSlot, StripeBytes};
+use crate::warden::Warden;
 
-/// An event under a key, before the Warden is asked.
-#[derive(Clone, Copy)]
-struct Read<'a> {
-    event: Event<'a>,
-    hash: u64,
-    /// The hash of its body as a new key records it.
-    body: u64,
+/// How far the examination of one stripe is.
+#[derive(Default)]
+pub(crate) struct Examiner {
+    /// How many events are examined.
+    examined: u32,
+    /// Where the others lie in the stripe, and where those begin whose keys are not announced.
+    unexamined: Range<usize>,
+    unannounced: usize,
+    /// The hashes of the announced keys, by their index modulo the length.
+    hashes: [u64; AHEAD],
+    /// The submitters that are still to come, the next one last.
+    submitters: Vec<Submitted>,
+    /// Scratch in which a domain names an event's entities.
+    entities: EntityList,
 }
 
-impl Rules {
-    /// The plan of a chosen slot's own stripe, of which nothing is examined yet. `has_room`: no slice that it asks can
-    /// be full.
-    pub(crate) fn plan(
-        &self,
-        ordered: Arc<OrderedSlot>,
-        bytes: StripeBytes,
-        logic: LogicVersions,
-        mut sheet: Sheet,
-        has_room: bool,
-    ) -> Plan {
-        let named = *ordered.manifest.stripe_of(self.shard).expect("the slot has a stripe of this shard");
-        let (events, list) = Rules::events_of((*bytes).as_ref(), named.events);
-        let length: usize = events.len();
+/// The events of one submitter.
+#[derive(Clone, Copy)]
+struct Submitted {
+    /// The index behind the last.
+    until: u32,
+    seeds: Seeds,
+}
+
+/// The two places in a stripe at which one call of [`Examiner::examine`] reads.
+struct Reader<'a> {
+    /// The index of the next event, and how many events the stripe has.
+    index: u32,
+    events: u32,
+    /// The next event and all behind it. They end at `end` in the stripe.
+    unexamined: &'a [u8],
+    unannounced: &'a [u8],
+    end: usize,
+    hashes: &'a mut [u64; AHEAD],
+}
+
+impl Examiner {
+    /// The next stripe begins.
+    pub(crate) fn begin(&mut self, rules: &Rules, plan: &Plan) {
+        let contents = ChosenStripe::contents_of(plan.stripe.bytes(), plan.stripe.events);
+        self.examined = 0;
+        self.unexamined = STRIPE_HEADER_BYTES..STRIPE_HEADER_BYTES + contents.events.len();
+        // Only the own Warden has use for announcements.
+        self.unannounced = if plan.asks.is_some() { self.unexamined.end } else { self.unexamined.start };
+        self.submitters.clear();
         let mut until = 0_u32;
-        sheet.seeds.extend(submitters::runs(list).map(|(by, events)| {
+        for (submitter, events) in submitters::runs(contents.submitters) {
             until = until.saturating_add(u32::try_from(events).unwrap_or(u32::MAX));
-            self.seeds(by, until)
-        }));
-        sheet.seeds.reverse();
-        if named.slices != 0 {
-            sheet.asks =
-                Asks::new(ordered.manifest.slot, named.slices, named.events, has_room, has_carriers(events));
+            self.submitters.push(Submitted { until, seeds: Seeds::of(submitter, rules.body_seed) });
         }
-        let unread = STRIPE_HEADER_BYTES..STRIPE_HEADER_BYTES + length;
-        Plan {
-            ordered,
-            bytes,
-            logic,
-            events: named.events,
-            examined: 0,
-            mask: named.home_mask,
-            ahead: unread.start,
-            unread,
-            sheet,
-        }
+        self.submitters.reverse();
     }
 
-    /// The events of a stripe of which the manifest says that it has so many, and the list of its submitters.
-    pub(crate) fn events_of(bytes: &[u8], count: u32) -> (&[u8], &[u8]) {
-        // Not the stripe that was ordered: as many unreadable events as the manifest counted, on every replica.
-        let stripe = Stripe::parse(bytes).ok().filter(|stripe| stripe.head.events == count);
-        stripe.map_or((&[], &[]), |stripe| {
-            (&bytes[STRIPE_HEADER_BYTES..][..stripe.head.events_bytes as usize], stripe.submitters)
-        })
+    /// Whether every event of the stripe has its step.
+    pub(crate) fn is_done(&self, plan: &Plan) -> bool {
+        self.examined == plan.stripe.events
     }
 
-    /// Tells `found` the entities that these events will probably need, and their homes (G11).
+    /// Examines so many more events, or all that are left, and a transaction to its end. Says how many they were.
+    pub(crate) fn examine(&mut self, plan: &mut Plan, events: u32, consulted: Consulted<'_>) -> u32 {
+        let bytes = plan.stripe.bytes();
+        let before = self.examined;
+        let through = plan.stripe.events.min(before.saturating_add(events));
+        let mut reader = Reader {
+            index: before,
+            events: plan.stripe.events,
+            unexamined: bytes.get(self.unexamined.clone()).unwrap_or_default(),
+            unannounced: bytes.get(self.unannounced..self.unexamined.end).unwrap_or_default(),
+            end: self.unexamined.end,
+            hashes: &mut self.hashes,
+        };
+        let mut decider =
+            Decider::new(consulted, &plan.stripe, &mut plan.sheet, plan.asks.as_mut(), &mut self.entities);
+        if before == 0 {
+            for index in 0..AHEAD as u32 {
+                reader.announce(index, decider.warden);
+            }
+        }
+        while reader.index < through {
+            while self.submitters.pop_if(|submitted| submitted.until <= reader.index).is_some() {}
+            let submitted = *self.submitters.last().expect("the last submitter has no end");
+            while reader.index < through.min(submitted.until) {
+                reader.examine_next(submitted.seeds, &mut decider);
+            }
+        }
+        self.examined = reader.index;
+        self.unexamined.start = reader.end - reader.unexamined.len();
+        self.unannounced = reader.end - reader.unannounced.len();
+        self.examined - before
+    }
+
+    /// Tells `found` the entities that these events will probably need, and their homes (G11). It decides nothing.
     pub(crate) fn guess_entities(
-        &self,
+        &mut self,
         mut events: &[u8],
+        rules: &Rules,
         versions: &LogicVersions,
-        entities: &mut EntityList,
         mut found: impl FnMut(ShardId, Name),
     ) {
-        while let Ok((event, after)) = Event::parse(events) {
-            events = after;
-            let event = carried(&event).unwrap_or(event);
-            let logic =
-                versions.get(event.domain()).map(|version| LogicVersion { domain: event.domain(), version });
-            let Some(domain) = logic.and_then(|logic| self.domains.get(logic)) else { continue };
-            entities.clear();
-            let mut is_named: bool = false;
-            if domain.reads(event.version())
-                && self.guard.run(&mut || is_named = domain.entities(&event, entities).is_ok())
-                && is_named
-            {
-                for id in entities.as_slice() {
+        while let Ok((outer, rest)) = Event::parse(events) {
+            events = rest;
+            let event = carried(&outer).unwrap_or(outer);
+            let Some(version) = versions.get(event.domain()) else { continue };
+            let Some(domain) = rules.domains.get(LogicVersion { domain: event.domain(), version }) else {
+                continue;
+            };
+            self.entities.clear();
+            let mut is_named = false;
+            let has_returned = domain.reads(event.version())
+                && rules.guard.run(&mut || is_named = domain.entities(&event, &mut self.entities).is_ok());
+            if has_returned && is_named {
+                for id in self.entities.as_slice() {
                     found(
-                        self.domains.home_of(&self.routing, event.domain(), *id),
+                        rules.domains.home_of(&rules.routing, event.domain(), *id),
                         Name::new(event.domain(), *id),
                     );
                 }
@@ -114,365 +145,81 @@ impl Rules {
         }
     }
 
-    fn seeds(&self, by: Submitter, until: u32) -> Seeds {
-        let (own, shared) = (by.body_seed(self.body_seed), self.body_seed);
-        match by.private_keys && !canary::armed(Canary::NameNotHashed) {
-            true => Seeds { until, own, other: shared },
-            false => Seeds { until, own: shared, other: own },
+    /// Panics unless the last step of the stripe that it examines is that of the last event that it has read.
+    pub(crate) fn check_invariants(&self, plan: &Plan) {
+        assert!(self.examined <= plan.stripe.events, "{} events of {}", self.examined, plan.stripe.events);
+        if let Some(last) = plan.sheet.steps.last() {
+            assert_eq!(u32::from(last.index) + 1, self.examined, "the last step");
         }
     }
 }
 
-/// What examining asks and changes beside the plan.
-pub(crate) struct Examiner<'a> {
-    pub(crate) rules: &'a Rules,
-    pub(crate) warden: &'a mut Warden,
-    pub(crate) sources: &'a mut Sources,
-    pub(crate) entities: &'a mut EntityList,
-}
-
-/// The stripe that is examined.
-pub(super) struct Examined<'a> {
-    pub(super) sheet: &'a mut Sheet,
-    logic: Logic<'a>,
-    engine: EngineVersion,
-    pub(super) slot: Slot,
-    time: StreamTime,
-    mask: u64,
-    /// The homes of the entities that were named last.
-    pub(super) homes: [u8; WIDE_EVENT_ENTITIES_MAX],
-}
-
-impl Examiner<'_> {
-    /// Examines so many more events of a plan, or all that are left. A transaction is examined to its end.
-    pub(crate) fn examine(&mut self, plan: &mut Plan, events: u32) {
-        let (slot, through) = (plan.slot(), plan.events.min(plan.examined.saturating_add(events)));
-        let time: StreamTime = plan.ordered.manifest.time;
-        let Plan { bytes, logic, events: all, examined, mask, unread, ahead, sheet, .. } = plan;
-        let mut rest = (**bytes).as_ref().get(unread.clone()).unwrap_or_default();
-        let (engine, logic) = (logic.engine(), Logic::new(self.rules, logic));
-        let mut stripe =
-            Examined { sheet, logic, engine, slot, time, mask: *mask, homes: [0; WIDE_EVENT_ENTITIES_MAX] };
-        let is_asking: bool = stripe.sheet.asks.slices != 0;
-        // Only the own Warden has use for announcements.
-        *ahead = if is_asking { unread.end } else { *ahead };
-        let mut announced = (**bytes).as_ref().get(*ahead..unread.end).unwrap_or_default();
-        if *examined == 0 {
-            (0..AHEAD as u32).for_each(|index| self.announce(index, &mut announced, stripe.sheet));
-        }
-        while *examined < through {
-            while stripe.sheet.seeds.pop_if(|seeds| seeds.until <= *examined).is_some() {}
-            let seeds = *stripe.sheet.seeds.last().expect("the last run has no end");
-            let until = through.min(seeds.until);
-            for index in core::mem::replace(examined, until)..until {
-                let offset = (unread.end - rest.len()) as u32;
-                let Ok((event, after)) = Event::parse(rest) else {
-                    // Where the event behind it begins is unknown, so none of those can be read either.
-                    stripe.sheet.steps.push(Step::UNREADABLE);
-                    continue;
-                };
-                let from_head: &[u8] = core::mem::replace(&mut rest, after);
-                let hash = stripe.sheet.hashes[index as usize % AHEAD];
-                self.announce(index, &mut announced, stripe.sheet);
-                let entities_from = stripe.sheet.names.len() as u32;
-                let decided = if event.is_plain() && is_asking {
-                    self.ask(&event, seeds, &mut stripe)
-                } else if event.is_plain() {
-                    self.decide(
-                        &Read { event, hash, body: body_hash(&event, seeds.own) },
-                        seeds.other,
-                        &mut stripe,
-                    )
-                } else if let Some(number) = event.number() {
-                    // A source belongs to whoever opened it last, and its duplicates have no response.
-                    Err(self.decide_numbered(event, number, seeds, &mut stripe))
-                } else if let Ok((transaction, after)) = Transaction::parse(from_head, *all - index - 1) {
-                    self.examine_transaction(&transaction, (offset, hash, seeds), &mut stripe);
-                    (rest, *examined) = (after, index + 1 + u32::from(transaction.count()));
-                    (index + 1..*examined)
-                        .for_each(|member| self.announce(member, &mut announced, stripe.sheet));
-                    break;
-                } else {
-                    // What follows has deadline 0, or is no member. So no part of it runs.
-                    Err(Decision::Invalid(EngineReason::Unreadable as u16))
-                };
-                let entities = (stripe.sheet.names.len() as u32 - entities_from) as u16;
-                let step =
-                    Step { offset, entities_from, entities, domain: event.domain(), ..Step::UNREADABLE };
-                // The usual step has a line of its own, so that it is built in registers.
-                match decided {
-                    Ok(seen) => stripe.sheet.steps.push(Step { decision: Decision::Evaluate(seen), ..step }),
-                    Err(decision) => push_unusual(&mut stripe.sheet.steps, step, decision),
-                }
-            }
-        }
-        (unread.start, *ahead) = (unread.end - rest.len(), unread.end - announced.len());
-    }
-
-    /// Hashes the key of the first of `events` and asks for what the Warden will look at, some events before it does.
-    /// One at a time, so that the misses are spread over the work in between.
+impl<'a> Reader<'a> {
+    /// Writes the step of the next event, or those of the next transaction.
     #[inline(always)]
-    fn announce(&self, index: u32, events: &mut &[u8], sheet: &mut Sheet) {
-        let Ok((event, after)) = Event::parse(events) else { return };
-        prefetch_stream(events, 0);
-        prefetch_stream(events, 64);
-        *events = after;
-        let hash = self.warden.hash(event.key());
-        sheet.hashes[index as usize % AHEAD] = hash;
-        self.warden.prefetch(hash);
-        self.warden.prefetch_oldest(AHEAD);
+    fn examine_next(&mut self, seeds: Seeds, decider: &mut Decider<'_>) {
+        let index = self.index;
+        let from_event = self.unexamined;
+        self.index += 1;
+        let Ok((event, rest)) = Event::parse(from_event) else {
+            // Nobody knows where the next event begins, so none of the later ones can be read either.
+            return decider.sheet.steps.push(Step::unreadable(index));
+        };
+        self.unexamined = rest;
+        let hash = self.hashes[index as usize % AHEAD];
+        self.announce(index, decider.warden);
+        let keyed = Keyed { event, index, hash, seeds };
+        let step = Step {
+            offset: (self.end - from_event.len()) as u32,
+            first_use: decider.sheet.names.len() as u32,
+            domain: event.domain(),
+            ..Step::unreadable(index)
+        };
+        let decided = if event.is_plain() {
+            decider.decide_keyed(&keyed)
+        } else if let Some(number) = event.number() {
+            Err(decider.decide_numbered(keyed, number))
+        } else if let Ok((transaction, rest)) = Transaction::parse(from_event, self.events - self.index) {
+            decider.examine_transaction(&transaction, keyed, step);
+            return self.pass_members(transaction.count(), rest, decider.warden);
+        } else {
+            // A member without its head, or a head without its members. So no part of a broken transaction runs.
+            Err(Decision::Unrun(Unrun::Invalid(EngineReason::Unreadable.number())))
+        };
+        let claims = (decider.sheet.names.len() as u32 - step.first_use) as u16;
+        // The usual step has a line of its own, so that it is built in registers.
+        match decided {
+            Ok(seen) => decider.sheet.steps.push(Step { claims, decision: Decision::Run(seen), ..step }),
+            Err(decision) => push_unusual(&mut decider.sheet.steps, Step { claims, ..step }, decision),
+        }
     }
 
-    /// The new entry of a key whose event is to be evaluated, or what else becomes of it.
+    /// Goes on behind the members of a transaction.
     #[inline(always)]
-    fn decide(
-        &mut self,
-        read: &Read<'_>,
-        other_seed: u64,
-        stripe: &mut Examined<'_>,
-    ) -> Result<Seen, Decision> {
-        let key = read.event.key();
-        if self.rules.routing.shard_of_key(key) != self.rules.shard {
-            return Err(Decision::Invalid(EngineReason::WrongShard as u16));
-        }
-        match self.warden.look(read.hash, key, read.body) {
-            Look::Absent(vacancy) => self.decide_absent(read, vacancy, stripe),
-            Look::Duplicate(first) => {
-                if canary::armed(Canary::RenewOnDuplicate) {
-                    self.warden.renew(first);
-                }
-                Err(Decision::Duplicate(first))
-            }
-            Look::Conflict => Err(self.decide_conflict(read, other_seed)),
+    fn pass_members(&mut self, members: u16, rest: &'a [u8], warden: &Warden) {
+        self.unexamined = rest;
+        for _ in 0..members {
+            self.announce(self.index, warden);
+            self.index += 1;
         }
     }
 
-    /// Its submitter may have recorded the key under the other seed (S9).
-    #[cold]
-    fn decide_conflict(&mut self, read: &Read<'_>, other_seed: u64) -> Decision {
-        match self.warden.look(read.hash, read.event.key(), body_hash(&read.event, other_seed)) {
-            Look::Duplicate(first) if !canary::armed(Canary::SharedKeyMissed) => Decision::Duplicate(first),
-            _ => Decision::Conflict,
-        }
-    }
-
+    /// Hashes the next key that is not announced, and asks for what the Warden will look at. The hash takes the place
+    /// of that of the event at `index`. One key at a time, so that the cache misses are spread over the other work.
     #[inline(always)]
-    fn decide_absent(
-        &mut self,
-        read: &Read<'_>,
-        vacancy: Vacancy,
-        stripe: &mut Examined<'_>,
-    ) -> Result<Seen, Decision> {
-        let event = &read.event;
-        let named = stripe.name_entities(self.rules, event, self.entities);
-        if let Err(Unnamed::Invalid(reason)) = named {
-            return Err(Decision::Invalid(reason));
-        }
-        let index = stripe.sheet.first + stripe.sheet.steps.len() as u32;
-        match self.warden.admit(vacancy, read.hash, event.key(), read.body, event.deadline(), index) {
-            Err(Refusal::Expired) => Err(Decision::Expired),
-            Err(Refusal::Full) => Err(self.decide_at_full_table(*event, named.is_ok(), stripe)),
-            Ok(seen) if named.is_err() || self.rules.declared.contains(&(stripe.slot, event.key())) => {
-                Err(Decision::Fault(seen))
-            }
-            Ok(seen) => {
-                self.note_entities(event.domain(), stripe);
-                Ok(seen)
-            }
-        }
-    }
-
-    /// T6: nobody retries the event of a timer, so it runs without a place for its key.
-    #[cold]
-    fn decide_at_full_table(&self, event: Event<'_>, is_named: bool, stripe: &mut Examined<'_>) -> Decision {
-        let is_timer = stripe.engine >= EngineVersion::V8 && self.rules.routing.is_timer_key(event.key());
-        if !is_timer || !is_named || self.rules.declared.contains(&(stripe.slot, event.key())) {
-            return Decision::Full;
-        }
-        self.note_entities(event.domain(), stripe);
-        Decision::Next
-    }
-
-    /// The same as [`Examiner::decide`] in a stripe that asks, unless a verdict overrules it.
-    #[inline(never)]
-    fn ask(&mut self, event: &Event<'_>, seeds: Seeds, stripe: &mut Examined<'_>) -> Result<Seen, Decision> {
-        let (named, index) =
-            (stripe.name_entities(self.rules, event, self.entities), stripe.sheet.steps.len());
-        let is_fit: bool = !matches!(named, Err(Unnamed::Invalid(_)));
-        match (stripe.ask(self.rules, (event, index), (event.body(), seeds), is_fit), named) {
-            (None, _) => Err(Decision::Invalid(EngineReason::WrongShard as u16)),
-            (_, Err(Unnamed::Invalid(reason))) => Err(Decision::Invalid(reason)),
-            (Some(seen), Ok(())) if !self.rules.declared.contains(&(stripe.slot, event.key())) => {
-                self.note_entities(event.domain(), stripe);
-                Ok(seen)
-            }
-            (Some(seen), _) => Err(Decision::Fault(seen)),
-        }
-    }
-
-    /// An event of an ordered source. The Warden, the deadline and the TTL play no part (K2).
-    #[inline(never)]
-    fn decide_numbered(
-        &mut self,
-        event: Event<'_>,
-        number: u64,
-        seeds: Seeds,
-        stripe: &mut Examined<'_>,
-    ) -> Decision {
-        if stripe.sheet.asks.is_serial {
-            // The source has its say when the event is about to run (`carriers.rs`).
-            return match carried(&event).unwrap_or(event) {
-                keyed if keyed.is_plain() => {
-                    self.ask(&keyed, seeds, stripe).map_or_else(|other| other, Decision::Evaluate)
-                }
-                numbered => self.decide_next(&numbered, stripe),
-            };
-        }
-        if let Some(decision) =
-            decide_command(self.rules, (&event, false), self.sources, &mut stripe.sheet.replies)
-        {
-            return decision;
-        }
-        let body = Some(body_hash(&event, self.rules.body_seed));
-        if let Err(ending) = self.sources.expecting(event.key(), number, body) {
-            return Decision::OfSource(ending, None);
-        }
-        let decision: Decision = self.decide_next(&event, stripe);
-        if !matches!(decision, Decision::Invalid(_)) {
-            self.sources.expecting(event.key(), number, body).expect("it was asked above").take(number, body);
-        }
-        decision
-    }
-
-    /// What becomes of a numbered event if it is the next of its source.
-    fn decide_next(&mut self, event: &Event<'_>, stripe: &mut Examined<'_>) -> Decision {
-        match stripe.name_entities(self.rules, event, self.entities) {
-            Err(Unnamed::Invalid(reason)) => Decision::Invalid(reason),
-            Ok(()) if !self.rules.declared.contains(&(stripe.slot, event.unique_key())) => {
-                self.note_entities(event.domain(), stripe);
-                Decision::Next
-            }
-            _ => Decision::OfSource((Status::Fault, 0), None),
-        }
-    }
-
-    /// Adds the entities of an event that is to be evaluated to the plan.
-    #[inline(always)]
-    fn note_entities(&self, domain: DomainId, Examined { sheet, homes, .. }: &mut Examined<'_>) {
-        for (id, home) in self.entities.as_slice().iter().zip(homes) {
-            if self.rules.lends {
-                sheet.homes.push(*home);
-            }
-            sheet.names.push(Name::new(domain, *id));
-        }
-    }
-}
-
-/// Carries a numbered event out if it is a command, or refuses it if its source is another shard's.
-pub(super) fn decide_command(
-    rules: &Rules,
-    (event, is_carrier): (&Event<'_>, bool),
-    sources: &mut Sources,
-    replies: &mut Vec<[u8; 24]>,
-) -> Option<Decision> {
-    let (key, number) = (event.key(), event.number()?);
-    if SourceId::in_key(key).0.shard(rules.routing.shards) != rules.shard {
-        return Some(Decision::Invalid(EngineReason::WrongShard as u16));
-    }
-    if event.domain() != ENGINE || is_carrier {
-        return None;
-    }
-    let Some(command) = Command::parse(event.payload()).filter(|_| event.version() == COMMAND_VERSION) else {
-        return Some(Decision::Invalid(EngineReason::Unreadable as u16));
-    };
-    let ending = sources.command(key, number, body_hash(event, rules.body_seed), command);
-    let reply = matches!(command, Command::Open { .. }).then_some(replies.len() as u16);
-    replies.extend(reply.map(|_| sources.progress(key).encode()));
-    Some(Decision::OfSource(ending, reply))
-}
-
-impl Examined<'_> {
-    /// Adds the question for the event or the head at this index. None if the stripe does not ask its key's slice.
-    #[inline(always)]
-    pub(super) fn ask(
-        &mut self,
-        rules: &Rules,
-        (event, index): (&Event<'_>, usize),
-        (body, seeds): (&[u8], Seeds),
-        is_fit: bool,
-    ) -> Option<Seen> {
-        let slice: ShardId = Some(rules.routing.shard_of_key(event.key()))
-            .filter(|slice| self.sheet.asks.slices >> slice.0 & 1 == 1)?;
-        let (own, deadline, index) = (hash_of_body(body, seeds.own), event.deadline(), index as u32);
-        let bodies = [own, if seeds.other == seeds.own { own } else { hash_of_body(body, seeds.other) }];
-        let entry =
-            Entry::seen(event.key(), own, self.time, self.slot, index).marked(rules.shard, Some(deadline));
-        let ruling = if is_fit { Ruling::Fit } else { Ruling::Unfit };
-        Some(self.sheet.asks.push(slice, Question { entry, bodies, deadline, index, ruling }))
-    }
-
-    /// Lists the entities of an event and their homes, all within the mask (X6).
-    #[inline(always)]
-    pub(super) fn name_entities(
-        &mut self,
-        rules: &Rules,
-        event: &Event<'_>,
-        entities: &mut EntityList,
-    ) -> Result<(), Unnamed> {
-        let invalid = |reason: EngineReason| Unnamed::Invalid(reason as u16);
-        let domain = self.logic.of(event.domain()).filter(|(domain, _)| domain.reads(event.version()));
-        let (domain, _) = domain.ok_or(invalid(EngineReason::UnknownDomain))?;
-        entities.clear();
-        let mut named = Ok(());
-        if !rules.guard.run(&mut || named = domain.entities(event, entities)) {
-            rules.guard.tell_fault(self.slot, event.key());
-            return Err(Unnamed::Panicked);
-        }
-        named.map_err(|error| Unnamed::Invalid(error.reason))?;
-        if !entities.is_valid_for(domain) {
-            return Err(invalid(EngineReason::BadEntities));
-        }
-        let mut touched = u64::from(rules.routing.shards == 1);
-        if rules.routing.shards > 1 {
-            for (id, home) in entities.as_slice().iter().zip(&mut self.homes) {
-                *home = self.logic.homes.of(&rules.routing, *id).0 as u8;
-                touched |= 1 << *home;
-            }
-            self.sheet.has_cross |= touched & touched.wrapping_sub(1) != 0;
-        }
-        if let Some(reach) = self.logic.reach {
-            self.sheet.reaches = true;
-            if rules.routing.shards > 1
-                && reach.scope(event.payload()).is_everywhere(&self.logic.homes, entities.as_slice())
-            {
-                (self.homes[0], touched) = (EVERYWHERE, u64::MAX >> (64 - rules.routing.shards));
-            }
-        }
-        if touched & !self.mask != 0 && !canary::armed(Canary::MaskIgnored) {
-            return Err(invalid(EngineReason::OutsideMask));
-        }
-        Ok(())
+    fn announce(&mut self, index: u32, warden: &Warden) {
+        let Ok((event, rest)) = Event::parse(self.unannounced) else { return };
+        prefetch_stream(self.unannounced, 0);
+        prefetch_stream(self.unannounced, 64);
+        self.unannounced = rest;
+        let hash = warden.hash(event.key());
+        self.hashes[index as usize % AHEAD] = hash;
+        warden.prefetch(hash);
+        warden.prefetch_oldest(AHEAD);
     }
 }
 
 #[inline(never)]
 fn push_unusual(steps: &mut Vec<Step>, step: Step, decision: Decision) {
     steps.push(Step { decision, ..step });
-}
-
-/// Why an event's entities are not known.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Unnamed {
-    Invalid(u16),
-    Panicked,
-}
-
-impl Step {
-    pub(super) const UNREADABLE: Step = Step {
-        offset: 0,
-        entities_from: 0,
-        entities: 0,
-        domain: DomainId(0),
-        decision: Decision::Unreadable,
-    };
 }

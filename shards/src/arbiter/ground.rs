@@ -1,18 +1,22 @@
-//! The states that an event finds in a held turn (A3).
+//! The *ground* of an event in a held turn, or of a query: the states that it finds, here or at other homes (A3).
 //!
-//! Every home of its span runs it. Each sends the others every state of its own that the event reads, and stores only
-//! its own changes. All read the same entities in the same order, so the home of the first one that somebody lacks
-//! comes to it without being asked.
+//! Every home of its span runs the event. Each sends the others a *share* with every state of its own that the event
+//! reads, and stores only its own changes. All read the same entities in the same order. So the home of the first one
+//! that somebody lacks comes to it without being asked, and the event gets further with each run.
+//!
+//! Invariants, between two runs:
+//! * all that the runs have read here is shared;
+//! * each record that they have used is pinned, once. Else it might be evicted, and the runs might never end.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cell::RefCell;
 
-use assize_domain::Homes;
 use assize_domain::reach::{Loaded, Source};
-use assize_wire::{DomainId, EntityId, Position, Slot};
+use assize_wire::{EntityId, Position, Slot};
 
-use super::Rules;
+use super::rules::{Logic, Rules};
+use super::stock::Records;
 use crate::lsm::memtable::Entities;
 use crate::name::Name;
 
@@ -20,152 +24,246 @@ use crate::name::Name;
 #[derive(Clone, Debug)]
 pub struct Share {
     pub(crate) position: Position,
+    /// Whether that home takes new entities in this slot (D5).
     has_room: bool,
-    states: Vec<(Name, Option<Vec<u8>>)>,
+    states: Vec<SharedState>,
+}
+
+#[derive(Clone, Debug)]
+struct SharedState {
+    name: Name,
+    state: Option<Vec<u8>>,
 }
 
 /// What is known of the entities of one event, transaction or query, over all its runs.
 #[derive(Default)]
 pub(super) struct Known {
-    /// What was shared, by this home or another, and what members of a transaction have changed.
-    copies: BTreeMap<Name, Copy>,
-    unshared: Vec<(Name, Option<Vec<u8>>)>,
-    /// Records that were used since the last wait, and those from before it, which stay in memory.
-    pub(super) used: Vec<u32>,
+    /// What this home or another has shared, and what the members of a transaction have changed.
+    copies: BTreeMap<Name, KnownState>,
+    /// States of this home that the other homes have not got yet.
+    unshared: Vec<SharedState>,
+    /// The records that this run has used, and those of earlier runs, ascending. Only a cache notes them.
+    used: Vec<u32>,
     pinned: Vec<u32>,
-    /// Those whose loads the last run has missed.
+    /// The records whose loads the last run has missed.
     loading: Vec<u32>,
 }
 
-struct Copy {
+struct KnownState {
     state: Option<Vec<u8>>,
     loaded: Loaded,
     is_changed: bool,
 }
 
 impl Known {
-    pub(super) fn take_share(&mut self, Share { has_room, states, .. }: Share) {
-        for (name, state) in states {
-            let loaded = Loaded { is_present: state.is_some(), has_room, token: ELSEWHERE };
-            let before: Option<Copy> = self.copies.insert(name, Copy { state, loaded, is_changed: false });
+    pub(super) fn take_share(&mut self, share: Share) {
+        for SharedState { name, state } in share.states {
+            let loaded = Loaded { is_present: state.is_some(), has_room: share.has_room, token: ELSEWHERE };
+            let before = self.copies.insert(name, KnownState { state, loaded, is_changed: false });
             assert!(before.is_none(), "{name:?} is shared twice");
         }
     }
 
+    /// The share for the other homes, unless they have all.
     pub(super) fn poll_share(&mut self, position: Position, has_room: bool) -> Option<Share> {
-        (!self.unshared.is_empty()).then(|| Share {
-            position,
-            has_room,
-            states: core::mem::take(&mut self.unshared),
-        })
+        if self.unshared.is_empty() {
+            return None;
+        }
+        Some(Share { position, has_room, states: core::mem::take(&mut self.unshared) })
     }
 
-    /// A member of a transaction has changed an entity.
-    pub(super) fn change(&mut self, name: Name, state: Option<&[u8]>, loaded: Loaded) {
-        let loaded = Loaded { is_present: state.is_some(), ..loaded };
-        self.copies.insert(name, Copy { state: state.map(<[u8]>::to_vec), loaded, is_changed: true });
-    }
-
-    /// Stores those changes.
-    pub(super) fn commit(&self, slot: Slot, entities: &mut Entities) {
+    /// Stores what the members of a transaction have changed.
+    pub(super) fn store_changes(&self, slot: Slot, entities: &mut Entities) {
         for (name, copy) in self.copies.iter().filter(|(_, copy)| copy.is_changed) {
             store(name, copy.state.as_deref(), copy.loaded, slot, entities);
         }
     }
 
-    /// A run has missed something. What it had must not be evicted meanwhile, or the runs might never end.
-    pub(super) fn wait(&mut self, entities: &mut Entities) {
+    /// A run has missed something. What it has used stays in memory until [`Known::forget`].
+    pub(super) fn pin_used(&mut self, entities: &mut Entities) {
         self.used.sort_unstable();
         self.used.dedup();
-        self.used.retain(|at| self.pinned.binary_search(at).is_err());
-        self.used.iter().for_each(|at| entities.pin(*at));
+        self.used.retain(|record| self.pinned.binary_search(record).is_err());
+        for record in &self.used {
+            entities.pin(*record);
+        }
         self.pinned.append(&mut self.used);
         self.pinned.sort_unstable();
-        self.loading.retain(|at| entities.is_loading(*at));
+        self.loading.retain(|record| entities.is_loading(*record));
     }
 
     pub(super) fn waits_for_disk(&self, entities: &Entities) -> bool {
-        self.loading.iter().any(|at| entities.is_loading(*at))
+        self.loading.iter().any(|record| entities.is_loading(*record))
     }
 
-    pub(super) fn end(&mut self, entities: &mut Entities) {
-        self.pinned.drain(..).for_each(|at| entities.unpin(at));
+    /// Whether none of the records that the last run has used has decayed (G19).
+    pub(super) fn verify_used(&self, entities: &mut Entities) -> bool {
+        self.used.iter().all(|record| entities.verify(*record))
+    }
+
+    /// The event, transaction or query has ended.
+    pub(super) fn forget(&mut self, entities: &mut Entities) {
+        for record in self.pinned.drain(..) {
+            entities.unpin(record);
+        }
         self.copies.clear();
         self.used.clear();
         self.loading.clear();
     }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.copies.is_empty() && self.pinned.is_empty() && self.loading.is_empty()
+    }
+
+    /// Panics when a promise at the head of this file is broken.
+    pub(super) fn check_invariants(&self) {
+        assert!(self.unshared.is_empty(), "A3: other homes wait for {:?}", self.unshared);
+        assert!(self.used.is_empty(), "A3: the records {:?} may be evicted", self.used);
+        assert!(self.pinned.is_sorted_by(|record, next| record < next), "a record is pinned twice");
+        let is_pinned = |record: &u32| self.pinned.binary_search(record).is_ok();
+        assert!(self.loading.iter().all(is_pinned), "A3: it waits for a record that may be evicted");
+    }
 }
 
-/// Stores a change, if this is the entity's home.
-pub(super) fn store(name: &Name, state: Option<&[u8]>, loaded: Loaded, slot: Slot, entities: &mut Entities) {
-    let at: u32 = match loaded.token {
-        ELSEWHERE => return,
-        NO_RECORD => entities.find_or_add(name),
-        at => at,
-    };
-    entities.acquire(at, slot);
-    entities.store_any(at, state);
-    entities.tidy(at);
+/// Where the changes of an event go.
+#[derive(Clone, Copy)]
+pub(super) enum Target {
+    /// Into the records, as changes of this slot.
+    Records(Slot),
+    /// Into what is known, until its transaction has ended (O11).
+    Copies,
 }
 
-/// The source of one run.
+/// Where one run finds its states.
 pub(super) struct Ground<'a> {
     pub(super) rules: &'a Rules,
-    pub(super) domain: DomainId,
-    /// None if this is the only home of the span.
-    pub(super) homes: Option<Homes<'a>>,
-    pub(super) has_room: bool,
-    pub(super) states: RefCell<(&'a mut Entities, &'a mut Known)>,
+    pub(super) logic: Logic<'a>,
+    /// A bit for each home that runs the event.
+    span: u64,
+    has_room: bool,
+    /// A domain loads through a shared reference.
+    states: RefCell<GroundStates<'a>>,
 }
 
-impl Ground<'_> {
+struct GroundStates<'a> {
+    entities: &'a mut Entities,
+    known: &'a mut Known,
+}
+
+impl<'a> Ground<'a> {
+    pub(super) fn new(
+        rules: &'a Rules,
+        logic: Logic<'a>,
+        span: u64,
+        records: &'a mut Records<'_>,
+        known: &'a mut Known,
+    ) -> Ground<'a> {
+        let states = RefCell::new(GroundStates { entities: records.entities, known });
+        Ground { rules, logic, span, has_room: records.has_room, states }
+    }
+
+    /// Whether other homes run the event, too.
+    pub(super) fn is_shared(&self) -> bool {
+        !self.span.is_power_of_two()
+    }
+
+    /// Whether this home speaks for the span.
+    pub(super) fn is_lowest_home(&self) -> bool {
+        self.span.trailing_zeros() == u32::from(self.rules.shard.0)
+    }
+
+    /// Begins the loads of the entities that an event names, so that it waits for the disk once for all of them.
+    pub(super) fn expect_all(&self, names: &[Name]) {
+        if self.is_cold() {
+            for name in names {
+                self.expect(name.id());
+            }
+        }
+    }
+
+    /// The event has changed an entity, which it had loaded so.
+    pub(super) fn change(&self, name: &Name, state: Option<&[u8]>, loaded: Loaded, target: Target) {
+        let GroundStates { entities, known } = &mut *self.states.borrow_mut();
+        match target {
+            Target::Records(slot) => store(name, state, loaded, slot, entities),
+            Target::Copies => {
+                let loaded = Loaded { is_present: state.is_some(), ..loaded };
+                known
+                    .copies
+                    .insert(*name, KnownState { state: state.map(<[u8]>::to_vec), loaded, is_changed: true });
+            }
+        }
+    }
+
     fn is_here(&self, entity: EntityId) -> bool {
-        self.homes.is_none_or(|homes| homes.of(&self.rules.routing, entity) == self.rules.shard)
+        !self.is_shared() || self.logic.homes.of(&self.rules.routing, entity) == self.rules.shard
     }
 }
 
 impl Source for Ground<'_> {
     fn load(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
-        let ((entities, known), name) = (&mut *self.states.borrow_mut(), Name::new(self.domain, entity));
+        let GroundStates { entities, known } = &mut *self.states.borrow_mut();
+        let name = Name::new(self.logic.id, entity);
         if let Some(copy) = known.copies.get(&name) {
             out.extend_from_slice(copy.state.as_deref().unwrap_or_default());
             return Some(copy.loaded);
         }
-        let record: Option<u32> = self.is_here(entity).then(|| entities.reach(&name))?;
-        if let Some(at) = record.filter(|_| entities.cache.is_on) {
-            known.used.push(at);
-            if entities.is_loading(at) {
-                known.loading.push(at);
+        if !self.is_here(entity) {
+            return None;
+        }
+        let record = entities.reach(&name);
+        if let Some(record) = record.filter(|_| entities.cache.is_on) {
+            known.used.push(record);
+            if entities.is_loading(record) {
+                known.loading.push(record);
                 return None;
             }
         }
-        let state: Option<&[u8]> = record.and_then(|at| entities.state(at));
+        let state = record.and_then(|record| entities.state(record));
         out.extend_from_slice(state.unwrap_or_default());
         let loaded = Loaded {
             is_present: state.is_some(),
             has_room: self.has_room,
             token: record.unwrap_or(NO_RECORD),
         };
-        if self.homes.is_some() {
-            known.unshared.push((name, state.map(<[u8]>::to_vec)));
-            known.copies.insert(name, Copy { state: state.map(<[u8]>::to_vec), loaded, is_changed: false });
+        if self.is_shared() {
+            known.unshared.push(SharedState { name, state: state.map(<[u8]>::to_vec) });
+            known
+                .copies
+                .insert(name, KnownState { state: state.map(<[u8]>::to_vec), loaded, is_changed: false });
         }
         Some(loaded)
     }
 
     fn expect(&self, entity: EntityId) {
-        let ((entities, _), name) = (&mut *self.states.borrow_mut(), Name::new(self.domain, entity));
-        match entities.takes_hints() && self.is_here(entity) {
-            true => drop(entities.reach(&name)),
-            false => entities.prefetch_name(&name),
+        let entities = &mut *self.states.borrow_mut().entities;
+        let name = Name::new(self.logic.id, entity);
+        if entities.takes_hints() && self.is_here(entity) {
+            entities.reach(&name);
+        } else {
+            entities.prefetch_name(&name);
         }
     }
 
     fn is_cold(&self) -> bool {
-        self.states.borrow().0.cache.is_on
+        self.states.borrow().entities.cache.is_on
     }
 }
 
-// In place of a record.
+/// Stores a change, if this is the entity's home.
+fn store(name: &Name, state: Option<&[u8]>, loaded: Loaded, slot: Slot, entities: &mut Entities) {
+    let record = match loaded.token {
+        ELSEWHERE => return,
+        NO_RECORD => entities.find_or_add(name),
+        record => record,
+    };
+    entities.acquire(record, slot);
+    entities.store_any(record, state);
+    entities.tidy(record);
+}
+
+/// In place of a record, as the token of a [`Loaded`]: the entity has another home.
 const ELSEWHERE: u32 = u32::MAX;
+
+/// Likewise: the entity is absent, and has no record here.
 const NO_RECORD: u32 = u32::MAX - 1;

@@ -1,287 +1,177 @@
-//! When the events of a stripe run that has borrowed its entities (X10, X11).
+//! Which events of a borrowing stripe may run while some of its rows are late (X10, X11).
 //!
-//! A stripe runs whole, by index, once no row is late. While it waits for that, a core that has nothing else to do
-//! divides it into the Partitioner's groups. Then groups run in waves as they get their own rows, and a row goes back
-//! after its last use. But if one waiting group has most of the events, later stripes wait for that group. It then runs
-//! with all that still waits, without any bookkeeping.
+//! The Partitioner's union-find divides the events into *groups* that share no row. A group is *ready* once all its rows
+//! have come. Ready groups run in *waves*, each by index, and a row goes back after its last use. But if one waiting
+//! group has most of the events, later stripes wait for that group anyway. Then all waiting groups form the *rest*,
+//! which runs when no row is late, without any bookkeeping.
+//!
+//! Invariants, once it is sorted:
+//! * an event that has not run is either ready or counted in `waiting`;
+//! * if there is a rest, it has all waiting events.
 
 use alloc::vec::Vec;
 
-use assize_wire::ShardId;
 use assize_wire::canary::{self, Canary};
 
-use super::evaluate::{Bench, Piece};
-use super::loans::Loans;
-use super::plan::{Decision, Step};
-use super::{Arbiter, Composer, Plan, Rules, Sheet, Way};
-use crate::exchange::Columns;
+use super::sheet::Step;
 use crate::partitioner::Partitioner;
-use crate::prefetch::{prefetch, prefetch_stream};
-use crate::shard::Work;
-use crate::sources::Sources;
 
-/// How far one stripe has run.
+/// The groups of one stripe. An event here is the index of a single event, or of the head of a transaction (O14).
 #[derive(Default)]
-pub(crate) struct Groups {
-    stage: Stage,
+pub(super) struct Groups {
     partitioner: Partitioner,
     /// By row.
-    members: Vec<Member>,
-    /// By event, the next one of its group.
-    next: Vec<u32>,
+    notes: Vec<RowNote>,
+    /// By event, the next one of its group, or [`NONE`].
+    next_in_group: Vec<u32>,
     /// By use, whether it is the last one of its row.
-    is_last: Vec<bool>,
-    /// Events whose groups have all their rows, the next one last.
+    is_last_use: Vec<bool>,
+    /// The events of ready groups, the next one last.
     ready: Vec<u32>,
-    /// Events that wait for all rows, likewise.
+    /// The events of the rest, likewise.
     rest: Vec<u32>,
-    /// Events of groups that are not ready.
+    /// How many events are not ready.
     waiting: u32,
     /// Some of the ready events have run, and others have not.
     is_in_wave: bool,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Stage {
-    #[default]
-    Waiting,
-    /// So many events are united.
-    Uniting(usize),
-    /// So many have run, by index.
-    Whole(usize),
-    /// Each group runs by itself.
-    Divided,
-    /// The groups that were ready at once run by themselves, and the others together.
-    DividedOnce,
-    /// Everything has run; by index or not.
-    Run { in_order: bool },
-}
-
 #[derive(Clone, Copy)]
-struct Member {
-    /// Of a root: the first event of its group, and how many it has.
-    first: u32,
+struct RowNote {
+    /// Of the root of a waiting group: its first event, and how many events it has.
+    first_event: u32,
     events: u16,
-    is_used: bool,
+    /// While sorting: whether a later event uses the row.
+    is_used_later: bool,
 }
 
+/// Dividing: [`Groups::begin`], [`Groups::unite`] for all steps, and [`Groups::sort`].
 impl Groups {
-    pub(super) fn clear(&mut self) {
-        self.stage = Stage::Waiting;
+    /// Each row is a group of its own. It is told whether each has come.
+    pub(super) fn begin(&mut self, rows_here: impl ExactSizeIterator<Item = bool>) {
+        self.partitioner.clear();
+        self.notes.clear();
+        self.notes.resize(rows_here.len(), RowNote { first_event: NONE, events: 0, is_used_later: false });
+        for is_here in rows_here {
+            self.partitioner.add(is_here);
+        }
+    }
+
+    /// The rows of each of these steps belong together. `places` has the row of each use.
+    pub(super) fn unite(&mut self, steps: &[Step], places: &[u32]) {
+        for step in steps {
+            self.partitioner.unite(&places[step.claimed()]);
+        }
+    }
+
+    /// A late row has come before the events are sorted.
+    pub(super) fn arrive_unsorted(&mut self, row: u32) {
+        self.partitioner.arrive(row);
+    }
+
+    /// Sorts all events into their groups. That takes one step, so that no group becomes ready in the middle of it.
+    pub(super) fn sort(&mut self, steps: &[Step], places: &[u32]) {
+        self.next_in_group.resize(steps.len(), NONE);
+        self.is_last_use.resize(places.len(), false);
+        let mut largest_waiting = 0;
+        for step in steps.iter().rev().filter(|step| step.starts_run()) {
+            for number in step.claimed() {
+                let note = &mut self.notes[places[number] as usize];
+                self.is_last_use[number] = !core::mem::replace(&mut note.is_used_later, true);
+            }
+            let event = u32::from(step.index);
+            let root = self.partitioner.root(places[step.first_use as usize]);
+            if self.partitioner.is_held(root) {
+                let group = &mut self.notes[root as usize];
+                self.next_in_group[event as usize] = core::mem::replace(&mut group.first_event, event);
+                group.events += 1;
+                largest_waiting = largest_waiting.max(group.events);
+                self.rest.push(event);
+            } else {
+                self.ready.push(event);
+            }
+        }
+        self.waiting = self.rest.len() as u32;
+        if 2 * usize::from(largest_waiting) <= steps.len() {
+            self.rest.clear();
+        }
+        if canary::armed(Canary::SkipUseOrder) {
+            self.ready.reverse();
+            self.rest.reverse();
+        }
+        if canary::armed(Canary::ReturnTooEarly) {
+            self.is_last_use.fill(true);
+        }
+    }
+}
+
+/// Running, once the events are sorted.
+impl Groups {
+    /// Whether the waiting events run together. Then nobody needs to hear which rows come.
+    pub(super) fn has_rest(&self) -> bool {
+        !self.rest.is_empty()
+    }
+
+    /// A late row has come, and there is no rest. Its group is ready if it waits for no other.
+    pub(super) fn arrive(&mut self, row: u32) {
+        let Some(root) = self.partitioner.arrive(row) else { return };
+        let ready_before = self.ready.len();
+        let mut event = self.notes[root as usize].first_event;
+        while event != NONE {
+            self.ready.push(event);
+            event = self.next_in_group[event as usize];
+        }
+        self.waiting -= (self.ready.len() - ready_before) as u32;
+        if !canary::armed(Canary::SkipUseOrder) {
+            self.ready[ready_before..].reverse();
+        }
     }
 
     /// Whether enough events are ready to be worth a step and its messages. Each group by itself would cause returns
     /// of a row or two, and those grants of as few: all cores would do little else. A wave runs to its end.
-    fn is_wave_due(&self) -> bool {
-        !self.ready.is_empty() && (self.is_in_wave || 3 * self.ready.len() > self.waiting as usize)
+    pub(super) fn is_wave_due(&self) -> bool {
+        self.has_ready() && (self.is_in_wave || 3 * self.ready.len() > self.waiting as usize)
     }
 
-    fn arrive(&mut self, row: u32) {
-        let Some(root) = self.partitioner.arrive(row).filter(|_| self.stage == Stage::Divided) else {
-            return;
-        };
-        let (from, first) = (self.ready.len(), self.members[root as usize].first);
-        let following = |event: &u32| Some(self.next[*event as usize]).filter(|next| *next != NONE);
-        self.ready.extend(core::iter::successors(Some(first), following));
-        self.waiting -= (self.ready.len() - from) as u32;
-        if !canary::armed(Canary::SkipUseOrder) {
-            self.ready[from..].reverse();
-        }
-    }
-}
-
-impl Sheet {
-    /// Rows have come from a home.
-    pub(crate) fn take_grant(&mut self, from: ShardId, grant: &Columns<'_>) {
-        let Sheet { loans, places, groups, names, .. } = self;
-        places.resize(names.len(), 0);
-        match groups.stage {
-            Stage::Uniting(_) | Stage::Divided => {
-                loans.take_grant(from, grant, places, |row| groups.arrive(row))
-            }
-            _ => loans.take_grant(from, grant, places, |_| {}),
-        }
+    pub(super) fn has_ready(&self) -> bool {
+        !self.ready.is_empty()
     }
 
-    /// What can be done for an examined stripe until all has run.
-    pub(crate) fn due(&self) -> Option<Work> {
-        let (groups, has_all) = (&self.groups, self.loans.late() == 0);
-        match groups.stage {
-            _ if self.way != Way::Borrows || !self.loans.has_all_rows() => None,
-            _ if self.asks.is_serial && !has_all => None,
-            Stage::Waiting | Stage::Uniting(_) if !has_all => (!self.is_dense()).then_some(Work::Divide),
-            Stage::Run { .. } => None,
-            _ => (has_all || groups.is_wave_due()).then_some(Work::Run),
-        }
+    /// The events that run next, the next one last: the ready ones, or else the rest.
+    pub(super) fn queue(&self) -> &[u32] {
+        if self.has_ready() { &self.ready } else { &self.rest }
     }
 
-    /// Whether its events link its rows so often that one group surely has most of them.
-    fn is_dense(&self) -> bool {
-        self.names.len().saturating_sub(self.steps.len()) * 5 >= self.loans.here().len() * 4
+    /// Whether no later event needs the row of this use.
+    #[inline]
+    pub(super) fn is_last_use(&self, number: usize) -> bool {
+        self.is_last_use[number]
     }
 
-    /// Whether all its events have run and, if so, whether each left its piece behind that of the one before.
-    pub(crate) fn has_run(&self) -> Option<bool> {
-        let Stage::Run { in_order } = self.groups.stage else {
-            return matches!(self.way, Way::Ships(0) | Way::Holds(0, true)).then_some(false);
-        };
-        Some(in_order)
+    /// So many events of the [queue](Groups::queue) have run.
+    pub(super) fn note_run(&mut self, events: usize) {
+        if self.has_ready() {
+            self.ready.truncate(self.ready.len() - events);
+        } else {
+            self.rest.truncate(self.rest.len() - events);
+            self.waiting -= events as u32;
+        }
+        self.is_in_wave = self.has_ready();
     }
 
-    /// So many events have run, by index.
-    fn note_run(&mut self, through: usize) {
-        self.groups.stage = Stage::Whole(through);
-        if through == self.steps.len() {
-            self.loans.give_all_back();
-            self.groups.stage = Stage::Run { in_order: self.steps.iter().all(Step::runs) };
-        }
+    /// How many events have not run.
+    pub(super) fn events_left(&self) -> usize {
+        self.ready.len() + self.waiting as usize
     }
 
-    /// One step of dividing: unites so many events, or sorts all into their groups. Says how many it looked at.
-    pub(crate) fn divide(&mut self, events: usize) -> usize {
-        let Sheet { steps, places, loans, groups, .. } = self;
-        let from = match groups.stage {
-            Stage::Uniting(united) if united == steps.len() => return self.sort(),
-            Stage::Uniting(united) => united,
-            _ => {
-                groups.partitioner.clear();
-                loans.here().for_each(|is_here| groups.partitioner.add(is_here));
-                0
-            }
-        };
-        let through = steps.len().min(from + events);
-        steps[from..through].iter().for_each(|step| groups.partitioner.unite(&places[step.uses()]));
-        groups.stage = Stage::Uniting(through);
-        through - from
-    }
-
-    /// In one step, so that no group becomes ready in the middle of it.
-    fn sort(&mut self) -> usize {
-        let Sheet { steps, places, loans, groups, .. } = self;
-        let Groups { partitioner, members, next, is_last, ready, rest, .. } = groups;
-        members.clear();
-        members.resize(loans.here().len(), Member { first: NONE, events: 0, is_used: false });
-        next.resize(steps.len(), NONE);
-        is_last.resize(places.len(), false);
-        let mut largest = 0;
-        for (event, step) in steps.iter().enumerate().rev().filter(|(_, step)| step.entities > 0) {
-            for at in step.uses() {
-                is_last[at] = !core::mem::replace(&mut members[places[at] as usize].is_used, true);
-            }
-            let root = partitioner.root(places[step.entities_from as usize]);
-            if !partitioner.is_held(root) {
-                ready.push(event as u32);
-                continue;
-            }
-            let group = &mut members[root as usize];
-            next[event] = core::mem::replace(&mut group.first, event as u32);
-            group.events += 1;
-            largest = largest.max(group.events);
-            rest.push(event as u32);
-        }
-        if canary::armed(Canary::SkipUseOrder) {
-            ready.reverse();
-            rest.reverse();
-        }
-        if canary::armed(Canary::ReturnTooEarly) {
-            is_last.fill(true);
-        }
-        groups.waiting = rest.len() as u32;
-        groups.stage =
-            if 2 * usize::from(largest) > steps.len() { Stage::DividedOnce } else { Stage::Divided };
-        if groups.stage == Stage::Divided {
-            rest.clear();
-        }
-        steps.len()
-    }
-}
-
-impl Plan {
-    /// Runs at most so many events that may run, and says how many it looked at.
-    pub(crate) fn run(
-        &mut self,
-        events: usize,
-        rules: &Rules,
-        arbiter: &mut Arbiter,
-        sources: &mut Sources,
-    ) -> usize {
-        if self.sheet.pieces.is_empty() {
-            self.sheet.pieces.resize(self.sheet.steps.len(), Piece::NONE);
-            let mut ran = core::mem::take(&mut self.sheet.ran);
-            Composer::write_head(rules, self, &mut ran);
-            self.sheet.ran = ran;
-        }
-        let from = match self.sheet.groups.stage {
-            Stage::Waiting | Stage::Uniting(_) => Some(0),
-            Stage::Whole(from) => Some(from),
-            _ => None,
-        };
-        if let Some(from) = from.filter(|_| self.sheet.asks.is_serial) {
-            let through = self.sheet.steps.len().min(from + events.div_ceil(4));
-            self.run_serially(from..through, rules, arbiter, sources);
-            self.sheet.note_run(through);
-            return through - from;
-        }
-        let Plan { ordered, bytes, logic, sheet, .. } = self;
-        let Sheet { steps, names, places, loans, groups, ran, pieces, .. } = sheet;
-        let mut bench = arbiter.bench(rules, (ordered, (**bytes).as_ref(), logic), (names, places));
-        if let Some(from) = from {
-            let through = steps.len().min(from + events);
-            for (event, step) in (from..).zip(&steps[from..through]).filter(|(_, step)| step.entities > 0) {
-                prefetch_stream(steps, event);
-                prefetch_stream(names, step.entities_from as usize);
-                steps.get(event + EVENTS_AHEAD).into_iter().for_each(|later| bench.prefetch(later, loans));
-                run_step(&mut bench, (steps, event), loans, ran, pieces);
-            }
-            sheet.note_run(through);
-            return through - from;
-        }
-        let is_rest = groups.ready.is_empty();
-        let list = if is_rest { &mut groups.rest } else { &mut groups.ready };
-        let count = events.min(list.len());
-        for _ in 0..count {
-            let ahead = |events: usize| {
-                list.get(list.len().wrapping_sub(events)).map(|later| &steps[*later as usize])
-            };
-            ahead(2 * EVENTS_AHEAD).into_iter().for_each(prefetch);
-            ahead(EVENTS_AHEAD).into_iter().for_each(|later| bench.prefetch(later, loans));
-            let event = list.pop().expect("there are so many");
-            let step = &steps[event as usize];
-            run_step(&mut bench, (steps, event as usize), loans, ran, pieces);
-            step.uses()
-                .filter(|at| !is_rest && groups.is_last[*at])
-                .for_each(|at| loans.give_back(places[at]));
-        }
-        groups.is_in_wave = !groups.ready.is_empty();
-        groups.waiting -= if is_rest { count as u32 } else { 0 };
-        if groups.waiting == 0 && groups.ready.is_empty() {
-            if is_rest {
-                loans.give_all_back();
-            }
-            groups.stage = Stage::Run { in_order: false };
-        }
-        count
-    }
-}
-
-/// Runs an event, or a head with its members: for groups they are one event with the entities of all (O14).
-#[inline(always)]
-pub(super) fn run_step(
-    bench: &mut Bench<'_>,
-    (steps, event): (&[Step], usize),
-    loans: &mut Loans,
-    ran: &mut Vec<u8>,
-    pieces: &mut [Piece],
-) {
-    match steps[event].decision {
-        Decision::Begin { .. } => {
-            bench.run_transaction((&steps[event..], event as u32), loans, ran, &mut pieces[event..])
-        }
-        _ => pieces[event] = bench.run(&steps[event], event as u32, loans, ran),
+    /// Panics when a promise at the head of this file is broken, given how many events have not run.
+    pub(super) fn check_invariants(&self, events_left: usize) {
+        assert_eq!(self.events_left(), events_left, "events that are ready or wait");
+        assert!(
+            !self.has_rest() || self.rest.len() == self.waiting as usize,
+            "an event waits beside the rest"
+        );
     }
 }
 
 const NONE: u32 = u32::MAX;
-
-/// By how many events the bytes and rows of an event are asked for ahead.
-const EVENTS_AHEAD: usize = 12;

@@ -6,7 +6,9 @@
 
 use alloc::vec::Vec;
 
-use super::Parcel;
+use assize_wire::EntityId;
+
+use super::stripe::Script;
 use crate::lsm::memtable::{Entities, NOBODY};
 use crate::name::Name;
 use crate::prefetch::prefetch;
@@ -37,53 +39,91 @@ impl Lookahead {
         self.trails.resize(TRAILS, Trail { pages: [NOBODY; TRAIL_PAGES], repeated: 0 });
     }
 
-    /// Step `at` runs next.
-    pub(super) fn advance(&mut self, at: usize, parcel: &Parcel, entities: &Entities) {
-        let names = |step: Option<usize>| -> &[Name] {
-            step.and_then(|step| parcel.steps.get(step)).map_or(&[], |step| &parcel.names[step.uses()])
-        };
+    /// Step `at` of the script runs next.
+    pub(super) fn advance(&mut self, at: usize, script: &Script<'_>, entities: &Entities) {
         for step in self.entered.max(at)..=at + DEPTH {
-            let [states, places, records] = &mut self.stages;
-            states.drain(..).for_each(|record| entities.prefetch_state(record));
-            places.iter().for_each(|record| entities.prefetch_place(*record));
-            for named in 0..records.len().min(NAMED_WITH_TRAILS) {
-                let trail: &Trail = &self.trails[records[named] as usize % TRAILS];
-                let pages: &[u32] = &trail.pages[..trail.repeated as usize];
-                pages.iter().for_each(|page| entities.prefetch_record(*page));
-                records.extend_from_slice(pages);
+            self.move_on(names_of(script, step.wrapping_sub(1)), entities);
+            for name in names_of(script, step) {
+                entities.prefetch_name(name);
             }
-            states.extend(names(step.checked_sub(1)).iter().take(NAMED_MAX).map(|name| entities.guess(name)));
-            states.iter().for_each(|record| entities.prefetch_record(*record));
-            states
-                .iter()
-                .take(NAMED_WITH_TRAILS)
-                .for_each(|record| prefetch(&self.trails[*record as usize % TRAILS]));
-            self.stages.rotate_left(1);
-            names(Some(step)).iter().take(NAMED_MAX).for_each(|name| entities.prefetch_name(name));
         }
         self.entered = at + DEPTH + 1;
     }
 
-    /// An event has run, with the records of the entities that it names and of its pages.
-    pub(super) fn learn(&mut self, named: impl Iterator<Item = u32>, pages: impl Iterator<Item = u32>) {
-        let mut used: [u32; TRAIL_PAGES] = [NOBODY; TRAIL_PAGES];
-        used.iter_mut().zip(pages).for_each(|(to, page)| *to = page);
-        for record in named.take(if used[0] == NOBODY { 0 } else { NAMED_WITH_TRAILS }) {
-            let (trail, mut pages, mut repeated) = (&mut self.trails[record as usize % TRAILS], used, 0);
-            for at in (0..TRAIL_PAGES).filter(|at| used[*at] != NOBODY && trail.pages.contains(&used[*at])) {
-                pages.swap(repeated, at);
-                repeated += 1;
+    /// Each step in the pipeline takes its next stage. The step with these names has had its buckets prefetched.
+    fn move_on(&mut self, names: &[Name], entities: &Entities) {
+        let [nearest, middle, furthest] = &mut self.stages;
+        for record in nearest.drain(..) {
+            entities.prefetch_state(record);
+        }
+        for record in middle {
+            entities.prefetch_place(*record);
+        }
+        for named in 0..furthest.len().min(NAMED_WITH_TRAILS) {
+            let trail = &self.trails[furthest[named] as usize % TRAILS];
+            for page in &trail.pages[..trail.repeated as usize] {
+                entities.prefetch_record(*page);
+                furthest.push(*page);
             }
-            *trail = Trail { pages, repeated: repeated as u32 };
+        }
+        // The nearest step has left the pipeline, so its list serves the one that enters.
+        let entering = nearest;
+        for name in names {
+            let record = entities.guess(name);
+            entities.prefetch_record(record);
+            entering.push(record);
+        }
+        for record in entering.iter().take(NAMED_WITH_TRAILS) {
+            prefetch(&self.trails[*record as usize % TRAILS]);
+        }
+        self.stages.rotate_left(1);
+    }
+
+    /// An event that names these entities has run. It has used the entities in `records`, and of those the `pages`.
+    pub(super) fn learn(
+        &mut self,
+        named: &[EntityId],
+        records: impl Iterator<Item = (EntityId, u32)>,
+        pages: impl Iterator<Item = u32>,
+    ) {
+        let mut used = [NOBODY; TRAIL_PAGES];
+        for (place, page) in used.iter_mut().zip(pages) {
+            *place = page;
+        }
+        if used[0] == NOBODY {
+            return;
+        }
+        let named = &named[..named.len().min(NAMED_WITH_TRAILS)];
+        for (_, record) in records.filter(|(entity, _)| named.contains(entity)).take(NAMED_WITH_TRAILS) {
+            self.trails[record as usize % TRAILS].follow(used);
         }
     }
+}
+
+impl Trail {
+    /// The next event on its entity has used these pages.
+    fn follow(&mut self, used: [u32; TRAIL_PAGES]) {
+        let mut pages = used;
+        let mut repeated = 0;
+        for at in (0..TRAIL_PAGES).filter(|at| used[*at] != NOBODY && self.pages.contains(&used[*at])) {
+            pages.swap(repeated, at);
+            repeated += 1;
+        }
+        *self = Trail { pages, repeated: repeated as u32 };
+    }
+}
+
+/// The first names that a step claims. None if there is no such step.
+fn names_of<'a>(script: &Script<'a>, step: usize) -> &'a [Name] {
+    let names = script.steps.get(step).map_or(&[][..], |step| &script.names[step.claimed()]);
+    &names[..names.len().min(NAMED_MAX)]
 }
 
 /// Steps between the first prefetch for an event and its run.
 const DEPTH: usize = 5;
 /// A transaction names more, and the cache would have lost them before their turn.
 const NAMED_MAX: usize = 40;
-pub(super) const NAMED_WITH_TRAILS: usize = 4;
+const NAMED_WITH_TRAILS: usize = 4;
 const TRAIL_PAGES: usize = 7;
 /// They take 1 MiB, from a shard's first held turn on.
 const TRAILS: usize = 1 << 15;

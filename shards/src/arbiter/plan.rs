@@ -1,230 +1,241 @@
-//! What will happen to each event of a stripe, and the entities it needs.
+//! One stripe of this shard on its way from the log to its outcomes, and the [`Way`] in which it runs.
+//!
+//! The plan is *dispatched* once the stripe is examined and all verdicts have come. That chooses the way, and sends a
+//! claim or a parcel to each home of the mask. Stripes are dispatched in the order of their slots, so each home gets
+//! the demands of one shard in that order (X1).
+//!
+//! Invariants:
+//! * a stripe runs alone exactly if its shard takes no turns, and then it asks nobody;
+//! * no stripe borrows or travels before all its events have a step, and all verdicts have come (W10);
+//! * a stripe that reaches travels (A2).
 
-use alloc::sync::Arc;
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use assize_wire::{DomainId, LogicVersions, Slot};
+use assize_wire::{ShardId, Slot};
 
-use super::asks::{Asks, Stopped};
-use super::evaluate::Piece;
-use super::groups::Groups;
-use super::holds::Rounds;
-use super::loans::Loans;
-use super::parcel::{Parcel, Way};
-use crate::prefetch::AHEAD;
-use crate::sources::Ending;
-use crate::warden::Seen;
-use crate::{Name, OrderedSlot, StripeBytes};
+use super::asks::{Asking, Asks};
+use super::borrowing::Borrowing;
+use super::carriers::{Serial, has_carriers};
+use super::evaluate::Scratch;
+use super::parcel::Parcel;
+use super::rules::Rules;
+use super::sheet::Sheet;
+use super::stripe::ChosenStripe;
+use super::travel::Travel;
+use crate::counters::Counters;
+use crate::exchange::{Buffers, Columns, Outbox, Rows};
+use crate::sources::Sources;
+use crate::work::Work;
 
 /// One own stripe under way.
 pub(crate) struct Plan {
-    pub(crate) ordered: Arc<OrderedSlot>,
-    pub(crate) bytes: StripeBytes,
-    /// What evaluates it, whatever is in force when that is done (P12).
-    pub(crate) logic: LogicVersions,
-    /// How many events it has, and how many of them are examined.
-    pub(crate) events: u32,
-    pub(crate) examined: u32,
-    /// The homes that its events may touch (X6).
-    pub(crate) mask: u64,
-    /// Where the events lie that are not examined, and the first of them whose key is not hashed.
-    pub(super) unread: core::ops::Range<usize>,
-    pub(super) ahead: usize,
-    pub(crate) sheet: Sheet,
+    pub(super) stripe: ChosenStripe,
+    pub(super) sheet: Sheet,
+    /// `None` if this shard owns all its keys.
+    pub(crate) asks: Option<Asks>,
+    pub(super) way: Way,
 }
 
-/// The lists of a plan. They serve the next stripe, so that nothing is allocated for an event.
+/// How the events of a stripe meet their entities. No outcome depends on that (X14).
+pub(super) enum Way {
+    /// The only shard runs the events on its records while it examines them (`alone.rs`).
+    Alone,
+    /// It is not known yet which events run.
+    Undecided,
+    /// The entities come to the stripe.
+    Borrows(Box<Borrowing>),
+    /// The events go to the entities.
+    Travels(Box<Travel>),
+}
+
+/// The memory of stripes that have ended. It serves later ones, so that nothing is allocated for an event.
 #[derive(Default)]
-pub(crate) struct Sheet {
-    /// The index of the first of `steps`. The only shard of a replica forgets the steps that have run.
-    pub(super) first: u32,
-    pub(super) steps: Vec<Step>,
-    /// The hashes of the next keys, by their index modulo the length.
-    pub(super) hashes: [u64; AHEAD],
-    /// The submitters that are still to come, the next one last.
-    pub(super) seeds: Vec<Seeds>,
-    /// Responses to those who open sources.
-    pub(super) replies: Vec<[u8; 24]>,
-    pub(super) unrun: Vec<Stopped>,
-    /// The *uses*: the entities of the events to be evaluated, one after the other.
-    pub(crate) names: Vec<Name>,
-    /// Where each of `names` is: a row of `loans`, or a record where there is one shard.
-    pub(crate) places: Vec<u32>,
-    /// Where it lends: the home of each of `names`, and whether an event or a transaction has several.
-    pub(super) homes: Vec<u8>,
-    pub(super) has_cross: bool,
-    /// Whether the domain of an event reaches.
-    pub(super) reaches: bool,
-    pub(super) rounds: Rounds,
-    pub(crate) asks: Asks,
-    pub(crate) way: Way,
-    /// By home.
-    pub(super) parcels: Vec<Parcel>,
-    pub(crate) loans: Loans,
-    pub(crate) groups: Groups,
-    /// What has run and is not composed, in the order of running, and by event where that lies.
-    pub(super) ran: Vec<u8>,
-    pub(super) pieces: Vec<Piece>,
+#[expect(clippy::vec_box, reason = "each box moves into a plan and back")]
+pub(crate) struct Spares {
+    sheets: Vec<Sheet>,
+    borrowings: Vec<Box<Borrowing>>,
+    travels: Vec<Box<Travel>>,
 }
 
-/// What the bodies of one submitter's events are hashed with (S8, S9).
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Seeds {
-    /// The index behind its last event.
-    pub(super) until: u32,
-    /// That under which its new keys are recorded.
-    pub(super) own: u64,
-    /// The other one that it is answered under.
-    pub(super) other: u64,
-}
-
-/// One event.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Step {
-    /// Where its bytes begin in the stripe.
-    pub(crate) offset: u32,
-    /// Its first entity in `names`.
-    pub(crate) entities_from: u32,
-    /// How many it has. A head that is to be evaluated has those of all its members, and they have none.
-    pub(crate) entities: u16,
-    pub(crate) domain: DomainId,
-    pub(crate) decision: Decision,
-}
-
-/// What the event's bytes, the manifest and the Warden say, before any evaluation (W3).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Decision {
-    /// To be evaluated, once; seen under this entry.
-    Evaluate(Seen),
-    /// The domain panicked when it was asked for the entities; seen under this entry.
-    Fault(Seen),
-    /// To be evaluated: it is the next of its source.
-    Next,
-    /// Of a source, and not evaluated: its status, its reason, and the place of its response in `replies`.
-    OfSource(Ending, Option<u16>),
-    /// The first submission is this entry.
-    Duplicate(Seen),
-    Conflict,
-    Full,
-    Expired,
-    /// For this reason.
-    Invalid(u16),
-    /// Its bytes are not an event's, so not even its key is known.
-    Unreadable,
-    /// The head of so many members, to be evaluated once; seen under this entry.
-    Begin {
-        seen: Seen,
-        count: u16,
-    },
-    /// One of those members, with so many entities from its first.
-    Member {
-        uses: u8,
-    },
-    /// The head of a transaction that is not evaluated; its place in `unrun`.
-    Unrun(u16),
-    /// A member of that one.
-    Follows,
-}
-
-/// Why a transaction is not evaluated: as the [`Decision`] of the same name.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Unrun {
-    Fault(Seen),
-    Duplicate(Seen),
-    Conflict,
-    Full,
-    Expired,
-    Invalid(u16),
-}
-
-impl Step {
-    /// Whether running leaves a piece for it.
-    #[inline]
-    pub(super) fn runs(&self) -> bool {
-        self.entities > 0 || matches!(self.decision, Decision::Member { .. })
-    }
-
-    /// Its places among the stripe's uses. None unless it is to be evaluated.
-    #[inline]
-    pub(super) fn uses(&self) -> core::ops::Range<usize> {
-        self.entities_from as usize..self.entities_from as usize + usize::from(self.entities)
-    }
+/// What dispatching uses and changes beside the plan.
+pub(crate) struct Dispatch<'a> {
+    pub(crate) rules: &'a Rules,
+    pub(crate) sources: &'a mut Sources,
+    pub(crate) spares: &'a mut Spares,
+    pub(crate) counters: &'a mut Counters,
+    pub(crate) outbox: &'a mut Outbox,
 }
 
 impl Plan {
-    /// The list with which its stripe ends (S7).
-    pub(crate) fn submitters(&self) -> &[u8] {
-        assize_wire::stripe::Stripe::parse((*self.bytes).as_ref()).map_or(&[], |stripe| stripe.submitters)
+    /// The plan of a stripe of which nothing is examined yet.
+    pub(crate) fn new(
+        stripe: ChosenStripe,
+        asking: Option<Asking>,
+        rules: &Rules,
+        spares: &mut Spares,
+    ) -> Plan {
+        let asks = asking.map(|asking| {
+            let events = ChosenStripe::contents_of(stripe.bytes(), stripe.events).events;
+            Asks::new(asking, stripe.slot(), stripe.events, has_carriers(events))
+        });
+        let way = if rules.takes_turns { Way::Undecided } else { Way::Alone };
+        Plan { stripe, sheet: spares.sheets.pop().unwrap_or_default(), asks, way }
     }
 
     pub(crate) fn slot(&self) -> Slot {
-        self.ordered.manifest.slot
+        self.stripe.slot()
     }
 
-    /// Panics when the steps, the asks or the loans are out of order.
-    pub(crate) fn check_invariants(&self) {
-        let sheet = &self.sheet;
-        assert_eq!(sheet.first as usize + sheet.steps.len(), self.examined as usize, "a step for each event");
-        let mut next_use = 0;
-        for (at, step) in sheet.steps.iter().enumerate() {
-            let is_evaluated =
-                matches!(step.decision, Decision::Evaluate(_) | Decision::Next | Decision::Begin { .. });
-            assert_eq!(step.entities > 0, is_evaluated, "the uses of {step:?}");
-            if !is_evaluated {
-                continue;
-            }
-            assert!(next_use <= step.uses().start, "{step:?} shares a use with an earlier step");
-            next_use = step.uses().end;
-            if let Decision::Begin { count, .. } = step.decision {
-                let mut member_use = step.entities_from;
-                for member in &sheet.steps[at + 1..][..count.into()] {
-                    let Decision::Member { uses } = member.decision else {
-                        panic!("{member:?} is no member")
-                    };
-                    assert_eq!(member.entities_from, member_use, "the uses of {member:?}");
-                    member_use += u32::from(uses);
-                }
-                assert_eq!(member_use as usize, next_use, "O14: {step:?} has the uses of its members");
-            }
+    /// Whether the examined stripe has something to send to its homes, now or once its verdicts have come.
+    pub(crate) fn awaits_dispatch(&self) -> bool {
+        match &self.way {
+            Way::Undecided => true,
+            Way::Travels(travel) => travel.is_between_rounds(),
+            Way::Alone | Way::Borrows(_) => false,
         }
-        assert!(next_use <= sheet.names.len(), "use {next_use} of {}", sheet.names.len());
-        if sheet.has_run().is_some() {
-            for (step, piece) in sheet.steps.iter().zip(&sheet.pieces) {
-                assert!(!step.runs() || piece.bytes > 0, "the stripe has run, and {step:?} has no piece");
-            }
-        }
-        assert!(sheet.way == Way::Open || self.has_verdicts(), "W10: it runs before its keys are judged");
-        sheet.asks.check_invariants();
-        sheet.loans.check_invariants();
     }
 
-    /// Ends it. The stripe's buffer is free for another stripe from here on.
-    pub(crate) fn into_sheet(self) -> Sheet {
-        let mut sheet = self.sheet;
-        sheet.forget_steps();
-        sheet.first = 0;
-        sheet.seeds.clear();
-        sheet.replies.clear();
-        sheet.loans.clear();
-        sheet.groups.clear();
-        sheet.ran.clear();
-        sheet.homes.clear();
-        sheet.parcels.iter_mut().for_each(Parcel::clear);
-        (sheet.has_cross, sheet.reaches, sheet.way) = (false, false, Way::Open);
-        sheet.pieces.clear();
-        sheet
+    pub(crate) fn has_all_verdicts(&self) -> bool {
+        self.asks.as_ref().is_none_or(Asks::has_all_verdicts)
+    }
+
+    /// Sends the stripe's claims, or its next round of parcels.
+    pub(crate) fn dispatch(&mut self, dispatch: Dispatch<'_>) {
+        let Dispatch { rules, sources, spares, counters, outbox } = dispatch;
+        if let Way::Travels(travel) = &mut self.way {
+            let asks = self.asks.as_mut().expect("only a serial stripe has several rounds");
+            let mut serial = Serial { rules, stripe: &self.stripe, sheet: &mut self.sheet, asks, sources };
+            travel.send_next_round(&mut serial, outbox);
+        } else {
+            self.way = self.set_out(rules, spares, outbox);
+        }
+        match &self.way {
+            Way::Travels(travel) => counters.stripes_shipped += u64::from(travel.has_last_round_away()),
+            _ => counters.stripes_borrowing += 1,
+        }
+    }
+
+    /// Chooses the way, and sends its first messages.
+    fn set_out(&mut self, rules: &Rules, spares: &mut Spares, outbox: &mut Outbox) -> Way {
+        if let Some(asks) = &mut self.asks {
+            asks.apply_verdicts(rules, &mut self.sheet);
+        }
+        let is_serial = self.asks.as_ref().is_some_and(Asks::is_serial);
+        // A domain that names its entities is called once with all of them, so it needs them in one place.
+        let must_borrow = self.sheet.has_wide_span || is_serial || !rules.ships;
+        if must_borrow && !self.sheet.reaches {
+            let mut borrowing = spares.borrowings.pop().unwrap_or_default();
+            borrowing.claim(rules, &self.stripe, &self.sheet, is_serial, outbox);
+            Way::Borrows(borrowing)
+        } else {
+            let mut travel = spares.travels.pop().unwrap_or_default();
+            travel.send_first_round(rules, &self.stripe, &self.sheet, is_serial, outbox);
+            Way::Travels(travel)
+        }
+    }
+
+    /// A parcel has run at its home.
+    pub(crate) fn take_pieces(&mut self, from: ShardId, parcel: Box<Parcel>) {
+        let Way::Travels(travel) = &mut self.way else {
+            panic!("shard {from} returns {parcel:?}, which is not away")
+        };
+        travel.take_back(from, parcel);
+    }
+
+    /// Rows have come from a home.
+    pub(crate) fn take_grant(&mut self, from: ShardId, grant: &Columns<'_>) {
+        self.way.borrowing().take_grant(from, grant);
+    }
+
+    /// The next rows that go back, and their home.
+    pub(crate) fn poll_return(&mut self, buffers: &mut Buffers) -> Option<(ShardId, Rows)> {
+        let Way::Borrows(borrowing) = &mut self.way else { return None };
+        borrowing.poll_return(self.stripe.slot(), buffers)
+    }
+
+    /// What its own shard can do for the stripe until it has run. That is nothing unless it borrows.
+    pub(crate) fn due(&self) -> Option<Work> {
+        let Way::Borrows(borrowing) = &self.way else { return None };
+        borrowing.due()
+    }
+
+    /// Runs at most so many events on borrowed entities, and says how many it has looked at.
+    pub(crate) fn run(
+        &mut self,
+        events: usize,
+        rules: &Rules,
+        sources: &mut Sources,
+        scratch: &mut Scratch,
+    ) -> usize {
+        let borrowing = self.way.borrowing();
+        match &mut self.asks {
+            Some(asks) if asks.is_serial() => {
+                let mut serial =
+                    Serial { rules, stripe: &self.stripe, sheet: &mut self.sheet, asks, sources };
+                borrowing.run_serially(events, &mut serial, scratch)
+            }
+            _ => borrowing.run(
+                events,
+                rules,
+                self.stripe.script(&self.sheet.steps, &self.sheet.names),
+                scratch,
+            ),
+        }
+    }
+
+    /// One step of dividing a stripe that waits for rows. Says how many events it has looked at.
+    pub(crate) fn divide(&mut self, events: usize) -> usize {
+        self.way.borrowing().divide(events, &self.sheet.steps)
+    }
+
+    /// Whether every event that runs has left its piece here, so that the stripe can be composed.
+    pub(crate) fn has_run(&self) -> bool {
+        match &self.way {
+            Way::Alone | Way::Undecided => false,
+            Way::Borrows(borrowing) => borrowing.has_run(),
+            Way::Travels(travel) => travel.has_run(),
+        }
+    }
+
+    /// Ends a stripe that is composed. Its buffer is free for another stripe from here on.
+    pub(crate) fn end(mut self, spares: &mut Spares) {
+        self.sheet.clear();
+        spares.sheets.push(self.sheet);
+        match self.way {
+            Way::Alone | Way::Undecided => {}
+            Way::Borrows(borrowing) => spares.borrowings.push(borrowing),
+            Way::Travels(travel) => spares.travels.push(travel),
+        }
+    }
+
+    /// Panics when a promise at the head of this file, or of a part of the plan, is broken.
+    pub(crate) fn check_invariants(&self, rules: &Rules) {
+        let slot = self.slot();
+        self.sheet.check_invariants(rules.takes_turns);
+        if let Some(asks) = &self.asks {
+            asks.check_invariants();
+        }
+        assert_eq!(matches!(self.way, Way::Alone), !rules.takes_turns, "whether slot {slot} runs alone");
+        if matches!(self.way, Way::Borrows(_) | Way::Travels(_)) {
+            assert_eq!(self.sheet.steps.len(), self.stripe.events as usize, "the steps of slot {slot}");
+            assert!(self.has_all_verdicts(), "W10: slot {slot} runs before its keys are judged");
+        }
+        match &self.way {
+            Way::Alone => assert!(self.asks.is_none() && !self.sheet.reaches, "slot {slot} needs turns"),
+            Way::Undecided => {}
+            Way::Borrows(borrowing) => {
+                assert!(!self.sheet.reaches, "A2: slot {slot} reaches, and borrows");
+                borrowing.check_invariants(&self.sheet.steps);
+            }
+            Way::Travels(travel) => travel.check_invariants(&self.sheet.steps, self.stripe.mask),
+        }
     }
 }
 
-impl Sheet {
-    /// All that is examined is composed.
-    pub(crate) fn forget_steps(&mut self) {
-        self.first += self.steps.len() as u32;
-        self.steps.clear();
-        self.unrun.clear();
-        self.names.clear();
-        self.places.clear();
+impl Way {
+    fn borrowing(&mut self) -> &mut Borrowing {
+        let Way::Borrows(borrowing) = self else { panic!("the stripe does not borrow") };
+        borrowing
     }
 }
-
-const _: () = assert!(size_of::<Step>() <= 32, "two steps share a cache line");

@@ -1,8 +1,11 @@
 //! Queries: events that change nothing, and run at one home between two turns, without the log (A6).
+//!
+//! A query that misses a state waits for the disk, and turns go on meanwhile. Only its last run counts, so it never sees
+//! half an event.
 
 use alloc::collections::VecDeque;
+use alloc::vec;
 use alloc::vec::Vec;
-use core::cell::RefCell;
 
 use assize_domain::reach::{Call, Draft, QUERY_RESPONSE_BYTES_MAX, ReachReason};
 use assize_wire::event::Event;
@@ -11,7 +14,9 @@ use assize_wire::outcome::Status;
 use assize_wire::{EntityId, LogicVersions, Slot, StreamTime};
 
 use super::ground::{Ground, Known};
-use super::{Logic, Rules};
+use super::reach::RUN_WORK;
+use super::rules::{LogicFinder, Rules};
+use super::stock::Records;
 use crate::lsm::memtable::Entities;
 use crate::{ReadAnswer, ReadRequest};
 
@@ -19,11 +24,11 @@ use crate::{ReadAnswer, ReadRequest};
 #[derive(Default)]
 pub(crate) struct Queries {
     new: VecDeque<Query>,
-    /// Those that have missed something. Turns go on meanwhile.
+    /// Those that have missed something.
     waiting: Vec<Query>,
     /// So many more runs may come before the next turn, so that queries cannot keep events out.
-    pub(crate) allowance: usize,
-    pub(crate) answers: VecDeque<ReadAnswer>,
+    allowance: usize,
+    answers: VecDeque<ReadAnswer>,
     draft: Draft,
 }
 
@@ -35,76 +40,110 @@ struct Query {
     known: Known,
 }
 
-impl Queries {
-    /// Runs between two turns at most.
-    pub(crate) const ALLOWANCE: usize = 64;
+/// The moment between two turns at which a query runs.
+#[derive(Clone, Copy)]
+pub(crate) struct BetweenTurns<'a> {
+    pub(crate) rules: &'a Rules,
+    /// The logic that is in force.
+    pub(crate) versions: &'a LogicVersions,
+    /// The slot of the last turn.
+    pub(crate) slot: Slot,
+}
 
+impl Queries {
     pub(crate) fn push(&mut self, read: &ReadRequest, event: Vec<u8>, now: StreamTime) {
-        let named: Vec<EntityId> = read.entities.iter().map(|named| named.entity).collect();
+        let named = read.entities.iter().map(|named| named.entity).collect();
         self.new.push_back(Query { token: read.token, named, event, now, known: Known::default() });
     }
 
-    fn ready(&self, entities: &Entities) -> Option<usize> {
-        self.waiting.iter().position(|query| !query.known.waits_for_disk(entities))
+    /// A turn has begun.
+    pub(crate) fn renew_allowance(&mut self) {
+        self.allowance = RUNS_BETWEEN_TURNS_MAX;
+    }
+
+    /// Whether a query that is ready goes before the next turn.
+    pub(crate) fn has_allowance(&self) -> bool {
+        self.allowance > 0
     }
 
     pub(crate) fn is_ready(&self, entities: &Entities) -> bool {
-        !self.new.is_empty() && entities.takes_pins() || self.ready(entities).is_some()
+        !self.new.is_empty() && entities.takes_pins() || self.first_loaded(entities).is_some()
     }
 
-    /// Runs one that is ready, after a turn of `slot`. Says how much work that was.
-    pub(crate) fn run(
-        &mut self,
-        slot: Slot,
-        (rules, versions): (&Rules, &LogicVersions),
-        entities: &mut Entities,
-    ) -> usize {
-        let next: Option<Query> =
-            self.ready(entities).map(|at| self.waiting.remove(at)).or_else(|| self.new.pop_front());
-        let mut query: Query = next.expect("one is ready");
+    /// Runs a query that is ready, and says how much work that was.
+    pub(crate) fn run(&mut self, moment: BetweenTurns<'_>, entities: &mut Entities) -> usize {
+        let mut query = match self.first_loaded(entities) {
+            Some(at) => self.waiting.remove(at),
+            None => self.new.pop_front().expect("a query is ready"),
+        };
         self.allowance = self.allowance.saturating_sub(1);
-        if let Some(answer) = query.run(slot, Logic::new(rules, versions), &mut self.draft, entities) {
+        if let Some(answer) = query.run(moment, &mut self.draft, entities) {
             // No digest covers a query, so it must not show a record that has decayed (G19).
-            if query.known.used.iter().all(|at| entities.verify(*at)) {
+            if query.known.verify_used(entities) {
                 self.answers.push_back(ReadAnswer {
                     token: query.token,
-                    slot,
-                    states: Vec::from([(0, Some(answer))]),
+                    slot: moment.slot,
+                    states: vec![(0, Some(answer))],
                 });
             }
-            query.known.end(entities);
+            query.known.forget(entities);
         } else {
-            query.known.wait(entities);
+            query.known.pin_used(entities);
             self.waiting.push(query);
         }
-        4 + self.draft.used().len()
+        RUN_WORK + self.draft.used().len()
+    }
+
+    pub(crate) fn poll_answer(&mut self) -> Option<ReadAnswer> {
+        self.answers.pop_front()
+    }
+
+    /// Panics when a query that waits may lose what it has used.
+    pub(crate) fn check_invariants(&self) {
+        for query in &self.waiting {
+            query.known.check_invariants();
+        }
+    }
+
+    /// The first waiting query whose loads have ended.
+    fn first_loaded(&self, entities: &Entities) -> Option<usize> {
+        self.waiting.iter().position(|query| !query.known.waits_for_disk(entities))
     }
 }
 
 impl Query {
-    /// The answer, or `None` after a miss.
+    /// The encoded answer, or `None` after a miss.
     fn run(
         &mut self,
-        slot: Slot,
-        mut logic: Logic<'_>,
+        moment: BetweenTurns<'_>,
         draft: &mut Draft,
         entities: &mut Entities,
     ) -> Option<Vec<u8>> {
-        let (event, rules) = (Event::parse(&self.event).expect("admission has read it").0, logic.rules);
-        logic.of(event.domain());
-        let Some(reach) = logic.reach.filter(|reach| reach.scope(event.payload()).is_query) else {
+        let BetweenTurns { rules, versions, slot } = moment;
+        let (event, _) = Event::parse(&self.event).expect("admission has read it");
+        let logic = LogicFinder::new(rules, versions).find(event.domain()).copied();
+        let reach = logic.and_then(|logic| logic.reach).filter(|reach| reach.scope(event.payload()).is_query);
+        let Some((logic, reach)) = logic.zip(reach) else {
             return Some(QueryAnswer::encode((Status::Invalid, ReachReason::NoQuery.number()), &[]));
         };
-        let states = RefCell::new((entities, &mut self.known));
-        let source = &Ground { rules, domain: event.domain(), homes: None, has_room: false, states };
-        let (named, now, response_bytes_max) = (&self.named, self.now, QUERY_RESPONSE_BYTES_MAX);
-        let ended = draft.run(
-            &Call { reach, homes: logic.homes, event, named, now, source, response_bytes_max },
-            |body| rules.guard.run(body),
-        )?;
-        if ended.0 == Status::Fault {
+        let mut records = Records { entities, has_room: false };
+        let ground = Ground::new(rules, logic, 1 << rules.shard.0, &mut records, &mut self.known);
+        let call = Call {
+            reach,
+            homes: logic.homes,
+            event,
+            named: &self.named,
+            now: self.now,
+            source: &ground,
+            response_bytes_max: QUERY_RESPONSE_BYTES_MAX,
+        };
+        let (status, reason) = draft.run(&call, |body| rules.guard.run(body))?;
+        if status == Status::Fault {
             rules.guard.tell_fault(slot, event.key());
         }
-        Some(QueryAnswer::encode(ended, draft.result().0))
+        let (response, _) = draft.result();
+        Some(QueryAnswer::encode((status, reason), response))
     }
 }
+
+const RUNS_BETWEEN_TURNS_MAX: usize = 64;

@@ -331,7 +331,7 @@ impl Shard {
             return StateDigest {
                 shard,
                 slot,
-                entities: self.entities_executed,
+                entities: self.window.entities_executed,
                 digest: intake.expected.sum,
             };
         }
@@ -438,7 +438,7 @@ impl Shard {
 
     /// A slot is finished, and none above it.
     pub(crate) fn checkpoint_finished(&mut self, slot: Slot) {
-        let (rooms, count) = (self.rooms_above(slot), self.entities_executed);
+        let (rooms, count) = (self.rooms_above(slot), self.window.entities_executed);
         if let Some(taking) = self.taking.as_mut().filter(|taking| taking.slot == slot) {
             taking.finished = Some((rooms, count + taking.sources.1));
         }
@@ -446,7 +446,7 @@ impl Shard {
 
     /// Bit n: there is room for new entities in the n-th slot above a finished one (D5).
     fn rooms_above(&self, slot: Slot) -> u8 {
-        let room = |above: u64| self.room[((slot.0 + 1 + above) % WINDOW_SLOTS_MAX) as usize];
+        let room = |above: u64| self.window.room[((slot.0 + 1 + above) % WINDOW_SLOTS_MAX) as usize];
         (0..WINDOW_SLOTS_MAX).fold(0, |rooms, above| rooms | u8::from(room(above)) << above)
     }
 }

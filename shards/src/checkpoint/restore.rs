@@ -45,7 +45,7 @@ impl ShardRestore {
         shard.warden.restore(head.slot, time, head.keys_from);
         for above in 0..WINDOW_SLOTS_MAX {
             let room = head.rooms >> above & 1 == 1 || canary::armed(Canary::RoomNotRestored);
-            shard.room[((head.slot.0 + 1 + above) % WINDOW_SLOTS_MAX) as usize] = room;
+            shard.window.room[((head.slot.0 + 1 + above) % WINDOW_SLOTS_MAX) as usize] = room;
         }
         if !canary::armed(Canary::LogicNotRestored) {
             shard.logic = head.logic;
@@ -79,12 +79,13 @@ impl ShardRestore {
             self.entities += 1;
             let (domain, id) = (saved.domain, saved.id);
             if domain == assize_wire::version::ENGINE {
-                let Shard { parameters, sources, warden, store, entity_capacity, .. } = &mut self.shard;
+                let Shard { parameters, sources, warden, store, window, .. } = &mut self.shard;
                 let is_new = match id {
                     crate::PARAMETERS => parameters.restore(saved.state, warden, &store.budget),
                     _ => sources.restore(id, saved.state),
                 };
-                *entity_capacity = (*entity_capacity).max(parameters.entity_capacity.unwrap_or(0).into());
+                window.entity_capacity =
+                    window.entity_capacity.max(parameters.entity_capacity.unwrap_or(0).into());
                 if !is_new {
                     return Err(RestoreError::EntityTwice { domain, entity: id });
                 }
@@ -176,11 +177,12 @@ impl ShardRestore {
             });
         }
         self.shard.warden.sum_from_here(head.keys_sum());
-        self.shard.entities_executed = self.shard.store.entities.present() + (head.entities - entities);
+        self.shard.window.entities_executed =
+            self.shard.store.entities.present() + (head.entities - entities);
         if self.has_runs {
             // The rows themselves are compared with the head by each full merge and each backup (G18).
             let entities = &mut self.shard.store.entities;
-            entities.restore_count(self.shard.entities_executed);
+            entities.restore_count(self.shard.window.entities_executed);
             entities.cache.sum = expected.sum;
             entities.cache.sum.remove(found.sum);
             self.shard.store.listed = Some(entities.runs.unpinned());

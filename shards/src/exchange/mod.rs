@@ -4,7 +4,7 @@
 //! too, so that a home knows from the manifest alone which claims it has to wait for. A claim names an entity for each
 //! use. The home numbers the different ones as *rows*. Its first grant has the row of each use, and the states that
 //! are free. The other rows are *late*, and follow in further grants. A return brings rows back.
-//! A stripe whose events have one home each sends a [`Parcel`] in place of each claim that would name anything.
+//! A stripe that travels sends a [`Parcel`] in place of each claim that would name anything.
 //!
 //! Whatever one step sets free goes in one grant for each claim, and in one return for each (slot, home). Between a
 //! pair of shards messages arrive in the order in which they were sent; nothing else is promised or needed.
@@ -15,8 +15,9 @@ pub(crate) use archive::{Buffers, ClaimWriter, Head, ROW_BITS, RowsWriter};
 pub use archive::{Claim, Columns, Lent, Rows};
 
 use alloc::boxed::Box;
+use alloc::collections::VecDeque;
 
-use assize_wire::Slot;
+use assize_wire::{ShardId, Slot};
 
 use crate::arbiter::{Parcel, Share};
 use crate::warden::Ask;
@@ -55,5 +56,29 @@ impl Exchange {
             Exchange::Parcel(parcel) | Exchange::Pieces(parcel) => parcel.slot(),
             Exchange::Ask(ask) | Exchange::Verdict(ask) | Exchange::Endings(ask) => ask.slot,
         }
+    }
+}
+
+/// The messages that one step of a shard has written. The shard sends them when that step has ended, because one to
+/// itself arrives at once, and would change what the step works on.
+#[derive(Default)]
+pub(crate) struct Outbox {
+    unsent: VecDeque<(ShardId, Exchange)>,
+    /// What claims, grants and returns are written into.
+    pub(crate) buffers: Buffers,
+}
+
+impl Outbox {
+    pub(crate) fn push(&mut self, to: ShardId, message: Exchange) {
+        self.unsent.push_back((to, message));
+    }
+
+    pub(crate) fn pop(&mut self) -> Option<(ShardId, Exchange)> {
+        self.unsent.pop_front()
+    }
+
+    /// The claim of a stripe that needs nothing of a home of its mask.
+    pub(crate) fn empty_claim(&mut self, slot: Slot) -> Claim {
+        ClaimWriter::new(&mut self.buffers).finish(slot)
     }
 }

@@ -1,127 +1,210 @@
-//! The keys of a slot are judged, and the own stripe is examined, dispatched, run and composed.
+//! A shard's own side of a slot: its stripe is examined, dispatched, run and composed, and its slice judges the keys that
+//! other stripes ask about.
+//!
+//! The Warden sees the stripes of a slot in the order of their shards, so all replicas record the same keys (W10).
+//!
+//! Invariants: the plans wait in the order of their slots, and that which is examined comes after them all.
 
+use alloc::collections::VecDeque;
+use alloc::vec;
 use alloc::vec::Vec;
 
 use assize_wire::canary::{self, Canary};
 use assize_wire::{EngineVersion, ShardId, Slot};
 
+use super::Shard;
 use super::waits::Wait;
-use super::{Shard, SlotWork, Work};
-use crate::Store;
-use crate::arbiter::{Books, Examiner, Keys, Plan, Records, Rules, Way, homes_in};
-use crate::exchange::{Columns, Exchange};
+use crate::arbiter::{
+    Alone, Asking, Books, ChosenStripe, Composer, Consulted, Dispatch, Examiner, Plan, Records, Rules,
+    Spares, shards_in,
+};
+use crate::exchange::Exchange;
 use crate::rehearsal::Rehearsal;
 use crate::warden::{Ask, Preparing, Settled, Sought};
+use crate::work::Work;
 
-/// What examining a slot goes on with.
+/// The stripes of this shard that are under way, and what works on them.
+#[derive(Default)]
+pub(super) struct OwnStripes {
+    pub(super) examiner: Examiner,
+    /// The stripe that is being examined.
+    pub(super) examining: Option<Plan>,
+    /// Those that are examined and not composed.
+    pub(super) plans: VecDeque<Plan>,
+    alone: Alone,
+    pub(super) composer: Composer,
+    spares: Spares,
+    /// By slice, up to which count of all events it surely has room for their keys (W13).
+    room_for_keys: Vec<u64>,
+}
+
+/// What the examination of a slot goes on with.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Examined {
-    Own,
+pub(super) enum ToExamine {
+    OwnStripe,
+    /// The ask of this shard.
     Ask(ShardId),
     /// All is done.
     Nothing,
 }
 
-impl Shard {
-    /// The stripe that is being examined.
-    pub(super) fn take_examining(&mut self) -> Plan {
-        self.examining.take().expect("a stripe is prepared")
+impl OwnStripes {
+    pub(super) fn new(shards: u16) -> OwnStripes {
+        OwnStripes { room_for_keys: vec![0; shards.into()], ..OwnStripes::default() }
     }
 
-    /// What examining the next slot goes on with. None while it waits.
-    pub(super) fn next_examined(&self) -> Option<Examined> {
-        if self.examining.is_some() {
-            return Some(Examined::Own);
+    pub(super) fn plan_of(&mut self, slot: Slot) -> &mut Plan {
+        let plan = self.plans.iter_mut().find(|plan| plan.slot() == slot);
+        plan.unwrap_or_else(|| panic!("no own stripe of slot {slot} waits"))
+    }
+
+    pub(super) fn take_verdict(&mut self, from: ShardId, verdict: Ask) {
+        let asks = self.plan_of(verdict.slot).asks.as_mut().expect("a verdict answers an ask");
+        self.room_for_keys[usize::from(from.0)] = asks.take_verdict(from, verdict);
+    }
+
+    /// Panics when a promise at the head of this file, or of a plan, is broken.
+    pub(super) fn check_invariants(&self, rules: &Rules) {
+        let plans = || self.plans.iter().chain(&self.examining);
+        assert!(
+            plans().map(Plan::slot).is_sorted_by(|slot, next| slot < next),
+            "own stripes wait out of order"
+        );
+        for plan in plans() {
+            plan.check_invariants(rules);
         }
-        if !self.examines() || self.waits.is_some() || self.slice.is_held() {
+        if let Some(plan) = &self.examining {
+            self.examiner.check_invariants(plan);
+        }
+    }
+}
+
+/// Examining and judging.
+impl Shard {
+    /// What the examination of the next slot goes on with. `None` while it waits.
+    pub(super) fn to_examine(&self) -> Option<ToExamine> {
+        if self.own.examining.is_some() {
+            return Some(ToExamine::OwnStripe);
+        }
+        if !self.window.may_examine() || self.waits.is_some() || self.slice.is_held() {
             return None;
         }
-        let work: &SlotWork = &self.slots[self.examined];
+        let work = self.window.examining();
         if work.unjudged == 0 {
-            return Some(Examined::Nothing);
+            return Some(ToExamine::Nothing);
         }
         let next = ShardId(work.unjudged.trailing_zeros() as u16);
         // A stripe that asks goes first, because other slices wait for it.
         if work.stripe.is_some() && (work.slices != 0 || next == self.rules.shard) {
-            return Some(Examined::Own);
+            return Some(ToExamine::OwnStripe);
         }
-        let askers = homes_in(work.unjudged, self.rules.routing.shards).map(|asker| ShardId(asker as u16));
-        let mut askers = askers.take(if canary::armed(Canary::AsksAsTheyCome) { usize::MAX } else { 1 });
-        self.slice
-            .judging()
-            .or_else(|| askers.find(|asker| self.slice.ask_of(*asker).is_some()))
-            .map(Examined::Ask)
+        let candidates = if canary::armed(Canary::AsksAsTheyCome) { work.unjudged } else { 1 << next.0 };
+        let mut askers = shards_in(candidates, self.rules.routing.shards).map(|asker| ShardId(asker as u16));
+        let asker = self.slice.judging().or_else(|| askers.find(|asker| self.slice.ask_of(*asker).is_some()));
+        asker.map(ToExamine::Ask)
     }
 
-    /// One step towards examining the next stripe. True once it may be.
+    /// One step towards examining the own stripe of the next slot. True once it has its plan.
     pub(super) fn prepare_stripe(&mut self) -> bool {
         if !self.may_begin() {
             return false;
         }
-        let SlotWork { ordered, stripe, slices, events, .. } = &self.slots[self.examined];
-        let (manifest, slices, events) = (&ordered.manifest, *slices, events.clone());
+        let asking = self.asking();
         if self.rules.routing.shards == 1 {
-            self.rules.lends = slices != 0
-                || self.examined > 0 && self.rules.lends
-                || self.store.has_runs()
-                || self.rules.reaches(&self.logic);
+            // Turns that have begun must end before it may run alone again.
+            let has_turns = self.rules.takes_turns && self.window.has_examined();
+            self.rules.takes_turns =
+                has_turns || asking.is_some() || self.store.has_runs() || self.rules.reaches(&self.logic);
         }
-        if slices == 0 {
-            let count: u32 = manifest.stripe_of(self.rules.shard).map_or(0, |stripe| stripe.events);
-            let bytes: &[u8] = (**stripe.as_ref().expect("the slot has a stripe")).as_ref();
-            let sought = Sought::Events(Rules::events_of(bytes, count).0);
-            let step: Preparing =
-                self.warden.prepare((manifest.slot, manifest.time), sought, count, &mut self.store.disk);
-            if !self.is_prepared(step) {
-                return false;
-            }
-            self.warden.marks = (self.logic.engine() >= EngineVersion::V8).then_some(self.rules.shard);
-            self.slice.open_own();
-            self.slots[self.examined].unjudged ^= 1 << self.rules.shard.0;
+        if asking.is_none() && !self.prepare_own_keys() {
+            return false;
         }
-        let has_room: bool =
-            homes_in(slices, self.rules.routing.shards).all(|slice| events.end <= self.room_for_keys[slice]);
-        let work: &mut SlotWork = &mut self.slots[self.examined];
-        let (ordered, bytes) = (work.ordered.clone(), work.stripe.take().expect("the slot has a stripe"));
-        let mut plan =
-            self.rules.plan(ordered, bytes, self.logic, self.sheets.pop().unwrap_or_default(), has_room);
-        plan.sheet.asks.events_before = events.start;
-        self.examining = Some(plan);
+        let work = self.window.examining_mut();
+        let named = work.ordered.manifest.stripe_of(self.rules.shard).expect(HAS_STRIPE);
+        let stripe = ChosenStripe {
+            ordered: work.ordered.clone(),
+            bytes: work.stripe.take().expect(HAS_STRIPE),
+            versions: self.logic,
+            events: named.events,
+            mask: named.home_mask,
+        };
+        let plan = self.own.examining.insert(Plan::new(stripe, asking, &self.rules, &mut self.own.spares));
+        self.own.examiner.begin(&self.rules, plan);
         true
     }
 
-    /// The same towards judging the next ask.
+    /// Whom the own stripe of the next slot asks, if it has keys of other shards.
+    fn asking(&self) -> Option<Asking> {
+        let work = self.window.examining();
+        let has_room = |slice: usize| work.events.end <= self.own.room_for_keys[slice];
+        (work.slices != 0).then(|| Asking {
+            slices: work.slices,
+            has_room: shards_in(work.slices, self.rules.routing.shards).all(has_room),
+            events_before: work.events.start,
+        })
+    }
+
+    /// One step towards looking the keys of the own stripe up in the own Warden. True once that may begin.
+    fn prepare_own_keys(&mut self) -> bool {
+        let work = self.window.examining();
+        let manifest = &work.ordered.manifest;
+        let count = manifest.stripe_of(self.rules.shard).expect(HAS_STRIPE).events;
+        let bytes = (**work.stripe.as_ref().expect(HAS_STRIPE)).as_ref();
+        let sought = Sought::Events(ChosenStripe::contents_of(bytes, count).events);
+        let step = self.warden.prepare((manifest.slot, manifest.time), sought, count, &mut self.store.disk);
+        if !self.is_prepared(step) {
+            return false;
+        }
+        self.warden.marks = (self.logic.engine() >= EngineVersion::V8).then_some(self.rules.shard);
+        self.slice.open_own();
+        self.window.examining_mut().unjudged ^= 1 << self.rules.shard.0;
+        true
+    }
+
+    /// One step towards judging the next ask. True once that may begin.
     pub(super) fn prepare_ask(&mut self) -> bool {
-        let Some(Examined::Ask(asker)) = self.next_examined() else { panic!("no ask is due") };
+        let asker = self.next_asker();
         if !self.may_begin() {
             return false;
         }
-        let (manifest, ask) =
-            (&self.slots[self.examined].ordered.manifest, self.slice.ask_of(asker).expect("it has come"));
-        let (sought, count) = (Sought::Asked(&ask.questions), ask.questions.len() as u32);
-        let step: Preparing =
-            self.warden.prepare((manifest.slot, manifest.time), sought, count, &mut self.store.disk);
+        let manifest = &self.window.examining().ordered.manifest;
+        let questions = &self.slice.ask_of(asker).expect("it has come").questions;
+        let sought = Sought::Asked(questions);
+        let step = self.warden.prepare(
+            (manifest.slot, manifest.time),
+            sought,
+            questions.len() as u32,
+            &mut self.store.disk,
+        );
         self.is_prepared(step)
     }
 
     fn is_prepared(&mut self, step: Preparing) -> bool {
         match step {
             Preparing::Ready | Preparing::Moved => {}
-            Preparing::WaitsForKeys => self.hold_back(Wait::Keys),
-            Preparing::Waits => self.hold_back(Wait::Other),
+            Preparing::WaitsForKeys => self.wait_for(Wait::Keys),
+            Preparing::Waits => self.wait_for(Wait::Other),
         }
         step == Preparing::Ready
     }
 
+    fn next_asker(&self) -> ShardId {
+        let Some(ToExamine::Ask(asker)) = self.to_examine() else { panic!("no ask is due") };
+        asker
+    }
+
     /// Rules on so many keys of the next ask.
     pub(super) fn step_judging(&mut self, keys: u32) -> u32 {
-        let Some(Examined::Ask(asker)) = self.next_examined() else { panic!("no ask is due") };
+        let asker = self.next_asker();
         let (done, verdict) = self.slice.judge(asker, keys as usize, &mut self.warden);
         if self.slice.judging().is_none() {
-            let work: &mut SlotWork = &mut self.slots[self.examined];
-            (work.unjudged, work.turns_open) = (work.unjudged ^ 1 << asker.0, work.turns_open + 1);
+            let work = self.window.examining_mut();
+            work.unjudged ^= 1 << asker.0;
+            work.unfinished += 1;
         }
-        verdict.into_iter().for_each(|verdict| self.send(asker, Exchange::Verdict(verdict)));
+        if let Some(verdict) = verdict {
+            self.send(asker, Exchange::Verdict(verdict));
+        }
         done as u32
     }
 
@@ -131,187 +214,156 @@ impl Shard {
             None => return false,
             Some(Settled::Verdict(asker, verdict)) => self.send(asker, Exchange::Verdict(verdict)),
             Some(Settled::Ended(slot)) => {
-                self.work_of(slot).turns_open -= 1;
+                self.window.work_of(slot).unfinished -= 1;
                 self.waits = None;
             }
         }
         true
     }
 
-    pub(super) fn take_verdict(&mut self, from: ShardId, verdict: Ask) {
-        let asks = &mut self.plan_of(verdict.slot).sheet.asks;
-        // Each event since may have taken one of those places, and no more.
-        let room: u64 = asks.events_before + verdict.free;
-        asks.take_verdict(from, verdict);
-        self.room_for_keys[usize::from(from.0)] = room;
-    }
-
-    /// Ships or claims for the next own stripe, once its keys are judged. Homes get them in slot order.
-    pub(super) fn dispatch_next(&mut self) -> bool {
-        let next =
-            self.own.iter_mut().find(|plan| matches!(plan.sheet.way, Way::Open | Way::Holds(0, false)));
-        let Some(plan) = next.filter(|plan| plan.has_verdicts()) else { return false };
-        let mut messages: Vec<(ShardId, Exchange)> = core::mem::take(&mut self.dispatched);
-        match plan.sheet.way {
-            Way::Open => plan.dispatch(&self.rules, &mut self.buffers, &mut messages),
-            _ => plan.next_round(&self.rules, &mut self.sources, &mut self.buffers, &mut messages),
-        }
-        self.counters.stripes_borrowing += u64::from(plan.sheet.way == Way::Borrows);
-        self.counters.stripes_shipped +=
-            u64::from(matches!(plan.sheet.way, Way::Ships(1..) | Way::Holds(1.., true)));
-        messages.drain(..).for_each(|(home, message)| self.send(home, message));
-        self.dispatched = messages;
-        true
-    }
-
-    pub(super) fn plan_of(&mut self, slot: Slot) -> &mut Plan {
-        let plan = self.own.iter_mut().find(|plan| plan.slot() == slot);
-        plan.unwrap_or_else(|| panic!("no own stripe of slot {slot} waits"))
-    }
-
-    pub(super) fn examine(&mut self, plan: &mut Plan, events: u32) {
-        let Shard { rules, warden, sources, scratch, .. } = self;
-        Examiner { rules, warden, sources, entities: scratch }.examine(plan, events);
-    }
-
     /// Examines so many events. After the last of a stripe its asks go out.
     pub(super) fn step_examining(&mut self, events: u32) -> u32 {
-        let mut plan = self.take_examining();
-        let before = plan.examined;
-        self.examine(&mut plan, events);
-        let done = plan.examined - before;
-        if plan.examined < plan.events {
-            self.examining = Some(plan);
-            return done;
-        }
-        plan.sheet.asks.take().into_iter().for_each(|(slice, ask)| self.send(slice, Exchange::Ask(ask)));
-        self.own.push_back(plan);
-        done
-    }
-
-    /// Runs or divides so many events of the oldest stripe for which that is due.
-    pub(super) fn step_own(&mut self, work: Work, events: u32) -> u32 {
-        let plan = self.own.iter_mut().find(|plan| plan.sheet.due() == Some(work)).expect("it is due");
-        if work == Work::Run {
-            return plan.run(events as usize, &self.rules, &mut self.arbiter, &mut self.sources) as u32;
-        }
-        let done = plan.sheet.divide(events as usize);
-        self.counters.stripes_divided += u64::from(plan.sheet.due() != Some(Work::Divide));
-        done as u32
-    }
-
-    /// Composes so many events of the first stripe, which has run.
-    pub(super) fn step_composing(&mut self, events: u32) -> u32 {
-        let mut plan = self.own.pop_front().expect("a stripe has run");
-        self.begin_composing(&mut plan);
-        let before = self.composer.composed();
-        let Shard { rules, warden, counters, composer, .. } = self;
-        if plan.sheet.asks.slices == 0 {
-            composer.compose(&plan, events, &mut Books { rules, keys: Keys::Own(warden), counters });
-        } else {
-            let mut asks = core::mem::take(&mut plan.sheet.asks);
-            composer.compose(&plan, events, &mut Books { rules, keys: Keys::Asked(&mut asks), counters });
-            plan.sheet.asks = asks;
-        }
-        let done = composer.composed() - before;
-        match composer.composed() < plan.events {
-            true => self.own.push_front(plan),
-            false => self.hand_over(plan),
-        }
-        done
-    }
-
-    /// Unless it has begun.
-    pub(super) fn begin_composing(&mut self, plan: &mut Plan) {
-        if self.composer.has_begun() {
-            return;
-        }
-        self.composer.begin(&self.rules, plan);
-        if matches!(self.rehearsal, Some(Rehearsal::WrongOutcome(from)) if plan.slot() >= from) {
-            self.rehearsal = None;
-            self.composer.wrong_outcome = true;
-        }
-    }
-
-    /// A stripe is composed: the Clerk has it from now on.
-    pub(super) fn hand_over(&mut self, mut plan: Plan) {
-        self.work_of(plan.slot()).turns_open -= 1;
-        self.counters.stripes += 1;
-        if plan.sheet.asks.slices == 0 {
-            self.slice.close_own(&mut self.warden);
-        } else {
-            self.counters.stripes_asking += 1;
-            let endings = core::mem::take(&mut plan.sheet.asks).take();
-            endings.into_iter().for_each(|(slice, endings)| self.send(slice, Exchange::Endings(endings)));
-        }
-        self.waits = None;
-        self.clerk.handle_own(self.composer.finish(&self.rules, &plan));
-        self.sheets.push(plan.into_sheet());
-    }
-
-    /// What own stripes have to give back, one return for each (slot, home).
-    pub(super) fn send_returns(&mut self) {
-        for at in 0..self.own.len() {
-            let slot = self.own[at].slot();
-            while let Some((home, rows)) = self.own[at].sheet.loans.poll_return(slot, &mut self.buffers) {
-                self.send(home, Exchange::Return(rows));
+        let done = self.examine(events);
+        if let Some(mut plan) = self.own.examining.take_if(|plan| self.own.examiner.is_done(plan)) {
+            for (slice, ask) in plan.asks.iter_mut().flat_map(|asks| asks.take_buffers()) {
+                self.outbox.push(slice, Exchange::Ask(ask));
             }
+            self.own.plans.push_back(plan);
+            self.send_outbox();
         }
+        done
     }
 
-    /// A home grants some of what was claimed of it.
-    pub(super) fn take_grant(&mut self, from: ShardId, grant: &Columns<'_>) {
-        self.plan_of(grant.slot).sheet.take_grant(from, grant);
-        self.counters.entities_borrowed +=
-            if from == self.rules.shard { 0 } else { u64::from(grant.claimed) };
+    fn examine(&mut self, events: u32) -> u32 {
+        let plan = self.own.examining.as_mut().expect(IS_PREPARED);
+        let consulted =
+            Consulted { rules: &self.rules, warden: &mut self.warden, sources: &mut self.sources };
+        self.own.examiner.examine(plan, events, consulted)
     }
 }
 
-/// The only shard of a replica. Nobody else wants its entities, so a stripe runs on the records themselves (X7). A few
-/// events at a time go from their bytes to their digest, while all that they need is in the nearest cache.
+/// Running.
 impl Shard {
-    /// Takes so many events of the next stripe through all stages. Every slot before it is finished.
+    /// Sends the claims or parcels of the next own stripe, once its keys are judged. True if it did.
+    pub(super) fn dispatch_next(&mut self) -> bool {
+        let next = self.own.plans.iter_mut().find(|plan| plan.awaits_dispatch());
+        let Some(plan) = next.filter(|plan| plan.has_all_verdicts()) else { return false };
+        plan.dispatch(Dispatch {
+            rules: &self.rules,
+            sources: &mut self.sources,
+            spares: &mut self.own.spares,
+            counters: &mut self.counters,
+            outbox: &mut self.outbox,
+        });
+        self.send_outbox();
+        true
+    }
+
+    /// What can be done for the own stripes that are examined.
+    pub(super) fn own_due(&self) -> Option<Work> {
+        let on_loans = self.own.plans.iter().filter_map(Plan::due).min();
+        let first = self.own.plans.front().filter(|plan| plan.has_run());
+        // The Warden learns the endings of the stripes in the order in which it has judged them.
+        let composes = first.is_some_and(|plan| plan.asks.is_some() || self.slice.is_own_next());
+        Work::most_urgent(on_loans, composes.then_some(Work::Compose))
+    }
+
+    /// Runs so many events of the oldest borrowing stripe that can.
+    pub(super) fn step_borrowed(&mut self, events: u32) -> u32 {
+        let plan = self.own.plans.iter_mut().find(|plan| plan.due() == Some(Work::Run)).expect("it is due");
+        plan.run(events as usize, &self.rules, &mut self.sources, &mut self.scratch) as u32
+    }
+
+    /// Divides so many events of the oldest stripe that waits for rows.
+    pub(super) fn step_dividing(&mut self, events: u32) -> u32 {
+        let plan =
+            self.own.plans.iter_mut().find(|plan| plan.due() == Some(Work::Divide)).expect("it is due");
+        let done = plan.divide(events as usize);
+        self.counters.stripes_divided += u64::from(plan.due() != Some(Work::Divide));
+        done as u32
+    }
+
+    /// Takes so many events of a stripe that runs alone from their bytes to their digest. All earlier slots are executed.
     pub(super) fn step_alone(&mut self, events: u32) -> u32 {
-        let mut plan = self.take_examining();
-        let (slot, before, entities_before) = (plan.slot(), plan.examined, self.store.entities.present());
-        self.last_turn = slot;
-        self.begin_composing(&mut plan);
-        let through = plan.events.min(before.saturating_add(events));
-        while plan.examined < through {
-            let block = BLOCK_EVENTS.min(through - plan.examined);
-            self.examine(&mut plan, block);
-            self.run_examined(&mut plan);
+        let plan = self.own.examining.as_mut().expect(IS_PREPARED);
+        let slot = plan.slot();
+        begin_composing(&mut self.own.composer, plan, &self.rules, &mut self.rehearsal);
+        self.home.pass_to(slot);
+        let entities_before = self.store.entities.present();
+        let mut done = 0;
+        while done < events && !self.is_examined() {
+            done += self.examine(Alone::BLOCK_EVENTS.min(events - done));
+            self.run_block(slot);
         }
-        self.work_of(slot).entities_change += self.store.entities.present() as i64 - entities_before as i64;
-        let done: u32 = plan.examined - before;
-        if plan.examined < plan.events {
-            self.examining = Some(plan);
-        } else {
+        self.window.work_of(slot).entities_change +=
+            self.store.entities.present() as i64 - entities_before as i64;
+        if let Some(plan) = self.own.examining.take_if(|plan| self.own.examiner.is_done(plan)) {
             self.hand_over(plan);
             self.end_examining();
         }
         done
     }
 
-    fn run_examined(&mut self, plan: &mut Plan) {
-        let (slot, room, sheet) = (plan.slot(), self.room_in(plan.slot()), &mut plan.sheet);
-        let Shard { rules, warden, counters, composer, arbiter, store: Store { entities, .. }, .. } = self;
-        entities.look_up(&sheet.names, |entities, record| {
-            entities.acquire(record, slot);
-            sheet.places.push(record);
-        });
-        composer.run(
-            plan,
-            arbiter,
-            Records { entities, room },
-            &mut Books { rules, keys: Keys::Own(warden), counters },
-        );
-        // Most blocks leave nothing absent.
-        if u64::from(entities.records()) > entities.present() {
-            plan.sheet.places.iter().for_each(|record| entities.tidy(*record));
-        }
-        plan.sheet.forget_steps();
+    fn is_examined(&self) -> bool {
+        self.own.examiner.is_done(self.own.examining.as_ref().expect(IS_PREPARED))
+    }
+
+    fn run_block(&mut self, slot: Slot) {
+        let plan = self.own.examining.as_mut().expect(IS_PREPARED);
+        let has_room = self.window.has_room_in(slot, &self.store.entities);
+        let records = Records { entities: &mut self.store.entities, has_room };
+        let books = Books { rules: &self.rules, warden: &mut self.warden, counters: &mut self.counters };
+        self.own.alone.run_block(plan, records, &mut self.scratch, &mut self.own.composer, books);
     }
 }
 
-const BLOCK_EVENTS: u32 = 64;
+/// Composing.
+impl Shard {
+    /// Composes so many events of the first stripe, which has run.
+    pub(super) fn step_composing(&mut self, events: u32) -> u32 {
+        let plan = self.own.plans.front_mut().expect("a stripe has run");
+        begin_composing(&mut self.own.composer, plan, &self.rules, &mut self.rehearsal);
+        let books = Books { rules: &self.rules, warden: &mut self.warden, counters: &mut self.counters };
+        let done = self.own.composer.compose(plan, events, books);
+        if let Some(plan) = self.own.plans.pop_front_if(|plan| self.own.composer.is_done(plan)) {
+            self.hand_over(plan);
+        }
+        done
+    }
+
+    /// A stripe is composed. Each slice learns how its keys have ended, and the Clerk has the outcomes from now on.
+    fn hand_over(&mut self, mut plan: Plan) {
+        self.window.work_of(plan.slot()).unfinished -= 1;
+        self.counters.stripes += 1;
+        if let Some(asks) = &mut plan.asks {
+            self.counters.stripes_asking += 1;
+            for (slice, endings) in asks.take_buffers() {
+                self.send(slice, Exchange::Endings(endings));
+            }
+        } else {
+            self.slice.close_own(&mut self.warden);
+        }
+        self.waits = None;
+        self.clerk.handle_own(self.own.composer.finish(&self.rules, &plan));
+        plan.end(&mut self.own.spares);
+    }
+}
+
+/// Begins to compose a stripe, unless that has begun. A rehearsed wrong outcome is committed in it, if one is due.
+fn begin_composing(
+    composer: &mut Composer,
+    plan: &mut Plan,
+    rules: &Rules,
+    rehearsal: &mut Option<Rehearsal>,
+) {
+    if composer.has_begun() {
+        return;
+    }
+    composer.begin(rules, plan);
+    let is_due =
+        |fault: &mut Rehearsal| matches!(fault, Rehearsal::WrongOutcome(from) if plan.slot() >= *from);
+    composer.spoils_outcome |= rehearsal.take_if(is_due).is_some();
+}
+
+const HAS_STRIPE: &str = "the slot has a stripe of this shard";
+const IS_PREPARED: &str = "a stripe is prepared";

@@ -4,10 +4,10 @@
 //! carries out the reads and writes, and tells of each durable record of keys.
 
 use assize_wire::stripe::Stripe;
-use assize_wire::{EngineVersion, ShardId};
+use assize_wire::{EngineVersion, ShardId, Slot};
 
 use super::Shard;
-use crate::arbiter::Rules;
+use crate::arbiter::ChosenStripe;
 use crate::lsm::disk::{Damage, DiskRead, Place};
 use crate::warden::{KeysAt, TablePiece};
 use crate::{Name, StorageCounts};
@@ -21,6 +21,13 @@ pub(crate) enum Wait {
     Room,
     /// A read, or an earlier stripe.
     Other,
+}
+
+/// The slots that have waited for room in memory.
+#[derive(Default)]
+pub(super) struct Delays {
+    count: u64,
+    last: Slot,
 }
 
 /// Reads and writes.
@@ -37,7 +44,7 @@ impl Shard {
     fn begin_loads(&mut self) -> bool {
         let has_ended: bool = self.store.entities.begin_loads(&mut self.store.disk);
         if has_ended {
-            self.end_opening();
+            self.home.end_opening(&self.store.entities, &mut self.outbox, &mut self.counters);
         }
         has_ended
     }
@@ -45,7 +52,7 @@ impl Shard {
     /// What a read has brought: a record's payload, or blocks. Nothing if it has failed.
     pub fn handle_disk_read(&mut self, read: &DiskRead, bytes: Option<&[u8]>) {
         if self.store.entities.handle_page(read, bytes, &mut self.store.disk) {
-            self.end_opening();
+            self.home.end_opening(&self.store.entities, &mut self.outbox, &mut self.counters);
         } else {
             self.store.disk.handle_read(read, bytes);
         }
@@ -119,10 +126,7 @@ impl Shard {
     /// Whether a slot or the start waits for what the disk does (E15).
     #[must_use]
     pub fn waits_for_disk(&self) -> bool {
-        self.waits.is_some()
-            || self.opening.is_some()
-            || self.store.is_starting()
-            || self.held.waits_for_disk(&self.store.entities)
+        self.waits.is_some() || self.store.is_starting() || self.home.waits_for_disk(&self.store.entities)
     }
 
     /// Whether this is a piece of the table of the cold keys `first .. next`.
@@ -148,7 +152,7 @@ impl Shard {
         let (counts, cold_keys, key_reads) =
             (self.store.counts(), self.warden.cold_keys(), self.warden.records_read);
         let summary_bytes = counts.summary_bytes + self.warden.cold_bytes();
-        StorageCounts { cold_keys, key_reads, waits: self.slots_held, summary_bytes, ..counts }
+        StorageCounts { cold_keys, key_reads, waits: self.delays.count, summary_bytes, ..counts }
     }
 
     /// Something has happened that the next slot, or the checkpoint, may have waited for.
@@ -158,18 +162,18 @@ impl Shard {
         self.advance();
     }
 
-    pub(super) fn hold_back(&mut self, why: Wait) {
-        self.slots_held +=
-            u64::from(why != Wait::Other && self.held_slot != self.executed.0 + self.examined as u64 + 1);
-        if why != Wait::Other {
-            self.held_slot = self.executed.0 + self.examined as u64 + 1;
+    /// The next slot is not examined until something has changed.
+    pub(super) fn wait_for(&mut self, why: Wait) {
+        let slot = self.window.examining().slot();
+        if why != Wait::Other && self.delays.last != slot {
+            self.delays = Delays { count: self.delays.count + 1, last: slot };
         }
         self.waits = Some(why);
     }
 
     /// Whether the next slot may begin: there is room (G4), and it is known which keys have expired by then (G8).
     pub(super) fn may_begin(&mut self) -> bool {
-        let work = &self.slots[self.examined];
+        let work = self.window.examining();
         if work.has_begun {
             return true;
         }
@@ -182,10 +186,10 @@ impl Shard {
         } else if needs_keys() && !self.warden.expire_cold(manifest.time, &mut self.store.disk) {
             Wait::Other
         } else {
-            self.slots[self.examined].has_begun = true;
+            self.window.examining_mut().has_begun = true;
             return true;
         };
-        self.hold_back(why);
+        self.wait_for(why);
         false
     }
 
@@ -196,8 +200,8 @@ impl Shard {
             !self.may_spill && self.taking.is_none() && self.logic.engine() >= EngineVersion::V7;
         if self.may_spill
             && self.store.entities.outgrow()
-            && self.examining.is_none()
-            && self.held.turn.is_none()
+            && self.own.examining.is_none()
+            && !self.home.is_held()
         {
             self.turn_to_runs();
         }
@@ -205,7 +209,8 @@ impl Shard {
 
     pub(crate) fn turn_to_runs(&mut self) {
         self.store.entities.turn_to_runs();
-        (self.rules.lends, self.may_spill) = (true, true);
+        self.rules.takes_turns = true;
+        self.may_spill = true;
     }
 }
 
@@ -214,6 +219,7 @@ impl Shard {
     /// Tells `found` the entities that the events of a stripe will probably need, and their homes.
     pub fn guess_entities(&mut self, stripe: &[u8], found: impl FnMut(ShardId, Name)) {
         let count: u32 = Stripe::parse(stripe).map_or(0, |stripe| stripe.head.events);
-        self.rules.guess_entities(Rules::events_of(stripe, count).0, &self.logic, &mut self.scratch, found);
+        let events = ChosenStripe::contents_of(stripe, count).events;
+        self.own.examiner.guess_entities(events, &self.rules, &self.logic, found);
     }
 }

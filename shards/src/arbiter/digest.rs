@@ -1,0 +1,93 @@
+//! The digest of one stripe: blake3 over its preamble and its pieces, by index (`piece.rs`).
+//!
+//! It hashes whole blocks while they are in the cache. Unless the pieces are kept for a peer that differs (C6), the next
+//! ones then take their place there.
+
+use alloc::vec::Vec;
+
+use assize_wire::Hash;
+use assize_wire::checkpoint::ListDigest;
+
+use super::piece::{PieceAt, write_preamble};
+use super::rules::Rules;
+use super::stripe::ChosenStripe;
+use crate::Evaluated;
+
+/// The bytes that the digest of a stripe covers, as far as they are known.
+#[derive(Default)]
+pub(super) struct Digested {
+    /// Pieces are appended to this, or lie in it already.
+    pub(super) bytes: Vec<u8>,
+    /// The length of the preamble; 0 between two stripes.
+    preamble: usize,
+    /// The composed pieces end here. The bytes below `hashed` are hashed.
+    composed: usize,
+    hashed: usize,
+    /// `None` until the first block is hashed. A short stripe takes one call.
+    hasher: Option<ListDigest>,
+}
+
+impl Digested {
+    /// Begins a stripe whose pieces will take about so many bytes.
+    pub(super) fn begin(&mut self, stripe: &ChosenStripe, rules: &Rules, expected_bytes: usize) {
+        self.bytes.clear();
+        self.bytes.reserve(expected_bytes);
+        write_preamble(stripe, rules, &mut self.bytes);
+        self.preamble = self.bytes.len();
+        self.composed = self.preamble;
+        self.hashed = 0;
+    }
+
+    pub(super) fn has_begun(&self) -> bool {
+        self.preamble > 0
+    }
+
+    /// Appends a piece that lies in another buffer, and says where it lies here.
+    #[inline(always)]
+    pub(super) fn copy_in(&mut self, piece: PieceAt, buffer: &[u8]) -> PieceAt {
+        let from = self.bytes.len() as u32;
+        self.bytes.extend_from_slice(piece.read(buffer));
+        PieceAt { from, ..piece }
+    }
+
+    /// The next piece is composed, and does not change any more.
+    #[inline(always)]
+    pub(super) fn note_composed(&mut self, piece: PieceAt) {
+        self.composed = piece.end();
+    }
+
+    /// Hashes the whole blocks that are composed. Without `keeps` it drops them, and later pieces move.
+    pub(super) fn hash_blocks(&mut self, keeps: bool) {
+        let through = self.composed / BLOCK_BYTES * BLOCK_BYTES;
+        if through <= self.hashed {
+            return;
+        }
+        self.hasher.get_or_insert_default().add(&self.bytes[self.hashed..through]);
+        if keeps {
+            self.hashed = through;
+        } else {
+            self.bytes.drain(..through);
+            self.composed -= through;
+            self.hashed = 0;
+        }
+    }
+
+    /// All pieces are composed. Returns the digest, and the pieces if they were kept.
+    pub(super) fn finish(&mut self, keeps: bool) -> (Hash, Evaluated) {
+        let rest = &self.bytes[self.hashed..];
+        let digest = match &mut self.hasher {
+            None => Hash::of(rest),
+            Some(hasher) => {
+                hasher.add(rest);
+                hasher.hash()
+            }
+        };
+        self.hasher = None;
+        let preamble = core::mem::take(&mut self.preamble);
+        let pieces = if keeps { Evaluated::behind(preamble, &mut self.bytes) } else { Evaluated::default() };
+        (digest, pieces)
+    }
+}
+
+/// Blake3 fills its vector registers only from many chunks that begin at such a boundary.
+const BLOCK_BYTES: usize = 128 << 10;

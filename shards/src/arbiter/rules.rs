@@ -1,0 +1,114 @@
+//! What a shard is set up with, and which logic evaluates the events of a domain.
+//!
+//! A stripe runs under the versions that were in force when its slot was examined, whatever is in force when it runs
+//! (P12, X15). So a [`LogicFinder`] is given the versions, and never asks the shard for them.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use assize_domain::reach::Reach;
+use assize_domain::{Domain, DomainRegistry, Homes};
+use assize_wire::annex::Detail;
+use assize_wire::routing::Routing;
+use assize_wire::{DomainId, EventKey, LogicVersion, LogicVersions, ShardId, Slot};
+
+use super::dictated::Dictated;
+
+/// Catches panics of a domain; the shell has it, because catching needs `std` (D4).
+pub trait PanicGuard: Send + Sync {
+    /// Calls `body` once. True when it came back, false when it panicked.
+    fn run(&self, body: &mut dyn FnMut()) -> bool;
+
+    /// The same for the evaluation of the event with this key in this slot, which can be named if the process ends.
+    fn evaluate(&self, _slot: Slot, _key: EventKey, body: &mut dyn FnMut()) -> bool {
+        self.run(body)
+    }
+
+    /// The event that was last given to a domain ends as `fault`. Not every panic does: it may be that of a try (A4).
+    fn tell_fault(&self, _slot: Slot, _key: EventKey) {}
+}
+
+/// What examining, running and composing share, and never change.
+pub(crate) struct Rules {
+    pub(crate) shard: ShardId,
+    pub(crate) routing: Routing,
+    /// Whether stripes take turns at the homes of their entities. The only shard of a replica needs no turns while it
+    /// has all entities in memory, and no domain reaches.
+    pub(crate) takes_turns: bool,
+    /// Whether the events of a stripe travel where they can (X14).
+    pub(crate) ships: bool,
+    pub(crate) body_seed: u64,
+    pub(crate) domains: Arc<DomainRegistry>,
+    pub(crate) guard: Arc<dyn PanicGuard>,
+    /// Whether the pieces of a stripe are kept, for a peer that differs (C6).
+    pub(crate) keeps_pieces: bool,
+    /// What the outcome stream gets about each event's entities.
+    pub(crate) detail: Detail,
+    /// Events that end as `fault` without being evaluated, as an operator has declared (D4).
+    pub(crate) declared: Vec<(Slot, EventKey)>,
+    /// Outcomes that events of the present slot get without running (Y21).
+    pub(crate) dictated: Dictated,
+}
+
+impl Rules {
+    /// Whether one of these versions reaches.
+    pub(crate) fn reaches(&self, versions: &LogicVersions) -> bool {
+        versions
+            .iter()
+            .any(|version| self.domains.get(version).is_some_and(|domain| domain.reach().is_some()))
+    }
+
+    /// A bit for each shard of the replica.
+    pub(super) fn all_shards(&self) -> u64 {
+        u64::MAX >> (64 - self.routing.shards)
+    }
+
+    /// The logic of a domain under these versions. `None` for a domain that the cluster does not have.
+    fn logic_of(&self, domain: DomainId, versions: &LogicVersions) -> Option<Logic<'_>> {
+        let version = LogicVersion { domain, version: versions.get(domain)? };
+        let Some(found) = self.domains.get(version) else {
+            panic!("a slot is to be evaluated by {version}, which this program does not have (R5)")
+        };
+        Some(Logic {
+            id: domain,
+            domain: found,
+            state_bytes_max: found.state_bytes_max(),
+            homes: self.domains.homes(version),
+            reach: found.reach(),
+        })
+    }
+}
+
+/// One version of one domain.
+#[derive(Clone, Copy)]
+pub(super) struct Logic<'a> {
+    pub(super) id: DomainId,
+    pub(super) domain: &'a dyn Domain,
+    pub(super) state_bytes_max: usize,
+    /// Where its entities are at home.
+    pub(super) homes: Homes<'a>,
+    /// What evaluates its events if it reaches.
+    pub(super) reach: Option<&'a dyn Reach>,
+}
+
+/// Finds the logic of events. It remembers the last one, because most events are of the domain of the one before.
+pub(super) struct LogicFinder<'a> {
+    rules: &'a Rules,
+    versions: &'a LogicVersions,
+    last: Option<Logic<'a>>,
+}
+
+impl<'a> LogicFinder<'a> {
+    pub(super) fn new(rules: &'a Rules, versions: &'a LogicVersions) -> LogicFinder<'a> {
+        LogicFinder { rules, versions, last: None }
+    }
+
+    /// `None` for a domain that the cluster does not have.
+    #[inline]
+    pub(super) fn find(&mut self, domain: DomainId) -> Option<&Logic<'a>> {
+        if self.last.as_ref().is_none_or(|last| last.id != domain) {
+            self.last = self.rules.logic_of(domain, self.versions);
+        }
+        self.last.as_ref()
+    }
+}

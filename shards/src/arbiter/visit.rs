@@ -1,0 +1,155 @@
+//! A *visit* is a parcel at its home. It runs there on the records themselves, one step after the other.
+//!
+//! Visits differ only in what they wait for. A parcel of events that name their entities waits for those rows (X15).
+//! A parcel of a stripe that reaches waits for all earlier turns, because nobody knows which rows it needs (A2).
+//!
+//! Invariants:
+//! * exactly the steps below `next` have run, and `next` is no member;
+//! * a visit that waits for rows has the record of each use.
+
+use alloc::boxed::Box;
+
+use assize_wire::{ShardId, Slot};
+
+use super::evaluate::Scratch;
+use super::held::{HeldPlace, HeldRunner, HeldTurn};
+use super::parcel::{Needs, Parcel};
+use super::results::Results;
+use super::rules::Rules;
+use super::runner::{Host, StockRunner};
+use super::sheet::Step;
+use super::stock::Records;
+use crate::exchange::Outbox;
+use crate::registrar::TurnId;
+
+/// A parcel whose turn has begun, until it has run.
+pub(crate) struct Visit {
+    /// The shard whose stripe it is of.
+    pub(crate) claimant: ShardId,
+    pub(crate) waits_for: WaitsFor,
+    pub(crate) parcel: Box<Parcel>,
+    /// The step that runs next.
+    next: usize,
+}
+
+/// What must have ended before a visit runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WaitsFor {
+    /// The earlier turns that have one of the rows of this turn.
+    Rows(TurnId),
+    /// All earlier turns.
+    EarlierTurns,
+}
+
+/// What a home runs a visit with.
+pub(crate) struct Hosting<'a> {
+    pub(crate) rules: &'a Rules,
+    pub(crate) records: Records<'a>,
+    pub(crate) scratch: &'a mut Scratch,
+    pub(crate) held: &'a mut HeldTurn,
+    pub(crate) outbox: &'a mut Outbox,
+}
+
+impl Visit {
+    /// The visit of a parcel for which the home has opened this turn. It is told the record of each use.
+    pub(crate) fn on_rows(
+        claimant: ShardId,
+        mut parcel: Box<Parcel>,
+        turn: TurnId,
+        records: impl Iterator<Item = u32>,
+    ) -> Visit {
+        parcel.records.extend(records);
+        Visit::new(claimant, parcel, WaitsFor::Rows(turn))
+    }
+
+    /// The visit of a parcel for which the home holds a turn.
+    pub(crate) fn in_held_turn(claimant: ShardId, parcel: Box<Parcel>) -> Visit {
+        Visit::new(claimant, parcel, WaitsFor::EarlierTurns)
+    }
+
+    fn new(claimant: ShardId, mut parcel: Box<Parcel>, waits_for: WaitsFor) -> Visit {
+        parcel.results.expect(parcel.steps.len());
+        Visit { claimant, waits_for, parcel, next: 0 }
+    }
+
+    pub(crate) fn slot(&self) -> Slot {
+        self.parcel.slot()
+    }
+
+    /// How many of its events have run.
+    pub(crate) fn events_run(&self) -> usize {
+        self.next
+    }
+
+    pub(crate) fn has_run(&self) -> bool {
+        self.next == self.parcel.steps.len()
+    }
+
+    /// Does about the work of so many plain events, or stops at a miss. Says how much work it was.
+    pub(crate) fn run(&mut self, work: usize, mut hosting: Hosting<'_>) -> usize {
+        let Parcel { stripe, steps, spans, names, records, results, .. } = &mut *self.parcel;
+        let script = stripe.as_ref().expect("the parcel has not run").script(steps, names);
+        match self.waits_for {
+            WaitsFor::Rows(_) => {
+                let mut runner =
+                    StockRunner::new(hosting.rules, script, records, &mut hosting.records, hosting.scratch);
+                run_steps(steps, &mut self.next, results, work, &mut runner)
+            }
+            WaitsFor::EarlierTurns => {
+                let Hosting { rules, records, scratch, held, outbox } = hosting;
+                let place = HeldPlace { rules, records, outbox, claimant: self.claimant };
+                let mut runner = HeldRunner::new(held, place, script, spans, scratch);
+                run_steps(steps, &mut self.next, results, work, &mut runner)
+            }
+        }
+    }
+
+    /// Ends a visit that has run. The parcel goes back with its pieces, and says whether this home has room (D5).
+    pub(crate) fn end(mut self, has_room: bool) -> Box<Parcel> {
+        self.parcel.stripe = None;
+        self.parcel.has_room = has_room;
+        self.parcel
+    }
+
+    /// Panics when a promise at the head of this file, or of the parcel, is broken at this home.
+    pub(crate) fn check_invariants(&self, home: ShardId, held: &HeldTurn) {
+        let parcel = &self.parcel;
+        parcel.check_invariants(home.0);
+        let missed = parcel.results.missed_step(self.next);
+        for (at, piece) in parcel.results.pieces.iter().enumerate() {
+            assert_eq!(piece.is_written(), at < missed, "whether step {at} of {parcel:?} has run");
+        }
+        assert!(
+            parcel.steps.get(self.next).is_none_or(Step::starts_run),
+            "O14: {parcel:?} stops at a member"
+        );
+        match self.waits_for {
+            WaitsFor::Rows(_) => {
+                assert_eq!(parcel.needs, Needs::Rows, "A2: {parcel:?} runs beside other turns");
+                assert_eq!(parcel.records.len(), parcel.names.len(), "the records of {parcel:?}");
+            }
+            WaitsFor::EarlierTurns => held.check_invariants(parcel.spans.get(self.next).copied()),
+        }
+    }
+}
+
+/// The one loop in which every parcel runs. It goes on at `next`, and says how much work it has done.
+#[inline(always)]
+fn run_steps(
+    steps: &[Step],
+    next: &mut usize,
+    results: &mut Results,
+    work: usize,
+    host: &mut impl Host,
+) -> usize {
+    let mut done = 0;
+    while *next < steps.len() && done < work {
+        host.prepare(*next);
+        let Some(ran) = results.run_step(steps, *next, host) else {
+            return done + host.after_miss(results.missed_step(*next));
+        };
+        done += host.after_run(ran);
+        *next += ran;
+    }
+    done
+}
