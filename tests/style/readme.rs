@@ -1,4 +1,4 @@
-//! The contributors' two tables: which component lives where, and where a task begins. Every path in them exists.
+//! What the pages name is there: paths, links, functions and rules.
 
 use std::fs;
 
@@ -29,6 +29,49 @@ fn every_path_in_the_tables_exists() {
         }
     }
     report(findings);
+}
+
+/// A row of a table also says in which file of the Arbiter its function lies.
+#[test]
+fn every_function_that_the_architecture_names_exists() {
+    let page = "engine/docs/internals/architecture.md";
+    let text = fs::read_to_string(tree::top().join(page)).expect("the page on the architecture");
+    let mut methods = Vec::new();
+    for source in tree::files(".rs").iter().filter(|source| source.path.starts_with("shards/src/")) {
+        methods.extend(methods_in(&source.text).into_iter().map(|method| (method, source.path.clone())));
+    }
+    let words = text.split(|letter: char| !letter.is_alphanumeric() && letter != '_' && letter != ':');
+    let named: Vec<&str> =
+        words.map(|word| word.trim_end_matches(':')).filter(|word| word.contains("::")).collect();
+    assert!(named.len() > 40, "{page} names {} functions", named.len());
+    let unknown = named.iter().filter(|name| methods.iter().all(|(method, _)| method != *name));
+    let mut findings: Vec<String> = unknown.map(|name| format!("{page}: there is no {name}")).collect();
+    for row in text.lines().filter(|line| line.starts_with("| `") && line.contains(".rs` |")) {
+        let ticked: Vec<&str> = row.split('`').skip(1).step_by(2).collect();
+        if !methods.contains(&(ticked[0].to_owned(), format!("shards/src/arbiter/{}", ticked[1]))) {
+            findings.push(format!("{page}: {} is not in {}", ticked[0], ticked[1]));
+        }
+    }
+    report(findings);
+}
+
+/// Each method of a file as `Type::method`.
+fn methods_in(source: &str) -> Vec<String> {
+    let first_word = |text: &str| text.split(['<', '(', ' ']).next().unwrap_or_default().to_owned();
+    let mut methods = Vec::new();
+    let mut of_type = None;
+    for line in source.lines() {
+        if line.starts_with("impl") {
+            let head = line.trim_end_matches(" {");
+            let behind_generics = head.split_once(if head.starts_with("impl<") { "> " } else { " " });
+            of_type = head.split_once(" for ").or(behind_generics).map(|(_, name)| first_word(name));
+        } else if line == "}" {
+            of_type = None;
+        } else if let (Some(of_type), Some((_, name))) = (&of_type, line.split_once(" fn ")) {
+            methods.push(format!("{of_type}::{}", first_word(name)));
+        }
+    }
+    methods
 }
 
 #[test]
