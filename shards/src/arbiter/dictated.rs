@@ -35,15 +35,23 @@ impl Dictated {
         self.outcomes.insert((outcome.key, outcome.index), dictated);
     }
 
-    #[inline(always)]
     pub(super) fn has(&self, task: Task<'_>) -> bool {
-        !self.outcomes.is_empty() && self.outcomes.contains_key(&(task.key, task.index))
+        self.outcomes.contains_key(&(task.key, task.index))
     }
 
-    /// Appends the piece of an event that it [has](Dictated::has).
+    /// Appends the piece of an event, if its outcome is dictated.
+    #[inline(always)]
+    pub(super) fn write_piece(&self, task: Task<'_>, out: &mut Vec<u8>) -> Option<PieceAt> {
+        if self.outcomes.is_empty() {
+            return None;
+        }
+        self.write_in_place_of(task.outcome(Status::Applied, 0, &[]), out)
+    }
+
     #[cold]
-    pub(super) fn write_piece(&self, task: Task<'_>, out: &mut Vec<u8>) -> PieceAt {
-        let dictated = &self.outcomes[&(task.key, task.index)];
-        write_unchanged(&task.outcome(dictated.status, dictated.reason, &dictated.response), out)
+    fn write_in_place_of(&self, outcome: Outcome<'_>, out: &mut Vec<u8>) -> Option<PieceAt> {
+        let DictatedOutcome { status, reason, ref response } =
+            *self.outcomes.get(&(outcome.key, outcome.index))?;
+        Some(write_unchanged(&Outcome { status, first_status: status, reason, response, ..outcome }, out))
     }
 }

@@ -79,8 +79,8 @@ impl<'a> Evaluator<'a> {
         stock: &mut impl Stock,
         out: &mut Vec<u8>,
     ) -> PieceAt {
-        if self.rules.dictated.has(task) {
-            return self.rules.dictated.write_piece(task, out);
+        if let Some(piece) = self.rules.dictated.write_piece(task, out) {
+            return piece;
         }
         let barred = self.load_cells(used.places, stock);
         let (status, reason) = self.call_domain(task, used.places.len(), barred);
@@ -100,7 +100,7 @@ impl<'a> Evaluator<'a> {
     #[inline(always)]
     fn load_cells(&mut self, places: &[u32], stock: &impl Stock) -> u64 {
         let mut barred = 0;
-        for (number, (cell, place)) in self.cells.iter_mut().zip(places).enumerate() {
+        for (number, (cell, place)) in self.cells[..places.len()].iter_mut().zip(places).enumerate() {
             let state = stock.load(*place);
             if let Some(short) = state.short() {
                 cell.load_padded(short, state.mark);
@@ -136,7 +136,8 @@ impl<'a> Evaluator<'a> {
 
     #[inline(always)]
     fn store_cells(&self, used: Used<'_>, stock: &mut impl Stock, piece: &mut PieceWriter<'_>) {
-        for ((cell, place), name) in self.cells.iter().zip(used.places).zip(used.names) {
+        let cells = &self.cells[..used.places.len()];
+        for ((cell, place), name) in cells.iter().zip(used.places).zip(used.names) {
             if !cell.is_changed() {
                 continue;
             }

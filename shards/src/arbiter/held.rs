@@ -126,8 +126,8 @@ impl<'a> HeldRunner<'a> {
         let rules = self.place.rules;
         let event = self.script.event(step);
         let task = self.script.task(step, &event, head_key.unwrap_or(event.key()));
-        if rules.dictated.has(task) {
-            return Some(rules.dictated.write_piece(task, out));
+        if let Some(piece) = rules.dictated.write_piece(task, out) {
+            return Some(piece);
         }
         let logic = *self.evaluator.logic.find(event.domain()).expect("the examination has found it");
         let ground =

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! * its steps fit its names as those of a sheet do, and each of them runs;
-//! * each step has a span, and only a parcel that holds its turn has a span of several homes;
+//! * in a parcel that holds its turn each step has a span, which has the parcel's home;
 //! * it has its stripe from when it is sent until it has run.
 
 use alloc::vec::Vec;
@@ -23,7 +23,7 @@ pub struct Parcel {
     pub(super) stripe: Option<ChosenStripe>,
     pub(crate) needs: Needs,
     pub(super) steps: Vec<Step>,
-    /// By step, a bit for each home that runs it.
+    /// By step, a bit for each home that runs it. Only in a held turn can that be another home, so only there is it noted.
     pub(super) spans: Vec<u64>,
     /// By use, its entity.
     pub(super) names: Vec<Name>,
@@ -58,19 +58,23 @@ impl Parcel {
         &self.names
     }
 
-    /// Adds an event, or a head with its members. It has these names, and runs at the homes of `span`.
+    /// Adds an event, or a head with its members. It has these names.
     #[inline(always)]
-    pub(super) fn add(&mut self, step: &Step, members: &[Step], names: &[Name], span: u64) {
+    pub(super) fn add(&mut self, step: &Step, members: &[Step], names: &[Name]) {
         let first_use = self.names.len() as u32;
         for name in names {
             self.names.push(*name);
         }
         self.steps.push(Step { first_use, ..*step });
-        self.spans.push(span);
+
         for member in members {
             self.steps.push(Step { first_use: first_use + (member.first_use - step.first_use), ..*member });
-            self.spans.push(span);
         }
+    }
+
+    /// The steps that were added last run at these homes.
+    pub(super) fn note_span(&mut self, span: u64) {
+        self.spans.resize(self.steps.len(), span);
     }
 
     /// It is about to be sent.
@@ -100,16 +104,9 @@ impl Parcel {
         assert!(self.stripe.is_some(), "{self:?} has lost its stripe");
         check_steps(&self.steps, self.names.len());
         assert!(self.steps.iter().all(Step::runs), "{self:?} has an event that does not run");
-        assert_eq!(self.spans.len(), self.steps.len(), "the spans of {self:?}");
-        for span in &self.spans {
-            assert!(
-                span >> home & 1 == 1,
-                "{self:?} has an event for the homes {span:#b}, and is at home {home}"
-            );
-            assert!(
-                self.needs != Needs::Rows || span.count_ones() == 1,
-                "X14: {self:?} has the span {span:#b}"
-            );
+        if self.needs != Needs::Rows {
+            assert_eq!(self.spans.len(), self.steps.len(), "the spans of {self:?}");
+            assert!(self.spans.iter().all(|span| span >> home & 1 == 1), "{self:?} is not for home {home}");
         }
     }
 }

@@ -68,7 +68,8 @@ impl PieceAt {
 
     #[inline(always)]
     pub(super) fn response<'a>(&self, buffer: &'a [u8]) -> &'a [u8] {
-        &self.read(buffer)[OUTCOME_HEADER_BYTES..][..self.response_bytes.into()]
+        let from = self.from as usize + OUTCOME_HEADER_BYTES;
+        &buffer[from..from + usize::from(self.response_bytes)]
     }
 }
 

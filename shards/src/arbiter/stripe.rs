@@ -147,8 +147,11 @@ pub(super) fn event_at<'a>(stripe: &'a [u8], step: &Step) -> Event<'a> {
 pub(crate) fn shards_in(mask: u64, shards: u16) -> impl Iterator<Item = usize> {
     let mut rest = mask & u64::MAX.unbounded_shr(64 - u32::from(shards));
     core::iter::from_fn(move || {
-        let shard = (rest != 0).then(|| rest.trailing_zeros() as usize);
-        rest &= rest.wrapping_sub(1);
-        shard
+        if rest == 0 {
+            return None;
+        }
+        let shard = rest.trailing_zeros() as usize;
+        rest &= rest - 1;
+        Some(shard)
     })
 }

@@ -133,7 +133,11 @@ impl Travel {
             let names = &sheet.names[step.claimed()];
             homes |= span;
             for home in shards_in(span, u64::BITS as u16) {
-                self.parcel(home).add(step, members, names, span);
+                let parcel = self.parcel(home);
+                parcel.add(step, members, names);
+                if sheet.reaches {
+                    parcel.note_span(span);
+                }
             }
         }
         homes
