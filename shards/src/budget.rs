@@ -2,6 +2,8 @@
 
 use assize_wire::checkpoint::ENTITY_HEAD_BYTES;
 
+use crate::grain::Grain;
+
 /// What one shard of one replica may hold. Replicas need not agree on it, and each start may have another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
@@ -13,41 +15,6 @@ pub struct Budget {
     pub prewarm: bool,
     /// The sizes of the pieces on the disk.
     pub grain: Grain,
-}
-
-/// The sizes of what a shard writes. A test makes them small, so that few events reach everything.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Grain {
-    /// Rows of a page at most.
-    pub page_rows: u32,
-    /// Pages of a record: 16 at most, which the smallest segment takes.
-    pub record_pages: u32,
-    /// Pages that one step of a merge reads, about.
-    pub range_pages: u32,
-    /// Runs of like size that merge into one.
-    pub fan_in: u32,
-    /// No full merge begins while the log of runs has fewer bytes.
-    pub full_merge_bytes: u64,
-    /// Cold keys that a table does not tell apart: a power of two.
-    pub group_keys: u32,
-    /// A shard asks for a checkpoint after it has loaded or newly changed so many entities (G21).
-    pub checkpoint_entities: u32,
-    /// The bits of a hash that count. All starts of one replica must have the same.
-    pub hash_mask: u64,
-}
-
-impl Grain {
-    /// What the engine has.
-    pub const USUAL: Grain = Grain {
-        page_rows: u32::MAX,
-        record_pages: 16,
-        range_pages: 64,
-        fan_in: 8,
-        full_merge_bytes: 128 << 20,
-        group_keys: 4096,
-        checkpoint_entities: 512 << 10,
-        hash_mask: u64::MAX,
-    };
 }
 
 impl Budget {

@@ -24,6 +24,7 @@ mod effort;
 mod endings;
 mod evaluated;
 pub mod exchange;
+mod grain;
 mod index;
 pub mod limits;
 mod lsm;
@@ -46,7 +47,7 @@ mod work;
 
 pub use arbiter::{Dictated, PanicGuard};
 pub use assize_wire::manifest::Ordered as OrderedSlot;
-pub use budget::{Budget, Grain};
+pub use budget::Budget;
 pub use checkpoint::{CheckpointStep, PartRecord, PartSize, RestoreError, ShardRestore, StateDigest};
 pub use clerk::{CopyFate, Finding};
 pub use counters::Counters;
@@ -54,6 +55,7 @@ pub use effort::Effort;
 pub use endings::{DomainEndings, Endings};
 pub use evaluated::{Difference, Evaluated, Piece};
 pub use exchange::Exchange;
+pub use grain::Grain;
 #[doc(hidden)]
 pub use lsm::runs::{ProbedRun, probe_run};
 pub use lsm::runs::{RangeRead, Snapshot};

@@ -7,8 +7,8 @@
 //! 3. *running*: a parcel runs on the records here. An own stripe that borrows runs whole or in groups, and gives back.
 //! 4. *composed*: its outcomes and their digest are put together; own stripes do so in slot order (`own.rs`).
 //!
-//! The only shard of a replica takes no turns while it has all entities in memory and no domain reaches. It then takes a
-//! few events at a time through all stages (`arbiter/alone.rs`).
+//! The only shard of a replica takes no turns while it has all entities in memory and no domain reaches. It then takes
+//! a few events at a time through all stages (`arbiter/alone.rs`).
 //!
 //! A slot is *executed* here when every stripe has given back what it had of this home (`window.rs`).
 //!
@@ -28,7 +28,8 @@
 //!
 //! No step waits for room in a channel (X3): what is sent is queued at the sender.
 //!
-//! Invariants, beside those of its parts: when no slot is under way, nothing is lent and the entities are counted right.
+//! Invariants, beside those of its parts: when no slot is under way, nothing is lent and the entities are counted
+//! right.
 
 mod home;
 mod messages;

@@ -38,45 +38,8 @@ pub(crate) const SLEEPING_TESTS: &[(&str, &str)] =
 
 /// Circles of imports that have more than eight files, each with exactly its files.
 pub(crate) const LARGE_CIRCLES: &[&[&str]] = &[
-    // The Arbiter and the shard.
-    &[
-        "shards/src/arbiter/asks.rs",
-        "shards/src/arbiter/carriers.rs",
-        "shards/src/arbiter/compose.rs",
-        "shards/src/arbiter/dictated.rs",
-        "shards/src/arbiter/duplicate.rs",
-        "shards/src/arbiter/evaluate.rs",
-        "shards/src/arbiter/examine.rs",
-        "shards/src/arbiter/groups.rs",
-        "shards/src/arbiter/held.rs",
-        "shards/src/arbiter/holds.rs",
-        "shards/src/arbiter/loans.rs",
-        "shards/src/arbiter/lookahead.rs",
-        "shards/src/arbiter/mod.rs",
-        "shards/src/arbiter/parcel.rs",
-        "shards/src/arbiter/plan.rs",
-        "shards/src/arbiter/transaction.rs",
-        "shards/src/checkpoint/mod.rs",
-        "shards/src/exchange/mod.rs",
-        "shards/src/shard.rs",
-        "shards/src/shard/lend.rs",
-        "shards/src/shard/own.rs",
-        "shards/src/shard/waits.rs",
-        "shards/src/timers/mod.rs",
-    ],
-    // The memtable and the runs, which `budget.rs` ties together.
-    &[
-        "shards/src/budget.rs",
-        "shards/src/lsm/memtable/cache.rs",
-        "shards/src/lsm/memtable/entities.rs",
-        "shards/src/lsm/memtable/growth.rs",
-        "shards/src/lsm/memtable/saving.rs",
-        "shards/src/lsm/runs/batch.rs",
-        "shards/src/lsm/runs/compaction.rs",
-        "shards/src/lsm/runs/mod.rs",
-        "shards/src/lsm/runs/writer.rs",
-    ],
-    // Typed domains: data, kinds, ids and the logic name each other.
+    // Typed domains. The traits that authors implement name each other: data holds ids, an id names a kind of entity,
+    // and an entity is data.
     &[
         "shards/typed/src/checks.rs",
         "shards/typed/src/data.rs",

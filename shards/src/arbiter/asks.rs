@@ -145,7 +145,8 @@ impl Asks {
         }
     }
 
-    /// Decides an event's key in the slices' stead, after all events before it. Returns the key if it is to be recorded.
+    /// Decides an event's key in the slices' stead, after all events before it. Returns the key if it is to be
+    /// recorded.
     pub(super) fn decide_key(&mut self, index: usize, rules: &Rules, sheet: &mut Sheet) -> Option<Seen> {
         let new_keys = self.recorder.new_keys().expect("the slices decide");
         let seen = (*new_keys.by_index.get(index)?)?;

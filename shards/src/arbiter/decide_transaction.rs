@@ -85,7 +85,8 @@ impl Decider<'_> {
         }
     }
 
-    /// A transaction has the entry `seen`. It runs, unless the domain of a member has panicked or it is declared a fault.
+    /// A transaction has the entry `seen`. It runs, unless the domain of a member has panicked or it is declared a
+    /// fault.
     fn unless_fault(
         &self,
         keyed: &Keyed<'_>,

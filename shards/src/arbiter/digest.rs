@@ -1,7 +1,7 @@
 //! The digest of one stripe: blake3 over its preamble and its pieces, by index (`piece.rs`).
 //!
-//! It hashes whole blocks while they are in the cache. Unless the pieces are kept for a peer that differs (C6), the next
-//! ones then take their place there.
+//! It hashes whole blocks while they are in the cache. Unless the pieces are kept for a peer that differs (C6), the
+//! next ones then take their place there.
 
 use alloc::vec::Vec;
 

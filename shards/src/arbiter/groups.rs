@@ -1,9 +1,9 @@
 //! Which events of a borrowing stripe may run while some of its rows are late (X10, X11).
 //!
-//! The Partitioner's union-find divides the events into *groups* that share no row. A group is *ready* once all its rows
-//! have come. Ready groups run in *waves*, each by index, and a row goes back after its last use. But if one waiting
-//! group has most of the events, later stripes wait for that group anyway. Then all waiting groups form the *rest*,
-//! which runs when no row is late, without any bookkeeping.
+//! The Partitioner's union-find divides the events into *groups* that share no row. A group is *ready* once all its
+//! rows have come. Ready groups run in *waves*, each by index, and a row goes back after its last use. But if one
+//! waiting group has most of the events, later stripes wait for that group anyway. Then all waiting groups form the
+//! *rest*, which runs when no row is late, without any bookkeeping.
 //!
 //! Invariants, once it is sorted:
 //! * an event that has not run is either ready or counted in `waiting`;

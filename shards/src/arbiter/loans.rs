@@ -1,4 +1,5 @@
-//! The entities that one stripe borrows: claimed, granted, changed, given back. Its own shard lends like any other (X7).
+//! The entities that one stripe borrows: claimed, granted, changed, given back. Its own shard lends like any other
+//! (X7).
 //!
 //! Each entity has a *row*. The rows of all homes lie in one array, each home's together, in the order in which the
 //! first grants came. A row is *late* while an earlier stripe has its entity.

@@ -23,7 +23,8 @@ pub struct Parcel {
     pub(super) stripe: Option<ChosenStripe>,
     pub(crate) needs: Needs,
     pub(super) steps: Vec<Step>,
-    /// By step, a bit for each home that runs it. Only in a held turn can that be another home, so only there is it noted.
+    /// By step, a bit for each home that runs it. Only in a held turn can that be another home, so only there is it
+    /// noted.
     pub(super) spans: Vec<u64>,
     /// By use, its entity.
     pub(super) names: Vec<Name>,

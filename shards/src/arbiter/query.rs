@@ -1,7 +1,7 @@
 //! Queries: events that change nothing, and run at one home between two turns, without the log (A6).
 //!
-//! A query that misses a state waits for the disk, and turns go on meanwhile. Only its last run counts, so it never sees
-//! half an event.
+//! A query that misses a state waits for the disk, and turns go on meanwhile. Only its last run counts, so it never
+//! sees half an event.
 
 use alloc::collections::VecDeque;
 use alloc::vec;

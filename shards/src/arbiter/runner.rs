@@ -16,7 +16,8 @@ use super::stock::{Copies, Overlay, Stock};
 use super::stripe::Script;
 use crate::prefetch::prefetch;
 
-/// Runs the events of one script. After a miss it returns `None`: then the event has left nothing, and runs again later.
+/// Runs the events of one script. After a miss it returns `None`: then the event has left nothing, and runs again
+/// later.
 pub(super) trait Runner {
     fn script(&self) -> &Script<'_>;
 

@@ -56,8 +56,8 @@ impl Shard {
         }
     }
 
-    /// Sends the rows that have come free, in as few messages as possible. Returns go first, because those to this shard
-    /// itself set more free.
+    /// Sends the rows that have come free, in as few messages as possible. Returns go first, because those to this
+    /// shard itself set more free.
     pub(super) fn send_rows(&mut self) {
         for at in 0..self.own.plans.len() {
             while let Some((home, rows)) = self.own.plans[at].poll_return(&mut self.outbox.buffers) {

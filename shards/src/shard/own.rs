@@ -1,5 +1,5 @@
-//! A shard's own side of a slot: its stripe is examined, dispatched, run and composed, and its slice judges the keys that
-//! other stripes ask about.
+//! A shard's own side of a slot: its stripe is examined, dispatched, run and composed, and its slice judges the keys
+//! that other stripes ask about.
 //!
 //! The Warden sees the stripes of a slot in the order of their shards, so all replicas record the same keys (W10).
 //!
@@ -283,7 +283,8 @@ impl Shard {
         done as u32
     }
 
-    /// Takes so many events of a stripe that runs alone from their bytes to their digest. All earlier slots are executed.
+    /// Takes so many events of a stripe that runs alone from their bytes to their digest. All earlier slots are
+    /// executed.
     pub(super) fn step_alone(&mut self, events: u32) -> u32 {
         let plan = self.own.examining.as_mut().expect(IS_PREPARED);
         let slot = plan.slot();

@@ -1,7 +1,7 @@
 //! The slots that are under way in one shard, and the room for new entities in each of them.
 //!
-//! A slot is *chosen*, then *examined*, then *turned* when each of its turns at this home has begun, and *executed* when
-//! all of that has ended. Each stage takes the slots in their order.
+//! A slot is *chosen*, then *examined*, then *turned* when each of its turns at this home has begun, and *executed*
+//! when all of that has ended. Each stage takes the slots in their order.
 //!
 //! A slot is not examined before the one [`WINDOW_SLOTS_MAX`] below it is executed. That bounds everything, and the
 //! number of entities after that slot decides whether this one may create any, whatever runs in between (D5).

@@ -16,7 +16,7 @@ use super::Warden;
 use super::entry::Entry;
 use super::records::{KeysAt, Reader, Records};
 use super::table::Table;
-use crate::budget::Grain;
+use crate::grain::Grain;
 use crate::lsm::disk::Disk;
 use crate::pieces;
 use crate::prefetch::AHEAD;

@@ -61,7 +61,8 @@ pub use saving::{KeysError, SavedKeys};
 pub use slice::Ask;
 pub(crate) use slice::{Question, Ruling, Settled, Slice};
 
-use crate::budget::{Budget, Grain};
+use crate::budget::Budget;
+use crate::grain::Grain;
 use crate::index::Index;
 use crate::limits::warden_reserve;
 use crate::prefetch::{AHEAD, prefetch, prefetch_stream};

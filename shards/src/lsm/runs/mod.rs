@@ -38,7 +38,7 @@ pub(crate) use run::Run;
 pub(crate) use search::{Search, Sought};
 
 use crate::Name;
-use crate::budget::Grain;
+use crate::grain::Grain;
 use crate::lsm::disk::{Disk, Place};
 use crate::state::State;
 use batch::Batch;

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use super::filter::Filter;
 use super::row::{PAGE_BYTES, Row, check_of_page};
 use super::run::{Run, Shape};
-use crate::budget::Grain;
+use crate::grain::Grain;
 use crate::lsm::disk::{BLOCK_BYTES, Disk, Place, Ticket};
 use crate::pieces;
 

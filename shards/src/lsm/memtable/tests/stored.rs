@@ -7,7 +7,8 @@ use alloc::vec::Vec;
 use proptest::prelude::*;
 
 use super::name;
-use crate::budget::{Budget, Grain};
+use crate::budget::Budget;
+use crate::grain::Grain;
 use crate::lsm::disk::{BLOCK_BYTES, Damage, Disk, HEADER_BYTES, Place};
 use crate::lsm::memtable::Entities;
 use crate::lsm::memtable::NOBODY;
