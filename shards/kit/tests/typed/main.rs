@@ -15,6 +15,7 @@ mod sweeps;
 mod timers;
 mod values;
 mod versions;
+mod ways;
 
 use assize_domain::{Notation, Payload};
 use assize_kit::Sandbox;

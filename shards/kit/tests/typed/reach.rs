@@ -11,13 +11,13 @@ use crate::{newest, payload, submit};
 #[derive(Entity)]
 #[entity(kind = 1, id = (shelf: u8, place: u16), partition = shelf)]
 #[index(by_count, equal(shelf), order(count))]
-struct Bin {
+pub(crate) struct Bin {
     count: u8,
 }
 
 #[derive(Data)]
 #[reach]
-enum Shelves {
+pub(crate) enum Shelves {
     Fill {
         first: Id<Bin>,
         bins: u8,
@@ -45,7 +45,7 @@ enum Shelves {
 }
 
 #[derive(Reason)]
-enum Refusal {
+pub(crate) enum Refusal {
     Empty,
 }
 

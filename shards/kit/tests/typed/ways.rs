@@ -1,0 +1,249 @@
+//! One log by hand, run in each way: alone, borrowing, travelling, and in a held turn.
+
+use std::sync::Arc;
+
+use assize_domain::{Domain, DomainRegistry};
+use assize_kit::drive::{Agreed, Guard, LogSlot, Replica, SlotDraft, StripeDraft};
+use assize_kit::{Dice, Draft, Status};
+use assize_shards::{Counters, Piece};
+use assize_typed::Logic;
+use assize_wire::event::encode_event;
+use assize_wire::routing::Routing;
+use assize_wire::transaction::{Summary, encode_head};
+use assize_wire::{EventKey, ShardId, Slot, StreamTime};
+use serde_json::{Value, json};
+
+use crate::reach::{Shelves, domains};
+use crate::{Bank, newest};
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Way {
+    Alone,
+    Borrows,
+    Travels,
+    Holds,
+}
+
+const WAYS: [Way; 4] = [Way::Alone, Way::Borrows, Way::Travels, Way::Holds];
+
+/// A single event, or the members of a transaction.
+enum Request {
+    One(Draft),
+    All(Vec<Draft>),
+}
+
+/// A replica whose shard 0 has one stripe in each slot.
+struct World {
+    routing: Routing,
+    domains: Arc<DomainRegistry>,
+    replica: Replica,
+    log: Vec<LogSlot>,
+    holds: bool,
+}
+
+impl World {
+    fn new(way: Way) -> World {
+        let routing = Routing { seed: 5, shards: if way == Way::Alone { 1 } else { 3 } };
+        let mut registry = if way == Way::Holds { domains::<Shelves>() } else { DomainRegistry::new() };
+        registry.register(newest::<Bank>()).unwrap();
+        let domains = Arc::new(registry);
+        let agreed = Agreed {
+            routing,
+            ttl_ns: 1000,
+            keys: 100,
+            entities: 100,
+            logic: domains.newest(),
+            keeps_pieces: true,
+        };
+        let mut replica = Replica::new(agreed, &domains, &Guard::default());
+        for shard in &mut replica.shards {
+            shard.set_shipping(way != Way::Borrows);
+        }
+        World { routing, domains, replica, log: Vec::new(), holds: way == Way::Holds }
+    }
+
+    /// The keys from 1 on that shard 0 has among three shards, and so also as the only one.
+    fn key(&self, number: usize) -> EventKey {
+        let routing = Routing { shards: 3, ..self.routing };
+        (1..).map(EventKey).filter(|key| routing.shard_of_key(*key) == ShardId(0)).nth(number).unwrap()
+    }
+
+    /// The first ids that `event` names at this home among three shards.
+    fn ids_at<L: Logic>(&self, home: u16, id: fn(u32) -> String, event: fn(&str) -> Value) -> Vec<String> {
+        let routing = Routing { shards: 3, ..self.routing };
+        let is_there = |id: &String| {
+            let bytes = encoded(&draft::<L>(event(id)), EventKey(1), DEADLINE);
+            let (event, _) = assize_domain::Event::parse(&bytes).unwrap();
+            let mut named = assize_domain::Entities::new();
+            newest::<L>().entities(&event, &mut named).unwrap();
+            self.domains.home_of(&routing, event.domain(), named.as_slice()[0]) == ShardId(home)
+        };
+        (0..100).map(id).filter(is_there).collect()
+    }
+
+    fn accounts_at(&self, home: u16) -> Vec<String> {
+        self.ids_at::<Bank>(home, |number| format!("account-{number}"), |id| json!({"open": {"account": id}}))
+    }
+
+    fn bins_at(&self, home: u16) -> Vec<String> {
+        self.ids_at::<Shelves>(
+            home,
+            |shelf| format!("{shelf}:0"),
+            |id| json!({"fill": {"first": id, "bins": 1}}),
+        )
+    }
+
+    /// Appends a slot. Each request has the key of its number. Where turns are to be held, an event that reaches follows.
+    fn submit(&mut self, requests: Vec<(usize, Request)>) {
+        let mut stripe = StripeDraft { home_mask: (1 << self.routing.shards) - 1, ..StripeDraft::default() };
+        let reaching = self.holds.then(|| {
+            (
+                50 + self.log.len(),
+                Request::One(draft::<Shelves>(json!({"fill": {"first": "200:0", "bins": 1}}))),
+            )
+        });
+        for (number, request) in requests.into_iter().chain(reaching) {
+            stripe.events += 1;
+            match request {
+                Request::One(event) => stripe.body.extend(encoded(&event, self.key(number), DEADLINE)),
+                Request::All(members) => {
+                    encode_head(&mut stripe.body, self.key(number), DEADLINE, members.len() as u32);
+                    for member in members {
+                        stripe.events += 1;
+                        stripe.body.extend(encoded(&member, EventKey(0), StreamTime(0)));
+                    }
+                }
+            }
+        }
+        let mut stripes = vec![None; self.routing.shards.into()];
+        stripes[0] = Some(stripe);
+        SlotDraft { time: StreamTime(10), controls: Vec::new(), stripes }.append(&mut self.log, |_, _| {});
+    }
+
+    fn declare_fault(&mut self, slot: u64, number: usize) {
+        let declared = [(Slot(slot), self.key(number))];
+        let shards = std::mem::take(&mut self.replica.shards);
+        self.replica.shards = shards.into_iter().map(|shard| shard.with_declared_faults(&declared)).collect();
+    }
+
+    fn run(&mut self) {
+        self.replica.run(&self.log, &mut Dice::new(1), 8, &[]);
+    }
+
+    /// The pieces of a slot's stripe, without that of the event which only makes it reach.
+    fn pieces(&self, slot: usize) -> Vec<&[u8]> {
+        let mut pieces: Vec<&[u8]> = self.replica.published[0][slot - 1].evaluated.pieces().collect();
+        pieces.truncate(pieces.len() - usize::from(self.holds));
+        pieces
+    }
+
+    fn outcomes(&self, slot: usize) -> Vec<assize_wire::outcome::Outcome<'_>> {
+        self.pieces(slot).into_iter().map(|piece| Piece::parse(piece).unwrap().0.outcome).collect()
+    }
+
+    fn statuses(&self, slot: usize) -> Vec<Status> {
+        self.outcomes(slot).iter().map(|outcome| outcome.status).collect()
+    }
+
+    fn counts(&self, count: fn(&Counters) -> u64) -> Vec<u64> {
+        self.replica.shards.iter().map(|shard| count(shard.counters())).collect()
+    }
+}
+
+const DEADLINE: StreamTime = StreamTime(500);
+
+fn draft<L: Logic>(event: Value) -> Draft {
+    Draft::from_json(&newest::<L>(), &event).unwrap()
+}
+
+fn encoded(draft: &Draft, key: EventKey, deadline: StreamTime) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    encode_event(&mut bytes, key, deadline, draft.domain, draft.version, &draft.payload).unwrap();
+    bytes
+}
+
+fn open(account: &str) -> Draft {
+    draft::<Bank>(json!({"open": {"account": account}}))
+}
+
+fn deposit(account: &str, amount: u64) -> Draft {
+    draft::<Bank>(json!({"deposit": {"account": account, "amount": amount}}))
+}
+
+fn transfer(from: &str, to: &str, amount: u64) -> Draft {
+    draft::<Bank>(json!({"transfer": {"from": from, "to": to, "amount": amount}}))
+}
+
+/// The balance with which the bank has answered.
+fn balance(outcome: &assize_wire::outcome::Outcome<'_>) -> u64 {
+    u64::from_le_bytes(*outcome.response.last_chunk().unwrap())
+}
+
+#[test]
+fn x14_o11_o12_a_transaction_is_all_or_none_and_leaves_the_same_pieces_in_every_way() {
+    use Status::{Applied, Duplicate, Rejected};
+    let mut pieces_alone = Vec::new();
+    for way in WAYS {
+        let mut world = World::new(way);
+        let accounts = world.accounts_at(1);
+        let (one, other) = (&accounts[0], &accounts[1]);
+        let whole = || Request::All(vec![open(one), open(other), deposit(one, 70), transfer(one, other, 30)]);
+        let broken = Request::All(vec![deposit(other, 5), transfer(one, other, 41), deposit(one, 1000)]);
+        world.submit(vec![(0, whole()), (1, broken), (0, whole())]);
+        world.submit(vec![(2, Request::One(deposit(one, 0))), (3, Request::One(deposit(other, 0)))]);
+        world.run();
+
+        assert_eq!(
+            world.statuses(1),
+            [[Applied; 5].as_slice(), &[Rejected; 4], &[Duplicate; 5]].concat(),
+            "{way:?}"
+        );
+        assert_eq!(Summary::of(&world.outcomes(1)[5]).unwrap().failed, Some(1), "{way:?}");
+        assert_eq!(world.outcomes(2).iter().map(balance).collect::<Vec<_>>(), [40, 30], "{way:?}");
+        let stripes = [world.counts(|of| of.stripes_borrowing)[0], world.counts(|of| of.stripes_shipped)[0]];
+        let expected = match way {
+            Way::Alone => [0, 0],
+            Way::Borrows => [2, 0],
+            Way::Travels | Way::Holds => [0, 2],
+        };
+        assert_eq!(stripes, expected, "{way:?}");
+        let pieces = [world.pieces(1).concat(), world.pieces(2).concat()].concat();
+        if way == Way::Alone {
+            pieces_alone = pieces.clone();
+        }
+        assert_eq!(pieces, pieces_alone, "{way:?}");
+    }
+}
+
+#[test]
+fn d4_a_transaction_that_is_declared_a_fault_runs_nowhere_and_its_retry_hears_so() {
+    for way in WAYS {
+        let mut world = World::new(way);
+        let account = &world.accounts_at(2)[0];
+        let both = || Request::All(vec![open(account), deposit(account, 70)]);
+        world.submit(vec![(0, both())]);
+        world.submit(vec![(0, both()), (1, Request::One(open(account)))]);
+        world.declare_fault(1, 0);
+        world.run();
+
+        assert_eq!(world.statuses(1), [Status::Fault; 3], "{way:?}");
+        let [head, .., opened] = world.outcomes(2)[..] else { panic!("the second stripe has four events") };
+        assert_eq!((head.status, head.first_status), (Status::Duplicate, Status::Fault), "{way:?}");
+        assert_eq!(head.response, world.outcomes(1)[0].response, "{way:?}");
+        assert_eq!(opened.status, Status::Applied, "{way:?}");
+    }
+}
+
+#[test]
+fn a2_an_event_of_a_held_turn_counts_as_hosted_at_each_of_its_homes() {
+    let mut world = World::new(Way::Holds);
+    world.holds = false;
+    let (from, to) = (world.bins_at(1).remove(0), world.bins_at(2).remove(0));
+    let fill = draft::<Shelves>(json!({"fill": {"first": from, "bins": 3}}));
+    let pass = draft::<Shelves>(json!({"pass": {"from": from, "to": to}}));
+    world.submit(vec![(0, Request::One(fill)), (1, Request::One(pass))]);
+    world.run();
+
+    assert_eq!(world.statuses(1), [Status::Applied; 2]);
+    assert_eq!(world.counts(|of| of.events_hosted), [0, 2, 1]);
+}
