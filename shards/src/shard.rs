@@ -52,7 +52,7 @@ use assize_wire::{
     StreamTime,
 };
 
-use self::home::{Home, Visiting};
+use self::home::{Home, ShardParts};
 use self::own::{OwnStripes, ToExamine};
 use self::waits::{Delays, Wait};
 use self::window::Window;
@@ -393,7 +393,7 @@ impl Shard {
         if canary::armed(Canary::ParcelByLaterLogic) {
             self.home.replace_versions(visit, self.logic);
         }
-        let visiting = Visiting {
+        let parts = ShardParts {
             rules: &self.rules,
             window: &mut self.window,
             entities: &mut self.store.entities,
@@ -401,7 +401,7 @@ impl Shard {
             outbox: &mut self.outbox,
             counters: &mut self.counters,
         };
-        let done = self.home.run_visit(visit, work as usize, visiting);
+        let done = self.home.run_visit(visit, work as usize, parts);
         self.send_outbox();
         done as u32
     }
@@ -553,7 +553,7 @@ impl Shard {
                 self.executed()
             );
             assert!(
-                self.home.has_lent_nothing() && !self.home.is_held(),
+                self.home.has_lent_nothing() && !self.home.has_held_turn(),
                 "no slot is under way, and a turn is"
             );
             let is_tidy = entities.cache.is_on || u64::from(entities.records()) == entities.present();
@@ -562,6 +562,7 @@ impl Shard {
         self.window.check_invariants();
         self.own.check_invariants(&self.rules);
         self.home.check_invariants(entities);
+        self.scratch.check_invariants();
         self.warden.check_invariants();
         self.slice.check_invariants(&self.warden);
         self.store.check_invariants();
@@ -569,7 +570,7 @@ impl Shard {
         self.clerk.check_invariants();
     }
 
-    /// Does whatever takes no time.
+    /// Serves reads, dispatches stripes, begins turns and executes slots, as far as that is possible without a step.
     pub(crate) fn advance(&mut self) {
         let mut has_moved = true;
         while has_moved {

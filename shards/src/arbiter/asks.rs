@@ -38,7 +38,7 @@ pub(crate) struct Asking {
     /// A bit for each slice that it asks.
     pub(crate) slices: u64,
     /// Whether each of them surely has room for all keys of the slot (W13).
-    pub(crate) has_room: bool,
+    pub(crate) has_room_for_keys: bool,
     /// The events of all slots before its own.
     pub(crate) events_before: u64,
 }
@@ -69,10 +69,10 @@ struct NewKeys {
 impl Asks {
     /// Those of a stripe of so many events, before any is examined.
     pub(super) fn new(asking: Asking, slot: Slot, events: u32, has_carriers: bool) -> Asks {
-        let Asking { slices, has_room, events_before } = asking;
+        let Asking { slices, has_room_for_keys, events_before } = asking;
         let recorder = if has_carriers {
             Recorder::SerialAsker(NewKeys::default())
-        } else if has_room {
+        } else if has_room_for_keys {
             Recorder::Slices
         } else {
             Recorder::Asker(NewKeys::default())

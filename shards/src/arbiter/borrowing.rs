@@ -71,7 +71,7 @@ impl Borrowing {
         self.places.clear();
         self.places.resize(sheet.names.len(), 0);
         self.results.clear();
-        self.results.expect(sheet.steps.len());
+        self.results.make_room(sheet.steps.len());
         write_preamble(stripe, rules, &mut self.results.bytes);
         self.loans.begin(stripe.mask, rules.routing.shards, &mut outbox.buffers);
         for step in &sheet.steps {
@@ -287,11 +287,16 @@ impl Borrowing {
         &self.results.pieces
     }
 
+    /// The stripe is composed, and has given everything back.
+    pub(super) fn end(&mut self) {
+        self.loans.end();
+    }
+
     /// Panics when a promise at the head of this file, or of the loans or the groups, is broken.
     pub(super) fn check_invariants(&self, steps: &[Step]) {
         self.loans.check_invariants();
         let progress = self.progress;
-        let unrun = || {
+        let pending = || {
             steps
                 .iter()
                 .filter(|step| step.starts_run() && !self.pieces()[usize::from(step.index)].is_written())
@@ -312,13 +317,13 @@ impl Borrowing {
                 assert!(!self.loans.has_late_rows(), "X11: a stripe runs whole while a row is late");
                 let later = steps[next..].iter().filter(|step| step.starts_run());
                 assert!(
-                    unrun().map(|step| step.index).eq(later.map(|step| step.index)),
+                    pending().map(|step| step.index).eq(later.map(|step| step.index)),
                     "what has run below {next}"
                 );
             }
-            Progress::InGroups => self.groups.check_invariants(unrun().count()),
+            Progress::InGroups => self.groups.check_invariants(pending().count()),
             Progress::DoneInOrder | Progress::Done => {
-                assert_eq!(unrun().count(), 0, "a stripe is done, and events have not run");
+                assert_eq!(pending().count(), 0, "a stripe is done, and events have not run");
                 assert!(self.loans.has_given_all_back(), "X9: a stripe is done, and keeps rows");
             }
         }

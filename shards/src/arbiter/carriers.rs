@@ -102,7 +102,7 @@ impl Serial<'_> {
         number: u64,
     ) -> Result<SourceNumber, Decision> {
         if let Some(decision) =
-            decide_command(self.rules, outer, self.sources, &mut self.sheet.replies, inner.is_some())
+            carry_out_command(self.rules, outer, self.sources, &mut self.sheet.replies, inner.is_some())
         {
             return Err(decision);
         }
@@ -115,7 +115,7 @@ impl Serial<'_> {
     fn stop(&mut self, index: usize, decision: Decision) {
         let step = &mut self.sheet.steps[index];
         step.decision = decision;
-        step.claims = 0;
+        step.claimed_uses = 0;
     }
 }
 
@@ -132,14 +132,14 @@ pub(super) fn has_carriers(mut events: &[u8]) -> bool {
 
 /// Carries a numbered event out if it is a command, or refuses it if its source is another shard's. `None` for any
 /// other event.
-pub(super) fn decide_command(
+pub(super) fn carry_out_command(
     rules: &Rules,
     event: &Event<'_>,
     sources: &mut Sources,
     replies: &mut Vec<Reply>,
     is_carrier: bool,
 ) -> Option<Decision> {
-    let number = event.number()?;
+    let number = event.number().expect("it is of a source");
     let key = event.key();
     if SourceId::in_key(key).0.shard(rules.routing.shards) != rules.shard {
         return Some(Decision::Unrun(Unrun::Invalid(EngineReason::WrongShard.number())));

@@ -88,6 +88,7 @@ impl Composer {
                 books.prefetch_behind(seen);
             }
             let piece = self.fetch_piece(&plan.way, index);
+            assert!(piece.is_written(), "event {} has not run", step.index);
             self.add_ran(step, piece, books);
         }
         // Pieces that lie in order must stay where they are.

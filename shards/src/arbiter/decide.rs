@@ -7,7 +7,8 @@
 //! 4. The deadline has passed.
 //! 5. The Warden is full.
 //!
-//! The usual event runs. So a function here returns the new entry of its key, or as an error what else becomes of it.
+//! The usual event runs under a new key. So a function here returns the entry of that key, and any other decision as
+//! its error.
 
 use assize_domain::{EngineReason, Entities as EntityList, Event, WIDE_EVENT_ENTITIES_MAX};
 use assize_wire::canary::{self, Canary};
@@ -18,7 +19,7 @@ use assize_wire::submitters::Submitter;
 use assize_wire::{DomainId, EngineVersion, EntityId, EventKey, Slot, StreamTime};
 
 use super::asks::Asks;
-use super::carriers::{decide_command, of_source};
+use super::carriers::{carry_out_command, of_source};
 use super::rules::{Logic, LogicFinder, Rules};
 use super::sheet::{Decision, EVERYWHERE, Sheet, Unrun};
 use super::stripe::ChosenStripe;
@@ -222,10 +223,10 @@ impl Decider<'_> {
     pub(super) fn decide_numbered(&mut self, keyed: Keyed<'_>, number: u64) -> Decision {
         let event = &keyed.event;
         if self.asks.as_ref().is_some_and(|asks| asks.is_serial()) {
-            return self.decide_until_its_turn(keyed);
+            return self.decide_in_serial_stripe(keyed);
         }
         if let Some(decision) =
-            decide_command(self.rules, event, self.sources, &mut self.sheet.replies, false)
+            carry_out_command(self.rules, event, self.sources, &mut self.sheet.replies, false)
         {
             return decision;
         }
@@ -241,7 +242,7 @@ impl Decider<'_> {
     }
 
     /// In a serial stripe the source has its say only when the event is about to run (`carriers.rs`).
-    fn decide_until_its_turn(&mut self, outer: Keyed<'_>) -> Decision {
+    fn decide_in_serial_stripe(&mut self, outer: Keyed<'_>) -> Decision {
         let event = carried(&outer.event).unwrap_or(outer.event);
         if !event.is_plain() {
             return self.decide_next_of_source(&event);
@@ -268,6 +269,9 @@ impl Decider<'_> {
 /// Entities.
 impl Decider<'_> {
     /// Lets the domain name the entities of an event, and finds their homes. All must lie within the mask (X6).
+    ///
+    /// It also notes in the sheet whether the event reaches or has several homes. That chooses the stripe's way, even
+    /// if the event does not run in the end.
     #[inline(always)]
     pub(super) fn name_entities(&mut self, event: &Event<'_>) -> Result<(), Unnamed> {
         let unnamed = |reason: EngineReason| Unnamed::Invalid(reason.number());

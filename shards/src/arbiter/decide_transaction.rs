@@ -28,7 +28,7 @@ impl Decider<'_> {
             Ok(seen) => {
                 let sheet = &mut *self.sheet;
                 sheet.steps[head_at].decision = Decision::Head(seen);
-                sheet.steps[head_at].claims = (sheet.names.len() - first_use) as u16;
+                sheet.steps[head_at].claimed_uses = (sheet.names.len() - first_use) as u16;
                 let homes = sheet.homes.get(first_use..).unwrap_or_default();
                 sheet.has_wide_span |= homes.iter().any(|home| *home != homes[0]);
             }

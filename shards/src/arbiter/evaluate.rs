@@ -28,6 +28,13 @@ pub(crate) struct Scratch {
     pub(super) copies: Copies,
 }
 
+impl Scratch {
+    /// Panics when a transaction has left changes behind, which the next one would see.
+    pub(crate) fn check_invariants(&self) {
+        assert!(self.copies.is_empty(), "O11: a transaction has ended, and has left copies");
+    }
+}
+
 /// What a domain is called with.
 pub(super) struct Arguments {
     cells: Vec<Cell>,
@@ -136,11 +143,15 @@ impl<'a> Evaluator<'a> {
 
     #[inline(always)]
     fn store_cells(&self, used: Used<'_>, stock: &mut impl Stock, piece: &mut PieceWriter<'_>) {
-        let cells = &self.cells[..used.places.len()];
-        for ((cell, place), name) in cells.iter().zip(used.places).zip(used.names) {
+        let count = used.places.len();
+        let cells = &self.cells[..count];
+        let names = &used.names[..count];
+        for (number, place) in used.places.iter().enumerate() {
+            let cell = &cells[number];
             if !cell.is_changed() {
                 continue;
             }
+            let name = &names[number];
             let state = state_in(cell);
             // Both branches do the same. In the first, the compiler leaves out all that a short state does not need.
             if state.short().is_some() {
@@ -157,7 +168,10 @@ impl<'a> Evaluator<'a> {
 /// How an event ends that its domain has applied.
 #[inline(always)]
 fn judge_changes(cells: &[Cell], state_bytes_max: usize, barred: u64) -> Ended {
-    let is_too_long = |cell: &Cell| cell.is_changed() && state_in(cell).len() > state_bytes_max;
+    let is_too_long = |cell: &Cell| {
+        let (length, _) = cell.padded();
+        cell.is_changed() && length.is_some_and(|length| usize::from(length) > state_bytes_max)
+    };
     let lacks_room = |(number, cell): (usize, &Cell)| barred >> number & 1 == 1 && cell.get().is_some();
     if cells.iter().any(is_too_long) {
         (Status::Fault, 0)

@@ -169,12 +169,8 @@ impl<'a> Reader<'a> {
         let hash = self.hashes[index as usize % AHEAD];
         self.announce(index, decider.warden);
         let keyed = Keyed { event, index, hash, seeds };
-        let step = Step {
-            offset: (self.end - from_event.len()) as u32,
-            first_use: decider.sheet.names.len() as u32,
-            domain: event.domain(),
-            ..Step::unreadable(index)
-        };
+        let offset = (self.end - from_event.len()) as u32;
+        let step = Step::undecided(index, offset, event.domain(), decider.sheet.names.len() as u32);
         let decided = if event.is_plain() {
             decider.decide_keyed(&keyed)
         } else if let Some(number) = event.number() {
@@ -186,11 +182,13 @@ impl<'a> Reader<'a> {
             // A member without its head, or a head without its members. So no part of a broken transaction runs.
             Err(Decision::Unrun(Unrun::Invalid(EngineReason::Unreadable.number())))
         };
-        let claims = (decider.sheet.names.len() as u32 - step.first_use) as u16;
+        let claimed_uses = (decider.sheet.names.len() as u32 - step.first_use) as u16;
         // The usual step has a line of its own, so that it is built in registers.
         match decided {
-            Ok(seen) => decider.sheet.steps.push(Step { claims, decision: Decision::Run(seen), ..step }),
-            Err(decision) => push_unusual(&mut decider.sheet.steps, Step { claims, ..step }, decision),
+            Ok(seen) => {
+                decider.sheet.steps.push(Step { claimed_uses, decision: Decision::Run(seen), ..step })
+            }
+            Err(decision) => push_unusual(&mut decider.sheet.steps, Step { claimed_uses, ..step }, decision),
         }
     }
 

@@ -5,7 +5,7 @@
 //! While the disk reads, the home *tries* later events, only so that their loads begin, too.
 //!
 //! Invariants:
-//! * between two events, and outside a held turn, nothing is known or pinned;
+//! * nothing is known or pinned unless a parcel has an event left;
 //! * it awaits a share only for an event whose span has other homes.
 
 use alloc::boxed::Box;
@@ -83,18 +83,23 @@ impl HeldTurn {
     }
 }
 
-/// The home at which a parcel of this claimant runs.
-pub(super) struct HeldPlace<'a> {
-    pub(super) rules: &'a Rules,
-    pub(super) records: Records<'a>,
-    pub(super) outbox: &'a mut Outbox,
-    pub(super) claimant: ShardId,
+/// What a home runs a visit with. One that waits for rows needs only the first three.
+pub(crate) struct Hosting<'a> {
+    pub(crate) rules: &'a Rules,
+    pub(crate) records: Records<'a>,
+    pub(crate) scratch: &'a mut Scratch,
+    pub(crate) held: &'a mut HeldTurn,
+    pub(crate) outbox: &'a mut Outbox,
 }
 
 /// Runs the steps of one parcel in a held turn.
 pub(super) struct HeldRunner<'a> {
+    rules: &'a Rules,
+    records: Records<'a>,
     turn: &'a mut HeldTurn,
-    place: HeldPlace<'a>,
+    outbox: &'a mut Outbox,
+    /// The shard whose stripe it is.
+    claimant: ShardId,
     script: Script<'a>,
     /// By step, a bit for each home that runs it.
     spans: &'a [u64],
@@ -105,14 +110,14 @@ pub(super) struct HeldRunner<'a> {
 
 impl<'a> HeldRunner<'a> {
     pub(super) fn new(
-        turn: &'a mut HeldTurn,
-        place: HeldPlace<'a>,
+        hosting: Hosting<'a>,
+        claimant: ShardId,
         script: Script<'a>,
         spans: &'a [u64],
-        scratch: &'a mut Scratch,
     ) -> HeldRunner<'a> {
-        let evaluator = Evaluator::new(place.rules, script.versions, &mut scratch.arguments);
-        HeldRunner { turn, place, script, spans, evaluator, at: 0 }
+        let Hosting { rules, records, scratch, held: turn, outbox } = hosting;
+        let evaluator = Evaluator::new(rules, script.versions, &mut scratch.arguments);
+        HeldRunner { rules, records, turn, outbox, claimant, script, spans, evaluator, at: 0 }
     }
 
     /// Runs an event, or a member of the transaction with this key. `None` after a miss.
@@ -123,15 +128,14 @@ impl<'a> HeldRunner<'a> {
         target: Target,
         out: &mut Vec<u8>,
     ) -> Option<PieceAt> {
-        let rules = self.place.rules;
+        let rules = self.rules;
         let event = self.script.event(step);
         let task = self.script.task(step, &event, head_key.unwrap_or(event.key()));
         if let Some(piece) = rules.dictated.write_piece(task, out) {
             return Some(piece);
         }
         let logic = *self.evaluator.logic.find(event.domain()).expect("the examination has found it");
-        let ground =
-            Ground::new(rules, logic, self.spans[self.at], &mut self.place.records, &mut self.turn.known);
+        let ground = Ground::new(rules, logic, self.spans[self.at], &mut self.records, &mut self.turn.known);
         let event = HeldEvent { task, names: &self.script.names[step.uses()], ground };
         self.turn.reacher.run(&event, target, &mut self.evaluator, out)
     }
@@ -144,10 +148,7 @@ impl<'a> HeldRunner<'a> {
         let mut known = Known::default();
         let mut in_vain = 0;
         self.turn.tried = self.turn.tried.max(missed + 1);
-        while self.turn.tried < end
-            && in_vain < TRIES_IN_VAIN_MAX
-            && self.place.records.entities.takes_hints()
-        {
+        while self.turn.tried < end && in_vain < TRIES_IN_VAIN_MAX && self.records.entities.takes_hints() {
             let at = self.turn.tried;
             self.turn.tried += 1;
             // A head has nothing to run. Its members are tried one by one.
@@ -159,40 +160,40 @@ impl<'a> HeldRunner<'a> {
 
     /// True if the try has begun a load.
     fn try_step(&mut self, at: usize, known: &mut Known) -> bool {
-        let rules = self.place.rules;
+        let rules = self.rules;
         let step = &self.script.steps[at];
         let event = self.script.event(step);
         let task = self.script.task(step, &event, event.key());
         if rules.dictated.has(task) {
             return false;
         }
-        let loads_before = self.place.records.entities.cache.wanted.len();
+        let loads_before = self.records.entities.cache.wanted.len();
         let logic = *self.evaluator.logic.find(event.domain()).expect("the examination has found it");
-        let ground = Ground::new(rules, logic, self.spans[at], &mut self.place.records, known);
+        let ground = Ground::new(rules, logic, self.spans[at], &mut self.records, known);
         self.turn.reacher.try_out(&HeldEvent { task, names: &self.script.names[step.uses()], ground });
-        self.place.records.entities.cache.wanted.len() > loads_before
+        self.records.entities.cache.wanted.len() > loads_before
     }
 
     /// Sends the other homes of the span the states of this home that the last run has read for the first time.
     fn send_share(&mut self) {
-        let Some(share) = self.turn.known.poll_share(self.position(), self.place.records.has_room) else {
+        let Some(share) = self.turn.known.poll_share(self.position(), self.records.has_room) else {
             return;
         };
-        for home in shards_in(self.other_homes(), self.place.rules.routing.shards) {
-            self.place.outbox.push(ShardId(home as u16), Exchange::Share(Box::new(share.clone())));
+        for home in shards_in(self.other_homes(), self.rules.routing.shards) {
+            self.outbox.push(ShardId(home as u16), Exchange::Share(Box::new(share.clone())));
         }
     }
 
     fn position(&self) -> Position {
         Position {
             slot: self.script.slot,
-            shard: self.place.claimant,
+            shard: self.claimant,
             index: self.script.steps[self.at].index.into(),
         }
     }
 
     fn other_homes(&self) -> u64 {
-        self.spans[self.at] & !(1 << self.place.rules.shard.0)
+        self.spans[self.at] & !(1 << self.rules.shard.0)
     }
 }
 
@@ -211,7 +212,7 @@ impl Runner for HeldRunner<'_> {
 
     fn end_transaction(&mut self, is_applied: bool) {
         if is_applied {
-            self.turn.known.store_changes(self.script.slot, self.place.records.entities);
+            self.turn.known.store_changes(self.script.slot, self.records.entities);
         }
     }
 }
@@ -222,19 +223,19 @@ impl Host for HeldRunner<'_> {
         if self.other_homes() != 0 {
             self.turn.hand_out_shares(self.position());
         }
-        self.turn.reacher.lookahead.advance(at, &self.script, self.place.records.entities);
+        self.turn.reacher.lookahead.advance(at, &self.script, self.records.entities);
     }
 
     fn after_run(&mut self, _: usize) -> usize {
         self.send_share();
-        self.turn.known.forget(self.place.records.entities);
+        self.turn.known.forget(self.records.entities);
         self.turn.reacher.take_work()
     }
 
     fn after_miss(&mut self, missed: usize) -> usize {
         self.send_share();
-        self.turn.known.pin_used(self.place.records.entities);
-        if self.turn.waits_for_disk(self.place.records.entities) {
+        self.turn.known.pin_used(self.records.entities);
+        if self.turn.waits_for_disk(self.records.entities) {
             self.try_ahead(missed);
         } else {
             self.turn.awaits_share = true;

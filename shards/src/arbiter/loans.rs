@@ -73,15 +73,9 @@ enum Stage {
 
 /// Claims.
 impl Loans {
-    /// Forgets the last stripe, which has given everything back, and begins a claim on each home of this mask.
+    /// Begins a claim on each home of this mask.
     pub(super) fn begin(&mut self, mask: u64, shards: u16, buffers: &mut Buffers) {
-        assert!(self.awaited == 0 && self.late == 0 && self.returning == 0, "loans are under way");
-        self.rows.clear();
-        self.long.clear();
         self.lenders.resize_with(shards.into(), Lender::default);
-        for lender in &mut self.lenders {
-            lender.rows = 0..0;
-        }
         for home in shards_in(mask, shards) {
             self.lenders[home].claim = ClaimWriter::new(buffers);
         }
@@ -224,6 +218,16 @@ impl Loans {
         }
         self.lenders[home].returning = returning;
         Some((ShardId(home as u16), writer.finish(slot, Head::default())))
+    }
+
+    /// Forgets the stripe, which has given everything back.
+    pub(super) fn end(&mut self) {
+        assert!(self.awaited == 0 && self.late == 0 && self.returning == 0, "loans are under way");
+        self.rows.clear();
+        self.long.clear();
+        for lender in &mut self.lenders {
+            lender.rows = 0..0;
+        }
     }
 
     /// Whether every row has gone back, or goes with the next returns.

@@ -11,7 +11,7 @@ use core::fmt;
 use assize_wire::{LogicVersions, Slot};
 
 use super::results::Results;
-use super::sheet::{Step, check_steps};
+use super::sheet::{Sheet, Step, check_steps};
 use super::stripe::ChosenStripe;
 use crate::Name;
 
@@ -42,8 +42,8 @@ pub(crate) enum Needs {
     /// The entities that it names (X15).
     #[default]
     Rows,
-    /// The whole home, because its stripe reaches. It holds the turn until its last round has run (A2).
-    HeldTurn { is_last_round: bool },
+    /// The whole home, because its stripe reaches. It holds the turn until its final round has run (A2).
+    HeldTurn { is_final_round: bool },
 }
 
 impl Parcel {
@@ -59,17 +59,24 @@ impl Parcel {
         &self.names
     }
 
-    /// Adds an event, or a head with its members. It has these names.
+    /// Adds an event of this sheet, or a head with its members.
     #[inline(always)]
-    pub(super) fn add(&mut self, step: &Step, members: &[Step], names: &[Name]) {
+    pub(super) fn add(&mut self, step: &Step, sheet: &Sheet) {
         let first_use = self.names.len() as u32;
-        for name in names {
+        for name in &sheet.names[step.claimed()] {
             self.names.push(*name);
         }
         self.steps.push(Step { first_use, ..*step });
+        if step.members > 0 {
+            self.add_members(step, first_use, sheet);
+        }
+    }
 
-        for member in members {
-            self.steps.push(Step { first_use: first_use + (member.first_use - step.first_use), ..*member });
+    /// The uses of their head begin at `first_use` in this parcel, and theirs move as far.
+    #[inline(never)]
+    fn add_members(&mut self, head: &Step, first_use: u32, sheet: &Sheet) {
+        for member in &sheet.steps[usize::from(head.index) + 1..][..head.members.into()] {
+            self.steps.push(Step { first_use: first_use + (member.first_use - head.first_use), ..*member });
         }
     }
 

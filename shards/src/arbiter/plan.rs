@@ -111,7 +111,7 @@ impl Plan {
             self.way = self.set_out(rules, spares, outbox);
         }
         match &self.way {
-            Way::Travels(travel) => counters.stripes_shipped += u64::from(travel.has_last_round_away()),
+            Way::Travels(travel) => counters.stripes_shipped += u64::from(travel.has_final_round_away()),
             _ => counters.stripes_borrowing += 1,
         }
     }
@@ -204,7 +204,10 @@ impl Plan {
         spares.sheets.push(self.sheet);
         match self.way {
             Way::Alone | Way::Undecided => {}
-            Way::Borrows(borrowing) => spares.borrowings.push(borrowing),
+            Way::Borrows(mut borrowing) => {
+                borrowing.end();
+                spares.borrowings.push(borrowing);
+            }
             Way::Travels(travel) => spares.travels.push(travel),
         }
     }

@@ -20,7 +20,7 @@ pub(super) struct Results {
 
 impl Results {
     /// So many steps are about to run. The bytes of earlier pieces stay where they are.
-    pub(super) fn expect(&mut self, steps: usize) {
+    pub(super) fn make_room(&mut self, steps: usize) {
         self.pieces.clear();
         self.pieces.resize(steps, PieceAt::NONE);
     }

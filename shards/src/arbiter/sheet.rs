@@ -1,11 +1,11 @@
 //! What the examination writes down: a *step* for each event of a stripe, and a name for each *use* of an entity.
 //!
-//! A sheet depends on the log alone, so it is the same on every replica. A transaction counts as one event that uses
-//! the entities of all its members (O14): its head has those uses, and each member names its part of them.
+//! The decisions depend on the log alone, so they are the same on every replica. A transaction counts as one event that
+//! uses the entities of all its members (O14): its head has those uses, and each member names its part of them.
 //!
 //! Invariants:
 //! * the steps follow each other by index;
-//! * a step has uses exactly if it starts a run, and the uses of later steps lie behind those of earlier ones;
+//! * a step claims uses exactly if it starts a run, and the uses of later steps lie behind those of earlier ones;
 //! * the members of a transaction follow its head, and their uses are the head's, in order;
 //! * where stripes take turns, each use has a home. Without `has_wide_span`, all uses of a step have the same one.
 
@@ -48,8 +48,8 @@ pub(super) struct Step {
     /// Where its bytes begin in the stripe.
     pub(super) offset: u32,
     pub(super) first_use: u32,
-    /// How many entities it claims. A head claims those of all its members, and they claim none.
-    pub(super) claims: u16,
+    /// How many uses it claims. A head claims those of all its members, and they claim none.
+    pub(super) claimed_uses: u16,
     pub(super) domain: DomainId,
     pub(super) decision: Decision,
 }
@@ -120,19 +120,9 @@ impl Sheet {
         self.homes[step.claimed()].iter().fold(0, |span, home| span | bit(*home))
     }
 
-    /// The steps that run with a step: none unless it is a head. Only for a sheet that has forgotten no step.
-    #[inline]
-    pub(super) fn members_of(&self, step: &Step) -> &[Step] {
-        if step.members == 0 {
-            &[]
-        } else {
-            &self.steps[usize::from(step.index) + 1..][..step.members.into()]
-        }
-    }
-
     /// The event or the transaction at this index does not run after all. Its names stay behind, and nobody uses them.
     pub(super) fn overrule(&mut self, index: usize, why: Unrun) {
-        self.steps[index].claims = 0;
+        self.steps[index].claimed_uses = 0;
         match self.steps[index].decision {
             Decision::Head(_) => self.stop_transaction(index, why.into()),
             Decision::UnrunHead(at) => self.unrun[usize::from(at)] = why.into(),
@@ -185,6 +175,12 @@ impl Sheet {
 }
 
 impl Step {
+    /// The step of an event whose uses would begin at `first_use`. It counts as unreadable until it is decided.
+    #[inline(always)]
+    pub(super) fn undecided(index: u32, offset: u32, domain: DomainId, first_use: u32) -> Step {
+        Step { offset, domain, first_use, ..Step::unreadable(index) }
+    }
+
     /// The step of an event that cannot be read.
     pub(super) fn unreadable(index: u32) -> Step {
         Step {
@@ -192,7 +188,7 @@ impl Step {
             members: 0,
             offset: 0,
             first_use: 0,
-            claims: 0,
+            claimed_uses: 0,
             domain: DomainId(0),
             decision: Decision::Unreadable,
         }
@@ -201,7 +197,7 @@ impl Step {
     /// Whether it is a single event that runs, or the head of a transaction that does.
     #[inline]
     pub(super) fn starts_run(&self) -> bool {
-        self.claims > 0
+        self.claimed_uses > 0
     }
 
     /// Whether running leaves a piece for it.
@@ -219,7 +215,7 @@ impl Step {
     /// The uses that it claims.
     #[inline]
     pub(super) fn claimed(&self) -> Range<usize> {
-        self.first_use as usize..self.first_use as usize + usize::from(self.claims)
+        self.first_use as usize..self.first_use as usize + usize::from(self.claimed_uses)
     }
 
     /// The uses that its event runs on, also if it is a member.

@@ -1,4 +1,4 @@
-//! Where the states lie on which the events of a domain run that names its entities.
+//! Where an event finds its states, if its domain names its entities.
 //!
 //! A *place* is the number of an entity in one [`Stock`]: a record of the shard's table, or a row of its loans. Within
 //! one run of a stripe or a parcel, an entity has one place.
@@ -104,6 +104,10 @@ impl Copies {
         }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.changed.is_empty()
+    }
+
     pub(super) fn clear(&mut self) {
         for copy in &self.changed {
             self.index[usize::from(copy.indexed)] = NONE;
@@ -112,7 +116,7 @@ impl Copies {
     }
 
     fn get(&self, place: u32) -> Option<&Copied> {
-        if self.changed.is_empty() {
+        if self.is_empty() {
             return None;
         }
         self.changed.get(usize::from(self.index[self.probe(place)]))

@@ -36,7 +36,7 @@ pub(super) struct Travel {
     pieces: Vec<ReturnedPiece>,
     /// Whether its parcels hold their turns, because the stripe reaches.
     holds: bool,
-    /// The round that was sent last. It and the earlier ones have the events below `dealt`.
+    /// The round that was sent most recently. It and the earlier ones have the events below `dealt`.
     round: Round,
     dealt: usize,
     /// A home has answered that it takes no new entities in this slot (D5).
@@ -51,7 +51,7 @@ enum Round {
     UpToCarrier(Decided),
     /// It has all events that were left.
     #[default]
-    Last,
+    Final,
 }
 
 /// A piece in the parcel of this home.
@@ -90,12 +90,12 @@ impl Travel {
             self.dealt = 0;
             return self.send(stripe, stripe.mask, outbox);
         }
-        self.round = Round::Last;
+        self.round = Round::Final;
         let homes = self.deal(rules, sheet, 0..sheet.steps.len());
         self.send(stripe, homes, outbox);
     }
 
-    /// The last round of a serial stripe is back. Every home holds its turn, so each gets a parcel of the next.
+    /// The previous round of a serial stripe is back. Every home holds its turn, so each gets a parcel of the next.
     pub(super) fn send_next_round(&mut self, serial: &mut Serial<'_>, outbox: &mut Outbox) {
         if let Round::UpToCarrier(carrier) = core::mem::take(&mut self.round) {
             let piece = self.pieces[carrier.index].at;
@@ -119,7 +119,7 @@ impl Travel {
                 None => {}
             }
         }
-        Round::Last
+        Round::Final
     }
 
     /// Puts each of these events that runs into the parcel of each home of its span. Returns a bit for each such home.
@@ -129,12 +129,10 @@ impl Travel {
         self.dealt = events.end;
         for step in sheet.steps[events].iter().filter(|step| step.starts_run()) {
             let span = sheet.span_of(step, all_shards);
-            let members = sheet.members_of(step);
-            let names = &sheet.names[step.claimed()];
             homes |= span;
             for home in shards_in(span, u64::BITS as u16) {
                 let parcel = self.parcel(home);
-                parcel.add(step, members, names);
+                parcel.add(step, sheet);
                 if sheet.reaches {
                     parcel.note_span(span);
                 }
@@ -146,12 +144,12 @@ impl Travel {
     /// Sends these homes their parcels. Each other home of the mask gets an empty claim, so that it does not wait.
     fn send(&mut self, stripe: &ChosenStripe, homes: u64, outbox: &mut Outbox) {
         let needs = match self.holds {
-            true => Needs::HeldTurn { is_last_round: matches!(self.round, Round::Last) },
+            true => Needs::HeldTurn { is_final_round: matches!(self.round, Round::Final) },
             false => Needs::Rows,
         };
         for home in shards_in(stripe.mask, self.parcels.len() as u16) {
             let message = if homes >> home & 1 == 1 {
-                let mut parcel = self.parcels[home].take().expect("its last round is back");
+                let mut parcel = self.parcels[home].take().expect("its previous round is back");
                 parcel.seal(stripe, needs);
                 self.away += 1;
                 Exchange::Parcel(parcel)
@@ -164,7 +162,7 @@ impl Travel {
 
     #[inline(always)]
     fn parcel(&mut self, home: usize) -> &mut Parcel {
-        self.parcels[home].as_mut().expect("its last round is back")
+        self.parcels[home].as_mut().expect("its previous round is back")
     }
 }
 
@@ -190,15 +188,15 @@ impl Travel {
     }
 
     pub(super) fn is_between_rounds(&self) -> bool {
-        self.away == 0 && !matches!(self.round, Round::Last)
+        self.away == 0 && !matches!(self.round, Round::Final)
     }
 
-    pub(super) fn has_last_round_away(&self) -> bool {
-        self.away > 0 && matches!(self.round, Round::Last)
+    pub(super) fn has_final_round_away(&self) -> bool {
+        self.away > 0 && matches!(self.round, Round::Final)
     }
 
     pub(super) fn has_run(&self) -> bool {
-        self.away == 0 && matches!(self.round, Round::Last)
+        self.away == 0 && matches!(self.round, Round::Final)
     }
 
     /// Where the piece of an event lies that has run, and the buffer that has it.
@@ -214,9 +212,9 @@ impl Travel {
         let away = || (0..self.parcels.len()).filter(|home| self.parcels[*home].is_none());
         assert_eq!(away().count(), self.away as usize, "parcels that are away");
         assert!(away().all(|home| mask >> home & 1 == 1), "X6: a parcel is outside the mask {mask:#b}");
-        let is_last_round = matches!(self.round, Round::Last);
-        assert!(self.holds || is_last_round, "K35: a stripe has several rounds, and holds no turn");
-        assert!(!is_last_round || self.dealt == steps.len(), "the last round ends at event {}", self.dealt);
+        let is_final_round = matches!(self.round, Round::Final);
+        assert!(self.holds || is_final_round, "K35: a stripe has several rounds, and holds no turn");
+        assert!(!is_final_round || self.dealt == steps.len(), "the final round ends at event {}", self.dealt);
         if self.away == 0 {
             for step in steps[..self.dealt].iter().filter(|step| step.runs()) {
                 let (at, bytes) = self.piece(step.index.into());

@@ -11,15 +11,11 @@ use alloc::boxed::Box;
 
 use assize_wire::{ShardId, Slot};
 
-use super::evaluate::Scratch;
-use super::held::{HeldPlace, HeldRunner, HeldTurn};
+use super::held::{HeldRunner, HeldTurn, Hosting};
 use super::parcel::{Needs, Parcel};
 use super::results::Results;
-use super::rules::Rules;
 use super::runner::{Host, StockRunner};
 use super::sheet::Step;
-use super::stock::Records;
-use crate::exchange::Outbox;
 use crate::registrar::TurnId;
 
 /// A parcel whose turn has begun, until it has run.
@@ -41,15 +37,6 @@ pub(crate) enum WaitsFor {
     EarlierTurns,
 }
 
-/// What a home runs a visit with.
-pub(crate) struct Hosting<'a> {
-    pub(crate) rules: &'a Rules,
-    pub(crate) records: Records<'a>,
-    pub(crate) scratch: &'a mut Scratch,
-    pub(crate) held: &'a mut HeldTurn,
-    pub(crate) outbox: &'a mut Outbox,
-}
-
 impl Visit {
     /// The visit of a parcel for which the home has opened this turn. It is told the record of each use.
     pub(crate) fn on_rows(
@@ -68,7 +55,7 @@ impl Visit {
     }
 
     fn new(claimant: ShardId, mut parcel: Box<Parcel>, waits_for: WaitsFor) -> Visit {
-        parcel.results.expect(parcel.steps.len());
+        parcel.results.make_room(parcel.steps.len());
         Visit { claimant, waits_for, parcel, next: 0 }
     }
 
@@ -96,9 +83,7 @@ impl Visit {
                 run_steps(steps, &mut self.next, results, work, &mut runner)
             }
             WaitsFor::EarlierTurns => {
-                let Hosting { rules, records, scratch, held, outbox } = hosting;
-                let place = HeldPlace { rules, records, outbox, claimant: self.claimant };
-                let mut runner = HeldRunner::new(held, place, script, spans, scratch);
+                let mut runner = HeldRunner::new(hosting, self.claimant, script, spans);
                 run_steps(steps, &mut self.next, results, work, &mut runner)
             }
         }

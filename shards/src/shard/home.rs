@@ -8,7 +8,7 @@
 //! | an empty claim | does nothing | at once |
 //! | a claim | gets a row for each entity, and grants them as they come free | with the last return |
 //! | a parcel | gets a row for each entity, and runs once it has them all | when it has run |
-//! | a parcel that reaches | is held: it runs after all earlier turns, and no later one begins | with its last round |
+//! | a parcel that reaches | is held: it runs after all earlier turns, and no later one begins | with its final round |
 //!
 //! Invariants:
 //! * the demands of each shard wait in the order of their slots, and the visits in the order of their turns;
@@ -82,7 +82,7 @@ struct Opening {
 }
 
 /// The other parts of the shard that a visit runs with.
-pub(super) struct Visiting<'a> {
+pub(super) struct ShardParts<'a> {
     pub(super) rules: &'a Rules,
     pub(super) window: &'a mut Window,
     pub(super) entities: &'a mut Entities,
@@ -117,7 +117,7 @@ impl Home {
             .then_some(Work::Turn)
     }
 
-    pub(super) fn is_held(&self) -> bool {
+    pub(super) fn has_held_turn(&self) -> bool {
         matches!(self.gate, Gate::Held { .. })
     }
 
@@ -246,6 +246,8 @@ impl Home {
     }
 
     fn begin_held_visit(&mut self, claimant: ShardId, parcel: Box<Parcel>) {
+        let is_only = self.visits.iter().all(|visit| visit.waits_for != WaitsFor::EarlierTurns);
+        assert!(is_only, "A2: {parcel:?} comes while another parcel holds the turn");
         self.held.begin_parcel();
         self.visits.push(Visit::in_held_turn(claimant, parcel));
     }
@@ -335,8 +337,8 @@ impl Home {
 
     /// Runs a visit that is ready for about the work of so many plain events, and says how much it was. After its last
     /// event its pieces go back.
-    pub(super) fn run_visit(&mut self, at: usize, work: usize, visiting: Visiting<'_>) -> usize {
-        let Visiting { rules, window, entities, scratch, outbox, counters } = visiting;
+    pub(super) fn run_visit(&mut self, at: usize, work: usize, parts: ShardParts<'_>) -> usize {
+        let ShardParts { rules, window, entities, scratch, outbox, counters } = parts;
         let visit = &mut self.visits[at];
         let slot = visit.slot();
         let has_room = window.has_room_in(slot, entities);
@@ -360,7 +362,7 @@ impl Home {
     fn end_turn_of(&mut self, visit: &Visit, entities: &mut Entities) -> bool {
         match visit.waits_for {
             WaitsFor::Rows(turn) => self.turns.release(turn, entities),
-            WaitsFor::EarlierTurns if visit.parcel.needs == (Needs::HeldTurn { is_last_round: false }) => {
+            WaitsFor::EarlierTurns if visit.parcel.needs == (Needs::HeldTurn { is_final_round: false }) => {
                 return false;
             }
             WaitsFor::EarlierTurns => self.gate = Gate::Free,

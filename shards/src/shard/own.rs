@@ -139,7 +139,7 @@ impl Shard {
         let has_room = |slice: usize| work.events.end <= self.own.room_for_keys[slice];
         (work.slices != 0).then(|| Asking {
             slices: work.slices,
-            has_room: shards_in(work.slices, self.rules.routing.shards).all(has_room),
+            has_room_for_keys: shards_in(work.slices, self.rules.routing.shards).all(has_room),
             events_before: work.events.start,
         })
     }
@@ -152,7 +152,7 @@ impl Shard {
         let bytes = (**work.stripe.as_ref().expect(HAS_STRIPE)).as_ref();
         let sought = Sought::Events(ChosenStripe::contents_of(bytes, count).events);
         let step = self.warden.prepare((manifest.slot, manifest.time), sought, count, &mut self.store.disk);
-        if !self.is_prepared(step) {
+        if !self.note_preparing(step) {
             return false;
         }
         self.warden.marks = (self.logic.engine() >= EngineVersion::V8).then_some(self.rules.shard);
@@ -176,10 +176,11 @@ impl Shard {
             questions.len() as u32,
             &mut self.store.disk,
         );
-        self.is_prepared(step)
+        self.note_preparing(step)
     }
 
-    fn is_prepared(&mut self, step: Preparing) -> bool {
+    /// Waits if the Warden has to. True if it is ready.
+    fn note_preparing(&mut self, step: Preparing) -> bool {
         match step {
             Preparing::Ready | Preparing::Moved => {}
             Preparing::WaitsForKeys => self.wait_for(Wait::Keys),

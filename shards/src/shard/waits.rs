@@ -149,8 +149,9 @@ impl Shard {
     /// What it has on its disk.
     #[must_use]
     pub fn storage_counts(&self) -> StorageCounts {
-        let (counts, cold_keys, key_reads) =
-            (self.store.counts(), self.warden.cold_keys(), self.warden.records_read);
+        let counts = self.store.counts();
+        let cold_keys = self.warden.cold_keys();
+        let key_reads = self.warden.records_read;
         let summary_bytes = counts.summary_bytes + self.warden.cold_bytes();
         StorageCounts { cold_keys, key_reads, waits: self.delays.count, summary_bytes, ..counts }
     }
@@ -158,7 +159,9 @@ impl Shard {
     /// Something has happened that the next slot, or the checkpoint, may have waited for.
     pub(crate) fn wake(&mut self) {
         self.waits = None;
-        self.taking.iter_mut().for_each(|taking| taking.waits = false);
+        if let Some(taking) = &mut self.taking {
+            taking.waits = false;
+        }
         self.advance();
     }
 
@@ -171,7 +174,8 @@ impl Shard {
         self.waits = Some(why);
     }
 
-    /// Whether the next slot may begin: there is room (G4), and it is known which keys have expired by then (G8).
+    /// Lets the next slot begin if there is room (G4), and it is known which keys have expired by then (G8). Otherwise
+    /// the slot waits, and this returns false.
     pub(super) fn may_begin(&mut self) -> bool {
         let work = self.window.examining();
         if work.has_begun {
@@ -201,7 +205,7 @@ impl Shard {
         if self.may_spill
             && self.store.entities.outgrow()
             && self.own.examining.is_none()
-            && !self.home.is_held()
+            && !self.home.has_held_turn()
         {
             self.turn_to_runs();
         }
