@@ -242,6 +242,20 @@ fn x11_a_stripe_is_divided_last_of_all_and_not_at_all_if_its_rows_come_first() {
 }
 
 #[test]
+fn x11_a_stripe_is_not_divided_if_its_events_link_its_rows_so_often_that_one_group_has_most() {
+    let accounts: Vec<u128> = (0..12).map(|n| of_three(0, n)).collect();
+    // Six separate pairs, and a chain through all twelve.
+    for (apart, due) in [(2, Some(Work::Divide)), (1, None)] {
+        let pairs = accounts.windows(2).step_by(apart).enumerate();
+        let events = pairs.map(|(n, pair)| spread_three(0, n, pair)).collect();
+        let (mut zero, _, _) = behind_a_loan(accounts[0], events, vec![]);
+        zero.step(100);
+        zero.step(100);
+        assert_eq!(zero.due(), due, "pairs that begin {apart} apart");
+    }
+}
+
+#[test]
 fn x12_a_step_does_no_more_than_it_was_given_and_c8_a_read_sees_no_half_of_a_stripe() {
     for agreed in [Agreed { routing: Routing { seed: 3, shards: 1 }, ..TWO }, TWO] {
         let ours = |key: &u128| agreed.routing.shard_of_key(EventKey(*key)) == ShardId(0);

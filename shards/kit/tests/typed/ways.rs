@@ -5,12 +5,12 @@ use std::sync::Arc;
 use assize_domain::{Domain, DomainRegistry};
 use assize_kit::drive::{Agreed, Guard, LogSlot, Replica, SlotDraft, StripeDraft};
 use assize_kit::{Dice, Draft, Status};
-use assize_shards::{Counters, Piece};
+use assize_shards::{Counters, Piece, ReadEntity, ReadRequest};
 use assize_typed::Logic;
 use assize_wire::event::encode_event;
 use assize_wire::routing::Routing;
 use assize_wire::transaction::{Summary, encode_head};
-use assize_wire::{EventKey, ShardId, Slot, StreamTime};
+use assize_wire::{EntityId, EventKey, ShardId, Slot, StreamTime};
 use serde_json::{Value, json};
 
 use crate::reach::{Shelves, domains};
@@ -72,11 +72,8 @@ impl World {
     fn ids_at<L: Logic>(&self, home: u16, id: fn(u32) -> String, event: fn(&str) -> Value) -> Vec<String> {
         let routing = Routing { shards: 3, ..self.routing };
         let is_there = |id: &String| {
-            let bytes = encoded(&draft::<L>(event(id)), EventKey(1), DEADLINE);
-            let (event, _) = assize_domain::Event::parse(&bytes).unwrap();
-            let mut named = assize_domain::Entities::new();
-            newest::<L>().entities(&event, &mut named).unwrap();
-            self.domains.home_of(&routing, event.domain(), named.as_slice()[0]) == ShardId(home)
+            let event = draft::<L>(event(id));
+            self.domains.home_of(&routing, event.domain, first_entity::<L>(&event)) == ShardId(home)
         };
         (0..100).map(id).filter(is_there).collect()
     }
@@ -93,7 +90,8 @@ impl World {
         )
     }
 
-    /// Appends a slot. Each request has the key of its number. Where turns are to be held, an event that reaches follows.
+    /// Appends a slot. Each request has the key of its number. Where turns are to be held, an event that reaches
+    /// follows.
     fn submit(&mut self, requests: Vec<(usize, Request)>) {
         let mut stripe = StripeDraft { home_mask: (1 << self.routing.shards) - 1, ..StripeDraft::default() };
         let reaching = self.holds.then(|| {
@@ -118,6 +116,12 @@ impl World {
         let mut stripes = vec![None; self.routing.shards.into()];
         stripes[0] = Some(stripe);
         SlotDraft { time: StreamTime(10), controls: Vec::new(), stripes }.append(&mut self.log, |_, _| {});
+    }
+
+    /// The last stripe asks every shard about its keys.
+    fn ask_all(&mut self) {
+        let ordered = Arc::make_mut(&mut self.log.last_mut().unwrap().ordered);
+        ordered.manifest.stripes[0].slices = (1 << self.routing.shards) - 1;
     }
 
     fn declare_fault(&mut self, slot: u64, number: usize) {
@@ -162,6 +166,14 @@ fn encoded(draft: &Draft, key: EventKey, deadline: StreamTime) -> Vec<u8> {
     bytes
 }
 
+fn first_entity<L: Logic>(draft: &Draft) -> EntityId {
+    let bytes = encoded(draft, EventKey(1), DEADLINE);
+    let (event, _) = assize_domain::Event::parse(&bytes).unwrap();
+    let mut named = assize_domain::Entities::new();
+    newest::<L>().entities(&event, &mut named).unwrap();
+    named.as_slice()[0]
+}
+
 fn open(account: &str) -> Draft {
     draft::<Bank>(json!({"open": {"account": account}}))
 }
@@ -198,6 +210,7 @@ fn x14_o11_o12_a_transaction_is_all_or_none_and_leaves_the_same_pieces_in_every_
             [[Applied; 5].as_slice(), &[Rejected; 4], &[Duplicate; 5]].concat(),
             "{way:?}"
         );
+        assert!(world.outcomes(1).iter().map(|outcome| outcome.index).eq(0..14), "{way:?}");
         assert_eq!(Summary::of(&world.outcomes(1)[5]).unwrap().failed, Some(1), "{way:?}");
         assert_eq!(world.outcomes(2).iter().map(balance).collect::<Vec<_>>(), [40, 30], "{way:?}");
         let stripes = [world.counts(|of| of.stripes_borrowing)[0], world.counts(|of| of.stripes_shipped)[0]];
@@ -246,4 +259,64 @@ fn a2_an_event_of_a_held_turn_counts_as_hosted_at_each_of_its_homes() {
 
     assert_eq!(world.statuses(1), [Status::Applied; 2]);
     assert_eq!(world.counts(|of| of.events_hosted), [0, 2, 1]);
+}
+
+#[test]
+fn o14_a_transaction_whose_members_have_different_homes_is_one_event_with_several() {
+    for way in [Way::Travels, Way::Holds] {
+        let mut world = World::new(way);
+        let (one, other) = (&world.accounts_at(1)[0], &world.accounts_at(2)[0]);
+        let whole = Request::All(vec![open(one), open(other), deposit(one, 7), deposit(other, 8)]);
+        let broken = Request::All(vec![deposit(one, 100), deposit(other, 100), open(one)]);
+        world.submit(vec![(0, whole), (1, broken)]);
+        world.submit(vec![(2, Request::One(deposit(one, 0))), (3, Request::One(deposit(other, 0)))]);
+        world.run();
+
+        assert_eq!(world.statuses(1), [[Status::Applied; 5].as_slice(), &[Status::Rejected; 4]].concat());
+        assert_eq!(world.outcomes(2).iter().map(balance).collect::<Vec<_>>(), [7, 8], "{way:?}");
+        assert_eq!(world.counts(|of| of.stripes_borrowing)[0], u64::from(way == Way::Travels), "{way:?}");
+    }
+}
+
+#[test]
+fn d4_w9_an_event_that_is_declared_a_fault_does_not_run_in_a_stripe_that_asks() {
+    let mut world = World::new(Way::Travels);
+    let account = &world.accounts_at(1)[0];
+    world.submit(vec![(0, Request::One(open(account))), (1, Request::One(open(account)))]);
+    world.ask_all();
+    world.declare_fault(1, 0);
+    world.run();
+
+    assert_eq!(world.statuses(1), [Status::Fault, Status::Applied]);
+    assert_eq!(world.counts(|of| of.stripes_asking), [1, 0, 0]);
+}
+
+#[test]
+fn x14_a_stripe_in_which_nothing_runs_ships_nothing() {
+    let mut world = World::new(Way::Travels);
+    let account = &world.accounts_at(1)[0];
+    world.submit(vec![(0, Request::One(open(account)))]);
+    world.submit(vec![(0, Request::One(open(account)))]);
+    world.run();
+
+    assert_eq!(world.statuses(2), [Status::Duplicate]);
+    assert_eq!((world.counts(|of| of.stripes)[0], world.counts(|of| of.stripes_shipped)[0]), (2, 1));
+}
+
+#[test]
+fn a6_x12_a_query_counts_as_work_by_the_entities_that_it_uses() {
+    let mut world = World::new(Way::Holds);
+    let first = world.bins_at(1).remove(0);
+    world.submit(vec![(0, Request::One(draft::<Shelves>(json!({"fill": {"first": first, "bins": 3}}))))]);
+    world.run();
+    let query = draft::<Shelves>(json!({"count": {"first": first, "bins": 40}}));
+    let entities =
+        vec![ReadEntity { index: 0, domain: query.domain, entity: first_entity::<Shelves>(&query) }];
+    let home = &mut world.replica.shards[1];
+    home.handle_query(&ReadRequest { token: 9, entities }, encoded(&query, EventKey(1), DEADLINE), DEADLINE);
+
+    // The run counts 4 and each bin 1, and a step does four such units in the time of a whole event.
+    assert_eq!(home.step(100), 11);
+    let answer = home.poll_read().unwrap();
+    assert_eq!((answer.token, answer.slot), (9, Slot(1)));
 }
