@@ -1,6 +1,6 @@
 //! The objects `bases/SLOT-TAKEN` and their pieces: a backup as `backup take` makes it.
 //!
-//! Invariants of [`PieceSender`]:
+//! Invariants of `PieceSender`:
 //! * each piece stands under the hash that its name ends with;
 //! * no hash is both offered and proven, so a piece that has failed is not offered again.
 

@@ -1,9 +1,9 @@
 //! The objects `slots/FIRST`. Each begins where the one before it ends, so its name follows from that one (Y2).
 //!
 //! An object has each slot from its name through its head's, 4,096 at most, and their hashes chain. Or it has none, and
-//! its head records a gap. [`append`] writes no other.
+//! its head records a gap. `append` writes no other.
 //!
-//! Invariant of [`ReadAhead`]: it holds fewer objects than it reads at once, which bounds its memory.
+//! Invariant of `ReadAhead`: it holds fewer objects than it reads at once, which bounds its memory.
 
 use std::collections::BTreeMap;
 use std::thread;
