@@ -192,6 +192,8 @@ fn every_reason_of_the_engine_is_on_the_page_of_the_protocol() {
     let there = EngineReason::ALL.iter().map(|reason| format!("{} {}", reason.number(), reason.words()));
     let of_transactions = assize_domain::TransactionReason::ALL.iter();
     let there = there.chain(of_transactions.map(|reason| format!("{} {}", reason.number(), reason.words())));
+    let of_sources = assize_domain::SourceReason::ALL.iter();
+    let there = there.chain(of_sources.map(|reason| format!("{} {}", reason.number(), reason.words())));
     let of_reach = assize_domain::reach::ReachReason::ALL.iter();
     let there = there.chain(of_reach.map(|reason| format!("{} {}", reason.number(), reason.words())));
     report(differences(WIRE_PAGE, &described.collect(), &there.collect()));

@@ -24,7 +24,7 @@ pub(super) struct State {
     pub(super) objects: BTreeMap<String, Object>,
     pub(super) weather: Weather,
     pub(super) may_delete: bool,
-    /// Each listing has each name twice, as it has beside a copy in a subfolder.
+    /// Each listing has each name twice.
     pub(super) lists_twice: bool,
     pub(super) now: Instant,
     pub(super) wall_ns: u64,

@@ -56,7 +56,7 @@ pub struct FormatArgs {
     #[arg(long, value_name = "SLOTS", default_value_t = 8)]
     pub window_max: u32,
 
-    /// Slots by which room for new entities is decided in advance [default: the largest window]
+    /// Has no effect: room for new entities is always decided eight slots in advance [default: the largest window]
     #[arg(long, value_name = "SLOTS")]
     pub capacity_window: Option<u32>,
 

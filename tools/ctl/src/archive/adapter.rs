@@ -85,7 +85,11 @@ impl Store for Adapter {
                 stamp: stamp_of(&meta),
                 written_ns: meta.last_modified.timestamp_nanos_opt().map_or(u64::MAX, |ns| ns.max(0) as u64),
             };
-            found.map_ok(listed).try_collect().await
+            // A store also lists what lies in subfolders. A copy there would stand in for an object that is gone.
+            let depth = prefix.parts().count() + 1;
+            let is_in_folder =
+                |meta: &ObjectMeta| core::future::ready(meta.location.parts().count() == depth);
+            found.try_filter(is_in_folder).map_ok(listed).try_collect().await
         })
     }
 

@@ -21,7 +21,7 @@ pub trait Store: Send + Sync {
     fn create(&self, path: &str, payload: Payload) -> Result<bool, StoreError>;
     /// An object, or so many of its first bytes.
     fn get(&self, path: &str, bytes: Option<usize>) -> Result<Option<Fetched>, StoreError>;
-    /// The objects in a folder whose names come after one, in any order.
+    /// The objects in a folder whose names come after one, in any order. Those in its subfolders do not count.
     fn list(&self, folder: &str, after: &str) -> Result<Vec<Listed>, StoreError>;
     /// The names of the folders in one.
     fn folders(&self, folder: &str) -> Result<Vec<String>, StoreError>;
@@ -115,7 +115,7 @@ impl Bucket {
         // Not every server honours the offset.
         listed.retain(|object| object.name.as_str() > after);
         listed.sort_unstable_by(|one, other| one.name.cmp(&other.name));
-        // A copy in a subfolder has the same name. Pruning would take one of the two for an older object.
+        // If a server listed a name twice, pruning would take one of the two for an older object.
         listed.dedup_by(|one, other| one.name == other.name);
         Ok(listed)
     }

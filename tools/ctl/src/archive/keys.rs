@@ -21,6 +21,12 @@ struct Record {
 impl Record {
     fn parse(name: &str) -> Option<Record> {
         let (number, fingerprint) = name.split_once('-')?;
+        // A stray copy such as `NAME.bak` would sort last, and name a key that nobody has.
+        if fingerprint.len() != FINGERPRINT_DIGITS
+            || !fingerprint.bytes().all(|digit| digit.is_ascii_hexdigit())
+        {
+            return None;
+        }
         Some(Record { number: number_in(number)?, fingerprint: fingerprint.to_owned() })
     }
 
@@ -102,8 +108,53 @@ fn lacks_key(archive: &Archive) -> Ended {
 
 fn fingerprint(key: &Secret) -> String {
     let derived = blake3::Hash::from(blake3::derive_key("assize archive key fingerprint 1", &key.0));
-    derived.to_hex()[..16].to_owned()
+    derived.to_hex()[..FINGERPRINT_DIGITS].to_owned()
 }
 
 const CONTENTS: &[u8] = b"Assize, version 1: the archive is written with this key.\n";
 const TRIED: usize = 4;
+const FINGERPRINT_DIGITS: usize = 16;
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use assize_wire::ClusterId;
+
+    use super::*;
+    use crate::archive::Bucket;
+
+    fn archive_in(folder: &std::path::Path) -> Archive {
+        let bucket = Bucket::open(folder.to_str().unwrap()).unwrap();
+        let archive = Archive { bucket, cluster: ClusterId(1), keys: vec![Secret([7; 32])] };
+        record(&archive).unwrap();
+        archive
+    }
+
+    #[test]
+    fn y11_a_stray_copy_of_the_record_names_no_other_key() {
+        let folder = tempfile::tempdir().unwrap();
+        let archive = archive_in(folder.path());
+        let path = folder.path().join(newest(&archive).unwrap().unwrap().path());
+        for ending in [".bak", " (1)", "~"] {
+            fs::copy(&path, format!("{}{ending}", path.display())).unwrap();
+        }
+
+        assert_eq!(records(&archive).unwrap().len(), 1);
+        check_at_start(&archive).unwrap();
+    }
+
+    #[test]
+    fn y10_an_object_that_was_moved_into_a_subfolder_is_gone() {
+        let folder = tempfile::tempdir().unwrap();
+        let archive = archive_in(folder.path());
+        let [name] = &archive.bucket.names("keys", "").unwrap()[..] else { panic!("one key is recorded") };
+        let keys = folder.path().join("keys");
+        fs::create_dir(keys.join("old")).unwrap();
+        fs::rename(keys.join(name), keys.join("old").join(name)).unwrap();
+
+        for after in ["", "0"] {
+            assert_eq!(archive.bucket.names("keys", after).unwrap(), [""; 0]);
+        }
+    }
+}
