@@ -198,7 +198,8 @@ fn x14_o11_o12_a_transaction_is_all_or_none_and_leaves_the_same_pieces_in_every_
     for way in WAYS {
         let mut world = World::new(way);
         let accounts = world.accounts_at(1);
-        let (one, other) = (&accounts[0], &accounts[1]);
+        let one = &accounts[0];
+        let other = &accounts[1];
         let whole = || Request::All(vec![open(one), open(other), deposit(one, 70), transfer(one, other, 30)]);
         let broken = Request::All(vec![deposit(other, 5), transfer(one, other, 41), deposit(one, 1000)]);
         world.submit(vec![(0, whole()), (1, broken), (0, whole())]);
@@ -251,7 +252,8 @@ fn d4_a_transaction_that_is_declared_a_fault_runs_nowhere_and_its_retry_hears_so
 fn a2_an_event_of_a_held_turn_counts_as_hosted_at_each_of_its_homes() {
     let mut world = World::new(Way::Holds);
     world.holds = false;
-    let (from, to) = (world.bins_at(1).remove(0), world.bins_at(2).remove(0));
+    let from = world.bins_at(1).remove(0);
+    let to = world.bins_at(2).remove(0);
     let fill = draft::<Shelves>(json!({"fill": {"first": from, "bins": 3}}));
     let pass = draft::<Shelves>(json!({"pass": {"from": from, "to": to}}));
     world.submit(vec![(0, Request::One(fill)), (1, Request::One(pass))]);
@@ -265,7 +267,8 @@ fn a2_an_event_of_a_held_turn_counts_as_hosted_at_each_of_its_homes() {
 fn o14_a_transaction_whose_members_have_different_homes_is_one_event_with_several() {
     for way in [Way::Travels, Way::Holds] {
         let mut world = World::new(way);
-        let (one, other) = (&world.accounts_at(1)[0], &world.accounts_at(2)[0]);
+        let one = &world.accounts_at(1)[0];
+        let other = &world.accounts_at(2)[0];
         let whole = Request::All(vec![open(one), open(other), deposit(one, 7), deposit(other, 8)]);
         let broken = Request::All(vec![deposit(one, 100), deposit(other, 100), open(one)]);
         world.submit(vec![(0, whole), (1, broken)]);
