@@ -133,7 +133,7 @@ pub struct Lines<'a> {
 }
 
 impl<'a> Lines<'a> {
-    /// Of these, which all came from [`EffectBytes::new`].
+    /// Of these, which all came from [`EffectBytes::new`] or are [`EffectBytes::TIME_TO_COME`].
     #[inline]
     pub(crate) fn of(lines: &'a [EffectBytes]) -> Lines<'a> {
         Lines { lines }
@@ -143,13 +143,23 @@ impl<'a> Lines<'a> {
     fn parse(bytes: &'a [u8]) -> Option<Lines<'a>> {
         let lines = <[EffectBytes]>::ref_from_bytes(bytes).ok()?;
         let is_whole = (1..=LINES_MAX).contains(&lines.len());
-        (is_whole && lines.iter().all(|line| line.outcome().is_some())).then_some(Lines { lines })
+        (is_whole && lines.iter().all(|line| outcome_of(line).is_some())).then_some(Lines { lines })
     }
 
-    /// What each did to its sensor, or why it was refused.
+    /// What each did to its sensor, or why it was refused. A time too far ahead is [`Reason::OutOfOrder`] here;
+    /// [`Lines::refusals`] tells the two apart.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = Result<Effect, Reason>> + 'a {
-        self.lines.iter().map(|line| line.outcome().expect("lines were read, or written, as such"))
+        self.lines.iter().map(|line| outcome_of(line).expect("lines were read, or written, as such"))
     }
+
+    /// For each the number of the reason, if it was refused.
+    pub fn refusals(&self) -> impl ExactSizeIterator<Item = Option<u16>> + 'a {
+        self.lines.iter().map(EffectBytes::refusal)
+    }
+}
+
+fn outcome_of(line: &EffectBytes) -> Option<Result<Effect, Reason>> {
+    if *line == EffectBytes::TIME_TO_COME { Some(Err(Reason::OutOfOrder)) } else { line.outcome() }
 }
 
 fn number(rest: &[u8]) -> Option<u64> {

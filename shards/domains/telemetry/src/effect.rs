@@ -3,7 +3,7 @@
 use zerocopy::little_endian::U16;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-use crate::reason::Reason;
+use crate::reason::{Reason, TIME_TO_COME};
 use crate::sensor::SensorState;
 
 /// What changed in a sensor.
@@ -45,6 +45,10 @@ pub struct EffectBytes {
 }
 
 impl EffectBytes {
+    /// Of the one refusal that is no [`Reason`].
+    pub(crate) const TIME_TO_COME: EffectBytes =
+        EffectBytes { reason: U16::new(TIME_TO_COME), alarm: 0, flags: 0 };
+
     /// Of an effect, or of a refusal.
     #[inline]
     #[must_use]
@@ -59,6 +63,12 @@ impl EffectBytes {
             },
             Err(reason) => EffectBytes { reason: U16::new(reason.number()), alarm: 0, flags: 0 },
         }
+    }
+
+    /// The number of the reason, if they are a refusal.
+    #[inline]
+    pub(crate) fn refusal(&self) -> Option<u16> {
+        Some(self.reason.get()).filter(|reason| *reason > 0)
     }
 
     /// What they say. Nothing if [`EffectBytes::new`] never writes them.

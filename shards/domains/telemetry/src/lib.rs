@@ -23,6 +23,7 @@
 //! | `notation` | events, states and answers in JSON |
 //! | [`evaluate`] | the domain itself |
 //! | `second`, `second_event` | version 2 of its logic, and its events |
+//! | `third` | version 3, which no wrong clock silences |
 //! | `name`, `named_state` | text names, and the states that hold them |
 #![no_std]
 #![forbid(unsafe_code)]
@@ -48,6 +49,7 @@ mod second_event;
 pub mod sensor;
 pub mod settings;
 pub mod tally;
+mod third;
 pub mod windows;
 
 pub use alarm::{Alarm, Thresholds};
@@ -66,4 +68,5 @@ pub use second_event::SECOND_VERSION;
 pub use sensor::{COMMANDS_OPEN_MAX, Latest, SensorState};
 pub use settings::{NO_SILENCE_LIMIT, Settings};
 pub use tally::Tally;
+pub use third::{THIRD_VERSION, ThirdTelemetry};
 pub use windows::Windows;

@@ -72,6 +72,11 @@ impl From<Malformed> for InvalidEvent {
     }
 }
 
+/// Why version 3 refuses a reading. It is no [`Reason`], because programs may match on all of those.
+pub(crate) const TIME_TO_COME: u16 = 20;
+pub(crate) const TIME_TO_COME_WORDS: &str =
+    "the reading's time is more than 5 minutes ahead of the cluster's: check its clock and its time zone";
+
 #[cfg(test)]
 mod tests {
     use super::*;

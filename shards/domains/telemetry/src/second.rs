@@ -121,7 +121,7 @@ fn sensor_at<'a>(states: &'a States<'_>, at: usize) -> Option<NamedSensor<'a>> {
 }
 
 /// Stores what `rule` makes of a sensor, unless it refuses.
-fn change<T>(
+pub(crate) fn change<T>(
     states: &mut States<'_>,
     at: usize,
     rule: impl FnOnce(&mut NamedSensor<'_>) -> Result<T, Reason>,
@@ -132,7 +132,7 @@ fn change<T>(
     Ok(result)
 }
 
-fn take(
+pub(crate) fn take(
     sensor: &mut NamedSensor<'_>,
     line: &Line,
     own: Option<StreamTime>,

@@ -12,7 +12,7 @@ use crate::effect::Effect;
 use crate::event::TelemetryEvent;
 use crate::ids::is_sensor;
 use crate::inspected::Inspected;
-use crate::reason::Reason;
+use crate::reason::{Reason, TIME_TO_COME, TIME_TO_COME_WORDS};
 use crate::sensor::SensorState;
 use crate::tally::Tally;
 use crate::{NamedCommand, NamedSensor};
@@ -71,7 +71,9 @@ pub(super) fn command(state: &[u8]) -> Option<Value> {
 pub(super) fn answer(answer: &TelemetryAnswer<'_>) -> Option<Value> {
     Some(match *answer {
         TelemetryAnswer::Configured(effect) => json!({"configured": effect_members(effect)}),
-        TelemetryAnswer::Reported(lines) => json!({"lines": lines.iter().map(line).collect::<Vec<_>>()}),
+        TelemetryAnswer::Reported(lines) => {
+            json!({"lines": lines.iter().zip(lines.refusals()).map(line).collect::<Vec<_>>()})
+        }
         TelemetryAnswer::Issued { expires_at } => json!({"expires_at": number_to_json(expires_at.0)}),
         TelemetryAnswer::Delivered { instruction } => json!({"instruction": number_to_json(instruction)}),
         TelemetryAnswer::Acknowledged { commands_open } => json!({"commands_open": commands_open}),
@@ -96,7 +98,7 @@ pub(super) fn fits_verdict(answer: &TelemetryAnswer<'_>, verdict: Verdict) -> bo
     match (answer, verdict) {
         (TelemetryAnswer::Reported(lines), Verdict::Applied) => lines.iter().any(|line| line.is_ok()),
         (TelemetryAnswer::Reported(lines), Verdict::Rejected(number)) => {
-            let first = lines.iter().next().and_then(Result::err).map(Reason::number);
+            let first = lines.refusals().next().flatten();
             first == Some(number) && lines.iter().all(|line| line.is_err())
         }
         (_, verdict) => verdict == Verdict::Applied,
@@ -124,8 +126,9 @@ pub(super) fn fits_event(answer: &TelemetryAnswer<'_>, event: &TelemetryEvent<'_
     }
 }
 
-fn line(outcome: Result<Effect, Reason>) -> Value {
+fn line((outcome, refusal): (Result<Effect, Reason>, Option<u16>)) -> Value {
     match outcome {
+        _ if refusal == Some(TIME_TO_COME) => json!({"refused": TIME_TO_COME, "reason": TIME_TO_COME_WORDS}),
         Ok(effect) => effect_members(effect),
         Err(reason) => json!({"refused": reason.number(), "reason": reason.words()}),
     }

@@ -11,3 +11,4 @@ mod model;
 mod notation;
 mod properties;
 mod rules;
+mod third;
