@@ -101,7 +101,7 @@ def running(test, cluster):
     for chart in ("rate", "latency"):
         page.until(f"/now .*\\d/.test(document.getElementById('{chart}-chart').ariaLabel)", f"the chart of the {chart}")
     page.until("document.querySelectorAll('#shards tbody tr').length === 4", "four shards")
-    for domain, version in (("inventory", 4), ("telemetry", 2)):
+    for domain, version in (("inventory", 4), ("telemetry", 3)):
         tile = f"document.querySelector('.tile[data-domain={domain}]')"
         applied = f"Number({tile}.querySelector('b').textContent.replace(/\u202f/g, ''))"
         page.until(f"{tile} && {applied} > 0", f"events of {domain} that are applied")

@@ -16,7 +16,7 @@ fn a_schema_is_served_and_a_load_draws_from_it() {
     let (domain, document) = (get("/v1/domains/telemetry"), get("/v1/openapi.json"));
     assert_eq!(
         (&domain["name"], &domain["id"], &domain["versions"]),
-        (&json!("telemetry"), &json!(2), &json!([1, 2]))
+        (&json!("telemetry"), &json!(2), &json!([1, 2, 3]))
     );
     assert_eq!(domain["schema"]["event"]["anyOf"][0]["required"], json!(["configure"]));
     let schemas = &document["components"]["schemas"];

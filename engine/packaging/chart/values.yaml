@@ -49,7 +49,7 @@ config:
   # With domains of your own, set these two to null.
   logic:
     inventory: 4
-    telemetry: 2
+    telemetry: 3
 
 tls:
   days: 400

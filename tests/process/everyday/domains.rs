@@ -1,4 +1,4 @@
-//! Inventory 4 and telemetry 2, and what readers learn of their events.
+//! Inventory 4 and telemetry 3, and what readers learn of their events.
 
 use serde_json::{Value, json};
 
@@ -116,4 +116,16 @@ fn u6_u7_u8_a_named_sensor_takes_a_table_of_old_readings_and_falls_silent() {
         .map(|sensor| json!({"sensor": sensor, "at": "2024-05-02 00:00", "reading": 1}));
     shop.write("events", json!({"domain": "telemetry", "event": {"report": {"lines": lines}}}).to_string());
     says(&shop.ctl("submit events", 11), &["refused"]);
+}
+
+#[test]
+fn u30_a_row_with_a_wrong_year_is_named_and_silences_no_alarm() {
+    let shop = Shop::open();
+    let settings = json!({"sensor": "sensor:c:t", "window_ns": 60_000_000_000_u64,
+        "silence_ns": null, "raise_at": 90, "clear_at": 80});
+    assert_eq!(shop.send("telemetry", json!({"configure": settings}))["status"], "applied");
+    shop.write("table", "at,reading\n2024-03-02 08:00,4\n2499-01-01 00:00,4\n2024-03-02 08:01,95\n");
+    let load = "submit table --each-row telemetry/report --set sensor=sensor:c:t --set at={at} --set reading={reading}";
+    says(&shop.ctl(load, 11), &["5 minutes ahead", "2 applied"]);
+    assert_eq!(shop.state("telemetry/sensor:c:t")["alarm"]["raised"], true);
 }

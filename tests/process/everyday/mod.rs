@@ -16,7 +16,7 @@ use crate::engine::Engine;
 use crate::faces::{ask, ask_until, post};
 use crate::site::{Settings, Site, assizectl, text};
 
-const SETTINGS: &str = "[outcomes]\nchanges = true\n[logic]\ninventory = 4\ntelemetry = 2\n";
+const SETTINGS: &str = "[outcomes]\nchanges = true\n[logic]\ninventory = 4\ntelemetry = 3\n";
 
 struct Shop {
     engine: Engine,
@@ -68,7 +68,7 @@ impl Shop {
 fn await_logic(engine: &Engine) {
     ask_until(engine, "/v1/status", |status| {
         let domains = status.json()["domains"].take();
-        domains[0]["version"] == 4 && domains[1]["version"] == 2
+        domains[0]["version"] == 4 && domains[1]["version"] == 3
     });
 }
 

@@ -17,7 +17,7 @@ use crate::unfinished::Map;
 #[must_use]
 pub fn bundled_domains() -> DomainRegistry {
     use assize_inventory::{FourthInventory, InventoryDomain, SecondInventory, ThirdInventory};
-    use assize_telemetry::{SecondTelemetry, TelemetryDomain};
+    use assize_telemetry::{SecondTelemetry, TelemetryDomain, ThirdTelemetry};
 
     let mut domains = DomainRegistry::new();
     let registered = domains
@@ -26,7 +26,8 @@ pub fn bundled_domains() -> DomainRegistry {
         .and_then(|()| domains.register_default(ThirdInventory))
         .and_then(|()| domains.register_default(FourthInventory))
         .and_then(|()| domains.register(TelemetryDomain))
-        .and_then(|()| domains.register_default(SecondTelemetry));
+        .and_then(|()| domains.register_default(SecondTelemetry))
+        .and_then(|()| domains.register_default(ThirdTelemetry));
     if let Err(error) = registered {
         panic!("the bundled domains go together: {error}");
     }

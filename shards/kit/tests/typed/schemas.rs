@@ -5,7 +5,7 @@ use assize_domain::notation::schema::fits;
 use assize_domain::{Domain, DomainRegistry, StreamTime, Verdict};
 use assize_inventory::FourthInventory;
 use assize_kit::{Books, Dice, Draft, Status};
-use assize_telemetry::SecondTelemetry;
+use assize_telemetry::{SecondTelemetry, ThirdTelemetry};
 use serde_json::json;
 
 use crate::{Bank, newest};
@@ -14,6 +14,7 @@ use crate::{Bank, newest};
 fn schemas_fit_their_notations() {
     fits_its_schema(|| FourthInventory);
     fits_its_schema(|| SecondTelemetry);
+    fits_its_schema(|| ThirdTelemetry);
     fits_its_schema(newest::<Bank>);
 }
 
