@@ -218,7 +218,7 @@ pub struct ListCommand {
     #[arg(long, value_name = "VALUE", requires = "index", allow_negative_numbers = true)]
     pub after: Vec<String>,
 
-    /// Only where it does not lie above this
+    /// Only where it does not lie above this. A date is the end of that day, in UTC or as in 2026-12-31+01:00
     #[arg(long, value_name = "VALUE", requires = "index", allow_negative_numbers = true)]
     pub until: Vec<String>,
 

@@ -75,6 +75,16 @@ fn encoded(shapes: &[&Shape], values: &[Value], sorts: bool) -> Result<Entry, No
         // A URL has only texts.
         let value: &Value =
             if matches!(shape, Shape::Option(_)) && value == "" { &Value::Null } else { value };
+        // U33: a bound that is a date, with or without an offset, is the end of that day.
+        let is_time_bound = sorts && matches!(shape, Shape::Time | Shape::Option(Shape::Time));
+        let end_of_day: Option<Value> = match value.as_str().and_then(|text| text.split_at_checked(10)) {
+            Some((day, "")) if is_time_bound => Some(format!("{day}T23:59:59.999999999Z").into()),
+            Some((day, zone)) if is_time_bound && zone.starts_with(['Z', '+', '-']) => {
+                Some(format!("{day}T23:59:59.999999999{zone}").into())
+            }
+            _ => None,
+        };
+        let value: &Value = end_of_day.as_ref().unwrap_or(value);
         encode(shape, value, &mut Writer::stored(u16::MAX, |piece| one.extend(piece)))?;
         all.extend(&if sorts { sortable(shape, &one) } else { one });
         Ok(all)
