@@ -76,6 +76,7 @@ mod process;
 mod purge;
 mod queries;
 mod routes;
+mod scan_request;
 mod server;
 mod silence;
 mod sorted;

@@ -21,6 +21,7 @@ use tokio::time::{sleep, timeout};
 use crate::entities::entity_answer;
 use crate::guard::Acting;
 use crate::notation::{domain_of, entity_name, entity_of};
+use crate::scan_request::holds_request;
 use crate::sorted::sorted;
 use crate::{Cursor, Faces, Problem};
 
@@ -49,7 +50,7 @@ pub(crate) async fn list(
 ) -> Result<Json<Value>, Problem> {
     let Path(domain) = path.map_err(|error| Problem::malformed(error.body_text()))?;
     let domain = domain_of(&faces.domains, &DomainName::Name(domain))?;
-    if parameters.iter().any(|(name, _)| name == "index") {
+    if parameters.iter().any(|(name, text)| name == "index" || name == "from" && holds_request(text)) {
         let page = crate::queries::scan_by(&faces, domain, parameters).await?;
         return Ok(sorted(&EntityPage { entities: page.entities, next: page.next }));
     }

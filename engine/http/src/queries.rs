@@ -1,7 +1,7 @@
 //! `POST /v1/queries`, and lists by an index: answers that hold at one position of the log (A6).
 
 use assize_api::{EntityAnswer, QueryResult, ReadConsistency};
-use assize_client::{AnswerOwned, EntityRead, IndexScan, NewEvent, QueryAnswer};
+use assize_client::{AnswerOwned, EntityRead, NewEvent, QueryAnswer};
 use assize_domain::notation::{DomainName, ExactJson};
 use assize_domain::reach::ReachReason;
 use assize_domain::{Domain, Payload};
@@ -12,8 +12,6 @@ use assize_wire::{DomainId, EntityId, EventKey, Slot, StreamTime};
 use axum::Json;
 use axum::body::Bytes;
 use axum::http::HeaderMap;
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::timeout;
@@ -23,6 +21,7 @@ use crate::events::is_json;
 use crate::gateway::Order;
 use crate::guard::Acting;
 use crate::notation::{domain_name, domain_of, entity_of, event_of, inspected, inspection_of};
+use crate::scan_request::{Origin, ScanRequest, cursor_of};
 use crate::sorted::sorted;
 use crate::{Faces, Problem};
 
@@ -33,21 +32,8 @@ struct QueryBody {
     #[serde(default)]
     consistency: ReadConsistency,
     event: Option<ExactJson>,
-    scan: Option<ScanBody>,
+    scan: Option<ScanRequest>,
     entities: Option<Vec<String>>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct ScanBody {
-    index: String,
-    kind: Option<String>,
-    equal: Vec<ExactJson>,
-    after: Vec<ExactJson>,
-    until: Vec<ExactJson>,
-    reverse: bool,
-    limit: Option<std::num::NonZeroU32>,
-    from: Option<String>,
 }
 
 pub(crate) async fn query(
@@ -80,25 +66,7 @@ pub(crate) async fn scan_by(
     domain: DomainId,
     parameters: Vec<(String, String)>,
 ) -> Result<QueryResult, Problem> {
-    let mut scan = ScanBody::default();
-    for (name, text) in parameters {
-        let refused = |accepted: &str| Problem::malformed(format!("`{name}`: expected {accepted}"));
-        match name.as_str() {
-            "index" => scan.index = text,
-            "kind" => scan.kind = Some(text),
-            "equal" => scan.equal.push(ExactJson(text.into())),
-            "after" => scan.after.push(ExactJson(text.into())),
-            "until" => scan.until.push(ExactJson(text.into())),
-            "reverse" => scan.reverse = text.parse().map_err(|_| refused("true or false"))?,
-            "limit" => scan.limit = Some(text.parse().map_err(|_| refused("a number from 1"))?),
-            "from" => scan.from = Some(text),
-            _ => {
-                return Err(refused(
-                    "only kind, equal, after, until, reverse, limit and from beside `index`",
-                ));
-            }
-        }
-    }
+    let scan = ScanRequest::of_parameters(parameters)?;
     Asker { faces, domain, consistency: ReadConsistency::Linearizable }.scan(scan).await
 }
 
@@ -122,21 +90,13 @@ impl Asker<'_> {
         Ok(QueryResult { slot: slot.0, response, ..QueryResult::default() })
     }
 
-    async fn scan(
-        &self,
-        ScanBody { index, kind, equal, after, until, reverse, limit, from }: ScanBody,
-    ) -> Result<QueryResult, Problem> {
+    async fn scan(&self, request: ScanRequest) -> Result<QueryResult, Problem> {
         let reach = self.faces.domains.newest_of(self.domain).and_then(Domain::reach);
         let reach = reach.ok_or_else(|| Problem::malformed("this domain has no indexes".to_owned()))?;
-        let from = URL_SAFE_NO_PAD
-            .decode(from.unwrap_or_default())
-            .map_err(|_| Problem::malformed("`from` is no `next` of an index".to_owned()))?;
-        let [equal, after, until] =
-            [equal, after, until].map(|values| values.into_iter().map(|value| value.0).collect());
-        let limit: u16 = limit.and_then(|limit| limit.get().try_into().ok()).unwrap_or(0);
-        let query = reach.scan(&IndexScan { index, kind, equal, after, until, reverse, limit, from });
-        let (slot, response) =
-            self.ask(query.map_err(|error| Problem::malformed(error.to_string()))?).await?;
+        let origin = Origin { cluster: self.faces.about.cluster.clone(), domain: self.domain.0 };
+        let scan = request.resolve(&origin, reach)?;
+        let query = reach.scan(&scan).map_err(|error| Problem::malformed(error.to_string()))?;
+        let (slot, response) = self.ask(query).await?;
         let page = reach
             .page(&response)
             .ok_or_else(|| Problem::query_failed("the leader's answer is no page".to_owned()))?;
@@ -145,7 +105,7 @@ impl Asker<'_> {
             .iter()
             .map(|(entity, state)| self.shown(*entity, (self.consistency, slot), state))
             .collect();
-        let next: Option<String> = (!page.next.is_empty()).then(|| URL_SAFE_NO_PAD.encode(page.next));
+        let next = (!page.next.is_empty()).then(|| cursor_of(origin, scan, page.next));
         Ok(QueryResult { slot: slot.0, entities, next, response: Value::Null })
     }
 
