@@ -9,11 +9,13 @@
 //! | `joining.rs` | domains that join a cluster of released data, and wide ones |
 //! | `cores.rs` | order under any keys, events that run at home, and carriers |
 //! | `reach.rs` | TPC-C, the ledger, queries, and an index that is added |
+//! | `pages.rs` | the cursors of an index, and its table |
 //! | `resharding.rs` | a restore to another number of shards |
 
 mod cores;
 mod invoices;
 mod joining;
+mod pages;
 mod reach;
 mod resharding;
 mod retries;

@@ -34,7 +34,7 @@ fn cluster(application: &'static str) -> Cluster {
     cluster
 }
 
-fn single() -> Site {
+pub(super) fn single() -> Site {
     let site = Site::new(Settings { cores: vec![vec![0, 1]], ..Settings::small() });
     site.application.set(Some("all"));
     site.more.replace(format!("{LEAST}[outcomes]\nchanges = true\n"));
@@ -53,7 +53,7 @@ fn own_ctl(arguments: &[&str]) -> Value {
     serde_json::Deserializer::from_slice(&ended.stdout).into_iter().last().unwrap().unwrap()
 }
 
-fn query(engine: &Engine, body: Value) -> Answer {
+pub(super) fn query(engine: &Engine, body: Value) -> Answer {
     ask_with(engine, "POST", "/v1/queries", "Content-Type: application/json\r\n", &body.to_string())
 }
 
@@ -237,7 +237,7 @@ fn a9_wide_outcomes_keep_their_changes_and_large_responses_come_again() {
     assert_eq!((&apply(&site.start(), &order)["response"], &first["order"]["order"]), (&first, &json!(31)));
 }
 
-fn put(ticket: u64, team: u64, urgency: i64) -> Value {
+pub(super) fn put(ticket: u64, team: u64, urgency: i64) -> Value {
     json!({"domain": "tickets", "event": {"put": {"ticket": ticket, "team": team, "urgency": urgency}}})
 }
 

@@ -53,8 +53,10 @@ pub(crate) fn list(
     let kind: Option<String> = command.kind.as_ref().map(|kind| format!("kind={}", in_path(kind)));
     let prefix: Option<String> = command.prefix.as_ref().map(|prefix| format!("prefix={}", in_path(prefix)));
     let mut left: usize = command.limit.map_or(usize::MAX, usize::from);
-    let columns: Option<Vec<String>> =
-        command.csv.then(|| begin_table(command, &cluster, printer)).transpose()?;
+    if command.csv && printer.is_json() {
+        return Err(Ended::Usage("give --csv or --json, not both".to_owned()));
+    }
+    let mut columns: Option<Vec<String>> = None;
     let query: String = owner
         .into_iter()
         .chain(kind)
@@ -66,6 +68,10 @@ pub(crate) fn list(
     let mut next = Some(first.clone());
     while let Some(path) = next.filter(|_| left > 0) {
         let page: EntityPage<Received<EntityAnswer>> = cluster.typed(&cluster.document_in_time(&path)?)?;
+        // Not before the first page: a request that is refused must leave no header that looks like an empty table.
+        if command.csv && columns.is_none() {
+            columns = Some(begin_table(command, &cluster, printer)?);
+        }
         for entity in page.entities.iter().take(left) {
             left -= 1;
             if let Some(columns) = &columns {
@@ -121,18 +127,23 @@ fn name_of(consistency: Consistency) -> &'static str {
     }
 }
 
-/// Prints the header, and returns the members of the states. A domain without a schema gets one column for its state.
+/// Prints the header, and returns the members of the kinds that the list can hold. A domain without a schema gets one
+/// column for its state.
 fn begin_table(
     command: &ListCommand,
     cluster: &Cluster,
     printer: &mut Printer<'_>,
 ) -> Result<Vec<String>, Ended> {
-    if printer.is_json() {
-        return Err(Ended::Usage("give --csv or --json, not both".to_owned()));
-    }
     let domain: Value = cluster.document(&format!("/v1/domains/{}", in_path(&command.domain)))?;
     let kinds = domain["schema"]["states"].as_object().into_iter().flatten();
-    let kinds = kinds.filter(|(kind, _)| command.kind.as_ref().is_none_or(|wanted| wanted == *kind));
+    let indexes = domain["schema"]["indexes"].as_array().map_or(&[][..], Vec::as_slice);
+    let is_listed = |kind: &str| {
+        let has_index =
+            |name: &String| indexes.iter().any(|index| index["name"] == *name && index["kind"] == kind);
+        command.kind.as_ref().is_none_or(|wanted| wanted == kind)
+            && command.index.as_ref().is_none_or(has_index)
+    };
+    let kinds = kinds.filter(|(kind, _)| is_listed(kind));
     let members: BTreeSet<String> = kinds
         .filter_map(|(_, state)| state["properties"].as_object())
         .flat_map(|all| all.keys().cloned())
