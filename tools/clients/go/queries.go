@@ -27,7 +27,7 @@ type Range struct {
 	Equal []any `json:"equal,omitempty"`
 	// After says that the first fields of its `order` lie above these.
 	After []any `json:"after,omitempty"`
-	// Until says that they do not lie above these.
+	// Until says that they do not lie above these. In both, a date such as "2026-12-31" is the end of that day in UTC.
 	Until []any `json:"until,omitempty"`
 	// Reverse puts the last one first.
 	Reverse bool `json:"reverse,omitempty"`

@@ -49,8 +49,18 @@ func (k Kind[ID, State]) Read(ctx context.Context, client *assize.Client, id ID,
 // List does [assize.Client.List] for this kind, and decodes the states. An error ends the sequence.
 func (k Kind[ID, State]) List(ctx context.Context, client *assize.Client, options ...assize.ListOption) iter.Seq2[Entity[State], error] {
 	options = append(slices.Clip(options), assize.Kind(k.Kind))
+	return decoded[State](client.List(ctx, k.Domain, options...))
+}
+
+// Scan does [assize.Client.Scan] for this kind, and decodes the states. An error ends the sequence.
+func (k Kind[ID, State]) Scan(ctx context.Context, client *assize.Client, part assize.Range) iter.Seq2[Entity[State], error] {
+	part.Kind = k.Kind
+	return decoded[State](client.Scan(ctx, k.Domain, part))
+}
+
+func decoded[State any](entities iter.Seq2[assize.Entity, error]) iter.Seq2[Entity[State], error] {
 	return func(yield func(Entity[State], error) bool) {
-		for plain, err := range client.List(ctx, k.Domain, options...) {
+		for plain, err := range entities {
 			entity := Entity[State]{Name: plain.Name}
 			if err == nil {
 				err = plain.State.Decode(&entity.State)

@@ -1,3 +1,5 @@
+import asyncio
+import datetime
 import itertools
 
 import pytest
@@ -54,3 +56,32 @@ def test_a_scan_goes_on_at_its_cursor_until_its_limit(replica, client):
     assert [entity.name for entity in client.scan("ledger", "statement", equal=[1], limit=3)] == ["b", "a", "c"]
     assert [(body["scan"]["from"], body["scan"]["limit"]) for body in replica.arrays] == [(None, 3), ("x", 1), ("x", 1)]
     assert client.query(assize.Event("ledger", {"balance": {}}, read=str)) == "7"
+
+
+def test_a_query_takes_what_submit_takes(replica, client):
+    async def ask():
+        async with assize.AsyncClient(replica.url) as other:
+            return await other.query("books", {"total": {}}, consistency="local")
+
+    replica.script = [(200, {"entities": [], "response": 7})] * 2
+    assert (client.query("books", {"total": {}}, consistency="local"), asyncio.run(ask())) == (7, 7)
+    assert replica.arrays == [{"domain": "books", "event": {"total": {}}, "consistency": "local"}] * 2
+    with pytest.raises(TypeError, match="needs an event"):
+        client.query("books")
+    with pytest.raises(TypeError, match="only the name of a domain"):
+        client.query(assize.Event("books", "total"), {"total": {}})
+
+
+def test_a_scan_takes_a_kind_and_dates_and_single_values(replica, client):
+    replica.script = [page("a", None)]
+    list(client.scan("books", "journal", kind="transfer", equal=(1, 2), after=datetime.date(2026, 11, 30), until="2026-12-31"))
+    sent = replica.arrays[0]["scan"]
+    assert [sent[name] for name in ("kind", "equal", "after", "until")] == ["transfer", [1, 2], ["2026-11-30"], ["2026-12-31"]]
+
+
+def test_a_rejected_event_has_its_typed_response(replica, client):
+    rejected = {"status": "rejected", "reason": 3, "response": 7}
+    replica.script = [(200, [rejected]), (200, [rejected | {"failed": 1}])]
+    typed = assize.Event("books", "pay", read=str)
+    assert client.submit(typed).response == "7"
+    assert client.submit(assize.Transaction([assize.Event("books", "open", read=float), typed])).response == "7"

@@ -135,7 +135,7 @@ export interface ScanOptions extends CallOptions {
     readonly equal?: readonly unknown[] | undefined;
     /** The first fields of its `order` lie above these. */
     readonly after?: readonly unknown[] | undefined;
-    /** They do not lie above these. */
+    /** They do not lie above these. In both, a date such as `"2026-12-31"` stands for the end of that day in UTC. */
     readonly until?: readonly unknown[] | undefined;
     /** The last comes first. */
     readonly reverse?: boolean | undefined;

@@ -70,3 +70,11 @@ test("a scan goes on at its cursor until its limit, and a query reads its respon
     assert.deepEqual(requests.map(({ events }) => [events.scan.from, events.scan.limit]), [[null, 3], ["x", 1]]);
     assert.equal(await client.query({ domain: "ledger", event: { balance: {} }, read: String }), "7");
 });
+
+test("a rejected event has its typed response, also as the failed member of a transaction", async (t) => {
+    const rejected = { status: "rejected", reason: 3, response: 7 };
+    const { client } = await connect(t, ({ count }) => [count === 1 ? rejected : { ...rejected, failed: 1 }]);
+    const typed = { domain: "books", event: "pay", read: String };
+    assert.equal((await client.submit(typed)).response, "7");
+    assert.equal((await client.submit({ all: [{ domain: "books", event: "open", read: Number }, typed] })).response, "7");
+});

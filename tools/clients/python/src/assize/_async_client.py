@@ -13,7 +13,7 @@ from ._call import Call, Ending
 from ._core import Core
 from ._entities import Consistency, Range, name_of, selection_of
 from ._errors import ClientClosed
-from ._events import Prepared, Submission, TypedEvent, encode
+from ._events import Prepared, Submission, TypedEvent, encode, query_of
 from ._results import Answer, Entity, Outcome
 from ._settings import Settings
 from ._stream import Stream
@@ -119,11 +119,23 @@ class AsyncClient:
         """Yields a domain's entities once each, in no order. See `Client.list`."""
         return _flatten(self._start().entities.pages(*selection_of(what, kind), of, self._settings.seconds(timeout)))
 
-    async def query(self, query: TypedEvent[T], /, *, consistency: Consistency = "linearizable", timeout: float | None = None) -> T:
+    @overload
+    async def query(
+        self, domain: str, query: object, /, *, consistency: Consistency = "linearizable", timeout: float | None = None
+    ) -> Any: ...
+    @overload
+    async def query(self, query: TypedEvent[T], /, *, consistency: Consistency = "linearizable", timeout: float | None = None) -> T: ...
+    async def query(
+        self,
+        what: str | TypedEvent[Any],
+        query: object = None,
+        /,
+        *,
+        consistency: Consistency = "linearizable",
+        timeout: float | None = None,
+    ) -> Any:
         """Returns the response of a domain's query. See `Client.query`."""
-        seconds = self._settings.seconds(timeout)
-        response: T = await self._start().entities.query(query, consistency, seconds)
-        return response
+        return await self._start().entities.query(query_of(what, query), consistency, self._settings.seconds(timeout))
 
     @overload
     def scan(self, what: str, index: str, /, *, timeout: float | None = None, **part: Unpack[Range]) -> AsyncGenerator[Entity, None]: ...

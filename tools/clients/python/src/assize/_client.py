@@ -13,7 +13,7 @@ from ._combiner import Combiner
 from ._core import Core
 from ._entities import Consistency, Range, name_of, selection_of
 from ._errors import ClientClosed
-from ._events import Prepared, Submission, TypedEvent, encode
+from ._events import Prepared, Submission, TypedEvent, encode, query_of
 from ._results import Answer, Entity, Outcome
 from ._settings import Settings
 from ._stream import Stream
@@ -141,11 +141,22 @@ class Client:
         combiner = self._start()
         return _iterate(combiner.network, combiner.core.entities.pages(*selection_of(what, kind), of, self._settings.seconds(timeout)))
 
-    def query(self, query: TypedEvent[T], /, *, consistency: Consistency = "linearizable", timeout: float | None = None) -> T:
+    @overload
+    def query(self, domain: str, query: object, /, *, consistency: Consistency = "linearizable", timeout: float | None = None) -> Any: ...
+    @overload
+    def query(self, query: TypedEvent[T], /, *, consistency: Consistency = "linearizable", timeout: float | None = None) -> T: ...
+    def query(
+        self,
+        what: str | TypedEvent[Any],
+        query: object = None,
+        /,
+        *,
+        consistency: Consistency = "linearizable",
+        timeout: float | None = None,
+    ) -> Any:
         """Returns the response of a domain's query. One that its rules reject raises `Refused`."""
         seconds = self._settings.seconds(timeout)
-        response: T = self._run(lambda core: core.entities.query(query, consistency, seconds))
-        return response
+        return self._run(lambda core: core.entities.query(query_of(what, query), consistency, seconds))
 
     @overload
     def scan(self, what: str, index: str, /, *, timeout: float | None = None, **part: Unpack[Range]) -> Generator[Entity, None, None]: ...
@@ -159,9 +170,10 @@ class Client:
         """Yields entities of a domain or a generated kind in the order of an index. Each page holds at one position.
 
         Args:
-            equal: A value for each field of the index's `equal`.
+            kind: The kind of entity, if several have an index of that name.
+            equal: A value for each field of the index's `equal`. One text, number or date needs no list.
             after: The first fields of its `order` lie above these.
-            until: They do not lie above these.
+            until: They do not lie above these. In both, a date stands for the end of that day in UTC.
             reverse: The last comes first.
             limit: So many at most.
         """

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import AsyncGenerator, Sequence
+from datetime import date
 from functools import partial
 from typing import Any, Literal, TypeAlias, TypedDict
 from urllib.parse import quote, urlencode
@@ -9,13 +10,15 @@ from urllib.parse import quote, urlencode
 import msgspec
 
 from ._errors import Refused, TimedOut
-from ._events import Reader, TypedEvent
+from ._events import Event, Reader
 from ._failover import Retry
 from ._results import Entity
 from ._transport import Decoder, Transport
 from ._typed import Kind, Name
 
 Consistency: TypeAlias = Literal["linearizable", "local", "verified"]
+Values: TypeAlias = Sequence[object] | str | int | date
+"""One for each field of an index, or one alone for its first field."""
 
 # Each read takes a connection, and a replica has a limited number for all its callers.
 _READS_MAX = 32
@@ -33,9 +36,10 @@ _read_entity, _read_page = Decoder(Entity), Decoder(_Page)
 class Range(TypedDict, total=False):
     """Which part of an index a scan gives."""
 
-    equal: Sequence[object]
-    after: Sequence[object]
-    until: Sequence[object]
+    kind: str
+    equal: Values
+    after: Values
+    until: Values
     reverse: bool
     limit: int
 
@@ -50,6 +54,10 @@ def name_of(what: str | Name[Any], entity: str | None) -> Name[Any]:
 
 def selection_of(what: str | Kind[Any, Any], kind: str | None) -> tuple[str, str | None, Reader]:
     return (what.domain, what.name, what.read) if isinstance(what, Kind) else (what, kind, None)
+
+
+def _listed(values: object) -> object:
+    return [values] if isinstance(values, str | int | date) else values
 
 
 class Entities:
@@ -73,17 +81,17 @@ class Entities:
                 return None
             raise
 
-    async def query(self, query: TypedEvent[Any], consistency: Consistency, seconds: float) -> Any:
-        event = query.to_event()
+    async def query(self, event: Event[Any], consistency: Consistency, seconds: float) -> Any:
         found = await self._ask({"domain": event.domain, "event": event.body, "consistency": consistency}, seconds)
         return found.response if event.read is None else event.read(found.response)
 
     async def scan(self, what: str | Kind[Any, Any], index: str, part: Range, seconds: float) -> AsyncGenerator[list[Entity], None]:
-        domain, kind, read = selection_of(what, None)
+        domain, kind, read = selection_of(what, part.get("kind"))
+        lists = {name: _listed(values) for name, values in part.items() if name in ("equal", "after", "until")}
         place: str | None = None
         left = part.get("limit")
         while left != 0:
-            scan = {**part, "index": index, "kind": kind, "from": place, "limit": left}
+            scan = {**part, **lists, "index": index, "kind": kind, "from": place, "limit": left}
             page = await self._ask({"domain": domain, "scan": scan}, seconds)
             yield [entity if read is None else msgspec.structs.replace(entity, state=read(entity.state)) for entity in page.entities]
             place, left = page.next, left and left - len(page.entities)

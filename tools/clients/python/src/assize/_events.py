@@ -131,12 +131,9 @@ def encode(what: str | Submission, body: object, key: str | None) -> Draft:
     """Fixes the key and the JSON. Only a prepared event has its stamp already."""
     members: dict[str, Any]
     read: Reader | list[Reader] = None
+    _check_arguments(what, body)
     if isinstance(what, str):
-        if body is None:
-            raise TypeError(f"the domain {what!r} needs an event as the second argument")
         members = {"key": key, "domain": what, "event": body}
-    elif body is not None:
-        raise TypeError("only the name of a domain takes a second argument; pass a key as `key=`")
     elif isinstance(what, Prepared):
         if key is not None and key != what.key:
             raise ValueError("a prepared event keeps its key")
@@ -160,6 +157,20 @@ def encode(what: str | Submission, body: object, key: str | None) -> Draft:
     if b"null" in encoded:
         _require_finite(msgspec.to_builtins(members, builtin_types=[Decimal], enc_hook=lambda _: None))
     return encoded, None, read, has_own_key
+
+
+def query_of(what: str | TypedEvent, body: object) -> Event:
+    """A query has the two forms of an event."""
+    _check_arguments(what, body)
+    return Event(what, body) if isinstance(what, str) else _event(what)
+
+
+def _check_arguments(what: object, body: object) -> None:
+    if isinstance(what, str):
+        if body is None:
+            raise TypeError(f"the domain {what!r} needs an event as the second argument")
+    elif body is not None:
+        raise TypeError("only the name of a domain takes a second argument; pass an option by its name, as in `key=`")
 
 
 def _one_key(given: str | None, own: str | None) -> str | None:

@@ -83,7 +83,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True, repr_omit_defaults=True
         key: The event's key, in hexadecimal.
         kind: The kind of the event, such as `release`. `timer` says whether a timer sent it.
         by: The identity that submitted the event.
-        changes: The changed entities, if the replicas have `[outcomes] changes = true`.
+        changes: The changed entities, if the replicas have `[outcomes] changes = true`. A rejection may have some.
         first_status: Of a duplicate: how the first submission ended. `original` is its position.
     """
 

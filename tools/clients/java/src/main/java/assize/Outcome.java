@@ -63,7 +63,7 @@ public record Outcome(Cursor cursor, JsonNode json) {
         return Json.orNull(json.path("response"));
     }
 
-    /** Returns the changed entities with their new states. The cluster needs {@code [outcomes] changes = true}. */
+    /** Returns the changed entities, also of a rejected event. The cluster needs {@code [outcomes] changes = true}. */
     public List<Entity> changes() {
         return Json.stream(json.path("changes")).map(Entity::from).toList();
     }

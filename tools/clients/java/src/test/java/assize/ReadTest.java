@@ -6,7 +6,11 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.LocalDate;
+import java.time.ZoneId;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -78,6 +82,16 @@ class ReadTest {
         var response = CompletableFuture.supplyAsync(() -> client.query(Event.of("d", 1)));
         replica.take().answer(200, "{'response':7}");
         assertEquals(7, response.join().asInt());
+    }
+
+    @Test
+    void aScanTakesDatesAndTimes() {
+        var instant = Instant.parse("2026-11-30T08:00:00Z");
+        var scan = Scan.of("i", instant).after(instant.atZone(ZoneId.of("Europe/Berlin")), null).until(LocalDate.of(2026, 12, 31));
+        var body = Json.parse(new String(Json.bytes(scan.members), StandardCharsets.UTF_8));
+        assertEquals("[\"2026-11-30T08:00:00Z\"]", body.get("equal").toString());
+        assertEquals("[\"2026-11-30T08:00:00Z\",null]", body.get("after").toString());
+        assertEquals("[\"2026-12-31\"]", body.get("until").toString());
     }
 
     @Test
