@@ -25,6 +25,8 @@ CREATE TABLE IF NOT EXISTS progress (position TEXT, cluster TEXT);
 """
 # The outcomes behind the position are of another cluster, were undone by a restore, or are not kept any more.
 COPY_AGAIN = (409, 410)
+# From this reason on the engine has rejected an event, and not its domain.
+ENGINE_REASONS = 0xFF00
 
 
 def store(db: sqlite3.Connection, domain: str, entity: str, state: object, state_bytes: str | None) -> None:
@@ -54,8 +56,10 @@ def copy(db: sqlite3.Connection, client: assize.Client) -> str:
 
 def follow(db: sqlite3.Connection, client: assize.Client, cursor: str) -> None:
     for outcome in client.outcomes(after=cursor, duplicates=True):
+        # A domain may change entities while it rejects an event, for example to remember that a transfer failed.
+        may_change = outcome.applied or (outcome.status == "rejected" and (outcome.reason or 0) < ENGINE_REASONS)
         # The engine's own events have a number for a domain.
-        if outcome.applied and outcome.domain is not None and not outcome.domain.isdigit():
+        if may_change and outcome.domain is not None and not outcome.domain.isdigit():
             if outcome.changes is None:
                 sys.exit("a replica keeps no changes: set `[outcomes] changes = true` there, and begin a new file")
             for change in outcome.changes:

@@ -167,10 +167,39 @@ mod tests {
     use assize_domain::{Cell, Domain, Event, Notation, Response, States};
     use assize_inventory::{INVENTORY, InventoryDomain, Named, ThirdInventory};
     use assize_wire::event::encode_event;
-    use assize_wire::{EventKey, Slot};
+    use assize_wire::{EntityId, EventKey, Slot};
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn u34_a_rejected_event_keeps_its_response_and_its_changes() {
+        let domains = assize_client::bundled_domains();
+        let telemetry = domains.named("telemetry").unwrap();
+        let outcome = Outcome {
+            key: EventKey(1),
+            domain: telemetry,
+            status: Status::Rejected,
+            first_status: Status::Rejected,
+            reason: 2,
+            index: 0,
+            original_slot: Slot(1),
+            original_index: 0,
+            origin: Default::default(),
+            number: 0,
+            // A report of one line, which was refused.
+            response: &[2, 1, 0, 0, 2, 0, 0, 0],
+        };
+        let changes = vec![(EntityId(1), Some(&[7][..])), (EntityId(2), None)];
+        let touched = Touched { first: Some(EntityId(1)), changes: Some(changes) };
+        let by = Submitter::default();
+        let line =
+            line_of(&domains, (StreamTime(0), ""), Position::default(), (&outcome, None), touched, &by);
+        let line = serde_json::to_value(line).unwrap();
+        assert_eq!(line["response"]["lines"][0]["refused"], 2);
+        assert_eq!(line["changes"][0]["state_bytes"], "Bw==");
+        assert_eq!(line["changes"][1], json!({"entity": "sensor:0:2", "state": null, "state_bytes": null}));
+    }
 
     /// Kafka's key for the hold's tombstone is this name. With another one, compaction would keep the hold.
     #[test]

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use assize_domain::{DomainId, DomainRegistry, EntityId};
 use assize_shards::{Piece, Published};
+use assize_wire::outcome::{Outcome, Status};
 use assize_wire::stripe::Stripe;
 use assize_wire::submitters::{self, Submitter};
 use serde_json::{Value, json};
@@ -33,17 +34,23 @@ pub(crate) fn history(
     let told = |stripe: &Stripe<'_>, published: &Published| {
         for change in changes(stripe, published, domain, id, &domains) {
             changed = true;
-            let Change { index, key, by, event, after } = change;
+            let Change { index, key, by, event, rejection, after } = change;
             let position = format!("{}.{}.{index}", published.slot, published.shard);
             let before = std::mem::replace(&mut known, after);
-            let value = json!({
+            let mut value = json!({
                 "position": position, "time_ns": published.time.0, "key": key, "event": event, "before": before,
                 "after": known, "by": by.name(),
             });
+            if let Some(Rejection { reason, words }) = rejection {
+                value["status"] = "rejected".into();
+                value["reason"] = reason.into();
+                value["reason_text"] = words.into();
+            }
             printer.answer(&value, || {
+                let rejected = rejection.map(Rejection::line).unwrap_or_default();
                 let by = by.name().map(|name| format!("\n  by      {name}")).unwrap_or_default();
                 format!(
-                    "{position}  {key}  {event}{by}\n  before  {}\n  after   {}\n  at      {}",
+                    "{position}  {key}  {event}{rejected}{by}\n  before  {}\n  after   {}\n  at      {}",
                     or_absent(&before),
                     or_absent(&known),
                     assize_domain::notation::moment::to_text(published.time.0)
@@ -68,7 +75,27 @@ struct Change {
     key: String,
     by: Submitter,
     event: Value,
+    rejection: Option<Rejection>,
     after: Value,
+}
+
+/// A domain may change entities while it rejects an event. A reader must not take that event for an applied one.
+#[derive(Clone, Copy)]
+struct Rejection {
+    reason: u16,
+    words: Option<&'static str>,
+}
+
+impl Rejection {
+    fn of(outcome: &Outcome<'_>, domains: &DomainRegistry) -> Option<Rejection> {
+        let Outcome { status, domain, reason, .. } = *outcome;
+        (status == Status::Rejected).then(|| Rejection { reason, words: domains.reason(domain, reason) })
+    }
+
+    fn line(self) -> String {
+        let words = self.words.map(|words| format!(": {words}")).unwrap_or_default();
+        format!("\n  ended   rejected{words} (reason {})", self.reason)
+    }
 }
 
 fn changes(
@@ -95,8 +122,41 @@ fn changes(
             key: piece.outcome.key.to_string(),
             by,
             event: entity::event(&event, domains),
+            rejection: Rejection::of(&piece.outcome, domains),
             after: entity::state(domain, id, *state, domains),
         })
     });
     changed.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use assize_wire::{EventKey, Slot};
+
+    use super::*;
+
+    #[test]
+    fn u34_a_change_says_that_its_event_was_rejected() {
+        let mut domains = DomainRegistry::new();
+        domains.register(assize_inventory::InventoryDomain).expect("the first of its name");
+        let told = |status: Status, reason: u16| {
+            let outcome = Outcome {
+                key: EventKey(1),
+                domain: assize_inventory::INVENTORY,
+                status,
+                first_status: status,
+                reason,
+                index: 0,
+                original_slot: Slot(1),
+                original_index: 0,
+                origin: Default::default(),
+                number: 0,
+                response: &[],
+            };
+            Rejection::of(&outcome, &domains).map(Rejection::line)
+        };
+        assert_eq!(told(Status::Applied, 0), None);
+        let words = "\n  ended   rejected: less stock is available than the event takes (reason 1)";
+        assert_eq!(told(Status::Rejected, 1).as_deref(), Some(words));
+    }
 }

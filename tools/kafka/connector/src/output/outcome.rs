@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use assize_domain::notation::moment;
-use assize_domain::{DomainRegistry, Mention};
+use assize_domain::{DomainRegistry, ENGINE_REASONS, Mention};
 use assize_wire::annex::Touched;
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::published_stripe::PublishedStripe;
@@ -40,6 +40,14 @@ pub(super) struct Line<'a> {
     pub(super) transaction: Option<InTransaction>,
     pub(super) entity: Option<Text<'a>>,
     pub(super) changes: Option<Vec<State<'a>>>,
+}
+
+impl Line<'_> {
+    /// A domain may change entities while it rejects an event. What the engine rejects changes none (U34).
+    pub(super) fn may_change(&self) -> bool {
+        self.status == "applied"
+            || self.status == "rejected" && self.reason.is_some_and(|it| it < ENGINE_REASONS)
+    }
 }
 
 /// An outcome's place in its transaction. The head has no `event`.

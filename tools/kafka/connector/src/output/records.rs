@@ -21,7 +21,7 @@ pub(super) struct Piece {
     pub(super) after: String,
     pub(super) time_ns: u64,
     pub(super) outcomes: u64,
-    /// An event changed entities, and the replica has not kept how.
+    /// An event may have changed entities, and the replica has not kept how.
     pub(super) lacks_states: bool,
     /// While it ends within a transaction: what it was before the head, without the text and the records (O17).
     pub(super) before_head: Option<(Box<Piece>, usize, usize)>,
@@ -111,7 +111,7 @@ impl<'a> Output<'a> {
         });
         piece.outcomes += 1;
         if states.is_some() {
-            piece.lacks_states |= line.status == "applied" && line.changes.is_none();
+            piece.lacks_states |= line.may_change() && line.changes.is_none();
             for (at, state) in (1..).zip(line.changes.iter().flatten()) {
                 self.push_state(domain, state, (line.position, place(at)), piece)?;
             }
@@ -298,6 +298,48 @@ mod tests {
         piece.after = position.to_owned();
         piece.outcomes += 1;
         piece.append(&[position]);
+    }
+
+    /// What a connector with `states` makes of a rejected event with these further members. It connects to nothing.
+    fn piece_of(form: &str, members: &str) -> Piece {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let config = format!(
+            "listen.http = '127.0.0.1:2'\n[kafka]\nbrokers = ['127.0.0.1:1']\n\
+             [kafka.out]\noutcomes = 'o'\nstates = 's'\npositions = 'p'\nform = '{form}'"
+        );
+        std::fs::write(&file, config).unwrap();
+        let bridge =
+            Bridge::new(file.path(), assize_client::bundled_domains()).unwrap_or_else(|why| panic!("{why}"));
+        let text = [
+            r#"{"position":"1.0.0","slot":1,"shard":0,"index":0,"time_ns":0,"time":"","key":"k","#,
+            r#""domain":"inventory","status":"rejected","response":{"left":7},"response_bytes":"Bw==","#,
+            members,
+            "}",
+        ]
+        .concat();
+        let mut piece = Piece::default();
+        let mut output = Output::new(&bridge, bridge.config.out.as_ref().unwrap());
+        assert!(output.push(&text, &serde_json::from_str(&text).unwrap(), &mut piece).is_ok());
+        piece
+    }
+
+    #[test]
+    fn u34_a_rejected_event_has_its_response_and_its_states_in_the_records() {
+        let members = r#""reason":3,"changes":[{"entity":"note:1","state":5,"state_bytes":"BQ=="}]"#;
+        for form in ["full", "compact"] {
+            let piece = piece_of(form, members);
+            let value = |at: usize| &piece.text[piece.records[at].value.clone().unwrap()];
+            assert!(value(0).contains(r#""response":{"left":7}"#), "{}", value(0));
+            assert_eq!(value(1), r#"{"position":"1.0.0","state":5,"state_bytes":"BQ=="}"#);
+            assert!(!piece.lacks_states);
+        }
+    }
+
+    #[test]
+    fn u34_states_are_lacking_if_the_changes_of_a_rejection_were_not_kept() {
+        assert!(piece_of("full", r#""reason":3"#).lacks_states);
+        assert!(!piece_of("full", r#""reason":3,"changes":[]"#).lacks_states);
+        assert!(!piece_of("full", r#""reason":65312"#).lacks_states, "another event has failed");
     }
 
     #[test]
