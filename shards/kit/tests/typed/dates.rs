@@ -13,7 +13,7 @@ use crate::{newest, submit};
 #[index(by_time, order(at))]
 #[index(by_end, order(end))]
 #[index(by_label, order(label))]
-#[index(at_time, equal(at), order(label))]
+#[index(at_time, equal(at))]
 struct Visit {
     at: Time,
     end: Option<Time>,
