@@ -106,7 +106,7 @@ pub(crate) fn metric(engine: &Engine, name: &str) -> u64 {
 }
 
 fn wait_until_in_force(engine: &Engine) {
-    ask_until(engine, "/v1/status", |status| status.json()["engine"]["in_force"] == 8);
+    ask_until(engine, "/v1/status", |status| status.json()["engine"]["in_force"] == 9);
 }
 
 #[test]

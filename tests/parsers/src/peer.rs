@@ -140,5 +140,5 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     seeds
 }
 
-const VERSIONS: [EngineVersion; 4] =
-    [EngineVersion::V6, EngineVersion::V7, EngineVersion::V8, EngineVersion::TRIAL];
+const VERSIONS: [EngineVersion; 5] =
+    [EngineVersion::V6, EngineVersion::V7, EngineVersion::V8, EngineVersion::V9, EngineVersion::TRIAL];

@@ -33,7 +33,7 @@ fn v6_a_cluster_goes_to_the_next_version_and_back_under_load() {
                 let said = String::from_utf8(said).expect("text");
                 assert!(said.contains("without a program that has the version"), "{said}");
                 let status = status_of_all(&all);
-                assert!(status.contains("version 8 in force"), "{status}");
+                assert!(status.contains("version 9 in force"), "{status}");
                 assert!(status.contains("in the way of version 9: replica"), "{status}");
             }
         }

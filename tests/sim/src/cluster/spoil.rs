@@ -35,6 +35,7 @@ fn parse(bytes: &[u8]) -> PeerParsed<'_> {
     of(EngineVersion::V6)
         .or_else(|_| of(EngineVersion::V7))
         .or_else(|_| of(EngineVersion::V8))
+        .or_else(|_| of(EngineVersion::V9))
         .or_else(|_| of(EngineVersion::TRIAL))
         .expect("a replica sends frames")
 }
