@@ -52,7 +52,7 @@ impl Texts {
             duplicate: answer.status == Status::Duplicate,
             failed: telling.failed,
             reason: (answer.reason > 0).then_some(answer.reason),
-            reason_text: telling.reason_text(domains).map(Into::into),
+            reason_text: telling.explanation(domains),
             reason_name: telling.reason_name(domains),
             slot: (answer.position.slot.0 > 0).then_some(answer.position.slot.0),
             response: telling.response_json(domains).unwrap_or_default(),

@@ -242,7 +242,8 @@ pub(crate) async fn submit(
     }
     if let (true, [one], [event]) = (alone, &submitted[..], &events[..]) {
         let telling = one.answer.as_ref().map(|answer| event.telling(answer));
-        let words: Option<&str> = telling.and_then(|telling| telling.reason_text(&faces.domains));
+        let explanation = telling.and_then(|telling| telling.explanation(&faces.domains));
+        let words = explanation.as_deref();
         let sized: Option<String> = words
             .filter(|words| *words == EngineReason::BadEntities.words() && !event.is_transaction())
             .map(|words| {

@@ -10,6 +10,7 @@ use assize_client::{
     AnswerOwned, Client, ClientError, Completion, EntityRead, NewEvent, Options, Outcome, Ticket, Waker,
 };
 use assize_domain::DomainRegistry;
+use assize_domain::TransactionReason;
 use assize_gate::{Gate, crew};
 use assize_wire::event::EventError;
 use assize_wire::outcome::Status;
@@ -185,6 +186,9 @@ impl Problem {
                 let detail = "the deadline has passed, or lies further ahead than keys live: this copy had no effect. \
                     An earlier one may have had, if its key has run out: give `since`, and this answer rules that out";
                 (422, DEADLINE_PASSED, detail)
+            }
+            Status::Invalid if answer.reason == TransactionReason::TooLarge.number() => {
+                (422, "Invalid event", "the transaction is too large, and nothing of it has taken effect")
             }
             Status::Invalid => (422, "Invalid event", "its domain cannot read the payload"),
             Status::Fault => (

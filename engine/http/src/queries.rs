@@ -155,7 +155,7 @@ impl Asker<'_> {
         let needs_log = [ReachReason::SeveralHomes, ReachReason::NoQuery].map(ReachReason::number);
         match read.and_then(|read| Some((read.slot, QueryAnswer::parse(&read.state?)?))) {
             Some((slot, answer)) if !needs_log.contains(&answer.reason) => {
-                self.check(answer.status, answer.reason).map(|()| (slot, answer.response))
+                self.check(answer.status, answer.reason, &answer.response).map(|()| (slot, answer.response))
             }
             _ => self.log(query).await.map(|answer| (answer.position.slot, answer.response)),
         }
@@ -197,16 +197,16 @@ impl Asker<'_> {
             .remove(0);
         match one.answer {
             Some(answer) if answer.first_status.is_recorded() || answer.first_status == Status::Invalid => {
-                self.check(answer.first_status, answer.reason).map(|()| answer)
+                self.check(answer.first_status, answer.reason, &answer.response).map(|()| answer)
             }
             _ => Err(Problem::of(&one, None).unwrap_or_else(|| Problem::unanswered(within))),
         }
     }
 
-    fn check(&self, status: Status, reason: u16) -> Result<(), Problem> {
+    fn check(&self, status: Status, reason: u16, response: &[u8]) -> Result<(), Problem> {
         let (domains, domain) = (&self.faces.domains, self.domain);
         Err(Problem::query_failed(
-            match (status, domains.reason_name(domain, reason), domains.reason(domain, reason)) {
+            match (status, domains.reason_name(domain, reason), domains.explain(domain, reason, response)) {
                 (Status::Applied, ..) => return Ok(()),
                 (_, Some(name), Some(words)) if name != words => format!("{name}: {words}"),
                 (_, Some(name), _) => name,

@@ -248,6 +248,10 @@ pub enum Canary {
     ScrubTrustsMemory,
     /// Y12: a restore takes the last object for the last slot.
     LaterSlotsIgnored,
+    /// A16: a note sees what earlier members of its transaction have changed.
+    NoteSeesTransaction,
+    /// A16: the note of a transaction's member goes with the rest.
+    NoteUndone,
 }
 
 /// Whether this fault is to be committed now.

@@ -1,7 +1,8 @@
 //! The domains that this engine was started with.
 
+use alloc::borrow::Cow;
 use alloc::boxed::Box;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -12,7 +13,7 @@ use assize_wire::{DomainId, EntityId, LogicVersion, LogicVersions, ShardId, Spea
 use serde_json::Value;
 
 use crate::placement::{Homes, Placements};
-use crate::reach::{Reach, ReachReason};
+use crate::reach::{Excess, Reach, ReachReason};
 use crate::{
     Domain, ENGINE_REASONS, EngineReason, Mention, Notation, NotationError, Payload, SourceReason, Verdict,
 };
@@ -245,6 +246,8 @@ impl DomainRegistry {
         response: &[u8],
     ) -> Option<Value> {
         let verdict = match status {
+            // The response of such an outcome is the engine's, and belongs to the words of its reason.
+            Status::Rejected if Excess::of(reason, response).is_some() => return Some(Value::Null),
             Status::Applied => Verdict::Applied,
             Status::Rejected => Verdict::Rejected(reason),
             _ => return None,
@@ -277,6 +280,15 @@ impl DomainRegistry {
                 .or(ReachReason::from_number(reason).map(ReachReason::words));
         }
         self.iter().filter(|known| known.id() == domain).filter_map(|known| known.reason(reason)).last()
+    }
+
+    /// The same for an outcome with this response. If it has passed a limit, the words name that limit and the figure.
+    #[must_use]
+    pub fn explain(&self, domain: DomainId, reason: u16, response: &[u8]) -> Option<Cow<'static, str>> {
+        match Excess::of(reason, response) {
+            Some(excess) => Some(excess.to_string().into()),
+            None => self.reason(domain, reason).map(Cow::Borrowed),
+        }
     }
 
     /// The same for programs: small letters and `_`.

@@ -8,9 +8,9 @@ use assize_domain::{
     Cell, Domain, DomainId, DomainRegistry, ENGINE_REASONS, EngineReason, Entities, EntityId, Event,
     LogicVersion, LogicVersions, Response, States, StreamTime, Verdict,
 };
-use assize_wire::EventKey;
 use assize_wire::event::encode_event;
 use assize_wire::outcome::Status;
+use assize_wire::{EngineVersion, EventKey};
 
 use crate::Draft;
 use crate::drive::Guard;
@@ -129,6 +129,16 @@ pub(crate) struct Evaluated {
     pub(crate) reached: Vec<EntityId>,
     /// What was wrong, of a fault.
     pub(crate) fault: Option<String>,
+    /// What a piece has in place of its changes, if a digest stands for their pages (A14).
+    pub(crate) folded: Option<Vec<Change>>,
+}
+
+impl Evaluated {
+    /// Its ending, as a replica's piece has it.
+    pub(crate) fn digested(&self) -> Ending {
+        let changes = self.folded.as_ref().unwrap_or(&self.ending.changes).clone();
+        Ending { changes, response: self.ending.response.clone(), ..self.ending }
+    }
 }
 
 /// Asks the domain for the event's entities and evaluates it, with the checks of the engine in the engine's order.
@@ -138,12 +148,24 @@ pub(crate) fn evaluate<'a>(
     asked: Asked<'_>,
     state: impl Fn(&(DomainId, EntityId)) -> Option<&'a Vec<u8>>,
 ) -> Evaluated {
+    evaluate_member(domains, guard, asked, &state, &state)
+}
+
+/// The same within a transaction, before which the states were `committed`.
+pub(crate) fn evaluate_member<'a>(
+    domains: &DomainRegistry,
+    guard: &Guard,
+    asked: Asked<'_>,
+    state: &Finder<'a, '_>,
+    committed: &Finder<'a, '_>,
+) -> Evaluated {
     let (event, _) = Event::parse(asked.bytes).expect("an event that was encoded here");
     let invalid = |reason: u16| Evaluated {
         ending: Ending::unchanged(Status::Invalid, reason),
         reached: Vec::new(),
         entities: Vec::new(),
         fault: None,
+        folded: None,
     };
     let Some(domain) = in_force(domains, asked.logic, event.domain()).filter(|d| d.reads(event.version()))
     else {
@@ -162,21 +184,17 @@ pub(crate) fn evaluate<'a>(
     }
     let ids = entities.as_slice().to_vec();
     if let Some(reach) = domain.reach() {
-        let (source, named) = (&Whole(|entity| state(&(event.domain(), entity))), &ids[..]);
-        let homes = domains.homes(LogicVersion { domain: domain.id(), version: domain.version() });
-        return reaching(
-            &Call {
-                reach,
-                homes,
-                event,
-                named,
-                now: asked.now,
-                source,
-                response_bytes_max: reach.response_bytes_max(),
-            },
-            guard,
-            asked.misses,
-        );
+        let call = Call {
+            reach,
+            homes: domains.homes(LogicVersion { domain: domain.id(), version: domain.version() }),
+            event,
+            named: &ids,
+            now: asked.now,
+            engine: EngineVersion::NEWEST,
+            source: &Whole { domain: event.domain(), state, committed },
+            response_bytes_max: reach.response_bytes_max(),
+        };
+        return reaching(&call, guard, asked.misses);
     }
     let mut cells = vec![Cell::absent(); ids.len()];
     for (cell, id) in cells.iter_mut().zip(&ids) {
@@ -213,7 +231,7 @@ pub(crate) fn evaluate<'a>(
         return fault(ids, why);
     }
     let ending = Ending { status, reason, response: response.as_slice().to_vec(), changes };
-    Evaluated { ending, reached: Vec::new(), entities: ids, fault: None }
+    Evaluated { ending, reached: Vec::new(), entities: ids, fault: None, folded: None }
 }
 
 fn reaching(call: &Call<'_>, guard: &Guard, misses: bool) -> Evaluated {
@@ -221,13 +239,16 @@ fn reaching(call: &Call<'_>, guard: &Guard, misses: bool) -> Evaluated {
     let ended = draft.run(call, |body| {
         guard.call(body).map_err(|said| fault = Some(format!("the domain panicked: {said}"))).is_ok()
     });
-    let ((status, reason), (response, changes)) = (ended.expect("all states are here"), draft.result());
-    let changes = changes.map(|it| Change {
-        domain: call.event.domain(),
-        entity: it.entity,
-        state: it.state.map(<[u8]>::to_vec),
-    });
+    let (status, reason) = ended.expect("all states are here");
+    let pages_digest = draft.pages_digest();
+    let (response, changes) = draft.result();
+    let domain = call.event.domain();
+    let changes = changes.map(|it| Change { domain, entity: it.entity, state: it.state.map(<[u8]>::to_vec) });
     let ending = Ending { status, reason, response: response.to_vec(), changes: changes.collect() };
+    let folded = pages_digest.map(|entity| {
+        let shown = ending.changes.iter().filter(|change| !call.reach.is_page(change.entity));
+        shown.cloned().chain([Change { domain, entity, state: None }]).collect()
+    });
     let reached: Vec<EntityId> = draft.used().collect();
     for &missing in reached.iter().filter(|_| misses) {
         let ended = draft
@@ -241,6 +262,7 @@ fn reaching(call: &Call<'_>, guard: &Guard, misses: bool) -> Evaluated {
         entities: call.named.to_vec(),
         reached,
         fault: fault.filter(|_| status == Status::Fault),
+        folded,
     }
 }
 
@@ -253,17 +275,29 @@ impl Source for Without<'_> {
     }
 }
 
-/// A source that misses nothing.
-struct Whole<F>(F);
+/// Gives the state of an entity.
+pub(crate) type Finder<'a, 'f> = dyn Fn(&(DomainId, EntityId)) -> Option<&'a Vec<u8>> + 'f;
 
-impl<'a, F: Fn(EntityId) -> Option<&'a Vec<u8>>> Source for Whole<F> {
+/// A source that misses nothing.
+struct Whole<'a, 'f> {
+    domain: DomainId,
+    state: &'f Finder<'a, 'f>,
+    committed: &'f Finder<'a, 'f>,
+}
+
+impl Source for Whole<'_, '_> {
     fn load(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
-        Some(Loaded {
-            is_present: self.0(entity).inspect(|state| out.extend_from_slice(state)).is_some(),
-            has_room: true,
-            token: 0,
-        })
+        Some(loaded((self.state)(&(self.domain, entity)), out))
     }
+
+    fn load_committed(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
+        Some(loaded((self.committed)(&(self.domain, entity)), out))
+    }
+}
+
+fn loaded(state: Option<&Vec<u8>>, out: &mut Vec<u8>) -> Loaded {
+    out.extend_from_slice(state.map_or(&[], Vec::as_slice));
+    Loaded { is_present: state.is_some(), has_room: true, token: 0 }
 }
 
 /// What evaluates a domain's events.
@@ -276,5 +310,11 @@ pub(crate) fn in_force<'a>(
 }
 
 fn fault(entities: Vec<EntityId>, why: String) -> Evaluated {
-    Evaluated { ending: Ending::unchanged(Status::Fault, 0), reached: Vec::new(), entities, fault: Some(why) }
+    Evaluated {
+        ending: Ending::unchanged(Status::Fault, 0),
+        reached: Vec::new(),
+        entities,
+        fault: Some(why),
+        folded: None,
+    }
 }

@@ -1,6 +1,7 @@
 //! What a domain promises beside coming to the same everywhere: words for its reasons, and a notation that leads back.
 
 use assize_domain::notation::ExactJson;
+use assize_domain::reach::Excess;
 use assize_domain::{Domain, DomainRegistry, ENGINE_REASONS, EntityId, Notation, StreamTime, Verdict};
 use assize_wire::EventKey;
 use assize_wire::outcome::Status;
@@ -124,7 +125,8 @@ impl Checked<'_> {
             Status::Rejected => Verdict::Rejected(ending.reason),
             _ => Verdict::Applied,
         };
-        for event in [Some((*version, &payload[..])), None] {
+        let is_the_engines = Excess::of(ending.reason, &ending.response).is_some();
+        for event in [Some((*version, &payload[..])), None].into_iter().filter(|_| !is_the_engines) {
             if self.call(|| notation.response_to_json(verdict, event, &ending.response))?.is_none() {
                 let with = if event.is_some() { "with its event" } else { "without its event" };
                 let response = hex(&ending.response);

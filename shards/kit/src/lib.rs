@@ -65,3 +65,4 @@ pub use lock::{Scenario, check, check_lock, check_lock_with, check_with};
 pub use report::Report;
 pub use sandbox::Sandbox;
 pub use seeds::{again, seeds};
+pub use serde_json::{Value, json};

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 use assize_domain::notation::{Draw, Schema};
+use assize_domain::reach::Excess;
 use assize_domain::{DomainId, Notation, Payload, Placement, StreamTime};
 use assize_typed::Logic;
 use assize_wire::Hash;
@@ -188,7 +189,7 @@ fn record<L: Logic>(mut sandbox: Sandbox<L>) -> Result<String, String> {
             None => {
                 let most: u64 = *dice.one_of(&[1, 2, 2, 10, 10, 10, 10, 60, 60, 1000]);
                 sandbox.now.0 += dice.below(most) * SECOND_NS;
-                // Most random events are rejected, and say little. They change nothing, so they can be left out.
+                // Most random events are rejected, and say little. Those without a note can be left out.
                 let mut tries: usize = 0;
                 loop {
                     let first_entity: u64 = (at / EVENTS_FOR_AN_ENTITY) as u64;
@@ -199,7 +200,10 @@ fn record<L: Logic>(mut sandbox: Sandbox<L>) -> Result<String, String> {
                         rejections.entry((payload.bytes[0], evaluated.ending.reason)).or_default();
                     (*alike, tries) = (*alike + 1, tries + 1);
                     let is_sample: bool = *alike <= 10 || alike.is_multiple_of(50) || tries == 30;
-                    if is_sample || evaluated.ending.status != Status::Rejected {
+                    if is_sample
+                        || evaluated.ending.status != Status::Rejected
+                        || !evaluated.ending.changes.is_empty()
+                    {
                         break (payload, evaluated);
                     }
                 }
@@ -352,7 +356,9 @@ fn outcome<L: Logic>(
         all.extend(bytes.map_or(u16::MAX, |bytes| bytes.len() as u16).to_le_bytes());
         all.extend(bytes.unwrap_or_default());
     };
-    [&payload.bytes, &ending.response].into_iter().for_each(|bytes| add(Some(bytes)));
+    add(Some(&payload.bytes));
+    // The figures of `too_much` are the engine's, and released lock files have none.
+    add(Some(if Excess::of(ending.reason, &ending.response).is_some() { &[] } else { &ending.response }));
     for change in &ending.changes {
         add(Some(&change.entity.0.to_le_bytes()));
         add(change.state.as_deref());

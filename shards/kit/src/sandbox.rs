@@ -13,7 +13,7 @@ use assize_typed::{Logic, Typed};
 use assize_wire::EventKey;
 use serde_json::Value;
 
-use crate::books::{Asked, Evaluated, encoded, evaluate, keep};
+use crate::books::{Asked, Evaluated, encoded, evaluate_member, keep};
 use crate::drive::{Guard, quietly};
 use crate::sequence::BEGIN_NS;
 use crate::{Draft, Ending, Status};
@@ -26,6 +26,7 @@ pub struct Sandbox<L> {
     pub(crate) now: StreamTime,
     /// Every event so far, if somebody wants them.
     pub(crate) history: Option<Vec<(StreamTime, Payload)>>,
+    last: Ending,
     rules: PhantomData<fn() -> L>,
 }
 
@@ -43,6 +44,7 @@ impl<L: Logic> Sandbox<L> {
             states: BTreeMap::new(),
             now: StreamTime(BEGIN_NS),
             history: None,
+            last: Ending::unchanged(Status::Applied, 0),
             rules: PhantomData,
         }
     }
@@ -81,19 +83,82 @@ impl<L: Logic> Sandbox<L> {
     /// When the text is no event, or its outcome is `fault`.
     #[track_caller]
     pub fn submit(&mut self, event: &str) -> Result<Value, &'static str> {
-        let payload: Payload = match self.encode(event) {
+        let Evaluated { fault, .. } = self.evaluate(&self.payload(event));
+        assert!(fault.is_none(), "{event} is a fault: {}", fault.unwrap_or_default());
+        self.answer()
+    }
+
+    /// Evaluates events as one transaction, all or none, and returns their responses.
+    ///
+    /// # Errors
+    /// The place of the event that has ended it, from 0, and its reason. Only the note of that event stays.
+    ///
+    /// # Panics
+    /// As [`Sandbox::submit`].
+    #[track_caller]
+    pub fn submit_all(&mut self, events: &[impl AsRef<str>]) -> Result<Vec<Value>, (usize, &'static str)> {
+        let mut changed = Changed::new();
+        let mut applied = Vec::new();
+        let mut responses = Vec::new();
+        for (at, event) in events.iter().map(AsRef::as_ref).enumerate() {
+            let payload = self.payload(event);
+            let Evaluated { ending, fault, .. } = self.evaluate_behind(&changed, &payload);
+            assert!(fault.is_none(), "{event} is a fault: {}", fault.unwrap_or_default());
+            self.last = ending;
+            match self.answer() {
+                Ok(response) => responses.push(response),
+                Err(reason) => {
+                    keep(&mut self.states, &self.last);
+                    return Err((at, reason));
+                }
+            }
+            changed.extend(self.last.changes.iter().map(|it| ((it.domain, it.entity), it.state.clone())));
+            applied.push((self.now, payload));
+        }
+        for (name, state) in changed {
+            match state {
+                Some(state) => self.states.insert(name, state),
+                None => self.states.remove(&name),
+            };
+        }
+        if let Some(history) = &mut self.history {
+            history.append(&mut applied);
+        }
+        Ok(responses)
+    }
+
+    /// The response of the last event, also if it was rejected. `null` if it had none.
+    #[must_use]
+    pub fn last_response(&self) -> Value {
+        let Ending { status, reason, response, .. } = &self.last;
+        self.domains
+            .response_to_json(self.logic.domain, (*status, *reason), None, response)
+            .unwrap_or_default()
+    }
+
+    /// Why the last event was not applied, as callers read it. For `too_much` it names the limit and the figure.
+    #[must_use]
+    pub fn last_reason_text(&self) -> String {
+        self.domains
+            .explain(self.logic.domain, self.last.reason, &self.last.response)
+            .unwrap_or_default()
+            .into()
+    }
+
+    #[track_caller]
+    fn payload(&self, event: &str) -> Payload {
+        match self.encode(event) {
             Ok(payload) => payload,
             Err(error) => panic!("{event} is no event: {error}"),
-        };
-        let Evaluated { ending, fault, .. } = self.evaluate(&payload);
-        assert!(fault.is_none(), "{event} is a fault: {}", fault.unwrap_or_default());
-        let (domain, outcome) = (self.logic.domain, (ending.status, ending.reason));
-        match ending.status {
-            Status::Applied => {
-                Ok(self.domains.response_to_json(domain, outcome, None, &ending.response).unwrap_or_default())
-            }
-            _ if ending.reason == ReachReason::TooMuch.number() => Err("too_much"),
-            _ => Err(self.domains.reason(domain, ending.reason).unwrap_or_default()),
+        }
+    }
+
+    /// What the last event has come to.
+    fn answer(&self) -> Result<Value, &'static str> {
+        match self.last.status {
+            Status::Applied => Ok(self.last_response()),
+            _ if self.last.reason == ReachReason::TooMuch.number() => Err("too_much"),
+            _ => Err(self.domains.reason(self.logic.domain, self.last.reason).unwrap_or_default()),
         }
     }
 
@@ -190,16 +255,24 @@ impl<L: Logic> Sandbox<L> {
     }
 
     pub(crate) fn evaluate(&mut self, payload: &Payload) -> Evaluated {
-        let draft =
-            Draft { domain: self.logic.domain, version: payload.version, payload: payload.bytes.clone() };
-        let bytes: Vec<u8> = encoded(&draft, EventKey(1), StreamTime(u64::MAX));
-        let logic: LogicVersions = [self.logic].into_iter().collect();
-        let asked = Asked { misses: false, bytes: &bytes, logic: &logic, now: self.now };
-        let evaluated: Evaluated =
-            evaluate(&self.domains, &Guard::default(), asked, |name| self.states.get(name));
+        let evaluated = self.evaluate_behind(&Changed::new(), payload);
         keep(&mut self.states, &evaluated.ending);
         self.history.iter_mut().for_each(|history| history.push((self.now, payload.clone())));
+        self.last.clone_from(&evaluated.ending);
         evaluated
+    }
+
+    /// Evaluates an event behind members of its transaction that have changed these states, and keeps nothing.
+    fn evaluate_behind(&self, changed: &Changed, payload: &Payload) -> Evaluated {
+        let draft =
+            Draft { domain: self.logic.domain, version: payload.version, payload: payload.bytes.clone() };
+        let bytes = encoded(&draft, EventKey(1), StreamTime(u64::MAX));
+        let logic: LogicVersions = [self.logic].into_iter().collect();
+        let asked = Asked { misses: false, bytes: &bytes, logic: &logic, now: self.now };
+        let state = |name: &(DomainId, EntityId)| {
+            changed.get(name).map_or_else(|| self.states.get(name), Option::as_ref)
+        };
+        evaluate_member(&self.domains, &Guard::default(), asked, &state, &|name| self.states.get(name))
     }
 
     pub(crate) fn timer(&self, entity: EntityId) -> Option<(StreamTime, Payload)> {
@@ -233,6 +306,9 @@ impl<L: Logic> Sandbox<L> {
         ))
     }
 }
+
+/// The new state of each entity that a transaction has changed so far.
+type Changed = BTreeMap<(DomainId, EntityId), Option<Vec<u8>>>;
 
 impl<L: Logic> Default for Sandbox<L> {
     fn default() -> Sandbox<L> {

@@ -7,7 +7,8 @@ use std::thread;
 use assize_domain::LogicVersion;
 use assize_shards::{Piece, Published, ReadEntity, Shard, StateDigest};
 use assize_wire::outcome::Outcome;
-use assize_wire::{Control, Hash, LogicVersions, Slot};
+use assize_wire::version::ENGINE;
+use assize_wire::{Control, EngineVersion, Hash, LogicVersions, Slot};
 
 use crate::again::{Serial, differs};
 use crate::drive::{Agreed, LogSlot, Replica, SlotDraft, StripeDraft, cut};
@@ -58,12 +59,14 @@ pub(crate) fn check(run: &Run, serial: &Serial, report: &mut Report) -> Result<(
 
 /// Room for everything: what a full shard refuses is not its domains' doing.
 fn agreed(run: &Run, serial: &Serial, shards: u16) -> Agreed {
+    let mut logic = run.sequence.entries.first().map_or(LogicVersions::NONE, |entry| entry.logic);
+    logic.set(LogicVersion { domain: ENGINE, version: EngineVersion::NEWEST.0 });
     Agreed {
         routing: run.sequence.routing(shards),
         ttl_ns: 2 * LIFETIME_NS,
         keys: run.sequence.entries.len() as u32 + 1,
         entities: serial.names.len() as u32 + 1,
-        logic: run.sequence.entries.first().map_or(LogicVersions::NONE, |entry| entry.logic),
+        logic,
         keeps_pieces: true,
     }
 }
@@ -146,7 +149,7 @@ impl Ran {
                 let published =
                     published.unwrap_or_else(|| panic!("slot {slot} of shard {shard} is published"));
                 for (at, found) in events.iter().zip(endings(published)) {
-                    let expected = &serial.evaluated[*at].ending;
+                    let expected = &serial.evaluated[*at].digested();
                     if *expected != found {
                         let mut failure = differs(run, kind, *at, &domains, expected, &found);
                         failure.text += &format!("\n  where    {}", self.place(slot, shard, behind));

@@ -4,13 +4,15 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use assize_domain::ENGINE_REASONS;
+use assize_domain::reach::Rejected;
 use assize_wire::EventKey;
 use assize_wire::outcome::{Outcome, Status};
 
 use super::piece::{PieceAt, write_unchanged};
 use super::stripe::Task;
 
-/// Those of one slot. None of them changes an entity.
+/// Those of one slot. None of them changes an entity, except by its note.
 #[derive(Clone, Debug, Default)]
 pub struct Dictated {
     /// By the key that the outcome has, and the event's index in its stripe.
@@ -37,6 +39,14 @@ impl Dictated {
 
     pub(super) fn has(&self, task: Task<'_>) -> bool {
         self.outcomes.contains_key(&(task.key, task.index))
+    }
+
+    /// The dictated outcome of an event, if it is one that may have had a note (A16).
+    #[inline]
+    pub(super) fn rejection_with_response(&self, task: Task<'_>) -> Option<Rejected<'_>> {
+        let DictatedOutcome { status, reason, response } = self.outcomes.get(&(task.key, task.index))?;
+        let has_note = *status == Status::Rejected && *reason < ENGINE_REASONS && !response.is_empty();
+        has_note.then_some(Rejected { reason: *reason, response })
     }
 
     /// Appends the piece of an event, if its outcome is dictated.

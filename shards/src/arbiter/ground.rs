@@ -38,8 +38,10 @@ struct SharedState {
 /// What is known of the entities of one event, transaction or query, over all its runs.
 #[derive(Default)]
 pub(super) struct Known {
-    /// What this home or another has shared, and what the members of a transaction have changed.
-    copies: BTreeMap<Name, KnownState>,
+    /// What this home or another has shared: states from before the event or transaction.
+    shared: BTreeMap<Name, KnownState>,
+    /// What the members of a transaction have changed.
+    changed: BTreeMap<Name, KnownState>,
     /// States of this home that the other homes have not got yet.
     unshared: Vec<SharedState>,
     /// The records that this run has used, and those of earlier runs, ascending. Only a cache notes them.
@@ -52,14 +54,20 @@ pub(super) struct Known {
 struct KnownState {
     state: Option<Vec<u8>>,
     loaded: Loaded,
-    is_changed: bool,
+}
+
+impl KnownState {
+    fn load(&self, out: &mut Vec<u8>) -> Loaded {
+        out.extend_from_slice(self.state.as_deref().unwrap_or_default());
+        self.loaded
+    }
 }
 
 impl Known {
     pub(super) fn take_share(&mut self, share: Share) {
         for SharedState { name, state } in share.states {
             let loaded = Loaded { is_present: state.is_some(), has_room: share.has_room, token: ELSEWHERE };
-            let before = self.copies.insert(name, KnownState { state, loaded, is_changed: false });
+            let before = self.shared.insert(name, KnownState { state, loaded });
             assert!(before.is_none(), "{name:?} is shared twice");
         }
     }
@@ -74,7 +82,7 @@ impl Known {
 
     /// Stores what the members of a transaction have changed.
     pub(super) fn store_changes(&self, slot: Slot, entities: &mut Entities) {
-        for (name, copy) in self.copies.iter().filter(|(_, copy)| copy.is_changed) {
+        for (name, copy) in &self.changed {
             store(name, copy.state.as_deref(), copy.loaded, slot, entities);
         }
     }
@@ -106,13 +114,14 @@ impl Known {
         for record in self.pinned.drain(..) {
             entities.unpin(record);
         }
-        self.copies.clear();
+        self.shared.clear();
+        self.changed.clear();
         self.used.clear();
         self.loading.clear();
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.copies.is_empty() && self.pinned.is_empty() && self.loading.is_empty()
+        self.shared.is_empty() && self.changed.is_empty() && self.pinned.is_empty() && self.loading.is_empty()
     }
 
     /// Panics when a promise at the head of this file is broken.
@@ -188,9 +197,7 @@ impl<'a> Ground<'a> {
             Target::Records(slot) => store(name, state, loaded, slot, entities),
             Target::Copies => {
                 let loaded = Loaded { is_present: state.is_some(), ..loaded };
-                known
-                    .copies
-                    .insert(*name, KnownState { state: state.map(<[u8]>::to_vec), loaded, is_changed: true });
+                known.changed.insert(*name, KnownState { state: state.map(<[u8]>::to_vec), loaded });
             }
         }
     }
@@ -202,11 +209,18 @@ impl<'a> Ground<'a> {
 
 impl Source for Ground<'_> {
     fn load(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
+        if let Some(copy) = self.states.borrow().known.changed.get(&Name::new(self.logic.id, entity)) {
+            return Some(copy.load(out));
+        }
+        self.load_committed(entity, out)
+    }
+
+    #[inline]
+    fn load_committed(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
         let GroundStates { entities, known } = &mut *self.states.borrow_mut();
         let name = Name::new(self.logic.id, entity);
-        if let Some(copy) = known.copies.get(&name) {
-            out.extend_from_slice(copy.state.as_deref().unwrap_or_default());
-            return Some(copy.loaded);
+        if let Some(copy) = known.shared.get(&name) {
+            return Some(copy.load(out));
         }
         if !self.is_here(entity) {
             return None;
@@ -228,9 +242,7 @@ impl Source for Ground<'_> {
         };
         if self.is_shared() {
             known.unshared.push(SharedState { name, state: state.map(<[u8]>::to_vec) });
-            known
-                .copies
-                .insert(name, KnownState { state: state.map(<[u8]>::to_vec), loaded, is_changed: false });
+            known.shared.insert(name, KnownState { state: state.map(<[u8]>::to_vec), loaded });
         }
         Some(loaded)
     }

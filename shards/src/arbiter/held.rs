@@ -131,12 +131,16 @@ impl<'a> HeldRunner<'a> {
         let rules = self.rules;
         let event = self.script.event(step);
         let task = self.script.task(step, &event, head_key.unwrap_or(event.key()));
-        if let Some(piece) = rules.dictated.write_piece(task, out) {
+        let logic = *self.evaluator.logic.find(event.domain()).expect("the examination has found it");
+        let dictated = rules.dictated.rejection_with_response(task).filter(|_| logic.reach.is_some());
+        if dictated.is_none()
+            && let Some(piece) = rules.dictated.write_piece(task, out)
+        {
             return Some(piece);
         }
-        let logic = *self.evaluator.logic.find(event.domain()).expect("the examination has found it");
         let ground = Ground::new(rules, logic, self.spans[self.at], &mut self.records, &mut self.turn.known);
-        let event = HeldEvent { task, names: &self.script.names[step.uses()], ground };
+        let engine = self.script.versions.engine();
+        let event = HeldEvent { task, names: &self.script.names[step.uses()], ground, engine, dictated };
         self.turn.reacher.run(&event, target, &mut self.evaluator, out)
     }
 
@@ -170,7 +174,9 @@ impl<'a> HeldRunner<'a> {
         let loads_before = self.records.entities.cache.wanted.len();
         let logic = *self.evaluator.logic.find(event.domain()).expect("the examination has found it");
         let ground = Ground::new(rules, logic, self.spans[at], &mut self.records, known);
-        self.turn.reacher.try_out(&HeldEvent { task, names: &self.script.names[step.uses()], ground });
+        let names = &self.script.names[step.uses()];
+        let engine = self.script.versions.engine();
+        self.turn.reacher.try_out(&HeldEvent { task, names, ground, engine, dictated: None });
         self.records.entities.cache.wanted.len() > loads_before
     }
 

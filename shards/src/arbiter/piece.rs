@@ -12,6 +12,9 @@
 //! | 1 or 3 | the length of its state (A7) |
 //! | | the state |
 //!
+//! A rejected event has changes only by its note (A16). Where the pages of an event do not fit, one absent page stands
+//! for them all, whose id is their digest (A14).
+//!
 //! Integers are little-endian. Nothing else is covered, so neither padding nor the order of a table counts (D3).
 //! Released logs replay to these bytes. What a version of the engine digests otherwise counts from the slot on in which
 //! that version is in force (V3).
@@ -136,6 +139,14 @@ fn write_long_change(head: [u8; CHANGE_HEAD_BYTES], state: State<'_>, out: &mut 
 /// Appends the piece of an outcome that has changed nothing.
 pub(super) fn write_unchanged(outcome: &Outcome<'_>, out: &mut Vec<u8>) -> PieceAt {
     PieceWriter::begin(outcome, out).finish()
+}
+
+/// Appends the piece of an outcome with the changes of another piece, which begin with their number.
+pub(super) fn write_with_changes(outcome: &Outcome<'_>, changes: &[u8], out: &mut Vec<u8>) -> PieceAt {
+    let mut piece = PieceWriter::begin(outcome, out);
+    piece.changes = changes[0];
+    piece.out.extend_from_slice(&changes[1..]);
+    piece.finish()
 }
 
 /// Appends what comes before the first piece of a stripe.

@@ -134,6 +134,7 @@ impl Query {
             event,
             named: &self.named,
             now: self.now,
+            engine: versions.engine(),
             source: &ground,
             response_bytes_max: QUERY_RESPONSE_BYTES_MAX,
         };

@@ -8,10 +8,11 @@
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use assize_domain::reach::{Call, Change, Draft, Ended, Loaded, Reach, Source};
-use assize_wire::EntityId;
+use assize_domain::reach::{Call, Change, Draft, Ended, Loaded, Reach, Rejected, Source};
+use assize_wire::canary::{self, Canary};
 use assize_wire::limits::WIDE_EVENT_ENTITIES_MAX;
 use assize_wire::outcome::Status;
+use assize_wire::{EngineVersion, EntityId};
 
 use super::evaluate::{Evaluator, Used};
 use super::ground::{Ground, Target};
@@ -28,6 +29,9 @@ pub(super) struct HeldEvent<'a> {
     /// The entities that it names.
     pub(super) names: &'a [Name],
     pub(super) ground: Ground<'a>,
+    pub(super) engine: EngineVersion,
+    /// How an undo says that it was rejected. Then only its note runs (Y21).
+    pub(super) dictated: Option<Rejected<'a>>,
 }
 
 /// Evaluates one event after the other, in the same memory.
@@ -66,7 +70,7 @@ impl Reacher {
         }
         let ended = self.call_domain(event, reach)?;
         self.learn_pages(reach);
-        Some(self.store_and_write(event, reach, ended, target, out))
+        Some(self.store_and_write(event, ended, target, out))
     }
 
     /// Runs an event only so that the loads of its entities begin (A4).
@@ -87,7 +91,7 @@ impl Reacher {
 
     /// Says how the event ends. Its response and its changes are then in the draft. `None` after a miss.
     fn call_domain(&mut self, event: &HeldEvent<'_>, reach: &dyn Reach) -> Option<Ended> {
-        let HeldEvent { task, names, ground } = event;
+        let HeldEvent { task, names, ground, engine, dictated } = event;
         self.named.clear();
         self.named.extend(names.iter().map(Name::id));
         let call = Call {
@@ -96,11 +100,15 @@ impl Reacher {
             event: *task.event,
             named: &self.named,
             now: task.time,
+            engine: *engine,
             source: ground,
             response_bytes_max: reach.response_bytes_max(),
         };
-        let ended =
-            self.draft.run(&call, |body| ground.rules.guard.evaluate(task.slot, task.unique_key(), body));
+        let guard = |body: &mut dyn FnMut()| ground.rules.guard.evaluate(task.slot, task.unique_key(), body);
+        let ended = match dictated {
+            None => self.draft.run(&call, guard),
+            Some(rejected) => self.draft.run_note(&call, *rejected, guard),
+        };
         self.work += self.draft.used().len();
         ended
     }
@@ -115,7 +123,6 @@ impl Reacher {
     fn store_and_write(
         &mut self,
         event: &HeldEvent<'_>,
-        reach: &dyn Reach,
         ended: Ended,
         target: Target,
         out: &mut Vec<u8>,
@@ -125,12 +132,21 @@ impl Reacher {
         if status == Status::Fault && ground.is_lowest_home() {
             ground.rules.guard.tell_fault(task.slot, task.key);
         }
+        // What a rejected event changes is its note. That stays, although the event ends its transaction (A16).
+        let is_note = status == Status::Rejected && !canary::armed(Canary::NoteUndone);
+        let target = if is_note { Target::Records(task.slot) } else { target };
+        let pages_digest = self.draft.pages_digest();
         let (response, changes) = self.draft.result();
         let mut piece = PieceWriter::begin(&task.outcome(status, reason, response), out);
-        for Change { entity, state, loaded } in changes {
+        for Change { entity, state, loaded, is_page } in changes {
             let name = Name::new(task.event.domain(), entity);
-            piece.change(&name, State::of(state), reach.is_page(entity));
+            if !is_page || pages_digest.is_none() {
+                piece.change(&name, State::of(state), is_page);
+            }
             ground.change(&name, state, loaded, target);
+        }
+        if let Some(digest) = pages_digest {
+            piece.change(&Name::new(task.event.domain(), digest), State::of(None), true);
         }
         piece.finish()
     }

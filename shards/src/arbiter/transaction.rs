@@ -13,7 +13,7 @@ use assize_wire::transaction::Summary;
 use assize_wire::version::ENGINE;
 use assize_wire::{DomainId, EventKey, Slot};
 
-use super::piece::{PieceAt, write_unchanged};
+use super::piece::{PieceAt, write_unchanged, write_with_changes};
 use super::runner::Runner;
 use super::sheet::Step;
 use crate::FirstResponse;
@@ -101,16 +101,19 @@ impl Running {
     }
 
     /// The next member has left this piece, and was not applied. The pieces of all members now say that the
-    /// transaction has failed. Only that member keeps its response.
+    /// transaction has failed. Only that member keeps its response, and its note.
     fn fail(&mut self, piece: PieceAt, members: &[Step], output: &mut Output<'_>) {
         let failed = self.members_run;
         self.outcome.fail(piece.status, piece.reason, Some(failed));
         let response = piece.response(output.bytes).to_vec();
+        let note = piece.split(output.bytes).1.to_vec();
         output.bytes.truncate(output.pieces[0].end());
         for (number, member) in (0..).zip(members) {
-            let response = if number == failed { response.as_slice() } else { &[] };
-            let outcome = Outcome { response, ..self.outcome.of_member(number, member.domain) };
-            output.pieces[1 + usize::from(number)] = write_unchanged(&outcome, output.bytes);
+            let outcome = self.outcome.of_member(number, member.domain);
+            output.pieces[1 + usize::from(number)] = match number == failed {
+                true => write_with_changes(&Outcome { response: &response, ..outcome }, &note, output.bytes),
+                false => write_unchanged(&outcome, output.bytes),
+            };
         }
     }
 }

@@ -23,6 +23,9 @@ pub const fn check_data(name: &str, shape: &Shape) {
         Shape::Text(most) | Shape::List(_, most) if most > EVENT_PAYLOAD_BYTES_MAX => {
             refuse(&[Words("`"), Words(name), Words("` has a `Text` or a `List` that is longer than 4096")])
         }
+        Shape::Label(0 | 256..) => {
+            refuse(&[Words("`"), Words(name), Words("` needs a `Label` of 1 to 255 bytes")])
+        }
         Shape::Option(Shape::Option(_) | Shape::Unit) => refuse(&[
             Words("`"),
             Words(name),
@@ -91,7 +94,7 @@ const fn check_key<T: Entity>(name: &str) {
         refuse(&[
             Words("the key of `"),
             Words(name),
-            Words("` may have 47 bytes of numbers, `Uuid`, `Time` and `Text`"),
+            Words("` may have 47 bytes of numbers, `Uuid`, `Time`, `Text` and `Label`"),
         ]);
     }
     let mut indexes: &[Declared] = T::INDEXES;
@@ -103,6 +106,16 @@ const fn check_key<T: Entity>(name: &str) {
             refuse(&[the, name, Words("` may have 120 bytes in the fields of `equal`, and in its name")]);
         } else if index.order.extent().bytes + T::KIND.key_bytes > ENTRY_BYTES_MAX {
             refuse(&[the, name, Words("` may have 120 bytes in the fields of `order` and the id together")]);
+        } else if T::KIND.partition.is_none()
+            && T::KIND.is_partitioned
+            && let Some(first) = index.first_id()
+            && !(first.is_partitioned && first.key.is_some())
+        {
+            refuse(&[
+                the,
+                name,
+                Words("` lies in the partition of its first id, so that kind needs a key and `partition`"),
+            ]);
         }
         indexes = rest;
     }
@@ -114,6 +127,7 @@ const fn is_sorted(shape: &Shape, is_key: bool) -> bool {
         | Shape::Uuid
         | Shape::Time
         | Shape::Text(_)
+        | Shape::Label(_)
         | Shape::Tuple([])
         | Shape::Enum([]) => true,
         Shape::Tuple([first, rest @ ..]) => {

@@ -2,6 +2,7 @@
 
 use assize_domain::EntityId;
 
+use crate::Uuid;
 use crate::entity::Kind;
 use crate::id;
 use crate::reach::Reaches;
@@ -12,7 +13,7 @@ use crate::shape::{Shape, length_bytes};
     message = "`{Self}` cannot be part of an event, a state or a response",
     label = "it has no fixed size, or no single encoding",
     note = "use `u8` to `i128`, `bool`, `Decimal<N>`, `Uuid`, `Time`, `Text<N>`, `List<T, N>`, `Option<T>`, `Id<T>`",
-    note = "or an array, a tuple, or a type with `#[derive(Data)]`",
+    note = "or a `Label<N>`, an array, a tuple, or a type with `#[derive(Data)]`",
     note = "for a `String` use `Text<N>`, for a `Vec` use `List<T, N>`, and for a float use `Decimal<N>`"
 )]
 pub trait Data: Sized {
@@ -139,7 +140,17 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
         str::from_utf8(self.take(length)?).ok().filter(|text| !text.contains('\0'))
     }
 
-    /// The same as bytes. Most texts are ASCII, which one pass without a branch shows.
+    /// The text of a label. It is empty if a UUID follows, which has no other encoding.
+    #[inline]
+    pub(crate) fn label_text(&mut self, bytes_max: usize) -> Option<&'a str> {
+        if let Some(rest) = self.rest.strip_prefix(&[0]) {
+            self.rest = rest;
+            return Some("");
+        }
+        self.text(bytes_max).filter(|text| Uuid::parse(text).is_none())
+    }
+
+    /// A text as bytes. Most texts are ASCII, which one pass without a branch shows.
     #[inline]
     pub(crate) fn text_bytes(&mut self, bytes_max: usize) -> Option<&'a [u8]> {
         let length: usize = self.length(bytes_max)?;

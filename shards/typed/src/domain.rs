@@ -229,7 +229,7 @@ impl<L: Logic> Typed<L> {
         };
         let answer: L::Response = match event.apply(&mut tx) {
             Ok(answer) => answer,
-            Err(rejection) => return Verdict::Rejected(rejection.0),
+            Err(rejection) => return Verdict::Rejected(rejection.number),
         };
         if !matches!(L::Response::SHAPE, Shape::Unit) {
             let mut bytes: [u8; RESPONSE_BYTES_MAX] = [ANSWER; RESPONSE_BYTES_MAX];

@@ -10,6 +10,7 @@ use crate::id::{self, Key, LONG, SHORT_BYTES_MAX};
 use crate::index::{Declared, Entry, Fields, Tree};
 use crate::key::INLINE_BYTES;
 use crate::shape::Shape;
+use crate::step::Step;
 use crate::{Data, Id, Logic, Time};
 
 /// The state of an entity. `#[derive(Entity)]` implements it; nobody does so by hand.
@@ -23,8 +24,11 @@ use crate::{Data, Id, Logic, Time};
 /// | `#[entity(wide)]` | Its state may take 232 bytes instead of 128. |
 /// | `#[entity(partitioned)]` | Ids with the same text before `/`, or the same upper 32 bits, share a core. |
 /// | `#[entity(partition = shop)]` | The first field of its key, or a constant, is its partition. |
+/// | `#[entity(id = (shop: u16 = 0, n: u32))]` | JSON may leave out a first field of 0. |
 /// | `#[entity(large)]` | Its state may take 3,900 bytes. |
 /// | `#[index(name, equal(a, b), order(c))]` | `Self::name(a, b)` is an [`Index`](crate::Index). |
+/// | `#[index(…, order(desc(c)))]` | The highest `c` comes first. |
+/// | `#[index(…, sparse)]` | It leaves out an entity that has `None` in a field of `equal`. |
 /// | `#[owner]` | `list --of` shows it under the entity in this field. |
 /// | `#[since(2)]` | Version 2 added this field. |
 #[diagnostic::on_unimplemented(
@@ -46,15 +50,23 @@ pub trait Entity: Data {
     #[doc(hidden)]
     const SWEEPS: &'static [Sweep] = &[];
 
-    /// The fields of `equal` and of `order` of one of those.
+    /// The fields of `equal` and of `order` of one of those, unless it is sparse and leaves this entity out.
     #[doc(hidden)]
-    fn indexed(&self, _id: Id<Self>, _index: usize) -> Fields {
-        Fields::default()
+    fn indexed(&self, _id: Id<Self>, _index: usize) -> Option<Fields> {
+        None
     }
 
     #[doc(hidden)]
     fn owner(&self) -> Option<EntityId> {
         None
+    }
+}
+
+impl<T: Entity> Step for T {
+    const ENTITIES: usize = 1;
+
+    fn state_bytes(version: u16) -> usize {
+        T::KIND.state_bytes(version)
     }
 }
 
@@ -72,6 +84,8 @@ pub struct Kind {
     /// The shape of its ids if they are keys, and the most bytes that an id takes in a state.
     pub(crate) key: Option<&'static Shape>,
     pub(crate) key_bytes: usize,
+    /// Its key has two fields, and JSON leaves out the first one if that is 0.
+    pub(crate) has_default: bool,
     /// The one partition of all its entities.
     pub(crate) partition: Option<u32>,
     /// A function, because a state may hold ids of its own kind, and a constant cannot contain itself.
@@ -105,6 +119,7 @@ impl Kind {
             is_partitioned: false,
             key: None,
             key_bytes: id::ID_BYTES,
+            has_default: false,
             partition: None,
         }
     }
@@ -128,6 +143,12 @@ impl Kind {
                 ..self
             },
         }
+    }
+
+    /// The same with a default for the first field of its key, or without.
+    #[must_use]
+    pub const fn with_default(self, has_default: bool) -> Kind {
+        Kind { has_default, ..self }
     }
 
     /// The most bytes of a state in a version.

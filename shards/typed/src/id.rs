@@ -147,8 +147,7 @@ impl<T> Ord for Id<T> {
 
 impl<T: Entity> fmt::Debug for Id<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let key: Option<String> =
-            T::KIND.key.and_then(|shape| key::to_text(shape, &mut Reader::stored(&self.1)));
+        let key = key::to_text(&T::KIND, &mut Reader::stored(&self.1));
         write!(f, "{}:{}", T::KIND.name, key.unwrap_or_else(|| to_text(&T::KIND, self.0, "")))
     }
 }
@@ -311,4 +310,4 @@ pub(crate) const SHORT_BYTES_MAX: usize = ID_BYTES - 1;
 /// In the top byte of an id that is a hash.
 pub(crate) const LONG: u8 = 0x80;
 
-const RAW: char = '~';
+pub(crate) const RAW: char = '~';

@@ -70,6 +70,7 @@ pub(crate) fn encode(
             }
             out.text(text.as_bytes(), most);
         }
+        Shape::Label(most) => encode_label(most, text_from_json(json)?, out)?,
         Shape::List(item, most) => {
             let items: Option<&Vec<Value>> = json.as_array().filter(|items| items.len() <= most);
             let items =
@@ -118,6 +119,21 @@ pub(crate) fn encode(
         }
         Shape::Struct(fields) => encode_fields(fields, json, out)?,
         Shape::Enum(variants) => encode_variant(variants, json, out)?,
+    }
+    Ok(())
+}
+
+fn encode_label(most: usize, text: &str, out: &mut Writer<impl FnMut(&[u8])>) -> Result<(), NotationError> {
+    match Uuid::parse(text) {
+        Some(uuid) => (0_u8, uuid).write(out),
+        None if (1..=most).contains(&text.len()) && !text.contains('\0') => out.text(text.as_bytes(), most),
+        None => {
+            let why = format!(
+                "must be a UUID, or a text of 1 to {most} bytes without NUL; this text has {}",
+                text.len()
+            );
+            return Err(NotationError::new(why));
+        }
     }
     Ok(())
 }
@@ -208,6 +224,10 @@ pub(crate) fn decode<'a>(shape: &Shape, reader: &mut Reader<'a, impl Note<'a>>) 
         }
         Shape::Time => moment::to_text(u64::read(reader)?).into(),
         Shape::Text(most) => reader.text(most)?.into(),
+        Shape::Label(most) => match reader.label_text(most)? {
+            "" => Uuid::read(reader)?.to_string().into(),
+            text => text.into(),
+        },
         Shape::List(item, most) => {
             let count: usize = reader.length(most)?;
             (0..count).map(|_| decode(item, reader)).collect::<Option<Value>>()?
@@ -220,7 +240,7 @@ pub(crate) fn decode<'a>(shape: &Shape, reader: &mut Reader<'a, impl Note<'a>>) 
         Shape::Tuple(parts) => {
             parts.iter().map(|part| decode(part.shape, reader)).collect::<Option<Value>>()?
         }
-        Shape::Id(Kind { key: Some(shape), .. }) => key::to_text(shape, reader)?.into(),
+        Shape::Id(kind @ Kind { key: Some(_), .. }) => key::to_text(&kind, reader)?.into(),
         Shape::Id(kind) => {
             let (entity, text) = reader.id(&kind)?;
             id_to_json(&kind, entity, str::from_utf8(text).ok()?)

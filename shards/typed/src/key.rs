@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::data::{Note, Reader, Writer};
 use crate::entity::Kind;
-use crate::id::{ID_BYTES, LONG};
+use crate::id::{ID_BYTES, LONG, RAW};
 use crate::json::{decode, encode};
 use crate::shape::Shape;
 
@@ -107,8 +107,11 @@ pub(crate) fn partition(shape: &Shape, bytes: &[u8]) -> u32 {
     match *shape {
         Shape::Tuple([first, ..]) => partition(first.shape, bytes),
         Shape::Number(length, _) => folded(length),
-        Shape::Text(_) => partition_of(&bytes[1..][..bytes[0].into()]),
-
+        Shape::Label(_) if bytes[0] == 0 => partition(&Shape::Uuid, &bytes[1..]),
+        Shape::Text(_) | Shape::Label(_) => partition_of(&bytes[1..][..bytes[0].into()]),
+        Shape::Id(Kind { key: Some(key), partition: all, .. }) => {
+            all.unwrap_or_else(|| partition(key, bytes))
+        }
         _ => folded(shape.extent().bytes),
     }
 }
@@ -134,7 +137,11 @@ pub(crate) fn from_json(
     };
     let values: Vec<Value> = match json {
         Value::Array(values) => values.clone(),
+        Value::String(text) if kind.has_default && !begins_with_number(text) => {
+            [0.into(), json.clone()].into()
+        }
         Value::String(text) => text.splitn(fields.len(), ':').enumerate().map(unescaped).collect(),
+        one if kind.has_default => [0.into(), one.clone()].into(),
         one => [one.clone()].into(),
     };
     if values.len() != fields.len() {
@@ -152,18 +159,28 @@ pub(crate) fn from_json(
 }
 
 /// That text. Only the last field keeps its colons.
-pub(crate) fn to_text<'a>(shape: &'static Shape, reader: &mut Reader<'a, impl Note<'a>>) -> Option<String> {
+pub(crate) fn to_text<'a>(kind: &Kind, reader: &mut Reader<'a, impl Note<'a>>) -> Option<String> {
     let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_string);
     let mut parts: Vec<String> =
-        fields(shape).iter().map(|field| decode(field, reader).map(text)).collect::<Option<_>>()?;
+        fields(kind.key?).iter().map(|field| decode(field, reader).map(text)).collect::<Option<_>>()?;
+    // Alone, the second field must not read as a whole key, or as the raw form of an id.
+    if kind.has_default && parts[0] == "0" && !begins_with_number(&parts[1]) && !parts[1].starts_with(RAW) {
+        return parts.pop();
+    }
     parts.iter_mut().rev().skip(1).for_each(|part| *part = part.replace('%', "%25").replace(':', "%3A"));
     Some(parts.join(":"))
+}
+
+/// Whether a text begins with digits and a colon.
+fn begins_with_number(text: &str) -> bool {
+    text.split_once(':')
+        .is_some_and(|(first, _)| !first.is_empty() && first.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 /// The text of an entity's key, if its name or this state has it.
 pub(crate) fn text_of(kind: &Kind, entity: EntityId, state: &[u8]) -> Option<String> {
     let key = key_in(kind, entity, state).filter(|key| ((kind.stored)().name)(key) == Some(entity))?;
-    to_text(kind.key?, &mut Reader::stored(&key))
+    to_text(kind, &mut Reader::stored(&key))
 }
 
 /// With its length and a name, an id then fills a cache line.

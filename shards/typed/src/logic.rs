@@ -5,7 +5,7 @@ use core::ops::RangeInclusive;
 
 use crate::entity::Kind;
 use crate::shape::Shape;
-use crate::{Data, Reason, Result, Tx};
+use crate::{Data, Reason, Rejection, Result, Tx};
 
 /// A domain's rules. It is implemented by the enum of the domain's events.
 pub trait Logic: Data + 'static {
@@ -30,8 +30,43 @@ pub trait Logic: Data + 'static {
     /// Decides one event. It must depend only on its arguments. A panic, such as an overflow, is the outcome `fault`.
     ///
     /// # Errors
-    /// The reason for which the event is rejected. Nothing changes then.
+    /// The reason for which the event is rejected. All that `apply` has changed is undone then.
     fn apply(self, tx: &mut Tx<'_>) -> Result<Self::Response, Self::Reason>;
+
+    /// A rejection with a response, for `apply` to return. Callers get both, and then [`Logic::note`] runs.
+    ///
+    /// # Errors
+    /// Always.
+    ///
+    /// # Panics
+    /// In a version without `#[reach]`.
+    #[track_caller]
+    fn reject_with<T>(
+        tx: &Tx<'_>,
+        why: impl Into<Rejection<Self::Reason>>,
+        response: Self::Response,
+    ) -> Result<T, Self::Reason> {
+        let rows = tx.rows.expect("an event that rejects with a response needs `#[reach]`");
+        let mut rejection = why.into();
+        rejection.response = Some(rows.keep_response(&response));
+        Err(rejection)
+    }
+
+    /// Keeps a note of an event that `apply` has ended by [`Logic::reject_with`], such as its id or a count of tries.
+    ///
+    /// It runs when all changes of the event and of its transaction are undone. What it changes stays, and the event
+    /// is `rejected` all the same.
+    ///
+    /// # Errors
+    /// Any error undoes the note. Callers still get the reason and the response of `apply`.
+    fn note(
+        self,
+        _tx: &mut Tx<'_>,
+        _why: Rejection<Self::Reason>,
+        _response: Self::Response,
+    ) -> Result<(), Self::Reason> {
+        Ok(())
+    }
 }
 
 /// See [`Logic::VERSIONS`].

@@ -76,7 +76,7 @@ impl<L: Logic> Notation for Typed<L> {
                     let key =
                         key::from_json(kind, shape, &text.strip_prefix(kind.name)?.strip_prefix(':')?.into())
                             .ok()?;
-                    key::to_text(shape, &mut Reader::stored(&key))
+                    key::to_text(kind, &mut Reader::stored(&key))
                         .filter(|_| key::name(kind, &key) == entity)?
                 }
                 Mention::Response(response) => key::text_of(kind, entity, self.inspected(response)??)?,

@@ -1,13 +1,13 @@
 //! Evaluates the versions that need reach: for `#[reach]`, `#[query]`, keys, indexes or large values (A1).
 
 use alloc::vec::Vec;
+use core::cell::RefCell;
 
 use assize_domain::reach::{
-    CHANGE_BYTES, IndexPage, IndexScan, LARGE_RESPONSE_BYTES_MAX, Reach, Scope, View,
+    CHANGE_BYTES, IndexPage, IndexScan, LARGE_RESPONSE_BYTES_MAX, Reach, Rejected, Scope, View,
 };
 use assize_domain::{
-    EntityId, Event, NotationError, Payload, RESPONSE_BYTES_MAX, States, StreamTime, Verdict,
-    WIDE_STATE_BYTES_MAX,
+    EntityId, Event, NotationError, Payload, RESPONSE_BYTES_MAX, StreamTime, Verdict, WIDE_STATE_BYTES_MAX,
 };
 
 use crate::data::{Reader, emit};
@@ -21,7 +21,7 @@ use crate::index::{Declared, ENTRY_BYTES_MAX};
 use crate::reason::OwnReason;
 use crate::rows::Rows;
 use crate::shape::{Shape, of_version};
-use crate::{Data, Logic, Time, Tx, Typed};
+use crate::{Data, Logic, Rejection, Time, Tx, Typed};
 
 /// What one `#[reach]` or `#[query]` says of one variant. The last that a version has counts.
 #[derive(Clone, Copy)]
@@ -42,7 +42,9 @@ pub struct Reaches {
 pub(crate) struct Bounds {
     /// By variant.
     scopes: Vec<Scope>,
+    /// Of any response, and of those of the author's events.
     response_bytes: usize,
+    answer_bytes: usize,
     /// A bit for each kind.
     kinds: u128,
     pub(crate) is_needed: bool,
@@ -77,6 +79,7 @@ impl Bounds {
         });
         Bounds {
             response_bytes: pages.fold(answer_bytes.max(OWN_HEAD_BYTES + state_bytes), usize::max),
+            answer_bytes,
             kinds: kinds.iter().fold(0, |all, kind| all | 1 << kind.number),
             is_needed: scopes.iter().any(|scope| scope.follows)
                 || kinds.iter().any(|kind| kind.key.is_some() || is_indexed(kind))
@@ -122,14 +125,24 @@ impl<L: Logic> Typed<L> {
         entries.into_iter().flatten().for_each(|(tree, entry)| tree.insert(view, &entry));
     }
 
-    fn run_reaching(&self, timer: Option<EntityId>, bytes: &[u8], now: Time, view: View<'_>) -> Verdict {
-        let mut texts: Vec<(EntityId, &[u8])> = Vec::new();
-        let note = |entity, text| {
-            texts.extend(Some((entity, text)).filter(|(_, text): &(_, &[u8])| !text.is_empty()))
+    /// One of the author's events, and the texts of its long ids.
+    fn read_event<'a>(&self, bytes: &'a [u8]) -> (L, Vec<(EntityId, &'a [u8])>) {
+        let mut texts = Vec::new();
+        let hear = |entity, text: &'a [u8]| {
+            if !text.is_empty() {
+                texts.push((entity, text));
+            }
         };
-        let event: L = Reader::event(bytes, self.version, note)
-            .whole()
-            .expect("its entities were read from these bytes");
+        let event = Reader::event(bytes, self.version, hear).whole();
+        (event.expect("its entities were read from these bytes"), texts)
+    }
+
+    fn rows<'a>(&self, view: View<'a>, texts: &'a [(EntityId, &'a [u8])]) -> Rows<'a> {
+        Rows { view, texts, kinds: self.bounds.kinds, version: self.version, responses: RefCell::default() }
+    }
+
+    fn run_reaching(&self, timer: Option<EntityId>, bytes: &[u8], now: Time, view: View<'_>) -> Verdict {
+        let (event, texts) = self.read_event(bytes);
         if !texts
             .iter()
             .all(|(entity, text)| is_text_of(&self.kinds, *entity, text, view.get(*entity).as_deref()))
@@ -143,21 +156,22 @@ impl<L: Logic> Typed<L> {
         if !timer.is_none_or(is_due) {
             return Verdict::Rejected(OwnReason::NotDue.number());
         }
-        let (version, first) = (self.version, [EntityId(0); 2]);
-        let rows = Rows { view, texts: &texts, kinds: self.bounds.kinds, version };
-        match event.apply(&mut Tx {
-            states: States::new(&mut []),
-            first,
-            others: &[],
-            texts: &[],
-            now,
-            version,
-            rows: Some(&rows),
-        }) {
-            Err(rejection) => return Verdict::Rejected(rejection.0),
+        let rows = self.rows(view, &texts);
+        match event.apply(&mut Tx::reaching(&rows, now)) {
             Ok(_) if matches!(L::Response::SHAPE, Shape::Unit) => {}
             Ok(answer) => {
-                view.respond(|out| emit(&(ANSWER, answer), version, |piece| out.extend_from_slice(piece)))
+                view.respond(|out| {
+                    emit(&(ANSWER, answer), self.version, |piece| out.extend_from_slice(piece))
+                });
+            }
+            Err(rejection) => {
+                if let Some(number) = rejection.response {
+                    view.respond(|out| {
+                        out.push(ANSWER);
+                        out.extend_from_slice(&rows.responses.borrow()[usize::from(number.get()) - 1]);
+                    });
+                }
+                return Verdict::Rejected(rejection.number);
             }
         }
         Verdict::Applied
@@ -175,6 +189,10 @@ impl<L: Logic> Reach for Typed<L> {
 
     fn response_bytes_max(&self) -> usize {
         self.bounds.response_bytes
+    }
+
+    fn response_bytes_of(&self, payload: &[u8]) -> usize {
+        if payload.first() == Some(&INSPECT) { self.bounds.response_bytes } else { self.bounds.answer_bytes }
     }
 
     fn scope(&self, payload: &[u8]) -> Scope {
@@ -206,6 +224,17 @@ impl<L: Logic> Reach for Typed<L> {
             (_, Wrapped::Event(timer, bytes)) => return self.run_reaching(timer, bytes, Time(now.0), view),
         }
         Verdict::Applied
+    }
+
+    fn note(&self, event: &Event<'_>, now: StreamTime, rejected: Rejected<'_>, view: View<'_>) -> bool {
+        let Wrapped::Event(_, bytes) = Wrapped::of(event.payload()) else { return false };
+        let response =
+            Self::decode(rejected.response).expect("`reject_with` takes a response of this domain");
+        let (event, texts) = self.read_event(bytes);
+        let rows = self.rows(view, &texts);
+        event
+            .note(&mut Tx::reaching(&rows, Time(now.0)), Rejection::numbered(rejected.reason), response)
+            .is_ok()
     }
 
     fn is_page(&self, entity: EntityId) -> bool {
@@ -242,9 +271,7 @@ impl<L: Logic> Reach for Typed<L> {
     fn indexes(&self) -> Vec<serde_json::Value> {
         let of_kind = |kind: &Kind| {
             let (kind, kept) = (kind.name, indexes(kind).filter(|index| index.since <= self.version));
-            kept.map(move |Declared { name, fields: [equal, order], .. }| {
-                serde_json::json!({"name": name, "kind": kind, "equal": equal, "order": order})
-            })
+            kept.map(move |index| index.describe(kind))
         };
         self.kinds_in_use.iter().flat_map(of_kind).collect()
     }

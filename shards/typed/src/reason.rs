@@ -2,6 +2,7 @@
 
 use core::fmt;
 use core::marker::PhantomData;
+use core::num::NonZeroU16;
 
 /// Why a domain rejects events. `#[derive(Reason)]` implements it, and numbers the variants from 1. Append new ones.
 #[diagnostic::on_unimplemented(
@@ -20,12 +21,24 @@ pub trait Reason {
 pub type Result<T, R> = core::result::Result<T, Rejection<R>>;
 
 /// One of the reasons `R`, or one of the layer's own such as `not_found`.
-pub struct Rejection<R>(pub(crate) u16, PhantomData<fn() -> R>);
+pub struct Rejection<R> {
+    pub(crate) number: u16,
+    /// Which call of [`Logic::reject_with`](crate::Logic::reject_with) in this event has made it, counted from 1.
+    pub(crate) response: Option<NonZeroU16>,
+    reasons: PhantomData<fn() -> R>,
+}
+
+impl<R> Rejection<R> {
+    #[inline]
+    pub(crate) fn numbered(number: u16) -> Rejection<R> {
+        Rejection { number, response: None, reasons: PhantomData }
+    }
+}
 
 impl<R: Reason> From<R> for Rejection<R> {
     #[inline]
     fn from(reason: R) -> Rejection<R> {
-        Rejection(reason.number().into(), PhantomData)
+        Rejection::numbered(reason.number().into())
     }
 }
 
@@ -33,7 +46,13 @@ impl<R: Reason> Rejection<R> {
     /// What answers call it, such as `not_found`.
     #[must_use]
     pub fn name(&self) -> &'static str {
-        words::<R>(self.0).unwrap_or_default()
+        words::<R>(self.number).unwrap_or_default()
+    }
+
+    /// Whether it has this reason.
+    #[must_use]
+    pub fn is(&self, reason: R) -> bool {
+        self.number == u16::from(reason.number())
     }
 }
 
@@ -71,7 +90,7 @@ assize_domain::reasons! {
     OwnReason {
         /// Also for what a later version added: a program that lacks that version cannot tell the two apart, and
         /// must give the same outcome.
-        Malformed = 256, "the domain's version in force has no such event; `[logic]` brings in a newer one";
+        Malformed = 256, "its bytes are no event of the domain's version in force; if the event is a newer one, `[logic]` brings that version in";
         NotFound = 257, "not_found";
         Exists = 258, "exists";
         NotDue = 259, "not_due";
@@ -84,6 +103,6 @@ assize_domain::reasons! {
 impl OwnReason {
     #[inline]
     pub(crate) fn rejection<R>(self) -> Rejection<R> {
-        Rejection(self.number(), PhantomData)
+        Rejection::numbered(self.number())
     }
 }

@@ -1,5 +1,9 @@
 //! What [`Tx`](crate::Tx) does in a version that reaches.
 
+use alloc::vec::Vec;
+use core::cell::RefCell;
+use core::num::NonZeroU16;
+
 use assize_domain::EntityId;
 use assize_domain::reach::View;
 
@@ -8,7 +12,7 @@ use crate::entity::read_state;
 use crate::id::{is_long, is_well_formed};
 use crate::reason::OwnReason;
 use crate::tx::MISFIT;
-use crate::{Entity, Id, Result, index};
+use crate::{Data, Entity, Id, Result, index};
 
 pub(crate) struct Rows<'a> {
     pub(crate) view: View<'a>,
@@ -17,9 +21,20 @@ pub(crate) struct Rows<'a> {
     /// A bit for each kind that the version knows.
     pub(crate) kinds: u128,
     pub(crate) version: u16,
+    /// Those of the rejections that the rules have made. They may return any one of these, or none.
+    pub(crate) responses: RefCell<Vec<Vec<u8>>>,
 }
 
 impl Rows<'_> {
+    /// Returns its number, from 1.
+    pub(crate) fn keep_response(&self, response: &impl Data) -> NonZeroU16 {
+        let mut bytes = Vec::new();
+        emit(response, self.version, |piece| bytes.extend_from_slice(piece));
+        let mut responses = self.responses.borrow_mut();
+        responses.push(bytes);
+        u16::try_from(responses.len()).ok().and_then(NonZeroU16::new).expect("an event without end")
+    }
+
     #[track_caller]
     pub(crate) fn check_kind<T: Entity>(&self) {
         let (kind, path) = (T::KIND.number, T::KIND.path);

@@ -61,12 +61,17 @@ fn of_shape(shape: &Shape, version: u16) -> Value {
             schema["prefixItems"] = items.into();
             schema
         }
-        Shape::Id(Kind { name, key: Some(key), .. }) => {
-            let fields: Value =
+        Shape::Id(Kind { name, key: Some(key), has_default, .. }) => {
+            let mut fields: Value =
                 crate::key::fields(key).iter().map(|field| of_shape(field, version)).collect();
+            if has_default {
+                fields[0]["default"] = 0.into();
+            }
             json!({"type": "string", "x-entity": name, "x-key": fields})
         }
         Shape::Text(most) => text(most),
+        // No `maxLength`: a UUID may be longer than any other text.
+        Shape::Label(most) => json!({"type": "string", "minLength": 1, "x-bytes-max": most}),
         Shape::List(item, most) => list(of_shape(item, version), 0, most),
         Shape::Option(value) => nullable(of_shape(value, version)),
         // No `maxLength`: the raw form of an id may be longer than its text.

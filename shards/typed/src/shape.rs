@@ -16,6 +16,8 @@ pub enum Shape {
     Time,
     /// A text of at most so many bytes.
     Text(usize),
+    /// A UUID behind a zero, or another text of 1 to so many bytes.
+    Label(usize),
     /// At most so many of these.
     List(&'static Shape, usize),
     /// This, or nothing.
@@ -77,6 +79,7 @@ impl Shape {
             Shape::Array(item, count) => counted(0, item.extent_in(version), count),
             Shape::Time | Shape::Decimal(_) => plain(size_of::<u64>()),
             Shape::Text(most) => plain(length_bytes(most) + most),
+            Shape::Label(most) => plain(1 + if most > size_of::<u128>() { most } else { size_of::<u128>() }),
             Shape::List(item, most) => counted(length_bytes(most), item.extent_in(version), most),
             Shape::Option(value) => counted(1, value.extent_in(version), 1),
             Shape::Id(Kind { key: Some(key), .. }) => Extent { ids: 1, ..key.extent() },

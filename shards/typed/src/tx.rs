@@ -9,7 +9,7 @@ use crate::entity::read_state;
 use crate::id::{is_long, is_well_formed};
 use crate::reason::OwnReason;
 use crate::rows::Rows;
-use crate::{Data, Entity, Id, Index, Result, Scan, Time};
+use crate::{Data, Entity, Id, Index, Result, Scan, Step, Time};
 
 /// The entities of one event. Changes take effect together, and only if [`Logic::apply`](crate::Logic::apply) succeeds.
 ///
@@ -32,6 +32,19 @@ pub struct Tx<'a> {
 }
 
 impl<'a> Tx<'a> {
+    /// That of a version which reaches.
+    pub(crate) fn reaching(rows: &'a Rows<'a>, now: Time) -> Tx<'a> {
+        Tx {
+            states: States::new(&mut []),
+            first: [EntityId(0); 2],
+            others: &[],
+            texts: &[],
+            now,
+            version: rows.version,
+            rows: Some(rows),
+        }
+    }
+
     /// The event's stream time: the same on every replica, and never earlier than that of the event before.
     #[must_use]
     #[inline]
@@ -169,6 +182,17 @@ impl<'a> Tx<'a> {
         let view = self.rows.expect("an event that attempts needs `#[reach]`").view;
         let before = view.savepoint();
         rules(self).inspect_err(|_| view.roll_back(before))
+    }
+
+    /// Whether the event can still read and change one more entity of each of these types, such as
+    /// `tx.fits::<(Order, Account)>()`, and stay within its limits. A query only reads them.
+    ///
+    /// Name also what the rules change behind their loop. Each type counts with its largest state.
+    #[must_use]
+    #[track_caller]
+    pub fn fits<S: Step>(&self) -> bool {
+        let view = self.rows.expect("an event that asks what fits needs `#[reach]`").view;
+        view.fits(S::ENTITIES, S::state_bytes(self.version))
     }
 
     /// Says that the rules will use this entity, so that several come from the disk at once. It changes no outcome.

@@ -478,14 +478,19 @@ impl Model {
     ) -> (Ended, Vec<(u128, Option<u64>)>) {
         let Evaluated { status, reason, mut response, mut changes } = self.evaluate(op);
         self.follow(op, &mut changes, &mut response);
-        self.store(op, &changes);
-        for (account, _) in &changes {
+        changes.extend(self.note(op, status, reason));
+        self.commit(op, &changes, position);
+        (ended(key, status, reason, position, &response), changes)
+    }
+
+    pub(crate) fn commit(&mut self, op: &Op, changes: &Changes, position: Position) {
+        self.store(op, changes);
+        for (account, _) in changes {
             let stripes = self.changed.entry(*account).or_default();
             if stripes.last() != Some(&(position.slot, position.shard)) {
                 stripes.push((position.slot, position.shard));
             }
         }
-        (ended(key, status, reason, position, &response), changes)
     }
 
     fn evaluate(&self, op: &Op) -> Evaluated {

@@ -3,14 +3,44 @@
 
 use assize_domain::reach::{Call, Draft, Loaded, Source};
 use assize_domain::{EntityId, Event, Homes, RESPONSE_BYTES_MAX, StreamTime};
+use assize_wire::EngineVersion;
+use assize_wire::outcome::Status;
 
-use crate::bank::{NEXT_VERSION, Op};
+use crate::bank::{INSUFFICIENT, NEXT_VERSION, Op};
 use crate::model::{Changes, Model};
 use crate::reaching_bank::{ReachingBank, entries, heir, is_page, number_of, state_of};
 
 impl Model {
     pub(crate) fn reaches(&self) -> bool {
         self.agreed.reaches && self.logic == NEXT_VERSION
+    }
+
+    /// What the note of an event changes that has ended so. The accounts are those from before its transaction.
+    pub(crate) fn note(&self, op: &Op, status: Status, reason: u16) -> Changes {
+        let mut changes = Changes::new();
+        if let (Op::Transfer { from, .. }, Status::Rejected, INSUFFICIENT, true) =
+            (op, status, reason, self.reaches())
+        {
+            self.tip(self.balances.get(from).copied().unwrap_or(0), &mut changes);
+        }
+        changes
+    }
+
+    /// Adds the tip that this balance leads to.
+    fn tip(&self, balance: u64, changes: &mut Changes) {
+        let place =
+            |changes: &Changes, account: u128| changes.iter().position(|(changed, _)| *changed == account);
+        let get = |account: u128| {
+            place(changes, account).map_or(self.balances.get(&account).copied(), |at| changes[at].1)
+        };
+        let tip = get(heir(balance)).filter(|has| *has > 0 && heir(*has) != heir(balance));
+        let tip = tip.and_then(|has| Some([(heir(balance), has - 1), (heir(has), get(heir(has))? + 1)]));
+        for (account, balance) in tip.into_iter().flatten() {
+            match place(changes, account) {
+                Some(at) => changes[at].1 = Some(balance),
+                None => changes.push((account, Some(balance))),
+            }
+        }
     }
 
     /// Adds to what an event has come to, before that is stored.
@@ -20,19 +50,7 @@ impl Model {
         else {
             return;
         };
-        let place =
-            |changes: &Changes, account: u128| changes.iter().position(|(changed, _)| *changed == account);
-        let get = |account: u128| {
-            place(changes, account).map_or(self.balances.get(&account).copied(), |at| changes[at].1)
-        };
-        let tip = get(heir(left)).filter(|has| *has > 0 && heir(*has) != heir(left));
-        let tip = tip.and_then(|has| Some([(heir(left), has - 1), (heir(has), get(heir(has))? + 1)]));
-        for (account, balance) in tip.into_iter().flatten() {
-            match place(changes, account) {
-                Some(at) => changes[at].1 = Some(balance),
-                None => changes.push((account, Some(balance))),
-            }
-        }
+        self.tip(left, changes);
         let [added, taken] = entries(*amount, left);
         self.amounts = (self.amounts | 1 << added) & !(1 << taken);
         response.extend((added + 1..64).find(|higher| self.amounts >> higher & 1 == 1));
@@ -46,6 +64,7 @@ impl Model {
             event,
             named,
             now: StreamTime(0),
+            engine: EngineVersion(self.engine),
             source: self,
             response_bytes_max: RESPONSE_BYTES_MAX,
         };

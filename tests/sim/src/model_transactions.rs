@@ -1,5 +1,5 @@
 //! The serial model of a transaction (O10 to O12): its events run one after the other on the accounts themselves, and
-//! the first failure puts everything back.
+//! the first failure puts everything back. Its note comes after that (A16).
 
 use assize_domain::TransactionReason;
 use assize_wire::event::Event;
@@ -88,11 +88,14 @@ impl Model {
         }
         let Some((failed, failure)) = failure else { return (lines, None) };
         (self.balances, self.at_home, self.deposited, self.changed, self.amounts) = before;
+        let note = self.note(&ops[failed], failure.status, failure.reason);
+        self.commit(&ops[failed], &note, at(failed));
         let other = |member: usize| {
             ended(key, Status::Rejected, TransactionReason::AnotherFailed.number(), at(member), &[])
         };
-        let line = |member: usize| {
-            (if member == failed { failure.clone() } else { other(member) }, BANK, Vec::new())
+        let line = |member: usize| match member == failed {
+            true => (failure.clone(), BANK, note.clone()),
+            false => (other(member), BANK, Vec::new()),
         };
         ((0..ops.len()).map(line).collect(), Some(failed))
     }

@@ -2,12 +2,14 @@
 //!
 //! * It follows the payer's new balance to an account, and that one's to another. The first tips the second.
 //! * It adds its amount to an index, takes another out, and answers the next higher one that is there.
+//!
+//! A transfer that is rejected keeps a note (A16): the payer's balance from before its transaction leads to a tip.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::ops::Bound;
 
-use assize_domain::reach::{Reach, Scope, View};
+use assize_domain::reach::{Reach, Rejected, Scope, View};
 use assize_domain::{
     Cell, Domain, DomainId, Entities, EntityId, Event, InvalidEvent, RESPONSE_BYTES_MAX, Response, States,
     StreamTime, Timers, Verdict,
@@ -78,7 +80,31 @@ fn queried(payload: &[u8]) -> Option<EntityId> {
     payload.try_into().ok().map(u128::from_le_bytes).map(EntityId)
 }
 
+fn balance_in(view: View<'_>, account: u128) -> Option<u64> {
+    view.get(EntityId(account)).map(|state| number_of(account, &state))
+}
+
+fn set_in(view: View<'_>, account: u128, balance: u64) {
+    view.set(EntityId(account), 0, |out| out.extend(state_of(account, balance)));
+}
+
+/// The account that this balance leads to gives 1 to the account that its own balance leads to.
+fn tip(view: View<'_>, balance: u64) {
+    if let Some(has @ 1..) = balance_in(view, heir(balance))
+        && let Some(other) = balance_in(view, heir(has)).filter(|_| heir(has) != heir(balance))
+    {
+        set_in(view, heir(balance), has - 1);
+        set_in(view, heir(has), other + 1);
+    }
+}
+
 impl Reach for ReachingBank {
+    fn note(&self, event: &Event<'_>, _: StreamTime, _: Rejected<'_>, view: View<'_>) -> bool {
+        let Some(Op::Transfer { from, .. }) = Op::decode(event.payload()) else { return false };
+        tip(view, balance_in(view, from).unwrap_or(0));
+        true
+    }
+
     fn changed_bytes_max(&self) -> usize {
         16 << 10
     }
@@ -97,10 +123,8 @@ impl Reach for ReachingBank {
     }
 
     fn evaluate(&self, event: &Event<'_>, now: StreamTime, view: View<'_>) -> Verdict {
-        let get = |account: u128| view.get(EntityId(account)).map(|state| number_of(account, &state));
-        let set = |account: u128, balance: u64| {
-            view.set(EntityId(account), 0, |out| out.extend(state_of(account, balance)))
-        };
+        let get = |account: u128| balance_in(view, account);
+        let set = |account: u128, balance: u64| set_in(view, account, balance);
         let Some(op) = Op::decode(event.payload()) else {
             let balance: Option<u64> = queried(event.payload()).and_then(|account| get(account.0));
             view.respond(|out| out.extend(balance.into_iter().flat_map(u64::to_le_bytes)));
@@ -121,12 +145,7 @@ impl Reach for ReachingBank {
         }
         if let (Verdict::Applied, Op::Transfer { from, amount, .. }) = (verdict, op) {
             let left: u64 = get(from).expect("bank: the payer was missed");
-            if let Some(has @ 1..) = get(heir(left))
-                && let Some(other) = get(heir(has)).filter(|_| heir(has) != heir(left))
-            {
-                set(heir(left), has - 1);
-                set(heir(has), other + 1);
-            }
+            tip(view, left);
             let [added, taken] =
                 entries(amount, left).map(|byte| Bytes::default().and(&[byte; AMOUNTS.width]));
             AMOUNTS.insert(view, &added);

@@ -60,6 +60,8 @@ const CAUGHT: &[(Canary, Runs, u64, &str)] = &[
     (Canary::ColdExpiresByGroup, Drawn(Kind::SingleMemory), 276, "assertion, outputs, checkpoint"),
     (Canary::LoadNotAwaited, Drawn(Kind::SingleMemory), 0, "assertion"),
     (Canary::MissLooksAbsent, Drawn(Kind::Reach), 1, "outputs, assertion, copies"),
+    (Canary::NoteSeesTransaction, Drawn(Kind::Reach), 3, "outputs, assertion, copies"),
+    (Canary::NoteUndone, Drawn(Kind::Reach), 3, "outputs, assertion, copies, checkpoint, reads"),
     (Canary::CheckpointInHeldTurn, Drawn(Kind::Reach), 1, "checkpoint, assertion"),
     (Canary::EvictedUnwritten, Drawn(Kind::SingleMemory), 10, "outputs, checkpoint"),
     (Canary::SpillInCheckpoint, Drawn(Kind::SingleMemory), 10, "outputs, checkpoint"),

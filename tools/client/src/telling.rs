@@ -1,5 +1,7 @@
 //! An answer in its domain's words.
 
+use std::borrow::Cow;
+
 use assize_domain::DomainRegistry;
 use assize_wire::DomainId;
 use assize_wire::outcome::Status;
@@ -18,6 +20,8 @@ pub struct Telling<'a> {
     domain: DomainId,
     event: (u16, &'a [u8]),
     verdict: (Status, u16),
+    /// The response that may name a limit. A transaction that is too large has it in that of each member.
+    figures: &'a [u8],
 }
 
 impl Telling<'_> {
@@ -27,6 +31,13 @@ impl Telling<'_> {
         Some(self.verdict.1)
             .filter(|reason| *reason > 0)
             .and_then(|reason| domains.reason(self.domain, reason))
+    }
+
+    /// The same, with the limit and the figure if it has passed a limit.
+    #[must_use]
+    pub fn explanation(&self, domains: &DomainRegistry) -> Option<Cow<'static, str>> {
+        let (_, reason) = self.verdict;
+        domains.explain(self.domain, reason, self.figures).filter(|_| reason > 0)
     }
 
     /// The same for programs, such as `insufficient_stock`.
@@ -54,6 +65,10 @@ impl NewEvent {
             domain: self.domain,
             event: (self.version, &self.payload),
             verdict: (answer.first_status, answer.reason),
+            figures: match self.is_transaction() {
+                true => packed(&answer.response).next().map_or(&[], |(.., response)| response),
+                false => &answer.response,
+            },
         };
         let failed: Option<usize> = self.is_transaction().then(|| answer.failed()).flatten();
         failed.and_then(|at| self.tellings(answer).nth(at)).map_or(own, |member| Telling { failed, ..member })
@@ -67,6 +82,7 @@ impl NewEvent {
             domain: event.domain(),
             event: (event.version(), event.payload()),
             verdict: (status, reason),
+            figures: response,
         })
     }
 }

@@ -588,6 +588,9 @@ pub struct BackupEvents {
     /// Also list those of Kafka and other ordered sources. Such lines are for `restore --without`, not for `submit`
     #[arg(long)]
     pub ordered: bool,
+    /// List the rejected events in place of the applied ones. `restore --without` then drops their notes and their keys
+    #[arg(long)]
+    pub rejected: bool,
 }
 
 /// `assizectl restore`.

@@ -58,7 +58,7 @@ pub(super) fn line_of<'a>(
         first_status: duplicate.as_ref().map(|_| status_name(outcome.first_status)),
         original: duplicate,
         reason: Some(reason).filter(|reason| *reason > 0),
-        reason_text: domains.reason(domain, reason).map(Into::into),
+        reason_text: domains.explain(domain, reason, response),
         reason_name: (reason > 0).then(|| domains.reason_name(domain, reason)).flatten(),
         response: domains
             .response_to_json(domain, (outcome.status, reason), None, response)

@@ -21,6 +21,7 @@ mod refused;
 mod seat;
 mod stripe_bound;
 mod submit;
+mod transaction_size;
 mod validation;
 
 pub(crate) use open_stripe::{Batch, Run};

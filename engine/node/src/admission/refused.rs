@@ -50,7 +50,7 @@ fn refuse(runs: &[Run], at: &Standing, out: &mut Outbox) {
     {
         let Run { connection, request, .. } = of_one[0];
         let indexes = of_one.iter().flat_map(|run| run.first..run.first + run.events);
-        let turned = indexes.map(|index| Turned { index, status: Status::NotLeader, reason: 0 });
+        let turned = indexes.map(|index| Turned::new(index, Status::NotLeader));
         let turned: Vec<Turned> = turned.collect();
         let mut bytes = Vec::new();
         write_turned(&mut bytes, request, &turned, at.stream_time);

@@ -3,6 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use assize_domain::reach::Excess;
 use assize_wire::event::Event;
 use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Answer, Answers, Order, Submit};
@@ -25,6 +26,15 @@ pub(crate) struct Turned {
     pub(crate) index: u32,
     pub(crate) status: Status,
     pub(crate) reason: u16,
+    /// The limit that its transaction passes.
+    pub(crate) excess: Option<Excess>,
+}
+
+impl Turned {
+    /// One that needs no reason.
+    pub(crate) fn new(index: u32, status: Status) -> Turned {
+        Turned { index, status, reason: 0, excess: None }
+    }
 }
 
 /// The next events of a request.
@@ -140,7 +150,8 @@ impl Usher {
                 (read, after) = parse_transaction(rest, index, piece.of)?;
                 validator.transaction(transaction.insert(read), index, (known, reach), turned)
             } else {
-                let invalid = |reason: u16| turned.push(Turned { index, status: Status::Invalid, reason });
+                let invalid =
+                    |reason: u16| turned.push(Turned { reason, ..Turned::new(index, Status::Invalid) });
                 validator.event(&event, known, reach).map_err(invalid).is_ok()
             };
             rest = after;
@@ -206,7 +217,7 @@ impl Usher {
 
     fn tell_busy(&mut self, indexes: &[u32], turned: &mut Vec<Turned>) {
         self.told_busy += indexes.len() as u64;
-        turned.extend(indexes.iter().map(|index| Turned { index: *index, status: Status::Busy, reason: 0 }));
+        turned.extend(indexes.iter().map(|index| Turned::new(*index, Status::Busy)));
     }
 
     /// Gives a shard's part of a request to its stripes.
@@ -353,7 +364,7 @@ impl Usher {
             cut_off.into_iter().chain(seat.queue.take_stuck(now))
         });
         let refused = stuck.map(|queued| {
-            let busy = |index: &u32| Turned { index: *index, status: Status::Busy, reason: 0 };
+            let busy = |index: &u32| Turned::new(*index, Status::Busy);
             let turned: Vec<Turned> = queued.indexes().iter().map(busy).collect();
             let mut frame = Vec::new();
             write_turned(&mut frame, queued.request, &turned, stream_time);
@@ -406,6 +417,7 @@ pub(crate) fn write_turned(out: &mut Vec<u8>, request: u64, turned: &[Turned], s
     out.extend_from_slice(&Answers::header(turned.len() as u32, stream_time));
     for event in turned {
         let retry_after_us = if event.status == Status::Busy { BUSY_RETRY_AFTER_US } else { 0 };
+        let excess = event.excess.map(Excess::encode);
         let answer = Answer {
             index: event.index,
             status: event.status,
@@ -414,7 +426,7 @@ pub(crate) fn write_turned(out: &mut Vec<u8>, request: u64, turned: &[Turned], s
             position: Position::default(),
             retry_after_us,
             is_another_caller: false,
-            response: &[],
+            response: excess.as_ref().map_or(&[], |bytes| bytes),
         };
         answer.encode(out);
     }

@@ -2,13 +2,10 @@
 
 use alloc::vec::Vec;
 
-use assize_domain::reach::{ReachReason, Scope};
+use assize_domain::reach::{Excess, ReachReason, Scope};
 use assize_domain::{Domain, DomainId, DomainRegistry, EngineReason, Entities, Homes, TransactionReason};
 use assize_shards::PanicGuard;
 use assize_wire::event::Event;
-use assize_wire::limits::{
-    RESPONSE_BYTES_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_EVENTS_MAX, TRANSACTION_USES_MAX,
-};
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
 use assize_wire::source::{Command, carried};
@@ -19,8 +16,9 @@ use assize_wire::version::ENGINE;
 use assize_wire::{EngineVersion, EntityId, LogicVersion, LogicVersions, ShardId};
 
 use super::submit::Turned;
+use super::transaction_size::{Reached, TransactionSize};
 use super::{Batch, Usher};
-use crate::limits::{OUTCOME_BYTES_MAX, UsherLimits, width_of};
+use crate::limits::{UsherLimits, width_of};
 use crate::messages::Reach;
 
 /// The parts of an Usher that look at events.
@@ -38,8 +36,8 @@ pub(super) struct Validator<'a> {
     pub(super) homes: Homes<'a>,
     /// Whether the version in force of that domain reaches, or a later one does.
     may_reach: bool,
-    /// What the events that reach add to the outcomes of a transaction: bytes of responses, and of changes.
-    reached: (usize, usize),
+    /// Of the last event, if it reaches.
+    reached: Option<Reached>,
 }
 
 impl<'a> Validator<'a> {
@@ -59,7 +57,7 @@ impl<'a> Validator<'a> {
                 widest: 0,
                 homes,
                 may_reach: false,
-                reached: (0, 0),
+                reached: None,
             },
             batches,
         )
@@ -129,8 +127,12 @@ impl<'a> Validator<'a> {
             if self.logic.engine() < EngineVersion::V8 {
                 return Err(ReachReason::NeedsUpgrade.number());
             }
-            self.reached.0 += own.response_bytes_max().saturating_sub(RESPONSE_BYTES_MAX);
-            self.reached.1 += own.scope(event.payload()).changed_bytes;
+            let response_bytes = match self.logic.engine() >= EngineVersion::V9 {
+                true => own.response_bytes_of(event.payload()),
+                false => own.response_bytes_max(),
+            };
+            self.reached =
+                Some(Reached { response_bytes, changed_bytes: own.scope(event.payload()).changed_bytes });
         }
         let named: &[EntityId] = self.entities.as_slice();
         named.iter().for_each(|entity| reach.homes |= 1 << self.homes.of(&self.routing, *entity).0);
@@ -195,8 +197,10 @@ impl<'a> Validator<'a> {
         (known, reach): (u64, &mut Reach),
         turned: &mut Vec<Turned>,
     ) -> bool {
-        let Err((reason, failed)) = self.members(transaction, known, reach) else { return true };
-        turned.push(Turned { index, status: Status::Invalid, reason });
+        let Err(Invalid { reason, failed, excess }) = self.members(transaction, known, reach) else {
+            return true;
+        };
+        turned.push(Turned { index, status: Status::Invalid, reason, excess });
         turned.extend((0..u32::from(transaction.count())).map(|member| Turned {
             index: index + 1 + member,
             status: Status::Invalid,
@@ -204,52 +208,46 @@ impl<'a> Validator<'a> {
                 Some(failed) if failed != member => TransactionReason::AnotherFailed.number(),
                 _ => reason,
             },
+            excess,
         }));
         false
     }
 
-    /// The error is a reason, and the member that it is about.
     fn members(
         &mut self,
         transaction: &Transaction<'_>,
         known: u64,
         reach: &mut Reach,
-    ) -> Result<(), (u16, Option<u32>)> {
-        const TOO_LARGE: (u16, Option<u32>) = (TransactionReason::TooLarge.number(), None);
-        if self.logic.engine() < EngineVersion::V7 {
-            return Err((TransactionReason::NotYet.number(), None));
+    ) -> Result<(), Invalid> {
+        let engine = self.logic.engine();
+        if engine < EngineVersion::V7 {
+            return Err(Invalid { reason: TransactionReason::NotYet.number(), failed: None, excess: None });
         }
-        if !fits(self.limits, transaction, 0) {
-            return Err(TOO_LARGE);
-        }
-        let mut uses: usize = 0;
-        self.reached = (0, 0);
+        let too_large = |excess: Excess| Invalid {
+            reason: TransactionReason::TooLarge.number(),
+            failed: None,
+            excess: (engine >= EngineVersion::V9).then_some(excess),
+        };
+        let mut size = TransactionSize::of(transaction);
+        size.check(self.limits, engine).map_err(too_large)?;
         for (member, event) in (0..).zip(transaction.members()) {
-            self.event(&event, known, reach).map_err(|reason| (reason, Some(member)))?;
-            uses += self.entities.as_slice().len();
+            self.reached = None;
+            self.event(&event, known, reach).map_err(|reason| Invalid {
+                reason,
+                failed: Some(member),
+                excess: None,
+            })?;
+            size.add(self.entities.as_slice().len(), self.reached);
         }
-        reach.is_cross |= uses > 1 && self.routing.shards > 1 && !self.homes.are_partitioned();
-        let (responses, changes) = self.reached;
-        let has_room: bool = responses == 0 || fits(self.limits, transaction, responses as u64);
-        if uses + (responses + changes) / USE_BYTES > TRANSACTION_USES_MAX || !has_room {
-            Err(TOO_LARGE)
-        } else {
-            Ok(())
-        }
+        reach.is_cross |= size.uses() > 1 && self.routing.shards > 1 && !self.homes.are_partitioned();
+        size.check(self.limits, engine).map_err(too_large)
     }
 }
 
-/// Only agreed limits refuse, or a new leader could call a transaction invalid that was applied. It takes at most half
-/// of the agreed stripe, and so do its outcomes: every replica's segments hold that.
-fn fits(limits: &UsherLimits, transaction: &Transaction<'_>, response_bytes: u64) -> bool {
-    let (half, events) = (
-        limits.agreed_stripe_bytes / 2,
-        u64::from(transaction.count()) + 1 + response_bytes.div_ceil(OUTCOME_BYTES_MAX),
-    );
-    usize::from(transaction.count()) <= TRANSACTION_EVENTS_MAX
-        && events <= u64::from(limits.agreed_stripe_events).min(half / OUTCOME_BYTES_MAX)
-        && transaction.bytes().len() as u64 <= half.min(TRANSACTION_BYTES_MAX as u64)
+/// Why a transaction gets no place.
+struct Invalid {
+    reason: u16,
+    /// The member that it is about.
+    failed: Option<u32>,
+    excess: Option<Excess>,
 }
-
-/// What one use of an entity may add to the outcomes of a transaction.
-const USE_BYTES: usize = 256;

@@ -143,9 +143,8 @@ impl Unfilled {
     pub(crate) fn refuse(self, at: &Standing, out: &mut Outbox) {
         let Unfilled { connection, request, answer, summary, .. } = self;
         let answered: u32 = 1 + summary.map_or(0, |summary| u32::from(summary.count));
-        let turned: Vec<Turned> = (answer.index..answer.index + answered)
-            .map(|index| Turned { index, status: Status::Busy, reason: 0 })
-            .collect();
+        let turned: Vec<Turned> =
+            (answer.index..answer.index + answered).map(|index| Turned::new(index, Status::Busy)).collect();
         let mut bytes = Vec::new();
         write_turned(&mut bytes, request, &turned, at.stream_time);
         out.send(connection.core, CoreMessage::Frames { connection, answered, bytes });

@@ -261,7 +261,7 @@ impl Clients {
         status: Status,
         at: &Standing,
     ) {
-        let turned = (held.next..held.events).map(|index| Turned { index, status, reason: 0 });
+        let turned = (held.next..held.events).map(|index| Turned::new(index, status));
         let turned: Vec<Turned> = turned.collect();
         self.connections.write(id, |out| write_turned(out, held.request, &turned, at.stream_time));
     }

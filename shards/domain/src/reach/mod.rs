@@ -4,22 +4,27 @@
 //! change in any commit.
 
 mod draft;
+mod excess;
+mod meter;
+mod rows;
 mod view;
 
 pub use assize_wire::large::{LARGE_RESPONSE_BYTES_MAX, LARGE_STATE_BYTES_MAX, QUERY_RESPONSE_BYTES_MAX};
-pub use draft::{Call, Change, Draft, Ended};
+pub use draft::{Draft, Ended};
+pub use excess::{Excess, Limit};
 pub use view::{Savepoint, View};
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use assize_wire::EngineVersion;
 use serde_json::Value;
 
 use crate::{EntityId, Event, Homes, NotationError, Payload, StreamTime, Verdict};
 
 /// A version of a domain that has this evaluates all its events by it. Every later version must have it, too.
 ///
-/// Only [`Reach::evaluate`] runs under a guard. The other methods must not panic, whatever bytes they get.
+/// Only [`Reach::evaluate`] and [`Reach::note`] run under a guard. The other methods must not panic, whatever bytes they get.
 pub trait Reach: Sync {
     /// The largest [`Scope::changed_bytes`] of any event.
     fn changed_bytes_max(&self) -> usize;
@@ -27,11 +32,22 @@ pub trait Reach: Sync {
     /// The most that an event in the log returns.
     fn response_bytes_max(&self) -> usize;
 
+    /// The same of the event with this payload.
+    fn response_bytes_of(&self, _payload: &[u8]) -> usize {
+        self.response_bytes_max()
+    }
+
     /// What the event with this payload may do.
     fn scope(&self, payload: &[u8]) -> Scope;
 
     /// Evaluates an event. That may happen several times, and only the last counts (A3).
     fn evaluate(&self, event: &Event<'_>, now: StreamTime, view: View<'_>) -> Verdict;
+
+    /// Runs after `evaluate` has rejected an event with a response, on the states from before the event's transaction.
+    /// If it returns true, what it has changed stays (A16).
+    fn note(&self, _event: &Event<'_>, _now: StreamTime, _rejected: Rejected<'_>, _view: View<'_>) -> bool {
+        false
+    }
 
     /// Whether an entity is the page of an index. Readers never see it, and a full table never refuses it.
     fn is_page(&self, _entity: EntityId) -> bool {
@@ -84,6 +100,47 @@ pub trait Reach: Sync {
     fn check(&self, _states: &alloc::collections::BTreeMap<EntityId, &[u8]>) -> Result<(), String> {
         Ok(())
     }
+}
+
+/// One event, and all that it may see.
+pub struct Call<'a> {
+    /// Its logic.
+    pub reach: &'a dyn Reach,
+    /// The placement of that logic.
+    pub homes: Homes<'a>,
+    /// The event.
+    pub event: Event<'a>,
+    /// The entities that it names.
+    pub named: &'a [EntityId],
+    /// Its stream time.
+    pub now: StreamTime,
+    /// The version of the engine that is in force for it.
+    pub engine: EngineVersion,
+    /// The states before it.
+    pub source: &'a dyn Source,
+    /// A longer response is a fault.
+    pub response_bytes_max: usize,
+}
+
+/// An entity that the last run has written.
+pub struct Change<'a> {
+    /// Which.
+    pub entity: EntityId,
+    /// Its new state, unless it is gone.
+    pub state: Option<&'a [u8]>,
+    /// As its source gave it.
+    pub loaded: Loaded,
+    /// See [`Reach::is_page`].
+    pub is_page: bool,
+}
+
+/// How the rules have rejected an event. Its outcome holds both, so an undo can take the same note again (Y21).
+#[derive(Clone, Copy, Debug)]
+pub struct Rejected<'a> {
+    /// The domain's reason.
+    pub reason: u16,
+    /// It is not empty.
+    pub response: &'a [u8],
 }
 
 /// What one event may do. It follows from the event's bytes alone.
@@ -140,6 +197,11 @@ pub trait Source {
     /// Appends an entity's state to `out`. `None` is a *miss*: the state is not at hand yet.
     fn load(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded>;
 
+    /// The same without what earlier members of the event's transaction have changed.
+    fn load_committed(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
+        self.load(entity, out)
+    }
+
     /// The entity will probably be loaded soon.
     fn expect(&self, _entity: EntityId) {}
 
@@ -172,13 +234,16 @@ crate::reasons! {
         NoQuery = 0xff32, "the version of the domain that is in force has no such query";
         /// Likewise.
         SeveralHomes = 0xff33, "this query needs several shards: submit it as an event";
+        /// A rejection, in place of that of the rules (A16).
+        NoteNeedsUpgrade = 0xff34, "the rules reject it and keep a note, which needs engine version 9: \
+            finish the cluster's upgrade with `assizectl upgrade`";
     }
 }
 
-/// Entities that one event uses, pages included.
+/// Entities that one event uses.
 pub const USES_MAX: usize = 2048;
 
-/// Entities that it changes, likewise.
+/// Entities that it changes.
 pub const CHANGES_MAX: usize = 250;
 
 /// What a change counts beside its state.

@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 use core::cell::{Ref, RefCell};
 
-use super::LARGE_STATE_BYTES_MAX;
-use super::draft::{Call, Rows, Version};
+use super::Call;
+use super::rows::Rows;
 use crate::EntityId;
 
 /// The entities within one event's reach. Using any other panics, and so does a call while a state is still borrowed.
@@ -38,20 +38,26 @@ impl<'a> View<'a> {
     fn write(self, entity: EntityId, kept: Option<usize>, write: impl FnOnce(&mut Vec<u8>)) {
         let rows: &mut Rows = &mut self.rows.borrow_mut();
         assert!(!rows.scope.is_query, "a query must not change an entity");
-        let Some(row) = rows.row(entity, self.call) else { return };
-        let from: usize = rows.bytes.len();
-        let old = rows.rows[row].now.from as usize;
-        rows.bytes.extend_from_within(old..old + kept.unwrap_or(0));
-        write(&mut rows.bytes);
-        let length: usize = rows.bytes.len() - from;
-        assert!(length <= LARGE_STATE_BYTES_MAX, "a state of {length} bytes");
-        let now = Version {
-            from: from as u32,
-            length: length as u16,
-            is_present: kept.is_some(),
-            is_written: true,
-        };
-        rows.undo.push((row as u16, core::mem::replace(&mut rows.rows[row].now, now)));
+        if let Some(row) = rows.row(entity, self.call) {
+            rows.write(row, kept, write);
+        }
+    }
+
+    /// The rules read, add or remove one entry of an index. That counts in place of its pages (A14).
+    pub fn count_entry(self) {
+        let meter = &mut self.rows.borrow_mut().meter;
+        if !meter.counts_pages {
+            meter.step();
+        }
+    }
+
+    /// Whether the event may still use and change so many entities, whose states have so many bytes together. A query
+    /// only uses them.
+    #[must_use]
+    pub fn fits(self, entities: usize, state_bytes: usize) -> bool {
+        let rows = &mut *self.rows.borrow_mut();
+        rows.meter.step();
+        rows.meter.fits(entities, state_bytes, rows.scope, self.call.reach.response_bytes_max())
     }
 
     /// Whether an entity is within reach.
@@ -76,13 +82,12 @@ impl<'a> View<'a> {
     /// For [`View::roll_back`].
     #[must_use]
     pub fn savepoint(self) -> Savepoint {
-        Savepoint(self.rows.borrow().undo.len())
+        Savepoint(self.rows.borrow().writes())
     }
 
     /// Undoes all later writes.
     pub fn roll_back(self, to: Savepoint) {
-        let Rows { rows, undo, .. } = &mut *self.rows.borrow_mut();
-        undo.drain(to.0..).rev().for_each(|(row, before)| rows[usize::from(row)].now = before);
+        self.rows.borrow_mut().roll_back(to.0);
     }
 
     /// The most that the response may have.

@@ -5,9 +5,13 @@
 mod bank;
 mod dates;
 mod encoding;
+mod first_ledger;
 mod ids;
 mod indexes;
+mod labels;
+mod limits;
 mod mistakes;
+mod notes;
 mod order_book;
 mod partitions;
 mod reach;

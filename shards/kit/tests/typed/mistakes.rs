@@ -77,6 +77,36 @@ fn a_timer_with_events_of_another_domain_is_refused() {
 }
 
 #[test]
+fn one_mistake_in_an_attribute_is_one_error() {
+    let scan = "tx.scan(Cart::big(3), ..).next().map_or(Ok(()), |cart| tx.get(cart).map(drop))";
+    let scans = RIGHT.replace("_: &mut Tx", "tx: &mut Tx").replace("reject(Refusal::Closed)", scan);
+    let indexed = |index: &str| scans.replace("struct Cart", &format!("#[index(big, {index})] struct Cart"));
+    assert_eq!(build_and_run(&indexed("equal(total)"), true), (true, "Ok(())".to_owned()));
+    for (source, words) in [
+        (indexed("equal(totall)"), "neither the entity nor its key has this field"),
+        (indexed("equal(total), order(desc(totall))"), "neither the entity nor its key has this field"),
+        (RIGHT.replace("kind = 1", "kind = 1, larg"), "expected `kind`"),
+        (RIGHT.replace("enum Shop", "#[reach(kib = 99)] enum Shop"), "expected 1 to 60"),
+        (RIGHT.replace("{ Closed }", "{ Closed, Late(u8) }"), "a reason is only a name"),
+    ] {
+        let (_, said) = build_and_run(&source, true);
+        assert!(said.contains(words) && said.contains("aborting due to 1 previous error"), "{said}");
+    }
+}
+
+#[test]
+fn a_rule_can_print_as_the_guide_shows() {
+    let page = include_str!("../../../../engine/docs/coding/reports.md");
+    let (_, recipe) = page.split_once("## Print from a rule").unwrap();
+    let lines = recipe.split("```").nth(1).unwrap().strip_prefix("rust").unwrap();
+    let rules = RIGHT[..RIGHT.find("fn main").unwrap()]
+        .replace("_: &mut Tx", "tx: &mut Tx")
+        .replace("reject(Refusal::Closed)", &format!("let Shop::Add {{ cart, .. }} = self; {lines} Ok(())"));
+    let (_, said) = build_and_run(&format!("#![no_std] {rules} fn main() {{}}"), true);
+    assert_eq!(said, "");
+}
+
+#[test]
 fn mistakes_are_compile_errors_in_plain_words() {
     let (state, ids, response) =
         (ENTITY_STATE_BYTES_MAX, EVENT_ENTITIES_MAX, assize_domain::reach::LARGE_RESPONSE_BYTES_MAX);
@@ -102,6 +132,14 @@ fn mistakes_are_compile_errors_in_plain_words() {
         ("kind = 2, id = u64", "kind = 2, id = bool", "`bool` cannot be an entity's id"),
         ("kind = 2, id = u64", "kind = 2, id = (shop: u8, name: Text<60>)", "may have 47 bytes"),
         ("kind = 2, id = u64", "kind = 2, id = (shop: u8, n: u8), partition = n", "the first field of a key"),
+        ("kind = 2, id = u64", "kind = 2, id = (shop: u8, n: u8 = 0)", "only the first of two fields"),
+        (
+            "struct Cart",
+            "#[index(big, equal(total), sparse)] struct Cart",
+            "a sparse index needs an `Option`",
+        ),
+        ("struct Cart", "#[index(big, equal(desc(total)))] struct Cart", "expected the name of a field"),
+        (item, "name: Label<256>", "a `Label` of 1 to 255 bytes"),
         ("kind = 2, id = u64", "kind = 2", "an entity needs a kind and the type of its ids"),
         (item, "grown: Id<Grown>", "`Grown` is no entity"),
         ("new: Option<u8>", "new: u8", "a field with `since` must be an `Option`"),

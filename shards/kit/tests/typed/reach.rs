@@ -141,8 +141,8 @@ fn a1_an_id_of_another_partition_is_a_fault() {
 
 #[test]
 fn a5_too_much_is_rejected_and_changes_nothing() {
-    // Each change counts 23 bytes, and 247 bins need three pages.
-    for (event, most) in [("fill_few", 44), ("fill", 247), ("count", 2048)] {
+    // Each change counts 23 bytes.
+    for (event, most) in [("fill_few", 44), ("fill", 250), ("count", 2048)] {
         let mut shelves = Sandbox::<Shelves>::new();
         assert_eq!(
             submit(&mut shelves, json!({event: {"first": "1:0", "bins": most + 1}})),

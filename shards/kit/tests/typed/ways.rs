@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use assize_domain::{Domain, DomainRegistry};
+use assize_domain::reach::{Excess, ReachReason};
+use assize_domain::{Domain, DomainRegistry, Notation};
 use assize_kit::drive::{Agreed, Guard, LogSlot, Replica, SlotDraft, StripeDraft};
 use assize_kit::{Dice, Draft, Status};
 use assize_shards::{Counters, Piece, ReadEntity, ReadRequest};
@@ -10,9 +11,12 @@ use assize_typed::Logic;
 use assize_wire::event::encode_event;
 use assize_wire::routing::Routing;
 use assize_wire::transaction::{Summary, encode_head};
-use assize_wire::{EntityId, EventKey, ShardId, Slot, StreamTime};
+use assize_wire::version::ENGINE;
+use assize_wire::{EngineVersion, EntityId, EventKey, LogicVersion, ShardId, Slot, StreamTime};
 use serde_json::{Value, json};
 
+use crate::limits::{Forest, grow};
+use crate::notes::{Cards, load, pay};
 use crate::reach::{Shelves, domains};
 use crate::{Bank, newest};
 
@@ -43,18 +47,18 @@ struct World {
 
 impl World {
     fn new(way: Way) -> World {
+        World::of::<Shelves>(way, EngineVersion::FIRST)
+    }
+
+    /// Where turns are to be held, it has the domain `L`, too.
+    fn of<L: Logic>(way: Way, engine: EngineVersion) -> World {
         let routing = Routing { seed: 5, shards: if way == Way::Alone { 1 } else { 3 } };
-        let mut registry = if way == Way::Holds { domains::<Shelves>() } else { DomainRegistry::new() };
+        let mut registry = if way == Way::Holds { domains::<L>() } else { DomainRegistry::new() };
         registry.register(newest::<Bank>()).unwrap();
         let domains = Arc::new(registry);
-        let agreed = Agreed {
-            routing,
-            ttl_ns: 1000,
-            keys: 100,
-            entities: 100,
-            logic: domains.newest(),
-            keeps_pieces: true,
-        };
+        let mut logic = domains.newest();
+        logic.set(LogicVersion { domain: ENGINE, version: engine.0 });
+        let agreed = Agreed { routing, ttl_ns: 1000, keys: 100, entities: 10_000, logic, keeps_pieces: true };
         let mut replica = Replica::new(agreed, &domains, &Guard::default());
         for shard in &mut replica.shards {
             shard.set_shipping(way != Way::Borrows);
@@ -322,4 +326,66 @@ fn a6_x12_a_query_counts_as_work_by_the_entities_that_it_uses() {
     assert_eq!(home.step(100), 11);
     let answer = home.poll_read().unwrap();
     assert_eq!((answer.token, answer.slot), (9, Slot(1)));
+}
+
+/// The states that the piece of one event has, without pages.
+fn changed_cards(piece: &[u8]) -> Vec<Value> {
+    let changes = Piece::parse(piece).unwrap().0.changes;
+    let states = changes.iter().filter_map(|(_, id, state)| newest::<Cards>().state_to_json(*id, (*state)?));
+    states.map(|state| json!([state["balance"], state["wrong_tries"]])).collect()
+}
+
+#[test]
+fn a16_o12_the_note_of_a_transaction_stays_at_each_of_its_homes_and_in_its_piece() {
+    let mut world = World::of::<Cards>(Way::Holds, EngineVersion::V9);
+    world.holds = false;
+    let card_at =
+        |home| world.ids_at::<Cards>(home, |branch| format!("{branch}:0"), |id| load(id, 0)).remove(0);
+    let one = card_at(1);
+    let other = card_at(2);
+    let loads =
+        |amount| Request::All(vec![draft::<Cards>(load(&one, amount)), draft::<Cards>(load(&other, amount))]);
+    let declined = [load(&one, 5), load(&other, 5), pay(&one, &other, 1), load(&one, 9)].map(draft::<Cards>);
+    world.submit(vec![(0, loads(70))]);
+    world.submit(vec![(1, Request::All(declined.to_vec())), (1, Request::All(declined.to_vec()))]);
+    world.submit(vec![(2, loads(0))]);
+    world.run();
+
+    assert_eq!(world.statuses(2), [[Status::Rejected; 5], [Status::Duplicate; 5]].concat());
+    let noted = vec![json!([70, 1]); 2];
+    let changed: Vec<Vec<Value>> = world.pieces(2)[1..5].iter().map(|piece| changed_cards(piece)).collect();
+    assert_eq!(changed, [vec![], vec![], noted.clone(), vec![]]);
+    assert_eq!(world.pieces(3)[1..].iter().flat_map(|piece| changed_cards(piece)).collect::<Vec<_>>(), noted);
+}
+
+#[test]
+fn a16_v3_no_note_is_stored_before_version_9() {
+    let mut world = World::of::<Cards>(Way::Holds, EngineVersion::V8);
+    world.holds = false;
+    let events = [load("1:1", 70), pay("1:1", "1:1", 1), load("1:1", 0)].map(draft::<Cards>);
+    world.submit(events.into_iter().map(Request::One).enumerate().collect());
+    world.run();
+
+    assert_eq!(world.outcomes(1)[1].reason, ReachReason::NoteNeedsUpgrade.number());
+    assert_eq!(changed_cards(world.pieces(1)[2]), [json!([70, 0])]);
+}
+
+#[test]
+fn a14_v3_pages_count_in_slots_of_version_8_and_later_a_digest_stands_for_them() {
+    let run = |engine: EngineVersion| {
+        let mut world = World::of::<Forest>(Way::Holds, engine);
+        world.holds = false;
+        let events = [grow(0, 125), grow(1, 126), grow(2, 251)].map(draft::<Forest>);
+        world.submit(events.into_iter().map(Request::One).enumerate().collect());
+        world.run();
+        world
+    };
+    let old = run(EngineVersion::V8);
+    let new = run(EngineVersion::V9);
+    assert_eq!(old.statuses(1), [Status::Applied, Status::Rejected, Status::Rejected]);
+    assert_eq!(new.statuses(1), [Status::Applied, Status::Applied, Status::Rejected]);
+    assert_eq!(old.pieces(1)[0], new.pieces(1)[0], "what fitted keeps its bytes");
+    assert_eq!(Piece::parse(new.pieces(1)[1]).unwrap().0.changes.len(), 126 + 1);
+    assert!(old.outcomes(1)[2].response.is_empty());
+    assert_eq!(Excess::of(new.outcomes(1)[2].reason, new.outcomes(1)[2].response).unwrap().needed, 251);
 }

@@ -18,6 +18,8 @@ pub(crate) struct Settings {
     pub(crate) is_partitioned: bool,
     /// Of its key, if they have names.
     pub(crate) fields: Vec<(Ident, Type)>,
+    /// The first of them has `= 0`.
+    has_default: bool,
     /// The one partition of all.
     pub(crate) partition: Option<u32>,
 }
@@ -38,8 +40,18 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
     let (settings, data, owner) = (settings(input)?, data::derive(input)?, owner(fields)?);
     let ((indexes, functions), id) =
         (crate::index::derive(input, fields, &settings)?, id_function(input, &settings));
-    let Settings { kind, key, timer, sweeps, is_wide, is_large, is_partitioned, fields, partition } =
-        settings;
+    let Settings {
+        kind,
+        key,
+        timer,
+        sweeps,
+        is_wide,
+        is_large,
+        is_partitioned,
+        fields,
+        has_default,
+        partition,
+    } = settings;
     let is_declared: bool = !fields.is_empty() || partition.is_some();
     let partition: Tokens = partition.map_or(quote!(None), |number| quote!(Some(#number)));
     let (text, json): (String, String) = (name.to_string(), json_name(name));
@@ -64,6 +76,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
             const KIND: ::assize_typed::derived::Kind =
                 ::assize_typed::derived::Kind::of::<Self>(#kind, #json, ::core::concat!(::core::module_path!(), "::", #text))
                     .partitioned(#is_partitioned)
+                    .with_default(#has_default)
                     .keyed(<#key as ::assize_typed::Data>::SHAPE, #is_declared, ::core::option::Option::#partition);
             #timer
             const SWEEPS: &'static [::assize_typed::derived::Sweep] = &[#(#sweeps),*];
@@ -85,6 +98,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
 fn settings(input: &DeriveInput) -> Result<Settings> {
     let (mut kind, mut key, mut timer): (Option<u8>, Option<Type>, Option<Path>) = (None, None, None);
     let mut sweeps: Vec<Tokens> = Vec::new();
+    let mut has_default = false;
     let [mut is_wide, mut is_large, mut is_partitioned] = [false; 3];
     let (mut fields, mut partition, mut by): (Vec<(Ident, Type)>, Option<u32>, Option<Ident>) =
         Default::default();
@@ -95,7 +109,7 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
                 let number: Option<u8> = number.filter(|number| (1..=127).contains(number));
                 kind = Some(number.ok_or_else(|| setting.error("a kind is a number from 1 to 127"))?);
             } else if setting.path.is_ident("id") {
-                key = Some(parse_key(setting.value()?, &mut fields)?);
+                key = Some(parse_key(setting.value()?, &mut fields, &mut has_default)?);
             } else if setting.path.is_ident("partition") {
                 is_partitioned = true;
                 match setting.value()? {
@@ -130,7 +144,18 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
         ));
     }
 
-    Ok(Settings { kind, key, timer, sweeps, is_wide, is_large, is_partitioned, fields, partition })
+    Ok(Settings {
+        kind,
+        key,
+        timer,
+        sweeps,
+        is_wide,
+        is_large,
+        is_partitioned,
+        fields,
+        has_default,
+        partition,
+    })
 }
 
 fn owner(fields: &FieldsNamed) -> Result<Option<Tokens>> {
@@ -165,23 +190,45 @@ fn sweep(input: ParseStream<'_>) -> Result<Tokens> {
     })
 }
 
-/// A type, or `(name: Type, …)`.
-fn parse_key(input: ParseStream<'_>, fields: &mut Vec<(Ident, Type)>) -> Result<Type> {
+/// A type, or `(name: Type, …)`. The first of two fields may have `= 0`.
+fn parse_key(
+    input: ParseStream<'_>,
+    fields: &mut Vec<(Ident, Type)>,
+    has_default: &mut bool,
+) -> Result<Type> {
+    const DEFAULT: &str = "only the first of two fields may have a default, if it is an unsigned number: \
+        `id = (shop: u16 = 0, order: Uuid)`";
     if !input.peek(syn::token::Paren) {
         return input.parse();
     }
     let inner: syn::parse::ParseBuffer<'_>;
     syn::parenthesized!(inner in input);
-    let named = inner.parse_terminated(syn::Field::parse_named, syn::Token![,])?;
-    *fields = named.into_iter().filter_map(|field| Some((field.ident?, field.ty))).collect();
+    let named = inner.parse_terminated(key_field, syn::Token![,])?;
+    for (at, (field, default)) in named.iter().enumerate() {
+        let Some(default) = default else { continue };
+        let ty = &field.ty;
+        let is_number = ["u8", "u16", "u32", "u64"].contains(&quote!(#ty).to_string().as_str());
+        if at > 0 || named.len() != 2 || !is_number || default.base10_digits() != "0" {
+            return Err(Error::new_spanned(default, DEFAULT));
+        }
+        *has_default = true;
+    }
+    *fields = named.into_iter().filter_map(|(field, _)| Some((field.ident?, field.ty))).collect();
     let types = fields.iter().map(|(_, ty)| ty);
     syn::parse2(if fields.len() == 1 { quote!(#(#types)*) } else { quote!((#(#types),*)) })
 }
 
+/// `name: Type`, perhaps with a default.
+fn key_field(input: ParseStream<'_>) -> Result<(syn::Field, Option<LitInt>)> {
+    let field = syn::Field::parse_named(input)?;
+    let default = input.parse::<Option<syn::Token![=]>>()?.map(|_| input.parse()).transpose()?;
+    Ok((field, default))
+}
+
 /// `id(…)`. Released kinds get none, since their authors may have used that name.
 fn id_function(input: &DeriveInput, Settings { key, fields, partition, .. }: &Settings) -> Option<Tokens> {
-    let is_new: bool =
-        ["u8", "u16", "u32", "u128", "Uuid", "Time"].contains(&quote!(#key).to_string().as_str());
+    let is_new: bool = ["u8", "u16", "u32", "u128", "Uuid", "Time", "Label"]
+        .contains(&quote!(#key).to_string().split(' ').next().unwrap_or(""));
     let one = [(quote::format_ident!("key"), key.clone())];
     let fields: &[(Ident, Type)] =
         if fields.is_empty() { (is_new || partition.is_some()).then_some(&one)? } else { fields };

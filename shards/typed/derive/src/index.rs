@@ -1,7 +1,8 @@
-//! `#[index(name, equal(…), order(…), since = N)]` on an entity.
+//! `#[index(name, equal(…), order(…), since = N, sparse)]` on an entity.
 
 use proc_macro2::TokenStream as Tokens;
-use quote::quote;
+use quote::{ToTokens, quote};
+use syn::meta::ParseNestedMeta;
 use syn::{Attribute, DeriveInput, Error, FieldsNamed, Ident, LitInt, Result, Type};
 
 use crate::entity::Settings;
@@ -12,24 +13,97 @@ struct Field {
     name: Ident,
     ty: Type,
     value: Tokens,
+    descends: bool,
+}
+
+impl Field {
+    /// Whether the source writes its type as `Name` or `Name<…>`.
+    fn has_type(&self, name: &str) -> bool {
+        matches!(&self.ty, Type::Path(ty) if ty.path.segments.last().is_some_and(|last| last.ident == name))
+    }
+
+    fn is_unknown(&self) -> bool {
+        matches!(self.ty, Type::Verbatim(_))
+    }
 }
 
 struct Index {
     name: Ident,
     since: u16,
-    /// Of `equal`, and of `order`.
-    fields: [Vec<Field>; 2],
+    is_sparse: bool,
+    equal: Vec<Field>,
+    order: Vec<Field>,
 }
 
 impl Index {
-    fn types(&self) -> [Vec<&Type>; 2] {
-        self.fields.each_ref().map(|fields| fields.iter().map(|field| &field.ty).collect())
+    /// What all declarations of one index must share.
+    fn form(&self) -> String {
+        let Index { since, is_sparse, .. } = self;
+        let equal = types(&self.equal);
+        let order = types(&self.order);
+        let descends = self.order.iter().map(|field| field.descends);
+        quote!(#since #is_sparse (#(#equal),*) (#(#order),*) #(#descends)*).to_string()
     }
 
-    /// What all declarations of one index must share.
-    fn form(&self) -> (u16, [String; 2]) {
-        (self.since, self.types().map(|types| quote!(#(#types),*).to_string()))
+    fn has_unknown_field(&self) -> bool {
+        self.equal.iter().chain(&self.order).any(Field::is_unknown)
     }
+
+    fn declared(&self) -> Tokens {
+        let Index { since, is_sparse, .. } = self;
+        let name = self.name.to_string();
+        let equal = types(&self.equal);
+        let order = types(&self.order);
+        let equal_names = self.equal.iter().map(|field| &field.name);
+        let order_names = self.order.iter().map(|field| &field.name);
+        let descends = self.order.iter().map(|field| field.descends);
+        quote!(::assize_typed::derived::Declared {
+            name: #name,
+            since: #since,
+            equal: <(#(#equal,)*) as ::assize_typed::Data>::SHAPE,
+            order: <(#(#order,)*) as ::assize_typed::Data>::SHAPE,
+            fields: [&[#(::core::stringify!(#equal_names)),*], &[#(::core::stringify!(#order_names)),*]],
+            descends: &[#(#descends),*],
+            is_sparse: #is_sparse,
+        })
+    }
+
+    /// The arm of `Entity::indexed` for the index at this place.
+    fn arm(&self, at: usize) -> Tokens {
+        let optional = self.equal.iter().filter(|field| self.is_sparse && field.has_type("Option"));
+        let optional = optional.map(|field| &field.value);
+        let equal = self.equal.iter().map(|field| &field.value);
+        let order = self.order.iter().map(|field| &field.value);
+        quote! {
+            #at => {
+                #(#optional.as_ref()?;)*
+                ::core::option::Option::Some([none #(.and(&#equal))*, none #(.and(&#order))*])
+            }
+        }
+    }
+
+    /// The function by which rules name a part of the index.
+    fn function(&self, at: usize, input: &DeriveInput) -> Tokens {
+        let name = &self.name;
+        let visibility = &input.vis;
+        let names: Vec<&Ident> = self.equal.iter().map(|field| &field.name).collect();
+        // An unknown field takes any value, or each call would be a further error.
+        let equal = self.equal.iter().map(|field| match field.is_unknown() {
+            true => quote!(impl ::assize_typed::Data),
+            false => field.ty.to_token_stream(),
+        });
+        let order = types(&self.order);
+        quote! {
+            /// The part of this index that has these values.
+            #visibility fn #name(#(#names: #equal),*) -> ::assize_typed::Index<Self, (#(#order),*)> {
+                ::assize_typed::Index::of(#at, &(#(#names,)*))
+            }
+        }
+    }
+}
+
+fn types(fields: &[Field]) -> Vec<&Type> {
+    fields.iter().map(|field| &field.ty).collect()
 }
 
 /// The items for `impl Entity`, and the entity's own functions.
@@ -39,85 +113,123 @@ pub(crate) fn derive(
     settings: &Settings,
 ) -> Result<(Tokens, Tokens)> {
     let of_state = state.named.iter().filter_map(|field| {
-        let name: Ident = field.ident.clone()?;
-        Some(Field { value: quote!(self.#name), name, ty: field.ty.clone() })
+        let name = field.ident.clone()?;
+        Some(Field { value: quote!(self.#name), name, ty: field.ty.clone(), descends: false })
     });
     let of_key = settings.fields.iter().cloned().enumerate().map(|(at, (name, ty))| {
         let at = syn::Index::from(at);
-        Field {
-            name,
-            ty,
-            value: if settings.fields.len() == 1 { quote!(id.key()) } else { quote!(id.key().#at) },
-        }
+        let value = if settings.fields.len() == 1 { quote!(id.key()) } else { quote!(id.key().#at) };
+        Field { name, ty, value, descends: false }
     });
     let known: Vec<Field> = of_key.chain(of_state).collect();
     let attributes = input.attrs.iter().filter(|attribute| attribute.path().is_ident("index"));
     let indexes: Vec<Index> =
         attributes.map(|attribute| parse(attribute, &known, settings)).collect::<Result<_>>()?;
-    let (mut declared, mut arms, mut functions): (Vec<Tokens>, Vec<Tokens>, Tokens) = Default::default();
-    for (at, index @ Index { name, since, fields }) in indexes.iter().enumerate() {
-        let (text, [equal, order], visibility) = (name.to_string(), index.types(), &input.vis);
-        let [equal_names, order_names] =
-            fields.each_ref().map(|fields| fields.iter().map(|field| &field.name).collect::<Vec<_>>());
-        let [equal_values, order_values] =
-            fields.each_ref().map(|fields| fields.iter().map(|field| &field.value));
-        declared.push(quote!(::assize_typed::derived::Declared {
-            name: #text, since: #since,
-            equal: <(#(#equal,)*) as ::assize_typed::Data>::SHAPE, order: <(#(#order,)*) as ::assize_typed::Data>::SHAPE,
-            fields: [&[#(::core::stringify!(#equal_names)),*], &[#(::core::stringify!(#order_names)),*]],
-        }));
-        arms.push(quote!(#at => [none #(.and(&#equal_values))*, none #(.and(&#order_values))*]));
-        match indexes[..at].iter().find(|other| other.name == *name) {
-            Some(other) if other.form() == index.form() => {}
-            Some(_) => return Err(Error::new_spanned(name, "an index that is declared twice needs the same types and `since`")),
-            None => functions.extend(quote! {
-                /// The part of this index that has these values.
-                #visibility fn #name(#(#equal_names: #equal),*) -> ::assize_typed::Index<Self, (#(#order),*)> {
-                    ::assize_typed::Index::of(#at, &(#(#equal_names,)*))
-                }
-            }),
+    let mut functions = Tokens::new();
+    for (at, index) in indexes.iter().enumerate() {
+        match indexes[..at].iter().find(|other| other.name == index.name) {
+            Some(other)
+                if other.form() == index.form() || other.has_unknown_field() || index.has_unknown_field() => {
+            }
+            Some(_) => {
+                let why =
+                    "an index that is declared twice needs the same types, directions, `since` and `sparse`";
+                return Err(Error::new_spanned(&index.name, why));
+            }
+            None => functions.extend(index.function(at, input)),
         }
     }
-    let items: Tokens = quote! {
+    let declared = indexes.iter().map(Index::declared);
+    let arms = indexes.iter().enumerate().map(|(at, index)| index.arm(at));
+    let items = quote! {
         const INDEXES: &'static [::assize_typed::derived::Declared] = &[#(#declared),*];
 
-        fn indexed(&self, id: ::assize_typed::Id<Self>, index: usize) -> ::assize_typed::derived::Fields {
+        fn indexed(
+            &self,
+            id: ::assize_typed::Id<Self>,
+            index: usize,
+        ) -> ::core::option::Option<::assize_typed::derived::Fields> {
             let none = <::assize_typed::derived::Bytes<_> as ::core::default::Default>::default();
-            match index { #(#arms,)* _ => [none; 2] }
+            match index { #(#arms)* _ => ::core::option::Option::None }
         }
     };
     Ok((if indexes.is_empty() { Tokens::new() } else { items }, functions))
 }
 
 fn parse(attribute: &Attribute, known: &[Field], settings: &Settings) -> Result<Index> {
-    const FORM: &str =
-        "expected `#[index(name, equal(field, …), order(field, …))]`, perhaps with `since = 2`";
-    let (mut name, mut since, mut fields): (Option<Ident>, u16, [Vec<Field>; 2]) =
-        (None, 1, Default::default());
+    const FORM: &str = "expected `#[index(name, equal(field, …), order(field, desc(field), …))]`, perhaps with `since = 2` or `sparse`";
+    let mut index: Option<Index> = None;
     attribute.parse_nested_meta(|setting| {
-        if name.is_none() {
-            name = Some(setting.path.require_ident()?.clone());
-        } else if setting.path.is_ident("since") {
-            since = setting.value()?.parse::<LitInt>()?.base10_parse::<u16>()?.max(1);
+        let Some(index) = &mut index else {
+            let name = setting.path.require_ident()?.clone();
+            index = Some(Index { name, since: 1, is_sparse: false, equal: Vec::new(), order: Vec::new() });
+            return Ok(());
+        };
+        if setting.path.is_ident("since") {
+            index.since = setting.value()?.parse::<LitInt>()?.base10_parse::<u16>()?.max(1);
+        } else if setting.path.is_ident("sparse") {
+            index.is_sparse = true;
+        } else if setting.path.is_ident("equal") {
+            setting.parse_nested_meta(|named| find(&named, known).map(|field| index.equal.push(field)))?;
+        } else if setting.path.is_ident("order") {
+            setting.parse_nested_meta(|named| parse_order(&named, known, &mut index.order))?;
         } else {
-            let at: usize = ["equal", "order"]
-                .iter()
-                .position(|it| setting.path.is_ident(it))
-                .ok_or_else(|| setting.error(FORM))?;
-            setting.parse_nested_meta(|named| {
-                let field: Option<&Field> = known.iter().find(|field| named.path.is_ident(&field.name));
-                field
-                    .map(|field| fields[at].push(field.clone()))
-                    .ok_or_else(|| named.error("neither the entity nor its key has this field"))
-            })?;
+            return Err(setting.error(FORM));
         }
         Ok(())
     })?;
-    let is_first = |field: &Field| settings.fields.first().is_some_and(|(first, _)| *first == field.name);
-    if settings.is_partitioned && settings.partition.is_none() && !fields[0].first().is_some_and(is_first) {
-        let why =
-            "an index lies in one partition: `equal` must begin with the field that `partition = …` names";
+    let index = index.ok_or_else(|| Error::new_spanned(attribute, FORM))?;
+    if index.has_unknown_field() {
+        return Ok(index);
+    }
+    let names_partition = |field: &Field| {
+        settings.fields.first().is_some_and(|(first, _)| *first == field.name || field.has_type("Id"))
+    };
+    if settings.is_partitioned
+        && settings.partition.is_none()
+        && !index.equal.first().is_some_and(names_partition)
+    {
+        let why = "an index lies in one partition: `equal` must begin with the field that `partition = …` names, \
+            or with an id in the entity's own partition";
         return Err(Error::new_spanned(attribute, why));
     }
-    Ok(Index { name: name.ok_or_else(|| Error::new_spanned(attribute, FORM))?, since, fields })
+    if index.is_sparse && !index.equal.iter().any(|field| field.has_type("Option")) {
+        return Err(Error::new_spanned(
+            attribute,
+            "a sparse index needs an `Option` among the fields of `equal`",
+        ));
+    }
+    Ok(index)
+}
+
+/// `field`, or `desc(field, …)`.
+fn parse_order(named: &ParseNestedMeta<'_>, known: &[Field], order: &mut Vec<Field>) -> Result<()> {
+    if named.path.is_ident("desc") && named.input.peek(syn::token::Paren) {
+        return named.parse_nested_meta(|inner| {
+            find(&inner, known).map(|field| order.push(Field { descends: true, ..field }))
+        });
+    }
+    order.push(find(named, known)?);
+    Ok(())
+}
+
+/// An unknown field gets the error as its type and its value. So the rest of the entity is derived, and the author
+/// sees one error.
+fn find(named: &ParseNestedMeta<'_>, known: &[Field]) -> Result<Field> {
+    let name = named.path.require_ident()?;
+    if !named.input.is_empty() && !named.input.peek(syn::Token![,]) {
+        return Err(
+            named.error("expected the name of a field; in `order`, `desc(field)` puts the highest first")
+        );
+    }
+    Ok(known.iter().find(|field| field.name == *name).cloned().unwrap_or_else(|| {
+        let error =
+            Error::new_spanned(name, "neither the entity nor its key has this field").into_compile_error();
+        Field {
+            name: name.clone(),
+            ty: Type::Verbatim(error.clone()),
+            value: quote!((#error)),
+            descends: false,
+        }
+    }))
 }

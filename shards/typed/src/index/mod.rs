@@ -15,12 +15,13 @@ use alloc::vec::Vec;
 
 use assize_domain::reach::View;
 use assize_domain::{EntityId, text_id};
+use serde_json::{Value, json};
 
 use crate::data::{Reader, StoredReader};
 use crate::entity::{Kind, read_state};
 use crate::id::{ID_BYTES, LONG};
 use crate::key::{self, Bytes};
-use crate::shape::Shape;
+use crate::shape::{Part, Shape};
 use crate::{Entity, Id};
 use tree::Pages;
 
@@ -37,6 +38,10 @@ pub struct Declared {
     pub order: &'static Shape,
     /// The names of both kinds of fields, for people.
     pub fields: [&'static [&'static str]; 2],
+    /// For each field of `order`, whether its highest value comes first.
+    pub descends: &'static [bool],
+    /// It leaves out an entity that has `None` in a field of `equal`.
+    pub is_sparse: bool,
 }
 
 /// The values of `equal` and of `order`, as a state holds them.
@@ -66,11 +71,59 @@ impl Declared {
         self.since == 1 || self.since < version
     }
 
+    /// What clients and lock files know of it. An index that uses nothing newer has the members that were released.
+    pub(crate) fn describe(&self, kind: &str) -> Value {
+        let [equal, order] = self.fields;
+        let mut json = json!({"name": self.name, "kind": kind, "equal": equal, "order": order});
+        if self.descends.contains(&true) {
+            let fields = order.iter().zip(self.descends).filter(|(_, descends)| **descends);
+            json["descending"] = fields.map(|(field, _)| *field).collect();
+        }
+        if self.is_sparse {
+            json["sparse"] = true.into();
+        }
+        json
+    }
+
+    /// The kind of the first field of `equal`, if that is an id.
+    pub(crate) const fn first_id(&self) -> Option<&'static Kind> {
+        match self.equal {
+            Shape::Tuple([Part { shape: Shape::Id(kind), .. }, ..]) => Some(kind),
+            _ => None,
+        }
+    }
+
     fn entry<T: Entity>(&self, id: Id<T>, [equal, order]: &Fields) -> (Tree, Entry) {
-        let (tree, mut entry): (Tree, Entry) =
-            (self.tree(&T::KIND, equal), sortable(self.order, order).and(&id));
+        let tree = self.tree(&T::KIND, equal);
+        // Else a scan would find an id that it cannot reach.
+        if T::KIND.is_partitioned && T::KIND.partition.is_none() && self.first_id().is_some() {
+            let partition = T::KIND.key.map(|shape| key::partition(shape, &id.1));
+            assert!(
+                partition == Some(key::partition(self.equal, equal)),
+                "{id:?} must lie in the partition of the first id of its index `{}`",
+                self.name
+            );
+        }
+        let mut entry = self.directed(sortable(self.order, order)).and(&id);
         entry.fill(0, tree.width);
         (tree, entry)
+    }
+
+    /// Inverts the fields that descend, in the sortable form of all fields of `order` or of the first ones.
+    fn directed(&self, mut order: Entry) -> Entry {
+        let Shape::Tuple(parts) = self.order else { return order };
+        if !self.descends.contains(&true) {
+            return order;
+        }
+        let mut from = 0;
+        for (part, descends) in parts.iter().zip(self.descends) {
+            let end = order.len().min(from + part.shape.extent().bytes);
+            for byte in order.padded[from..end].iter_mut().filter(|_| *descends) {
+                *byte = !*byte;
+            }
+            from = end;
+        }
+        order
     }
 }
 
@@ -97,6 +150,16 @@ fn sort_into(shape: &Shape, reader: &mut StoredReader<'_>, out: &mut Entry) -> O
         }
         Shape::Unit | Shape::Bool | Shape::Uuid | Shape::Enum(_) => out.extend(reader.take(bytes)?),
         Shape::Text(most) => out.extend(reader.text(most)?.as_bytes()),
+        Shape::Label(most) => match reader.label_text(most)? {
+            "" => {
+                out.extend(&[0]);
+                sort_into(&Shape::Uuid, reader, out)?;
+            }
+            text => {
+                out.extend(&[1]);
+                out.extend(text.as_bytes());
+            }
+        },
         Shape::Id(Kind { key: Some(key), .. }) => sort_into(key, reader, out)?,
         Shape::Option(value) if reader.byte()? == 1 => {
             out.extend(&[1]);
@@ -117,15 +180,20 @@ pub(crate) fn keep<T: Entity>(view: View<'_>, version: u16, id: Id<T>, [old, new
     // An entity may have one entry twice, as a transfer from an account to itself does.
     let has = |state: Option<&T>, index: &Declared, fields: &Fields| {
         state.is_some_and(|state| {
-            kept().any(|(at, other)| other.name == index.name && state.indexed(id, at) == *fields)
+            kept()
+                .any(|(at, other)| other.name == index.name && state.indexed(id, at).as_ref() == Some(fields))
         })
     };
     for (at, index) in kept() {
-        if let Some(fields) = old.map(|old| old.indexed(id, at)).filter(|fields| !has(new, index, fields)) {
+        if let Some(fields) =
+            old.and_then(|old| old.indexed(id, at)).filter(|fields| !has(new, index, fields))
+        {
             let (tree, entry) = index.entry(id, &fields);
             tree.remove(view, &entry);
         }
-        if let Some(fields) = new.map(|new| new.indexed(id, at)).filter(|fields| !has(old, index, fields)) {
+        if let Some(fields) =
+            new.and_then(|new| new.indexed(id, at)).filter(|fields| !has(old, index, fields))
+        {
             let (tree, entry) = index.entry(id, &fields);
             tree.insert(view, &entry);
         }
@@ -136,7 +204,7 @@ pub(crate) fn entries<T: Entity>(entity: EntityId, state: &[u8], version: u16) -
     let (id, (_, state)) =
         Id::stored(entity, state).zip(read_state::<T>(entity, state)).expect(crate::tx::MISFIT);
     let kept = T::INDEXES.iter().enumerate().filter(|(_, index)| index.since <= version);
-    kept.map(|(at, index)| index.entry(id, &state.indexed(id, at))).collect()
+    kept.filter_map(|(at, index)| Some(index.entry(id, &state.indexed(id, at)?))).collect()
 }
 
 /// Checks the trees, and compares them with the entities. All replicas would agree on a wrong tree, so no digest shows

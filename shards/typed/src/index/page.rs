@@ -57,10 +57,9 @@ pub(crate) fn query(kinds: &[Kind], scan: &IndexScan) -> Result<Payload, Notatio
             return Err(NotationError::new(format!("expected a value for each of [{}]", names.join(", ")))
                 .within(name));
         }
-        push_state(
-            &encoded(&shapes, values, is_order).map_err(|error| error.within(name))?,
-            &mut payload.bytes,
-        );
+        let bytes = encoded(&shapes, values, is_order.then_some(index.descends))
+            .map_err(|error| error.within(name))?;
+        push_state(&if is_order { index.directed(bytes) } else { bytes }, &mut payload.bytes);
     }
     if ![0, index.order_bytes() + kind.key_bytes].contains(&scan.from.len()) {
         return Err(NotationError::new("this is no cursor of that index").within("from"));
@@ -69,26 +68,33 @@ pub(crate) fn query(kinds: &[Kind], scan: &IndexScan) -> Result<Payload, Notatio
     Ok(payload)
 }
 
-fn encoded(shapes: &[&Shape], values: &[Value], sorts: bool) -> Result<Entry, NotationError> {
-    shapes.iter().zip(values).try_fold(Entry::EMPTY, |mut all, (shape, value)| {
-        let mut one: Entry = Entry::EMPTY;
+/// The values of `equal` as a state holds them, or with `descends` those of `order` in their sortable form.
+fn encoded(shapes: &[&Shape], values: &[Value], descends: Option<&[bool]>) -> Result<Entry, NotationError> {
+    let mut all = Entry::EMPTY;
+    for (at, (shape, value)) in shapes.iter().zip(values).enumerate() {
         // A URL has only texts.
-        let value: &Value =
-            if matches!(shape, Shape::Option(_)) && value == "" { &Value::Null } else { value };
-        // U33: a bound that is a date, with or without an offset, is the end of that day.
-        let is_time_bound = sorts && matches!(shape, Shape::Time | Shape::Option(Shape::Time));
-        let end_of_day: Option<Value> = match value.as_str().and_then(|text| text.split_at_checked(10)) {
-            Some((day, "")) if is_time_bound => Some(format!("{day}T23:59:59.999999999Z").into()),
-            Some((day, zone)) if is_time_bound && zone.starts_with(['Z', '+', '-']) => {
-                Some(format!("{day}T23:59:59.999999999{zone}").into())
-            }
-            _ => None,
-        };
-        let value: &Value = end_of_day.as_ref().unwrap_or(value);
-        encode(shape, value, &mut Writer::stored(u16::MAX, |piece| one.extend(piece)))?;
-        all.extend(&if sorts { sortable(shape, &one) } else { one });
-        Ok(all)
-    })
+        let value = if matches!(shape, Shape::Option(_)) && value == "" { &Value::Null } else { value };
+        let is_time = matches!(shape, Shape::Time | Shape::Option(Shape::Time));
+        let last_of_day = descends.filter(|_| is_time).and_then(|descends| last_of_day(value, descends[at]));
+        let mut one = Entry::EMPTY;
+        encode(
+            shape,
+            last_of_day.as_ref().unwrap_or(value),
+            &mut Writer::stored(u16::MAX, |piece| one.extend(piece)),
+        )?;
+        all.extend(&if descends.is_some() { sortable(shape, &one) } else { one });
+    }
+    Ok(all)
+}
+
+/// A bound that is a date, with or without an offset, is the time of that day which comes last in the index (U33).
+fn last_of_day(value: &Value, descends: bool) -> Option<Value> {
+    let time = if descends { "00:00:00" } else { "23:59:59.999999999" };
+    match value.as_str()?.split_at_checked(10)? {
+        (day, "") => Some(format!("{day}T{time}Z").into()),
+        (day, zone) if zone.starts_with(['Z', '+', '-']) => Some(format!("{day}T{time}{zone}").into()),
+        _ => None,
+    }
 }
 
 /// Such a query, as it is read.

@@ -46,7 +46,7 @@ impl<T: Entity, Order: Data> Index<T, Order> {
         let bound = |bound: Bound<&Order>, is_end: bool| {
             let byte: u8 = if matches!(bound, Bound::Included(_)) == is_end { u8::MAX } else { 0 };
             bound.map(|order| {
-                let mut entry: Entry = sortable(declared.order, &Entry::EMPTY.and(order));
+                let mut entry: Entry = declared.directed(sortable(declared.order, &Entry::EMPTY.and(order)));
                 entry.fill(byte, tree.width);
                 entry
             })

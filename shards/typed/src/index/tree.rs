@@ -110,6 +110,7 @@ impl Tree {
     /// Adds an entry, unless it is there.
     pub fn insert(self, view: View<'_>, entry: &[u8]) {
         self.assert_width(entry);
+        view.count_entry();
         if view.get(self.root).is_none() {
             return self.put(view, 0, [&[0; HEAD_BYTES], entry]);
         }
@@ -163,6 +164,7 @@ impl Tree {
     /// Takes an entry out, if it is there.
     pub fn remove(self, view: View<'_>, entry: &[u8]) {
         self.assert_width(entry);
+        view.count_entry();
         self.remove_below(view, 0, entry);
     }
 
@@ -225,6 +227,7 @@ impl Tree {
             (Bound::Included(bound), true) | (Bound::Excluded(bound), false) => *entry <= **bound,
             (Bound::Unbounded, _) => reverse,
         };
+        view.count_entry();
         self.seek_below(view, 0, (&is_below, reverse), ahead).break_value()?
     }
 

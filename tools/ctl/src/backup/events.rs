@@ -36,11 +36,12 @@ pub(crate) fn events(
         }
         _ => {}
     }
+    let wanted = if command.rejected { Status::Rejected } else { Status::Applied };
     let mut printed: u64 = 0;
     let mut left_out: u64 = 0;
     let Walked { end, .. } = walk(command, Workplace::default(), domains, &mut |logged, routing| {
-        let is_applied: bool = logged.outcomes().next().is_some_and(|first| first.status == Status::Applied);
-        if !is_applied || logged.members().any(|event| event.domain() == ENGINE) {
+        let is_wanted = logged.outcomes().next().is_some_and(|first| first.status == wanted);
+        if !is_wanted || logged.members().any(|event| event.domain() == ENGINE) {
             return Ok(());
         }
         if logged.head().number().is_some() && !command.ordered {

@@ -167,6 +167,7 @@ impl Store {
             event: Event::parse(&header).unwrap().0,
             named: &[self.tree.root],
             now: StreamTime(0),
+            engine: assize_wire::EngineVersion::NEWEST,
             source: &Cache { pages: &self.pages, loads_left: loads.into() },
             response_bytes_max: 0,
         };

@@ -92,7 +92,7 @@ impl Changes {
     fn line(&self, event: &Logged, now: &[Outcome<'_>], difference: &Difference, routing: Routing) -> String {
         let failed: Option<u16> = Summary::of(&now[0]).and_then(|summary| summary.failed);
         let outcome: &Outcome<'_> = &now[failed.map_or(0, |failed| usize::from(failed) + 1)];
-        let reason_text: Option<&str> = self.domains.reason(outcome.domain, outcome.reason);
+        let reason_text = self.domains.explain(outcome.domain, outcome.reason, outcome.response);
         let mut line: Value = event.line(routing, &self.domains);
         if self.is_json {
             line["status"] = outcome.status.to_string().into();
@@ -115,7 +115,7 @@ impl Changes {
             format!("{}  {time}  {what}  {}", position_text(event.position), outcome.status);
         text.extend(failed.map(|failed| format!(" at all[{failed}]")));
         if outcome.reason > 0 {
-            text += &format!(": {} (reason {})", reason_text.unwrap_or("-"), outcome.reason);
+            text += &format!(": {} (reason {})", reason_text.as_deref().unwrap_or("-"), outcome.reason);
         }
         text.extend(difference.response_alone().map(|response| format!("  {response}")));
         text + &difference.remark()

@@ -72,6 +72,7 @@ impl Undo {
             to: command.to,
             allow_loss: command.allow_loss,
             ordered: true,
+            rejected: false,
         };
         let workplace = Workplace { folder: Some(&target.work), memory: Some(command.memory) };
         let walked: Walked = walk(&later, workplace, domains, &mut |logged, _| {

@@ -226,13 +226,14 @@ fn print(block: &Block, domains: &DomainRegistry, report: &mut Report<'_, '_>) -
         if status.0 != answered.first_status {
             status = (answered.first_status, answered.first_status.to_string());
         }
+        let explanation = telling.explanation(domains);
         let answer = Answer {
             status: Some(&status.1),
             duplicate: answered.status == Status::Duplicate,
             slot: Some(answered.position.slot.0).filter(|slot| *slot > 0),
             reason: Some(answered.reason.into()).filter(|reason| *reason > 0),
             failed: telling.failed,
-            reason_text: telling.reason_text(domains),
+            reason_text: explanation.as_deref(),
             response: &telling.response_json(domains).unwrap_or_default(),
             deadline_ns: Some(deadline.0),
             responses: match (asked.again, event.is_transaction()) {

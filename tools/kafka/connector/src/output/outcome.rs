@@ -155,7 +155,7 @@ pub(super) fn each_of_stripe(
             by: json(by.name(), for_by),
             status: name_of(status),
             reason: Some(reason).filter(|reason| *reason > 0),
-            reason_text: json(domains.reason(domain, reason), for_reason),
+            reason_text: json(domains.explain(domain, reason, response), for_reason),
             response_bytes: &if answer.is_none() { STANDARD.encode(response) } else { String::new() },
             response: json(answer, for_response),
             number: Some(outcome.number).filter(|number| *number > 0),

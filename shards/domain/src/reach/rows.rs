@@ -1,0 +1,240 @@
+//! [`Rows`]: the entities that one run has read and written, with every state that they have had.
+
+use alloc::vec::Vec;
+
+use assize_wire::EngineVersion;
+use assize_wire::canary::{self, Canary};
+
+use super::meter::Meter;
+use super::{Call, Change, LARGE_STATE_BYTES_MAX, Loaded, Scope};
+use crate::EntityId;
+
+#[derive(Default)]
+pub(super) struct Rows {
+    rows: Vec<Row>,
+    /// The rows below this one are those of the event, and its note has begun. They are in no `index`.
+    first: usize,
+    is_note: bool,
+    /// By the hash of an id, with linear probing: its place in `rows`, or [`NONE`]. At most half of it is taken.
+    index: Vec<u32>,
+    /// Every state that a row has had.
+    bytes: Vec<u8>,
+    writes: Vec<Write>,
+    partitions: Vec<Option<u32>>,
+    pub(super) response: Vec<u8>,
+    pub(super) scope: Scope,
+    pub(super) meter: Meter,
+    pub(super) misses: u32,
+}
+
+pub(super) struct Row {
+    pub(super) entity: EntityId,
+    pub(super) loaded: Loaded,
+    is_page: bool,
+    /// Its place in [`Rows::index`].
+    indexed: u32,
+    now: Version,
+}
+
+/// A state in [`Rows::bytes`].
+#[derive(Clone, Copy)]
+struct Version {
+    from: u32,
+    length: u16,
+    is_present: bool,
+    is_written: bool,
+}
+
+/// What it takes to undo a write.
+struct Write {
+    row: u32,
+    before: Version,
+}
+
+impl Rows {
+    pub(super) fn begin(&mut self, call: &Call<'_>) {
+        self.forget_index();
+        self.rows.clear();
+        self.first = 0;
+        self.is_note = false;
+        self.bytes.clear();
+        self.writes.clear();
+        self.response.clear();
+        self.partitions.clear();
+        self.partitions.extend(call.named.iter().map(|entity| call.homes.partition(*entity)));
+        self.scope = call.reach.scope(call.event.payload());
+        self.meter = Meter::new(call.engine < EngineVersion::V9);
+        self.misses = 0;
+    }
+
+    /// From here on each entity is loaded anew, as it was before the event's transaction (A16).
+    pub(super) fn begin_note(&mut self) {
+        self.forget_index();
+        self.first = self.rows.len();
+        self.is_note = true;
+        self.writes.clear();
+        self.meter = Meter::new(self.meter.counts_pages);
+    }
+
+    fn forget_index(&mut self) {
+        if self.index.is_empty() {
+            self.index.resize(INDEX_PLACES_MIN, NONE);
+        }
+        for row in &self.rows[self.first..] {
+            self.index[row.indexed as usize] = NONE;
+        }
+    }
+
+    pub(super) fn all(&self) -> &[Row] {
+        &self.rows
+    }
+
+    pub(super) fn may_use(&self, entity: EntityId, call: &Call<'_>) -> bool {
+        match self.scope.follows {
+            true => self.partitions.contains(&call.homes.partition(entity)),
+            false => call.named.contains(&entity),
+        }
+    }
+
+    /// The row of an entity. `None` once this run cannot count: the logic then sees it as absent, and mostly ends.
+    pub(super) fn row(&mut self, entity: EntityId, call: &Call<'_>) -> Option<usize> {
+        let place = self.place_of(entity);
+        let known = self.rows.get(self.index[place] as usize);
+        let is_page = known.map_or_else(|| call.reach.is_page(entity), |row| row.is_page);
+        if self.meter.counts(is_page) {
+            self.meter.step();
+        }
+        if self.meter.excess.is_some() {
+            return None;
+        }
+        match self.index[place] {
+            NONE => self.load(entity, is_page, place, call),
+            row => Some(row as usize),
+        }
+    }
+
+    /// Where the index has this entity, or would have it.
+    #[inline]
+    fn place_of(&self, entity: EntityId) -> usize {
+        let mixed = ((entity.0 >> 64) as u64).wrapping_mul(GOLDEN).rotate_left(32) ^ entity.0 as u64;
+        let mut place = (mixed.wrapping_mul(GOLDEN) >> (u64::BITS - self.index.len().ilog2())) as usize;
+        while self.rows.get(self.index[place] as usize).is_some_and(|row| row.entity != entity) {
+            place = (place + 1) & (self.index.len() - 1);
+        }
+        place
+    }
+
+    fn load(&mut self, entity: EntityId, is_page: bool, place: usize, call: &Call<'_>) -> Option<usize> {
+        assert!(
+            self.may_use(entity, call),
+            "the rules used the entity {entity}, which is out of the event's reach"
+        );
+        if self.meter.counts(is_page) {
+            self.meter.use_another();
+        }
+        if self.meter.excess.is_some() || self.misses == MISSES_MAX {
+            return None;
+        }
+        let from = self.bytes.len();
+        let loaded = match self.is_note && !canary::armed(Canary::NoteSeesTransaction) {
+            true => call.source.load_committed(entity, &mut self.bytes),
+            false => call.source.load(entity, &mut self.bytes),
+        };
+        let Some(loaded) = loaded else {
+            self.misses += 1;
+            return None;
+        };
+        let now = self.version_from(from, is_page, loaded.is_present);
+        self.index[place] = self.rows.len() as u32;
+        self.rows.push(Row { entity, loaded, is_page, indexed: place as u32, now });
+        if 2 * self.rows.len() > self.index.len() {
+            self.grow_index();
+        }
+        Some(self.rows.len() - 1)
+    }
+
+    #[cold]
+    fn grow_index(&mut self) {
+        self.index = alloc::vec![NONE; 2 * self.index.len()];
+        for row in self.first..self.rows.len() {
+            let place = self.place_of(self.rows[row].entity);
+            self.index[place] = row as u32;
+            self.rows[row].indexed = place as u32;
+        }
+    }
+
+    /// The state that the bytes have from here on.
+    #[inline]
+    fn version_from(&mut self, from: usize, is_page: bool, is_present: bool) -> Version {
+        let length = self.bytes.len() - from;
+        assert!(length <= LARGE_STATE_BYTES_MAX, "a state of {length} bytes");
+        if self.meter.counts(is_page) {
+            self.meter.touch(length);
+        }
+        Version { from: from as u32, length: length as u16, is_present, is_written: false }
+    }
+
+    pub(super) fn state(&self, row: usize) -> Option<&[u8]> {
+        let Version { from, length, is_present, .. } = self.rows[row].now;
+        is_present.then(|| &self.bytes[from as usize..][..length.into()])
+    }
+
+    /// Gives a row the first `kept` bytes of its state and what `write` appends. Without `kept` it is absent.
+    #[inline]
+    pub(super) fn write(&mut self, row: usize, kept: Option<usize>, write: impl FnOnce(&mut Vec<u8>)) {
+        let from = self.bytes.len();
+        let old = self.rows[row].now.from as usize;
+        self.bytes.extend_from_within(old..old + kept.unwrap_or(0));
+        write(&mut self.bytes);
+        let now =
+            Version { is_written: true, ..self.version_from(from, self.rows[row].is_page, kept.is_some()) };
+        let before = self.replace(row, now);
+        self.writes.push(Write { row: row as u32, before });
+    }
+
+    #[inline]
+    fn replace(&mut self, row: usize, now: Version) -> Version {
+        let row = &mut self.rows[row];
+        let before = core::mem::replace(&mut row.now, now);
+        if !row.is_page && before.is_written {
+            self.meter.changed.subtract(before.length.into());
+        }
+        if !row.is_page && now.is_written {
+            self.meter.changed.add(now.length.into());
+        }
+        before
+    }
+
+    pub(super) fn writes(&self) -> usize {
+        self.writes.len()
+    }
+
+    /// Undoes all writes but the first so many.
+    pub(super) fn roll_back(&mut self, kept: usize) {
+        while self.writes.len() > kept
+            && let Some(Write { row, before }) = self.writes.pop()
+        {
+            self.replace(row as usize, before);
+        }
+    }
+
+    /// The run has ended, and changes nothing.
+    pub(super) fn drop_changes(&mut self) {
+        self.writes.clear();
+    }
+
+    /// By their first write.
+    pub(super) fn changes(&self) -> impl Iterator<Item = Change<'_>> {
+        self.writes.iter().filter(|write| !write.before.is_written).map(|write| {
+            let Row { entity, loaded, is_page, .. } = self.rows[write.row as usize];
+            Change { entity, state: self.state(write.row as usize), loaded, is_page }
+        })
+    }
+}
+
+const NONE: u32 = u32::MAX;
+const INDEX_PLACES_MIN: usize = 1024;
+const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
+
+/// One run asks for so many loads at most.
+const MISSES_MAX: u32 = 256;
