@@ -104,7 +104,7 @@ pub struct NewCommand {
 pub enum Template {
     /// Accounts, and holds that expire
     Bank,
-    /// Double entry with pending transfers, chains and statements
+    /// Double entry with reservations, reversals, statements and imported history
     Ledger,
 }
 

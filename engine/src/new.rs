@@ -6,21 +6,40 @@ use std::path::{Path, PathBuf};
 
 use crate::cli::{NewCommand, Template};
 
-/// The template's files. Its lock file is not among them: the first `cargo test` writes that of the new domain.
-const FILES: [(&str, &str); 5] = [
-    ("Cargo.toml", include_str!("../template/Cargo.toml")),
-    ("clippy.toml", include_str!("../template/clippy.toml")),
-    ("src/lib.rs", include_str!("../template/src/lib.rs")),
-    ("src/main.rs", include_str!("../template/src/main.rs")),
-    ("tests/logic.rs", include_str!("../template/tests/logic.rs")),
-];
+/// A file of a template. The lock file is none: the first `cargo test` writes that of the new domain.
+struct File {
+    path: &'static str,
+    text: &'static str,
+}
 
-/// Those that the ledger has its own of.
-const LEDGER: [(&str, &str); 2] = [
-    ("src/lib.rs", include_str!("../ledger/src/lib.rs")),
-    ("tests/logic.rs", include_str!("../ledger/tests/logic.rs")),
-];
-const TAKEN_BY_LEDGER: &str = "answer default failure leg limit state string sums timeout transfer uuid vec";
+macro_rules! files {
+    ($folder:literal: $($path:literal,)*) => {
+        &[$(File { path: $path, text: include_str!(concat!("../", $folder, "/", $path)) }),*]
+    };
+}
+
+/// Those of every template.
+const SHARED: &[File] = files!("template": "Cargo.toml", "clippy.toml", "src/main.rs",);
+const BANK: &[File] = files!("template": "src/lib.rs", "tests/logic.rs",);
+const LEDGER: &[File] = files!("ledger":
+    "src/lib.rs",
+    "src/accounts.rs",
+    "src/lines.rs",
+    "src/pending.rs",
+    "src/refusal.rs",
+    "src/reports.rs",
+    "src/totals.rs",
+    "src/transfers.rs",
+    "tests/logic/main.rs",
+    "tests/logic/accounts.rs",
+    "tests/logic/helpers.rs",
+    "tests/logic/history.rs",
+    "tests/logic/pending.rs",
+    "tests/logic/transfers.rs",
+);
+const TAKEN_BY_LEDGER: &str = "accounts answer balancing chart currency default desk figures helpers history leg limit \
+    line line-kind movement name new-account pending reference reversal scenario side state string sums timeout totals \
+    transfer transfers user-data uuid value vec";
 
 /// What the template cannot say, because it is a member of this workspace.
 const MANIFEST_END: &str = "
@@ -60,38 +79,35 @@ pub(crate) fn new(command: &NewCommand) -> Result<String, String> {
                 source.display()
             )
         })?;
-    if let Some((path, _)) = FILES.iter().find(|(path, _)| folder.join(path).exists()) {
+    if let Some(File { path, .. }) = files(command.template).find(|file| folder.join(file.path).exists()) {
         return Err(format!("{name}/{path} exists; choose another name, or remove it"));
     }
     write(folder, name, &source, command.template)
         .map_err(|error| format!("{name} cannot be written: {}", error.kind()))?;
-    let guide: PathBuf = source.join("engine/docs/coding/domain.md");
+    let page = if command.template == Template::Ledger { "ledger.md" } else { "domain.md" };
+    let guide = source.join("engine/docs/coding").join(page);
     Ok(format!("wrote {name}/. Its rules are in src/lib.rs, and the guide is {}\n", guide.display()))
 }
 
+fn files(template: Template) -> impl Iterator<Item = &'static File> {
+    SHARED.iter().chain(if template == Template::Ledger { LEDGER } else { BANK })
+}
+
 fn write(folder: &Path, name: &str, source: &Path, template: Template) -> io::Result<()> {
-    for part in ["src", "tests"] {
-        fs::create_dir_all(folder.join(part))?;
-    }
-    let words = name.split(['-', '_']).filter(|word| !word.is_empty());
-    let events: String = words.map(|word| word[..1].to_uppercase() + &word[1..]).collect();
     let source_text: String = source.to_string_lossy().replace('\\', "\\\\").replace('"', "\\\"");
-    for (path, text) in FILES {
-        let own = LEDGER.iter().find(|(own, _)| *own == path && template == Template::Ledger);
-        let text: &str = &own
-            .map_or(text.to_owned(), |(_, text)| text.replace("ledger", "bank").replace("Ledger", "Bank"));
-        let text: String = match path {
+    for File { path, text } in files(template) {
+        let text = match *path {
             "Cargo.toml" => {
-                (text.to_owned() + MANIFEST_END).replace("bank", name).replace("../..", &source_text)
+                format!("{text}{MANIFEST_END}").replace("bank", name).replace("../..", &source_text)
             }
-            // The domain's name stands in quotes. Everywhere else it is a name in Rust.
-            _ => {
-                let in_rust =
-                    |part: &str| part.replace("bank", &name.replace('-', "_")).replace("Bank", &events);
-                text.split("\"bank\"").map(in_rust).collect::<Vec<String>>().join(&format!("\"{name}\""))
+            _ if template == Template::Ledger && LEDGER.iter().any(|file| file.path == *path) => {
+                renamed(text, "ledger", name)
             }
+            _ => renamed(text, "bank", name),
         };
-        fs::write(folder.join(path), text)?;
+        let path = folder.join(path);
+        fs::create_dir_all(path.parent().unwrap_or(folder))?;
+        fs::write(path, text)?;
     }
     // The versions of dependencies that the engine was tested with.
     for (path, text) in
@@ -102,4 +118,43 @@ fn write(folder: &Path, name: &str, source: &Path, template: Template) -> io::Re
         }
     }
     Ok(())
+}
+
+/// Renames the domain, its crate and the enum of its events. The same word in a comment stays.
+fn renamed(text: &str, old: &str, name: &str) -> String {
+    text.replace(&type_name(old), &type_name(name))
+        .replace(&format!("{old}::"), &format!("{}::", name.replace('-', "_")))
+        .replace(&format!("\"{old}\""), &format!("\"{name}\""))
+}
+
+/// `my-books` becomes `MyBooks`.
+fn type_name(name: &str) -> String {
+    let words = name.split(['-', '_']).filter(|word| !word.is_empty());
+    words.map(|word| word[..1].to_uppercase() + &word[1..]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_ledger_is_written_with_all_its_files() {
+        let mut in_tree = Vec::new();
+        for folder in ["src", "tests/logic"] {
+            let entries =
+                fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("ledger").join(folder)).unwrap();
+            in_tree.extend(entries.map(|entry| format!("{folder}/{}", entry.unwrap().file_name().display())));
+        }
+        let mut written: Vec<&str> = LEDGER.iter().map(|file| file.path).collect();
+        in_tree.sort_unstable();
+        written.sort_unstable();
+        assert_eq!(written, in_tree);
+    }
+
+    #[test]
+    fn only_names_in_the_code_are_renamed() {
+        let text = r#"use ledger::Ledger; const NAME: &str = "ledger"; // as the ledger of a bank"#;
+        let expected = r#"use my_books::MyBooks; const NAME: &str = "my-books"; // as the ledger of a bank"#;
+        assert_eq!(renamed(text, "ledger", "my-books"), expected);
+    }
 }

@@ -238,44 +238,61 @@ def y21_what_was_rejected_stays_rejected_on_other_shards(folder):
         assert {shop.stock(item) for item in items} == {100}
 
 
-def y22_a_declined_transfer_that_is_paid_is_named(folder):
-    def uuid(number):
-        return f"00000000-0000-0000-0000-{number:012}"
+def y21_a_declined_transfer_stays_declined_and_keeps_its_id(folder):
+    def transfer(name, debit, credit, amount, pending=None):
+        leg = {"transfer": name, "debit": debit, "credit": credit, "amount": amount, "pending": pending, "reference": "order 7"}
+        return {"domain": "ledger", "event": {"transfer": leg}}
 
-    def transfer(number, debit, credit, amount, pending=None):
-        leg = {"transfer": uuid(number), "debit": uuid(debit), "credit": uuid(credit), "amount": amount, "pending": pending}
-        return {"key": f"transfer {number}", "domain": "ledger", "event": {"transfer": leg}}
+    def booked(name):
+        return state(shop, f"transfer:{name}", "ledger")
 
-    def booked(number):
-        return state(shop, f"transfer:{uuid(number)}", "ledger")
+    def referring():
+        found = shop.get(0, "/v1/entities/ledger?index=reference&equal=0&equal=order%207")["entities"]
+        return [each["state"]["id"] for each in found]
 
     with founded(folder, WIDE, program=APPLICATIONS, shards=2) as shop:
-        for number, limit in enumerate(["none", "debits_within_credits", "none"], 1):
-            shop.send({"domain": "ledger", "event": {"open": {"account": uuid(number), "currency": "EUR", "limit": limit}}})
-        before = shop.slot_of(transfer(101, 1, 2, 100))
-        shop.send(transfer(102, 2, 1, 100))
-        assert "exceeds_limit" in str(shop.send(transfer(103, 2, 3, 80))["response"])
-        void = {"key": "void", "domain": "ledger", "event": {"void": {"transfer": uuid(103)}}}
-        rejected = [void, {"key": "both", "all": [transfer(105, 1, 3, 1) | {"key": None}, void | {"key": None}]}]
-        reasons = [shop.send(event)["reason"] for event in rejected]
-        shop.send(transfer(104, 3, 1, 30, pending=2))
-        shop.wait_until("the transfer has expired", lambda: booked(104)["state"] == "expired")
-        expired, (bad, declined, *others) = booked(104), stop(shop, before)
+        for name, limit in [("cash", "none"), ("wallet", "debits_within_credits"), ("shop", "none")]:
+            shop.send({"domain": "ledger", "event": {"open": {"account": name, "currency": "EUR", "limit": limit}}})
+        before = shop.slot_of(transfer("funding", "cash", "wallet", 100))
+        shop.send(transfer("bad", "wallet", "cash", 100))
+        alone = transfer("alone", "wallet", "shop", 80)
+        chained = {"all": [transfer("first", "cash", "shop", 1), transfer("second", "wallet", "shop", 80)]}
+        declined = [alone | {"key": "alone"}, chained | {"key": "chained"}]
+        answers = [shop.send(event) for event in declined]
+        assert [answer["reason_name"] for answer in answers] == ["exceeds_limit"] * 2, answers
+        shop.send(transfer("held", "shop", "cash", 30, pending=2))
+        shop.wait_until("the transfer has expired", lambda: booked("held")["state"] == "expired")
+        notes = [booked("alone"), booked("second"), booked("held")]
+        bad, *_ = stop(shop, before)
 
         save(shop, "import.ndjson", [bad])
-        code, [paid] = restore(shop, "--without", "import.ndjson")
-        assert code == 11 and paid["origin"] == json.loads(declined)["origin"], paid
-        assert (paid["differs"]["in"], paid["differs"]["response"]) == ("outcome", "done") and "exceeds_limit" in paid["differs"]["text"]
-        assert (booked(104)["state"], booked(104)["at"]) == ("expired", expired["at"])
-        assert [shop.send(event)["reason"] for event in rejected] == reasons and not booked(105)
+        assert restore(shop, "--without", "import.ndjson") == (0, [])
+        assert [booked("alone"), booked("second"), booked("held")] == notes and not booked("first")
+        assert referring() == ["funding", "alone", "second", "held"]
+        assert [shop.send(event)["response"] for event in declined] == [answer["response"] for answer in answers]
+        assert [shop.send(event)["reason_name"] for event in (alone, chained)] == ["failed_before"] * 2
 
+        # A declined row of the import itself can go with it. Its id is free then.
         shop.kill(0)
-        save(shop, "again.ndjson", [declined, *others[:1]])
-        restore(shop, "--to", before)
-        for _ in range(2):
-            ended = ctl(shop, "submit", "again.ndjson", "--http", shop.addresses("http"))
-            assert ended.returncode == 11 and re.search(r"DIFFERS: .*exceeds_limit.* line 1\n", ended.stdout), ended
-            assert "DIFFERS from their first one: 1 (line 1)" in ended.stderr, ended
+        rejected = shop.ctl("backup", "events", "backups", "--after", before, "--rejected").splitlines()
+        assert len(rejected) == 2, rejected
+        save(shop, "import.ndjson", [bad, rejected[0]])
+        assert restore(shop, "--without", "import.ndjson") == (0, [])
+        assert shop.send(declined[0])["status"] == "applied" and booked("second")["state"] == "declined"
+
+
+def y22_a_transfer_that_moves_another_amount_is_named(folder):
+    def transfer(name, debit, credit, **more):
+        return {"domain": "ledger", "event": {"transfer": {"transfer": name, "debit": debit, "credit": credit, "amount": 100, **more}}}
+
+    with founded(folder, WIDE, program=APPLICATIONS, shards=2) as shop:
+        shop.send({"domain": "ledger", "event": {"open": {"account": "cash", "currency": "EUR", "limit": "none"}}})
+        before = shop.slot_of({"domain": "ledger", "event": {"open": {"account": "wallet", "currency": "EUR", "limit": "none"}}})
+        shop.send(transfer("bad", "cash", "wallet"))
+        shop.send(transfer("sweep", "wallet", "cash", balancing="debit"))
+        save(shop, "import.ndjson", stop(shop, before)[:1])
+        _, [swept] = restore(shop, "--without", "import.ndjson")
+        assert swept["differs"]["response"] == {"moved": {"amount": 0}}, swept
 
 
 def y22_other_figures_beside_a_timer_that_has_not_fired_are_an_outcome(folder):
@@ -373,7 +390,8 @@ CASES = [
     y20_an_ordered_source_goes_on_where_it_was,
     y20_a_file_is_taken_however_it_was_saved_or_is_refused_by_its_line,
     y21_what_was_rejected_stays_rejected_on_other_shards,
-    y22_a_declined_transfer_that_is_paid_is_named,
+    y21_a_declined_transfer_stays_declined_and_keeps_its_id,
+    y22_a_transfer_that_moves_another_amount_is_named,
     y22_other_figures_beside_a_timer_that_has_not_fired_are_an_outcome,
     y22_submit_names_what_comes_out_differently,
     y23_all_replicas_undo_the_same_events,

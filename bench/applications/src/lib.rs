@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use assize_client::{Client, IndexScan, Options};
 use assize_domain::DomainRegistry;
-use assize_typed::{Text, Typed, TypedError, Uuid};
+use assize_typed::{Id, Text, Typed, TypedError, Uuid};
 use clap::{Parser, ValueEnum};
-use ledger::{Account, Answer, Ledger, Leg, Limit, Transfer};
+use ledger::{Account, Answer, Figures, Ledger, Leg, Limit, NewAccount, Transfer};
 
 use company::Company;
 use terminals::{Call, ask, run, submit};
@@ -82,11 +82,6 @@ impl Drive {
                 times = run(client, (terminals, rate), calls);
             }
             Step::Transfers => {
-                let open = |at: u16| Ledger::Open {
-                    account: Account::id(Uuid(at.into())),
-                    currency: Text::truncated("EUR"),
-                    limit: Limit::None,
-                };
                 submit(client, (0..size).map(open));
                 times =
                     run(client, (terminals, rate), (0..count).map(|at| Call::Applied(transfer(at, size))));
@@ -98,8 +93,10 @@ impl Drive {
         let rate: f64 = times.len() as f64 / began.elapsed().as_secs_f64();
         if let Step::Transfers = step {
             let sums = (0..size).fold([0; 2], |[all_debits, all_credits], at| {
-                match ask(client, &Ledger::Balance { account: Account::id(Uuid(at.into())) }) {
-                    Answer::Balance { debits, credits, .. } => [all_debits + debits, all_credits + credits],
+                match ask(client, &Ledger::Balance { account: account(at.into()), at: None }) {
+                    Answer::Balance(Figures { debits, credits, .. }) => {
+                        [all_debits + debits, all_credits + credits]
+                    }
                     _ => panic!("no balance"),
                 }
             });
@@ -112,16 +109,34 @@ impl Drive {
     }
 }
 
+fn account(number: u128) -> Id<Account> {
+    Account::id(0, Uuid(number).into())
+}
+
+fn open(number: u16) -> Ledger {
+    Ledger::Open(NewAccount {
+        account: account(number.into()),
+        currency: Text::truncated("EUR"),
+        limit: Limit::None,
+        at: None,
+        reference: None,
+        user_data: None,
+    })
+}
+
 fn transfer(number: u32, accounts: u16) -> Ledger {
     let (accounts, first): (u128, u128) = (accounts.into(), fastrand::u16(..accounts).into());
-    let [debit, credit] =
-        [first, (first + fastrand::u128(1..accounts)) % accounts].map(Uuid).map(Account::id);
+    let [debit, credit] = [first, (first + fastrand::u128(1..accounts)) % accounts].map(account);
     Ledger::Transfer(Leg {
-        transfer: Transfer::id(Uuid(number.into())),
+        transfer: Transfer::id(0, Uuid(number.into()).into()),
         debit,
         credit,
         amount: 1,
         pending: None,
+        balancing: None,
+        at: None,
+        reference: None,
+        user_data: None,
     })
 }
 

@@ -1,110 +1,97 @@
 //! Double-entry books: every transfer debits one account and credits another by the same amount.
 //!
-//! All of it lies in one partition, so an event may follow any id, and one core runs all events.
+//! | file | has |
+//! |---|---|
+//! | this one | the events, their answers, and which function decides each |
+//! | `accounts.rs` | accounts with their sums and limits: open, close, reopen |
+//! | `transfers.rs` | transfers, chains and reversals, and the note that a declined one leaves |
+//! | `pending.rs` | how a reservation ends: post, void, expiry |
+//! | `lines.rs` | `book`, the only function that moves money. It writes the history. |
+//! | `totals.rs` | the running totals of each currency |
+//! | `reports.rs` | the queries: a balance at any time, and a period's statement |
+//! | `refusal.rs` | every reason for a rejection |
+//!
+//! An id is a name within a set of books: `cash` or a UUID lies in set 0, and `7:cash` in set 7. Each set is a
+//! partition, so an event may follow any id of its set, and different sets use different cores.
+//!
+//! A rule may return an error after it has changed something. The engine undoes all of it then.
 #![no_std]
-#![allow(clippy::duplicated_attributes, reason = "two indexes may name the same fields")]
+#![allow(clippy::duplicated_attributes, reason = "two indexes may name the same field")]
+
+mod accounts;
+mod lines;
+mod pending;
+mod refusal;
+mod reports;
+mod totals;
+mod transfers;
 
 use assize_typed::*;
 
-#[derive(Entity)]
-#[entity(kind = 1, id = Uuid, partition = 0)]
-pub struct Account {
-    currency: Text<8>,
-    limit: Limit,
-    debits: Sums,
-    credits: Sums,
-    /// That of its last transfer.
-    sequence: u64,
-}
+pub use accounts::{Account, Chart, Limit, NewAccount, Sums};
+pub use lines::{Line, LineKind, Side};
+pub use pending::Timeout;
+pub use refusal::Refusal;
+pub use reports::Figures;
+pub use totals::Totals;
+pub use transfers::{Balancing, Leg, Reversal, State, Transfer};
 
-/// In the currency's smallest unit.
-#[derive(Data, Default)]
-pub struct Sums {
-    pending: u128,
-    posted: u128,
-}
+/// Of an account or a transfer: a UUID, or any other text.
+pub type Name = Label<44>;
 
+/// Such as `EUR`. Only accounts with the same text can pay each other.
+pub type Currency = Text<8>;
+
+/// What the outside world calls an account or a transfer, such as an IBAN or an invoice's number. Indexes find it.
+pub type Reference = Text<64>;
+
+/// Whatever else the caller wants to keep. No rule reads it.
+pub type UserData = Text<96>;
+
+/// `kib` bounds what one event changes. A transaction has room for over 1,100 events of 2 KiB.
 #[derive(Data)]
-pub enum Limit {
-    None,
-    /// As of a customer's deposit.
-    DebitsWithinCredits,
-    /// As of cash.
-    CreditsWithinDebits,
-}
-
-#[derive(Entity)]
-#[entity(kind = 2, id = Uuid, partition = 0)]
-#[index(statement, equal(debit), order(at, sequence))]
-#[index(statement, equal(credit), order(at, sequence))]
-pub struct Transfer {
-    debit: Id<Account>,
-    credit: Id<Account>,
-    amount: u128,
-    state: State,
-    at: Time,
-    /// It rises within both accounts, and so orders the transfers of one moment.
-    sequence: u64,
-}
-
-#[derive(Data, Clone, Copy, PartialEq)]
-pub enum State {
-    Pending,
-    Posted,
-    Voided,
-    Expired,
-}
-
-/// When the pending transfer with the same id expires.
-#[derive(Entity)]
-#[entity(kind = 3, id = Uuid, partition = 0, timer = expiry)]
-pub struct Timeout {
-    until: Time,
-}
-
-/// The id of a transfer that failed. It never succeeds later, however late a caller repeats it.
-#[derive(Entity)]
-#[entity(kind = 4, id = Uuid, partition = 0)]
-pub struct Failure {
-    reason: Text<24>,
-}
-
-#[derive(Data)]
-pub struct Leg {
-    pub transfer: Id<Transfer>,
-    pub debit: Id<Account>,
-    pub credit: Id<Account>,
-    pub amount: u128,
-    /// The amount is only reserved, for so many seconds. With 0 it never expires.
-    pub pending: Option<u32>,
-}
-
-#[derive(Data)]
-#[reach(Timeout, Failure, kib = 1)]
+#[reach(Chart, Line, Timeout, Totals, kib = 2)]
 #[allow(clippy::large_enum_variant, reason = "an event is read in place, without an allocation")]
 pub enum Ledger {
-    Open {
-        account: Id<Account>,
-        currency: Text<8>,
-        limit: Limit,
-    },
+    Open(NewAccount),
     Transfer(Leg),
-    /// All of them or none.
-    #[reach(kib = 5)]
+    /// A few transfers in one event, all or none. For more of them, or with other events between, send a transaction.
+    #[reach(kib = 24)]
     Chain(List<Leg, 12>),
-    /// Without an amount, all that is pending. The rest is released.
+    /// Without an amount, all that is reserved. The rest is released.
     Post {
         transfer: Id<Transfer>,
         amount: Option<u128>,
+        at: Option<Time>,
     },
     Void {
         transfer: Id<Transfer>,
+        at: Option<Time>,
     },
+    /// The engine sends this when a reservation's time is over.
     Expire {
         timeout: Id<Timeout>,
     },
+    /// Without a time, the present one.
     #[query]
     Balance {
+        account: Id<Account>,
+        at: Option<Time>,
+    },
+    /// The figures of a period. The index `statement` has its lines.
+    #[query]
+    Statement {
+        account: Id<Account>,
+        after: Option<Time>,
+        until: Option<Time>,
+    },
+    #[reach(kib = 3)]
+    Reverse(Reversal),
+    /// The account keeps its balance, and takes no transfer and no post until it is reopened.
+    Close {
+        account: Id<Account>,
+    },
+    Reopen {
         account: Id<Account>,
     },
 }
@@ -112,29 +99,24 @@ pub enum Ledger {
 #[derive(Data)]
 pub enum Answer {
     Done,
-    /// No money has moved. The event counts as applied, because it has noted the failure.
+    /// It comes with the status `rejected`, and says which transfer was to blame. No money has moved.
     Failed {
         transfer: Id<Transfer>,
         reason: Text<24>,
     },
-    Balance {
+    Balance(Figures),
+    /// `debits` and `credits` are what the period has posted.
+    Statement {
+        opening: Figures,
+        closing: Figures,
         debits: u128,
         credits: u128,
-        last: Option<Id<Transfer>>,
+        lines: u64,
     },
-}
-
-#[derive(Reason)]
-pub enum Refusal {
-    SameAccount,
-    OtherCurrency,
-    ExceedsLimit,
-    Overflow,
-    FailedBefore,
-    NotPending,
-    ExceedsPending,
-    Expired,
-    NotExpired,
+    /// What a balancing transfer has moved or reserved.
+    Moved {
+        amount: u128,
+    },
 }
 
 impl Logic for Ledger {
@@ -144,96 +126,62 @@ impl Logic for Ledger {
     type Reason = Refusal;
 
     fn apply(self, tx: &mut Tx) -> Result<Answer, Refusal> {
-        match self {
-            Ledger::Open { account, currency, limit } => {
-                let (debits, credits, sequence) = Default::default();
-                tx.create(account, Account { currency, limit, debits, credits, sequence })
-                    .map(|_| Answer::Done)
+        match &self {
+            Ledger::Open(new) => accounts::open(tx, new),
+            Ledger::Close { account } => accounts::close(tx, *account),
+            Ledger::Reopen { account } => accounts::reopen(tx, *account),
+            Ledger::Transfer(leg) => transfers::transfer(tx, leg).or_else(|why| fail(tx, leg.transfer, why)),
+            Ledger::Reverse(reversal) => {
+                transfers::reverse(tx, reversal).or_else(|why| fail(tx, reversal.transfer, why))
             }
-            Ledger::Transfer(leg) => chain(tx, [&leg]),
-            Ledger::Chain(legs) => chain(tx, &legs),
-            Ledger::Post { transfer, amount } => settle(tx, transfer, State::Posted, amount),
-            Ledger::Void { transfer } => settle(tx, transfer, State::Voided, Some(0)),
-            Ledger::Expire { timeout } => settle(tx, Transfer::id(timeout.key()), State::Expired, Some(0)),
-            Ledger::Balance { account } => {
-                let Account { debits, credits, .. } = tx.get(account)?;
-                let last = tx.scan(Transfer::statement(account), ..).next_back();
-                Ok(Answer::Balance { debits: debits.posted, credits: credits.posted, last })
-            }
+            Ledger::Chain(legs) => chain(tx, legs),
+            Ledger::Post { transfer, amount, at } => pending::post(tx, *transfer, *amount, *at),
+            Ledger::Void { transfer, at } => pending::void(tx, *transfer, *at),
+            Ledger::Expire { timeout } => pending::expire(tx, *timeout),
+            Ledger::Balance { account, at } => reports::balance(tx, *account, *at),
+            Ledger::Statement { account, after, until } => reports::statement(tx, *account, *after, *until),
         }
     }
+
+    /// The engine calls this after `fail`, when it has undone the event and its whole transaction. What it writes stays.
+    fn note(self, tx: &mut Tx, why: Rejection<Refusal>, answer: Answer) -> Result<(), Refusal> {
+        let Answer::Failed { transfer, reason } = answer else { return Ok(()) };
+        if !refusal::uses_up_id(&why) {
+            return Ok(());
+        }
+        let declined = match &self {
+            Ledger::Transfer(leg) => Some(Transfer::of_leg(tx, leg)),
+            Ledger::Chain(legs) => {
+                legs.iter().find(|leg| leg.transfer == transfer).map(|leg| Transfer::of_leg(tx, leg))
+            }
+            // If the undone transaction had made the original, there is nothing to note.
+            Ledger::Reverse(reversal) => {
+                tx.find(reversal.of).map(|original| Transfer::of_reversal(tx, reversal, &original))
+            }
+            _ => None,
+        };
+        declined.map_or(Ok(()), |declined| transfers::decline(tx, transfer, declined, reason))
+    }
 }
 
-fn chain<'a>(tx: &mut Tx, legs: impl IntoIterator<Item = &'a Leg>) -> Result<Answer, Refusal> {
-    let booked = tx
-        .attempt(|tx| legs.into_iter().try_for_each(|leg| book(tx, leg).map_err(|why| (leg.transfer, why))));
-    let Err((transfer, why)) = booked else { return Ok(Answer::Done) };
-    // An id that is taken has its fate already.
-    if tx.find(transfer).is_some() || tx.find(Failure::id(transfer.key())).is_some() {
-        return Err(why);
+fn chain(tx: &mut Tx, legs: &List<Leg, 12>) -> Result<Answer, Refusal> {
+    // `exists` must say that the whole chain is booked, because a caller takes it for success.
+    if let Some(booked) = legs.iter().find(|leg| transfers::is_booked(tx, leg))
+        && !legs.iter().all(|leg| transfers::is_booked(tx, leg))
+    {
+        return fail(tx, booked.transfer, Refusal::PartlyBooked.into());
     }
-    let Failure { reason } =
-        tx.create(Failure::id(transfer.key()), Failure { reason: Text::truncated(why.name()) })?;
-    Ok(Answer::Failed { transfer, reason })
-}
-
-fn book(tx: &mut Tx, &Leg { transfer, debit, credit, amount, pending }: &Leg) -> Result<(), Refusal> {
-    require(tx.find(Failure::id(transfer.key())).is_none(), Refusal::FailedBefore)?;
-    require(debit != credit, Refusal::SameAccount)?;
-    let (from, to) = (tx.get(debit)?, tx.get(credit)?);
-    require(from.currency == to.currency, Refusal::OtherCurrency)?;
-    let (state, sequence) =
-        (pending.map_or(State::Posted, |_| State::Pending), from.sequence.max(to.sequence) + 1);
-    tx.create(transfer, Transfer { debit, credit, amount, state, at: tx.now(), sequence })?;
-    for account in [debit, credit] {
-        tx.try_update(account, |it| {
-            let sums: &mut Sums = if account == debit { &mut it.debits } else { &mut it.credits };
-            (sums.pending + sums.posted).checked_add(amount).ok_or(Refusal::Overflow)?;
-            *(if pending.is_some() { &mut sums.pending } else { &mut sums.posted }) += amount;
-            it.sequence = sequence;
-            require(it.is_within_limit(), Refusal::ExceedsLimit)
-        })?;
+    for (at, leg) in legs.iter().enumerate() {
+        if legs.iter().take(at).any(|earlier| earlier.transfer == leg.transfer) {
+            return fail(tx, leg.transfer, Refusal::RepeatedId.into());
+        }
+        transfers::transfer(tx, leg).or_else(|why| fail(tx, leg.transfer, why))?;
     }
-    if let Some(seconds @ 1..) = pending {
-        tx.create(Timeout::id(transfer.key()), Timeout { until: tx.now().plus_seconds(seconds) })?;
-    }
-    Ok(())
-}
-
-/// Ends a pending transfer. Its state says which accounts it moves.
-fn settle(tx: &mut Tx, transfer: Id<Transfer>, end: State, posted: Option<u128>) -> Result<Answer, Refusal> {
-    let Transfer { debit, credit, amount, state, .. } = tx.get(transfer)?;
-    require(
-        state == State::Pending,
-        if state == State::Expired { Refusal::Expired } else { Refusal::NotPending },
-    )?;
-    // The timer may be late, so the time decides.
-    let timeout: Result<Timeout, Refusal> = tx.remove(Timeout::id(transfer.key()));
-    let is_due: bool = timeout.is_ok_and(|it| it.until <= tx.now());
-    require(is_due == (end == State::Expired), if is_due { Refusal::Expired } else { Refusal::NotExpired })?;
-    let posted: u128 = posted.unwrap_or(amount);
-    require(posted <= amount, Refusal::ExceedsPending)?;
-    let release =
-        |sums: &mut Sums| (sums.pending, sums.posted) = (sums.pending - amount, sums.posted + posted);
-    tx.update(debit, |it| release(&mut it.debits))?;
-    tx.update(credit, |it| release(&mut it.credits))?;
-    tx.update(transfer, |it| {
-        (it.state, it.amount) = (end, if end == State::Posted { posted } else { amount })
-    })?;
     Ok(Answer::Done)
 }
 
-impl Account {
-    /// What is pending counts against a limit, and never for it.
-    fn is_within_limit(&self) -> bool {
-        match self.limit {
-            Limit::None => true,
-            Limit::DebitsWithinCredits => self.debits.pending + self.debits.posted <= self.credits.posted,
-            Limit::CreditsWithinDebits => self.credits.pending + self.credits.posted <= self.debits.posted,
-        }
-    }
-}
-
-fn expiry(timeout: Id<Timeout>, it: &Timeout) -> Option<(Time, Ledger)> {
-    Some((it.until, Ledger::Expire { timeout }))
+/// Rejects the event because of this transfer.
+fn fail(tx: &Tx, transfer: Id<Transfer>, why: Rejection<Refusal>) -> Result<Answer, Refusal> {
+    let reason = Text::truncated(why.name());
+    Ledger::reject_with(tx, why, Answer::Failed { transfer, reason })
 }

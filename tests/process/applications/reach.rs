@@ -17,7 +17,7 @@ use crate::faces::{Answer, ask, ask_until, ask_with, post};
 use crate::memory::{LEAST, metric};
 use crate::site::{Settings, Site, built, run_in, text};
 
-fn cluster(application: &'static str) -> Cluster {
+pub(super) fn cluster(application: &'static str) -> Cluster {
     let cluster = Cluster::placed(
         &Settings::small(),
         [(&[&[0], &[1]], false), (&[&[0, 1]], true), (&[&[0, 1]], false)],
@@ -124,7 +124,7 @@ fn uuid(number: u64) -> String {
     format!("00000000-0000-0000-0000-{number:012}")
 }
 
-fn ledger(event: Value) -> Value {
+pub(super) fn ledger(event: Value) -> Value {
     json!({"domain": "ledger", "event": event})
 }
 
@@ -162,17 +162,22 @@ fn a6_queries_and_statements_by_http_and_ctl() {
     );
     let at = state(&engine, &format!("ledger/transfer:{}", uuid(598)))["at"].take();
     assert_eq!(amounts(&["--after", at.as_str().unwrap(), "--after", "598"]), [599, 600]);
-    assert_eq!(ctl_json(&["list", "ledger", "--http", &http], 0).len(), 602, "a list hides the pages");
+    assert_eq!(
+        ctl_json(&["list", "ledger", "--http", &http], 0).len(),
+        2 + 2 + 3 * 600,
+        "a list hides the pages"
+    );
     assert!(metric(&engine, "live_keys") <= events.max(602), "queries take no keys");
 
     let balance = json!({"balance": {"account": account}}).to_string();
     for consistency in ["linearizable", "local", "verified"] {
         let found =
             ctl_json(&["query", "ledger", &balance, "--consistency", consistency, "--http", &http], 0);
-        assert_eq!(
-            found[0]["response"],
-            json!({"balance": {"debits": 180_300, "credits": 0, "last": uuid(600)}})
-        );
+        let expected = json!({
+            "debits": 180_300, "credits": 0, "last": uuid(600), "pending_debits": 0, "pending_credits": 0, "balance": -180_300,
+            "lines": 600,
+        });
+        assert_eq!(found[0]["response"]["balance"], expected);
     }
     let names = [2, 9, 1].map(|at| format!("account:{}", uuid(at)));
     let found = query(&engine, json!({"domain": "ledger", "entities": names})).json();
@@ -180,8 +185,8 @@ fn a6_queries_and_statements_by_http_and_ctl() {
     for (body, status, words) in [
         (ledger(json!({"balance": {"account": uuid(9)}})), 422, "not_found"),
         (ledger(json!({"void": {"transfer": uuid(9)}})), 400, "/v1/events"),
-        (json!({"domain": "ledger", "scan": {"index": "statements"}}), 400, "statement (of transfer)"),
-        (json!({"domain": "ledger", "scan": {"index": "statement"}}), 400, "[debit]"),
+        (json!({"domain": "ledger", "scan": {"index": "statements"}}), 400, "statement (of line)"),
+        (json!({"domain": "ledger", "scan": {"index": "statement"}}), 400, "[account]"),
         (
             json!({"domain": "ledger", "scan": {"index": "statement", "equal": [account], "from": "AAAA"}}),
             400,
@@ -225,7 +230,7 @@ fn a9_wide_outcomes_keep_their_changes_and_large_responses_come_again() {
     assert_eq!(
         outcomes(&engine)
             .iter()
-            .filter(|line| line["changes"].as_array().is_some_and(|all| all.len() == 26))
+            .filter(|line| line["changes"].as_array().is_some_and(|all| all.len() == 3 + 4 * 12))
             .count(),
         150
     );

@@ -25,7 +25,7 @@ def statement(trial: Trial) -> None:
     for part, expected in [({}, transfers), ({"reverse": True, "limit": LINES - 7}, transfers[:6:-1])]:
         found = driver.call("scan", domain="ledger", range={"index": "statement", "equal": [wallet]} | part)
         require("entities" in found, f"the scan with {part} ended as {found}")
-        require([each["entity"] for each in found["entities"]] == [f"transfer:{each}" for each in expected], f"wrong lines with {part}")
+        require([each["state"]["transfer"] for each in found["entities"]] == expected, f"wrong lines with {part}")
     require(next(requests) >= 7, "each scan must have had several pages")
 
     balance = driver.call("query", domain="ledger", event={"balance": {"account": wallet}})["response"]["balance"]

@@ -1,0 +1,142 @@
+//! The history. Whatever moves, reserves or releases money goes through [`book`], which adds a line to both accounts.
+//!
+//! No rule changes or removes a line, and an account's lines never go back in time. So the last line before some time
+//! has the balance at that time, and a period that has ended keeps its lines.
+
+use assize_typed::*;
+
+use crate::Reference;
+use crate::accounts::{Account, Sums, books_of};
+use crate::refusal::Refusal;
+use crate::totals;
+use crate::transfers::Transfer;
+
+/// One line of an account's statement.
+#[derive(Entity)]
+#[entity(kind = 5, id = (books: u16, account_number: u32, number: u64), partition = books, large)]
+#[index(statement, equal(account), order(at, number))]
+pub struct Line {
+    pub account: Id<Account>,
+    pub at: Time,
+    pub kind: LineKind,
+    pub side: Side,
+    pub amount: u128,
+    pub transfer: Id<Transfer>,
+    /// The transfer's other account.
+    pub other: Id<Account>,
+    /// That of the transfer.
+    pub reference: Option<Reference>,
+    /// From here on the figures are the account's, after this line. `debits` and `credits` are what is posted.
+    pub debits: u128,
+    pub credits: u128,
+    pub pending_debits: u128,
+    pub pending_credits: u128,
+    pub balance: Option<i128>,
+}
+
+/// What a line does with its amount.
+#[derive(Data, Clone, Copy, PartialEq)]
+pub enum LineKind {
+    /// Posts it.
+    Transfer,
+    /// Posts it, too.
+    Reversal,
+    /// Makes it pending.
+    Reservation,
+    /// Posts it, and releases the whole reservation.
+    Post,
+    /// Releases it.
+    Void,
+    /// Releases it, too.
+    Expiry,
+}
+
+#[derive(Data, Clone, Copy, PartialEq)]
+pub enum Side {
+    Debit,
+    Credit,
+}
+
+/// One step in the life of a transfer.
+pub(crate) struct Movement<'a> {
+    pub(crate) id: Id<Transfer>,
+    pub(crate) transfer: &'a Transfer,
+    pub(crate) kind: LineKind,
+    pub(crate) amount: u128,
+    /// The caller's date, if this is imported history.
+    pub(crate) at: Option<Time>,
+}
+
+/// Changes both accounts and their currency's totals, and adds the two lines.
+pub(crate) fn book(tx: &mut Tx, movement: &Movement) -> Result<(), Refusal> {
+    let debit = tx.find(movement.transfer.debit).ok_or(Refusal::DebitNotFound)?;
+    let credit = tx.find(movement.transfer.credit).ok_or(Refusal::CreditNotFound)?;
+    // A caller's mistakes come first, because the refusals behind them use up the transfer's id.
+    require(debit.currency == credit.currency, Refusal::OtherCurrency)?;
+    if let Some(at) = movement.at {
+        require(at <= tx.now(), Refusal::DateInFuture)?;
+        require(!debit.is_live && !credit.is_live, Refusal::AccountIsLive)?;
+        require(at >= debit.settled.max(credit.settled), Refusal::DateOutOfOrder)?;
+    }
+    // A closed account still gets its reservations back.
+    if !matches!(movement.kind, LineKind::Void | LineKind::Expiry) {
+        require(!debit.is_closed, Refusal::DebitClosed)?;
+        require(!credit.is_closed, Refusal::CreditClosed)?;
+    }
+    let debit_after = add_line(tx, movement, Side::Debit)?;
+    let credit_after = add_line(tx, movement, Side::Credit)?;
+    require(debit_after.is_within_limit(), Refusal::ExceedsLimit)?;
+    require(credit_after.is_within_limit(), Refusal::CreditExceedsLimit)?;
+    totals::follow(tx, books_of(movement.id), [&debit, &credit], [&debit_after, &credit_after])
+}
+
+/// Returns the account as the line leaves it.
+fn add_line(tx: &mut Tx, movement: &Movement, side: Side) -> Result<Account, Refusal> {
+    let (id, other) = match side {
+        Side::Debit => (movement.transfer.debit, movement.transfer.credit),
+        Side::Credit => (movement.transfer.credit, movement.transfer.debit),
+    };
+    let at = movement.at.unwrap_or(tx.now());
+    let account = tx.try_update(id, |account| {
+        let sums = if side == Side::Debit { &mut account.debits } else { &mut account.credits };
+        *sums = movement.applied_to(*sums).ok_or(Refusal::Overflow)?;
+        account.balance = account.credits.posted.checked_signed_diff(account.debits.posted);
+        account.lines += 1;
+        account.settled = at;
+        account.is_live |= movement.at.is_none();
+        Ok(())
+    })?;
+    let line = Line {
+        account: id,
+        at,
+        kind: movement.kind,
+        side,
+        amount: movement.amount,
+        transfer: movement.id,
+        other,
+        reference: movement.transfer.reference,
+        debits: account.debits.posted,
+        credits: account.credits.posted,
+        pending_debits: account.debits.pending,
+        pending_credits: account.credits.pending,
+        balance: account.balance,
+    };
+    tx.create(Line::id(books_of(id), account.number, account.lines), line)?;
+    Ok(account)
+}
+
+impl Movement<'_> {
+    /// `None` unless pending and posted fit 128 bits together. So no later post can overflow an account.
+    fn applied_to(&self, Sums { pending, posted }: Sums) -> Option<Sums> {
+        let reserved = self.transfer.amount;
+        let after = match self.kind {
+            LineKind::Transfer | LineKind::Reversal => {
+                Sums { pending, posted: posted.checked_add(self.amount)? }
+            }
+            LineKind::Reservation => Sums { pending: pending.checked_add(self.amount)?, posted },
+            LineKind::Post => Sums { pending: pending - reserved, posted: posted + self.amount },
+            LineKind::Void | LineKind::Expiry => Sums { pending: pending - reserved, posted },
+        };
+        after.pending.checked_add(after.posted).map(|_| after)
+    }
+}
