@@ -14,6 +14,7 @@
 //! | `import.rs` | a shop's tables: text names, long files, interruptions |
 //! | `stock.rs` | lists of entities, and tables that fill up |
 //! | `stopped.rs` | what it tells of a stopped replica, which it must leave as it is |
+//! | `tables.rs` | a table for a domain that only the cluster has |
 
 mod agreed;
 mod asking;
@@ -26,6 +27,7 @@ mod restored;
 mod running;
 mod stock;
 mod stopped;
+mod tables;
 
 use std::process::Output;
 

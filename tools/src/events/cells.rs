@@ -1,8 +1,9 @@
 //! What a cell of a table is, as spreadsheets write it: a number with its marks, or a text.
 
 use clap::ValueEnum;
-use serde_json::{Number, Value};
+use serde_json::Value;
 
+use super::exact::{Exact, Factor};
 use crate::shown::shown;
 
 /// Which mark begins the decimals of a number.
@@ -23,18 +24,20 @@ impl Decimal {
     }
 }
 
-/// A cell as a member of an event. Nothing is guessed: what may be two numbers is refused, unless `decimal` decides.
-/// What is no number stays the text that it is, and an empty cell is `null`. A number is multiplied by `factor`.
-pub(super) fn value(cell: &str, decimal: Option<Decimal>, factor: i64) -> Result<Value, String> {
-    // A row keeps space around a cell only where apostrophes guard it.
-    let (whole_cell, cell) = (cell, cell.trim());
-    if cell.is_empty() {
-        return Ok(Value::Null);
+/// A cell of which nobody says what it is. What is no number stays the text that it is.
+pub(super) fn value(cell: &str, decimal: Option<Decimal>, factor: Factor) -> Result<Value, String> {
+    match number(cell, decimal)? {
+        Some(number) => Ok(number.times(factor).into_value()),
+        None => no_number(cell, factor, false),
     }
-    match with_exponent(cell) {
-        Some(Some((sign, whole, fraction))) => return number(sign, &whole, fraction, factor),
-        Some(None) => return Err(lost_digits(cell)),
-        None => {}
+}
+
+/// None if a cell is no number. Nothing is guessed: what may be two numbers is refused, unless `decimal` decides.
+pub(super) fn number(cell: &str, decimal: Option<Decimal>) -> Result<Option<Exact>, String> {
+    // A row keeps space around a cell only where apostrophes guard it.
+    let cell = cell.trim();
+    if let Some(number) = with_exponent(cell) {
+        return number.map(Some).ok_or_else(|| lost_digits(cell));
     }
     // As statements write it, the sign may follow, or be brackets.
     let in_brackets = cell.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
@@ -47,9 +50,8 @@ pub(super) fn value(cell: &str, decimal: Option<Decimal>, factor: i64) -> Result
         && digits.ends_with(|c: char| c.is_ascii_digit())
         && digits.chars().all(|c| c.is_ascii_digit() || c == '.' || c == ',' || GROUPS.contains(&c));
     if !is_number {
-        return text(whole_cell, factor);
+        return Ok(None);
     }
-    let sign = if negative { "-" } else { "" };
     let (whole, fraction) = match digits.rfind(['.', ',']) {
         None => (digits, ""),
         Some(at) => match is_decimal(digits, at, decimal)? {
@@ -60,11 +62,11 @@ pub(super) fn value(cell: &str, decimal: Option<Decimal>, factor: i64) -> Result
     let Some(whole) = ungrouped(whole, (!fraction.is_empty()).then(|| &digits[whole.len()..][..1])) else {
         return match decimal {
             // Such as a date, or the number of a version.
-            None => text(cell, factor),
+            None => Ok(None),
             Some(_) => Err(format!("{} is no number with this decimal mark", shown(cell))),
         };
     };
-    number(sign, &whole, fraction, factor)
+    Ok(Some(Exact::new(negative, &whole, fraction)))
 }
 
 /// Whether a spreadsheet wrote the cell with an exponent.
@@ -87,35 +89,14 @@ pub(super) fn lost_digits(cell: &str) -> String {
     )
 }
 
-/// A minus may stand before what only a domain reads as a number, such as `0x10`.
-fn text(cell: &str, factor: i64) -> Result<Value, String> {
+/// A cell that is empty, or that only a domain may read as a number, such as `0x10`.
+pub(super) fn no_number(cell: &str, factor: Factor, negates: bool) -> Result<Value, String> {
     match factor {
-        1 => Ok(cell.into()),
-        -1 => Ok(format!("-{cell}").into()),
+        _ if cell.trim().is_empty() => Ok(Value::Null),
+        Factor::ONE if negates => Ok(format!("-{cell}").into()),
+        Factor::ONE => Ok(cell.into()),
         _ => Err(format!("{} is no number, so it cannot be scaled", shown(cell))),
     }
-}
-
-/// Digits are kept as they are, however many: a text of them is a number wherever one is wanted. Scaling computes in
-/// decimal digits, since 1.15 times 100 is not 115 in a double.
-fn number(sign: &str, whole: &str, fraction: &str, factor: i64) -> Result<Value, String> {
-    let sign = if sign.is_empty() == (factor < 0) { "-" } else { "" };
-    let fraction = fraction.trim_end_matches('0');
-    let mut digits = [whole, fraction].concat();
-    if factor.unsigned_abs() != 1 {
-        let scaled =
-            digits.parse().ok().and_then(|digits: u128| digits.checked_mul(factor.unsigned_abs().into()));
-        let scaled = scaled.ok_or_else(|| format!("{} has too many digits to be scaled", shown(&digits)))?;
-        digits = format!("{scaled:0width$}", width = fraction.len() + 1);
-    }
-    let (whole, fraction) = digits.split_at(digits.len() - fraction.len());
-    if fraction.bytes().all(|digit| digit == b'0') {
-        return Ok(format!("{sign}{whole}").into());
-    }
-    let text = format!("{sign}{whole}.{fraction}");
-    // A double that has lost the fraction would pass for a whole number.
-    let double = text.parse().ok().filter(|double: &f64| double.fract() != 0.0);
-    Ok(double.and_then(Number::from_f64).map_or_else(|| text.into(), Value::Number))
 }
 
 /// Whether the last mark of these digits, which is there, begins their decimals.
@@ -155,18 +136,18 @@ fn ungrouped(digits: &str, decimal: Option<&str>) -> Option<String> {
     (whole && is_other && first.bytes().all(|digit| digit.is_ascii_digit())).then(|| digits.replace(mark, ""))
 }
 
-/// A number such as `1,25E+02`: its sign and digits, or nothing within if the spreadsheet has cut it to what the
+/// A number such as `1,25E+02`, or nothing within if the spreadsheet has cut it to what the
 /// cell had room for, such as `4,00638E+12`.
-fn with_exponent(cell: &str) -> Option<Option<(&str, String, &str)>> {
+fn with_exponent(cell: &str) -> Option<Option<Exact>> {
     let (mantissa, exponent) = cell.split_once(['E', 'e'])?;
     let exponent: usize = exponent.strip_prefix('+')?.parse().ok()?;
-    let (sign, digits) = mantissa.strip_prefix('-').map_or(("", mantissa), |digits| ("-", digits));
+    let digits = mantissa.strip_prefix('-').unwrap_or(mantissa);
     let (whole, fraction) = digits.split_once([',', '.']).unwrap_or((digits, ""));
     if whole.len() != 1 || ![whole, fraction].concat().bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
     let split = fraction.split_at_checked(exponent);
-    Some(split.map(|(above, below)| (sign, format!("{whole}{above}"), below)))
+    Some(split.map(|(above, below)| Exact::new(mantissa.starts_with('-'), &format!("{whole}{above}"), below)))
 }
 
 /// What stands between thousands where neither point nor comma does.
@@ -179,7 +160,12 @@ mod tests {
     use super::*;
 
     fn value(cell: &str, decimal: Option<Decimal>) -> Result<Value, String> {
-        super::value(cell, decimal, 1)
+        super::value(cell, decimal, Factor::ONE)
+    }
+
+    fn times(cell: &str, factor: i64) -> Option<Value> {
+        let number = number(cell, None).unwrap()?.negated_if(factor < 0);
+        Some(number.times(factor.abs().to_string().parse().unwrap()).into_value())
     }
 
     #[test]
@@ -194,9 +180,11 @@ mod tests {
             ("1.5E+01", -2, json!("-30")),
             ("4503599627370497.5", 1, json!("4503599627370497.5")),
         ] {
-            assert_eq!(super::value(cell, None, factor), Ok(is), "{cell}");
+            assert_eq!(times(cell, factor), Some(is), "{cell}");
         }
-        assert!(super::value("2 kg", None, 1000).unwrap_err().contains("cannot be scaled"));
+        assert!(
+            super::value("2 kg", None, "1000".parse().unwrap()).unwrap_err().contains("cannot be scaled")
+        );
         assert!(value("2.500", None).unwrap_err().contains("may be 2.5 or 2500"));
     }
 

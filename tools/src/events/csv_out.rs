@@ -44,6 +44,9 @@ pub const ENTITY: &str = "entity";
 /// The first columns of a file of rejects: why a row is there, and how often its key was rejected.
 pub(super) const PROBLEM: &str = "assize_problem";
 pub(super) const RETRY: &str = "assize_retry";
+/// The third one, if `--set` has a `rowid(…)`.
+pub(super) const ROW_IDS: &str = "assize_rowid";
+pub(super) const ADDED: [&str; 3] = [PROBLEM, RETRY, ROW_IDS];
 
 #[cfg(test)]
 mod tests {

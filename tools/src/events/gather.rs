@@ -11,7 +11,7 @@ use assize_wire::limits::TRANSACTION_EVENTS_MAX;
 use super::Mistake;
 use super::encoder::{EncodedEvent, Encoder};
 use super::given::{GivenEvent, Group, What};
-use super::member::check_name;
+use super::names::check_name;
 use super::table::Table;
 use crate::shown::shown;
 

@@ -1,238 +1,316 @@
-//! One member of an event, made of a row's cells.
+//! One member of an event, made of a row's cells as its kind asks (U15).
 
+use assize_domain::notation::moment;
 use serde_json::Value;
 
-use super::CODE_PAGE_ADVICE;
-use super::cells::{Decimal, has_exponent, is_grouped, lost_digits, value};
+use super::EventFile;
+use super::amount::Amount;
+use super::column::{Column, check_encoding};
 use super::header::Header;
-use super::rows::Row;
-use super::table_flags::{Part, ROW_NUMBER, Setting, TableFlags};
+use super::ids::{RowId, push_uuid, uuid_of};
+use super::kinds::{Kind, Target};
+use super::names::doubt;
+use super::rows::{CellType, Row};
+use super::table_flags::{Part, Setting, TableFlags};
+use super::times::{Moment, as_local};
 use crate::shown::shown;
 
 /// A setting whose columns were found.
-pub(super) struct Member {
+pub(super) struct Member<'a> {
     pub(super) name: String,
+    pub(super) target: Target,
     form: Form,
-    decimal: Option<Decimal>,
-    /// The file is in a code page that nobody named.
-    is_ascii_only: bool,
+    file: &'a EventFile,
+    /// `--cut` names it.
+    cuts: bool,
+    /// `assizectl list` wrote the table, so its names are right however odd they look (U12).
+    is_listed: bool,
 }
 
 enum Form {
-    /// A cell, which may be a number. `true` negates it.
-    Cell(Column, bool),
-    /// A text: each column with the fixed text before it, and the fixed text at the end.
-    Joined(Vec<(String, Column)>, String),
+    Amount(Amount),
+    Joined(Vec<Piece>),
 }
 
-struct Column {
-    name: String,
-    place: usize,
-    scale: Option<i64>,
-    rounds: bool,
-    /// `--text` names it.
-    is_text: bool,
+enum Piece {
+    Text(String),
+    Cell(Column),
+    Uuid(Vec<Piece>),
+    /// Which of a row's ids, and the columns that it names.
+    RowId(usize, Vec<Column>),
 }
 
-impl Member {
+impl<'a> Member<'a> {
+    /// Adds each `rowid(…)` of the setting to `row_ids`.
     pub(super) fn of(
         setting: &Setting,
         header: &Header,
-        flags: &TableFlags,
-        is_ascii_only: bool,
-    ) -> Result<Member, String> {
-        let column = |name: &String| -> Result<Column, String> {
-            let place = if flags.all_by.is_some() && name == ROW_NUMBER {
-                Row::NUMBER
-            } else {
-                header.place(name)?
-            };
-            let is_it = |other: &str| header.place(other) == Ok(place);
-            let scale = flags.scale.iter().find(|(other, _)| is_it(other)).map(|(_, factor)| *factor);
-            Ok(Column {
-                name: name.clone(),
-                place,
-                scale,
-                rounds: flags.round.iter().any(|other| is_it(other)),
-                is_text: flags.text.iter().any(|other| is_it(other)),
-            })
+        file: &'a EventFile,
+        row_ids: &mut Vec<RowId>,
+    ) -> Result<Member<'a>, String> {
+        let name = setting.member.clone();
+        let schema = if OF_THE_ROW.contains(&name.as_str()) { &Value::Null } else { &file.schema };
+        let target = Target::of(schema, &name);
+        let column = |name: &str| Column::of(name, header, &file.table, file.text.guessed_from.is_some());
+        // Any text is a key, also one that looks like a number.
+        let amount = if name == KEY { None } else { Amount::of(&setting.parts, &target.kind, column)? };
+        let form = match amount {
+            Some(amount) => amount.check_signs(header.below()).map(|()| Form::Amount(amount))?,
+            None => Form::Joined(pieces(&setting.parts, header, &column, row_ids)?),
         };
-        let form = match &setting.parts[..] {
-            [Part::Column(name)] => Form::Cell(column(name)?, false),
-            [Part::Text(minus), Part::Column(name)] if minus == "-" && setting.member != KEY => {
-                Form::Cell(column(name)?, true)
-            }
-            parts => {
-                let (mut columns, mut fixed) = (Vec::new(), String::new());
-                for part in parts {
-                    match part {
-                        Part::Text(text) => fixed.push_str(text),
-                        Part::Column(name) => columns.push((std::mem::take(&mut fixed), column(name)?)),
-                    }
-                }
-                Form::Joined(columns, fixed)
-            }
-        };
-        Ok(Member { name: setting.member.clone(), form, decimal: flags.decimal, is_ascii_only })
+        let cuts = file.table.cut.contains(&name);
+        Ok(Member { name, target, form, file, cuts, is_listed: header.is_of_a_list() })
     }
 
     /// The places of its columns.
     pub(super) fn places(&self) -> Vec<usize> {
         match &self.form {
-            Form::Cell(column, _) => vec![column.place],
-            Form::Joined(columns, _) => columns.iter().map(|(_, column)| column.place).collect(),
+            Form::Amount(amount) => amount.columns().map(|column| column.place).collect(),
+            Form::Joined(pieces) => pieces.iter().flat_map(Piece::places).collect(),
+        }
+    }
+
+    pub(super) fn is_amount(&self) -> bool {
+        matches!(self.form, Form::Amount(_))
+    }
+
+    /// Whether it is a time, or a key that holds one.
+    pub(super) fn has_time(&self) -> bool {
+        match &self.target.kind {
+            Kind::Name { fields, .. } => fields.contains(&Kind::Time),
+            kind => *kind == Kind::Time,
         }
     }
 
     /// Writes what a row has for it into `out`, whose text is used again.
     pub(super) fn fill(&self, row: &Row, out: &mut Value) -> Result<(), String> {
-        self.write(row, out).map_err(|why| format!("{}: {why}", self.name))
-    }
-
-    fn write(&self, row: &Row, out: &mut Value) -> Result<(), String> {
         let mut text = if let Value::String(text) = out.take() { text } else { String::new() };
         text.clear();
-        match &self.form {
-            Form::Cell(column, negates) => {
-                let cell = row.cell(column.place);
-                if *negates && cell.is_empty() {
-                    return Err(format!("the column {} is empty", shown(&column.name)));
-                }
-                let (digits, is_negative) =
-                    cell.strip_prefix('-').map_or((cell, false), |digits| (digits, true));
-                let is_plain = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
-                if is_plain && column.scale.is_none() {
-                    text.push_str(if is_negative == *negates { "" } else { "-" });
-                    text.push_str(digits);
-                } else if self.name == KEY || column.is_text && !negates {
-                    // Any text is a key, also one that looks like a number.
-                    self.push_name(column, cell, &mut text)?;
-                } else {
-                    *out =
-                        value(cell, self.decimal, column.scale.unwrap_or(1) * if *negates { -1 } else { 1 })?;
-                    if let Some(fraction) = out.as_f64().filter(|_| column.rounds) {
-                        *out = (fraction.round() as i64).to_string().into();
-                    }
-                    return out.as_str().map_or(Ok(()), |text| self.check_encoding(text));
-                }
-            }
-            Form::Joined(columns, end) => {
-                for (at, (fixed, column)) in columns.iter().enumerate() {
-                    let cell = row.cell(column.place);
-                    let next = columns.get(at + 1).map_or(end, |(fixed, _)| fixed);
-                    if cell.is_empty() {
-                        return Err(format!("the column {} is empty", shown(&column.name)));
-                    }
-                    if next.starts_with(':') && self.name != KEY && !column.is_text && cell.contains(':') {
-                        return Err(doubt(
-                            &column.name,
-                            cell,
-                            "has a colon, which would move the rest into the next part",
-                        ));
-                    }
-                    text.push_str(fixed);
-                    self.push_name(column, cell, &mut text)?;
-                }
-                text.push_str(end);
-            }
-        }
-        if !text.is_empty() {
-            *out = Value::String(text);
-        }
+        let value = match &self.form {
+            Form::Amount(amount) => amount.value(row, text),
+            Form::Joined(pieces) => self.joined(pieces, row, text),
+        };
+        *out = value.map_err(|why| format!("{}: {why}", self.name))?;
         Ok(())
     }
 
-    /// Appends a cell as a part of a name. Any text is a name, so what a spreadsheet has made of one would become
-    /// another entity in silence.
-    fn push_name(&self, column: &Column, cell: &str, out: &mut String) -> Result<(), String> {
-        if let Some(factor) = column.scale {
-            match value(cell, self.decimal, factor)? {
-                Value::String(digits) => out.push_str(&digits),
-                other => out.push_str(&other.to_string()),
+    fn joined(&self, pieces: &[Piece], row: &Row, mut text: String) -> Result<Value, String> {
+        if let Some(column) = only_column(pieces)
+            && column.filling.is_none()
+            && row.cell(column.place).is_empty()
+        {
+            return Ok(Value::Null);
+        }
+        if self.target.kind == Kind::Time {
+            return time(pieces, row, &self.file.table);
+        }
+        for (at, piece) in pieces.iter().enumerate() {
+            match piece {
+                Piece::Cell(column) => self.push_cell(column, pieces, at, row, &mut text)?,
+                other => self.push_other(other, row, &mut text)?,
             }
-            return Ok(());
         }
-        self.check_encoding(cell)?;
-        if !column.is_text && has_exponent(cell) {
-            return Err(lost_digits(cell));
-        }
-        if column.is_text || self.name == KEY {
-            out.push_str(cell);
-            return Ok(());
-        }
-        // Exports write ="04200" so that a spreadsheet keeps the zero.
-        let cell = cell.strip_prefix("=\"").and_then(|inner| inner.strip_suffix('"')).unwrap_or(cell);
-        match suspicion(cell) {
-            Some(why) => return Err(doubt(&column.name, cell, why)),
-            None => out.push_str(cell),
-        }
-        Ok(())
+        Ok(match &self.target.kind {
+            Kind::Text { bytes_max } if !pieces.is_empty() => {
+                if self.cuts {
+                    text.truncate(text.floor_char_boundary(*bytes_max));
+                }
+                text.into()
+            }
+            _ if text.is_empty() => Value::Null,
+            Kind::Flag => flag(&text).map_or_else(|| text.into(), Value::Bool),
+            Kind::Word(words) if !words.contains(&text) => {
+                let spelled = text.replace([' ', '-'], "_");
+                words.iter().find(|word| word.eq_ignore_ascii_case(&spelled)).cloned().unwrap_or(text).into()
+            }
+            Kind::Compound => serde_json::from_str(&text).unwrap_or_else(|_| text.into()),
+            _ => text.into(),
+        })
     }
 
-    fn check_encoding(&self, text: &str) -> Result<(), String> {
-        match self.is_ascii_only && !text.is_ascii() {
-            true => Err(format!(
-                "{} has a letter in an old code page, and may be misread: {CODE_PAGE_ADVICE}",
-                shown(text)
+    /// Appends the cell that is the piece `at`.
+    fn push_cell(
+        &self,
+        column: &Column,
+        pieces: &[Piece],
+        at: usize,
+        row: &Row,
+        out: &mut String,
+    ) -> Result<(), String> {
+        let cell = column.cell(row)?;
+        let is_whole = pieces.len() == 1;
+        let has_next_field = matches!(pieces.get(at + 1), Some(Piece::Text(next)) if next.starts_with(':'));
+        let is_a_field =
+            !is_whole && (out.is_empty() || out.ends_with(':')) && (has_next_field || at + 1 == pieces.len());
+        match &self.target.kind {
+            Kind::Text { .. } | Kind::Compound => column.push_text(column.unwrapped(cell), out),
+            _ if cell.text.is_empty() && !is_whole => Err(column.is_empty("TEXT")),
+            _ if cell.text.is_empty() => Ok(()),
+            Kind::Flag | Kind::Word(_) | Kind::Uuid => column.push_key(cell, out),
+            _ if self.name == KEY => column.push_key(cell, out),
+            Kind::Name { fields, .. }
+                if is_a_field && fields.get(out.matches(':').count()) == Some(&Kind::Time) =>
+            {
+                let time = time(&pieces[at..=at], row, &self.file.table)?;
+                // Only the last field of a key keeps its colons.
+                out.push_str(
+                    &time.as_str().unwrap_or_default().replace(':', if has_next_field { "%3A" } else { ":" }),
+                );
+                Ok(())
+            }
+            _ if is_whole && self.is_listed => {
+                column.check_encoding(cell.text).map(|()| out.push_str(cell.text))
+            }
+            _ if column.is_text || column.scale.is_some() => column.push_name(cell, out),
+            _ if has_next_field && cell.text.contains(':') => Err(doubt(
+                &column.name,
+                cell.text,
+                "has a colon, which would move the rest into the next part",
             )),
-            false => Ok(()),
+            _ if is_whole && cell.of_type == CellType::Number && cell.text.contains(['.', ',']) => {
+                Err(doubt(
+                    &column.name,
+                    cell.text,
+                    "is a number in the sheet, which may have dropped its last digits",
+                ))
+            }
+            _ => column.push_name(cell, out),
+        }
+    }
+
+    /// Appends a piece outside of `uuid(…)` that is no cell, or any piece inside.
+    fn push_other(&self, piece: &Piece, row: &Row, out: &mut String) -> Result<(), String> {
+        match piece {
+            Piece::Text(text) => out.push_str(text),
+            Piece::Cell(column) => match column.cell(row)? {
+                cell if cell.text.is_empty() => return Err(column.is_empty("TEXT")),
+                cell => column.push_name(cell, out)?,
+            },
+            Piece::Uuid(pieces) => {
+                let mut text = String::new();
+                for (at, piece) in pieces.iter().enumerate() {
+                    self.push_other(piece, row, &mut text)?;
+                    // Else 1 and 23 would be 12 and 3.
+                    if let [Piece::Cell(_), Piece::Cell(_), ..] = pieces[at..] {
+                        text.push('\0');
+                    }
+                }
+                push_uuid(uuid_of(&text), out);
+            }
+            Piece::RowId(number, columns) => {
+                self.check_row_id(columns, row)?;
+                push_uuid(row.ids[*number], out);
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses cells that a later export would not have again, or that many rows share by accident.
+    fn check_row_id(&self, columns: &[Column], row: &Row) -> Result<(), String> {
+        let Some(first) = columns.first() else {
+            return row
+                .cells()
+                .try_for_each(|cell| check_encoding(cell, self.file.text.guessed_from.is_some()));
+        };
+        let mut cells = String::new();
+        for column in columns {
+            let cell = column.cell(row)?;
+            match column.scale {
+                Some(_) => cells.push_str(cell.text),
+                None => column.push_text(cell, &mut cells)?,
+            }
+        }
+        if cells.is_empty() { Err(first.is_empty("TEXT")) } else { Ok(()) }
+    }
+}
+
+impl Piece {
+    fn places(&self) -> Vec<usize> {
+        match self {
+            Piece::Text(_) => Vec::new(),
+            Piece::Cell(column) => vec![column.place],
+            Piece::Uuid(pieces) => pieces.iter().flat_map(Piece::places).collect(),
+            Piece::RowId(_, columns) => columns.iter().map(|column| column.place).collect(),
         }
     }
 }
 
-/// Refuses the cell of `--all-by` as it would a SKU: else one order would become two, or two become one.
-pub(super) fn check_name(column: &str, cell: &str) -> Result<(), String> {
-    match suspicion(cell) {
-        _ if cell.is_empty() => Err(format!("the column {} is empty", shown(column))),
-        _ if has_exponent(cell) => Err(lost_digits(cell)),
-        why => why.map_or(Ok(()), |why| Err(doubt(column, cell, why))),
+fn pieces(
+    parts: &[Part],
+    header: &Header,
+    column: &dyn Fn(&str) -> Result<Column, String>,
+    row_ids: &mut Vec<RowId>,
+) -> Result<Vec<Piece>, String> {
+    let piece = |part: &Part| {
+        Ok(match part {
+            Part::Text(text) => Piece::Text(text.clone()),
+            Part::Column(name) => Piece::Cell(column(name)?),
+            Part::Uuid(inner) => Piece::Uuid(pieces(inner, header, column, row_ids)?),
+            Part::RowId(inner) => {
+                let columns =
+                    inner.iter().flat_map(Part::columns).map(column).collect::<Result<Vec<Column>, _>>()?;
+                if let Some(number) = columns.iter().find(|column| column.place == Row::NUMBER) {
+                    return Err(format!(
+                        "rowid() counts equal rows by itself: leave {} out",
+                        shown(&number.name)
+                    ));
+                }
+                let places = match columns.is_empty() {
+                    true => (header.added()..header.row().len()).collect(),
+                    false => columns.iter().map(|column| column.place).collect(),
+                };
+                let words = inner.iter().filter_map(Part::text).flat_map(str::split_whitespace);
+                row_ids.push(RowId::new(words.collect::<Vec<&str>>().join(" "), places));
+                Piece::RowId(row_ids.len() - 1, columns)
+            }
+        })
+    };
+    parts.iter().map(piece).collect()
+}
+
+/// The column whose empty cell makes the member `null`.
+fn only_column(pieces: &[Piece]) -> Option<&Column> {
+    match pieces {
+        [Piece::Cell(column)] => Some(column),
+        [Piece::Uuid(inner)] => only_column(inner),
+        _ => None,
     }
 }
 
-fn doubt(column: &str, cell: &str, why: &str) -> String {
-    format!("{} {why}. If it is meant so, give --text {}", shown(cell), shown(column))
+/// Without a zone, a workbook's time is in UTC. Any other one stays without: its domain takes it as UTC, or refuses it.
+fn time(pieces: &[Piece], row: &Row, flags: &TableFlags) -> Result<Value, String> {
+    let mut text = String::new();
+    let mut is_of_a_sheet = false;
+    for piece in pieces {
+        match piece {
+            Piece::Text(fixed) => text.push_str(fixed),
+            Piece::Cell(column) => {
+                let cell = column.cell(row)?;
+                is_of_a_sheet |= cell.of_type == CellType::Date;
+                text.push_str(&as_local(cell));
+            }
+            Piece::Uuid(_) | Piece::RowId(..) => return Err("it is a time, and no id".to_owned()),
+        }
+    }
+    if text.trim().is_empty() {
+        return Ok(Value::Null);
+    }
+    if flags.time_zone.is_none() && !is_of_a_sheet && moment::from_lenient_text(&text).is_some() {
+        return Ok(text.into());
+    }
+    Ok(match Moment::of(text.trim(), flags)? {
+        Moment::Local(local) if !is_of_a_sheet => local.to_string().into(),
+        moment => format!("{}Z", moment.in_utc()).into(),
+    })
 }
 
-/// Why a cell is probably not the name that somebody meant.
-fn suspicion(cell: &str) -> Option<&'static str> {
-    let is_one_of =
-        |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(cell.trim_end_matches(':')));
-    let is_whole = |digits: &str| !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
-    let is_invisible =
-        |c: char| c.is_control() || matches!(c, '\u{200b}' | '\u{2060}' | '\u{feff}' | '\u{fffd}');
-    if cell.starts_with(|c: char| c.is_ascii_digit()) {
-        let before_zeros = cell.strip_suffix("00").or(cell.strip_suffix('0'));
-        if before_zeros.and_then(|rest| rest.strip_suffix(['.', ','])).is_some_and(is_whole) {
-            return Some("looks like a whole number that a spreadsheet gave decimals");
-        }
-        if is_grouped(cell) {
-            return Some("looks like a number with marks between its thousands");
-        }
-    } else if cell.chars().all(|c| ('\u{ff10}'..='\u{ff19}').contains(&c)) {
-        return Some("has full-width digits");
-    } else if is_one_of(&TOTALS) {
-        return Some("looks like a row of totals");
-    } else if is_one_of(&MISSING) {
-        return Some("looks like a missing value");
-    }
-    cell.contains(is_invisible).then_some("has an invisible or a damaged character")
+fn flag(text: &str) -> Option<bool> {
+    let is_one_of = |words: &str| words.split(' ').any(|word| word.eq_ignore_ascii_case(text));
+    let is_true = is_one_of("true yes y t 1 wahr ja vrai oui verdadero");
+    (is_true || is_one_of("false no n f 0 falsch nein faux non falso")).then_some(is_true)
 }
 
 pub(super) const KEY: &str = "key";
 
-const TOTALS: [&str; 11] = [
-    "total",
-    "totals",
-    "grand total",
-    "subtotal",
-    "sum",
-    "summe",
-    "gesamt",
-    "gesamtsumme",
-    "gesamtergebnis",
-    "totale",
-    "totaal",
-];
-
-const MISSING: [&str; 10] =
-    ["null", "none", "nan", "n/a", "\\N", "<NA>", "#N/A", "#REF!", "#VALUE!", "#NAME?"];
+/// Members that are not the event's own.
+pub(super) const OF_THE_ROW: [&str; 3] = [KEY, "at_ms", "expect"];

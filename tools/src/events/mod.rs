@@ -3,7 +3,8 @@
 //! | file | is |
 //! |---|---|
 //! | `spool.rs`, `text.rs` | a private copy of the file, and its text, however it was saved |
-//! | `workbook.rs`, `ods.rs` | the text of a sheet |
+//! | `workbook.rs`, `sheet.rs` | the text of a sheet, with the types of its cells |
+//! | `layout.rs`, `xlsx.rs`, `xls.rs`, `ods.rs` | its merged cells, its hidden rows, and its code page |
 //! | `bad_lines.rs`, `rejects.rs`, `csv_out.rs` | all that is wrong in it, and a file of those rows |
 //! | `recounts.rs` | items that it counts twice |
 //! | `documents.rs` | its JSON objects |
@@ -11,42 +12,65 @@
 //! | `origin.rs` | where the log has one that `backup events` wrote |
 //! | `encoder.rs` | its bytes |
 //! | `table_flags.rs` | how a table is to be read |
-//! | `table.rs`, `header.rs`, `rows.rs` | events of a table, its columns, and its rows |
+//! | `table.rs`, `rows.rs`, `order.rs`, `tally.rs` | events of a table, its rows, their order, and those passed over |
+//! | `header.rs`, `titles.rs`, `column.rs` | its columns |
+//! | `plan.rs`, `advice.rs` | what the options do with them, and the option that cures a refusal |
 //! | `gather.rs` | transactions of a table |
 //! | `shape.rs` | rows whose cells have slipped |
-//! | `member.rs`, `cells.rs` | members from cells, and numbers as spreadsheets write them |
+//! | `member.rs`, `kinds.rs` | members from cells, as the domain's schema asks |
+//! | `amount.rs`, `money.rs`, `cells.rs`, `exact.rs` | numbers as banks and spreadsheets write them |
+//! | `times.rs`, `names.rs`, `ids.rs` | dates, names that are none, and ids that follow from cells |
 //! | `spellings.rs` | which entities events name, and two names for one |
 //! | `run_keys.rs` | keys for events that have none, the same each time |
 
+mod advice;
+mod amount;
 mod bad_lines;
 mod cells;
+mod column;
 mod csv_out;
 mod documents;
 mod encoder;
+mod exact;
 mod gather;
 mod given;
 mod header;
+mod ids;
+mod kinds;
+mod layout;
 mod member;
+mod money;
+mod names;
 mod ods;
+mod order;
 mod origin;
+mod plan;
 mod recounts;
 mod rejects;
 mod rows;
 mod run_keys;
 mod shape;
+mod sheet;
 mod spellings;
 mod spool;
 mod table;
 mod table_flags;
+mod tally;
 mod text;
+mod times;
+mod titles;
 mod workbook;
+mod xls;
+mod xlsx;
 
 use std::collections::HashMap;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock};
 
+use assize_domain::DomainRegistry;
+use assize_domain::notation::DomainName;
 use assize_wire::Hash;
 use serde_json::Value;
 
@@ -55,6 +79,7 @@ pub use self::cells::Decimal;
 pub use self::csv_out::{ENTITY, csv_row};
 use self::documents::Documents;
 pub use self::encoder::{EncodedEvent, Encoder};
+pub use self::exact::Factor;
 use self::gather::Gatherer;
 pub use self::gather::too_large;
 pub use self::given::{EVENT_MEMBERS, GivenEvent, Group, What};
@@ -64,8 +89,10 @@ pub use self::rejects::{Rejects, next_retry, retry_key};
 pub use self::run_keys::{BLOCK_EVENTS, Keys, Place, Run};
 pub use self::spellings::{Mentions, Spellings};
 use self::table::Table;
-pub use self::table_flags::{RowEvent, Setting, TableFlags};
+pub use self::table_flags::{OrderBy, RowEvent, Setting, Swap, TableFlags};
+use self::tally::Tally;
 use self::text::Text;
+pub use self::times::{DateOrder, Zone};
 use crate::shown::{harmless, shortened};
 
 /// A line, or 0 for the whole file, and what is wrong there.
@@ -80,6 +107,10 @@ pub struct EventFile {
     pub hash: Hash,
     text: Text,
     table: TableFlags,
+    /// The JSON Schema of the event that each row is; `null` if nobody has it.
+    schema: Value,
+    /// Of the last pass that has come to the end.
+    tally: Mutex<Tally>,
     /// How many rows each transaction has, once a pass has come to the end.
     sizes: OnceLock<Vec<u32>>,
     left_out: BadLines,
@@ -116,14 +147,36 @@ impl EventFile {
             name: name.to_owned(),
             hash: text.hash,
             table: TableFlags {
-                decimal: table.decimal.or((text.sheet == Some(true)).then_some(Decimal::Point)),
+                decimal: table.decimal.or(text
+                    .sheet
+                    .as_ref()
+                    .filter(|sheet| sheet.has_points)
+                    .map(|_| Decimal::Point)),
                 ..table.clone()
             },
+            schema: Value::Null,
+            tally: Mutex::default(),
             text,
             left_out: BadLines::default(),
             sums: HashMap::new(),
             sizes: OnceLock::new(),
         })
+    }
+
+    /// Reads a table by the schema that its domain has among these. Returns the domain if they lack that schema.
+    pub fn use_schema_in(&mut self, domains: &DomainRegistry) -> Option<&str> {
+        let RowEvent { domain, event } = self.table.each_row.as_ref()?;
+        let id = DomainName::Name(domain.clone()).find(domains).ok();
+        let events = id.and_then(|id| domains.notation(id)?.schema()).map(|schema| schema.events);
+        let found = events.into_iter().flatten().find(|(name, _)| name == event);
+        self.schema = found.map_or(Value::Null, |(_, schema)| schema);
+        self.schema.is_null().then_some(domain)
+    }
+
+    /// Reads a table by the schema of its domain's events, as a replica describes them.
+    pub fn use_schema(&mut self, events: &Value) {
+        let found = self.table.each_row.as_ref().and_then(|row| kinds::event_in(events, &row.event));
+        self.schema = found.cloned().unwrap_or_default();
     }
 
     /// Reads its events in their order, and lends each: a row of a table allocates nothing.
@@ -187,17 +240,6 @@ impl EventFile {
         changed.fold(format!("{}\n{}", self.hash, self.table.fingerprint()), |all, (how, rows)| {
             format!("{all}\n{how} {rows}")
         })
-    }
-
-    /// A domain's refusal of one of its events, and the option that would mend it.
-    #[must_use]
-    pub fn with_advice(&self, event: &GivenEvent, refusal: &str) -> String {
-        match table::advice_on_numbers(&self.table, event)
-            .filter(|_| refusal.contains("is not a whole number"))
-        {
-            Some(advice) => format!("{refusal}. {advice}"),
-            None => refusal.to_owned(),
-        }
     }
 
     /// Whether its first line is no JSON, and has cells.

@@ -1,9 +1,13 @@
-//! What the sheets of an ods take in memory. Rows and cells say how often they repeat, so a few bytes can mean many.
+//! The layout of the sheets of an ods, and what they take in memory. Rows and cells say how often they repeat, so a few
+//! bytes can mean many.
 
 use std::io::BufRead;
 
 use quick_xml::Reader;
 use quick_xml::events::{BytesStart, Event};
+
+use super::layout::{ENTRIES_MAX, Layout};
+use super::xlsx::attribute;
 
 /// About so many bytes, given `content.xml`. It stops at damage, which the workbook's reader then names.
 pub(super) fn expanded_bytes(content: impl BufRead) -> u64 {
@@ -42,6 +46,58 @@ pub(super) fn expanded_bytes(content: impl BufRead) -> u64 {
         }
         bytes = bytes.saturating_add(copies.saturating_mul(xml.buffer_position() - from));
     }
+}
+
+/// That of the sheet with this name, given `content.xml`.
+pub(super) fn layout(content: impl BufRead, sheet: &str) -> Layout {
+    let mut xml = Reader::from_reader(content);
+    xml.config_mut().expand_empty_elements = true;
+    xml.config_mut().check_end_names = false;
+    let mut buffer = Vec::new();
+    let mut layout = Layout::default();
+    let mut is_in_sheet = false;
+    // What the current row and the current cell stand for.
+    let mut rows = 0..0;
+    let mut columns = 0..0;
+    let mut is_uncomputed = false;
+    let after = |end: u32, tag: &BytesStart<'_>, name: &str| {
+        end..end.saturating_add(u32::try_from(repeats(tag, name)).unwrap_or(u32::MAX))
+    };
+    loop {
+        buffer.clear();
+        match xml.read_event_into(&mut buffer) {
+            Ok(Event::Start(tag)) => match tag.name().0 {
+                "table:table" => is_in_sheet = attribute(&tag, "name").is_some_and(|name| name == sheet),
+                _ if !is_in_sheet => {}
+                "table:table-row" => {
+                    rows = after(rows.end, &tag, "table:number-rows-repeated");
+                    columns = 0..0;
+                    if attribute(&tag, "visibility").is_some_and(|it| it != "visible") {
+                        layout.hide(rows.clone());
+                    }
+                }
+                "table:table-cell" | "table:covered-table-cell" => {
+                    columns = after(columns.end, &tag, "table:number-columns-repeated");
+                    let spanned = after(rows.start, &tag, "table:number-rows-spanned");
+                    layout.merge((rows.start, columns.start), spanned.end - 1);
+                    let has = |name: &str| attribute(&tag, name).is_some();
+                    is_uncomputed = has("formula") && !has("value") && !has("value-type");
+                }
+                // A formula whose result is an empty text has only this.
+                "text:p" => is_uncomputed = false,
+                _ => {}
+            },
+            Ok(Event::End(tag)) if is_uncomputed && tag.name().0.ends_with("table-cell") => {
+                is_uncomputed = false;
+                let cells = rows.clone().flat_map(|row| columns.clone().map(move |column| (row, column)));
+                layout.uncomputed.extend(cells.take(ENTRIES_MAX - layout.uncomputed.len()));
+            }
+            Ok(Event::Eof) | Err(_) => break,
+            Ok(_) => {}
+        }
+    }
+    layout.uncomputed.sort_unstable();
+    layout
 }
 
 fn repeats(tag: &BytesStart<'_>, name: &str) -> u64 {

@@ -7,8 +7,10 @@ use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
 
-use super::csv_out::{PROBLEM, RETRY, csv_row};
+use super::csv_out::{ADDED, PROBLEM, RETRY, csv_row};
+use super::ids;
 use super::rows::Row;
+use super::times::as_local;
 use super::{BadLines, EventFile, FileError, Mistake};
 
 impl EventFile {
@@ -77,28 +79,35 @@ impl Rejects {
     pub fn write(self, file: &EventFile, bad: &BadLines) -> io::Result<()> {
         let unreadable = |(_, why): Mistake| io::Error::other(why);
         let (mut table, mut out) = (file.table().map_err(unreadable)?, BufWriter::new(&self.new));
-        let (header, separator) = table.header();
-        let old = [PROBLEM, RETRY].map(|name| header.cells().position(|cell| cell == name));
+        let separator = table.separator();
+        let added = if table.has_row_ids() { ADDED.len() } else { ADDED.len() - 1 };
+        let place = |name: &str| table.head[0].cells().position(|cell| cell == name);
+        let old = ADDED.map(place);
+        let old_retry = place(RETRY);
         // Our columns come first, so that a row that is too long or too short stays so.
-        let mut write = |ours: [&str; 2], row: &Row, is_first: bool| {
-            let own =
-                row.cells().enumerate().filter(|(at, _)| !old.contains(&Some(*at))).map(|(_, cell)| cell);
-            let text: String = csv_row(ours.into_iter().chain(own), separator) + "\r\n";
+        let mut write = |ours: [&str; 3], row: &Row, is_first: bool| {
+            // With a zone, a sheet's times must not come back as UTC.
+            let cell = |at: usize| match file.table.time_zone {
+                Some(_) => as_local(row.typed(at)),
+                None => row.cell(at).to_owned(),
+            };
+            let own: Vec<String> = (0..row.len()).filter(|at| !old.contains(&Some(*at))).map(cell).collect();
+            let cells = ours.into_iter().take(added).chain(own.iter().map(String::as_str));
+            let text = csv_row(cells, separator) + "\r\n";
             match file.text.guessed_from {
                 // A guess must not come back as certain, so these bytes stay as they were.
                 Some(_) => out.write_all(&encoding_rs::WINDOWS_1252.encode(&text).0),
                 None => write!(out, "{}{text}", if is_first { "\u{feff}" } else { "" }),
             }
         };
-        write([PROBLEM, RETRY], &header, true)?;
+        for (depth, level) in table.head.iter().enumerate() {
+            write(ADDED, level, depth == 0)?;
+        }
         while let Some(row) = table.pass_row().map_err(unreadable)? {
             let Some(line) = bad.get(row.line) else { continue };
-            let before: u32 = old[1].and_then(|at| row.cell(at).parse().ok()).unwrap_or(0);
-            write(
-                [&format!("line {}: {}", row.line, line.why), &line.retry.max(before).to_string()],
-                row,
-                false,
-            )?;
+            let before: u32 = old_retry.and_then(|at| row.cell(at).parse().ok()).unwrap_or(0);
+            let problem = format!("line {}: {}", row.line, line.why);
+            write([&problem, &line.retry.max(before).to_string(), &ids::to_cell(&row.ids)], row, false)?;
         }
         out.into_inner().map_err(io::IntoInnerError::into_error)?.as_file().sync_all()?;
         self.new.persist(&self.path).map(drop).map_err(|failed| failed.error)

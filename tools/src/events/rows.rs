@@ -17,13 +17,88 @@ pub(super) struct Row {
     pub(super) number: String,
     /// This program wrote the table, and put apostrophes around some cells.
     pub(super) is_guarded: bool,
+    /// What each `rowid(…)` is in this row.
+    pub(super) ids: Vec<u128>,
+    /// It is a row of a sheet, so marks keep the types of its cells.
+    is_marked: bool,
+    /// Where in the table's text it begins, and its bytes there.
+    offset: u64,
+    bytes: usize,
     /// Its cells, with one byte between two, and where each ends.
     text: String,
     ends: Vec<usize>,
 }
 
+/// Where a row stands in the text of its table.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Span {
+    pub(super) line: u64,
+    offset: u64,
+    bytes: usize,
+}
+
+/// A cell with what its workbook says of it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Cell<'a> {
+    pub(super) text: &'a str,
+    pub(super) of_type: CellType,
+    /// It is merged with the cell above it, and has that one's value.
+    pub(super) is_merged: bool,
+}
+
+impl Cell<'_> {
+    pub(super) fn of_text(text: &str) -> Cell<'_> {
+        Cell { text, of_type: CellType::Text, is_merged: false }
+    }
+}
+
+/// Each number is the control character that marks such a cell in the text of a sheet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CellType {
+    /// Also every cell of CSV.
+    Text = 1,
+    Number = 2,
+    /// Or a time of day, or a duration.
+    Date = 3,
+    Flag = 4,
+    Error = 5,
+    /// A formula without a stored result.
+    Uncomputed = 6,
+}
+
+/// Stands before the mark of a cell that is merged with the one above it.
+pub(super) const MERGED: char = '\u{7}';
+
+impl CellType {
+    /// A text needs its mark only if it begins like one.
+    pub(super) fn marked(self, cell: &str) -> String {
+        let needs_mark = self != CellType::Text || cell.starts_with(|first: char| first <= MERGED);
+        needs_mark.then_some(char::from(self as u8)).into_iter().chain(cell.chars()).collect()
+    }
+
+    fn of_mark(mark: u8) -> Option<CellType> {
+        use CellType::{Date, Error, Flag, Number, Text, Uncomputed};
+        [Text, Number, Date, Flag, Error, Uncomputed].into_iter().find(|of_type| *of_type as u8 == mark)
+    }
+}
+
 impl Row {
     pub(super) const NUMBER: usize = usize::MAX;
+
+    /// A row that no file has.
+    pub(super) fn of(line: u64, cells: impl Iterator<Item = String>) -> Row {
+        let mut row = Row { line, is_ended: true, ..Row::default() };
+        for cell in cells {
+            row.text.push_str(&cell);
+            row.ends.push(row.text.len());
+            row.text.push(' ');
+        }
+        row
+    }
+
+    pub(super) fn span(&self) -> Span {
+        Span { line: self.line, offset: self.offset, bytes: self.bytes }
+    }
 
     pub(super) fn len(&self) -> usize {
         self.ends.len()
@@ -31,13 +106,32 @@ impl Row {
 
     /// A cell without the space around it; empty if the row is shorter.
     pub(super) fn cell(&self, at: usize) -> &str {
-        let Some(end) = self.ends.get(at) else { return if at == Row::NUMBER { &self.number } else { "" } };
-        let cell = &self.text[at.checked_sub(1).map_or(0, |before| self.ends[before] + 1)..*end];
-        match cell.as_bytes() {
-            _ if self.is_guarded => unguarded(cell.trim()),
-            [b'!'..=b'~'] | [b'!'..=b'~', .., b'!'..=b'~'] => cell,
-            _ => cell.trim(),
+        let raw = self.raw(at);
+        match raw.as_bytes() {
+            [b'!'..=b'~'] | [b'!'..=b'~', .., b'!'..=b'~'] if !self.is_guarded => raw,
+            _ => self.typed(at).text,
         }
+    }
+
+    /// The same with its type.
+    pub(super) fn typed(&self, at: usize) -> Cell<'_> {
+        let mut cell = Cell::of_text(self.raw(at));
+        if self.is_marked {
+            cell.is_merged = cell.text.starts_with(MERGED);
+            cell.text = &cell.text[usize::from(cell.is_merged)..];
+            if let Some(of_type) = cell.text.bytes().next().and_then(CellType::of_mark) {
+                cell.of_type = of_type;
+                cell.text = &cell.text[1..];
+            }
+        }
+        cell.text = if self.is_guarded { unguarded(cell.text.trim()) } else { cell.text.trim() };
+        cell
+    }
+
+    /// A cell with its marks and its space.
+    pub(super) fn raw(&self, at: usize) -> &str {
+        let Some(end) = self.ends.get(at) else { return if at == Row::NUMBER { &self.number } else { "" } };
+        &self.text[at.checked_sub(1).map_or(0, |before| self.ends[before] + 1)..*end]
     }
 
     /// A sheet leaves out the empty cells at a row's end, and may have notes beside its table.
@@ -121,6 +215,7 @@ pub(super) struct Rows<'a> {
     window: Window<'a>,
     line: u64,
     separator: char,
+    is_marked: bool,
 }
 
 impl<'a> Rows<'a> {
@@ -129,7 +224,14 @@ impl<'a> Rows<'a> {
         window.fill().map_err(|why| (0, why))?;
         let named = named_separator(window.rest()).map(|(_, rest)| window.rest().len() - rest.len());
         window.pass(named.unwrap_or(0));
-        Ok(Rows { window, line: 1 + u64::from(named.is_some()), separator })
+        Ok(Rows { window, line: 1 + u64::from(named.is_some()), separator, is_marked: text.sheet.is_some() })
+    }
+
+    /// Reads a row again. Only further rows of this kind can be read afterwards.
+    pub(super) fn read_at(&mut self, span: Span, row: &mut Row) -> Result<(), Mistake> {
+        self.window.show(span.offset, span.bytes).map_err(|why| (span.line, why))?;
+        self.line = span.line;
+        self.read(row).map(drop)
     }
 
     /// Reads the next row into `row`. False at the end.
@@ -148,6 +250,9 @@ impl<'a> Rows<'a> {
             if row.len() > COLUMNS_MAX {
                 return Err((row.line, format!("the row has more than {COLUMNS_MAX} columns")));
             }
+            row.is_marked = self.is_marked;
+            row.offset = self.window.offset();
+            row.bytes = length;
             self.window.pass(length);
             self.line = row.last_line() + 1;
             if row.cells().any(|cell| !cell.is_empty()) {

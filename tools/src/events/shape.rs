@@ -8,13 +8,15 @@ use crate::shown::shown;
 /// What the rows of a table look like, judged by its first ones.
 pub(super) struct Shape {
     pub(super) header: Row,
+    /// The rows that the file has for it.
+    levels: Vec<Row>,
     pub(super) separator: char,
     /// Cells that a row has as a rule: the header's, or more where every row ends with a separator.
     width: usize,
     /// For each column whether it holds numbers, if the complete rows agree on that.
     numeric: Vec<Option<bool>>,
     /// The columns that events are made of.
-    used: Vec<usize>,
+    pub(super) used: Vec<usize>,
     /// The cells of the shortest row that surely has no split number. A row of that length has none either.
     shortest: usize,
     /// Rows leave out their empty cells at the end.
@@ -34,6 +36,7 @@ impl Shape {
         };
         let mut shape = Shape {
             header: header.row().clone(),
+            levels: header.levels().to_vec(),
             separator: header.separator,
             width: rows.iter().map(Row::len).min().unwrap_or(0).max(columns),
             numeric: (0..columns).map(numeric).collect(),
@@ -59,7 +62,9 @@ impl Shape {
     /// Whether a row repeats the header, as in files that were joined.
     pub(super) fn is_header(&self, row: &Row) -> bool {
         // One column of names may well have its own title as a name.
-        self.header.len() > 1 && row.cells().eq(self.header.cells())
+        let repeats =
+            |level: &Row| row.len() >= level.len() && (0..row.len()).all(|at| row.cell(at) == level.cell(at));
+        self.header.len() > 1 && self.levels.iter().any(repeats)
     }
 
     /// Says why the cells of a row cannot be trusted.

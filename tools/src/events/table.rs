@@ -1,20 +1,25 @@
 //! Each row of a table as an event.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::OnceLock;
 
 use serde_json::{Map, Value, json};
 
-use super::csv_out::{ENTITY, PROBLEM, RETRY};
+use super::amount::take_minus;
+use super::column::uncomputed;
+use super::csv_out::{PROBLEM, RETRY, ROW_IDS};
 use super::encoder::{EncodedEvent, Encoder};
 use super::gather::Groups;
 use super::given::{self, GivenEvent, What};
-use super::header::Header;
+use super::header::{Header, Naming};
+use super::ids::{self, RowId};
 use super::member::{KEY, Member};
-use super::rows::{Row, Rows};
-use super::run_keys::quoted;
+use super::order::{self, Stop};
+use super::plan::Plan;
+use super::rows::{CellType, Row, Rows};
 use super::shape::Shape;
-use super::table_flags::{RowEvent, Setting, TableFlags};
+use super::table_flags::RowEvent;
+use super::tally::Tally;
 use super::{EventFile, Mistake, Repeated, retry_key};
 use crate::shown::shown;
 
@@ -23,24 +28,32 @@ pub(super) struct Table<'a> {
     file: &'a EventFile,
     /// The last mistake was not one row's, so nothing after it can be read.
     pub(super) is_broken: bool,
-    /// The column [`RETRY`].
+    /// The columns [`RETRY`] and [`ROW_IDS`].
     retry: Option<usize>,
+    kept_ids: Option<usize>,
     rows: Rows<'a>,
+    /// The rows of the header, as a file of rejects repeats them.
+    pub(super) head: Vec<Row>,
     shape: Shape,
     row: Row,
-    /// The members of the domain's event, in the order in which `event` has them.
-    of_event: Vec<Member>,
-    /// Those that say something about the event: see [`OF_THE_ROW`].
-    of_row: Vec<Member>,
+    plan: Plan<'a>,
+    row_ids: Vec<RowId>,
     /// Each row is written over the last, so that none builds a tree of JSON.
     event: GivenEvent,
-    /// The columns of `of_event`, and scratch for their cells.
+    /// Scratch for the values of the event's members.
+    values: Vec<Value>,
+    /// Their columns, and scratch for their cells.
     places: Vec<usize>,
     cells: Vec<u8>,
     /// With `--all-by`. At the end it leaves the sizes of the transactions for later passes.
     groups: Option<(Groups, &'a OnceLock<Vec<u32>>)>,
     /// The key and the expectation of each transaction, where its rows give them.
     said: HashMap<u32, [Option<String>; 2]>,
+    /// With `--order-by`, once the file was read: the rows that are still to come.
+    stops: Option<std::vec::IntoIter<Stop>>,
+    /// With `--distinct`: the hashes of the events so far.
+    seen: HashSet<u128>,
+    tally: Tally,
 }
 
 impl<'a> Table<'a> {
@@ -53,38 +66,44 @@ impl<'a> Table<'a> {
             .as_ref()
             .map(|column| header.place(column).map(|place| Groups::new(column, place, is_text(place))));
         let groups: Option<Groups> = groups.transpose().map_err(|why| (header.row().line, why))?;
-        let members =
-            members(&header, flags, text.guessed_from.is_some()).map_err(|why| (header.row().line, why))?;
+        let mut row_ids = Vec::new();
+        let plan = Plan::of(&header, file, &mut row_ids).map_err(|why| (header.row().line, why))?;
         let shape = {
             let used =
-                members.iter().flat_map(Member::places).chain(groups.as_ref().map(|groups| groups.place));
+                plan.members().flat_map(Member::places).chain(groups.as_ref().map(|groups| groups.place));
             Shape::of(&header, used.filter(|place| *place != Row::NUMBER).collect())?
         };
-        let (of_row, of_event): (Vec<Member>, Vec<Member>) =
-            members.into_iter().partition(|member| OF_THE_ROW.contains(&member.name.as_str()));
         let empty: Map<String, Value> =
-            of_event.iter().map(|member| (member.name.clone(), Value::Null)).collect();
+            plan.of_event.iter().map(|member| (member.name.clone(), Value::Null)).collect();
         let event = [("domain", json!(row_event.domain)), ("event", json!({&row_event.event: empty}))];
         let event = event.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
         let event = GivenEvent::of(0, event).map_err(|why| (0, why))?;
-        let (mut rows, mut row) = (Rows::new(text, header.separator)?, Row::default());
+        let mut rows = Rows::new(text, header.separator)?;
+        let mut row = Row::default();
         while row.line < header.row().line && rows.read(&mut row)? {}
-        let places = of_event.iter().flat_map(Member::places).collect();
-        row.is_guarded = header.row().cell(0) == ENTITY || header.place(PROBLEM).is_ok();
+        row.is_guarded = header.is_of_a_list() || header.place(PROBLEM).is_ok();
+        let has_only_letters = header.naming == Naming::OnlyLetters;
+        let above_data = if has_only_letters { header.above().len() + header.levels().len() } else { 0 };
         Ok(Table {
             file,
             is_broken: false,
             retry: header.place(RETRY).ok(),
+            kept_ids: header.place(ROW_IDS).ok(),
             rows,
+            head: if has_only_letters { vec![header.row().clone()] } else { header.levels().to_vec() },
             shape,
             row,
-            of_event,
-            of_row,
+            row_ids,
             event,
-            places,
+            values: vec![Value::Null; plan.of_event.len()],
+            places: plan.of_event.iter().flat_map(Member::places).collect(),
+            plan,
             cells: Vec::new(),
             groups: groups.map(|groups| (groups, sizes)),
             said: HashMap::new(),
+            stops: None,
+            seen: HashSet::new(),
+            tally: Tally { above_data, ..Tally::default() },
         })
     }
 
@@ -109,9 +128,13 @@ impl<'a> Table<'a> {
         if !self.advance()? {
             return Ok(None);
         }
+        // No two rows have the same id.
+        if self.has_row_ids() {
+            return self.fill_event().map(|()| Some(encoder.encode(&self.event, None)));
+        }
         self.cells.clear();
         for place in &self.places {
-            self.cells.extend_from_slice(self.row.cell(*place).as_bytes());
+            self.cells.extend_from_slice(self.row.raw(*place).as_bytes());
             // UTF-8 never has this byte.
             self.cells.push(0xff);
         }
@@ -121,22 +144,72 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// The header, and what separates cells.
-    pub(super) fn header(&self) -> (Row, char) {
-        (self.shape.header.clone(), self.shape.separator)
+    pub(super) fn separator(&self) -> char {
+        self.shape.separator
     }
 
-    /// Goes to the next row of data, and makes nothing of it.
+    pub(super) fn has_row_ids(&self) -> bool {
+        !self.row_ids.is_empty()
+    }
+
+    /// Goes to the file's next row of data, and makes nothing of it but its ids.
     pub(super) fn pass_row(&mut self) -> Result<Option<&Row>, Mistake> {
         while self.rows.read(&mut self.row).inspect_err(|_| self.is_broken = true)? {
-            if self.file.text.sheet.is_some() {
-                self.row.set_len(self.shape.header.len());
+            self.fit_row();
+            if self.shape.is_header(&self.row) || self.has_nothing_of_its_own() {
+                continue;
             }
-            if !self.shape.is_header(&self.row) {
-                return Ok(Some(&self.row));
+            if self.plan.skips(&self.row) {
+                self.tally.skipped += 1;
+                continue;
             }
+            if self.has_row_ids() {
+                let kept = self.kept_ids.and_then(|at| ids::from_cell(self.row.cell(at)));
+                let derived: Vec<u128> = self.row_ids.iter_mut().map(|id| id.next(&self.row)).collect();
+                self.row.ids = kept.filter(|kept| kept.len() == derived.len()).unwrap_or(derived);
+            }
+            return Ok(Some(&self.row));
         }
         Ok(None)
+    }
+
+    fn fit_row(&mut self) {
+        if self.file.text.sheet.is_some() {
+            self.row.set_len(self.shape.header.len());
+        }
+    }
+
+    /// Whether a sheet's row only goes on with the merged row above it, or has only formulas that no event uses.
+    fn has_nothing_of_its_own(&self) -> bool {
+        let Table { row, shape, .. } = self;
+        if self.file.text.sheet.is_none() || shape.used.is_empty() {
+            return false;
+        }
+        let is_idle = |at: usize| row.typed(at).of_type == CellType::Uncomputed && !shape.used.contains(&at);
+        shape.used.iter().all(|at| row.typed(*at).is_merged)
+            || (0..row.len()).any(is_idle) && (0..row.len()).all(|at| is_idle(at) || row.cell(at).is_empty())
+    }
+
+    /// Goes to the row that is sent next. False at the end.
+    fn next_row(&mut self) -> Result<bool, Mistake> {
+        let file = self.file;
+        let Some((place, by)) = self.plan.order.zip(file.table.order_by.as_ref()) else {
+            return self.pass_row().map(|row| row.is_some());
+        };
+        if self.stops.is_none() {
+            let mut stops = Vec::new();
+            while let Some(row) = self.pass_row()? {
+                let time = order::time_of(row, place, &file.table).ok();
+                stops.push(Stop { time, span: row.span(), ids: row.ids.clone() });
+            }
+            self.tally.is_order_open = !order::sort(&mut stops, by);
+            self.stops = Some(stops.into_iter());
+        }
+        let Some(stop) = self.stops.as_mut().and_then(Iterator::next) else { return Ok(false) };
+        self.rows.read_at(stop.span, &mut self.row).inspect_err(|_| self.is_broken = true)?;
+        self.fit_row();
+        self.row.ids = stop.ids;
+        Ok(true)
     }
 
     /// What this row shares with those that must not go without it: its transaction, or the item of its sum.
@@ -146,6 +219,7 @@ impl<'a> Table<'a> {
             return self.check_shape().and_then(|()| groups.check(cell)).map(|()| Some(cell.to_owned()));
         }
         let item = self
+            .plan
             .of_event
             .iter()
             .find(|member| member.name == "item" && self.file.table.repeated == Some(Repeated::Sum));
@@ -158,33 +232,83 @@ impl<'a> Table<'a> {
 
     /// Goes to the next row of data, and takes what it says about its event. False at the end.
     fn advance(&mut self) -> Result<bool, Mistake> {
-        while self.pass_row()?.is_some() {
-            if self.file.left_out.get(self.row.line).is_none() {
-                return self.fill_rest().map(|()| true).map_err(|why| (self.row.line, why));
+        while self.next_row()? {
+            if self.file.left_out.get(self.row.line).is_some() {
+                continue;
             }
+            self.fill_rest().map_err(|why| (self.row.line, why))?;
+            if self.file.table.distinct && self.is_repeat()? {
+                self.tally.repeats += 1;
+                continue;
+            }
+            let sheet = self.file.text.sheet.as_ref();
+            self.tally.hidden += usize::from(sheet.is_some_and(|sheet| sheet.hides(self.row.line)));
+            return Ok(true);
         }
         if let Some((groups, sizes)) = &self.groups {
             sizes.get_or_init(|| groups.rows.clone());
         }
+        self.file.note_tally(self.tally);
         Ok(false)
     }
 
+    /// Whether an earlier row has made this row's event, with its key.
+    fn is_repeat(&mut self) -> Result<bool, Mistake> {
+        self.fill_event()?;
+        let mut hash = [0; 16];
+        blake3::Hasher::new()
+            .update(self.event.body(None).to_string().as_bytes())
+            .finalize_xof()
+            .fill(&mut hash);
+        Ok(!self.seen.insert(u128::from_le_bytes(hash)))
+    }
+
     fn fill_event(&mut self) -> Result<(), Mistake> {
+        let Table { row, plan, values, .. } = self;
+        for (member, value) in plan.of_event.iter().zip(values.iter_mut()) {
+            member.fill(row, value).map_err(|why| (row.line, why))?;
+        }
+        if let Some([amount, one, other]) = plan.swap
+            && take_minus(&mut values[amount])
+        {
+            values.swap(one, other);
+        }
         let What::Event(Value::Object(kinds)) = &mut self.event.what else {
             unreachable!("a row is an object")
         };
-        let values = kinds.values_mut().filter_map(Value::as_object_mut).flat_map(Map::values_mut);
-        let filled =
-            self.of_event.iter().zip(values).try_for_each(|(member, value)| member.fill(&self.row, value));
-        filled.map_err(|why| (self.row.line, why))?;
-        if let Some(((_, sum), count)) = self.file.sums.get(&self.row.line).zip(kinds.values_mut().next()) {
-            count["quantity"] = sum.to_string().into();
+        let Some(event) = kinds.values_mut().next() else { unreachable!("a row is one event") };
+        if plan.is_nested {
+            *event = json!({});
+            for (member, value) in plan.of_event.iter().zip(values) {
+                let clash = || (row.line, format!("{}: another column fills this member, too", member.name));
+                member.target.put(value.take(), event).ok_or_else(clash)?;
+            }
+        } else {
+            for (slot, value) in event.as_object_mut().into_iter().flat_map(Map::values_mut).zip(values) {
+                std::mem::swap(slot, value);
+            }
+        }
+        if let Some((_, sum)) = self.file.sums.get(&row.line) {
+            event["quantity"] = sum.to_string().into();
         }
         Ok(())
     }
 
     fn fill_rest(&mut self) -> Result<(), String> {
         self.check_shape()?;
+        if let Some(place) = self.plan.order {
+            if self.row.typed(place).of_type == CellType::Uncomputed {
+                return Err(uncomputed(self.shape.header.cell(place)));
+            }
+            order::time_of(&self.row, place, &self.file.table)?;
+        }
+        if let Some(at) = self.kept_ids.filter(|at| !self.row.cell(*at).is_empty())
+            && self.row.cell(at) != ids::to_cell(&self.row.ids)
+        {
+            return Err(format!(
+                "the column {ROW_IDS} must keep its ids, and --set each rowid() that made them"
+            ));
+        }
         let Table { row, event, .. } = self;
         event.line = row.line;
         if let Some((groups, _)) = &mut self.groups {
@@ -192,7 +316,7 @@ impl<'a> Table<'a> {
             row.number.clear();
             row.number.push_str(itoa::Buffer::new().format(number));
         }
-        for member in &self.of_row {
+        for member in &self.plan.of_row {
             let used = if member.name == KEY { event.key.take() } else { None };
             let mut value = used.map_or(Value::Null, Value::String);
             member.fill(row, &mut value)?;
@@ -211,7 +335,9 @@ impl<'a> Table<'a> {
                 row.cell(at).parse().map_err(|_| format!("the column {RETRY} must keep its number"))?,
             );
         }
-        let Some(group) = event.group.as_ref().filter(|_| !self.of_row.is_empty()) else { return Ok(()) };
+        let Some(group) = event.group.as_ref().filter(|_| !self.plan.of_row.is_empty()) else {
+            return Ok(());
+        };
         match self.said.get(&group.number) {
             None => drop(self.said.insert(group.number, [event.key.clone(), event.expect.clone()])),
             Some([key, expect]) if (key, expect) == (&event.key, &event.expect) => {}
@@ -226,78 +352,11 @@ impl<'a> Table<'a> {
     }
 }
 
-/// All members, by name. An option that would have no effect is refused.
-fn members(header: &Header, flags: &TableFlags, is_ascii_only: bool) -> Result<Vec<Member>, String> {
-    let is_gathering =
-        |column: &str| flags.all_by.as_ref().is_some_and(|by| header.place(by) == header.place(column));
-    let settings = match flags.set.is_empty() {
-        false => flags.set.clone(),
-        true => header
-            .row()
-            .cells()
-            .filter(|column| !["", PROBLEM, RETRY].contains(column) && !is_gathering(column))
-            .map(Setting::of)
-            .collect(),
-    };
-    let members = settings.iter().map(|setting| Member::of(setting, header, flags, is_ascii_only));
-    let mut members = members.collect::<Result<Vec<Member>, String>>()?;
-    members.sort_by(|one, other| one.name.cmp(&other.name));
-    if let Some(pair) = members.windows(2).find(|pair| pair[0].name == pair[1].name) {
-        return Err(format!("the member {} is set twice", shown(&pair[0].name)));
-    }
-    flags.round.iter().try_for_each(|column| header.place(column).map(drop))?;
-    let mut named = Vec::new();
-    for column in flags.scale.iter().map(|(column, _)| column).chain(&flags.text) {
-        let place = header.place(column)?;
-        let is_used = members.iter().any(|member| member.places().contains(&place))
-            || (is_gathering(column) && flags.text.contains(column));
-        if !is_used {
-            return Err(format!(
-                "--scale or --text names the column {}, and no --set uses it",
-                shown(column)
-            ));
-        }
-        if named.contains(&place) {
-            return Err(format!("--scale or --text names the column {} twice", shown(column)));
-        }
-        named.push(place);
-    }
-    Ok(members)
-}
-
-/// What to do about the first member of a row's event that is a fraction, or empty.
-pub(super) fn advice_on_numbers(flags: &TableFlags, event: &GivenEvent) -> Option<String> {
-    let What::Event(json) = &event.what else { return None };
-    let members = json.get(&flags.each_row.as_ref()?.event)?.as_object()?;
-    let fraction = members.iter().find(|(_, value)| value.is_number());
-    let (member, value) = fraction.or_else(|| members.iter().find(|(_, value)| value.is_null()))?;
-    let setting = flags.set.iter().find(|setting| setting.member == *member);
-    let column = setting.and_then(|setting| setting.columns().next()).unwrap_or(member);
-    let Some(number) = value.as_f64() else { return Some(format!("The column {} is empty", shown(column))) };
-    let given = flags
-        .scale
-        .iter()
-        .find(|(other, _)| other.eq_ignore_ascii_case(column))
-        .map_or(1, |(_, factor)| *factor);
-    let zeros = "0".repeat(number.to_string().split_once('.')?.1.len());
-    let rounding: String = format!("To round it, give --round {}", quoted(column.to_owned()));
-    Some(match format!("{given}{zeros}").parse::<u32>() {
-        Ok(factor) => format!(
-            "{rounding}. To count in smaller units, multiply the column: --scale {}",
-            quoted(format!("{column}={factor}"))
-        ),
-        Err(_) => rounding,
-    })
-}
-
-/// Members that are not the event's own.
-const OF_THE_ROW: [&str; 3] = [KEY, "at_ms", "expect"];
-
 #[cfg(test)]
 mod tests {
     use clap::Parser;
 
-    use super::super::EventFile;
+    use super::super::{EventFile, TableFlags};
     use super::*;
 
     #[derive(Parser)]

@@ -4,6 +4,8 @@ use clap::Args;
 use encoding_rs::Encoding;
 
 use super::cells::Decimal;
+use super::exact::Factor;
+use super::times::{DateOrder, Zone};
 
 /// How a table is read: on the command line of whatever reads events.
 #[derive(Args, Clone, Debug, Default)]
@@ -13,7 +15,8 @@ pub struct TableFlags {
     pub each_row: Option<RowEvent>,
 
     /// Which column is what, once for each member: {COLUMN} stands for what the row has there, as in item=sku:1:{SKU},
-    /// and -{COLUMN} negates a number [default: each column is the member of its name]
+    /// -{COLUMN} negates a number, and {In}-{Out} subtracts. uuid({COLUMN}) derives an id from a cell, and rowid(NAME)
+    /// from the whole row [default: each column is the member of its name]
     #[arg(long, value_name = "MEMBER=TEXT", value_parser = setting, requires = "each_row")]
     pub set: Vec<Setting>,
 
@@ -21,9 +24,9 @@ pub struct TableFlags {
     #[arg(long, value_enum, requires = "each_row")]
     pub decimal: Option<Decimal>,
 
-    /// Multiply the numbers of a column, as in Weight=1000 for kilograms that are counted in grams
+    /// Multiply the numbers of a column, as in Weight=1000 for kilograms that are counted in grams, or Amount=1e18
     #[arg(long, value_name = "COLUMN=FACTOR", value_parser = scale, requires = "each_row")]
-    pub scale: Vec<(String, i64)>,
+    pub scale: Vec<(String, Factor)>,
 
     /// Round the numbers of this column to whole ones, after --scale; a half goes away from zero
     #[arg(long, value_name = "COLUMN", requires = "each_row")]
@@ -38,7 +41,40 @@ pub struct TableFlags {
     #[arg(long, value_name = "COLUMN", requires = "each_row")]
     pub text: Vec<String>,
 
-    /// The code page of a file that is neither UTF-8 nor UTF-16, such as windows-1252
+    /// What an empty cell of this column stands for, as in Quantity=0
+    #[arg(long, value_name = "COLUMN=TEXT", value_parser = column_and_text, requires = "each_row")]
+    pub empty: Vec<(String, String)>,
+
+    /// Pass over the rows that have this cell, as in Status=Pending, or Date= for a row of totals
+    #[arg(long, value_name = "COLUMN=TEXT", value_parser = column_and_text, requires = "each_row")]
+    pub skip: Vec<(String, String)>,
+
+    /// Shorten a text that is too long for this member
+    #[arg(long, value_name = "MEMBER", requires = "each_row")]
+    pub cut: Vec<String>,
+
+    /// A negative amount loses its minus, and two members change places, as in amount=debit,credit
+    #[arg(long, value_name = "AMOUNT=MEMBER,MEMBER", value_parser = swap, requires = "each_row")]
+    pub swap: Option<Swap>,
+
+    /// The order of day, month and year, where a date such as 01/02/2026 leaves it open
+    #[arg(long, value_enum, requires = "each_row")]
+    pub dates: Option<DateOrder>,
+
+    /// The zone of times that name none: UTC, an offset such as +01:00, or a name such as Europe/Berlin
+    #[arg(long, value_name = "ZONE", value_parser = Zone::named, allow_hyphen_values = true, requires = "each_row")]
+    pub time_zone: Option<Zone>,
+
+    /// Send the rows by the dates of this column, the oldest first. COLUMN:newest-first or COLUMN:oldest-first says how
+    /// the file lists the rows of one date [default: as it lists its dates]
+    #[arg(long, value_name = "COLUMN", value_parser = OrderBy::of, requires = "each_row")]
+    pub order_by: Option<OrderBy>,
+
+    /// Of rows that make the same event, send only the first
+    #[arg(long, requires = "each_row")]
+    pub distinct: bool,
+
+    /// The code page of a text or an old workbook that is neither UTF-8 nor UTF-16, such as windows-1252
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     pub encoding: Option<&'static Encoding>,
 
@@ -69,6 +105,18 @@ impl TableFlags {
         all.extend(self.all_by.iter().map(|column| format!("all-by {column}")));
         all.extend(self.round.iter().map(|column| format!("round {column}")));
         all.extend(self.sheet.iter().map(|sheet| format!("sheet {}", sheet.to_lowercase())));
+        all.extend(self.empty.iter().map(|(column, text)| format!("empty {column}={text}")));
+        all.extend(self.skip.iter().map(|(column, text)| format!("skip {column}={text}")));
+        all.extend(self.cut.iter().map(|member| format!("cut {member}")));
+        all.extend(self.swap.iter().map(|swap| format!("swap {}={}", swap.amount, swap.members.join(","))));
+        all.extend(self.dates.map(|order| format!("dates {}", order as u8)));
+        all.extend(self.time_zone.iter().map(|zone| format!("time-zone {}", zone.name)));
+        all.extend(
+            self.order_by
+                .iter()
+                .map(|by| format!("order-by {} {}", by.column, by.is_newest_first.map_or(2, u8::from))),
+        );
+        all.extend(self.distinct.then(|| "distinct".to_owned()));
         all.sort_unstable();
         all.join("\n")
     }
@@ -83,10 +131,39 @@ pub struct RowEvent {
     pub event: String,
 }
 
+/// Which members change places when an amount is negative.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Swap {
+    pub(super) amount: String,
+    pub(super) members: [String; 2],
+}
+
+/// What `--order-by` says.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OrderBy {
+    pub(super) column: String,
+    /// How the file lists the rows of one date. None lets its dates decide.
+    pub(super) is_newest_first: Option<bool>,
+}
+
+impl OrderBy {
+    fn of(text: &str) -> Result<OrderBy, String> {
+        let (column, is_newest_first) = match text.rsplit_once(':') {
+            Some((column, "newest-first")) => (column, Some(true)),
+            Some((column, "oldest-first")) => (column, Some(false)),
+            _ => (text, None),
+        };
+        match column.trim() {
+            "" => Err("expected COLUMN, COLUMN:newest-first or COLUMN:oldest-first".to_owned()),
+            column => Ok(OrderBy { column: column.to_owned(), is_newest_first }),
+        }
+    }
+}
+
 /// What a member is made of.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Setting {
-    given: String,
+    pub(super) given: String,
     pub(super) member: String,
     pub(super) parts: Vec<Part>,
 }
@@ -95,6 +172,23 @@ pub struct Setting {
 pub(super) enum Part {
     Text(String),
     Column(String),
+    /// These two hold only texts and columns.
+    Uuid(Vec<Part>),
+    RowId(Vec<Part>),
+}
+
+impl Part {
+    pub(super) fn columns(&self) -> Vec<&str> {
+        match self {
+            Part::Text(_) => Vec::new(),
+            Part::Column(column) => vec![column],
+            Part::Uuid(inner) | Part::RowId(inner) => inner.iter().flat_map(Part::columns).collect(),
+        }
+    }
+
+    pub(super) fn text(&self) -> Option<&str> {
+        if let Part::Text(text) = self { Some(text) } else { None }
+    }
 }
 
 impl Setting {
@@ -111,16 +205,12 @@ impl Setting {
 
     /// The same without [`ROW_NUMBER`], which no header has.
     pub(super) fn of_header(&self) -> Setting {
-        let parts =
-            self.parts.iter().filter(|part| !matches!(part, Part::Column(column) if column == ROW_NUMBER));
-        Setting { parts: parts.cloned().collect(), ..self.clone() }
+        let columns = self.columns().filter(|column| *column != ROW_NUMBER);
+        Setting { parts: columns.map(|column| Part::Column(column.to_owned())).collect(), ..self.clone() }
     }
 
     pub(super) fn columns(&self) -> impl Iterator<Item = &str> {
-        self.parts.iter().filter_map(|part| match part {
-            Part::Column(column) => Some(column.as_str()),
-            Part::Text(_) => None,
-        })
+        self.parts.iter().flat_map(Part::columns)
     }
 }
 
@@ -133,24 +223,55 @@ fn row_event(text: &str) -> Result<RowEvent, String> {
 fn setting(text: &str) -> Result<Setting, String> {
     let accepted = "expected MEMBER=TEXT, such as delta={Quantity} or item=sku:1:{SKU}";
     let (member, mut rest) = text.split_once('=').filter(|(member, _)| !member.is_empty()).ok_or(accepted)?;
-    let mut parts = Vec::new();
-    while let Some((before, column)) = rest.split_once('{') {
-        let (column, after) = column.split_once('}').ok_or(accepted)?;
-        parts.extend((!before.is_empty()).then(|| Part::Text(before.to_owned())));
-        parts.push(Part::Column(column.trim().to_owned()));
-        rest = after;
-    }
-    parts.extend((!rest.is_empty()).then(|| Part::Text(rest.to_owned())));
+    let parts = parts(&mut rest, false).ok_or(accepted)?;
     Ok(Setting { given: text.to_owned(), member: member.trim().to_owned(), parts })
 }
 
-fn scale(text: &str) -> Result<(String, i64), String> {
-    let read =
-        text.rsplit_once('=').and_then(|(column, factor)| Some((column.trim(), factor.parse::<u32>().ok()?)));
-    match read {
-        Some((column, factor @ 1..)) => Ok((column.to_owned(), factor.into())),
-        _ => Err("must be COLUMN=FACTOR with a whole factor above 0, such as Weight=1000".to_owned()),
+/// Takes parts off `rest`: all of them, or within an id those up to its `)`. None if a bracket is not closed.
+fn parts(rest: &mut &str, is_in_id: bool) -> Option<Vec<Part>> {
+    let mut all = Vec::new();
+    let marks: &[&str] = if is_in_id { &["{", ")"] } else { &["{", "uuid(", "rowid("] };
+    loop {
+        let next = marks.iter().filter_map(|mark| Some((rest.find(mark)?, *mark))).min();
+        let (at, mark) = next.unwrap_or((rest.len(), ""));
+        all.extend((at > 0).then(|| Part::Text(rest[..at].to_owned())));
+        *rest = &rest[at + mark.len()..];
+        match mark {
+            "{" => {
+                let (column, after) = rest.split_once('}')?;
+                all.push(Part::Column(column.trim().to_owned()));
+                *rest = after;
+            }
+            "uuid(" => all.push(Part::Uuid(parts(rest, true)?)),
+            "rowid(" => all.push(Part::RowId(parts(rest, true)?)),
+            _ => return (is_in_id == (mark == ")")).then_some(all),
+        }
     }
+}
+
+fn scale(text: &str) -> Result<(String, Factor), String> {
+    let read = text
+        .rsplit_once('=')
+        .and_then(|(column, factor)| Some((column.trim().to_owned(), factor.parse().ok()?)));
+    read.ok_or_else(|| {
+        "must be COLUMN=FACTOR with a whole factor from 1 to 1e38, such as Weight=1000".to_owned()
+    })
+}
+
+fn column_and_text(text: &str) -> Result<(String, String), String> {
+    let (column, text) = text.split_once('=').ok_or("expected COLUMN=TEXT, where the text may be empty")?;
+    Ok((column.trim().to_owned(), text.trim().to_owned()))
+}
+
+fn swap(text: &str) -> Result<Swap, String> {
+    let accepted = "expected three members as AMOUNT=MEMBER,MEMBER, such as amount=debit,credit";
+    let (amount, members) = text.split_once('=').ok_or(accepted)?;
+    let (one, other) =
+        members.split_once(',').filter(|(one, other)| one.trim() != other.trim()).ok_or(accepted)?;
+    Ok(Swap {
+        amount: amount.trim().to_owned(),
+        members: [one, other].map(|member| member.trim().to_owned()),
+    })
 }
 
 fn encoding(label: &str) -> Result<&'static Encoding, String> {

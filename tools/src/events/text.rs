@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::io::{self, Read};
+use std::ops::Range;
 
 use assize_wire::Hash;
 use encoding_rs::{DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
@@ -24,8 +25,24 @@ pub(super) struct Text {
     pub(super) guessed_from: Option<u64>,
     /// A lone carriage return ends a line, as on old systems.
     lines_end_with_return: bool,
-    /// Of a workbook's sheet, whose cells cannot have slipped: whether a point begins all decimals.
-    pub(super) sheet: Option<bool>,
+    /// Of a workbook's sheet, whose cells cannot have slipped.
+    pub(super) sheet: Option<Sheet>,
+}
+
+/// What the text of a sheet does not show.
+#[derive(Debug)]
+pub(super) struct Sheet {
+    /// A point begins all decimals.
+    pub(super) has_points: bool,
+    /// Rows, from 0 and in their order.
+    pub(super) hidden: Vec<Range<u32>>,
+}
+
+impl Sheet {
+    pub(super) fn hides(&self, line: u64) -> bool {
+        let at = self.hidden.partition_point(|rows| u64::from(rows.end) < line);
+        self.hidden.get(at).is_some_and(|rows| u64::from(rows.start) < line)
+    }
 }
 
 impl Text {
@@ -63,14 +80,14 @@ impl Text {
         Ok(Text { spool, begin, hash, guessed_from, lines_end_with_return, sheet: None })
     }
 
-    pub(super) fn of_sheet(spool: Spool, has_points: bool) -> Text {
+    pub(super) fn of_sheet(spool: Spool, sheet: Sheet) -> Text {
         Text {
             spool,
             begin: 0,
             hash: Hash::ZERO,
             guessed_from: None,
             lines_end_with_return: false,
-            sheet: Some(has_points),
+            sheet: Some(sheet),
         }
     }
 
@@ -121,6 +138,22 @@ impl Window<'_> {
     /// Whether the rest reaches to the end of the text.
     pub(super) fn has_end(&self) -> bool {
         self.has_end
+    }
+
+    /// Where the rest begins, for [`Window::show`].
+    pub(super) fn offset(&self) -> u64 {
+        self.read - self.rest().len() as u64
+    }
+
+    /// Makes the rest so many bytes from an offset, and nothing more.
+    pub(super) fn show(&mut self, offset: u64, bytes: usize) -> Result<(), String> {
+        self.text.spool.read(offset, bytes, &mut self.bytes)?;
+        let part = str::from_utf8(&self.bytes).map_err(|error| error.to_string())?;
+        self.seen = if self.text.lines_end_with_return { part.replace('\r', "\n") } else { part.to_owned() };
+        self.at = 0;
+        self.read = offset + self.seen.len() as u64;
+        self.has_end = true;
+        Ok(())
     }
 
     pub(super) fn pass(&mut self, bytes: usize) {

@@ -102,7 +102,8 @@ fn ends_by_ctrl_c() -> io::Result<Arc<AtomicBool>> {
 
 fn replay(command: &ReplayCommand, domains: &DomainRegistry) -> Result<ExitCode, Failed> {
     let plan = command.plan().map_err(Failed::usage)?;
-    let file = EventFile::read(&command.file, &command.table).map_err(Failed::usage)?;
+    let mut file = EventFile::read(&command.file, &command.table).map_err(Failed::usage)?;
+    file.use_schema_in(domains);
     let run = match &command.run {
         Some(run) => run.clone(),
         None => Run::begun(SystemTime::now()).map_err(Failed::internal)?,

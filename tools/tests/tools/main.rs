@@ -5,3 +5,4 @@ mod documented;
 mod load;
 mod program;
 mod replay;
+mod tables;

@@ -24,7 +24,11 @@ pub(crate) fn tail(
     printer: &mut Printer<'_>,
 ) -> Result<Exit, Ended> {
     let given = match &command.events {
-        Some(events) => Given::read(&file_of(events, &command.table)?, command.run.as_ref(), domains)?,
+        Some(events) => Given::read(
+            &file_of(events, &command.table, domains, &command.at)?,
+            command.run.as_ref(),
+            domains,
+        )?,
         None => Given::default(),
     };
     let cluster = Cluster::at(&command.at)?;

@@ -39,8 +39,8 @@ use self::pieces::{Piece, Pieces};
 use self::report::Report;
 use self::survey::Survey;
 use self::unfinished::Unfinished;
-use super::Cluster;
-use crate::cli::SubmitCommand;
+use super::{Cluster, in_path};
+use crate::cli::{SubmitCommand, Where};
 use crate::exit::{Ended, Exit};
 use crate::print::Printer;
 
@@ -53,6 +53,8 @@ pub(crate) fn submit(
     let mut file = file_of(
         &command.events,
         &TableFlags { repeated: command.repeated, all_by: command.all_by.clone(), ..command.table.clone() },
+        domains,
+        &command.at,
     )?;
     let mut encoder = Encoder::new(domains);
     let create = |path: &PathBuf| {
@@ -88,6 +90,7 @@ pub(crate) fn submit(
     }
     let mut report = Report::new(printer, (survey.count, survey.rows), run.is_routed(), domains);
     (report.left_out, report.rejects) = (survey.bad.count(), rejects.as_ref().map(|_| survey.bad.clone()));
+    report.remarks = file.remarks();
     tell_when_interrupted(goes_on.clone(), report.progress())?;
     let import = Import { file: &file, survey: &survey, run: &run, domains };
     let by_wire =
@@ -219,8 +222,14 @@ pub(super) fn malformed(error: &FileError) -> Ended {
     Ended::Problem { status: 400, text: error.to_string(), document }
 }
 
-/// JSON, a file's name, or standard input.
-pub(super) fn file_of(events: &str, table: &TableFlags) -> Result<EventFile, Ended> {
+/// JSON, a file's name, or standard input. A table is read by the schema of this program's domain, or else by the
+/// cluster's.
+pub(super) fn file_of(
+    events: &str,
+    table: &TableFlags,
+    domains: &DomainRegistry,
+    at: &Where,
+) -> Result<EventFile, Ended> {
     let file = match events {
         "" => {
             let why = "there is nothing to submit: expected JSON, a file's name, or - for standard input";
@@ -231,7 +240,16 @@ pub(super) fn file_of(events: &str, table: &TableFlags) -> Result<EventFile, End
         }
         path => EventFile::read(path, table),
     };
-    file.map_err(|error| Ended::Usage(error.to_string()))
+    let mut file = file.map_err(|error| Ended::Usage(error.to_string()))?;
+    if let Some(domain) = file.use_schema_in(domains) {
+        match Cluster::at(at)?.document(&format!("/v1/domains/{}", in_path(domain))) {
+            Ok(described) => file.use_schema(&described["schema"]["event"]),
+            // The replica is too old to describe a domain, or lacks this one and will say so of the first row.
+            Err(Ended::Problem { status: 400 | 404, .. }) => {}
+            Err(other) => return Err(other),
+        }
+    }
+    Ok(file)
 }
 
 const AFTER_A_FAILURE: &str = "a repeat of this command applies nothing twice, but a changed file is a new import. \

@@ -173,6 +173,8 @@ pub(super) struct Report<'a, 'p> {
     refused_readings: usize,
     /// Bad rows that are not sent.
     pub(super) left_out: usize,
+    /// What else the last line says of a table's rows.
+    pub(super) remarks: Vec<String>,
     /// With `--rejects`: those, and the rows that had no effect.
     pub(super) rejects: Option<BadLines>,
     /// For each of the next events: whether this command was the first to send it, by another way than HTTP.
@@ -205,6 +207,7 @@ impl<'a, 'p> Report<'a, 'p> {
             duplicates: 0,
             refused_readings: 0,
             left_out: 0,
+            remarks: Vec::new(),
             rejects: None,
             first_sent: VecDeque::new(),
             unexpected_from: None,
@@ -359,7 +362,8 @@ impl<'a, 'p> Report<'a, 'p> {
     /// Counts the outcomes on standard error, so that standard output keeps one line for each event.
     pub(super) fn sum_up(&mut self) {
         self.status_line.clear();
-        if (self.progress.count > 1 || self.left_out + self.refused_readings > 0) && !self.outcomes.is_empty()
+        if (self.progress.count > 1 || self.left_out + self.refused_readings + self.remarks.len() > 0)
+            && !self.outcomes.is_empty()
         {
             aside::say(format_args!("assizectl: {}", self.summary()));
         }
@@ -388,6 +392,7 @@ impl<'a, 'p> Report<'a, 'p> {
         {
             summary.extend((count > 0).then(|| format!("; {what}: {count}")));
         }
+        summary.extend(self.remarks.iter().map(|remark| format!("; {remark}")));
         if let Some(line) = self.unexpected_from {
             summary.push_str(&format!("; the first to look at is line {line}"));
         }

@@ -28,7 +28,7 @@ pub(super) fn triage<'a>(
     let mut survey = Survey::of(file, domains, encoder)?;
     if command.key.is_none()
         && survey.unencoded > 0
-        && (survey.read > 1 || survey.bad.count() > 0 || rejects.is_some())
+        && (survey.read > 1 || survey.bad.count() > 0 || command.table.each_row.is_some())
     {
         let asked = ask_about_unencoded(file, command, domains, &mut survey.bad);
         if survey.bad.count() == 0 || command.skip_bad {
