@@ -81,7 +81,8 @@ pub(super) fn layout(content: impl BufRead, sheet: &str) -> Layout {
                     let spanned = after(rows.start, &tag, "table:number-rows-spanned");
                     layout.merge((rows.start, columns.start), spanned.end - 1);
                     let has = |name: &str| attribute(&tag, name).is_some();
-                    is_uncomputed = has("formula") && !has("value") && !has("value-type");
+                    is_uncomputed =
+                        !columns.is_empty() && has("formula") && !has("value") && !has("value-type");
                 }
                 // A formula whose result is an empty text has only this.
                 "text:p" => is_uncomputed = false,
