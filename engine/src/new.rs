@@ -24,6 +24,7 @@ const BANK: &[File] = files!("template": "src/lib.rs", "tests/logic.rs",);
 const LEDGER: &[File] = files!("ledger":
     "src/lib.rs",
     "src/accounts.rs",
+    "src/chart.rs",
     "src/lines.rs",
     "src/pending.rs",
     "src/refusal.rs",
@@ -38,8 +39,8 @@ const LEDGER: &[File] = files!("ledger":
     "tests/logic/transfers.rs",
 );
 const TAKEN_BY_LEDGER: &str = "accounts answer balancing chart currency default desk figures helpers history leg limit \
-    line line-kind movement name new-account pending reference reversal scenario side state string sums timeout totals \
-    transfer transfers user-data uuid value vec";
+    line line-kind movement name new-account pending posting reference reversal scenario side state string sums timeout totals \
+    transfer transfers user-data uuid value vec voiding";
 
 /// What the template cannot say, because it is a member of this workspace.
 const MANIFEST_END: &str = "

@@ -291,8 +291,8 @@ def y22_a_transfer_that_moves_another_amount_is_named(folder):
         shop.send(transfer("bad", "cash", "wallet"))
         shop.send(transfer("sweep", "wallet", "cash", balancing="debit"))
         save(shop, "import.ndjson", stop(shop, before)[:1])
-        _, [swept] = restore(shop, "--without", "import.ndjson")
-        assert swept["differs"]["response"] == {"moved": {"amount": 0}}, swept
+        code, [swept] = restore(shop, "--without", "import.ndjson")
+        assert (code, swept["differs"]["in"], swept["differs"]["response"]) == (11, "outcome", {"moved": {"amount": 0}}), swept
 
 
 def y22_other_figures_beside_a_timer_that_has_not_fired_are_an_outcome(folder):

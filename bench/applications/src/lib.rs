@@ -134,6 +134,7 @@ fn transfer(number: u32, accounts: u16) -> Ledger {
         amount: 1,
         pending: None,
         balancing: None,
+        currency: None,
         at: None,
         reference: None,
         user_data: None,

@@ -94,7 +94,16 @@ async fn page(faces: &Faces, cursor: Cursor, limit: usize) -> Result<EntityPage<
     let reach = faces.domains.newest_of(domain).and_then(|newest| newest.reach());
     let has_prefix = |id, state: &[u8], prefix: &str| {
         let name: String = entity_name(&faces.domains, domain, id, [Mention::State(state)]);
-        name.starts_with(prefix) || name.split_once(':').is_some_and(|(_, id)| id.starts_with(prefix))
+        let begins = |name: &str| {
+            name.starts_with(prefix) || name.split_once(':').is_some_and(|(_, id)| id.starts_with(prefix))
+        };
+        // A long id is named by its hash, and only its state has the text.
+        let by_text = |kind: &str| {
+            let json = notation?.state_to_json(id, state)?;
+            Some(format!("{kind}:{}", json["id"].as_str()?))
+        };
+        begins(&name)
+            || name.split_once(":~").and_then(|(kind, _)| by_text(kind)).is_some_and(|name| begins(&name))
     };
     let is_wanted = |id, state: &[u8]| {
         (owner.is_none() || notation.and_then(|of| of.owner(id, state)) == owner)

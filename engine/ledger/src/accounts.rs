@@ -3,8 +3,8 @@
 use assize_typed::*;
 
 use crate::refusal::Refusal;
-use crate::totals;
 use crate::{Answer, Currency, Name, Reference, UserData};
+use crate::{chart, totals};
 
 #[derive(Entity)]
 #[entity(kind = 1, id = (books: u16 = 0, name: Name), partition = books, large)]
@@ -17,8 +17,8 @@ pub struct Account {
     pub credits: Sums,
     /// Posted credits less posted debits. `None` only if that needs all 128 bits.
     pub balance: Option<i128>,
-    pub is_closed: bool,
     pub opened: Time,
+    pub closed: Option<Time>,
     /// Its place in its set of books. The ids of its lines have this in place of its long name.
     pub number: u32,
     /// How many lines it has. They count from 1.
@@ -47,13 +47,6 @@ pub enum Limit {
     CreditsWithinDebits,
 }
 
-/// Counts the accounts of one set of books.
-#[derive(Entity)]
-#[entity(kind = 4, id = (books: u16), partition = books)]
-pub struct Chart {
-    pub accounts: u32,
-}
-
 #[derive(Data)]
 pub struct NewAccount {
     pub account: Id<Account>,
@@ -67,6 +60,7 @@ pub struct NewAccount {
 
 pub(crate) fn open(tx: &mut Tx, new: &NewAccount) -> Result<Answer, Refusal> {
     if let Some(known) = tx.find(new.account) {
+        require(tx.existed(new.account), Refusal::RepeatedId)?;
         require(known.was_opened_by(new), Refusal::ExistsWithOtherFields)?;
         // This is a retry, so `create` says `exists`.
         return tx.create(new.account, known).map(|_| Answer::Done);
@@ -79,9 +73,9 @@ pub(crate) fn open(tx: &mut Tx, new: &NewAccount) -> Result<Answer, Refusal> {
         debits: Sums::default(),
         credits: Sums::default(),
         balance: Some(0),
-        is_closed: false,
         opened: new.at.unwrap_or(tx.now()),
-        number: next_number(tx, books)?,
+        closed: None,
+        number: chart::next_number(tx, books)?,
         lines: 0,
         settled: new.at.unwrap_or_default(),
         is_live: false,
@@ -93,23 +87,20 @@ pub(crate) fn open(tx: &mut Tx, new: &NewAccount) -> Result<Answer, Refusal> {
     Ok(Answer::Done)
 }
 
-fn next_number(tx: &mut Tx, books: u16) -> Result<u32, Refusal> {
-    let chart = Chart::id(books);
-    if tx.find(chart).is_none() {
-        tx.create(chart, Chart { accounts: 0 })?;
-    }
-    Ok(tx.update(chart, |chart| chart.accounts += 1)?.accounts)
-}
-
-pub(crate) fn close(tx: &mut Tx, account: Id<Account>) -> Result<Answer, Refusal> {
-    require(!tx.get(account)?.is_closed, Refusal::AlreadyClosed)?;
-    tx.update(account, |account| account.is_closed = true)?;
+pub(crate) fn close(tx: &mut Tx, id: Id<Account>, if_empty: bool) -> Result<Answer, Refusal> {
+    let Account { closed, debits, credits, .. } = tx.get(id)?;
+    require(closed.is_none(), Refusal::AlreadyClosed)?;
+    // A reservation that is voided later would leave its money in the closed account.
+    let is_empty = debits.posted == credits.posted && debits.pending == 0 && credits.pending == 0;
+    require(is_empty || !if_empty, Refusal::NotEmpty)?;
+    let now = tx.now();
+    tx.update(id, |account| account.closed = Some(now))?;
     Ok(Answer::Done)
 }
 
-pub(crate) fn reopen(tx: &mut Tx, account: Id<Account>) -> Result<Answer, Refusal> {
-    require(tx.get(account)?.is_closed, Refusal::NotClosed)?;
-    tx.update(account, |account| account.is_closed = false)?;
+pub(crate) fn reopen(tx: &mut Tx, id: Id<Account>) -> Result<Answer, Refusal> {
+    require(tx.get(id)?.closed.is_some(), Refusal::NotClosed)?;
+    tx.update(id, |account| account.closed = None)?;
     Ok(Answer::Done)
 }
 

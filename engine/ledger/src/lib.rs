@@ -4,6 +4,7 @@
 //! |---|---|
 //! | this one | the events, their answers, and which function decides each |
 //! | `accounts.rs` | accounts with their sums and limits: open, close, reopen |
+//! | `chart.rs` | what a whole set of books has: the count of its accounts, and the lock on its past |
 //! | `transfers.rs` | transfers, chains and reversals, and the note that a declined one leaves |
 //! | `pending.rs` | how a reservation ends: post, void, expiry |
 //! | `lines.rs` | `book`, the only function that moves money. It writes the history. |
@@ -19,6 +20,7 @@
 #![allow(clippy::duplicated_attributes, reason = "two indexes may name the same field")]
 
 mod accounts;
+mod chart;
 mod lines;
 mod pending;
 mod refusal;
@@ -28,9 +30,10 @@ mod transfers;
 
 use assize_typed::*;
 
-pub use accounts::{Account, Chart, Limit, NewAccount, Sums};
+pub use accounts::{Account, Limit, NewAccount, Sums};
+pub use chart::Chart;
 pub use lines::{Line, LineKind, Side};
-pub use pending::Timeout;
+pub use pending::{Posting, Timeout, Voiding};
 pub use refusal::Refusal;
 pub use reports::Figures;
 pub use totals::Totals;
@@ -46,7 +49,10 @@ pub type Currency = Text<8>;
 pub type Reference = Text<64>;
 
 /// Whatever else the caller wants to keep. No rule reads it.
-pub type UserData = Text<96>;
+pub type UserData = Text<64>;
+
+/// The most transfers of a `chain`. Lower it if longer legs would take that event beyond 4 KiB.
+pub const CHAIN_LEGS: usize = 12;
 
 /// `kib` bounds what one event changes. A transaction has room for over 1,100 events of 2 KiB.
 #[derive(Data)]
@@ -57,17 +63,9 @@ pub enum Ledger {
     Transfer(Leg),
     /// A few transfers in one event, all or none. For more of them, or with other events between, send a transaction.
     #[reach(kib = 24)]
-    Chain(List<Leg, 12>),
-    /// Without an amount, all that is reserved. The rest is released.
-    Post {
-        transfer: Id<Transfer>,
-        amount: Option<u128>,
-        at: Option<Time>,
-    },
-    Void {
-        transfer: Id<Transfer>,
-        at: Option<Time>,
-    },
+    Chain(List<Leg, CHAIN_LEGS>),
+    Post(Posting),
+    Void(Voiding),
     /// The engine sends this when a reservation's time is over.
     Expire {
         timeout: Id<Timeout>,
@@ -87,12 +85,18 @@ pub enum Ledger {
     },
     #[reach(kib = 3)]
     Reverse(Reversal),
-    /// The account keeps its balance, and takes no transfer and no post until it is reopened.
+    /// The account takes no transfer and no post until it is reopened. Without `if_empty` it may keep a balance.
     Close {
         account: Id<Account>,
+        if_empty: Option<bool>,
     },
     Reopen {
         account: Id<Account>,
+    },
+    /// No imported line of this set of books may lie at this time or before it.
+    Lock {
+        books: Id<Chart>,
+        through: Time,
     },
 }
 
@@ -117,6 +121,10 @@ pub enum Answer {
     Moved {
         amount: u128,
     },
+    /// The same for each leg of a chain that has a balancing one.
+    MovedEach {
+        amounts: List<u128, CHAIN_LEGS>,
+    },
 }
 
 impl Logic for Ledger {
@@ -128,23 +136,29 @@ impl Logic for Ledger {
     fn apply(self, tx: &mut Tx) -> Result<Answer, Refusal> {
         match &self {
             Ledger::Open(new) => accounts::open(tx, new),
-            Ledger::Close { account } => accounts::close(tx, *account),
+            Ledger::Close { account, if_empty } => accounts::close(tx, *account, *if_empty == Some(true)),
             Ledger::Reopen { account } => accounts::reopen(tx, *account),
+            Ledger::Lock { books, through } => chart::lock(tx, *books, *through),
             Ledger::Transfer(leg) => transfers::transfer(tx, leg).or_else(|why| fail(tx, leg.transfer, why)),
             Ledger::Reverse(reversal) => {
                 transfers::reverse(tx, reversal).or_else(|why| fail(tx, reversal.transfer, why))
             }
             Ledger::Chain(legs) => chain(tx, legs),
-            Ledger::Post { transfer, amount, at } => pending::post(tx, *transfer, *amount, *at),
-            Ledger::Void { transfer, at } => pending::void(tx, *transfer, *at),
+            Ledger::Post(posting) => pending::post(tx, posting),
+            Ledger::Void(voiding) => pending::void(tx, voiding),
             Ledger::Expire { timeout } => pending::expire(tx, *timeout),
             Ledger::Balance { account, at } => reports::balance(tx, *account, *at),
             Ledger::Statement { account, after, until } => reports::statement(tx, *account, *after, *until),
         }
     }
 
-    /// The engine calls this after `fail`, when it has undone the event and its whole transaction. What it writes stays.
-    fn note(self, tx: &mut Tx, why: Rejection<Refusal>, answer: Answer) -> Result<(), Refusal> {
+    /// If the undo of an import lets a balancing transfer move another amount, the operator must hear of that.
+    fn tells_effect(answer: &Answer) -> bool {
+        matches!(answer, Answer::Moved { .. } | Answer::MovedEach { .. })
+    }
+
+    /// The engine calls this after `fail`, once it has undone the event and its transaction. What it writes stays.
+    fn keep_note(self, tx: &mut Tx, why: Rejection<Refusal>, answer: Answer) -> Result<(), Refusal> {
         let Answer::Failed { transfer, reason } = answer else { return Ok(()) };
         if !refusal::uses_up_id(&why) {
             return Ok(());
@@ -164,20 +178,20 @@ impl Logic for Ledger {
     }
 }
 
-fn chain(tx: &mut Tx, legs: &List<Leg, 12>) -> Result<Answer, Refusal> {
+fn chain(tx: &mut Tx, legs: &List<Leg, CHAIN_LEGS>) -> Result<Answer, Refusal> {
     // `exists` must say that the whole chain is booked, because a caller takes it for success.
     if let Some(booked) = legs.iter().find(|leg| transfers::is_booked(tx, leg))
         && !legs.iter().all(|leg| transfers::is_booked(tx, leg))
     {
         return fail(tx, booked.transfer, Refusal::PartlyBooked.into());
     }
-    for (at, leg) in legs.iter().enumerate() {
-        if legs.iter().take(at).any(|earlier| earlier.transfer == leg.transfer) {
-            return fail(tx, leg.transfer, Refusal::RepeatedId.into());
-        }
-        transfers::transfer(tx, leg).or_else(|why| fail(tx, leg.transfer, why))?;
+    let mut amounts = List::new();
+    for leg in legs {
+        let answer = transfers::transfer(tx, leg).or_else(|why| fail(tx, leg.transfer, why))?;
+        amounts.push(if let Answer::Moved { amount } = answer { amount } else { leg.amount })?;
     }
-    Ok(Answer::Done)
+    let balances = legs.iter().any(|leg| leg.balancing.is_some());
+    Ok(if balances { Answer::MovedEach { amounts } } else { Answer::Done })
 }
 
 /// Rejects the event because of this transfer.

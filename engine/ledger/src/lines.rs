@@ -5,11 +5,10 @@
 
 use assize_typed::*;
 
-use crate::Reference;
 use crate::accounts::{Account, Sums, books_of};
 use crate::refusal::Refusal;
-use crate::totals;
 use crate::transfers::Transfer;
+use crate::{Reference, chart, totals};
 
 /// One line of an account's statement.
 #[derive(Entity)]
@@ -24,7 +23,7 @@ pub struct Line {
     pub transfer: Id<Transfer>,
     /// The transfer's other account.
     pub other: Id<Account>,
-    /// That of the transfer.
+    /// That of the post or the void, or else that of the transfer.
     pub reference: Option<Reference>,
     /// From here on the figures are the account's, after this line. `debits` and `credits` are what is posted.
     pub debits: u128,
@@ -65,6 +64,8 @@ pub(crate) struct Movement<'a> {
     pub(crate) amount: u128,
     /// The caller's date, if this is imported history.
     pub(crate) at: Option<Time>,
+    /// That of a post or a void.
+    pub(crate) reference: Option<Reference>,
 }
 
 /// Changes both accounts and their currency's totals, and adds the two lines.
@@ -76,12 +77,13 @@ pub(crate) fn book(tx: &mut Tx, movement: &Movement) -> Result<(), Refusal> {
     if let Some(at) = movement.at {
         require(at <= tx.now(), Refusal::DateInFuture)?;
         require(!debit.is_live && !credit.is_live, Refusal::AccountIsLive)?;
+        chart::require_unlocked(tx, books_of(movement.id), at)?;
         require(at >= debit.settled.max(credit.settled), Refusal::DateOutOfOrder)?;
     }
     // A closed account still gets its reservations back.
     if !matches!(movement.kind, LineKind::Void | LineKind::Expiry) {
-        require(!debit.is_closed, Refusal::DebitClosed)?;
-        require(!credit.is_closed, Refusal::CreditClosed)?;
+        require(debit.closed.is_none(), Refusal::DebitClosed)?;
+        require(credit.closed.is_none(), Refusal::CreditClosed)?;
     }
     let debit_after = add_line(tx, movement, Side::Debit)?;
     let credit_after = add_line(tx, movement, Side::Credit)?;
@@ -114,7 +116,7 @@ fn add_line(tx: &mut Tx, movement: &Movement, side: Side) -> Result<Account, Ref
         amount: movement.amount,
         transfer: movement.id,
         other,
-        reference: movement.transfer.reference,
+        reference: movement.reference.or(movement.transfer.reference),
         debits: account.debits.posted,
         credits: account.credits.posted,
         pending_debits: account.debits.pending,

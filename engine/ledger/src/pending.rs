@@ -5,7 +5,7 @@ use assize_typed::*;
 use crate::lines::{LineKind, Movement, book};
 use crate::refusal::Refusal;
 use crate::transfers::{State, Transfer};
-use crate::{Answer, Ledger, Name};
+use crate::{Answer, Ledger, Name, Reference};
 
 /// When the pending transfer with the same id expires. It is an entity of its own, so that the engine watches only
 /// these for timers, and not every transfer.
@@ -13,6 +13,25 @@ use crate::{Answer, Ledger, Name};
 #[entity(kind = 3, id = (books: u16 = 0, name: Name), partition = books, timer = expiry)]
 pub struct Timeout {
     pub until: Time,
+}
+
+/// Moves what a transfer has reserved, or a part of it. The rest is released.
+#[derive(Data)]
+pub struct Posting {
+    pub transfer: Id<Transfer>,
+    /// Without an amount, all of it.
+    pub amount: Option<u128>,
+    pub at: Option<Time>,
+    /// Such as the id of a capture. It tells a second post from a retry of the first.
+    pub reference: Option<Reference>,
+}
+
+/// Releases what a transfer has reserved.
+#[derive(Data)]
+pub struct Voiding {
+    pub transfer: Id<Transfer>,
+    pub at: Option<Time>,
+    pub reference: Option<Reference>,
 }
 
 fn expiry(timeout: Id<Timeout>, state: &Timeout) -> Option<(Time, Ledger)> {
@@ -28,31 +47,26 @@ pub(crate) fn set_timeout(tx: &mut Tx, transfer: Id<Transfer>, seconds: u32) -> 
     tx.create(timeout_of(transfer), Timeout { until: tx.now().plus_seconds(seconds) }).map(drop)
 }
 
-pub(crate) fn post(
-    tx: &mut Tx,
-    id: Id<Transfer>,
-    amount: Option<u128>,
-    at: Option<Time>,
-) -> Result<Answer, Refusal> {
+pub(crate) fn post(tx: &mut Tx, posting: &Posting) -> Result<Answer, Refusal> {
+    let &Posting { transfer: id, amount, at, reference } = posting;
     let transfer = tx.get(id)?;
     let amount = amount.unwrap_or(transfer.amount);
     let was_posted = transfer.pending.is_some() && transfer.state == State::Posted;
-    require(!was_posted || amount == transfer.posted, Refusal::PostedOtherAmount)?;
+    let is_retry = amount == transfer.posted && reference == transfer.ended_by;
+    require(!was_posted || is_retry, Refusal::PostedOtherwise)?;
     require_pending(&transfer)?;
     require(!is_over(tx, id), Refusal::Expired)?;
     require(amount <= transfer.amount, Refusal::ExceedsPending)?;
-    end(tx, &Movement { id, transfer: &transfer, kind: LineKind::Post, amount, at }, State::Posted)
+    end(tx, &Movement { id, transfer: &transfer, kind: LineKind::Post, amount, at, reference }, State::Posted)
 }
 
-pub(crate) fn void(tx: &mut Tx, id: Id<Transfer>, at: Option<Time>) -> Result<Answer, Refusal> {
+pub(crate) fn void(tx: &mut Tx, voiding: &Voiding) -> Result<Answer, Refusal> {
+    let &Voiding { transfer: id, at, reference } = voiding;
     let transfer = tx.get(id)?;
     require_pending(&transfer)?;
     require(!is_over(tx, id), Refusal::Expired)?;
-    end(
-        tx,
-        &Movement { id, transfer: &transfer, kind: LineKind::Void, amount: transfer.amount, at },
-        State::Voided,
-    )
+    let amount = transfer.amount;
+    end(tx, &Movement { id, transfer: &transfer, kind: LineKind::Void, amount, at, reference }, State::Voided)
 }
 
 pub(crate) fn expire(tx: &mut Tx, timeout: Id<Timeout>) -> Result<Answer, Refusal> {
@@ -61,8 +75,14 @@ pub(crate) fn expire(tx: &mut Tx, timeout: Id<Timeout>) -> Result<Answer, Refusa
     let transfer = tx.get(id)?;
     require_pending(&transfer)?;
     require(is_over(tx, id), Refusal::NotExpired)?;
-    let movement =
-        Movement { id, transfer: &transfer, kind: LineKind::Expiry, amount: transfer.amount, at: None };
+    let movement = Movement {
+        id,
+        transfer: &transfer,
+        kind: LineKind::Expiry,
+        amount: transfer.amount,
+        at: None,
+        reference: None,
+    };
     end(tx, &movement, State::Expired)
 }
 
@@ -91,6 +111,7 @@ fn end(tx: &mut Tx, movement: &Movement, state: State) -> Result<Answer, Refusal
     }
     tx.update(movement.id, |transfer| {
         transfer.state = state;
+        transfer.ended_by = movement.reference;
         transfer.posted = if state == State::Posted { movement.amount } else { 0 };
     })?;
     Ok(Answer::Done)

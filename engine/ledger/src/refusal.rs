@@ -20,7 +20,7 @@ pub enum Refusal {
     NotExpired,
     /// The id belongs to another account or transfer. A retry of the same one hears `exists`.
     ExistsWithOtherFields,
-    /// Two legs of one chain have this id.
+    /// An earlier event of the same chain or transaction has this id.
     RepeatedId,
     /// An earlier event has booked this leg of the chain, but not all the others.
     PartlyBooked,
@@ -34,19 +34,25 @@ pub enum Refusal {
     CreditClosed,
     AlreadyClosed,
     NotClosed,
-    /// With the same amount, so this may be a retry.
+    /// The account has a balance, or something is pending.
+    NotEmpty,
+    /// To a post this says that it is a retry.
     AlreadyPosted,
-    PostedOtherAmount,
+    /// With another amount or another reference.
+    PostedOtherwise,
     AlreadyVoided,
     /// The transfer to reverse has posted nothing: it is pending, or has ended otherwise.
     NotPosted,
     ExceedsPosted,
+    /// An amount of 0 would use up the transfer's one reversal.
+    NothingToReverse,
     AlreadyReversed,
     DateInFuture,
     /// One of the accounts has a later line, or was opened later.
     DateOutOfOrder,
     /// One of the accounts has a line without a date of the caller's, so its past is closed.
     AccountIsLive,
+    PeriodLocked,
     /// A reservation with a date of the caller's cannot expire by itself. Import its end, too.
     DatedTimeout,
     /// The period ends before it begins.

@@ -8,7 +8,7 @@ use crate::Currency;
 use crate::accounts::Account;
 use crate::refusal::Refusal;
 
-/// The balances of a currency always sum to zero: `debit_balances` equals `credit_balances`, and so for what is pending.
+/// The balances of a currency always sum to zero, so `debit_balances` equals `credit_balances`. So do the pending sums.
 #[derive(Entity, Default)]
 #[entity(kind = 6, id = (books: u16 = 0, currency: Currency), partition = books)]
 #[index(totals, equal(books), order(currency))]

@@ -6,12 +6,13 @@ use crate::accounts::{Account, books_of};
 use crate::lines::{LineKind, Movement, book};
 use crate::pending;
 use crate::refusal::Refusal;
-use crate::{Answer, Name, Reference, UserData};
+use crate::{Answer, Currency, Name, Reference, UserData};
 
-/// What was asked for, and how it stands now. Only `state`, `posted` and `reversed_by` ever change.
+/// What was asked for, and how it stands now. Only `state`, `posted`, `ended_by` and `reversed_by` change.
 #[derive(Entity)]
 #[entity(kind = 2, id = (books: u16 = 0, name: Name), partition = books, large)]
 #[index(reference, equal(books, reference), order(at), sparse)]
+#[index(reference, equal(books, ended_by), order(at), sparse)]
 pub struct Transfer {
     pub debit: Id<Account>,
     pub credit: Id<Account>,
@@ -24,6 +25,8 @@ pub struct Transfer {
     pub balancing: Option<Balancing>,
     /// The most that a balancing transfer was to move.
     pub asked: Option<u128>,
+    /// The reference of its post or its void.
+    pub ended_by: Option<Reference>,
     pub reverses: Option<Id<Transfer>>,
     pub reversed_by: Option<Id<Transfer>>,
     /// Why it was declined.
@@ -65,6 +68,8 @@ pub struct Leg {
     /// The amount is only reserved, for so many seconds. With 0 it never expires.
     pub pending: Option<u32>,
     pub balancing: Option<Balancing>,
+    /// If it is given, the accounts must have it.
+    pub currency: Option<Currency>,
     /// The date of imported history. Without it the transfer has the engine's time.
     pub at: Option<Time>,
     pub reference: Option<Reference>,
@@ -86,6 +91,10 @@ pub struct Reversal {
 
 pub(crate) fn transfer(tx: &mut Tx, leg: &Leg) -> Result<Answer, Refusal> {
     let mut transfer = Transfer::of_leg(tx, leg);
+    // A transfer does not store its currency, so this comes first: else one in another currency could pass for a retry.
+    if let Some(meant) = leg.currency {
+        require(tx.find(leg.debit).is_none_or(|debit| debit.currency == meant), Refusal::OtherCurrency)?;
+    }
     require_new(tx, leg.transfer, &transfer, leg.at)?;
     let books = books_of(leg.transfer);
     require(books_of(leg.debit) == books && books_of(leg.credit) == books, Refusal::OtherBooks)?;
@@ -124,6 +133,7 @@ pub(crate) fn reverse(tx: &mut Tx, reversal: &Reversal) -> Result<Answer, Refusa
     require_new(tx, reversal.transfer, &transfer, reversal.at)?;
     require(original.state == State::Posted, Refusal::NotPosted)?;
     require(original.reversed_by.is_none(), Refusal::AlreadyReversed)?;
+    require(transfer.amount > 0, Refusal::NothingToReverse)?;
     require(transfer.amount <= original.posted, Refusal::ExceedsPosted)?;
     record(tx, reversal.transfer, transfer, LineKind::Reversal, reversal.at)?;
     tx.update(reversal.of, |original| original.reversed_by = Some(reversal.transfer))?;
@@ -134,6 +144,8 @@ pub(crate) fn reverse(tx: &mut Tx, reversal: &Reversal) -> Result<Answer, Refusa
 /// same whatever has become of the accounts.
 fn require_new(tx: &mut Tx, id: Id<Transfer>, new: &Transfer, at: Option<Time>) -> Result<(), Refusal> {
     let Some(known) = tx.find(id) else { return Ok(()) };
+    // `exists` promises that the transfer stays booked, and this rejection undoes its transaction.
+    require(tx.existed(id), Refusal::RepeatedId)?;
     require(known.state != State::Declined, Refusal::FailedBefore)?;
     require(known.is_asked_again(new, at), Refusal::ExistsWithOtherFields)?;
     // This is a retry, so `create` says `exists`.
@@ -154,7 +166,7 @@ fn record(
     kind: LineKind,
     at: Option<Time>,
 ) -> Result<(), Refusal> {
-    book(tx, &Movement { id, transfer: &transfer, kind, amount: transfer.amount, at })?;
+    book(tx, &Movement { id, transfer: &transfer, kind, amount: transfer.amount, at, reference: None })?;
     if kind != LineKind::Reservation {
         transfer.state = State::Posted;
         transfer.posted = transfer.amount;
@@ -175,15 +187,33 @@ pub(crate) fn decline(
 impl Transfer {
     /// Whether `new`, with the caller's date `at`, asks for the same as this one did.
     fn is_asked_again(&self, new: &Transfer, at: Option<Time>) -> bool {
-        self.debit == new.debit
-            && self.credit == new.credit
-            && self.asked.unwrap_or(self.amount) == new.amount
-            && self.pending == new.pending
-            && self.balancing == new.balancing
-            && self.reverses == new.reverses
+        // Each field is named, so that the compiler asks about a new one.
+        let &Transfer {
+            debit,
+            credit,
+            amount,
+            pending,
+            balancing,
+            reverses,
+            reference,
+            user_data,
+            state: _,
+            posted: _,
+            at: _,
+            asked: _,
+            ended_by: _,
+            reversed_by: _,
+            reason: _,
+        } = new;
+        self.debit == debit
+            && self.credit == credit
+            && self.asked.unwrap_or(self.amount) == amount
+            && self.pending == pending
+            && self.balancing == balancing
+            && self.reverses == reverses
+            && self.reference == reference
+            && self.user_data == user_data
             && at.is_none_or(|at| at == self.at)
-            && self.reference == new.reference
-            && self.user_data == new.user_data
     }
 
     /// The one that a leg asks for, before anything is decided.
@@ -198,6 +228,7 @@ impl Transfer {
             pending: leg.pending,
             balancing: leg.balancing,
             asked: leg.balancing.map(|_| leg.amount),
+            ended_by: None,
             reverses: None,
             reversed_by: None,
             reason: None,
@@ -215,6 +246,7 @@ impl Transfer {
             amount: reversal.amount.unwrap_or(original.posted),
             pending: None,
             balancing: None,
+            currency: None,
             at: reversal.at,
             reference: reversal.reference,
             user_data: reversal.user_data,

@@ -90,6 +90,8 @@ impl<L: Logic> Sandbox<L> {
 
     /// Evaluates events as one transaction, all or none, and returns their responses.
     ///
+    /// A lock file gets only the events of transactions that were applied. So test each note with a single event, too.
+    ///
     /// # Errors
     /// The place of the event that has ended it, from 0, and its reason. Only the note of that event stays.
     ///

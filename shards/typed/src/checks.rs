@@ -202,6 +202,7 @@ const fn check_event(event: &Part, is_wide: bool) {
             Number(bytes),
             Words(" bytes. The limit is "),
             Number(limit),
+            Words(": shorten a list or a text in it"),
         ]);
     }
 }

@@ -57,7 +57,9 @@ pub(crate) fn encode(
             let has_zone = |text: &&str| text.get(10..).is_some_and(|time| time.contains(['Z', '+', '-']));
             let ns: Option<u64> = json.as_str().filter(has_zone).and_then(moment::from_lenient_text);
             ns.ok_or_else(|| {
-                NotationError::new("must be a time in UTC or with an offset, such as 2027-01-15T08:00:00Z")
+                NotationError::new(
+                    "must be a time in UTC or with an offset, such as 2027-01-15T08:00:00Z, from 1970 on",
+                )
             })?
             .write(out);
         }

@@ -83,7 +83,6 @@ pub use label::Label;
 pub use list::List;
 pub use logic::{Logic, Versions};
 pub use reason::{Reason, Rejection, Result, reject, require};
-pub use step::Step;
 pub use text::Text;
 pub use time::Time;
 pub use tx::Tx;
@@ -102,4 +101,5 @@ pub mod derived {
     pub use crate::key::Bytes;
     pub use crate::reach::Reaches;
     pub use crate::shape::{Part, Shape};
+    pub use crate::step::Step;
 }

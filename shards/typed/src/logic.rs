@@ -33,7 +33,13 @@ pub trait Logic: Data + 'static {
     /// The reason for which the event is rejected. All that `apply` has changed is undone then.
     fn apply(self, tx: &mut Tx<'_>) -> Result<Self::Response, Self::Reason>;
 
-    /// A rejection with a response, for `apply` to return. Callers get both, and then [`Logic::note`] runs.
+    /// Whether the figures of this response say what the event has done, such as an amount that it has moved, and not
+    /// only how things stand. An undo that changes such a figure has changed the outcome.
+    fn tells_effect(_response: &Self::Response) -> bool {
+        false
+    }
+
+    /// A rejection with a response, for `apply` to return. Callers get both, and then [`Logic::keep_note`] runs.
     ///
     /// # Errors
     /// Always.
@@ -59,7 +65,7 @@ pub trait Logic: Data + 'static {
     ///
     /// # Errors
     /// Any error undoes the note. Callers still get the reason and the response of `apply`.
-    fn note(
+    fn keep_note(
         self,
         _tx: &mut Tx<'_>,
         _why: Rejection<Self::Reason>,

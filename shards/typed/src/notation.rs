@@ -118,6 +118,10 @@ impl<L: Logic> Notation for Typed<L> {
         }
     }
 
+    fn tells_effect(&self, response: &[u8]) -> bool {
+        Self::decode(response).is_some_and(|response| L::tells_effect(&response))
+    }
+
     fn owner(&self, entity: EntityId, state: &[u8]) -> Option<EntityId> {
         ((self.kind(entity)?.stored)().owner)(entity, state)
     }

@@ -64,9 +64,10 @@ impl Bounds {
                 (variant.shape.extent_in(version).ids * (CHANGE_BYTES + state_bytes)).min(60 << 10);
             match L::REACHES.iter().rfind(|it| it.variant == number && it.since <= version) {
                 Some(it) => {
-                    Scope { follows: true, is_query: it.is_query, changed_bytes: usize::from(it.kib) << 10 }
+                    let changed_bytes = usize::from(it.kib) << 10;
+                    Scope { follows: true, is_query: it.is_query, is_timer: false, changed_bytes }
                 }
-                None => Scope { follows, is_query: false, changed_bytes: named },
+                None => Scope { follows, changed_bytes: named, ..Scope::default() },
             }
         });
         let scopes: Vec<Scope> = scopes.collect();
@@ -197,13 +198,12 @@ impl<L: Logic> Reach for Typed<L> {
 
     fn scope(&self, payload: &[u8]) -> Scope {
         match (own(payload), Wrapped::of(payload)) {
-            (Some((_, which, _)), _) => Scope { follows: true, is_query: which == SCAN, changed_bytes: 0 },
+            (Some((_, which, _)), _) => Scope { follows: true, is_query: which == SCAN, ..Scope::default() },
             (_, Wrapped::Inspect(_)) => Scope { is_query: true, ..Scope::default() },
-            (_, Wrapped::Event(_, bytes)) => bytes
-                .first()
-                .and_then(|at| self.bounds.scopes.get(usize::from(*at)))
-                .copied()
-                .unwrap_or_default(),
+            (_, Wrapped::Event(timer, bytes)) => {
+                let scope = bytes.first().and_then(|at| self.bounds.scopes.get(usize::from(*at)));
+                Scope { is_timer: timer.is_some(), ..scope.copied().unwrap_or_default() }
+            }
         }
     }
 
@@ -233,7 +233,7 @@ impl<L: Logic> Reach for Typed<L> {
         let (event, texts) = self.read_event(bytes);
         let rows = self.rows(view, &texts);
         event
-            .note(&mut Tx::reaching(&rows, Time(now.0)), Rejection::numbered(rejected.reason), response)
+            .keep_note(&mut Tx::reaching(&rows, Time(now.0)), Rejection::numbered(rejected.reason), response)
             .is_ok()
     }
 

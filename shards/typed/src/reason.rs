@@ -90,7 +90,8 @@ assize_domain::reasons! {
     OwnReason {
         /// Also for what a later version added: a program that lacks that version cannot tell the two apart, and
         /// must give the same outcome.
-        Malformed = 256, "its bytes are no event of the domain's version in force; if the event is a newer one, `[logic]` brings that version in";
+        Malformed = 256, "its bytes are no event of the domain's version in force; \
+            if the event is a newer one, `[logic]` brings that version in";
         NotFound = 257, "not_found";
         Exists = 258, "exists";
         NotDue = 259, "not_due";

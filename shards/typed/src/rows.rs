@@ -55,6 +55,11 @@ impl Rows<'_> {
         entity
     }
 
+    #[track_caller]
+    pub(crate) fn existed<T: Entity>(&self, id: Id<T>) -> bool {
+        self.view.existed(self.entity(id))
+    }
+
     /// The bytes before the fields, and the state. Another key with the same hash is not this one.
     fn read<T: Entity>(&self, id: Id<T>, entity: EntityId) -> Option<(usize, T)> {
         let bytes = self.view.get(entity)?;

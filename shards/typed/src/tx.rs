@@ -9,7 +9,8 @@ use crate::entity::read_state;
 use crate::id::{is_long, is_well_formed};
 use crate::reason::OwnReason;
 use crate::rows::Rows;
-use crate::{Data, Entity, Id, Index, Result, Scan, Step, Time};
+use crate::step::Step;
+use crate::{Data, Entity, Id, Index, Result, Scan, Time};
 
 /// The entities of one event. Changes take effect together, and only if [`Logic::apply`](crate::Logic::apply) succeeds.
 ///
@@ -182,6 +183,14 @@ impl<'a> Tx<'a> {
         let view = self.rows.expect("an event that attempts needs `#[reach]`").view;
         let before = view.savepoint();
         rules(self).inspect_err(|_| view.roll_back(before))
+    }
+
+    /// Whether an entity existed before this event and its transaction. So a rule can tell a retry from an id that its
+    /// own transaction has used, and that a rejection would undo.
+    #[must_use]
+    #[track_caller]
+    pub fn existed<T: Entity>(&self, id: Id<T>) -> bool {
+        self.rows.expect("an event that looks before its transaction needs `#[reach]`").existed(id)
     }
 
     /// Whether the event can still read and change one more entity of each of these types, such as

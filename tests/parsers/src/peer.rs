@@ -19,9 +19,9 @@ use crate::superblock::agreed;
 use crate::{input, written};
 
 pub(crate) fn peer(parser: u8, data: &[u8]) -> Option<()> {
-    match parser % 6 {
-        4 => chosen_list(data),
-        5 => rdma_note(data),
+    match parser % 7 {
+        5 => chosen_list(data),
+        6 => rdma_note(data),
         version => message(VERSIONS[usize::from(version)], data),
     }
 }
@@ -134,9 +134,9 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         }
     }
     let note = written(|out| Note::At(Endpoint { mtu: 3, ..Endpoint::default() }).write(out));
-    seeds.push(input(4, &[&list().ordered().manifest.encode()]));
-    seeds.push(input(4, &[list().to_hex().as_bytes()]));
-    seeds.push(input(5, &[&note[PEER_FRAME_HEADER_BYTES..]]));
+    seeds.push(input(5, &[&list().ordered().manifest.encode()]));
+    seeds.push(input(5, &[list().to_hex().as_bytes()]));
+    seeds.push(input(6, &[&note[PEER_FRAME_HEADER_BYTES..]]));
     seeds
 }
 

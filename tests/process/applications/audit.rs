@@ -275,7 +275,6 @@ fn a16_the_books_agree_with_a_plain_bookkeeper_under_kills_and_with_the_least_me
 
     let mut bookkeeper = Bookkeeper::default();
     let reasons = sent.replay(&outcomes(engine), &mut bookkeeper);
-    println!("{} reasons", reasons.len());
     assert!(reasons.len() >= 24, "the events have met only {reasons:?}");
     assert!(bookkeeper.lines.iter().any(|line| line["kind"] == "expiry"));
     compare_states(engine, &bookkeeper);

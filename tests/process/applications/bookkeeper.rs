@@ -204,6 +204,7 @@ impl Bookkeeper {
         let amount = reversal.amount;
         require(original.state == "posted", "not_posted")?;
         require(!original.is_reversed, "already_reversed")?;
+        require(amount > 0, "nothing_to_reverse")?;
         require(amount <= original.posted, "exceeds_posted")?;
         self.book(
             &reversal.leg,
@@ -224,7 +225,7 @@ impl Bookkeeper {
         let amount = body["amount"].as_i64().unwrap_or(reserved);
         match transfer.state {
             "posted" if transfer.leg["pending"].is_null() => return Err("not_pending"),
-            "posted" if kind == "post" && amount != transfer.posted => return Err("posted_other_amount"),
+            "posted" if kind == "post" && amount != transfer.posted => return Err("posted_otherwise"),
             "posted" => return Err("already_posted"),
             "voided" => return Err("already_voided"),
             "expired" => return Err("expired"),
@@ -252,6 +253,9 @@ impl Bookkeeper {
 
     fn require_new(&self, leg: &Value) -> Decided<()> {
         let Some(known) = self.transfers.get(text(leg, "transfer")) else { return Ok(()) };
+        let is_created =
+            |(id, before): &(String, Option<Transfer>)| leg["transfer"] == **id && before.is_none();
+        require(!self.before.iter().any(is_created), "repeated_id")?;
         require(known.state != "declined", "failed_before")?;
         let members = ["debit", "credit", "amount", "pending", "balancing", "of", "reference", "user_data"];
         let is_same = members.iter().all(|member| known.leg[member] == leg[member]);

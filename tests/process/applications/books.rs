@@ -164,3 +164,61 @@ fn the_longest_chain_of_the_first_template_fits_a_cluster_with_the_default_limit
     );
     assert_eq!(state(&engine, &format!("ledger/transfer:{}", id(11)))["state"], "pending");
 }
+
+#[test]
+fn a12_a_reservation_expires_at_a_full_table() {
+    let site = Site::new(Settings::small());
+    site.application.set(Some("ledger"));
+    site.format(&["--entity-capacity", "64"]);
+    let engine = site.start();
+    apply(&engine, &json!([open("cash", "EUR", "none"), open("wallet", "EUR", "none")]));
+    let mut reserve = transfer("hotel", "wallet", "cash", 30);
+    reserve["event"]["transfer"]["pending"] = 3.into();
+    // One slot may pass the capacity. Eight slots later the table counts as full.
+    let filling = (0..100).map(|number| transfer(&number.to_string(), "cash", "wallet", 1));
+    apply(&engine, &json!({"all": Vec::from_iter(filling.chain([reserve]))}));
+    let is_refused = |number: u64| {
+        post(&engine, None, &open(&number.to_string(), "EUR", "none")).json()["reason_name"] == "no_room"
+    };
+    assert!((0..20).any(is_refused));
+    ask_until(&engine, "/v1/entities/ledger/account:wallet", |it| {
+        it.json()["state"]["debits"]["pending"] == 0
+    });
+
+    let found = ask_until(&engine, "/v1/entities/ledger?prefix=account:wal", |it| it.status == 200).json();
+    assert_eq!(found["entities"][0]["state"]["id"], "wallet", "a prefix finds a long id by its text");
+}
+
+#[test]
+fn a_row_that_is_lost_stands_out_among_the_repeats_of_an_overlapping_export() {
+    let site = single();
+    let engine = site.start();
+    apply(&engine, &json!([open("giro", "EUR", "none"), open("world", "EUR", "none")]));
+    let options = "--each-row ledger/transfer --set transfer=rowid(giro) --set debit=world --set credit=giro \
+        --set amount={Amount} --set at={Date} --time-zone UTC --order-by Date";
+    let options: Vec<&str> = options.split_whitespace().collect();
+    assert!(import(&engine, "Date,Amount\n2018-01-01,1\n2018-01-03,2\n", &options).0.status.success());
+    let (ended, _) =
+        import(&engine, "Date,Amount\n2018-01-01,1\n2018-01-02,4\n2018-01-03,2\n2018-01-04,8\n", &options);
+    for line in
+        ["2 rejected, the first on line 2: exists", "1 rejected, the first on line 3: date_out_of_order"]
+    {
+        assert!(text(&ended).contains(line), "{}", text(&ended));
+    }
+    let (ended, _) = import(
+        &engine,
+        "Date,Amount\n2018-01-05,x\n2018-01-06,16\n",
+        &[&options[..], &["--skip-bad"]].concat(),
+    );
+    assert_eq!((ended.status.code(), balance(&engine, "giro")), (Some(2), json!(11)), "{}", text(&ended));
+}
+
+#[test]
+fn submit_does_not_say_of_an_invalid_event_that_it_may_have_taken_effect() {
+    let site = single();
+    let engine = site.start();
+    let event = ledger(json!({"chain": []})).to_string();
+    let said =
+        text(&crate::site::assizectl().args(["submit", &event, "--http", &engine.http()]).output().unwrap());
+    assert!(said.contains("Invalid event") && !said.contains("may have taken effect"), "{said}");
+}

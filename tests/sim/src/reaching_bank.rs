@@ -115,7 +115,12 @@ impl Reach for ReachingBank {
 
     fn scope(&self, payload: &[u8]) -> Scope {
         let follows: bool = matches!(Op::decode(payload), Some(Op::Transfer { .. }));
-        Scope { follows, is_query: queried(payload).is_some(), changed_bytes: self.changed_bytes_max() }
+        Scope {
+            follows,
+            is_query: queried(payload).is_some(),
+            is_timer: false,
+            changed_bytes: self.changed_bytes_max(),
+        }
     }
 
     fn is_page(&self, entity: EntityId) -> bool {

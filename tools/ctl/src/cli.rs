@@ -143,8 +143,9 @@ pub struct SubmitCommand {
     #[arg(long, value_name = "NAME", value_parser = Run::named)]
     pub run: Option<Run>,
 
-    /// Send the good rows of a table that has bad ones; the exit code is then 11
-    #[arg(long, requires = "each_row")]
+    /// Send the good rows of a table that has bad ones; the exit code is then 11. Not with --order-by, whose rows
+    /// could not follow later in their places
+    #[arg(long, requires = "each_row", conflicts_with = "order_by")]
     pub skip_bad: bool,
     /// Write bad and rejected rows to this CSV file, which you can correct and send with the same options
     #[arg(long, value_name = "FILE", requires = "each_row", conflicts_with = "accepted")]

@@ -64,11 +64,12 @@ impl Difference {
             if event.first == event.now {
                 return None;
             }
-            Difference::between(
-                in_words(event.first),
-                in_words(event.now),
-                (events.len() > 1).then_some(member),
-            )
+            let member = (events.len() > 1).then_some(member);
+            let mut difference = Difference::between(in_words(event.first), in_words(event.now), member)?;
+            if domains.notation(event.domain).is_some_and(|notation| notation.tells_effect(event.now)) {
+                difference.kind = Kind::Outcome;
+            }
+            Some(difference)
         });
         differences.min_by_key(|difference| difference.kind)
     }

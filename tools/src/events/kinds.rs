@@ -23,6 +23,8 @@ pub(super) enum Kind {
     Name {
         bytes_max: Option<usize>,
         fields: Vec<Kind>,
+        /// A text may leave out the first field, unless it begins with digits and a colon.
+        has_default: bool,
     },
     Uuid,
     /// A list or an object, which a cell holds in JSON.
@@ -49,6 +51,10 @@ impl Kind {
                 Kind::Whole { is_signed: schema["minimum"].as_i64().is_none_or(|least| least < 0) }
             }
             _ if has_type(schema, "boolean") => Kind::Flag,
+            // A label.
+            _ if schema["x-bytes-max"].is_u64() => {
+                Kind::Name { bytes_max, fields: Vec::new(), has_default: false }
+            }
             _ if has_type(schema, "string") => Kind::Text { bytes_max: bytes_max.unwrap_or(usize::MAX) },
             _ if has_type(schema, "array") || has_type(schema, "object") => Kind::Compound,
             _ => Kind::Unknown,
@@ -61,12 +67,15 @@ impl Kind {
         }
         // Behind a prefix even a key of one number is a text.
         let fields = schema["x-key"].as_array().filter(|_| schema["x-prefix"].is_null());
+        let has_default = schema["x-key"][0]["default"] == 0;
         let fields: Vec<Kind> = fields.into_iter().flatten().map(Kind::of).collect();
         match &fields[..] {
-            [.., Kind::Text { bytes_max }] => Kind::Name { bytes_max: Some(*bytes_max), fields },
+            [.., Kind::Text { bytes_max } | Kind::Name { bytes_max: Some(bytes_max), .. }] => {
+                Kind::Name { bytes_max: Some(*bytes_max), fields, has_default }
+            }
             [Kind::Whole { .. }] => Kind::Unknown,
             [only] => only.clone(),
-            _ => Kind::Name { bytes_max, fields },
+            _ => Kind::Name { bytes_max, fields, has_default },
         }
     }
 }

@@ -99,6 +99,11 @@ impl<'a> Member<'a> {
             && column.filling.is_none()
             && row.cell(column.place).is_empty()
         {
+            // Without its date a row of history would be booked as of today.
+            let flags = &self.file.table;
+            if self.target.kind == Kind::Time && (flags.dates.is_some() || flags.time_zone.is_some()) {
+                return Err(column.is_empty(""));
+            }
             return Ok(Value::Null);
         }
         if self.target.kind == Kind::Time {
@@ -162,6 +167,12 @@ impl<'a> Member<'a> {
                 column.check_encoding(cell.text).map(|()| out.push_str(cell.text))
             }
             _ if column.is_text || column.scale.is_some() => column.push_name(cell, out),
+            Kind::Name { has_default: true, .. } if is_whole && begins_with_number(cell.text) => Err(doubt(
+                &column.name,
+                cell.text,
+                "begins with a number and a colon, which choose a partition. To keep them in the name, write 0: before \
+                 the column in --set",
+            )),
             _ if has_next_field && cell.text.contains(':') => Err(doubt(
                 &column.name,
                 cell.text,
@@ -302,6 +313,11 @@ fn time(pieces: &[Piece], row: &Row, flags: &TableFlags) -> Result<Value, String
         Moment::Local(local) if !is_of_a_sheet => local.to_string().into(),
         moment => format!("{}Z", moment.in_utc()).into(),
     })
+}
+
+fn begins_with_number(text: &str) -> bool {
+    text.split_once(':')
+        .is_some_and(|(first, _)| !first.is_empty() && first.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 fn flag(text: &str) -> Option<bool> {

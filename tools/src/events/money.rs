@@ -95,11 +95,20 @@ impl<'a> Marks<'a> {
         for word in words.filter(|word| !word.is_empty()) {
             match is_debit(word) {
                 Some(side) if marks.is_debit.is_none() => marks.is_debit = Some(side),
-                None if is_currency(word) => marks.currency = marks.currency.or(Some(word)),
+                None if is_currency(word) => marks.currency = Some(clearer(marks.currency, word)?),
                 _ => return None,
             }
         }
         Some(marks)
+    }
+}
+
+/// `$5 CAD` is in CAD. None for two codes that differ.
+fn clearer<'a>(known: Option<&'a str>, word: &'a str) -> Option<&'a str> {
+    match known {
+        Some(known) if word.ends_with(is_symbol) || word == known => Some(known),
+        Some(known) if !known.ends_with(is_symbol) => None,
+        _ => Some(word),
     }
 }
 

@@ -111,6 +111,15 @@ impl Written {
             return Ok(Written { local: date(whole, text, order)?.into(), has_time: false, offset: None });
         };
         let day = whole[..colon].trim_end_matches(|c: char| c.is_ascii_digit());
+        // In `2026-12-31+01:00` the colon is that of an offset.
+        if let Some(alone) = day.strip_suffix(['+', '-']) {
+            let offset = offset(&whole[alone.len()..]).ok_or_else(|| no_time(text))?;
+            return Ok(Written {
+                local: date(alone, text, order)?.into(),
+                has_time: false,
+                offset: Some(offset),
+            });
+        }
         let (time, zone) = time_of_day(&whole[day.len()..]).ok_or_else(|| no_time(text))?;
         let offset = match zone {
             "" => None,

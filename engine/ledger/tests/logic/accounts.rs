@@ -27,6 +27,10 @@ fn a_closed_account_takes_nothing_until_it_is_reopened(desk: &mut Desk) {
     send(desk, with(spend("reserved", 30), "pending", 0)).unwrap();
     let close = json!({"close": {"account": "wallet"}});
     let sweep = with(spend("sweep", u64::MAX), "balancing", "debit");
+    assert_eq!(
+        send_all(desk, &[sweep.clone(), with(close.clone(), "if_empty", true)]),
+        Err((1, "not_empty"))
+    );
     send_all(desk, &[sweep, close.clone()]).unwrap();
     assert_eq!(send(desk, close), Err("already_closed"));
     assert_eq!(send(desk, transfer("in", "cash", "wallet", 1)), Err("credit_closed"));
@@ -39,6 +43,7 @@ fn a_closed_account_takes_nothing_until_it_is_reopened(desk: &mut Desk) {
     assert_eq!(send(desk, reopen), Err("not_closed"));
     send(desk, spend("out", 30)).unwrap();
     assert_eq!(send(desk, transfer("in", "cash", "wallet", 1)), Err("failed_before"));
+    send(desk, json!({"close": {"account": "wallet", "if_empty": true}})).unwrap();
 }
 
 fn sets_of_books_share_nothing(desk: &mut Desk) {

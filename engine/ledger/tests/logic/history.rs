@@ -59,6 +59,11 @@ fn imported_history_keeps_its_dates_and_its_order(desk: &mut Desk) {
     assert_eq!(send(desk, on(spend("fee", 1), "2018-02-01")), Err("date_out_of_order"));
     assert_eq!(send(desk, on(spend("fee", 1), "2099-01-01")), Err("date_in_future"));
     assert_eq!(send(desk, on(with(spend("fee", 1), "pending", 60), "2018-03-01")), Err("dated_timeout"));
+    let lock = |through: &str| json!({"lock": {"books": 0, "through": through}});
+    send(desk, lock("2018-12-31T23:59:59Z")).unwrap();
+    assert_eq!(send(desk, on(spend("fee", 1), "2018-03-01")), Err("period_locked"));
+    assert_eq!(send(desk, lock("2018-06-30T23:59:59Z")), Err("period_locked"));
+    assert_eq!(send(desk, lock("2099-01-01T00:00:00Z")), Err("date_in_future"));
     send(desk, spend("fee", 1)).unwrap();
     desk.pass_seconds(86_400);
     assert_eq!(send(desk, on(spend("backdated", 1), "2027-01-16")), Err("account_is_live"));

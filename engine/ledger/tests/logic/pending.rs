@@ -7,6 +7,7 @@ use crate::helpers::*;
 scenarios! {
     each_end_of_a_reservation_adds_a_line,
     a_reservation_that_has_ended_says_how,
+    a_post_is_found_by_its_own_reference,
     posts_and_voids_are_undone_with_their_transaction,
 }
 
@@ -54,7 +55,8 @@ fn each_end_of_a_reservation_adds_a_line(desk: &mut Desk) {
 
 fn a_reservation_that_has_ended_says_how(desk: &mut Desk) {
     end_three(desk);
-    assert_eq!(send(desk, post("posted", 24)), Err("posted_other_amount"));
+    assert_eq!(send(desk, post("posted", 24)), Err("posted_otherwise"));
+    assert_eq!(send(desk, with(post("posted", 25), "reference", "second capture")), Err("posted_otherwise"));
     for (id, reason) in [
         ("posted", "already_posted"),
         ("voided", "already_voided"),
@@ -66,6 +68,16 @@ fn a_reservation_that_has_ended_says_how(desk: &mut Desk) {
         assert_eq!(send(desk, post(id, 25)), Err(reason));
         assert_eq!(send(desk, void(id)), Err(reason));
     }
+}
+
+fn a_post_is_found_by_its_own_reference(desk: &mut Desk) {
+    fund_wallet(desk);
+    send(desk, with(reserve("hotel", 30), "reference", "booking 7")).unwrap();
+    send(desk, with(post("hotel", 25), "reference", "capture 1")).unwrap();
+    for reference in ["booking 7", "capture 1"] {
+        assert_eq!(desk.scan("reference", &["0", reference])[0]["id"], "hotel");
+    }
+    assert_eq!(desk.scan("statement", &["wallet"])[2]["reference"], "capture 1");
 }
 
 fn posts_and_voids_are_undone_with_their_transaction(desk: &mut Desk) {

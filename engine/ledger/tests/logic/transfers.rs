@@ -1,6 +1,7 @@
 //! Transfers: refusals, retries, chains, balancing and reversals.
 
 use assize_kit::{Value, json};
+use ledger::CHAIN_LEGS;
 
 use crate::helpers::*;
 
@@ -41,7 +42,8 @@ fn a_mistake_can_be_mended_under_the_same_id(desk: &mut Desk) {
     ] {
         assert_eq!(send(desk, transfer("gift", debit, credit, 500)), Err(reason));
     }
-    assert_eq!(send(desk, spend("gift", 5)).unwrap(), "done");
+    assert_eq!(send(desk, with(spend("gift", 500), "currency", "USD")), Err("other_currency"));
+    assert_eq!(send(desk, with(spend("gift", 5), "currency", "EUR")).unwrap(), "done");
 }
 
 fn a_retry_differs_from_a_reused_id(desk: &mut Desk) {
@@ -60,6 +62,8 @@ fn a_retry_differs_from_a_reused_id(desk: &mut Desk) {
     ] {
         assert_eq!(send(desk, other), Err("exists_with_other_fields"));
     }
+    // This is no retry: nothing of it stays booked.
+    assert_eq!(send_all(desk, &[spend("twice", 0), spend("twice", 0)]), Err((1, "repeated_id")));
 }
 
 fn a_declined_leg_undoes_its_transaction_and_only_its_own_id_stays_used(desk: &mut Desk) {
@@ -103,6 +107,9 @@ fn a_balancing_transfer_moves_what_is_there(desk: &mut Desk) {
     // What is reserved stays in the wallet.
     assert_eq!(send(desk, with(spend("rest", 1000), "balancing", "debit")).unwrap()["moved"]["amount"], 50);
     assert_eq!(balance(desk, "wallet"), 20);
+    let legs = [transfer("in", "cash", "wallet", 7), with(spend("out", 1000), "balancing", "debit")];
+    let chain = json!({"chain": legs.map(|leg| leg["transfer"].clone())});
+    assert_eq!(send(desk, chain).unwrap()["moved_each"]["amounts"], json!([7, 7]));
 }
 
 fn a_transfer_is_reversed_once(desk: &mut Desk) {
@@ -112,6 +119,7 @@ fn a_transfer_is_reversed_once(desk: &mut Desk) {
     assert_eq!(send(desk, reverse("refund", "sale")), Err("not_posted"));
     send(desk, json!({"post": {"transfer": "sale", "amount": 30}})).unwrap();
     assert_eq!(send(desk, with(reverse("refund", "sale"), "amount", 31)), Err("exceeds_posted"));
+    assert_eq!(send(desk, with(reverse("refund", "sale"), "amount", 0)), Err("nothing_to_reverse"));
     // The wallet has spent a part of its funding, so it cannot give that back.
     assert_eq!(send(desk, reverse("recall", "funding")), Err("exceeds_limit"));
 
@@ -137,18 +145,19 @@ fn sums_never_overflow(desk: &mut Desk) {
 /// If you add fields and this fails with `too_much`, raise `kib` in `src/lib.rs`.
 fn the_longest_texts_fit_every_event(desk: &mut Desk) {
     let name = |number: usize| format!("{number:044}");
-    let longest = |event| with(with(event, "reference", "r".repeat(64)), "user_data", "u".repeat(96));
-    for number in 0..24 {
+    let longest = |event| with(with(event, "reference", "r".repeat(64)), "user_data", "u".repeat(64));
+    for number in 0..2 * CHAIN_LEGS {
         send(desk, longest(open(&name(number), "CURRENCY", "none"))).unwrap();
     }
     let leg = |id: usize, debit: usize| {
         let plain = transfer(&name(id), &name(debit), &name(debit + 1), 0);
         longest(with(with(plain, "pending", 60), "balancing", "both"))
     };
-    send(desk, leg(99, 0)).unwrap();
-    send(desk, json!({"post": {"transfer": name(99)}})).unwrap();
+    send(desk, with(transfer("funding", &name(1), &name(0), 1), "currency", "CURRENCY")).unwrap();
+    send(desk, with(leg(99, 0), "amount", 1)).unwrap();
+    send(desk, json!({"post": {"transfer": name(99), "reference": "p".repeat(64)}})).unwrap();
     send(desk, longest(json!({"reverse": {"transfer": name(98), "of": name(99)}}))).unwrap();
-    let legs: Vec<Value> = (0..12).map(|id| leg(id, 2 * id)["transfer"].take()).collect();
+    let legs: Vec<Value> = (0..CHAIN_LEGS).map(|id| leg(id, 2 * id)["transfer"].take()).collect();
     send(desk, json!({"chain": legs})).unwrap();
     desk.pass_seconds(60);
 }

@@ -124,7 +124,8 @@ impl Draft {
         if let Some(excess) = rows.meter.judge(pages, rows.scope, rows.response.len()) {
             return self.refuse_excess(excess, call);
         }
-        if is_barred {
+        let needs_room = !rows.scope.is_timer || call.engine < EngineVersion::V9;
+        if is_barred && needs_room {
             return self.refuse(EngineReason::NoRoom.number());
         }
         self.folds_pages = rows.meter.must_fold(pages, rows.response.len());

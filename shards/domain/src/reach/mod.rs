@@ -24,7 +24,8 @@ use crate::{EntityId, Event, Homes, NotationError, Payload, StreamTime, Verdict}
 
 /// A version of a domain that has this evaluates all its events by it. Every later version must have it, too.
 ///
-/// Only [`Reach::evaluate`] and [`Reach::note`] run under a guard. The other methods must not panic, whatever bytes they get.
+/// Only [`Reach::evaluate`] and [`Reach::note`] run under a guard. The other methods must not panic, whatever bytes
+/// they get.
 pub trait Reach: Sync {
     /// The largest [`Scope::changed_bytes`] of any event.
     fn changed_bytes_max(&self) -> usize;
@@ -150,6 +151,8 @@ pub struct Scope {
     pub follows: bool,
     /// It changes nothing, so the right to read allows it.
     pub is_query: bool,
+    /// A timer has given it, so from version 9 on a full table refuses none of its entities (A12).
+    pub is_timer: bool,
     /// The most that its changes take, each with [`CHANGE_BYTES`] beside its state. Pages do not count.
     pub changed_bytes: usize,
 }

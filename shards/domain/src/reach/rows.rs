@@ -113,6 +113,18 @@ impl Rows {
         }
     }
 
+    /// Whether an entity existed before the event's transaction.
+    pub(super) fn existed(&mut self, entity: EntityId, call: &Call<'_>) -> bool {
+        if self.row(entity, call).is_none() {
+            return false;
+        }
+        let end = self.bytes.len();
+        let loaded = call.source.load_committed(entity, &mut self.bytes);
+        self.bytes.truncate(end);
+        self.misses += u32::from(loaded.is_none());
+        loaded.is_some_and(|loaded| loaded.is_present)
+    }
+
     /// Where the index has this entity, or would have it.
     #[inline]
     fn place_of(&self, entity: EntityId) -> usize {
@@ -132,7 +144,7 @@ impl Rows {
         if self.meter.counts(is_page) {
             self.meter.use_another();
         }
-        if self.meter.excess.is_some() || self.misses == MISSES_MAX {
+        if self.meter.excess.is_some() || self.misses >= MISSES_MAX {
             return None;
         }
         let from = self.bytes.len();

@@ -25,6 +25,12 @@ impl<'a> View<'a> {
         Ref::filter_map(self.rows.borrow(), |rows| rows.state(row)).ok()
     }
 
+    /// Whether an entity existed before the event and its transaction.
+    #[must_use]
+    pub fn existed(self, entity: EntityId) -> bool {
+        self.rows.borrow_mut().existed(entity, self.call)
+    }
+
     /// Gives an entity a state: the first `kept` bytes of the one that it has, and what `write` appends.
     pub fn set(self, entity: EntityId, kept: usize, write: impl FnOnce(&mut Vec<u8>)) {
         self.write(entity, Some(kept), write);

@@ -69,7 +69,7 @@ impl Logic for Cards {
         }
     }
 
-    fn note(self, tx: &mut Tx, why: Rejection<Refusal>, _: u32) -> Result<(), Refusal> {
+    fn keep_note(self, tx: &mut Tx, why: Rejection<Refusal>, _: u32) -> Result<(), Refusal> {
         let Cards::Pay { card, to, pin } = self else { unreachable!("only a payment has a note") };
         assert!(why.is(Refusal::WrongPin));
         for card in [card, to] {

@@ -196,7 +196,7 @@ fn parse_key(
     fields: &mut Vec<(Ident, Type)>,
     has_default: &mut bool,
 ) -> Result<Type> {
-    const DEFAULT: &str = "only the first of two fields may have a default, if it is an unsigned number: \
+    const DEFAULT: &str = "only the first of two fields may have a default. It must be an unsigned number, and the default 0: \
         `id = (shop: u16 = 0, order: Uuid)`";
     if !input.peek(syn::token::Paren) {
         return input.parse();
@@ -227,8 +227,9 @@ fn key_field(input: ParseStream<'_>) -> Result<(syn::Field, Option<LitInt>)> {
 
 /// `id(…)`. Released kinds get none, since their authors may have used that name.
 fn id_function(input: &DeriveInput, Settings { key, fields, partition, .. }: &Settings) -> Option<Tokens> {
-    let is_new: bool = ["u8", "u16", "u32", "u128", "Uuid", "Time", "Label"]
-        .contains(&quote!(#key).to_string().split(' ').next().unwrap_or(""));
+    let written = quote!(#key).to_string();
+    let is_new = ["u8", "u16", "u32", "u128", "Uuid", "Time"].contains(&written.as_str())
+        || written.starts_with("Label <");
     let one = [(quote::format_ident!("key"), key.clone())];
     let fields: &[(Ident, Type)] =
         if fields.is_empty() { (is_new || partition.is_some()).then_some(&one)? } else { fields };

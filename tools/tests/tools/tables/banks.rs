@@ -33,6 +33,8 @@ fn u18_an_amount_is_exact_however_a_bank_writes_it() {
     is_refused(&read("delta", "-5 CR", ""), &["either way"]);
     is_refused(&read("delta", "$1,000", ""), &["--decimal"]);
     is_refused(&rows("Sum\n$5\n€5\n", "--set=delta={Sum}")[1], &["another currency"]);
+    is_refused(&rows("Sum\n$5 USD\n$7 CAD\n", "--set=delta={Sum}")[1], &["another currency"]);
+    is_refused(&read("delta", "EUR 5 USD", ""), &["no number"]);
     let most = "340282366920938463463.374607431768211455";
     for factor in ["1000000000000000000", "1e18", "10^18"] {
         assert_eq!(read("amount", most, &format!("--scale=Cell={factor}")), Ok(json!(u128::MAX.to_string())));
@@ -92,6 +94,32 @@ fn u17_a_date_is_read_as_banks_write_it_and_never_guessed() {
     let joined =
         column("Day,Time\n31/12/2026,1:30:05.25 pm\n", "--set=at={Day} {Time};--time-zone=-05:00", "at");
     assert_eq!(joined, json!(["2026-12-31T18:30:05.25Z"]));
+}
+
+#[test]
+fn a_date_with_an_offset_begins_its_day_there() {
+    assert_eq!(read("at", "2026-12-31+01:00", "--time-zone=UTC"), Ok(json!("2026-12-30T23:00:00Z")));
+    assert_eq!(read("at", "2026-12-31-05:00", "--time-zone=UTC"), Ok(json!("2026-12-31T05:00:00Z")));
+}
+
+#[test]
+fn a_row_of_a_dated_table_does_not_lose_its_date_in_silence() {
+    is_refused(&read("at", "", "--time-zone=UTC"), &["is empty", "--skip"]);
+    assert_eq!(read("at", "", "--time-zone=UTC;--empty=Cell="), Ok(Value::Null));
+    assert_eq!(read("at", "", ""), Ok(Value::Null));
+}
+
+#[test]
+fn a_name_does_not_choose_a_partition_by_accident() {
+    is_refused(&read("owner", "1000:Cash", ""), &["0:", "--text"]);
+    assert_eq!(read("owner", "1000:Cash", "--text=Cell"), Ok(json!("1000:Cash")));
+    assert_eq!(column("A\n1000:Cash\n", "--set=owner=0:{A}", "owner"), json!(["0:1000:Cash"]));
+}
+
+#[test]
+fn a_label_is_read_as_a_name() {
+    is_refused(&read("label", "Total", ""), &["--text"]);
+    assert_eq!(read("label", "+4470000001", ""), Ok(json!("+4470000001")));
 }
 
 #[test]

@@ -30,6 +30,11 @@ fn schema() -> Value {
     let uuid = json!({"type": "string", "format": "uuid"});
     let members = [
         ("name?", json!({"type": "string", "minLength": 1, "x-entity": "customer", "x-bytes-max": 40})),
+        ("label?", json!({"type": "string", "minLength": 1, "x-bytes-max": 40})),
+        (
+            "owner?",
+            key("owner", json!([{"type": "integer", "default": 0}, {"type": "string", "x-bytes-max": 44}])),
+        ),
         ("numbered?", json!({"type": ["integer", "string"], "minimum": 0, "x-entity": "ticket"})),
         ("transfer?", key("transfer", json!([uuid]))),
         ("day?", key("day", json!([number::<u32>(), time()]))),

@@ -144,7 +144,7 @@ impl Logic for Ledger {
     type Response = Answer;
     type Reason = Refusal;
 
-    fn note(self, tx: &mut Tx, _: Rejection<Refusal>, answer: Answer) -> Result<(), Refusal> {
+    fn keep_note(self, tx: &mut Tx, _: Rejection<Refusal>, answer: Answer) -> Result<(), Refusal> {
         let Answer::Failed { transfer, reason } = answer else { return Ok(()) };
         tx.create(Failure::id(transfer.key()), Failure { reason }).map(drop)
     }

@@ -111,12 +111,17 @@ pub(crate) fn submit(
             report.sum_up();
             Ok(if report.is_as_expected() { Exit::Success } else { Exit::No })
         }
-        Err(why) if survey.is_alone && survey.without_key == 0 => Err(why),
+        Err(why) if survey.is_alone && (survey.without_key == 0 || had_no_effect(&why)) => Err(why),
         Err(why) => {
             report.sum_up();
             Err(Ended::Partly { done: format!("{}; {goes_on}", report.progress()), why: Box::new(why) })
         }
     }
+}
+
+/// Whether the cluster has said for certain that the event has changed nothing.
+fn had_no_effect(why: &Ended) -> bool {
+    matches!(why, Ended::Problem { document, .. } if document["title"] == "Invalid event" || document["title"] == "Domain fault")
 }
 
 fn write_rejects(

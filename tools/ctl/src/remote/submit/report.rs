@@ -181,6 +181,8 @@ pub(super) struct Report<'a, 'p> {
     first_sent: VecDeque<bool>,
     /// The first line that did not end as it should.
     unexpected_from: Option<u64>,
+    /// Those that were rejected, by their reasons. One bad row must not hide among the repeats of an import.
+    rejections: Vec<Rejections>,
     comparison: Comparison,
     text: String,
 }
@@ -211,6 +213,7 @@ impl<'a, 'p> Report<'a, 'p> {
             rejects: None,
             first_sent: VecDeque::new(),
             unexpected_from: None,
+            rejections: Vec::new(),
             comparison: Comparison::new(Arc::clone(domains)),
             text: String::new(),
         }
@@ -239,6 +242,9 @@ impl<'a, 'p> Report<'a, 'p> {
         if is_unexpected {
             self.unexpected_from.get_or_insert(asked.line_of(answer));
             self.refused_readings += answer.refused_readings();
+            if status == "rejected" {
+                self.count_rejection(answer, asked.line_of(answer));
+            }
             if let Some(rejects) = self.rejects.as_mut().filter(|_| status != "applied") {
                 let why: String =
                     [status].into_iter().chain(answer.reason_text).collect::<Vec<&str>>().join(": ");
@@ -266,6 +272,16 @@ impl<'a, 'p> Report<'a, 'p> {
             push_number(&mut self.text, "  line ", asked.line);
         }
         self.printer.line(&self.text)
+    }
+
+    fn count_rejection(&mut self, answer: &Answer<'_>, line: u64) {
+        match self.rejections.iter_mut().find(|known| known.reason == answer.reason) {
+            Some(known) => known.count += 1,
+            None => {
+                let words = answer.reason_text.unwrap_or("-").to_owned();
+                self.rejections.push(Rejections { reason: answer.reason, words, count: 1, first_line: line });
+            }
+        }
     }
 
     /// HTTP will send the next events again. Those marked here are no duplicates for whoever reads the report.
@@ -362,6 +378,13 @@ impl<'a, 'p> Report<'a, 'p> {
     /// Counts the outcomes on standard error, so that standard output keeps one line for each event.
     pub(super) fn sum_up(&mut self) {
         self.status_line.clear();
+        if self.rejections.len() > 1 {
+            for Rejections { words, count, first_line, .. } in &self.rejections {
+                aside::say(format_args!(
+                    "assizectl: {count} rejected, the first on line {first_line}: {words}"
+                ));
+            }
+        }
         if (self.progress.count > 1 || self.left_out + self.refused_readings + self.remarks.len() > 0)
             && !self.outcomes.is_empty()
         {
@@ -398,6 +421,14 @@ impl<'a, 'p> Report<'a, 'p> {
         }
         summary
     }
+}
+
+/// The events that were rejected for one reason.
+struct Rejections {
+    reason: Option<u64>,
+    words: String,
+    count: u64,
+    first_line: u64,
 }
 
 /// How far the answers have come, for any thread.

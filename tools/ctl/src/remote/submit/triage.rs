@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, HashMap};
 use assize_api::CheckAnswer;
 use assize_domain::DomainRegistry;
 use assize_tools::aside;
-use assize_tools::events::{BadLines, Encoder, EventFile, FileError, GivenEvent, Rejects, Repeated};
+use assize_tools::events::{
+    BadLines, Encoder, EventFile, FileError, GivenEvent, Rejects, Repeated, TableFlags,
+};
 use assize_tools::shown::{harmless, shortened, shown};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -44,7 +46,7 @@ pub(super) fn triage<'a>(
         let is_whole: bool = survey.is_whole && !bad.is_full();
         if !command.skip_bad || !is_whole {
             write_rejects(rejects.take().filter(|_| is_whole), command, file, &bad)?;
-            return Err(refusal(&first, &bad, is_whole, command.table.each_row.is_some()));
+            return Err(refusal(&first, &bad, is_whole, &command.table));
         }
         file.leave_out(&mut bad).map_err(|error| malformed(&error))?;
         aside::say(format_args!(
@@ -161,7 +163,7 @@ fn tell_recounts(
 }
 
 /// It begins as the refusal of the first line alone, which scripts may read.
-fn refusal(first: &FileError, bad: &BadLines, is_whole: bool, is_table: bool) -> Ended {
+fn refusal(first: &FileError, bad: &BadLines, is_whole: bool, table: &TableFlags) -> Ended {
     let mut ended: Ended = malformed(first);
     if let Ended::Problem { text, document, .. } = &mut ended {
         document["bad_lines"] = bad
@@ -170,8 +172,11 @@ fn refusal(first: &FileError, bad: &BadLines, is_whole: bool, is_table: bool) ->
             .map(|(detail, lines)| json!({"detail": detail, "lines": lines}))
             .collect();
         if bad.count() > 1 {
-            let advice: &str = match (is_whole, is_table) {
+            let advice: &str = match (is_whole, table.each_row.is_some()) {
                 (false, _) => "\nThe rest of the file was not checked",
+                (true, true) if table.order_by.is_some() => {
+                    "\nNothing was sent, because no row could follow later in its place"
+                }
                 (true, true) => {
                     "\n--skip-bad sends the good rows, and --rejects FILE writes the others to a file"
                 }
