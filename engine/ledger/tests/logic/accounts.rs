@@ -68,7 +68,7 @@ fn the_balances_of_each_currency_sum_to_zero(desk: &mut Desk) {
         "id": "EUR", "accounts": 3,
         "debit_balances": 85, "credit_balances": 85, "pending_debits": 10, "pending_credits": 10,
     });
-    let totals = desk.scan("totals", &["0"]);
+    let totals = desk.scan("currencies", &["0"]);
     assert_eq!(totals[0], euros);
     assert_eq!(totals[1]["id"], "USD");
     let names: Vec<_> =

@@ -34,7 +34,7 @@ fn u18_an_amount_is_exact_however_a_bank_writes_it() {
     is_refused(&read("delta", "$1,000", ""), &["--decimal"]);
     is_refused(&rows("Sum\n$5\n€5\n", "--set=delta={Sum}")[1], &["another currency"]);
     is_refused(&rows("Sum\n$5 USD\n$7 CAD\n", "--set=delta={Sum}")[1], &["another currency"]);
-    is_refused(&read("delta", "EUR 5 USD", ""), &["no number"]);
+    is_refused(&read("delta", "EUR 5 USD", "--scale=Cell=100"), &["no number"]);
     let most = "340282366920938463463.374607431768211455";
     for factor in ["1000000000000000000", "1e18", "10^18"] {
         assert_eq!(read("amount", most, &format!("--scale=Cell={factor}")), Ok(json!(u128::MAX.to_string())));
