@@ -45,6 +45,7 @@ LANES = [
         Case(packages.from_git, ONE, languages=("python", "typescript", "go")),
         Case(security.plain_token, ONE),
         Case(queries.statement, Shape(replicas=1, ledger=True)),
+        Case(queries.declined, Shape(replicas=1, ledger=True)),
         Case(load.crowd, alone=True),
         Case(members.members_change, Shape(replicas=1, spares=2)),
         Case(expiry.after_the_ttl, Shape(ttl_s=expiry.TTL_S)),

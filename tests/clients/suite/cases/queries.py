@@ -1,9 +1,12 @@
-"""A query has its exact response. A scan keeps the order of its index across pages, also if answers are lost."""
+"""A query has its exact response. A scan keeps the order of its index across pages, also if answers are lost.
+
+A declined transfer is a rejection that has a response.
+"""
 
 import itertools
 from uuid import uuid4
 
-from launcher.checks import equal, require
+from launcher.checks import equal, has, require
 
 from ..faults import lose_answer
 from ..trial import Trial
@@ -31,3 +34,19 @@ def statement(trial: Trial) -> None:
     balance = driver.call("query", domain="ledger", event={"balance": {"account": wallet}})["response"]["balance"]
     equal("the balance", (int(balance["credits"]), balance["last"]), (LINES * AMOUNT, transfers[-1]))
     require("error" in driver.call("query", domain="ledger", event={"balance": {"account": transfers[0]}}), "nobody has a balance")
+
+
+def declined(trial: Trial) -> None:
+    cash, wallet, pay_in, pay_out = (str(uuid4()) for _ in range(4))
+    driver = trial.connect()
+    for account, limit in [(cash, "none"), (wallet, "debits_within_credits")]:
+        driver.call("submit", domain="ledger", event={"open": {"account": account, "currency": "EUR", "limit": limit}})
+    legs = [
+        {"transfer": pay_in, "debit": cash, "credit": wallet, "amount": 70},
+        {"transfer": pay_out, "debit": wallet, "credit": cash, "amount": 500},
+    ]
+    chain = [{"domain": "ledger", "event": {"transfer": leg}} for leg in legs]
+    for reason in ["exceeds_limit", "failed_before"]:
+        response = {"failed": {"transfer": pay_out, "reason": reason}}
+        has(f"a chain that is {reason}", driver.call("submit", all=chain), applied=False, failed=1, reason_name=reason, response=response)
+    equal("the wallet", driver.call("query", domain="ledger", event={"balance": {"account": wallet}})["response"]["balance"]["credits"], 0)
