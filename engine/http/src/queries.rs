@@ -1,5 +1,7 @@
 //! `POST /v1/queries`, and lists by an index: answers that hold at one position of the log (A6).
 
+use std::time::Duration;
+
 use assize_api::{EntityAnswer, QueryResult, ReadConsistency};
 use assize_client::{AnswerOwned, EntityRead, NewEvent, QueryAnswer};
 use assize_domain::notation::{DomainName, ExactJson};
@@ -8,13 +10,13 @@ use assize_domain::{Domain, Payload};
 use assize_node::access::is_inspection;
 use assize_wire::event::{Event, encode_event};
 use assize_wire::outcome::Status;
-use assize_wire::{DomainId, EntityId, EventKey, Slot, StreamTime};
+use assize_wire::{DomainId, EngineVersion, EntityId, EventKey, Slot, StreamTime};
 use axum::Json;
 use axum::body::Bytes;
 use axum::http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::entities::entity_answer;
 use crate::events::is_json;
@@ -111,6 +113,9 @@ impl Asker<'_> {
 
     /// They may have any homes, so this is a transaction of verified reads.
     async fn entities(&self, names: &[String]) -> Result<QueryResult, Problem> {
+        if names.is_empty() {
+            return Err(Problem::malformed("`entities` is empty: name at least one entity".to_owned()));
+        }
         let (domains, domain) = (&self.faces.domains, self.domain);
         let ids: Vec<EntityId> =
             names.iter().map(|name| entity_of(domains, domain, name)).collect::<Result<_, _>>()?;
@@ -149,9 +154,10 @@ impl Asker<'_> {
     /// The response of a query, and the slot at which it holds.
     async fn ask(&self, Payload { version, bytes }: Payload) -> Result<(Slot, Vec<u8>), Problem> {
         let (query, within) = (NewEvent::new(self.domain, version, bytes), self.faces.limits.request_timeout);
-        let read = timeout(within, self.read(&query))
-            .await
-            .map_err(|_| Problem::unanswered(within).with_cause(self.faces))??;
+        let read = timeout(within, self.read(&query)).await.map_err(|_| match self.knows_engine() {
+            true => Problem::unanswered(within).with_cause(self.faces),
+            false => Problem::not_ready_at(self.faces, &self.faces.board.read()),
+        })??;
         let needs_log = [ReachReason::SeveralHomes, ReachReason::NoQuery].map(ReachReason::number);
         match read.and_then(|read| Some((read.slot, QueryAnswer::parse(&read.state?)?))) {
             Some((slot, answer)) if !needs_log.contains(&answer.reason) => {
@@ -161,12 +167,23 @@ impl Asker<'_> {
         }
     }
 
+    /// Whether this replica can tell if the cluster runs queries. One that has just started shows an early version of
+    /// the engine until it has caught up.
+    fn knows_engine(&self) -> bool {
+        let readings = self.faces.board.read();
+        readings.is_ready() || readings.control.engine >= EngineVersion::V8.0.into()
+    }
+
     /// Without the log, if that may be.
     async fn read(&self, query: &NewEvent) -> Result<Option<EntityRead>, Problem> {
         let (faces, mut bytes) = (self.faces, Vec::new());
+        // A guess would send the query through the log, where it takes a key.
+        while self.consistency != ReadConsistency::Verified && !self.knows_engine() {
+            sleep(LOOKED_AGAIN_AFTER).await;
+        }
         match self.consistency {
             // A leader of an earlier release closes the connection on a query.
-            _ if faces.board.read().control.engine < assize_wire::EngineVersion::V8.0.into() => Ok(None),
+            _ if faces.board.read().control.engine < EngineVersion::V8.0.into() => Ok(None),
             ReadConsistency::Verified => Ok(None),
             ReadConsistency::Linearizable => {
                 faces.gateway.query(query.clone()).await.map(Some).map_err(Problem::of_gateway)
@@ -215,3 +232,5 @@ impl Asker<'_> {
         ))
     }
 }
+
+const LOOKED_AGAIN_AFTER: Duration = Duration::from_millis(10);

@@ -10,6 +10,7 @@
 //! | `cores.rs` | order under any keys, events that run at home, and carriers |
 //! | `reach.rs` | TPC-C, the ledger, queries, and an index that is added |
 //! | `pages.rs` | the cursors of an index, and its table |
+//! | `queries.rs` | queries that a replica does not run |
 //! | `books.rs` | declined transfers by HTTP and in imports, and long chains |
 //! | `audit.rs`, `bookkeeper.rs` | the ledger under kills, beside its rules in plain code |
 //! | `resharding.rs` | a restore to another number of shards |
@@ -21,6 +22,7 @@ mod cores;
 mod invoices;
 mod joining;
 mod pages;
+mod queries;
 mod reach;
 mod resharding;
 mod retries;
