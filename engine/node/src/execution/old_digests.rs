@@ -125,8 +125,10 @@ impl OldDigests {
         if outcomes.stores(shard, slot) {
             return Known::Stored;
         }
-        let kept = [clerk.settled_from(), outcomes.kept_from(shard)].into_iter().flatten().min();
-        let kept = kept.unwrap_or(clerk.published().next());
+        // What is on its way to the disk is kept, too. A replica that was alone has it nowhere else.
+        let unwritten_from = outcomes.written(shard, clerk.published()).next();
+        let kept = [clerk.settled_from(), outcomes.kept_from(shard)].into_iter().flatten();
+        let kept = kept.fold(unwritten_from, Slot::min);
         if slot < kept { Known::Gone(kept) } else { Known::Nothing }
     }
 }

@@ -1,9 +1,9 @@
 //! Faults amid a change of the members that chance hardly ever brings together.
 
-use assize_node::ListChange;
+use assize_node::{ListChange, LogIds};
 use assize_wire::manifest::ChosenList;
 use assize_wire::members::Address;
-use assize_wire::{EngineVersion, ReplicaId};
+use assize_wire::{CoreId, EngineVersion, ReplicaId};
 
 use super::members::MemberHabits;
 use super::options::ClusterOptions;
@@ -117,8 +117,43 @@ impl ClusterWorld {
         world
     }
 
+    /// One replica grows to three while its last outcomes are on their way to its disk. It was alone, so its memory
+    /// has no digests of them, and the newcomers must wait for that disk (C4).
+    ///
+    /// # Panics
+    /// When a checker finds a fault, or it does not grow.
+    #[must_use]
+    pub fn grown_before_its_outcomes_were_durable(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::alone(seed);
+        let disk = &mut world.cluster.replicas[0].disk;
+        disk.habits.slow_log = Some(LogIds::of(CoreId(0)).outcomes);
+        disk.stuck_log = disk.habits.slow_log;
+        world.add_two_voters();
+        world.run_until("both newcomers have chosen slots", STEPS, |world| {
+            let replicas = &world.cluster.replicas;
+            replicas.len() == 3
+                && replicas.iter().all(|it| !it.cores.is_empty() && it.watermarks().chosen.0 > 0)
+        });
+        let until: u64 = world.cluster.now_ns + 200_000_000;
+        world.run_until("they ask for digests", STEPS, |world| world.cluster.now_ns >= until);
+        world.cluster.replicas[0].disk.stuck_log = None;
+        world.fulfil_wishes();
+        world
+    }
+
     /// One replica has grown to three, leads them, and is idle. With it comes the list that added the two.
     fn grown(seed: u64) -> (ClusterWorld, ChosenList) {
+        let mut world = ClusterWorld::alone(seed);
+        let added: ChosenList = world.add_two_voters();
+        world.fulfil_wishes();
+        world.run(500);
+        world.finish();
+        assert_eq!(world.cluster.leader(), Some(0), "M7: the leader that chose the list goes on");
+        (world, added)
+    }
+
+    /// One replica, which leads.
+    fn alone(seed: u64) -> ClusterWorld {
         let shape = Shape { changes_members: true, lock: EngineVersion::V7, ..Shape::smallest() };
         let members =
             MemberHabits { order_one_in: 0, set_percent: 0, wrong_clock_percent: 0, fragile: 0, wrong: None };
@@ -130,18 +165,18 @@ impl ClusterWorld {
         };
         let mut world = ClusterWorld::format(&options, seed);
         world.run_until("it leads", STEPS, |world| world.cluster.leader().is_some());
-        world.run(300);
-        world.order(ListChange::Add {
+        world
+    }
+
+    /// Clients act for a while. Then a list adds two replicas that are to vote.
+    fn add_two_voters(&mut self) -> ChosenList {
+        self.run(300);
+        self.order(ListChange::Add {
             addresses: [1, 2].map(|port| Address { host: "new".into(), port }).into(),
             vote: true,
         });
-        world.run_until("a list adds them", STEPS, |world| world.checkers.newest_list.is_some());
-        let added: ChosenList = world.checkers.newest_list.clone().expect("it was waited for");
-        world.fulfil_wishes();
-        world.run(500);
-        world.finish();
-        assert_eq!(world.cluster.leader(), Some(0), "M7: the leader that chose the list goes on");
-        (world, added)
+        self.run_until("a list adds them", STEPS, |world| world.checkers.newest_list.is_some());
+        self.checkers.newest_list.clone().expect("it was waited for")
     }
 }
 

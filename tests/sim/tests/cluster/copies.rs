@@ -47,6 +47,20 @@ fn c4_who_can_not_be_told_any_more_says_that_it_must_be_rebuilt() {
     });
 }
 
+/// OldCopyGone: what is on its way to the disk is not gone.
+#[test]
+fn c4_who_joins_just_after_an_event_is_not_told_to_rebuild() {
+    each_seed("c4_who_joins", 0..4, |seed| {
+        let mut world = ClusterWorld::grown_before_its_outcomes_were_durable(seed);
+        world.finish();
+        let alarms: Vec<u64> =
+            world.cluster.replicas.iter().map(|replica| replica.seen.copies_gone).collect();
+        assert_eq!(alarms, [0, 0, 0]);
+        world.count();
+        world.stop_all();
+    });
+}
+
 /// Replica 0 is down, with a log that begins at slot 1 and no checkpoint. The others took some, and have started from
 /// the last.
 fn behind(seed: u64, shape: Shape, checkpoints: u64) -> ClusterWorld {
