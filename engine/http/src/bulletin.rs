@@ -245,8 +245,9 @@ impl News {
             (State::Quarantined, ..) => Problem::not_ready(true).detail.clone(),
             (State::Stopping, ..) => "this replica is stopping; ask another one".to_owned(),
             (_, Some(core), _) => format!(
-                "this replica is not ready: the thread of core {core} hangs. Check the device of `data_directory` (dmesg, \
-                 iostat), and whether the thread gets CPU time"
+                "this replica is not ready: the thread of core {core} hangs. If it takes a whole CPU (top -H), a \
+                 domain's rule may loop without end. Else check the device of `data_directory` (dmesg, iostat), and \
+                 whether the thread gets CPU time"
             ),
             (.., Some(why)) => why.clone(),
             _ if let Some(alarm) =
