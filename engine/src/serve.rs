@@ -466,7 +466,7 @@ fn log_quarantine(quarantine: &Quarantine) {
         code = %"quarantined",
         "this replica publishes nothing and answers nobody any more; it still accepts, so that the others go on. If its \
          program is newly built, check first whether a rule was changed without a new version. Else test this machine's \
-         memory, CPU and disk, and replace what is broken. Then copy the data directory away, and rebuild the replica"
+         memory, CPU and disk, and replace what is broken. Copy the data directory away, then rebuild the replica"
     );
 }
 
