@@ -37,9 +37,11 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
             "an entity's JSON has its `id` already: remove or rename this field",
         ));
     }
-    let (settings, data, owner) = (settings(input)?, data::derive(input)?, owner(fields)?);
-    let ((indexes, functions), id) =
-        (crate::index::derive(input, fields, &settings)?, id_function(input, &settings));
+    let settings = settings(input)?;
+    let data = data::derive(input)?;
+    let owner = owner(fields)?;
+    let (indexes, functions) = crate::index::derive(input, fields, &settings)?;
+    let id = id_function(input, &settings);
     let Settings {
         kind,
         key,
