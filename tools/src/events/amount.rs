@@ -97,7 +97,7 @@ impl Amount {
         let [Term { column, negates }] = &self.terms[..] else { return self.sum(row) };
         let cell = column.amount(row)?;
         if cell.text.is_empty() {
-            return if *negates { Err(column.is_empty("0")) } else { Ok(Value::Null) };
+            return if *negates { Err(column.refusal_of_empty("0")) } else { Ok(Value::Null) };
         }
         let digits = cell.text.strip_prefix('-').unwrap_or(cell.text);
         let is_plain = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
@@ -138,7 +138,7 @@ impl Amount {
             let more = sum.unwrap_or_else(Exact::zero).plus(amount.negated_if(*negates));
             sum = Some(more.ok_or_else(|| format!("{} has too many digits to be added", shown(cell.text)))?);
         }
-        sum.map(|sum| self.finished(sum)).ok_or_else(|| self.terms[0].column.is_empty("0"))
+        sum.map(|sum| self.finished(sum)).ok_or_else(|| self.terms[0].column.refusal_of_empty("0"))
     }
 
     fn read(&self, column: &Column, cell: Cell<'_>) -> Result<Option<Exact>, String> {

@@ -79,7 +79,7 @@ impl Column {
         self.decimal.or((cell.of_type == CellType::Number).then_some(Decimal::Point))
     }
 
-    pub(super) fn is_empty(&self, example: &str) -> String {
+    pub(super) fn refusal_of_empty(&self, example: &str) -> String {
         format!("the column {} is empty. {}", shown(&self.name), advice_on_empty(&self.name, example))
     }
 

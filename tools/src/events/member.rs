@@ -102,7 +102,7 @@ impl<'a> Member<'a> {
             // Without its date a row of history would be booked as of today.
             let flags = &self.file.table;
             if self.target.kind == Kind::Time && (flags.dates.is_some() || flags.time_zone.is_some()) {
-                return Err(column.is_empty(""));
+                return Err(column.refusal_of_empty(""));
             }
             return Ok(Value::Null);
         }
@@ -149,7 +149,7 @@ impl<'a> Member<'a> {
             !is_whole && (out.is_empty() || out.ends_with(':')) && (has_next_field || at + 1 == pieces.len());
         match &self.target.kind {
             Kind::Text { .. } | Kind::Compound => column.push_text(column.unwrapped(cell), out),
-            _ if cell.text.is_empty() && !is_whole => Err(column.is_empty("TEXT")),
+            _ if cell.text.is_empty() && !is_whole => Err(column.refusal_of_empty("TEXT")),
             _ if cell.text.is_empty() => Ok(()),
             Kind::Flag | Kind::Word(_) | Kind::Uuid => column.push_key(cell, out),
             _ if self.name == KEY => column.push_key(cell, out),
@@ -194,7 +194,7 @@ impl<'a> Member<'a> {
         match piece {
             Piece::Text(text) => out.push_str(text),
             Piece::Cell(column) => match column.cell(row)? {
-                cell if cell.text.is_empty() => return Err(column.is_empty("TEXT")),
+                cell if cell.text.is_empty() => return Err(column.refusal_of_empty("TEXT")),
                 cell => column.push_name(cell, out)?,
             },
             Piece::Uuid(pieces) => {
@@ -231,7 +231,7 @@ impl<'a> Member<'a> {
                 None => column.push_text(cell, &mut cells)?,
             }
         }
-        if cells.is_empty() { Err(first.is_empty("TEXT")) } else { Ok(()) }
+        if cells.is_empty() { Err(first.refusal_of_empty("TEXT")) } else { Ok(()) }
     }
 }
 
