@@ -64,6 +64,8 @@ pub struct Core {
     clock: StreamClock,
     /// The highest slot that this client knows decided.
     decided: Option<Slot>,
+    /// The latest stream time of such a slot. Unlike the clock it is proven: no slot to come has an earlier one.
+    decided_time: StreamTime,
     /// Of the leader, or of whoever welcomed us last if none is known yet.
     welcome: Option<Welcome>,
     routing: Option<Routing>,
@@ -93,6 +95,7 @@ impl Core {
             options,
             clock: StreamClock::default(),
             decided: None,
+            decided_time: StreamTime(0),
             welcome: None,
             routing: None,
             lanes: Vec::new(),
@@ -617,11 +620,12 @@ impl Core {
             });
         self.requests += 1;
         let first_sent = FirstSent { at: now, time: self.clock.now(now), decided: self.decided };
+        let safe = self.safe_deadlines(now);
         let (mut tickets, mut bytes, mut is_ordered) = (Vec::new(), 0, false);
         while tickets.len() < room && bytes < REQUEST_BYTES {
             let Some(ticket) = self.lanes[at].queue.pop_front() else { break };
             let Some(event) = self.pending.events.get(ticket) else { continue };
-            let turn = self.pending.turn_of(event, self.requests, is_whole);
+            let turn = self.pending.turn_of(event, self.requests, is_whole, &safe);
             if turn == Turn::Never {
                 let outcome: Outcome = match event.is_cut_off_by_full() {
                     true => Outcome::Answered(crate::transaction::unlogged(Status::Full, 0, event.members)),
@@ -655,9 +659,18 @@ impl Core {
             bytes += event.bytes.len();
             tickets.push(ticket);
             tickets.resize(tickets.len() + members as usize, MEMBER);
+            self.pending.fix_deadlines_before(ticket);
             self.pending.unpark_followers(ticket, &mut self.lanes[at].queue);
         }
         (tickets, room == 0, is_ordered)
+    }
+
+    /// The deadlines that will not pass while a request is under way, and that no slot to come finds too early (N18).
+    fn safe_deadlines(&self, now: Tick) -> std::ops::RangeInclusive<StreamTime> {
+        const UNDER_WAY_NS: u64 = 5_000_000_000;
+        let ttl_ns = self.welcome.as_ref().map_or(0, |welcome| welcome.warden_ttl_ns);
+        let earliest = self.clock.now(now).0.saturating_add(UNDER_WAY_NS.min(ttl_ns / 8));
+        StreamTime(earliest)..=StreamTime(self.decided_time.0.saturating_add(ttl_ns))
     }
 
     /// Sends reads on the leader's first lane that is up: any port reads every shard.

@@ -1,9 +1,10 @@
 //! What a client has not finished: events and reads, with their deadlines and retry times.
 
-use std::cmp::Reverse;
+use std::cmp::{self, Reverse};
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, BinaryHeap, HashMap, VecDeque};
 use std::num::NonZeroU64;
+use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ pub(super) type Tickets = SmallVec<[u64; 2]>;
 pub(super) struct PendingEvent {
     pub key: EventKey,
     pub deadline: StreamTime,
-    /// The caller knows the deadline: it gave it, or has asked for it.
+    /// The deadline stays: the caller gave it or has asked for it, or such an event was sent behind this one.
     pub deadline_known: AtomicBool,
     /// The library drew the key: nobody else has it.
     pub key_drawn: bool,
@@ -90,6 +91,21 @@ impl PendingEvent {
             && !self.renewed
             && self.copies > 0
             && self.copies == self.busy_copies
+    }
+
+    /// Whether the deadlines let `later` stand behind it in one request (N18). The log judges equal ones alike. Others
+    /// must not let it refuse this event and run the later one:
+    /// * This deadline may pass first. That is unlikely if it is far away, and then it stays passed, because nobody sets
+    ///   it anew: see [`Pending::fix_deadlines_before`].
+    /// * This deadline may lie more than a TTL ahead. A copy could run once it does not, so the log must rule that out.
+    fn may_be_followed_by(&self, later: &PendingEvent, safe: &RangeInclusive<StreamTime>) -> bool {
+        let is_fixed = |event: &PendingEvent| event.deadline_known.load(Ordering::Relaxed);
+        match self.deadline.cmp(&later.deadline) {
+            cmp::Ordering::Equal => true,
+            _ if !is_fixed(self) && !is_fixed(later) => false,
+            cmp::Ordering::Less => self.deadline >= *safe.start(),
+            cmp::Ordering::Greater => self.deadline <= *safe.end(),
+        }
     }
 
     /// Gives an event that was never sent another key.
@@ -216,19 +232,43 @@ struct KeyUse {
 
 impl Pending {
     /// Whether an event may stand in this request, behind those that are there. One that it must come after is
-    /// decided, or stands before it and shares its fate: a replica takes a request's events of a shard in their
-    /// order, or all if it keeps the request whole, and judges equal deadlines alike.
-    pub(super) fn turn_of(&self, event: &PendingEvent, request: u64, is_whole: bool) -> Turn {
+    /// decided, or stands before it and cannot take effect after it: a replica takes a request's events of a shard in
+    /// their order, or all if it keeps the request whole. The log will not refuse a `safe` deadline.
+    pub(super) fn turn_of(
+        &self,
+        event: &PendingEvent,
+        request: u64,
+        is_whole: bool,
+        safe: &RangeInclusive<StreamTime>,
+    ) -> Turn {
         let goes_before = |before: &u64| {
             self.events.get(*before).is_none_or(|before| {
-                (before.request, before.deadline) == (request, event.deadline)
+                before.request == request
                     && (is_whole || before.shard == event.shard)
+                    && before.may_be_followed_by(event, safe)
             })
         };
         match event.stranded {
             true => Turn::Never,
             false if event.after.iter().all(goes_before) => Turn::Now,
             false => Turn::Later,
+        }
+    }
+
+    /// This event is sent behind those that it must come after. If its deadline stays, theirs do too: one that was set
+    /// anew would let them take effect after it (N18).
+    pub(super) fn fix_deadlines_before(&self, ticket: u64) {
+        let Some(sent) = self.events.get(ticket).filter(|sent| sent.deadline_known.load(Ordering::Relaxed))
+        else {
+            return;
+        };
+        let mut earlier = sent.after.clone();
+        while let Some(ticket) = earlier.pop() {
+            if let Some(event) = self.events.get(ticket)
+                && !event.deadline_known.swap(true, Ordering::Relaxed)
+            {
+                earlier.extend_from_slice(&event.after);
+            }
         }
     }
 
@@ -259,9 +299,9 @@ impl Pending {
         while let Some(sent) = self.events.get(ticket)
             && let Some(&follower) = sent.followers.get(at)
         {
-            let fate = (sent.via, sent.deadline);
+            let via = sent.via;
             if let Some(event) = self.events.get_mut(follower)
-                && (event.via, event.deadline) == fate
+                && event.via == via
                 && std::mem::take(&mut event.parked)
             {
                 queue.push_back(follower);

@@ -154,6 +154,7 @@ impl Core {
         // Whether an event is invalid may be found before it has a slot.
         if answer.status != Status::Invalid {
             self.tell_clock(now, |clock| clock.handle_decided(time, sent, now));
+            self.decided_time = self.decided_time.max(time);
         }
         self.decided = self.decided.max(Some(answer.position.slot).filter(|slot| *slot > Slot::ZERO));
         if answer.status != Status::Expired {

@@ -437,8 +437,9 @@ fn an_event_goes_behind_the_one_that_it_must_follow_or_waits_for_it() {
         |ms: u64| NewEvent::new(DomainId(1), 1, vec![0; 40]).with_deadline(StreamTime((1_000_000 + ms) * MS));
     for same_deadline in [true, false] {
         let mut pair = Pair::open(Options::default());
-        let first = pair.core.enqueue(&event(9_000), EventKey(1), Tick(0)).unwrap();
-        let second = event(if same_deadline { 9_000 } else { 9_001 });
+        let first = pair.core.enqueue(&event(4_000), EventKey(1), Tick(0)).unwrap();
+        // The first deadline is so near that it may pass alone.
+        let second = event(if same_deadline { 4_000 } else { 4_001 });
         pair.core.enqueue_after(&second, EventKey(2), &[first], Tick(0)).unwrap();
         let sent = pair.turn(0);
         if same_deadline {
@@ -465,6 +466,7 @@ fn an_invalid_event_in_between_does_not_let_the_next_one_pass() {
     let event = NewEvent::new(DomainId(1), 1, vec![0; 40]);
     let first = pair.core.enqueue(&event, EventKey(1), Tick(0)).unwrap();
     let second = pair.core.enqueue_after(&event, EventKey(2), &[first], Tick(0)).unwrap();
+    // No slot has shown yet that the longer deadlines before it are within the TTL.
     let later = event.clone().with_deadline(StreamTime(1_009_000 * MS));
     pair.core.enqueue_after(&later, EventKey(3), &[second], Tick(0)).unwrap();
     let sent = pair.turn(0);
@@ -476,6 +478,50 @@ fn an_invalid_event_in_between_does_not_let_the_next_one_pass() {
     assert_eq!(pair.turn(2)[0].2.len(), 1);
 }
 
+/// Enqueues events that each follow the one before, with deadlines so many milliseconds ahead or without any.
+fn chain(pair: &mut Pair, deadlines: &[Option<u64>]) {
+    let mut before = Vec::new();
+    for (key, deadline) in (1..).zip(deadlines) {
+        let mut event = NewEvent::new(DomainId(1), 1, vec![0; 40]);
+        event.deadline = deadline.map(|ms| StreamTime((1_000_000 + ms) * MS));
+        before = vec![pair.core.enqueue_after(&event, EventKey(key), &before, Tick(0)).unwrap()];
+    }
+}
+
+#[test]
+fn n18_events_with_deadlines_of_their_own_go_together_where_the_log_cannot_part_them() {
+    // The TTL is 80 s. Until a slot has told its time, only a rising deadline is safe from being too early alone.
+    for (deadlines, requests) in [
+        ([9_000, 9_001, 20_000, 90_000].map(Some), vec![4]),
+        ([30_000, 20_000, 25_000, 9_000].map(Some), vec![1, 3]),
+        ([Some(9_000), None, Some(9_000), None], vec![2, 2]),
+        ([4_000, 4_001, 9_000, 9_001].map(Some), vec![1, 1, 2]),
+        ([30_000, 20_000, 90_000, 20_000].map(Some), vec![1, 2, 1]),
+    ] {
+        let mut pair = Pair::open(Options::default());
+        chain(&mut pair, &deadlines);
+        let mut sizes = Vec::new();
+        while let [(_, request, events)] = &pair.turn(1)[..] {
+            sizes.push(events.len());
+            pair.answer(*request, &vec![Status::Applied; events.len()], 0, 1);
+        }
+        assert_eq!(sizes, requests, "{deadlines:?}");
+    }
+}
+
+#[test]
+fn n18_a_deadline_is_not_set_anew_once_an_event_with_its_own_went_behind_it() {
+    let mut pair = Pair::open(Options::default());
+    chain(&mut pair, &[None, None, Some(79_000)]);
+    let sent = pair.turn(0);
+    assert_eq!(sent[0].2.len(), 3);
+    pair.ahead_ms = 75_000;
+    pair.answer(sent[0].1, &[Status::Expired, Status::Expired, Status::Applied], 0, 1);
+    pair.core.handle_timeout(Tick(50 * MS));
+    assert_eq!(pair.turn(50), [], "they would take effect after the third");
+    assert_eq!(pair.core.unanswered(), 0);
+}
+
 /// StrandFollowers
 #[test]
 fn what_must_follow_an_event_that_may_still_take_effect_is_not_sent() {
@@ -484,9 +530,9 @@ fn what_must_follow_an_event_that_may_still_take_effect_is_not_sent() {
         let event = |ms: u64| {
             NewEvent::new(DomainId(1), 1, vec![0; 40]).with_deadline(StreamTime((1_000_000 + ms) * MS))
         };
-        let first = pair.core.enqueue(&event(9_000), EventKey(1), Tick(0)).unwrap();
-        let second = pair.core.enqueue_after(&event(9_001), EventKey(2), &[first], Tick(0)).unwrap();
-        pair.core.enqueue_after(&event(9_002), EventKey(3), &[second], Tick(0)).unwrap();
+        let first = pair.core.enqueue(&event(4_000), EventKey(1), Tick(0)).unwrap();
+        let second = pair.core.enqueue_after(&event(4_001), EventKey(2), &[first], Tick(0)).unwrap();
+        pair.core.enqueue_after(&event(4_002), EventKey(3), &[second], Tick(0)).unwrap();
         let sent = pair.turn(0);
         pair.answer(sent[0].1, &[status], 0, 1);
         assert_eq!(pair.turn(1), []);
