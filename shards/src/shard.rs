@@ -281,6 +281,14 @@ impl Shard {
         self.home.push_query(read, event, now);
     }
 
+    /// Drops the queries that have not ended and whose token is named. Returns their tokens: they get no answer.
+    pub fn drop_queries(&mut self, is_dropped: impl Fn(u64) -> bool) -> Vec<u64> {
+        let dropped = self.home.drop_queries(is_dropped, &mut self.store.entities);
+        // The next turn may have waited for one of them.
+        self.advance();
+        dropped
+    }
+
     #[inline]
     fn serve_reads(&mut self) {
         if self.home.has_reads() && !self.store.is_starting() {

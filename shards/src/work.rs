@@ -5,7 +5,7 @@
 pub enum Work {
     /// It runs a parcel, or events on borrowed entities, for which later stripes may wait.
     Run,
-    /// It runs a query, for which the next turn waits.
+    /// It runs a query, for which the next slot waits.
     Query,
     /// It answers a claim.
     Turn,
@@ -15,13 +15,19 @@ pub enum Work {
     Compose,
     /// It examines events. The only shard of a replica also runs and composes them.
     Examine,
-    /// It runs a query after many others.
-    LateQuery,
-    /// It divides a stripe that waits into groups. That costs time, so it comes last.
+    /// It divides a stripe that waits into groups. That costs time, so it comes after the rest of the events' work.
     Divide,
+    /// It runs a query for which no slot waits.
+    LateQuery,
 }
 
 impl Work {
+    /// Whether it is one run of a query.
+    #[must_use]
+    pub fn is_query(self) -> bool {
+        matches!(self, Work::Query | Work::LateQuery)
+    }
+
     /// Which of two things that may be due comes first.
     #[inline]
     pub(crate) fn most_urgent(one: Option<Work>, other: Option<Work>) -> Option<Work> {

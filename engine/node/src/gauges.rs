@@ -273,6 +273,21 @@ impl Core {
         self.clients.inside()
     }
 
+    /// What reads and queries take of this core, counted one by one.
+    #[must_use]
+    pub fn read_load(&self) -> ReadLoad {
+        ReadLoad {
+            reserved: self.clients.reserved(),
+            kept: self.execution.reads_kept().collect(),
+            unsent: self.clients.count_unsent(),
+        }
+    }
+
+    /// The work that it has done in its shards, each by itself.
+    pub fn shard_efforts(&self) -> impl Iterator<Item = assize_shards::Effort> {
+        self.execution.shards.iter().map(|shard| shard.effort())
+    }
+
     /// Whom this core answers, or refuses, how many events, in pieces; connections that are gone are among them.
     /// None while it has anything to say to a core, which may be just that.
     #[must_use]
@@ -286,4 +301,15 @@ impl Core {
             .map(|wanted| (wanted.then.connection, 1 + u32::from(wanted.members)));
         (!says).then(|| runs.chain(unfilled).collect())
     }
+}
+
+/// What reads and queries take of a core, in bytes.
+#[derive(Clone, Debug)]
+pub struct ReadLoad {
+    /// What those of its own clients have reserved.
+    pub reserved: usize,
+    /// The parts that its shards were given and that have not ended: whose each is, and what it has reserved.
+    pub kept: Vec<(ConnectionRef, usize)>,
+    /// The answers that wait to be sent to its clients.
+    pub unsent: usize,
 }

@@ -11,8 +11,8 @@ use assize_wire::peer::Lane;
 use crate::access::Caller;
 use crate::core::Core;
 use crate::federation::{Dial, Landing, LinkId, LinkProofs};
-use crate::limits::IDLE_MARK_NS;
-use crate::messages::{ConnectionId, CoreMessage};
+use crate::limits::{IDLE_MARK_NS, ReadLimits};
+use crate::messages::{ConnectionId, ConnectionRef, CoreMessage};
 use crate::output::Output;
 use crate::standing::Now;
 
@@ -48,6 +48,11 @@ impl Core {
         self.admission.group_commit = crate::admission::GroupCommit::new(interval_ns);
     }
 
+    /// From now on the reads and queries of its clients have these bounds.
+    pub fn limit_reads(&mut self, limits: ReadLimits) {
+        self.clients.limit_reads(limits);
+    }
+
     /// So many events may come before the next deadline without giving it anything to do; at least 1 (B25).
     #[must_use]
     pub fn events_awaited(&self) -> usize {
@@ -66,7 +71,10 @@ impl Core {
 
     /// The socket of a connection is gone.
     pub fn handle_closed(&mut self, id: ConnectionId) {
-        self.clients.close(id);
+        if self.clients.close(id) {
+            let connection = ConnectionRef { core: self.standing.id, connection: id };
+            self.out.send_all(&self.standing, || CoreMessage::ReaderGone(connection));
+        }
     }
 
     /// A connection that may bring more events: [`Core::handle_received`] is to be called with the bytes that it left,
@@ -77,6 +85,18 @@ impl Core {
             return None;
         }
         self.clients.next_turn(refused)
+    }
+
+    /// A connection that may bring more reads: [`Core::handle_received`] is to be called with the bytes that it left.
+    /// This is asked until it names none, and only once for each look at the sockets and the disk: that is a round.
+    pub fn poll_reader(&mut self) -> Option<ConnectionId> {
+        self.clients.next_reader(&self.standing)
+    }
+
+    /// Whether [`Core::poll_reader`] has something to do.
+    #[must_use]
+    pub fn has_reader(&self) -> bool {
+        self.clients.has_reader(&self.standing)
     }
 
     /// The next connection that has bytes to send or is to be closed.
@@ -90,7 +110,7 @@ impl Core {
     }
 
     /// Moves the bytes that wait to be sent on a connection to the end of `out`; true if it is to be closed after them.
-    /// What cannot be sent yet is left here: how much waits is what tells a client that does not read.
+    /// It is called again once they are sent, and not before: that is what tells a client that does not read.
     pub fn take_bytes(&mut self, id: ConnectionId, out: &mut Vec<u8>) -> bool {
         self.clients.take_bytes(id, out)
     }
@@ -207,7 +227,8 @@ impl Core {
         let undecided = at.undecided_until;
         let stop = (at.stopping && !at.drained && undecided > at.now.monotonic_ns).then_some(undecided);
         let of_peers = [stop, self.federation.next_deadline(), storage.stripes.wanted.next_due()];
-        let work = execution.due(at).map(|_| at.now.monotonic_ns);
+        let has_work = execution.due(at).is_some() || self.has_reader() || self.out.has_to_self();
+        let work = has_work.then_some(at.now.monotonic_ns);
         let others = [work, execution.copies_due(at), control, gathered, self.health.next_due(at)];
         let timers: Option<u64> = crate::timers::Firing::next_due(&execution.shards, admission, at);
         own.into_iter()

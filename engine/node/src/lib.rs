@@ -55,6 +55,7 @@ mod outbox;
 mod output;
 mod purge;
 mod quarantine;
+mod read_answers;
 mod repair;
 pub mod retrace;
 mod stages;
@@ -73,13 +74,15 @@ pub use core::Core;
 pub use effort::Effort;
 pub use execution::StripePayload;
 pub use federation::{Dial, FederationConfig, Landing, LinkId, LinkProofs, PeerNote, Secret};
-pub use gauges::{ControlGauges, CoreGauges, LogGauges, ShardGauges};
+pub use gauges::{ControlGauges, CoreGauges, LogGauges, ReadLoad, ShardGauges};
 pub use layout::Layout;
-pub use limits::{INSIDE_EVENTS_MIN, KEYS_TOGETHER, PEERS_WAIT_NS, UsherLimits};
+pub use limits::{
+    INSIDE_EVENTS_MIN, KEYS_TOGETHER, PEERS_WAIT_NS, QUERIES_WITHOUT_PAUSE_MAX, ReadLimits, UsherLimits,
+};
 pub use list_order::{ListChange, ListOrder, ParameterChange};
 pub use messages::{
-    ActiveCheckpoint, CheckpointReport, ConnectionId, ConnectionRef, CoreMessage, PartFailure, ReplayedSlot,
-    ToControl,
+    ActiveCheckpoint, Asker, CheckpointReport, ConnectionId, ConnectionRef, CoreMessage, PartFailure,
+    ReadPart, ReplayedSlot, ToControl, Widest,
 };
 pub use notices::{
     Ailment, CheckpointEnd, CheckpointFailure, ClockAhead, Condition, DivergenceReport, HandOverEnd, Level,

@@ -7,6 +7,7 @@ use assize_wal::BLOCK_BYTES;
 use assize_wal::limits::{PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES};
 use assize_wire::accept::ACCEPT_HEADER_BYTES;
 use assize_wire::annex::Detail;
+use assize_wire::large::LARGE_RESPONSE_BYTES_MAX;
 use assize_wire::limits::{
     ENTITY_STATE_BYTES_MAX, PEER_COPIES_MAX, PEER_PART_BYTES_MAX, PEER_PAYLOAD_BYTES_MAX, RESPONSE_BYTES_MAX,
     SHARDS_MAX, STRIPE_EVENTS_MAX, WIDE_EVENT_ENTITIES_MAX, padded,
@@ -49,7 +50,7 @@ impl UsherLimits {
     pub(crate) fn widened_for(self, domains: &DomainRegistry) -> UsherLimits {
         let usual: u64 = Detail::States.bytes_max();
         // Large responses need their room without changes, too.
-        if self.annex_bytes < usual && outcome_bytes_max(domains) == OUTCOME_BYTES_MAX {
+        if self.annex_bytes < usual && scan_outcome_bytes_max(domains) == OUTCOME_BYTES_MAX {
             return self;
         }
         let beside: u64 = self.annex_bytes.checked_sub(usual).unwrap_or(self.annex_bytes);
@@ -60,15 +61,56 @@ impl UsherLimits {
     }
 }
 
-/// The most that an outcome of these domains takes.
+/// Bounds of the reads and queries that a core takes from its clients (B26, B27). Only a test has others.
+#[derive(Clone, Copy, Debug)]
+pub struct ReadLimits {
+    /// What all reads that are inside may reserve.
+    pub core_bytes: usize,
+    /// What those of one connection may.
+    pub connection_bytes: usize,
+    /// The answers that may wait to be sent, on all connections together, before each gets only `least_bytes`.
+    pub unsent_bytes: usize,
+    /// What a connection may always have, in reads that are inside and in answers that wait to be sent.
+    pub least_bytes: usize,
+    /// The work that a core takes between two looks at its sockets and its disk, in entities.
+    pub round_work: usize,
+}
+
+impl ReadLimits {
+    /// Above this no read is taken beyond `least_bytes`.
+    #[must_use]
+    pub fn unsent_bytes_max(&self) -> usize {
+        3 * self.unsent_bytes
+    }
+}
+
+impl Default for ReadLimits {
+    fn default() -> ReadLimits {
+        ReadLimits {
+            core_bytes: 8 << 20,
+            connection_bytes: 2 << 20,
+            unsent_bytes: 16 << 20,
+            least_bytes: 128 << 10,
+            round_work: 2048,
+        }
+    }
+}
+
+/// The most that an outcome of these domains takes, unless it is that of a scan.
 pub(crate) fn outcome_bytes_max(domains: &DomainRegistry) -> u64 {
     let responses = domains.reaches().map(|reach| reach.response_bytes_max());
     (OUTCOME_HEADER_BYTES + padded(responses.fold(RESPONSE_BYTES_MAX, usize::max))) as u64
 }
 
+/// The same with scans (A18).
+pub(crate) fn scan_outcome_bytes_max(domains: &DomainRegistry) -> u64 {
+    if domains.reaches().any(Reach::has_scans) { SCAN_OUTCOME_BYTES } else { outcome_bytes_max(domains) }
+}
+
 /// The most that any event takes in the outcome stream beyond [`OUTCOME_BYTES_MAX`].
 pub(crate) fn changes_bytes_max(domains: &DomainRegistry) -> u64 {
     let widths = domains.reaches().map(|reach| width_of(reach, reach.changed_bytes_max()));
+    let widths = widths.chain(domains.reaches().any(Reach::has_scans).then_some(SCAN_WIDTH));
     changes_bytes(
         widths.fold(domains.entities_max(), usize::max),
         domains.state_bytes_max().max(ENTITY_STATE_BYTES_MAX),
@@ -97,6 +139,13 @@ pub(crate) const OUTCOMES_BACKLOG_BYTES: u64 = 64 << 20;
 
 /// The most bytes that the outcome of one event takes.
 pub(crate) const OUTCOME_BYTES_MAX: u64 = (OUTCOME_HEADER_BYTES + padded(RESPONSE_BYTES_MAX)) as u64;
+
+/// The same of a scan.
+pub(crate) const SCAN_OUTCOME_BYTES: u64 = (OUTCOME_HEADER_BYTES + LARGE_RESPONSE_BYTES_MAX) as u64;
+
+/// A scan changes nothing, and counts as an event with so many entities for the sake of its response.
+pub(crate) const SCAN_WIDTH: usize =
+    (LARGE_RESPONSE_BYTES_MAX - RESPONSE_BYTES_MAX).div_ceil(ENTITY_STATE_BYTES_MAX);
 
 /// The most that the outcomes of a transaction take with all their states: 2,049 outcomes and 8,192 changes.
 pub(crate) const TRANSACTION_OUTCOME_BYTES_MAX: u64 = 2816 << 10;
@@ -166,6 +215,24 @@ pub(crate) const BUSY_RETRY_AFTER_US: u32 = 250_000;
 
 /// Answer bytes that may wait for one slow reader before its connection is closed.
 pub(crate) const UNSENT_BYTES_MAX: usize = 64 << 20;
+
+/// The same for each of a core's connections, once twice as many wait on all of them together.
+pub(crate) const CROWDED_UNSENT_BYTES_MAX: usize = 1 << 20;
+
+/// While a core has too many unsent answers, a client that takes none for so many seconds gets its reads refused.
+pub(crate) const UNREAD_SECONDS: u32 = 3;
+
+/// After so many its connection is closed.
+pub(crate) const UNREAD_SECONDS_MAX: u32 = 30;
+
+/// A connection that has nothing to send keeps no larger buffer for more than a second or two.
+pub(crate) const IDLE_BUFFER_BYTES_MAX: usize = 256 << 10;
+
+/// A core runs at most so many queries before it looks at its sockets and its disk again (B29).
+pub const QUERIES_WITHOUT_PAUSE_MAX: u32 = 32;
+
+/// It begins no further one after so many nanoseconds.
+pub(crate) const QUERIES_WITHOUT_PAUSE_NS: u64 = 100_000;
 
 /// Bytes that may wait for one slow peer on one lane: two stripes of the largest kind. As many may be in the kernel's
 /// hands.

@@ -38,6 +38,37 @@ pub(crate) struct Unfilled {
     pub(crate) summary: Option<Summary>,
 }
 
+/// What a read wants of one home.
+#[derive(Clone)]
+pub struct ReadPart {
+    /// The home, owned by the receiver.
+    pub(crate) home: ShardId,
+    pub(crate) asker: Asker,
+    pub(crate) consistency: Consistency,
+    pub(crate) entities: Vec<ReadEntity>,
+    /// The event of a query, which names those entities.
+    pub(crate) query: Option<Vec<u8>>,
+}
+
+/// Who waits for a part of a read.
+#[derive(Clone, Copy, Debug)]
+pub struct Asker {
+    pub(crate) connection: ConnectionRef,
+    /// The client's number for the read.
+    pub(crate) request: u64,
+    /// The bytes that the part has reserved at the core of that connection (B26).
+    pub(crate) reserved: usize,
+}
+
+/// What bounds the outcomes of some events, and so their number in a stripe (B24, A18).
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Widest {
+    /// None of them names more entities.
+    pub(crate) entities: usize,
+    /// One of them may return a page of an index.
+    pub(crate) has_scan: bool,
+}
+
 /// What some events need of the shards.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Reach {
@@ -76,8 +107,8 @@ pub enum CoreMessage {
         reach: Reach,
         /// Their order.
         order: Order,
-        /// None of them names more entities.
-        widest: usize,
+        /// What the largest of their outcomes may take.
+        widest: Widest,
         /// The events, one after the other, validated.
         events: Vec<u8>,
     },
@@ -157,21 +188,17 @@ pub enum CoreMessage {
         /// The entities.
         names: Vec<Name>,
     },
-    /// A client's read, to the home of its entities.
-    Read {
-        /// The home, owned by the receiver.
-        home: ShardId,
-        /// Who is to be answered.
-        connection: ConnectionRef,
-        /// The client's request.
-        request: u64,
-        /// How fresh.
-        consistency: Consistency,
-        /// What to read.
-        entities: Vec<ReadEntity>,
-        /// The event of a query, which names those entities.
-        query: Option<Vec<u8>>,
+    /// A client's read, to the home of some of its entities.
+    Read(ReadPart),
+    /// Back to the core that took the read: that part has ended.
+    ReadEnded {
+        /// Who asked.
+        asker: Asker,
+        /// Whole frames for that client.
+        frames: Vec<u8>,
     },
+    /// To all: a connection is gone that has reads inside (B28).
+    ReaderGone(ConnectionRef),
     /// From the Docket: so it is.
     ReadAllowed {
         /// The asker's number.

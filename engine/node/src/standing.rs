@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use assize_wal::Quarantine;
 use assize_wire::manifest::ChosenList;
 use assize_wire::members::Address;
-use assize_wire::message::{MemberAddresses, Refused, RefusedCode, Welcome};
+use assize_wire::message::{Consistency, MemberAddresses, Refused, RefusedCode, Welcome};
 use assize_wire::routing::Routing;
 use assize_wire::{
     Ballot, ByReplica, ClusterId, CoreId, EngineVersion, Members, ReplicaId, ReplicaSet, Slot, StreamTime,
@@ -122,6 +122,16 @@ impl Standing {
     /// Whether events are admitted.
     pub(crate) fn is_admitting(&self) -> bool {
         !self.stopping && self.ballot != Ballot::NONE
+    }
+
+    /// Whether such a read can be answered.
+    pub(crate) fn answers_reads(&self, consistency: Consistency) -> bool {
+        match consistency {
+            Consistency::Linearizable => self.is_admitting(),
+            Consistency::Local => {
+                self.told_serving && !self.stopping && self.quarantine.is_none() && !self.is_stale()
+            }
+        }
     }
 
     /// Whether another replica is known to lead.

@@ -119,12 +119,13 @@ impl Core {
         let agreed_stripe_bytes: u64 = limits.agreed_stripe_bytes.min(segment_bytes / 2);
         let limits = UsherLimits { stripe_events, agreed_stripe_bytes, ..limits };
         let room = Room::new(&limits, shards.len(), layout.shards(), control.is_some(), segment_bytes)
-            .for_outcomes(crate::limits::outcome_bytes_max(&domains));
+            .for_outcomes(crate::limits::scan_outcome_bytes_max(&domains));
         let own: Option<u32> =
             room.events_with_changes().filter(|_| stripe_events < configured).map(|_| stripe_events);
         let (bound, stripe_events) =
             (crate::admission::StripeBound::new(own, &domains), own.map_or(stripe_events, |_| configured));
-        let stripe_events = stripe_events.min(layout.stripe_events()).min(room.agreed_events());
+        let agreed_events = room.agreed_events(crate::limits::outcome_bytes_max(&domains));
+        let stripe_events = stripe_events.min(layout.stripe_events()).min(agreed_events);
         let limits = UsherLimits { stripe_events, ..limits };
         let step_events = layout.step_events(config.step_events);
         let outcomes = OutcomeStream::new(logs.outcomes, index, stored, greeting.warden_ttl_ns);

@@ -103,11 +103,22 @@ impl Sockets {
         let mut any = false;
         while let Some(id) = core.poll_turn() {
             any = true;
-            let place = self.by_connection[id.index as usize];
-            self.socket(place).give(core);
-            self.receive(place, core, ring);
+            self.give_turn(id, core, ring);
         }
         any
+    }
+
+    /// The same for those that wait with a read. It is one round of the core's reads.
+    pub(super) fn give_readers_turns(&mut self, core: &mut Core, ring: &mut Ring) {
+        while let Some(id) = core.poll_reader() {
+            self.give_turn(id, core, ring);
+        }
+    }
+
+    fn give_turn(&mut self, id: ConnectionId, core: &mut Core, ring: &mut Ring) {
+        let place = self.by_connection[id.index as usize];
+        self.socket(place).give(core);
+        self.receive(place, core, ring);
     }
 
     /// Sends what the core has for a client.

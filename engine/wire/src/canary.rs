@@ -252,6 +252,12 @@ pub enum Canary {
     NoteSeesTransaction,
     /// A16: the note of a transaction's member goes with the rest.
     NoteUndone,
+    /// C9: a read or a query is served between two turns of one slot.
+    ReadInMidSlot,
+    /// B26: a core takes every read that comes.
+    ReadsUnbounded,
+    /// B29: a core runs all its queries without a pause.
+    QueriesWithoutPause,
 }
 
 /// Whether this fault is to be committed now.

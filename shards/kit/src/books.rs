@@ -192,7 +192,7 @@ pub(crate) fn evaluate_member<'a>(
             now: asked.now,
             engine: EngineVersion::NEWEST,
             source: &Whole { domain: event.domain(), state, committed },
-            response_bytes_max: reach.response_bytes_max(),
+            response_bytes_max: reach.response_room(event.payload(), EngineVersion::NEWEST),
         };
         return reaching(&call, guard, asked.misses);
     }

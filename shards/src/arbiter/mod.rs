@@ -79,7 +79,7 @@ pub(crate) use held::{HeldTurn, Hosting};
 pub(crate) use parcel::Needs;
 pub use parcel::Parcel;
 pub(crate) use plan::{Dispatch, Plan, Spares};
-pub(crate) use query::{BetweenTurns, Queries};
+pub(crate) use query::{BetweenSlots, Queries};
 pub use rules::PanicGuard;
 pub(crate) use rules::Rules;
 pub(crate) use stock::Records;

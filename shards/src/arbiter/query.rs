@@ -1,4 +1,4 @@
-//! Queries: events that change nothing, and run at one home between two turns, without the log (A6).
+//! Queries: events that change nothing, and run at one home between two slots, without the log (A6).
 //!
 //! A query that misses a state waits for the disk, and turns go on meanwhile. Only its last run counts, so it never
 //! sees half an event.
@@ -26,7 +26,7 @@ pub(crate) struct Queries {
     new: VecDeque<Query>,
     /// Those that have missed something.
     waiting: Vec<Query>,
-    /// So many more runs may come before the next turn, so that queries cannot keep events out.
+    /// So many more runs may come before the next slot, so that queries cannot keep events out.
     allowance: usize,
     answers: VecDeque<ReadAnswer>,
     draft: Draft,
@@ -40,13 +40,13 @@ struct Query {
     known: Known,
 }
 
-/// The moment between two turns at which a query runs.
+/// The moment between two slots at which a query runs.
 #[derive(Clone, Copy)]
-pub(crate) struct BetweenTurns<'a> {
+pub(crate) struct BetweenSlots<'a> {
     pub(crate) rules: &'a Rules,
     /// The logic that is in force.
     pub(crate) versions: &'a LogicVersions,
-    /// The slot of the last turn.
+    /// The last slot that had a turn here.
     pub(crate) slot: Slot,
 }
 
@@ -56,12 +56,28 @@ impl Queries {
         self.new.push_back(Query { token: read.token, named, event, now, known: Known::default() });
     }
 
-    /// A turn has begun.
-    pub(crate) fn renew_allowance(&mut self) {
-        self.allowance = RUNS_BETWEEN_TURNS_MAX;
+    /// Drops those whose token is named, and returns their tokens.
+    pub(crate) fn drop_where(
+        &mut self,
+        is_dropped: impl Fn(u64) -> bool,
+        entities: &mut Entities,
+    ) -> Vec<u64> {
+        let mut dropped: Vec<u64> =
+            self.new.iter().map(|query| query.token).filter(|it| is_dropped(*it)).collect();
+        self.new.retain(|query| !is_dropped(query.token));
+        for mut query in self.waiting.extract_if(.., |query| is_dropped(query.token)) {
+            query.known.forget(entities);
+            dropped.push(query.token);
+        }
+        dropped
     }
 
-    /// Whether a query that is ready goes before the next turn.
+    /// A slot with so many events has a turn. Small slots wait for few queries, so their events stay quick.
+    pub(crate) fn renew_allowance(&mut self, events: u64) {
+        self.allowance = (1 + events / EVENTS_FOR_A_RUN).min(RUNS_BETWEEN_SLOTS_MAX) as usize;
+    }
+
+    /// Whether a query that is ready goes before the next slot.
     pub(crate) fn has_allowance(&self) -> bool {
         self.allowance > 0
     }
@@ -71,7 +87,7 @@ impl Queries {
     }
 
     /// Runs a query that is ready, and says how much work that was.
-    pub(crate) fn run(&mut self, moment: BetweenTurns<'_>, entities: &mut Entities) -> usize {
+    pub(crate) fn run(&mut self, moment: BetweenSlots<'_>, entities: &mut Entities) -> usize {
         let mut query = match self.first_loaded(entities) {
             Some(at) => self.waiting.remove(at),
             None => self.new.pop_front().expect("a query is ready"),
@@ -115,11 +131,11 @@ impl Query {
     /// The encoded answer, or `None` after a miss.
     fn run(
         &mut self,
-        moment: BetweenTurns<'_>,
+        moment: BetweenSlots<'_>,
         draft: &mut Draft,
         entities: &mut Entities,
     ) -> Option<Vec<u8>> {
-        let BetweenTurns { rules, versions, slot } = moment;
+        let BetweenSlots { rules, versions, slot } = moment;
         let (event, _) = Event::parse(&self.event).expect("admission has read it");
         let logic = LogicFinder::new(rules, versions).find(event.domain()).copied();
         let reach = logic.and_then(|logic| logic.reach).filter(|reach| reach.scope(event.payload()).is_query);
@@ -147,4 +163,5 @@ impl Query {
     }
 }
 
-const RUNS_BETWEEN_TURNS_MAX: usize = 64;
+const RUNS_BETWEEN_SLOTS_MAX: u64 = 64;
+const EVENTS_FOR_A_RUN: u64 = 16;

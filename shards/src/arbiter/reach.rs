@@ -102,7 +102,7 @@ impl Reacher {
             now: task.time,
             engine: *engine,
             source: ground,
-            response_bytes_max: reach.response_bytes_max(),
+            response_bytes_max: reach.response_room(task.event.payload(), *engine),
         };
         let guard = |body: &mut dyn FnMut()| ground.rules.guard.evaluate(task.slot, task.unique_key(), body);
         let ended = match dictated {

@@ -29,7 +29,7 @@ pub struct ReadEntity {
 pub struct ReadAnswer {
     /// Of the request.
     pub token: u64,
-    /// The highest slot whose effects it may show. All entities are read after the same stripes.
+    /// It shows all that this slot has changed, and nothing of a later one (C9).
     pub slot: Slot,
     /// By the request's indexes, in its order: the state, or nothing if the entity is absent.
     pub states: Vec<(u32, Option<Vec<u8>>)>,

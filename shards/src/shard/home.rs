@@ -1,4 +1,5 @@
-//! A shard as the *home* of its entities: it gives each stripe its *turn*, and serves reads and queries in between.
+//! A shard as the *home* of its entities: it gives each stripe its *turn*, and serves reads and queries between
+//! two slots.
 //!
 //! Each stripe whose mask has this home sends one *demand*: a claim or a parcel. Turns begin in (slot, shard) order,
 //! whenever the demands come (X1). What a turn then does depends on its demand:
@@ -26,7 +27,7 @@ use super::reads::Reads;
 use super::window::Window;
 use crate::Name;
 use crate::arbiter::{
-    BetweenTurns, HeldTurn, Hosting, Needs, Parcel, Queries, Records, Rules, Scratch, Share, Visit, WaitsFor,
+    BetweenSlots, HeldTurn, Hosting, Needs, Parcel, Queries, Records, Rules, Scratch, Share, Visit, WaitsFor,
 };
 use crate::counters::Counters;
 use crate::exchange::{Claim, Columns, Exchange, Outbox, Rows};
@@ -47,6 +48,8 @@ pub(super) struct Home {
     held: HeldTurn,
     /// The slot of the last turn: what a read or a query shows.
     last_turn: Slot,
+    /// That slot has a further turn here. A read would name it, and show only a part of it (C9).
+    is_in_slot: bool,
     reads: Reads,
     queries: Queries,
 }
@@ -102,6 +105,7 @@ impl Home {
             visits: Vec::new(),
             held: HeldTurn::default(),
             last_turn: executed,
+            is_in_slot: false,
             reads: Reads::default(),
             queries: Queries::default(),
         }
@@ -198,7 +202,9 @@ impl Home {
             Gate::Opening(_) => false,
             Gate::Held { .. } => is_slot_over && canary::armed(Canary::CheckpointInHeldTurn),
         };
-        is_free && !(self.queries.has_allowance() && self.queries.is_ready(entities))
+        let query_goes_first =
+            !self.is_in_slot && self.queries.has_allowance() && self.queries.is_ready(entities);
+        is_free && !query_goes_first
     }
 
     /// Begins the turn of this stripe. False if its demand has not come.
@@ -216,7 +222,11 @@ impl Home {
             demand.slot()
         );
         self.last_turn = slot;
-        self.queries.renew_allowance();
+        let work = window.work_of(slot);
+        let mut later = work.ordered.manifest.stripes[work.next_stripe + 1..].iter();
+        self.is_in_slot = later.any(|stripe| stripe.home_mask >> self.shard.0 & 1 == 1)
+            && !canary::armed(Canary::ReadInMidSlot);
+        self.queries.renew_allowance(work.events.end - work.events.start);
         self.begin_turn(claimant, demand, window, outbox);
         true
     }
@@ -386,9 +396,9 @@ impl Home {
         !self.reads.is_empty()
     }
 
-    /// Begins the loads of reads, and serves those that see no half of a turn (C8).
+    /// Begins the loads of reads, and serves those that see no half of a slot (C8, C9).
     pub(super) fn serve_reads(&mut self, is_running_alone: bool, entities: &mut Entities) {
-        let last_turn = self.is_between_turns(is_running_alone).then_some(self.last_turn);
+        let last_turn = self.is_between_slots(is_running_alone).then_some(self.last_turn);
         self.reads.serve(last_turn, &mut self.turns, entities);
     }
 
@@ -396,11 +406,19 @@ impl Home {
         self.queries.push(read, event, now);
     }
 
+    pub(super) fn drop_queries(
+        &mut self,
+        is_dropped: impl Fn(u64) -> bool,
+        entities: &mut Entities,
+    ) -> Vec<u64> {
+        self.queries.drop_where(is_dropped, entities)
+    }
+
     /// How urgent a query is, if one can run. It uses the records themselves, so it waits until every turn has ended
     /// (A6). Beyond their allowance, queries come after all else.
     pub(super) fn query_due(&self, is_running_alone: bool, entities: &Entities) -> Option<Work> {
         if !self.queries.is_ready(entities)
-            || !self.is_between_turns(is_running_alone)
+            || !self.is_between_slots(is_running_alone)
             || !self.has_lent_nothing()
         {
             return None;
@@ -415,7 +433,7 @@ impl Home {
         versions: &LogicVersions,
         entities: &mut Entities,
     ) -> usize {
-        self.queries.run(BetweenTurns { rules, versions, slot: self.last_turn }, entities)
+        self.queries.run(BetweenSlots { rules, versions, slot: self.last_turn }, entities)
     }
 
     /// The next read or query that is answered.
@@ -423,8 +441,8 @@ impl Home {
         self.turns.poll_answer().or_else(|| self.queries.poll_answer())
     }
 
-    fn is_between_turns(&self, is_running_alone: bool) -> bool {
-        matches!(self.gate, Gate::Free) && !is_running_alone
+    fn is_between_slots(&self, is_running_alone: bool) -> bool {
+        matches!(self.gate, Gate::Free) && !self.is_in_slot && !is_running_alone
     }
 }
 

@@ -1,4 +1,4 @@
-//! When a read is served: between two turns, and once its entities are in memory (C8, G10).
+//! When a read is served: between two slots, and once its entities are in memory (C8, C9, G10).
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -12,7 +12,7 @@ use crate::registrar::{ReadRequest, Turns};
 /// Reads that wait.
 #[derive(Default)]
 pub(super) struct Reads {
-    /// Those that would see half a turn or half a stripe, or for whose entities the cache has no room yet (E13).
+    /// Those that would see half a slot, or for whose entities the cache has no room yet (E13).
     pub(super) new: VecDeque<ReadRequest>,
     loading: Vec<Loading>,
 }
@@ -32,7 +32,7 @@ impl Reads {
         self.new.is_empty() && self.loading.is_empty()
     }
 
-    /// Begins their loads. Between two turns, of which the last was of this slot, it serves those that are loaded.
+    /// Begins their loads. After the last turn of this slot it serves those that are loaded.
     pub(super) fn serve(&mut self, last_turn: Option<Slot>, turns: &mut Turns, entities: &mut Entities) {
         if let Some(slot) = last_turn {
             self.loading.retain_mut(|loading| !loading.serve(slot, turns, entities));

@@ -44,6 +44,7 @@ pub(crate) struct Bounds {
     scopes: Vec<Scope>,
     /// Of any response, and of those of the author's events.
     response_bytes: usize,
+    has_indexes: bool,
     answer_bytes: usize,
     /// A bit for each kind.
     kinds: u128,
@@ -80,6 +81,7 @@ impl Bounds {
         });
         Bounds {
             response_bytes: pages.fold(answer_bytes.max(OWN_HEAD_BYTES + state_bytes), usize::max),
+            has_indexes: kinds.iter().any(is_indexed),
             answer_bytes,
             kinds: kinds.iter().fold(0, |all, kind| all | 1 << kind.number),
             is_needed: scopes.iter().any(|scope| scope.follows)
@@ -194,6 +196,14 @@ impl<L: Logic> Reach for Typed<L> {
 
     fn response_bytes_of(&self, payload: &[u8]) -> usize {
         if payload.first() == Some(&INSPECT) { self.bounds.response_bytes } else { self.bounds.answer_bytes }
+    }
+
+    fn is_scan(&self, payload: &[u8]) -> bool {
+        self.has_scans() && matches!(own(payload), Some((_, SCAN, _)))
+    }
+
+    fn has_scans(&self) -> bool {
+        self.bounds.has_indexes
     }
 
     fn scope(&self, payload: &[u8]) -> Scope {

@@ -19,7 +19,7 @@ use assize_wire::stripe::STRIPE_HEADER_BYTES;
 use assize_wire::submitters::{Submitter, SubmitterList};
 use assize_wire::transaction::Transaction;
 
-use crate::messages::{ConnectionRef, Reach};
+use crate::messages::{ConnectionRef, Reach, Widest};
 
 /// Events of one request that follow each other in a stripe: who is to be answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,8 +47,7 @@ pub(crate) struct Batch {
     pub(crate) transactions: Vec<core::ops::Range<usize>>,
     pub(crate) reach: Reach,
     pub(crate) order: Order,
-    /// None of them names more entities.
-    pub(crate) widest: usize,
+    pub(crate) widest: Widest,
     /// Who submitted them.
     pub(crate) by: Submitter,
     /// The request's number among those of the core that took it.

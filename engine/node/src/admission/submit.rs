@@ -16,7 +16,7 @@ use super::Usher;
 use super::queue::Queued;
 use super::refusals::Rest;
 use super::validation::Validator;
-use crate::limits::BUSY_RETRY_AFTER_US;
+use crate::limits::{BUSY_RETRY_AFTER_US, SCAN_OUTCOME_BYTES};
 use crate::messages::{ConnectionId, ConnectionRef, CoreMessage, Reach};
 use crate::standing::Standing;
 use crate::storage::Room;
@@ -279,8 +279,13 @@ impl Usher {
         if self.seats[seat].rest(origin, batch.serial) != Rest::Goes {
             return 0;
         }
+        let scans_max = if batch.widest.has_scan { room.agreed_events(SCAN_OUTCOME_BYTES) } else { u32::MAX };
         let limits = &crate::UsherLimits {
-            stripe_events: self.limits.stripe_events.min(self.bound.events(batch.widest)),
+            stripe_events: self
+                .limits
+                .stripe_events
+                .min(self.bound.events(batch.widest.entities))
+                .min(scans_max),
             ..self.limits
         };
         let confined: Option<u64> = self.seats[seat].confine(batch, placed, limits, at);

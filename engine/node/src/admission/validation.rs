@@ -6,6 +6,7 @@ use assize_domain::reach::{Excess, ReachReason, Scope};
 use assize_domain::{Domain, DomainId, DomainRegistry, EngineReason, Entities, Homes, TransactionReason};
 use assize_shards::PanicGuard;
 use assize_wire::event::Event;
+use assize_wire::large::LARGE_RESPONSE_BYTES_MAX;
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
 use assize_wire::source::{Command, carried};
@@ -18,8 +19,8 @@ use assize_wire::{EngineVersion, EntityId, LogicVersion, LogicVersions, ShardId}
 use super::submit::Turned;
 use super::transaction_size::{Reached, TransactionSize};
 use super::{Batch, Usher};
-use crate::limits::{UsherLimits, width_of};
-use crate::messages::Reach;
+use crate::limits::{SCAN_WIDTH, UsherLimits, width_of};
+use crate::messages::{Reach, Widest};
 
 /// The parts of an Usher that look at events.
 pub(super) struct Validator<'a> {
@@ -30,7 +31,7 @@ pub(super) struct Validator<'a> {
     pub(super) routing: Routing,
     pub(super) entities: &'a mut Entities,
     /// The most entities that an event has named.
-    pub(super) widest: usize,
+    pub(super) widest: Widest,
     /// The domain of the event before.
     pub(super) last: Option<(DomainId, &'a dyn Domain)>,
     pub(super) homes: Homes<'a>,
@@ -54,7 +55,7 @@ impl<'a> Validator<'a> {
                 routing,
                 entities,
                 last: None,
-                widest: 0,
+                widest: Widest::default(),
                 homes,
                 may_reach: false,
                 reached: None,
@@ -105,7 +106,7 @@ impl<'a> Validator<'a> {
         if too_large || !entities.is_valid_for(domain) {
             return Err(EngineReason::BadEntities as u16);
         }
-        *widest = entities.as_slice().len().max(*widest);
+        widest.entities = entities.as_slice().len().max(widest.entities);
         if *may_reach {
             return self.reaching(event, domain, reach);
         }
@@ -128,6 +129,8 @@ impl<'a> Validator<'a> {
                 return Err(ReachReason::NeedsUpgrade.number());
             }
             let response_bytes = match self.logic.engine() >= EngineVersion::V9 {
+                // Version 9 may be in force by the time that it runs.
+                _ if own.is_scan(event.payload()) => LARGE_RESPONSE_BYTES_MAX,
                 true => own.response_bytes_of(event.payload()),
                 false => own.response_bytes_max(),
             };
@@ -141,7 +144,10 @@ impl<'a> Validator<'a> {
             self.domains.iter().filter(|it| it.id() == in_force.id() && it.version() >= in_force.version());
         for later in versions.filter_map(Domain::reach) {
             let scope: Scope = later.scope(event.payload());
-            self.widest = self.widest.max(width_of(later, scope.changed_bytes));
+            let is_scan = later.is_scan(event.payload());
+            let width = if is_scan { SCAN_WIDTH } else { width_of(later, scope.changed_bytes) };
+            self.widest.entities = self.widest.entities.max(width);
+            self.widest.has_scan |= is_scan;
             if scope.is_everywhere(&self.homes, named) {
                 reach.homes = u64::MAX >> (64 - self.routing.shards);
             }

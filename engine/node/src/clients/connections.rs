@@ -7,7 +7,10 @@ use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Order, Refused, RefusedCode};
 
 use crate::access::Caller;
-use crate::limits::{HELLO_NS, PARTIAL_FRAME_NS, UNSENT_BYTES_MAX};
+use crate::limits::{
+    CROWDED_UNSENT_BYTES_MAX, HELLO_NS, IDLE_BUFFER_BYTES_MAX, PARTIAL_FRAME_NS, ReadLimits, UNREAD_SECONDS,
+    UNREAD_SECONDS_MAX, UNSENT_BYTES_MAX,
+};
 use crate::messages::ConnectionId;
 
 /// A request of which something waits for the connection's next turn. Its frame stands first among the bytes that were
@@ -40,8 +43,14 @@ pub(crate) struct Connection {
     /// Events that were taken and not answered yet; at most the credit.
     pub(crate) unanswered: u32,
     pub(crate) held: Option<HeldRequest>,
+    /// What its reads that are inside have reserved (B26).
+    pub(crate) reserved: usize,
     /// Frames that wait to be sent.
-    pub(crate) out: Vec<u8>,
+    out: Vec<u8>,
+    /// The bytes that its socket took last. They are sent when the socket asks for more.
+    in_socket: usize,
+    /// For so many seconds it has had unsent bytes, and its socket has not asked for more.
+    unread_seconds: u32,
     /// Since when the client owes us the rest of a frame, or its `Hello`.
     waiting_since: Option<u64>,
     /// Nothing more is read; it is closed once `out` is sent.
@@ -51,6 +60,18 @@ pub(crate) struct Connection {
     /// Its client does not read: it is closed without sending anything more.
     pub(crate) given_up: bool,
     listed: bool,
+}
+
+impl Connection {
+    /// Its answers that take the core's memory.
+    pub(crate) fn unsent(&self) -> usize {
+        self.out.len() + self.in_socket
+    }
+
+    /// Whether its client has stopped reading.
+    pub(crate) fn is_unread(&self) -> bool {
+        self.unread_seconds > UNREAD_SECONDS
+    }
 }
 
 /// All connections of a core.
@@ -66,6 +87,9 @@ pub(crate) struct Connections {
     /// Events that were taken and not answered, also of connections that are gone: a client that connects again and
     /// again and sends the same must not get more in than others.
     inside: u32,
+    /// The sum of [`Connection::unsent`].
+    unsent: usize,
+    pub(crate) limits: ReadLimits,
 }
 
 #[derive(Debug)]
@@ -86,7 +110,10 @@ impl Connections {
             greeted: false,
             unanswered: 0,
             held: None,
+            reserved: 0,
             out: Vec::new(),
+            in_socket: 0,
+            unread_seconds: 0,
             waiting_since: Some(now),
             closing: false,
             closing_since: None,
@@ -99,7 +126,8 @@ impl Connections {
 
     /// The socket is gone. What is answered to it from here on is dropped: the client asks again with the same keys.
     pub(crate) fn close(&mut self, id: ConnectionId) {
-        if self.get(id).is_some() {
+        if let Some(connection) = self.look_at(id) {
+            self.unsent -= connection.unsent();
             self.begin_closing(id);
             let place = &mut self.places[id.index as usize];
             place.connection = None;
@@ -121,6 +149,11 @@ impl Connections {
     /// Events that were taken from clients, whoever still listens, and that are not answered.
     pub(crate) fn inside(&self) -> u32 {
         self.inside
+    }
+
+    /// The answers of all connections that take the core's memory.
+    pub(crate) fn unsent(&self) -> usize {
+        self.unsent
     }
 
     /// So many events of this connection are to be answered.
@@ -167,6 +200,15 @@ impl Connections {
         place.connection.as_mut().filter(|_| place.generation == id.generation)
     }
 
+    pub(crate) fn look_at(&self, id: ConnectionId) -> Option<&Connection> {
+        let place = self.places.get(id.index as usize)?;
+        place.connection.as_ref().filter(|_| place.generation == id.generation)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Connection> {
+        self.places.iter().filter_map(|place| place.connection.as_ref())
+    }
+
     /// Whether what is written to this connection will be sent.
     pub(crate) fn is_listening(&mut self, id: ConnectionId) -> bool {
         self.get(id).is_some_and(|connection| !connection.closing)
@@ -178,12 +220,37 @@ impl Connections {
         if connection.closing {
             return;
         }
+        let before = connection.out.len();
         write(&mut connection.out);
-        if connection.out.len() > UNSENT_BYTES_MAX {
+        let waiting = connection.out.len();
+        let is_unread = connection.is_unread();
+        self.unsent += waiting - before;
+        let is_too_slow = waiting > UNSENT_BYTES_MAX
+            || waiting > CROWDED_UNSENT_BYTES_MAX && self.unsent > 2 * UNSENT_BYTES_MAX
+            || is_unread && self.unsent > self.limits.unsent_bytes_max();
+        if is_too_slow {
             self.give_up(id);
         } else {
             self.list(id);
         }
+    }
+
+    /// The socket has sent all that it took before. Moves what waits to the end of `out`, and says whether the
+    /// connection is to be closed after that.
+    pub(crate) fn take_bytes(&mut self, id: ConnectionId, out: &mut Vec<u8>) -> bool {
+        let Some(connection) = self.get(id) else { return true };
+        let sent = core::mem::replace(&mut connection.in_socket, connection.out.len());
+        connection.unread_seconds = 0;
+        // An idle socket gets the smaller buffer, so that `close_stalled` finds the larger one.
+        let keeps_buffer = connection.out.is_empty() && connection.out.capacity() > out.capacity();
+        if out.is_empty() && !keeps_buffer {
+            core::mem::swap(out, &mut connection.out);
+        } else {
+            out.append(&mut connection.out);
+        }
+        let closing = connection.closing;
+        self.unsent -= sent;
+        closing
     }
 
     /// Closes a connection whose client does not read. What it was not sent it gets by asking again.
@@ -191,7 +258,8 @@ impl Connections {
         self.begin_closing(id);
         if let Some(connection) = self.get(id) {
             connection.given_up = true;
-            connection.out = Vec::new();
+            let dropped = core::mem::take(&mut connection.out).len();
+            self.unsent -= dropped;
             self.list(id);
         }
     }
@@ -239,8 +307,9 @@ impl Connections {
 
     /// Panics when what is counted is not what there is.
     pub(crate) fn check_invariants(&self) {
-        let open = self.places.iter().filter_map(|place| place.connection.as_ref());
-        let listening = open.filter(|connection| !connection.closing);
+        let unsent: usize = self.iter().map(Connection::unsent).sum();
+        assert!(unsent == self.unsent, "{unsent} bytes wait to be sent, {} counted", self.unsent);
+        let listening = self.iter().filter(|connection| !connection.closing);
         let unanswered: u32 = listening.map(|connection| connection.unanswered).sum();
         assert!(unanswered == self.unanswered, "{unanswered} events wait, {} counted", self.unanswered);
     }
@@ -272,7 +341,7 @@ impl Connections {
     }
 
     /// Closes those that have owed the rest of a frame, or their `Hello`, for too long, and gives those up that do not
-    /// take the last words said to them.
+    /// take the last words said to them, or whose answers take memory that others need (B27). It comes each second.
     pub(crate) fn close_stalled(&mut self, now: u64) {
         for index in 0..self.places.len() {
             let place = &mut self.places[index];
@@ -285,14 +354,21 @@ impl Connections {
                 }
                 continue;
             }
+            connection.unread_seconds += u32::from(connection.unsent() > 0);
             let limit = if connection.greeted { PARTIAL_FRAME_NS } else { HELLO_NS };
-            if connection.waiting_since.is_some_and(|since| now.saturating_sub(since) > limit) {
+            if connection.unread_seconds > UNREAD_SECONDS_MAX && self.unsent > self.limits.unsent_bytes {
+                self.give_up(id);
+            } else if connection.waiting_since.is_some_and(|since| now.saturating_sub(since) > limit) {
                 let refused = Refused {
                     code: RefusedCode::TimedOut,
                     retry_after_us: 0,
                     text: "no whole frame came for 10 seconds: the connection is closed".into(),
                 };
                 self.refuse(id, 0, &refused, true);
+            } else if connection.unsent() == 0 && connection.out.capacity() > IDLE_BUFFER_BYTES_MAX {
+                connection.out = Vec::new();
+                // Its socket then hands over the other buffer.
+                self.list(id);
             }
         }
     }

@@ -7,11 +7,15 @@
 //! | `connections.rs` | what was promised to each client, and what waits to be sent |
 //! | `frames.rs` | what clients send: taken in, answered at once, or refused |
 //! | `turns.rs` | whose events the core takes next |
+//! | `readers.rs` | whose reads and queries it takes next |
+//! | `dealing.rs` | a read goes to the homes of its entities |
 //! | `answers.rs` | what clients are told of published events |
 
 mod answers;
 mod connections;
+mod dealing;
 mod frames;
+mod readers;
 mod turns;
 
 use alloc::sync::Arc;
@@ -21,13 +25,16 @@ use assize_domain::DomainRegistry;
 use assize_wire::message::{Refused, RefusedCode};
 use assize_wire::submitters::Submitter;
 
-use connections::Connections;
 pub(crate) use connections::HeldRequest;
+use connections::{Connection, Connections};
+pub(crate) use dealing::Dealing;
 pub(crate) use frames::Request;
+use readers::Readers;
+pub(crate) use readers::{Intake, Wish};
 use turns::Turns;
 
 use crate::access::Caller;
-use crate::limits::UsherLimits;
+use crate::limits::{ReadLimits, UsherLimits};
 use crate::messages::ConnectionId;
 use crate::standing::Standing;
 
@@ -36,8 +43,8 @@ use crate::standing::Standing;
 pub enum Again {
     /// Once there are so many in all.
     WithBytes(usize),
-    /// When [`Core::poll_turn`](crate::Core::poll_turn) names the connection. Nothing more is to be received on it
-    /// before.
+    /// When [`Core::poll_turn`](crate::Core::poll_turn) or [`Core::poll_reader`](crate::Core::poll_reader) names the
+    /// connection. Nothing more is to be received on it before.
     AtItsTurn,
 }
 
@@ -45,6 +52,7 @@ pub enum Again {
 pub(crate) struct Clients {
     connections: Connections,
     turns: Turns,
+    readers: Readers,
     /// For the names of rights.
     domains: Arc<DomainRegistry>,
     /// Events that a client may have under way.
@@ -58,11 +66,17 @@ impl Clients {
         Clients {
             connections: Connections::default(),
             turns: Turns::new(limits),
+            readers: Readers::default(),
             domains,
             credit_events: limits.credit_events,
             connections_max: limits.connections_max,
             stalled_checked: 0,
         }
+    }
+
+    /// From now on reads have these bounds.
+    pub(crate) fn limit_reads(&mut self, limits: ReadLimits) {
+        self.connections.limits = limits;
     }
 
     /// A client connected. One too many is told so and closed.
@@ -82,9 +96,11 @@ impl Clients {
         self.connections.get(id).map(|connection| connection.caller.by).unwrap_or_default()
     }
 
-    /// The socket of a connection is gone.
-    pub(crate) fn close(&mut self, id: ConnectionId) {
+    /// The socket of a connection is gone. True if it has reads inside.
+    pub(crate) fn close(&mut self, id: ConnectionId) -> bool {
+        let has_reads = self.forget_reader(id);
         self.connections.close(id);
+        has_reads
     }
 
     /// Closes all connections once they were sent what is written.
@@ -112,9 +128,10 @@ impl Clients {
         Again::WithBytes(if partial { needed } else { 1 })
     }
 
-    /// The turn that [`Clients::next_turn`] gave is over.
+    /// The turn that [`Clients::next_turn`] or [`Clients::next_reader`] gave is over.
     pub(crate) fn end_turn(&mut self) {
         self.turns.end();
+        self.readers.end_turn();
     }
 
     /// See [`Turns::throttle`].
@@ -139,11 +156,6 @@ impl Clients {
         self.note_answered(id, answered, now);
     }
 
-    /// Refuses a request, and goes on with the connection.
-    pub(crate) fn refuse(&mut self, id: ConnectionId, request: u64, refused: &Refused) {
-        self.connections.refuse(id, request, refused, false);
-    }
-
     /// The next connection that has bytes to send or is to be closed.
     pub(crate) fn poll_connection(&mut self) -> Option<ConnectionId> {
         self.connections.poll_dirty()
@@ -156,13 +168,7 @@ impl Clients {
 
     /// Moves the bytes that wait to be sent on a connection to the end of `out`; true if it is to be closed after them.
     pub(crate) fn take_bytes(&mut self, id: ConnectionId, out: &mut Vec<u8>) -> bool {
-        let Some(connection) = self.connections.get(id) else { return true };
-        if out.is_empty() {
-            core::mem::swap(out, &mut connection.out);
-        } else {
-            out.append(&mut connection.out);
-        }
-        connection.closing
+        self.connections.take_bytes(id, out)
     }
 
     /// Closes connections that stand still, now and then.
@@ -202,6 +208,11 @@ impl Clients {
         self.connections.awaited()
     }
 
+    /// The bytes that wait to be sent, counted connection by connection.
+    pub(crate) fn count_unsent(&self) -> usize {
+        self.connections.iter().map(Connection::unsent).sum()
+    }
+
     /// How many turns were given.
     pub(crate) fn turns(&self) -> u64 {
         self.turns.count()
@@ -210,6 +221,7 @@ impl Clients {
     /// Panics when what is counted is not what there is.
     pub(crate) fn check_invariants(&self) {
         self.connections.check_invariants();
+        self.readers.check_invariants(self.connections.iter().map(|connection| connection.reserved).sum());
     }
 }
 

@@ -1,5 +1,5 @@
 //! Chosen slots run in the shards of a core. Their digests are compared with those of peers, and what agrees is
-//! released. This part should never speak with clients; `reads.rs` still writes their frames.
+//! released. This part never speaks with clients.
 //!
 //! | file | is |
 //! |---|---|
@@ -35,7 +35,7 @@ use assize_wire::message::Consistency;
 use assize_wire::{Hash, ShardId, Slot, StripeId};
 
 use crate::limits::UsherLimits;
-use crate::messages::{ConnectionRef, CoreMessage};
+use crate::messages::{ConnectionRef, CoreMessage, ReadPart};
 use crate::outbox::Outbox;
 use crate::standing::Standing;
 use crate::storage::{OutcomeStream, Room};
@@ -47,7 +47,6 @@ use pending::Pending;
 pub use pending::StripePayload;
 pub(crate) use pending::{PendingSlot, PendingStripe, payload};
 use reads::Reads;
-pub(crate) use reads::{send_query, send_to_homes};
 
 /// The shards of one core, and what runs in them.
 pub(crate) struct Execution {
@@ -59,6 +58,8 @@ pub(crate) struct Execution {
     step_events: u32,
     /// The last slot that was given to them with enough events to be worth pauses.
     long_through: Slot,
+    /// The seat that is asked first for a query. It moves on, so that no shard's queries keep another's out.
+    queries_from: usize,
     /// As `shards`: stripes that were run and are not published, in slot order.
     running: Vec<VecDeque<Running>>,
     /// As `shards`.
@@ -118,6 +119,7 @@ impl Execution {
             pause: Pause::default(),
             step_events,
             long_through: executed,
+            queries_from: 0,
         }
     }
 
@@ -267,22 +269,32 @@ impl Execution {
     }
 
     /// Somebody reads entities of a shard.
-    pub(crate) fn read(
-        &mut self,
-        (connection, request): (ConnectionRef, u64),
-        home: ShardId,
-        consistency: Consistency,
-        (entities, query): (Vec<assize_shards::ReadEntity>, Option<Vec<u8>>),
-        at: &Standing,
-    ) {
+    pub(crate) fn read(&mut self, part: ReadPart, at: &Standing) {
+        let ReadPart { home, asker, consistency, entities, query } = part;
         let ballot = (consistency == Consistency::Linearizable).then_some(at.ballot);
-        let token = self.reads.begin(connection, request, ballot);
+        let token = self.reads.begin(asker, ballot);
         let seat = self.seat_of(home);
         let read = ReadRequest { token, entities };
         match query {
             Some(event) => self.shards[seat].handle_query(&read, event, at.time_to_come()),
             None => self.shards[seat].handle_read(read),
         }
+    }
+
+    /// A connection is gone: its queries that have not ended are dropped (B28).
+    pub(crate) fn abandon_queries(&mut self, connection: ConnectionRef, out: &mut Outbox) {
+        for shard in &mut self.shards {
+            let is_its =
+                |token| self.reads.asker_of(token).is_some_and(|asker| asker.connection == connection);
+            for token in shard.drop_queries(is_its) {
+                self.reads.take_dropped(token).abandon(out);
+            }
+        }
+    }
+
+    /// The parts of reads that have not ended here: whose each is, and what it has reserved.
+    pub(crate) fn reads_kept(&self) -> impl Iterator<Item = (ConnectionRef, usize)> {
+        self.reads.askers().map(|asker| (asker.connection, asker.reserved))
     }
 
     /// Answers what a shard has read. True if there was anything.

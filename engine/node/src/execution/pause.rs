@@ -5,6 +5,12 @@
 //!
 //! Only events that run on borrowed entities go on without one, because other cores wait for them. The Docket and the
 //! ring get their turn after a millisecond all the same.
+//!
+//! Short queries follow each other without a pause for a moment, so that their answers leave together (B29).
+
+use assize_wire::canary::{self, Canary};
+
+use crate::limits::{QUERIES_WITHOUT_PAUSE_MAX, QUERIES_WITHOUT_PAUSE_NS};
 
 /// When the core paused, and whether it wants to now.
 #[derive(Debug, Default)]
@@ -16,6 +22,14 @@ pub(crate) struct Pause {
     /// The shards have waited for a pause since their last step. Something may come in every pause.
     has_waited: bool,
     is_wanted: bool,
+    queries: Option<Burst>,
+}
+
+/// Queries that follow each other without a pause.
+#[derive(Debug)]
+struct Burst {
+    since: u64,
+    runs: u32,
 }
 
 impl Pause {
@@ -41,6 +55,27 @@ impl Pause {
         !self.has_waited
     }
 
+    /// The core has nothing else to do. Says whether a query runs now. If not, a pause follows.
+    pub(super) fn lets_query(&mut self, now: u64) -> bool {
+        let is_busy = core::mem::take(&mut self.is_busy);
+        let runs = match &mut self.queries {
+            Some(burst) => {
+                burst.runs += 1;
+                burst.runs <= QUERIES_WITHOUT_PAUSE_MAX && now < burst.since + QUERIES_WITHOUT_PAUSE_NS
+            }
+            None => !is_busy || self.has_waited,
+        };
+        self.has_waited = !runs;
+        if runs {
+            self.queries.get_or_insert(Burst { since: now, runs: 1 });
+        } else {
+            self.queries = None;
+            self.at = now;
+            self.is_wanted = !canary::armed(Canary::QueriesWithoutPause);
+        }
+        runs
+    }
+
     pub(crate) fn is_wanted(&self) -> bool {
         self.is_wanted
     }
@@ -64,6 +99,22 @@ mod tests {
             (pause.lets_work(0), pause.is_wanted())
         });
         assert_eq!(works, [true, false, true, false, true, false, true].map(|works| (works, true)));
+    }
+
+    #[test]
+    fn b29_queries_follow_each_other_for_a_moment_and_never_wait_for_two_pauses() {
+        let mut pause = Pause::default();
+        let mut runs_at = |now: u64| {
+            pause.begin_step();
+            pause.note_busy();
+            let runs = pause.lets_query(now);
+            assert_eq!(pause.is_wanted(), !runs);
+            runs
+        };
+        let slow = [0, 0, 1, 9, 9, 10].map(|tenths| runs_at(tenths * QUERIES_WITHOUT_PAUSE_NS / 10));
+        assert_eq!(slow, [false, true, true, true, true, false]);
+        let quick = (0..).take_while(|_| runs_at(QUERIES_WITHOUT_PAUSE_NS)).count();
+        assert_eq!(quick, QUERIES_WITHOUT_PAUSE_MAX as usize);
     }
 
     #[test]

@@ -1,4 +1,6 @@
 //! The shards of a core work in short steps, the most urgent work first (X12).
+//!
+//! Nobody knows beforehand how long a query takes. So each is a step of its own, taken only when the core is at rest (B29).
 
 use assize_shards::{Shard, Work};
 
@@ -34,18 +36,30 @@ impl Execution {
 
     /// The core has nothing else to do: the shards take a step, or it pauses before that. True if any is due.
     pub(crate) fn work_at_rest(&mut self, at: &Standing, out: &mut Outbox) -> bool {
-        let is_due = self.due(at).is_some();
-        if is_due && self.pause.lets_work(at.now.monotonic_ns) {
+        let Some((work, _)) = self.due(at) else { return false };
+        if work.is_query() {
+            if self.pause.lets_query(at.now.monotonic_ns) {
+                self.run_query(work);
+            }
+        } else if self.pause.lets_work(at.now.monotonic_ns) {
             self.work(Work::Divide, at, out);
         }
-        is_due
+        true
     }
 
-    /// One step's worth of work that is at least so urgent. True if there was any.
+    /// Runs one query of the next shard that has this kind of work due.
+    fn run_query(&mut self, work: Work) {
+        let mut seats = (self.queries_from..self.shards.len()).chain(0..self.queries_from);
+        let seat = seats.find(|seat| self.shards[*seat].due() == Some(work)).expect("a query is due");
+        self.queries_from = seat + 1;
+        self.shards[seat].step(self.step_events);
+    }
+
+    /// One step's worth of work that is at least so urgent, up to the next query. True if there was any.
     fn work(&mut self, least: Work, at: &Standing, out: &mut Outbox) -> bool {
         let mut spent = 0;
         while spent < self.step_events
-            && let Some((_, seat)) = self.due(at).filter(|(work, _)| *work <= least)
+            && let Some((_, seat)) = self.due(at).filter(|(work, _)| *work <= least && !work.is_query())
         {
             spent += self.shards[seat].step(self.step_events - spent);
             // Whoever waits for a message gets it soon; one on this core before anything is divided for want of it.

@@ -144,9 +144,9 @@ impl Room {
         Room { outcome_bytes_max, agreed_bytes: self.agreed_bytes.max(outcome_bytes_max), ..self }
     }
 
-    /// The outcomes of so many events fit the segments of every replica, and their answers fit a frame (A9).
-    pub(crate) fn agreed_events(&self) -> u32 {
-        (self.agreed_bytes / self.outcome_bytes_max) as u32
+    /// So many outcomes of this size fit the segments of every replica, and their answers fit a frame (A9).
+    pub(crate) fn agreed_events(&self, outcome_bytes: u64) -> u32 {
+        (self.agreed_bytes / outcome_bytes) as u32
     }
 
     /// How many segments each of the core's logs must have prepared ahead so that a stripe is taken wherever they stand

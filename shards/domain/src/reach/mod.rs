@@ -38,6 +38,23 @@ pub trait Reach: Sync {
         self.response_bytes_max()
     }
 
+    /// Whether the event with this payload asks for a page of an index. From version 9 of the engine on it may return
+    /// [`LARGE_RESPONSE_BYTES_MAX`], whatever the other events return (A18).
+    fn is_scan(&self, _payload: &[u8]) -> bool {
+        false
+    }
+
+    /// The most that the event with this payload may return under this version of the engine.
+    fn response_room(&self, payload: &[u8], engine: EngineVersion) -> usize {
+        let is_large = engine >= EngineVersion::V9 && self.is_scan(payload);
+        if is_large { LARGE_RESPONSE_BYTES_MAX } else { self.response_bytes_max() }
+    }
+
+    /// Whether any event is a scan.
+    fn has_scans(&self) -> bool {
+        false
+    }
+
     /// What the event with this payload may do.
     fn scope(&self, payload: &[u8]) -> Scope;
 
