@@ -11,6 +11,7 @@
 //! | `reach.rs` | TPC-C, the ledger, queries, and an index that is added |
 //! | `pages.rs` | the cursors of an index, and its table |
 //! | `queries.rs` | queries that a replica does not run |
+//! | `readers.rs` | scans in a flood and through the log, and arrays with their own deadlines |
 //! | `books.rs` | declined transfers by HTTP and in imports, and long chains |
 //! | `audit.rs`, `bookkeeper.rs` | the ledger under kills, beside its rules in plain code |
 //! | `resharding.rs` | a restore to another number of shards |
@@ -24,6 +25,7 @@ mod joining;
 mod pages;
 mod queries;
 mod reach;
+mod readers;
 mod resharding;
 mod retries;
 mod timers;

@@ -120,7 +120,7 @@ fn a4_tpcc_stays_consistent_past_a_killed_leader_a_take_over_and_a_restore() {
     assert_eq!(company.audit(&mut connect(&cluster)), sent);
 }
 
-fn uuid(number: u64) -> String {
+pub(super) fn uuid(number: u64) -> String {
     format!("00000000-0000-0000-0000-{number:012}")
 }
 
@@ -128,11 +128,11 @@ pub(super) fn ledger(event: Value) -> Value {
     json!({"domain": "ledger", "event": event})
 }
 
-fn leg(number: u64, pending: Option<u32>) -> Value {
+pub(super) fn leg(number: u64, pending: Option<u32>) -> Value {
     json!({"transfer": uuid(number), "debit": uuid(1), "credit": uuid(2), "amount": number, "pending": pending})
 }
 
-fn open_accounts(engine: &Engine) {
+pub(super) fn open_accounts(engine: &Engine) {
     apply(
         engine,
         &(1..=2)

@@ -20,7 +20,7 @@ use crate::site::{Settings, Site, assize_load, text};
 const CHANGES: &str = "[outcomes]\nchanges = true\n";
 
 /// By how many MiB the resident memory rises meanwhile.
-fn rise(engine: &Engine, work: impl FnOnce()) -> u64 {
+pub(crate) fn rise(engine: &Engine, work: impl FnOnce()) -> u64 {
     let peak = || -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", engine.id())).unwrap();
         status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1).unwrap().parse().unwrap()

@@ -2,7 +2,7 @@
 
 mod backups;
 mod bad_blocks;
-mod limits;
+pub(crate) mod limits;
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;

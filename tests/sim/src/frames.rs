@@ -40,16 +40,22 @@ pub fn submit_in(order: Order, request: u64, events: &[Vec<u8>]) -> Vec<u8> {
 
 /// A request for the states of these accounts.
 pub fn read(request: u64, accounts: &[u128]) -> Vec<u8> {
+    read_at(Consistency::Linearizable, request, accounts)
+}
+
+/// The same at this consistency.
+#[must_use]
+pub fn read_at(consistency: Consistency, request: u64, accounts: &[u128]) -> Vec<u8> {
     let entities: Vec<_> = accounts.iter().map(|account| EntityRef::new(BANK, EntityId(*account))).collect();
-    let consistency = Consistency::Linearizable;
     frame(FrameKind::Read, request, |out| Read { consistency, entities: &entities }.encode(out))
 }
 
 /// A query for the state of an account.
-pub(crate) fn query(request: u64, account: u128) -> Vec<u8> {
+#[must_use]
+pub fn query_at(consistency: Consistency, request: u64, account: u128) -> Vec<u8> {
     let mut bytes: Vec<u8> = Vec::new();
     encode_event(&mut bytes, EventKey(0), StreamTime(0), BANK, VERSION, &account.to_le_bytes()).unwrap();
-    let query = Query { consistency: Consistency::Linearizable, event: Event::parse(&bytes).unwrap().0 };
+    let query = Query { consistency, event: Event::parse(&bytes).unwrap().0 };
     frame(FrameKind::Read, request, |out| query.encode(out))
 }
 

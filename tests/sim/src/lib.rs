@@ -33,3 +33,5 @@ pub mod seeds;
 pub mod shape;
 mod socket;
 mod timed_bank;
+
+pub use reaching_bank::queries_run;

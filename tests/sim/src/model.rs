@@ -49,14 +49,6 @@ pub struct Ran {
     pub submitters: Vec<u8>,
 }
 
-/// The accounts after a stripe.
-pub struct Snapshot {
-    /// The shard of the stripe.
-    pub shard: ShardId,
-    /// By account.
-    pub balances: Arc<BTreeMap<u128, u64>>,
-}
-
 /// The model and what it found.
 pub struct Model {
     pub(crate) agreed: Agreed,
@@ -64,8 +56,8 @@ pub struct Model {
     pub ended: BTreeMap<Position, Ended>,
     /// What each stripe came to.
     pub ran: BTreeMap<(Slot, ShardId), Ran>,
-    /// Before the log (slot 0), and after each stripe.
-    pub snapshots: BTreeMap<Slot, Vec<Snapshot>>,
+    /// The balances before the log (slot 0), and after each slot.
+    snapshots: BTreeMap<Slot, Arc<BTreeMap<u128, u64>>>,
     /// The last slot that ran.
     pub through: Slot,
     /// What evaluates the next slot (R5).
@@ -151,15 +143,18 @@ impl Model {
             longer_ttl: (0, 0),
             expired_through: BTreeMap::new(),
         };
-        model.snapshot(Slot::ZERO, ShardId(0));
+        model.snapshot(Slot::ZERO);
         model
     }
 
     /// The balances after a slot that ran.
     #[must_use]
     pub fn balances_after(&self, slot: Slot) -> Arc<BTreeMap<u128, u64>> {
-        let last = self.snapshots.range(..=slot).next_back().and_then(|(_, snapshots)| snapshots.last());
-        last.map(|snapshot| Arc::clone(&snapshot.balances)).unwrap_or_default()
+        self.snapshots
+            .range(..=slot)
+            .next_back()
+            .map(|(_, balances)| Arc::clone(balances))
+            .unwrap_or_default()
     }
 
     /// The last stripe at or before `at` that changed an account.
@@ -206,11 +201,8 @@ impl Model {
             );
             self.is_cut = (named.slices != 0).then_some(false);
             self.run_stripe(manifest.slot, (*shard, named.slices), bytes);
-            self.snapshot(manifest.slot, *shard);
         }
-        if slot.stripes.is_empty() {
-            self.snapshot(manifest.slot, ShardId(0));
-        }
+        self.snapshot(manifest.slot);
         for control in &manifest.controls {
             let to = match control {
                 Control::SwitchLogic(to) => to,
@@ -367,9 +359,8 @@ impl Model {
         );
     }
 
-    fn snapshot(&mut self, slot: Slot, shard: ShardId) {
-        let balances = Arc::clone(&self.balances);
-        self.snapshots.entry(slot).or_default().push(Snapshot { shard, balances });
+    fn snapshot(&mut self, slot: Slot) {
+        self.snapshots.insert(slot, Arc::clone(&self.balances));
     }
 
     fn submit(

@@ -45,6 +45,13 @@ pub(crate) fn is_page(entity: u128) -> bool {
 
 thread_local! {
     static PAGES: RefCell<HashMap<u64, Vec<u8>>> = RefCell::default();
+    static QUERIES_RUN: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
+}
+
+/// How often this thread has run a query.
+#[must_use]
+pub fn queries_run() -> u64 {
+    QUERIES_RUN.get()
 }
 
 /// The model and the checkers keep a number for each entity: its balance, or the hash of a page.
@@ -131,6 +138,7 @@ impl Reach for ReachingBank {
         let get = |account: u128| balance_in(view, account);
         let set = |account: u128, balance: u64| set_in(view, account, balance);
         let Some(op) = Op::decode(event.payload()) else {
+            QUERIES_RUN.set(queries_run() + 1);
             let balance: Option<u64> = queried(event.payload()).and_then(|account| get(account.0));
             view.respond(|out| out.extend(balance.into_iter().flat_map(u64::to_le_bytes)));
             return Verdict::Applied;

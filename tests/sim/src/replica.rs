@@ -22,6 +22,7 @@ use assize_wire::routing::Routing;
 use assize_wire::{Hash, Slot};
 
 use crate::boot::Boot;
+use crate::checkers::bounds::Stretch;
 use crate::checkers::{Budget, hold};
 use crate::cluster::options::IDS_MAX;
 use crate::disk::{Disk, Down};
@@ -30,7 +31,6 @@ use crate::hand_overs::HandOvers;
 use crate::left::LeftCheckpoint;
 use crate::operator::first_superblock;
 use crate::options::{ClockHabits, Faults, Options, Schedule};
-use crate::outward::note_sent;
 use crate::purges::Purges;
 use crate::seeds::trace;
 use crate::shape::{EPOCH_NS, Shape};
@@ -204,6 +204,8 @@ pub struct Replica {
     /// What it sends of a checkpoint has a wrong bit.
     pub spoils_parts: bool,
     pub(crate) invariants_every_steps: u64,
+    /// The longest transaction of its clients, or 1.
+    pub(crate) whole_events: u64,
     /// A write or flush failed: it does nothing more until it went down (L3).
     pub failed: bool,
     /// It has taken over a checkpoint, and is to be started again.
@@ -288,6 +290,7 @@ impl Replica {
             falsify_digests: false,
             spoils_parts: false,
             invariants_every_steps: options.invariants_every_steps,
+            whole_events: 1,
             failed: false,
             start_again: false,
             stopping: false,
@@ -462,12 +465,17 @@ impl Replica {
     pub(crate) fn run_core(&mut self, core: usize) {
         self.touch(core);
         let mut rounds = Budget::new("a core has nothing more to do", 1_000_000);
+        self.give_readers_turns(core);
+        let mut stretch = Stretch::begin(&self.cores[core]);
         loop {
             let more = self.cores[core].step();
+            stretch.stepped(&self.cores[core], &self.shape, self.whole_events);
             self.carry_out(core);
             let listens = self.cores[core].wants_pause() || self.cores[core].is_lending();
             self.paused[core] = more && listens && !self.halted[core] && self.random.below(4) == 0;
             if self.paused[core] || !more && !self.give_turns(core) {
+                // The engine would begin the next round of reads at once.
+                self.paused[core] |= self.cores[core].has_reader() && !self.halted[core];
                 break;
             }
             // As the engine does between two rounds.
@@ -565,10 +573,8 @@ impl Replica {
         while let Some(id) = self.cores[core].poll_connection() {
             let is_it = |socket: &Socket| socket.open && socket.core == core && socket.id == id;
             // One that is being opened is not in the list yet; it is asked again when it is.
-            if let Some(socket) = self.sockets.iter_mut().rev().find(|socket| is_it(socket)) {
-                let before = socket.answered.len();
-                socket.closing |= self.cores[core].take_bytes(id, &mut socket.answered);
-                note_sent(core as u64, &socket.answered[before..]);
+            if let Some(socket) = self.sockets.iter().rposition(is_it) {
+                self.carry_to_client(socket);
             }
         }
     }

@@ -3,6 +3,7 @@
 
 use assize_node::Core;
 
+use crate::checkers::bounds;
 use crate::options::Schedule;
 use crate::replica::Replica;
 
@@ -52,6 +53,10 @@ impl Replica {
             if self.shape.draws_budget && self.steps.is_multiple_of(8 * every) {
                 self.check_rows();
             }
+        }
+        if self.steps.is_multiple_of(BOUNDS_EVERY_STEPS) {
+            let is_quiet = self.is_quiet() && self.lose_one_in == 0;
+            bounds::memory(&self.cores, &self.shape, is_quiet);
         }
         let io_errors = self.faults.io_error_one_in;
         if io_errors > 0 && self.random.below(io_errors) == 0 {
@@ -178,3 +183,6 @@ const MESSAGE_WEIGHT: u64 = 2;
 
 /// How much more everything else weighs than the messages of a starved core.
 const STARVE_SCALE: u64 = 20;
+
+/// How often the memory of reads is counted.
+const BOUNDS_EVERY_STEPS: u64 = 8;

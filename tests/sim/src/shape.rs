@@ -108,6 +108,8 @@ pub struct Shape {
     pub rehearsal: Option<Rehearsal>,
     /// Its program has the next version of the bank's logic, too, and its operator wants it (R5).
     pub has_next_logic: bool,
+    /// The bounds of its clients' reads.
+    pub reads: assize_node::ReadLimits,
     /// The period of its scrubber, if that runs (G19).
     pub scrub_every_ns: Option<u64>,
     /// For how long a leap of the wall clock is held back.
@@ -177,6 +179,7 @@ impl Shape {
             failure_domain: None,
             rehearsal: None,
             has_next_logic: false,
+            reads: assize_node::ReadLimits::default(),
             scrub_every_ns: None,
             leap_hold_ns: 0,
             has_timers: false,

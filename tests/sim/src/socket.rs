@@ -6,6 +6,7 @@ use assize_node::access::Caller;
 use assize_node::{Again, ConnectionId};
 use assize_wire::Slot;
 
+use crate::outward::note_sent;
 use crate::replica::Replica;
 
 /// A client's connection, seen from both sides.
@@ -21,6 +22,8 @@ pub(crate) struct Socket {
     pub(crate) held: bool,
     /// For the client.
     pub(crate) answered: Vec<u8>,
+    /// The client does not read, and the socket takes nothing.
+    pub(crate) is_deaf: bool,
     /// The core wants it closed.
     pub(crate) closing: bool,
     pub(crate) open: bool,
@@ -46,6 +49,7 @@ impl Replica {
             needed: 1,
             held: false,
             answered: Vec::new(),
+            is_deaf: false,
             closing: false,
             open: true,
             published_at_end: None,
@@ -65,6 +69,40 @@ impl Replica {
     /// What the replica sent on this connection since it was asked last.
     pub fn receive(&mut self, socket: usize) -> Vec<u8> {
         std::mem::take(&mut self.sockets[socket].answered)
+    }
+
+    /// Whether the replica has sent something on this connection since it was asked last.
+    pub fn has_received(&self, socket: usize) -> bool {
+        !self.sockets[socket].answered.is_empty()
+    }
+
+    /// The answers that its cores have not sent yet, in bytes.
+    pub fn unsent(&self) -> usize {
+        self.cores.iter().map(|core| core.read_load().unsent).sum()
+    }
+
+    /// The client stops reading, or reads again.
+    pub fn set_deaf(&mut self, socket: usize, is_deaf: bool) {
+        self.sockets[socket].is_deaf = is_deaf;
+        if self.sockets[socket].open && !is_deaf {
+            self.carry_to_client(socket);
+            self.run_core(self.sockets[socket].core);
+        }
+    }
+
+    /// Sends what the core has for a client.
+    pub(crate) fn carry_to_client(&mut self, socket: usize) {
+        let socket = &mut self.sockets[socket];
+        let core = &mut self.cores[socket.core];
+        if socket.is_deaf {
+            socket.closing |= core.is_given_up(socket.id);
+            return;
+        }
+        let before = socket.answered.len();
+        socket.closing |= core.take_bytes(socket.id, &mut socket.answered);
+        note_sent(socket.core as u64, &socket.answered[before..]);
+        // They are sent at once, and the socket asks for more.
+        core.take_bytes(socket.id, &mut Vec::new());
     }
 
     /// Whether the connection is there and the replica does not want to close it.
@@ -122,11 +160,22 @@ impl Replica {
         let mut any = false;
         while let Some(id) = self.cores[core].poll_turn() {
             any = true;
-            let of_core = |socket: &Socket| socket.open && socket.core == core && socket.id == id;
-            let socket = self.sockets.iter().position(of_core).expect("its connection is open");
-            assert!(self.sockets[socket].held, "nobody waits on {id:?}");
-            self.look(socket);
+            self.give_turn(core, id);
         }
         any
+    }
+
+    /// The same for one round of those that wait with a read.
+    pub(crate) fn give_readers_turns(&mut self, core: usize) {
+        while let Some(id) = self.cores[core].poll_reader() {
+            self.give_turn(core, id);
+        }
+    }
+
+    fn give_turn(&mut self, core: usize, id: ConnectionId) {
+        let of_core = |socket: &Socket| socket.open && socket.core == core && socket.id == id;
+        let socket = self.sockets.iter().position(of_core).expect("its connection is open");
+        assert!(self.sockets[socket].held, "nobody waits on {id:?}");
+        self.look(socket);
     }
 }

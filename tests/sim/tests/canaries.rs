@@ -45,6 +45,9 @@ const CAUGHT: &[(Canary, Runs, u64, &str)] = &[
     (Canary::RoomFromNow, Drawn(Kind::SingleLoad), 1, "outputs"),
     (Canary::PublishOutOfOrder, Drawn(Kind::SingleLoad), 5, "assertion"),
     (Canary::ReadBeforePublished, Drawn(Kind::SingleLoad), 1, "reads"),
+    (Canary::ReadInMidSlot, Drawn(Kind::Flood), 0, "reads"),
+    (Canary::ReadsUnbounded, Drawn(Kind::Flood), 0, "bounds"),
+    (Canary::QueriesWithoutPause, Drawn(Kind::Flood), 0, "bounds"),
     (Canary::NoPreImage, Drawn(Kind::SingleCrash), 0, "assertion, checkpoint"),
     (Canary::RoomNotRestored, Drawn(Kind::SingleCrash), 1, "assertion, outputs"),
     (Canary::PartGarbled, Drawn(Kind::SingleLoad), 0, "assertion"),
@@ -210,6 +213,9 @@ fn provoke(canary: Canary, mut options: ClusterOptions) -> ClusterOptions {
     }
     if canary == Canary::UnequalReportsCounted {
         (options.shapes[0].rehearsal, options.mix.accounts) = (Some(Rehearsal::FlipBit(Slot(5))), 200);
+    }
+    if canary == Canary::QueriesWithoutPause {
+        options.shapes.iter_mut().for_each(|shape| shape.reads.connection_bytes = usize::MAX / 2);
     }
     if canary == Canary::OwnClock {
         (options.faults.skew_one_in, options.faults.skew_ns) = (300, 5_000_000_000);

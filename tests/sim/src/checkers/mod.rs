@@ -4,6 +4,7 @@
 mod agreement;
 mod ballots;
 mod books;
+pub(crate) mod bounds;
 mod checkpoint;
 mod clock;
 mod compared;
@@ -250,9 +251,15 @@ impl Checkers {
 
     /// A client was told states of accounts as of a slot, by a replica that has published so far by now.
     pub fn read(&mut self, published: Slot, asked: &Asked, slot: Slot, states: &[(u128, Option<u64>)]) {
-        durability::published(slot, &self.model);
-        self.told.read(asked, slot, states, published, &self.model);
+        self.read_locally(published, slot, states);
+        self.told.read(asked, slot, states, &self.model);
         self.linearizable.read(slot);
+    }
+
+    /// The same of a local read, which may be older than what clients know.
+    pub fn read_locally(&self, published: Slot, slot: Slot, states: &[(u128, Option<u64>)]) {
+        durability::published(slot, &self.model);
+        reads::at_end_of_slot(slot, states, published, &self.model);
     }
 
     /// A client has read every account while nothing was under way.

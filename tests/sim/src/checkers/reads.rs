@@ -1,5 +1,6 @@
-//! C8: what a read shows is the state at its slot, which is published and in the log, and holds every event that any
-//! client was told of before the read was sent.
+//! C8, C9: what a read shows is the state at the end of its slot, which is published and in the log. So whoever follows
+//! the outcomes from the next slot on misses nothing. A linearizable read also holds every event that any client was
+//! told of before the read was sent.
 
 use std::collections::HashMap;
 
@@ -40,30 +41,29 @@ impl Told {
         Asked { least: known.collect() }
     }
 
-    pub(super) fn read(
-        &mut self,
-        asked: &Asked,
-        slot: Slot,
-        states: &[(u128, Option<u64>)],
-        published: Slot,
-        model: &Model,
-    ) {
-        hold!("reads", slot <= published, "a read shows slot {slot}, and slot {published} is published");
+    pub(super) fn read(&mut self, asked: &Asked, slot: Slot, states: &[(u128, Option<u64>)], model: &Model) {
+        let end = (slot, ShardId(u16::MAX));
         let least = states.iter().filter_map(|(account, _)| asked.least.get(account)).max();
-        let snapshots = model.snapshots.get(&slot).map_or(&[][..], Vec::as_slice);
-        let explains = snapshots.iter().find(|snapshot| {
-            least.is_none_or(|least| (slot, snapshot.shard) >= *least)
-                && states.iter().all(|(account, state)| snapshot.balances.get(account) == state.as_ref())
-        });
-        let Some(explains) = explains else {
-            panic!("[reads] {states:?} at slot {slot} is what never was after {least:?}");
-        };
+        hold!("reads", least.is_none_or(|least| *least <= end), "{states:?} at slot {slot} misses {least:?}");
         // Who reads later, wherever, does not see less (C8).
         for (account, _) in states {
-            if let Some(changed) = model.changed(*account, (slot, explains.shard)) {
+            if let Some(changed) = model.changed(*account, end) {
                 let last = self.last.entry(*account).or_insert(changed);
                 *last = (*last).max(changed);
             }
         }
+    }
+}
+
+pub(super) fn at_end_of_slot(slot: Slot, states: &[(u128, Option<u64>)], published: Slot, model: &Model) {
+    hold!("reads", slot <= published, "a read shows slot {slot}, and slot {published} is published");
+    let balances = model.balances_after(slot);
+    for (account, state) in states {
+        let expected = balances.get(account);
+        hold!(
+            "reads",
+            expected == state.as_ref(),
+            "C9: {account} is {expected:?} after slot {slot}, not {state:?}"
+        );
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use assize_node::access::Caller;
 use assize_wal::memory::Random;
 use assize_wire::event::Event;
-use assize_wire::message::{Order, QueryAnswer, RefusedCode};
+use assize_wire::message::{Consistency, Order, QueryAnswer, RefusedCode};
 use assize_wire::outcome::Status;
 use assize_wire::submitters::Submitter;
 use assize_wire::{ReplicaId, Slot};
@@ -15,7 +15,7 @@ use assize_wire::{ReplicaId, Slot};
 use super::Cluster;
 use crate::bank::Op;
 use crate::checkers::{Asked, Checkers};
-use crate::frames::{Said, event, hello, parse_frames, read, submit_in};
+use crate::frames::{Said, event, hello, parse_frames, query_at, read, submit_in};
 use crate::history::{History, Submitted};
 use crate::model::Ended;
 use crate::options::Mix;
@@ -326,7 +326,7 @@ impl Clients {
         let under_way = ReadUnderWay { asked, is_query, accounts: accounts.to_vec(), left, sent_ns };
         client.reads.insert(client.next_request, under_way);
         let frame: Vec<u8> = if is_query {
-            crate::frames::query(client.next_request, accounts[0])
+            query_at(Consistency::Linearizable, client.next_request, accounts[0])
         } else {
             read(client.next_request, accounts)
         };

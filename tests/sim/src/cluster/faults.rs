@@ -239,6 +239,7 @@ impl ClusterWorld {
     pub fn calm(&mut self) {
         self.faults.habits = FaultHabits { down_ns: 1, ..FaultHabits::NONE };
         (self.clients.mix.rude_percent, self.faults.is_calm) = (0, true);
+        self.flooders.iter_mut().for_each(|flooders| flooders.listen(&mut self.cluster));
         self.depose_nobody();
         if self.cluster.is_single() {
             self.calm_single();

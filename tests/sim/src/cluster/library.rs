@@ -34,6 +34,8 @@ pub(super) struct Library {
     random: Random,
     lifetime_ns: u64,
     transaction_percent: u64,
+    /// It gives some events deadlines of its own, from passed ones to those beyond the TTL (N18).
+    pub(super) draws_deadlines: bool,
     /// The tickets of transactions, and those with keys of their own, to be submitted again.
     transactions: (BTreeSet<Ticket>, Vec<NewEvent>),
     /// When the log last decided one of its events.
@@ -74,6 +76,7 @@ impl Library {
             },
             given: replicas,
             transaction_percent,
+            draws_deadlines: false,
             transactions: Default::default(),
             sockets: Vec::new(),
             decided_at: Tick(0),
@@ -178,12 +181,19 @@ impl Library {
 
     /// Submits a request, and returns its last event's ticket.
     fn submit(&mut self, ops: &[Op], cluster: &Cluster) -> Ticket {
-        let Library { core, random, domains, .. } = self;
+        let Library { core, random, domains, draws_deadlines, .. } = self;
+        let ttl_ns = core.welcome().map_or(0, |welcome| welcome.warden_ttl_ns);
         let mut events = Vec::new();
         for op in ops {
             let mut event = NewEvent::new(BANK, VERSION, op.encode());
             // Whoever chooses the key must hear of the first submission, too, and keys of other shards must wait.
             event.key = (random.below(2) == 0).then(|| draw_key(random));
+            if *draws_deadlines && ops.len() > 1 && random.below(3) > 0 {
+                let ahead_ns =
+                    [random.below(ttl_ns / 2), random.below(20_000_000), ttl_ns + random.below(20_000_000)];
+                let ahead_ns = ahead_ns[random.below(10).saturating_sub(7) as usize];
+                event.deadline = Some(assize_wire::StreamTime(core.clock().now(tick(cluster)).0 + ahead_ns));
+            }
             events.push(event);
         }
         let tickets = core.enqueue_in_order(&events, domains, tick(cluster), || Ok(draw_key(random)));
@@ -410,4 +420,4 @@ const ACT_ONE_IN: u64 = 60;
 /// Events of a request.
 const REQUEST_EVENTS_MAX: u64 = 5;
 /// Members of a transaction: a few more than the agreed stripe allows.
-const TRANSACTION_EVENTS_MAX: u64 = 56;
+pub(super) const TRANSACTION_EVENTS_MAX: u64 = 56;

@@ -6,6 +6,7 @@
 use assize_node::Core;
 use assize_wire::{Ballot, Slot};
 
+use super::flooders::Flooders;
 use super::world::ClusterWorld;
 use crate::checkers::Budget;
 use crate::replica::Replica;
@@ -100,6 +101,15 @@ impl ClusterWorld {
             is_done
         });
         self.library.check(&self.checkers.model);
+        self.finish_floods();
+    }
+
+    /// Until each read of a flooder has ended. A replica that cannot publish may keep a local one for ever.
+    fn finish_floods(&mut self) {
+        self.wait("every read of a flood ends", |world| {
+            world.flooders.iter().flat_map(Flooders::waiting_at).all(|at| world.is_excused(at))
+        });
+        self.flooders.iter_mut().for_each(|flooders| flooders.hang_up(&mut self.cluster));
     }
 
     fn has_open_events(&self) -> bool {

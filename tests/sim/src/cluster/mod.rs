@@ -8,6 +8,7 @@
 //! | `spoil.rs` | a replica that sends wrong bits of a checkpoint |
 //! | `decay.rs` | an answer that is damaged in memory while a replica is down |
 //! | `clients.rs` | clients that look for the leader |
+//! | `flooders.rs` | clients that send reads and queries without waiting |
 //! | `library.rs` | a program that uses the client library |
 //! | `world.rs` | all of it with the checkers: [`ClusterWorld`] |
 //! | `faults.rs` | what goes wrong, and what must be survivable |
@@ -28,6 +29,7 @@ mod clients;
 mod decay;
 mod depose;
 mod faults;
+pub(crate) mod flooders;
 mod hand_overs;
 mod healing;
 pub mod health;
@@ -290,6 +292,9 @@ fn machine(options: &ClusterOptions, shape: Shape, seed: u64) -> Replica {
     };
     let mut replica = Replica::format(&of_one, seed ^ (at as u64 + 1).wrapping_mul(0x51ed_270b));
     replica.driven = !options.is_single;
+    if options.transaction_percent > 0 {
+        replica.whole_events = library::TRANSACTION_EVENTS_MAX + 1;
+    }
     let goes_wrong = |wrong: usize| {
         let is_wrong_founder = options.shapes.get(wrong).is_some_and(|shape| shape.rehearsal.is_some());
         wrong != at && (is_wrong_founder || options.members.is_some_and(|habits| habits.is_wrong(wrong)))

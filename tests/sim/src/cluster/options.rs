@@ -1,6 +1,6 @@
 //! What a seed draws for a cluster, before anything else. A failing run prints it.
 
-use assize_node::{ElectionTimes, LeaseUse};
+use assize_node::{ElectionTimes, LeaseUse, ReadLimits};
 use assize_shards::Rehearsal;
 use assize_wal::memory::Random;
 use assize_wire::{EngineVersion, LogId, ReplicaId, Slot};
@@ -51,6 +51,8 @@ pub struct ClusterOptions {
     pub transaction_percent: u64,
     /// Whether ordered sources may send beside them.
     pub senders: bool,
+    /// Whether others flood the replicas with reads and queries.
+    pub floods: bool,
     /// Whether clients have names, under every other seed.
     pub identities: bool,
     /// How long a client waits for an answer.
@@ -94,11 +96,28 @@ impl ClusterOptions {
             clients: 1,
             transaction_percent: 0,
             senders: true,
+            floods: false,
             identities: true,
             patience_ns: 2_000_000_000,
             mix: Mix::CALM,
             invariants_every_steps: 32,
         }
+    }
+
+    /// Clients flood the replicas with reads and queries, whose bounds are mostly so small that they meet each.
+    #[must_use]
+    pub fn with_floods(mut self, random: &mut Random) -> ClusterOptions {
+        self.floods = true;
+        let reads = ReadLimits {
+            core_bytes: [8 << 10, 300 << 10, 4 << 20][random.below(3) as usize],
+            connection_bytes: [4 << 10, 130 << 10, 4 << 20][random.below(3) as usize],
+            unsent_bytes: [1 << 10, 20 << 10][random.below(2) as usize],
+            least_bytes: 64 << 10,
+            round_work: [1, 100, 2048][random.below(3) as usize],
+        };
+        let reads = if random.below(4) == 0 { ReadLimits::default() } else { reads };
+        self.shapes.iter_mut().for_each(|shape| shape.reads = reads);
+        self
     }
 
     /// Checkpoints are taken, and logs recycled. Whoever lacks what was recycled needs a checkpoint of a peer.

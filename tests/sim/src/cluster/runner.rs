@@ -38,6 +38,8 @@ pub enum Kind {
     Journal,
     /// Any of these, with a bank that reaches.
     Reach,
+    /// Mostly the same, beside floods of reads and queries.
+    Flood,
     /// A single replica, and everything at once.
     SingleSwarm,
     /// The same without faults.
@@ -52,7 +54,7 @@ pub enum Kind {
 
 impl Kind {
     /// All of them, as they are named on the command line.
-    pub const NAMED: [(Kind, &str); 17] = [
+    pub const NAMED: [(Kind, &str); 18] = [
         (Kind::Swarm, "cluster"),
         (Kind::Load, "cluster-load"),
         (Kind::Checkpoints, "cluster-checkpoints"),
@@ -65,6 +67,7 @@ impl Kind {
         (Kind::Memory, "cluster-memory"),
         (Kind::Journal, "journal"),
         (Kind::Reach, "reach"),
+        (Kind::Flood, "flood"),
         (Kind::SingleSwarm, "swarm"),
         (Kind::SingleLoad, "load"),
         (Kind::SingleCrash, "crash"),
@@ -164,6 +167,8 @@ pub struct Summary {
     pub statuses: u64,
     /// What the shards did with their disks.
     pub stored: Stored,
+    /// States that flooders were told.
+    pub flooded: u64,
     /// Virtual time, in milliseconds.
     pub milliseconds: u64,
 }
@@ -252,6 +257,7 @@ impl Summary {
             resets: world.cluster.network.resets,
             statuses: world.statuses().keys().fold(0, |all, status| all | 1 << status),
             stored: world.cluster.replicas.iter().map(Replica::stored).fold(Stored::default(), Stored::and),
+            flooded: world.flooders.as_ref().map_or(0, |flooders| flooders.states),
             milliseconds: world.cluster.now_ns / 1_000_000,
         }
     }
@@ -285,6 +291,7 @@ impl Summary {
             resets: self.resets + other.resets,
             statuses: self.statuses | other.statuses,
             stored: self.stored.and(other.stored),
+            flooded: self.flooded + other.flooded,
             milliseconds: self.milliseconds + other.milliseconds,
         }
     }

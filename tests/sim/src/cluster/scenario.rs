@@ -16,6 +16,10 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
     if let Some(options) = super::single::options(seed, kind) {
         return options;
     }
+    if kind == Kind::Flood {
+        let kind = [Kind::Reach, Kind::Reach, Kind::Reach, Kind::Swarm, Kind::Memory][seed as usize % 5];
+        return options(seed, kind).with_floods(&mut Random(seed ^ 0x00f1_00d0));
+    }
     if kind == Kind::Reach {
         let kinds = [
             Kind::Memory,

@@ -8,6 +8,7 @@ use assize_wire::outcome::Status;
 use super::Cluster;
 use super::clients::Clients;
 use super::faults::Faults;
+use super::flooders::Flooders;
 use super::library::Library;
 use super::liveness::WAIT_STEPS;
 use super::members::Operator;
@@ -29,6 +30,7 @@ pub struct ClusterWorld {
     pub clients: Clients,
     pub(super) library: Library,
     pub(super) senders: Option<Senders>,
+    pub(super) flooders: Option<Flooders>,
     pub(super) faults: Faults,
     pub(super) operator: Option<Box<Operator>>,
     marks: Vec<assize_consensus::Watermarks>,
@@ -40,6 +42,9 @@ impl ClusterWorld {
     pub fn format(options: &ClusterOptions, seed: u64) -> ClusterWorld {
         let shape = &options.shapes[0];
         let ClusterOptions { clients, mix, patience_ns, replicas, .. } = *options;
+        let mut library =
+            Library::new(replicas.into(), shape.changes_members, options.transaction_percent, seed);
+        library.draws_deadlines = options.floods && seed.is_multiple_of(2);
         ClusterWorld {
             cluster: Cluster::format(options, seed),
             checkers: Checkers::new(shape).with_skew(shape.clock_skew_ns).among(&options.shapes),
@@ -51,8 +56,9 @@ impl ClusterWorld {
                 options.identities && seed % 2 == 1,
                 seed,
             ),
-            library: Library::new(replicas.into(), shape.changes_members, options.transaction_percent, seed),
+            library,
             senders: options.senders.then(|| Senders::new(seed)),
+            flooders: options.floods.then(|| Flooders::new(mix.accounts, seed)),
             faults: Faults::new(options.faults, replicas, options.spoiler, seed),
             operator: Operator::new(options),
             marks: vec![assize_consensus::Watermarks::default(); IDS_MAX],
@@ -97,6 +103,9 @@ impl ClusterWorld {
         if let Some(senders) = self.senders.as_mut().filter(|_| !self.clients.quiet) {
             senders.act(&mut self.cluster, &mut self.checkers);
         }
+        if let Some(flooders) = &mut self.flooders {
+            flooders.act(&mut self.cluster, &self.checkers);
+        }
         self.go_wrong();
         self.step();
     }
@@ -112,6 +121,9 @@ impl ClusterWorld {
         touched.into_iter().for_each(|at| self.observe(at));
         self.follow_list();
         self.clients.take(&mut self.cluster, &mut self.checkers);
+        if let Some(flooders) = &mut self.flooders {
+            flooders.take(&mut self.cluster, &mut self.checkers);
+        }
         // The library sends nothing before it has connected.
         if !self.cluster.is_single() {
             self.library.step(&mut self.cluster, &mut self.checkers);

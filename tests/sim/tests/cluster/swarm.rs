@@ -76,6 +76,12 @@ fn with_journals_nothing_is_found_broken() {
     run(Kind::Journal, 0..45, |met, share| met.from_journal * share > 200 && met.checkpoints * share > 20);
 }
 
+/// C9, B26 to B29, N18: floods of reads and queries, with reach, small memory and whatever else goes wrong.
+#[test]
+fn beside_floods_nothing_is_found_broken() {
+    run(Kind::Flood, 0..15, |met, share| met.flooded * share > 5_000 && met.downs * share > 10);
+}
+
 /// T1 to T5.
 #[test]
 fn a_timer_that_stays_due_pauses_and_is_named_while_the_others_fire() {

@@ -10,6 +10,7 @@ mod flips;
 mod load;
 mod memory;
 mod one_request;
+mod readers;
 mod refusals;
 mod room;
 mod stop;
