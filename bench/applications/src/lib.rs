@@ -3,13 +3,14 @@
 #![forbid(unsafe_code)]
 
 pub mod company;
+mod flood;
 pub mod terminals;
 pub mod tpcc;
 
 use std::time::{Duration, Instant};
 
-use assize_client::{Client, IndexScan, Options};
-use assize_domain::DomainRegistry;
+use assize_client::{Client, IndexScan, NewEvent, Options};
+use assize_domain::{Domain, DomainRegistry};
 use assize_typed::{Id, Text, Typed, TypedError, Uuid};
 use clap::{Parser, ValueEnum};
 use ledger::{Account, Answer, Figures, Ledger, Leg, Limit, NewAccount, Transfer};
@@ -52,7 +53,7 @@ pub struct Drive {
     /// Calls a second
     #[arg(long)]
     rate: Option<u32>,
-    /// Seconds of the mix, or the number of transfers or statements
+    /// Seconds of the mix or the flood, or the number of transfers or statements
     #[arg(long, default_value_t = 0)]
     count: u32,
 }
@@ -64,18 +65,24 @@ enum Step {
     Audit,
     Transfers,
     Statements,
+    /// Scans of the first account's statement at the first address, on as many connections as there are terminals
+    Flood,
 }
 
 impl Drive {
     /// Does what these words of a command line say.
     pub fn main(words: impl Iterator<Item = String>) {
         let Drive { step, to, size, terminals, rate, count } = Drive::parse_from(words);
+        if let Step::Flood = step {
+            return flood_with_statements(&to[0], terminals, count);
+        }
         let client: &mut Client = &mut Client::connect(&to, Options::default()).expect("the cluster answers");
         let (mut company, mut times, began) =
             (Company::new(size, 100, fastrand::u64(..)), Vec::new(), Instant::now());
         match step {
             Step::Populate => company.populate(client),
             Step::Audit => _ = company.audit(client),
+            Step::Flood => unreachable!("it needs no client"),
             Step::Mix => {
                 let calls =
                     std::iter::from_fn(|| (began.elapsed().as_secs() < count.into()).then(|| company.draw()));
@@ -141,14 +148,29 @@ fn transfer(number: u32, accounts: u16) -> Ledger {
     })
 }
 
-/// The time for an account's first 100 lines.
-fn statement(client: &mut Client, account: Uuid) -> Duration {
-    let mut scan = IndexScan {
+fn scan_of(account: Uuid, limit: u16) -> IndexScan {
+    IndexScan {
         index: "statement".into(),
         equal: vec![account.to_string().into()],
-        limit: 100,
+        limit,
         ..IndexScan::default()
-    };
+    }
+}
+
+/// Asks for the largest page of the first account's statement, and prints what came back.
+fn flood_with_statements(address: &str, connections: usize, seconds: u32) {
+    let domain = Typed::<Ledger>::of_version(1).expect("it has that");
+    let scan =
+        domain.reach().expect("it has an index").scan(&scan_of(Uuid(0), 0)).expect("it is well formed");
+    let query = NewEvent::new(domain.id(), scan.version, scan.bytes);
+    let heard = flood::flood(address, connections, &query, Duration::from_secs(seconds.into()));
+    let rate = heard.answers.into_inner() / u64::from(seconds);
+    println!("{}", serde_json::json!({"queries/s": rate, "refused": heard.refusals.into_inner()}));
+}
+
+/// The time for an account's first 100 lines.
+fn statement(client: &mut Client, account: Uuid) -> Duration {
+    let mut scan = scan_of(account, 100);
     let (domain, mut lines, began) =
         (Typed::<Ledger>::of_version(1).expect("it has that"), 0, Instant::now());
     client.scan(&domain, &mut scan, |_, _| lines += 1).expect("the cluster answers").expect("a page");
