@@ -21,12 +21,12 @@ from pathlib import Path
 
 from launcher.checks import Failure
 
-from . import applications, archive, clients, counts, flood, healing, host, loads, peers, rest, shop, state
+from . import applications, archive, clients, counts, flood, healing, host, loads, peers, rest, shop, state, sweep
 from .round import TARGET, TOP, Cases, Figures, Round
 
 SCENARIOS: list[Callable[..., Cases]] = [
     *(loads.rates, loads.failover, loads.cores, loads.conditions, loads.tls, loads.soak, flood.flood),
-    *(state.recovery, state.aged, state.large, state.merge, state.members),
+    *(state.recovery, state.aged, state.large, state.merge, state.members, sweep.sweep),
     *(healing.rejoin, healing.flips, healing.holds, archive.following, archive.requests, archive.restore),
     *(rest.rest, rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
     *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, applications.ledger),
@@ -34,9 +34,9 @@ SCENARIOS: list[Callable[..., Cases]] = [
 ]
 # These take long, repeat themselves, or come to the same each time.
 ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tigerbeetle", "scale", "forecast", "board", "typed"}
-ONCE |= {"aged", "rejoin", "flips", "holds", "ledger", "requests", "restore"}
+ONCE |= {"aged", "rejoin", "flips", "holds", "ledger", "requests", "restore", "sweep"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
-BUILDS |= dict.fromkeys(["tpcc", "ledger", "flood"], "--bins --example applications")
+BUILDS |= dict.fromkeys(["tpcc", "ledger", "flood", "sweep"], "--bins --example applications")
 
 Results = dict[tuple[str, bool], list[Figures]]
 """By case, and whether it is of the other build."""

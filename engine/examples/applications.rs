@@ -1,56 +1,17 @@
-//! The ledger and TPC-C in one program, for tests and benchmarks. `applications drive` sends their loads.
-//!
-//! The domain `tickets` shows how entities that exist get an index, and how a version sweeps them.
+//! The ledger, TPC-C and the domain `tickets` in one program, for tests and benchmarks. `applications drive` and
+//! `applications tickets` send their loads.
 
 use std::process::ExitCode;
 
-use assize_applications::{Drive, register};
-use assize_typed::*;
-
-#[derive(Entity)]
-#[entity(kind = 1, id = u64, sweep(2, close_if_disbanded))]
-#[index(queue, equal(team), order(urgency), since = 2)]
-struct Ticket {
-    team: u8,
-    urgency: i32,
-}
-
-#[derive(Data)]
-enum Tickets {
-    Put { ticket: Id<Ticket>, team: u8, urgency: i32 },
-    Close { ticket: Id<Ticket> },
-}
-
-fn close_if_disbanded(ticket: Id<Ticket>, it: &Ticket) -> Option<Tickets> {
-    (it.team == 99).then_some(Tickets::Close { ticket })
-}
-
-#[derive(Reason)]
-enum Refusal {
-    NoTeam,
-}
-
-impl Logic for Tickets {
-    const NAME: &str = "tickets";
-    const VERSIONS: Versions = 1..=3;
-    type Response = Ticket;
-    type Reason = Refusal;
-
-    fn apply(self, tx: &mut Tx) -> Result<Ticket, Refusal> {
-        match self {
-            Tickets::Put { team: 0, .. } => reject(Refusal::NoTeam),
-            Tickets::Put { ticket, team, urgency } if tx.find(ticket).is_none() => {
-                tx.create(ticket, Ticket { team, urgency })
-            }
-            Tickets::Put { ticket, team, urgency } => {
-                tx.update(ticket, |it| (it.team, it.urgency) = (team, it.urgency + urgency))
-            }
-            Tickets::Close { ticket } => tx.remove(ticket),
-        }
-    }
-}
+use assize_applications::tickets::{TicketLoad, Tickets};
+use assize_applications::{Drive, register, register_tickets};
+use assize_typed::{Typed, TypedError};
 
 fn main() -> ExitCode {
+    if std::env::args().nth(1).is_some_and(|word| word == "tickets") {
+        TicketLoad::main(std::env::args().skip(1));
+        return ExitCode::SUCCESS;
+    }
     if std::env::args().nth(1).is_some_and(|word| word == "drive") {
         Drive::main(std::env::args().skip(1));
         return ExitCode::SUCCESS;
@@ -64,7 +25,8 @@ fn main() -> ExitCode {
             &[|all| all.register(Typed::<Tickets>::of_version(1)?).map_err(TypedError::Registry)],
             None,
         ),
+        Ok("tickets") => assize::program::main("applications", &[register_tickets], None),
         Ok("tpcc") => assize::program::main("applications", &[tpcc], None),
-        _ => assize::program::main("applications", &[ledger, tpcc, assize::register::<Tickets>], None),
+        _ => assize::program::main("applications", &[ledger, tpcc, register_tickets], None),
     }
 }

@@ -5,13 +5,14 @@
 pub mod company;
 mod flood;
 pub mod terminals;
+pub mod tickets;
 pub mod tpcc;
 
 use std::time::{Duration, Instant};
 
 use assize_client::{Client, IndexScan, NewEvent, Options};
 use assize_domain::{Domain, DomainRegistry};
-use assize_typed::{Id, Text, Typed, TypedError, Uuid};
+use assize_typed::{Id, Logic, Text, Typed, TypedError, Uuid};
 use clap::{Parser, ValueEnum};
 use ledger::{Account, Answer, Figures, Ledger, Leg, Limit, NewAccount, Transfer};
 
@@ -25,14 +26,22 @@ use terminals::{Call, ask, run, submit};
 /// The registry has the domain already.
 #[inline(never)]
 pub fn register(domains: &mut DomainRegistry, tpcc: bool) -> Result<(), TypedError> {
-    let panics = |probe: fn()| std::panic::catch_unwind(probe).is_err();
+    if tpcc { register_checked::<tpcc::Tpcc>(domains) } else { register_checked::<Ledger>(domains) }
+}
+
+/// The same for the domain `tickets`.
+///
+/// # Errors
+/// The registry has the domain already.
+#[inline(never)]
+pub fn register_tickets(domains: &mut DomainRegistry) -> Result<(), TypedError> {
+    register_checked::<tickets::Tickets>(domains)
+}
+
+fn register_checked<L: Logic>(domains: &mut DomainRegistry) -> Result<(), TypedError> {
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
-    let added = if tpcc {
-        Typed::<tpcc::Tpcc>::register(domains, panics)
-    } else {
-        Typed::<Ledger>::register(domains, panics)
-    };
+    let added = Typed::<L>::register(domains, |probe| std::panic::catch_unwind(probe).is_err());
     std::panic::set_hook(hook);
     added
 }

@@ -7,6 +7,7 @@ use assize_api::{
 use assize_domain::notation::moment;
 use assize_metrics::{
     ControlNumbers, DomainReadings, LOGS, LogNumbers, Readings, STAGES, ShardNumbers, StageReadings,
+    SweepReadings,
 };
 use assize_node::access::{Caller, Right};
 use assize_wire::ReplicaId;
@@ -192,7 +193,11 @@ fn troubles(readings: &Readings) -> Vec<String> {
             )
         }),
     ];
-    troubles.into_iter().flatten().collect()
+    let stuck =
+        readings.sweeps.iter().filter_map(|SweepReadings { domain, version, percent, stuck, .. }| {
+            Some(format!("the sweep of {domain} {version} is stuck at {percent} %: {}", stuck.as_ref()?))
+        });
+    troubles.into_iter().flatten().chain(stuck).collect()
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Where cores write their numbers and others read them.
 
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use crate::numbers::{ControlCells, CoreCells, DomainCells, LogCells, ShardCells};
@@ -27,6 +28,8 @@ pub struct Board {
     domains: Box<[Box<[DomainCells]>]>,
     /// By core.
     stages: Box<[[StageCells; STAGES.len()]]>,
+    /// No core writes these, so they may have a lock.
+    sweeps: Mutex<Vec<SweepReadings>>,
 }
 
 /// What a domain is called.
@@ -45,6 +48,21 @@ pub struct DomainReadings {
     pub domain: DomainName,
     /// What its shards wrote.
     pub numbers: DomainNumbers,
+}
+
+/// A sweep that is under way.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SweepReadings {
+    /// The name of its domain.
+    pub domain: String,
+    /// The version of the logic that sweeps.
+    pub version: u16,
+    /// How much of the walk over all shards is done.
+    pub percent: u8,
+    /// The events that all leaders have submitted for it.
+    pub events: u64,
+    /// Why it does not go on. Only the leader knows.
+    pub stuck: Option<String>,
 }
 
 /// All that a board said when it was read.
@@ -66,6 +84,8 @@ pub struct Readings {
     pub domains: Vec<DomainReadings>,
     /// By stage, as [`STAGES`].
     pub stages: [StageReadings; STAGES.len()],
+    /// The sweeps that are under way.
+    pub sweeps: Vec<SweepReadings>,
 }
 
 impl Board {
@@ -82,6 +102,7 @@ impl Board {
             names: Box::default(),
             domains: (0..shards).map(|_| Box::default()).collect(),
             stages: (0..cores).map(|_| Default::default()).collect(),
+            sweeps: Mutex::default(),
         }
     }
 
@@ -156,6 +177,24 @@ impl Board {
         }
     }
 
+    /// What a sweep is at.
+    pub fn write_sweep(&self, sweep: SweepReadings) {
+        let mut sweeps = self.sweeps();
+        match sweeps.iter_mut().find(|it| it.domain == sweep.domain && it.version == sweep.version) {
+            Some(known) => *known = sweep,
+            None => sweeps.push(sweep),
+        }
+    }
+
+    /// The sweep of this version is not under way.
+    pub fn clear_sweep(&self, domain: &str, version: u16) {
+        self.sweeps().retain(|it| it.domain != domain || it.version != version);
+    }
+
+    fn sweeps(&self) -> MutexGuard<'_, Vec<SweepReadings>> {
+        self.sweeps.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// So many events took so long, in nanoseconds, to reach each of [`STAGES`].
     ///
     /// # Panics
@@ -215,6 +254,7 @@ impl Board {
                 .map(|(place, name)| self.read_domain(place, name))
                 .collect(),
             stages,
+            sweeps: self.sweeps().clone(),
         }
     }
 

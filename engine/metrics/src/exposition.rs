@@ -136,6 +136,10 @@ impl Metric {
                     self.labelled(&mut family, &[("domain", domain), ("status", status)], events)
                 })
             }),
+            Value::Sweep(value) => readings.sweeps.iter().try_for_each(|of| {
+                let version = of.version.to_string();
+                self.labelled(&mut family, &[("domain", &*of.domain), ("version", &version)], value(of))
+            }),
             Value::Stages => of_stages(&mut family, &readings.stages),
         }
     }

@@ -24,7 +24,7 @@ mod process;
 mod stages;
 mod state;
 
-pub use board::{Board, DomainName, DomainReadings, LOGS, Readings};
+pub use board::{Board, DomainName, DomainReadings, LOGS, Readings, SweepReadings};
 pub use exposition::{CONTENT_TYPE, Identity, PLAIN_CONTENT_TYPE, exposition, plain};
 pub use extra::{Extra, with_extras};
 pub use metrics::{Kind, METRICS, Metric, Scrape};

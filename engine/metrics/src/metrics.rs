@@ -60,6 +60,8 @@ pub(crate) enum Value {
     Endings,
     /// By domain and what it decided.
     Domains,
+    /// By the domain and the version of each sweep that is under way.
+    Sweep(fn(&crate::SweepReadings) -> u64),
     StreamTime,
     Stages,
 }
@@ -496,6 +498,18 @@ pub const METRICS: &[Metric] = &[
         &["domain", "status"],
         Value::Domains,
         "Events that a domain decided, by what it decided",
+    ),
+    gauge(
+        "assize_sweep_done_percent",
+        &["domain", "version"],
+        Value::Sweep(|sweep| sweep.percent.into()),
+        "How far a sweep is, while it is under way",
+    ),
+    gauge(
+        "assize_sweep_stuck",
+        &["domain", "version"],
+        Value::Sweep(|sweep| sweep.stuck.is_some().into()),
+        "Whether a sweep cannot go on, as the leader sees it",
     ),
     counter(
         "assize_shard_stripes_total",

@@ -3,12 +3,13 @@
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cell::LazyCell;
 use core::net::IpAddr;
 
 use assize_domain::{DomainRegistry, EntityId};
 use assize_wire::DomainId;
 use assize_wire::event::Event;
-use assize_wire::source::carried;
+use assize_wire::source::{SourceId, carried};
 use assize_wire::submitters::Submitter;
 use assize_wire::version::ENGINE;
 
@@ -118,14 +119,24 @@ impl Caller {
 
     /// Whether it may submit all of these events. Admission refuses a request with bytes that are no event.
     pub(crate) fn check_events(&self, mut events: &[u8], domains: &DomainRegistry) -> Result<(), Denied> {
-        if self.check(Right::SubmitAll).and(self.check(Right::Sources)).is_ok() {
+        if self
+            .check(Right::SubmitAll)
+            .and(self.check(Right::Sources))
+            .and(self.check(Right::Operate))
+            .is_ok()
+        {
             return Ok(());
         }
+        let first_of_sweeps = LazyCell::new(|| SourceId::of(SWEEP_SOURCES));
         while let Ok((event, rest)) = Event::parse(events) {
             let domain: DomainId = carried(&event).unwrap_or(event).domain();
             let submits = self.check(Right::Submit(domain));
             if event.number().is_some() {
                 self.check(Right::Sources)?;
+                // Whoever moves a sweep's source to its end leaves an index half filled (A24).
+                if SourceId::in_key(event.key()).0.0.wrapping_sub(first_of_sweeps.0) <= u32::MAX.into() {
+                    self.check(Right::Operate)?;
+                }
                 // Opening or moving a source belongs to no domain.
                 if domain != ENGINE || !self.may.iter().any(|right| matches!(right, Right::Submit(_))) {
                     submits?;
@@ -169,6 +180,9 @@ pub fn is_inspection(domains: &DomainRegistry, domain: DomainId, version: u16, p
         ids.flat_map(|id| domains.notations(domain).filter_map(move |of| of.inspection(id)));
     inspections.any(|inspection| inspection.version == version && inspection.bytes == payload)
 }
+
+/// The sources of sweeps have this name, a slash and a number.
+pub const SWEEP_SOURCES: &str = "assize-sweep";
 
 /// An inspection names its entity within so many bytes.
 const INSPECTED_WITHIN: usize = 33;

@@ -9,6 +9,7 @@
 //! | `joining.rs` | domains that join a cluster of released data, and wide ones |
 //! | `cores.rs` | order under any keys, events that run at home, and carriers |
 //! | `reach.rs` | TPC-C, the ledger, queries, and an index that is added |
+//! | `sweeps.rs` | sweeps at a full table of keys, past a rejected event and past leaders |
 //! | `pages.rs` | the cursors of an index, and its table |
 //! | `queries.rs` | queries that a replica does not run |
 //! | `readers.rs` | scans in a flood and through the log, and arrays with their own deadlines |
@@ -28,6 +29,7 @@ mod reach;
 mod readers;
 mod resharding;
 mod retries;
+mod sweeps;
 mod timers;
 mod transactions;
 

@@ -251,7 +251,7 @@ fn d4_the_log_says_why_an_event_was_a_fault_at_a_bounded_rate() {
     let site = single();
     let mut engine = site.start();
     let answers = post(&engine, None, &vec![put(1, 1, i32::MAX.into()); 500].into()).json();
-    engine.wait_until_said("attempt to add with overflow, at engine/examples/applications.rs:", 10);
+    engine.wait_until_said("attempt to add with overflow, at bench/applications/src/tickets.rs:", 10);
     let said = engine.said();
     assert!(
         said.contains(answers[1]["key"].as_str().unwrap()) && said.matches("domain-fault").count() < 499,

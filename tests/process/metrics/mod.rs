@@ -23,7 +23,10 @@ use seen::Seen;
 
 /// Series that stay at 0 in all of this: the inventory's logic does not fail, and what it cannot read is refused before
 /// it is logged, unless its logic is switched in between. RDMA needs a device, so `tests/lab/rdma.py` moves its series.
-const NOT_MOVED: [&str; 5] = [
+/// A sweep has series only while it is under way, and `applications/sweeps.rs` looks at those.
+const NOT_MOVED: [&str; 7] = [
+    "assize_sweep_done_percent",
+    "assize_sweep_stuck",
     "assize_rdma_failures_total",
     "assize_rdma_links",
     "assize_rdma_sent_bytes_total",

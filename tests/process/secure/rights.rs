@@ -98,6 +98,34 @@ fn s4_s25_each_route_needs_its_right_and_no_secret_is_written_down() {
 }
 
 #[test]
+fn a24_only_an_operator_and_the_engine_may_touch_the_source_of_a_sweep() {
+    let (authority, site) = (Authority::new(), Site::formatted(Settings::small()));
+    authority.grant("till", &["submit *", "sources"]);
+    authority.grant("admin", &["submit *", "sources", "operate"]);
+    authority.secure(&site);
+    let engine = site.start();
+    let [till, admin] = ["till", "admin"].map(|name| authority.client(name, &[engine.address()]));
+    for name in ["assize-sweep/0", "assize-sweep/4294967295"] {
+        let said = till.source(name).expect_err(name).to_string();
+        assert!(said.contains("lacks the right `operate`"), "{said}");
+        admin.source(name).unwrap();
+    }
+    till.source("assize-sweeper/0").unwrap();
+
+    for event in [
+        json!({"adjust": {"item": "item:1:1", "delta": 5, "reason": 0}}),
+        json!({"reserve": {"reservation": "reservation:1", "item": "item:1:1", "quantity": 1}}),
+        json!({"confirm": {"reservation": "reservation:1", "item": "item:1:1"}}),
+    ] {
+        let body = json!({"domain": "inventory", "event": event}).to_string();
+        assert_eq!(authority.ask(&engine, "till", "POST /v1/events", &body).json()["status"], "applied");
+    }
+    engine.stop();
+    site.more.borrow_mut().push_str("[logic]\ninventory = 2\n");
+    site.start().wait_until_said("removed what older logic left", 1);
+}
+
+#[test]
 fn s4_s18_the_client_port_names_a_missing_right_and_a_removed_identity_is_cut_off() {
     let (authority, site) = (Authority::new(), Site::formatted(Settings::small()));
     authority.grant("till", &["submit inventory", "sources"]);
