@@ -2,7 +2,7 @@
 
 use assize_api::{
     BackupStatus, Checkpoints, CoreStatus, DomainStatus, EngineStatus, LogStatus, Role, ShardStatus, Slots,
-    StageStatus, Status,
+    StageStatus, Status, SweepStatus,
 };
 use assize_domain::notation::moment;
 use assize_metrics::{
@@ -87,6 +87,7 @@ format!("the list has it at {address}, but it listens on port {port}: unless tha
         stream_time: moment::to_text(readings.stream_time_ns()),
         divergences: readings.divergences(),
         troubles: troubles(readings),
+        sweeps: readings.sweeps.iter().map(sweep_status).collect(),
         warnings: elsewhere.into_iter().collect(),
         changing: change,
         change_waits: news.waits,
@@ -159,6 +160,11 @@ fn domain_status(readings: &DomainReadings) -> DomainStatus {
         applied: numbers.applied,
         rejected: numbers.rejected,
     }
+}
+
+fn sweep_status(readings: &SweepReadings) -> SweepStatus {
+    let SweepReadings { domain, version, percent, events, stuck } = readings.clone();
+    SweepStatus { domain, version, percent, events, stuck }
 }
 
 fn stage_status((stage, readings): (&&'static str, &StageReadings)) -> StageStatus {

@@ -124,6 +124,15 @@ fn a21_a22_a_sweep_waits_at_a_rejected_entity_names_it_and_goes_on_there_under_e
     ask_until(follower, "/metrics", |it| {
         it.body.contains(&format!("assize_sweep_done_percent{labels} {percent}\n"))
     });
+    let sweep = ask(follower, "GET", "/v1/status").json()["sweeps"][0].take();
+    assert!(
+        sweep["domain"] == "tickets" && sweep["version"] == 2 && sweep["events"].as_u64() > Some(0),
+        "{sweep}"
+    );
+    let told = text(&ctl(&["status", "--http", &follower.http()], 11));
+    assert!(told.contains(&format!("the sweep of tickets 2 is under way: {percent} % done")), "{told}");
+    let of_leader = ask(running.engine(first), "GET", "/v1/status").json()["sweeps"][0].take();
+    assert!(stuck.ends_with(of_leader["stuck"].as_str().unwrap()), "{of_leader}");
 
     running.kill(first);
     let second = cluster.leader();

@@ -35,5 +35,5 @@ pub use received::Received;
 pub use schemas::schemas;
 pub use status::{
     Alarm, BackupStatus, Checkpoints, CoreStatus, DomainStatus, EngineStatus, KafkaStatus, KafkaTask,
-    LogStatus, ShardStatus, Slots, StageStatus, Status,
+    LogStatus, ShardStatus, Slots, StageStatus, Status, SweepStatus,
 };

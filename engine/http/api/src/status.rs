@@ -63,6 +63,9 @@ pub struct Status {
     /// What is amiss though it may be ready, in words: damaged records, overdue timers, or a copy under way.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub troubles: Vec<String>,
+    /// The sweeps that are under way.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub sweeps: Vec<SweepStatus>,
     /// What looks wrong, but may be meant.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
@@ -312,6 +315,24 @@ pub struct DomainStatus {
     pub applied: u64,
     /// Those that it rejected.
     pub rejected: u64,
+}
+
+/// A version of a domain's logic sweeps the entities.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct SweepStatus {
+    /// The domain's name.
+    pub domain: String,
+    /// That version.
+    pub version: u16,
+    /// How far it is. Each shard counts the same, however many entities it has.
+    pub percent: u8,
+    /// The events that all leaders have submitted for it.
+    pub events: u64,
+    /// Why it does not go on. Only the leader says.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stuck: Option<String>,
 }
 
 /// How long events took for one stage, over the life of the process. For the time between two requests, subtract their

@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use assize_api::{ClusterStatus, KafkaTask, Received, ReplicaSeen, Role, ShardStatus, Status};
+use assize_api::{ClusterStatus, KafkaTask, Received, ReplicaSeen, Role, ShardStatus, Status, SweepStatus};
 use assize_tools::aside;
 
 use super::upgrade::{Versions, versions_of};
@@ -133,6 +133,7 @@ fn text(seen: &ClusterStatus, rate: Option<f64>, at: &str) -> String {
         ]);
         notes.extend(notes_of(replica));
     }
+    notes.extend(sweeps(seen));
     notes.extend(archive::notes(seen));
     notes.extend(statuses(seen).find_map(shares));
     let cluster: Option<String> = statuses(seen).next().map(|status| heading(status, seen));
@@ -143,6 +144,16 @@ fn text(seen: &ClusterStatus, rate: Option<f64>, at: &str) -> String {
     let mut text = format!("{heading}{version}{rate}\n{}", table.text());
     notes.iter().for_each(|note| text.push_str(&format!("\n{note}")));
     text
+}
+
+/// Every replica follows a sweep, so the one that is furthest speaks for all.
+fn sweeps(seen: &ClusterStatus) -> Vec<String> {
+    let current = seen.replicas.iter().filter_map(ReplicaSeen::current);
+    let furthest = current.max_by_key(|status| (status.slots.published, status.leads));
+    let note = |SweepStatus { domain, version, percent, events, .. }: &SweepStatus| {
+        format!("the sweep of {domain} {version} is under way: {percent} % done, with {events} events")
+    };
+    furthest.iter().flat_map(|status| &status.sweeps).map(note).collect()
 }
 
 /// One partition may fill its shard, or its core, while others are empty.
