@@ -86,7 +86,7 @@ impl Asker<'_> {
                 "this event is no `#[query]`: submit it to /v1/events".to_owned(),
             ));
         }
-        let (slot, response) = self.ask(query).await?;
+        let (slot, response) = self.ask(query, false).await?;
         let response: Value =
             domains.response_to_json(self.domain, (Status::Applied, 0), None, &response).unwrap_or_default();
         Ok(QueryResult { slot: slot.0, response, ..QueryResult::default() })
@@ -98,7 +98,7 @@ impl Asker<'_> {
         let origin = Origin { cluster: self.faces.about.cluster.clone(), domain: self.domain.0 };
         let scan = request.resolve(&origin, reach)?;
         let query = reach.scan(&scan).map_err(|error| Problem::malformed(error.to_string()))?;
-        let (slot, response) = self.ask(query).await?;
+        let (slot, response) = self.ask(query, true).await?;
         let page = reach
             .page(&response)
             .ok_or_else(|| Problem::query_failed("the leader's answer is no page".to_owned()))?;
@@ -151,16 +151,36 @@ impl Asker<'_> {
         answer
     }
 
-    /// The response of a query, and the slot at which it holds.
-    async fn ask(&self, Payload { version, bytes }: Payload) -> Result<(Slot, Vec<u8>), Problem> {
+    /// The response of a query, and the slot at which it holds. A scan runs no rule of the domain, so it goes to the
+    /// next leader if one is lost (U35).
+    async fn ask(
+        &self,
+        Payload { version, bytes }: Payload,
+        is_scan: bool,
+    ) -> Result<(Slot, Vec<u8>), Problem> {
         let (query, within) = (NewEvent::new(self.domain, version, bytes), self.faces.limits.request_timeout);
-        let read = timeout(within, self.read(&query)).await.map_err(|_| match self.knows_engine() {
+        let read = async {
+            loop {
+                let read = self.read(&query).await?;
+                let answer = read
+                    .as_ref()
+                    .and_then(|read| QueryAnswer::parse(read.state.as_ref()?).zip(Some(read.slot)));
+                if !is_scan
+                    || answer
+                        .as_ref()
+                        .is_none_or(|(answer, _)| answer.reason != ReachReason::QueryLost.number())
+                {
+                    return Ok::<_, Problem>(answer);
+                }
+            }
+        };
+        let read = timeout(within, read).await.map_err(|_| match self.knows_engine() {
             true => Problem::unanswered(within).with_cause(self.faces),
             false => Problem::not_ready_at(self.faces, &self.faces.board.read()),
         })??;
         let needs_log = [ReachReason::SeveralHomes, ReachReason::NoQuery].map(ReachReason::number);
-        match read.and_then(|read| Some((read.slot, QueryAnswer::parse(&read.state?)?))) {
-            Some((slot, answer)) if !needs_log.contains(&answer.reason) => {
+        match read {
+            Some((answer, slot)) if !needs_log.contains(&answer.reason) => {
                 self.check(answer.status, answer.reason, &answer.response).map(|()| (slot, answer.response))
             }
             _ => self.log(query).await.map(|answer| (answer.position.slot, answer.response)),

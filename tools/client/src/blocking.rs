@@ -356,6 +356,9 @@ impl Client {
 
     /// Runs a `#[query]`, which sees every event that was answered. One that needs several shards goes through the log.
     ///
+    /// If the replica that has it never answers, it ends as `fault` with the reason [`crate::QUERY_LOST`]. Send it
+    /// again only if you know that the query has not stopped that replica.
+    ///
     /// # Errors
     /// As [`Client::read`].
     pub fn query(&mut self, query: &NewEvent) -> Result<QueryAnswer, ClientError> {
@@ -386,7 +389,13 @@ impl Client {
             Ok((reach, query)) => (reach, NewEvent::new(domain.id(), query.version, query.bytes)),
             Err(error) => return Ok(Err(error)),
         };
-        let QueryAnswer { status, reason, response } = self.query(&query)?;
+        // A scan runs no rule of the domain, so another replica can have it.
+        let until = self.shell.now().after(self.options.call_timeout);
+        let mut answer = self.query(&query)?;
+        while answer.reason == crate::QUERY_LOST && self.shell.now() < until {
+            answer = self.query(&query)?;
+        }
+        let QueryAnswer { status, reason, response } = answer;
         let why = || {
             NotationError::new(format!(
                 "the scan ended as {status} with the reason {reason}: is the index in force?"

@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use assize_wire::event::{EVENT_HEADER_BYTES, Event, EventError, encode_event};
 use assize_wire::limits::{STRIPE_EVENTS_MAX, padded};
-use assize_wire::message::{Consistency, EntityRef, Order, Query, Welcome};
+use assize_wire::message::{Consistency, EntityRef, Order, Query, QueryAnswer, Welcome};
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
 use assize_wire::{EntityId, EventKey, ReplicaId, Slot, StreamTime};
@@ -268,7 +268,8 @@ impl Core {
         number
     }
 
-    /// Takes a query in. Its answer comes as the one state of a read.
+    /// Takes a query in. Its answer comes as the one state of a read. If a replica has it and never answers, it ends as
+    /// `fault` with the reason [`crate::QUERY_LOST`]: the next replica might hang on it, too (U35).
     ///
     /// # Errors
     /// [`EventError`] when it is too long.
@@ -320,6 +321,7 @@ impl Core {
             self.flush_events(lane, now);
         }
         self.flush_reads(now);
+        self.lanes.iter_mut().for_each(|lane| lane.probed = false);
         self.check_invariants();
     }
 
@@ -394,6 +396,7 @@ impl Core {
     }
 
     /// A lane's connection could not be made or is gone. What was under way on it goes again, same keys, same bytes.
+    /// Only queries do not.
     pub fn handle_lost(&mut self, lane: LaneId, now: Tick) {
         match self.place(lane) {
             Place::Site(site) => self.finder.handle_lost(site, now),
@@ -403,7 +406,9 @@ impl Core {
                     self.finder.handle_doubt(now);
                 }
                 let jobs = lane.jobs();
+                let queries = lane.queries();
                 lane.handle_lost(now, &self.options);
+                queries.into_iter().for_each(|number| self.lose_query(number));
                 jobs.into_iter().for_each(|job| self.requeue(job));
             }
         }
@@ -543,6 +548,14 @@ impl Core {
         }
     }
 
+    /// A replica may have begun to run this query, and will not answer.
+    fn lose_query(&mut self, number: u64) {
+        if self.pending.reads.remove(&number).is_some() {
+            let answer = QueryAnswer::encode((Status::Fault, crate::QUERY_LOST), &[]);
+            self.reads_done.push_back((number, vec![EntityRead { slot: Slot::ZERO, state: Some(answer) }]));
+        }
+    }
+
     fn retry(&mut self, job: Job, now: Tick, hint: Duration) {
         let (min, max) = (self.options.backoff_min, self.options.backoff_max);
         self.pending.retry_later(job, now, hint, min, max);
@@ -571,7 +584,7 @@ impl Core {
     fn flush_events(&mut self, at: usize, now: Tick) {
         let (lane, events) = (&mut self.lanes[at], &self.pending.events);
         let may_be_shared = |ticket: &u64| events.get(*ticket).is_some_and(|event| !event.key_drawn);
-        if !std::mem::take(&mut lane.probed)
+        if !lane.probed
             && lane.is_quiet(now)
             && lane.ready().is_some()
             && lane.queue.iter().any(may_be_shared)
@@ -684,14 +697,22 @@ impl Core {
             let Some(read) = self.pending.reads.get(&number) else {
                 continue;
             };
-            let tag = lane.track(InFlight::Read(number), now);
-            let session = lane.session.as_mut().expect("the lane is ready");
-            match Event::parse(&read.query) {
-                Ok((event, _)) => {
-                    session.query(tag, &Query { consistency: Consistency::Linearizable, event })
-                }
-                Err(_) => session.read(tag, Consistency::Linearizable, &read.entities),
+            let Ok((event, _)) = Event::parse(&read.query) else {
+                let tag = lane.track(InFlight::Read(number), now);
+                let session = lane.session.as_mut().expect("the lane is ready");
+                session.read(tag, Consistency::Linearizable, &read.entities);
+                continue;
+            };
+            // A query is sent once, so it must not go to a leader that has gone unnoticed.
+            if !lane.probed && lane.is_quiet(now) {
+                lane.probe(now);
             }
+            if lane.probing {
+                return self.reads.push_front(number);
+            }
+            let tag = lane.track(InFlight::Query(number), now);
+            let session = lane.session.as_mut().expect("the lane is ready");
+            session.query(tag, &Query { consistency: Consistency::Linearizable, event });
         }
     }
 

@@ -63,6 +63,8 @@ pub(super) enum InFlight {
     /// The tickets by index in the request; [`ANSWERED`] where the answer came.
     Events(Vec<u64>),
     Read(u64),
+    /// It stays with its replica until that answers it, refuses it or is gone (U35).
+    Query(u64),
 }
 
 /// Shorter than any election.
@@ -159,7 +161,7 @@ impl Lane {
         }
     }
 
-    /// Everything that waits here or is under way, each event once, in the order in which the caller enqueued.
+    /// What waits here or is under way and may go again, each event once, in the order in which the caller enqueued.
     pub(super) fn jobs(&mut self) -> Vec<Job> {
         let mut jobs: Vec<Job> = self.queue.drain(..).map(Job::Event).collect();
         if self.part == Part::Current {
@@ -170,11 +172,19 @@ impl Lane {
                         jobs.extend(open.map(|ticket| Job::Event(*ticket)));
                     }
                     InFlight::Read(number) => jobs.push(Job::Read(*number)),
+                    InFlight::Query(_) => {}
                 }
             }
         }
         jobs.sort_unstable();
         jobs
+    }
+
+    /// The queries that are under way, also at a former leader.
+    pub(super) fn queries(&self) -> Vec<u64> {
+        let number =
+            |request: &InFlight| if let InFlight::Query(number) = request { Some(*number) } else { None };
+        self.in_flight.iter().flatten().filter_map(number).collect()
     }
 
     /// Another replica leads, or none is known to.

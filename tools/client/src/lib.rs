@@ -60,3 +60,7 @@ pub use transaction::TransactionError;
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;
+
+/// The reason of a [`QueryAnswer`] whose replica had the query and never answered. The query may have stopped that
+/// replica, so the client has asked no other.
+pub const QUERY_LOST: u16 = assize_domain::reach::ReachReason::QueryLost as u16;

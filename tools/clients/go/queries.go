@@ -5,9 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"net/http"
+	"net/http/httptrace"
+	"time"
 )
 
 // Query returns the response of a domain's query. One that its rules reject is an error.
+//
+// If a replica has the query and never answers, the error is a [*Problem] that says query_lost. No other replica is
+// asked then, because the query may have stopped that one.
 func (c *Client) Query(ctx context.Context, query Event, consistency Consistency) (Value, error) {
 	domain, event, err := encodeSingle(query)
 	if err != nil {
@@ -72,6 +78,9 @@ func (c *Client) ask(ctx context.Context, query map[string]any) (result queryRes
 	if err == nil {
 		err = c.read(ctx, "/v1/queries", func(ctx context.Context, r request) error {
 			result, r.body = queryResult{}, body
+			if _, runsRules := query["event"]; runsRules {
+				return c.exchangeOnce(ctx, r, &result)
+			}
 			return c.exchange(ctx, r, &result)
 		})
 	}
@@ -80,3 +89,29 @@ func (c *Client) ask(ctx context.Context, query map[string]any) (result queryRes
 	}
 	return result, nil
 }
+
+// exchangeOnce turns a failure into a refusal, which ends the retries, if the replica may have begun to run the query.
+func (c *Client) exchangeOnce(ctx context.Context, r request, result *queryResult) error {
+	hasLeft := false
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { hasLeft = true }})
+	r.silence = max(r.silence, querySilence)
+	err := c.exchange(ctx, r, result)
+	status := httpStatus(err)
+	isOpen := status == 0 || status == http.StatusBadGateway || status == http.StatusGatewayTimeout
+	if err == nil || !hasLeft || !isOpen || isUnfit(err) || c.interrupted(ctx) != nil {
+		return err
+	}
+	c.addresses.failed(r.address, err)
+	return &Problem{
+		StatusCode: http.StatusUnprocessableEntity,
+		Type:       problemPrefix + "query-failed",
+		Title:      "Query failed",
+		Detail:     fmt.Sprintf("%s (%s: %v)", queryLost, r.address, err),
+	}
+}
+
+const (
+	// A query is sent once, so it must outlast an election.
+	querySilence = 10 * time.Second
+	queryLost    = "query_lost: the replica did not answer. The query may have stopped it, so no other replica was asked"
+)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -26,4 +27,20 @@ func TestAScanGoesOnAtItsCursorUntilItsLimit(t *testing.T) {
 	response, err := client.Query(t.Context(), JSON("d", 1), Local)
 	matches(t, err, nil)
 	equal(t, names+response.String(), "bac7")
+}
+
+func TestAQueryThatMayHaveRunIsNotSentAgain(t *testing.T) {
+	for _, hangsUp := range []bool{true, false} {
+		client := newReplica(t, func(w http.ResponseWriter, _ *http.Request, n int, _ []Prepared) {
+			if n == 1 && hangsUp {
+				panic(http.ErrAbortHandler)
+			}
+			w.WriteHeader([]int{503, 504, 200}[n])
+			fmt.Fprint(w, `{"response":7}`)
+		}).connect(t)
+		_, err := client.Query(t.Context(), JSON("d", 1), Linearizable)
+		equal(t, strings.Contains(fmt.Sprint(err), "query_lost"), true)
+		response, _ := client.Query(t.Context(), JSON("d", 1), Linearizable)
+		equal(t, response.String(), "7")
+	}
 }

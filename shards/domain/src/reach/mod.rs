@@ -257,6 +257,9 @@ crate::reasons! {
         /// A rejection, in place of that of the rules (A16).
         NoteNeedsUpgrade = 0xff34, "the rules reject it and keep a note, which needs engine version 9: \
             finish the cluster's upgrade with `assizectl upgrade`";
+        /// A client gives this `fault` itself (U35).
+        QueryLost = 0xff3f, "the replica that had the query did not answer. The query may have stopped it, so no other \
+            replica was asked";
     }
 }
 

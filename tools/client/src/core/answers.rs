@@ -186,14 +186,16 @@ impl Core {
         whole: bool,
         states: States<'_>,
     ) -> Result<(), SessionError> {
-        let Some(InFlight::Read(number)) = self.lanes[lane].in_flight[tag as usize] else {
-            return Err(SessionError::UnknownRequest { number: tag });
+        let (number, is_query) = match self.lanes[lane].in_flight[tag as usize] {
+            Some(InFlight::Read(number)) => (number, false),
+            Some(InFlight::Query(number)) => (number, true),
+            _ => return Err(SessionError::UnknownRequest { number: tag }),
         };
         if whole {
             self.lanes[lane].finish(tag);
         }
         // The read was begun anew at another replica: parts of both would not hold at one time.
-        if self.lanes[lane].part != Part::Current {
+        if self.lanes[lane].part != Part::Current && !is_query {
             return Ok(());
         }
         let Some(read) = self.pending.reads.get_mut(&number) else {
@@ -225,7 +227,11 @@ impl Core {
             Some(InFlight::Events(tickets)) => {
                 tickets.into_iter().filter(|ticket| *ticket < MEMBER).map(Job::Event).collect()
             }
-            Some(InFlight::Read(number)) => vec![Job::Read(number)],
+            // Unlike the others, it has not gone elsewhere when this replica ceased to lead.
+            Some(InFlight::Query(number)) if self.lanes[lane].part != Part::Current => {
+                return self.requeue(Job::Read(number));
+            }
+            Some(InFlight::Read(number) | InFlight::Query(number)) => vec![Job::Read(number)],
             None => Vec::new(),
         };
         for job in &jobs {

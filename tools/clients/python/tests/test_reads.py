@@ -58,6 +58,14 @@ def test_a_scan_goes_on_at_its_cursor_until_its_limit(replica, client):
     assert client.query(assize.Event("ledger", {"balance": {}}, read=str)) == "7"
 
 
+@pytest.mark.parametrize("ending", [None, (504, {})])
+def test_a_query_that_may_have_run_is_not_sent_again(replica, client, ending):
+    replica.script = [(503, {}), ending, (200, {"entities": [], "response": 7})]
+    with pytest.raises(assize.Refused, match="query_lost"):
+        client.query("books", {"total": {}})
+    assert len(replica.arrays) == 2
+
+
 def test_a_query_takes_what_submit_takes(replica, client):
     async def ask():
         async with assize.AsyncClient(replica.url) as other:

@@ -1,7 +1,9 @@
 import type { Cluster } from "./cluster.js";
 import { type EntityJson, entityOf } from "./entities.js";
+import { AnotherCluster, Refused } from "./errors.js";
 import { type Limits, retry } from "./failover.js";
 import { exact, revive } from "./json.js";
+import { Unusable } from "./transport.js";
 import type { DomainEvent, Entity, GetOptions, ScanOptions, Value } from "./types.js";
 
 interface Found {
@@ -10,14 +12,40 @@ interface Found {
     readonly next: string | null;
 }
 
+/** A query is sent once, so it must outlast an election. */
+const QUERY_SILENCE_MS = 10_000;
+const QUERY_LOST = "query_lost: the replica did not answer. The query may have stopped it, so no other replica was asked";
+
+const REQUEST = { path: "/v1/queries", headers: { "content-type": "application/json" } };
+
 async function ask(cluster: Cluster, query: object, limits: Limits): Promise<Found> {
     const text = JSON.stringify(exact(query));
-    const request = { path: "/v1/queries", headers: { "content-type": "application/json" }, body: () => text };
-    return (await retry(cluster, limits, (attempt) => cluster.json(attempt, request))) as Found;
+    return (await retry(cluster, limits, (attempt) => cluster.json(attempt, { ...REQUEST, body: () => text }))) as Found;
 }
 
+/** A query runs the domain's rules. If they have stopped one replica, they would stop the next one, too. */
 export async function runQuery(cluster: Cluster, { domain, event }: DomainEvent, options: GetOptions & Limits): Promise<Value> {
-    return revive((await ask(cluster, { domain, event, consistency: options.consistency ?? "linearizable" }, options)).response);
+    const text = JSON.stringify(exact({ domain, event, consistency: options.consistency ?? "linearizable" }));
+    const found = await retry(cluster, options, async (attempt) => {
+        const progress = { hasLeft: false };
+        const body = (): string => {
+            progress.hasLeft = true;
+            return text;
+        };
+        try {
+            return await cluster.json({ ...attempt, silenceMs: Math.max(attempt.silenceMs, QUERY_SILENCE_MS) }, { ...REQUEST, body });
+        } catch (failure) {
+            if (!progress.hasLeft || attempt.signal.aborted || wasTurnedDown(failure)) throw failure;
+            cluster.addresses.leave(attempt.origin);
+            throw new Refused(422, "Query failed", `${QUERY_LOST} (${String(failure)})`);
+        }
+    });
+    return revive((found as Found).response);
+}
+
+function wasTurnedDown(failure: unknown): boolean {
+    if (failure instanceof Refused) return failure.status !== 502 && failure.status !== 504;
+    return failure instanceof Unusable || failure instanceof AnotherCluster;
 }
 
 export async function* scanIndex(cluster: Cluster, domain: string, index: string, all: ScanOptions & Limits): AsyncGenerator<Entity, void> {

@@ -78,3 +78,12 @@ test("a rejected event has its typed response, also as the failed member of a tr
     assert.equal((await client.submit(typed)).response, "7");
     assert.equal((await client.submit({ all: [{ domain: "books", event: "open", read: Number }, typed] })).response, "7");
 });
+
+test("a query that may have run is not sent again", async (t) => {
+    for (const end of [(response) => void response.destroy(), (response) => problem(response, 504)]) {
+        const steps = [(response) => problem(response, 503), end, () => ({ response: 7 })];
+        const { client, requests } = await connect(t, ({ response, count }) => steps[count - 1](response));
+        await assert.rejects(client.query({ domain: "books", event: "total" }), { name: "Refused", message: /query_lost/ });
+        assert.equal(requests.length, 2);
+    }
+});

@@ -6,7 +6,7 @@ use assize_client::{Core, LaneAction, LaneId, NewEvent, Options, Outcome, SiteId
 use assize_wire::event::Event;
 use assize_wire::frame::{Frame, FrameKind, FrameWriter, Parsed};
 use assize_wire::message::{
-    Answer, Answers, EntityRef, EntityState, Read, Refused, RefusedCode, States, Submit, Welcome,
+    Answer, Answers, EntityRef, EntityState, Query, Read, Refused, RefusedCode, States, Submit, Welcome,
 };
 use assize_wire::outcome::Status;
 use assize_wire::{ClusterId, DomainId, EntityId, EventKey, Position, ReplicaId, ShardId, Slot, StreamTime};
@@ -296,6 +296,16 @@ impl Cluster {
                 self.replicas[at].refused += 1;
                 let leader = self.replicas[at].says.filter(|said| *said != at as u8).map(ReplicaId);
                 reply(&mut out, FrameKind::Refused, &refused(RefusedCode::NotLeader { leader }));
+            }
+            (FrameKind::Read, _) if Query::parse(frame.payload).is_some() => {
+                self.replicas[at].evaluated += 1;
+                let mut payload = States::header(1, Slot(1)).to_vec();
+                EntityState { index: 0, state: Some(&[at as u8]) }.encode(&mut payload);
+                reply(&mut out, FrameKind::States, &payload);
+                if self.replicas[at].holds {
+                    self.replicas[at].kept.push((lane, out));
+                    return;
+                }
             }
             (FrameKind::Read, _) => {
                 let read = Read::parse(frame.payload).unwrap();

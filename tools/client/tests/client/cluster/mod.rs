@@ -6,9 +6,9 @@ mod swarm;
 
 use std::time::Duration;
 
-use assize_client::{EntityRead, Options, Outcome};
-use assize_wire::Slot;
+use assize_client::{EntityRead, NewEvent, Options, Outcome, QueryAnswer};
 use assize_wire::outcome::Status;
+use assize_wire::{DomainId, Slot};
 use fake::{Cluster, Does};
 
 /// FollowTheLeader
@@ -285,4 +285,39 @@ fn a_read_survives_the_leader() {
     cluster.elect(Some(1));
     cluster.run_for(5);
     assert_eq!(cluster.core.poll_read(), Some((read, vec![EntityRead { slot: Slot(1), state: None }; 5])));
+}
+
+/// Sends a query to replica 0 after `before`, and has replica 1 lead after `after`. The answer is a replica's number.
+fn query_across_an_election(before: fn(&mut Cluster), after: fn(&mut Cluster)) -> (Vec<u8>, usize) {
+    let mut cluster = Cluster::led_by(0, 3);
+    cluster.run_for(1000);
+    before(&mut cluster);
+    cluster.core.enqueue_query(&NewEvent::new(DomainId(1), 1, vec![1])).unwrap();
+    cluster.run_for(5);
+    cluster.elect(Some(1));
+    cluster.run_for(2000);
+    after(&mut cluster);
+    cluster.run_for(10_000);
+    let (_, mut states) = cluster.core.poll_read().expect("the query has ended");
+    (states.remove(0).state.unwrap(), cluster.replicas[1].evaluated)
+}
+
+#[test]
+fn u35_a_query_that_a_replica_may_have_begun_goes_to_no_other() {
+    let holds = |cluster: &mut Cluster| cluster.replicas[0].holds = true;
+    let lost = (QueryAnswer::encode((Status::Fault, assize_client::QUERY_LOST), &[]), 0);
+    assert_eq!(query_across_an_election(holds, |cluster| cluster.kill(0)), lost, "it has ended");
+    assert_eq!(query_across_an_election(holds, |_| {}), lost, "it hangs");
+    assert_eq!(
+        query_across_an_election(holds, |cluster| cluster.replicas[0].holds = false),
+        (vec![0], 0),
+        "it is late"
+    );
+}
+
+#[test]
+fn u35_a_query_that_no_replica_has_begun_goes_to_the_next_leader() {
+    let answered = (vec![1], 1);
+    assert_eq!(query_across_an_election(|cluster| cluster.replicas[0].does = Does::Refuse, |_| {}), answered);
+    assert_eq!(query_across_an_election(|cluster| cluster.replicas[0].does = Does::Hang, |_| {}), answered);
 }

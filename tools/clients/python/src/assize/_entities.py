@@ -11,7 +11,7 @@ import msgspec
 
 from ._errors import Refused, TimedOut
 from ._events import Event, Reader
-from ._failover import Retry
+from ._failover import Broken, Retry
 from ._results import Entity
 from ._transport import Decoder, Transport
 from ._typed import Kind, Name
@@ -22,6 +22,9 @@ Values: TypeAlias = Sequence[object] | str | int | date
 
 # Each read takes a connection, and a replica has a limited number for all its callers.
 _READS_MAX = 32
+# A query is sent once, so it must outlast an election.
+_QUERY_PATIENCE_S = 10.0
+_QUERY_LOST = "query_lost: the replica did not answer. The query may have stopped it, so no other replica was asked"
 
 
 class _Page(msgspec.Struct):
@@ -105,7 +108,18 @@ class Entities:
             async with self._turns:
                 return _read_page(await self._transport.request(retry, "/v1/queries", body))
 
-        return await self._transport.persist(attempt, seconds)
+        async def attempt_once(retry: Retry) -> _Page:
+            """A query runs the domain's rules. If they have stopped this replica, they would stop the next one, too."""
+            retry.patience_s = max(retry.patience_s, _QUERY_PATIENCE_S)
+            try:
+                return await attempt(retry)
+            except Broken as broken:
+                if not broken.sent or broken.refusal is not None or broken.status not in (None, 502, 504):
+                    raise
+                self._transport.addresses.leave(retry.address)
+                raise Refused(f"{_QUERY_LOST} ({retry.address}: {broken})", 422, "Query failed") from broken
+
+        return await self._transport.persist(attempt_once if "event" in query else attempt, seconds)
 
     async def pages(
         self, domain: str, kind: str | None, read: Reader, of: str | None, seconds: float

@@ -26,13 +26,17 @@ class Broken(Exception):
         sent: The request may have had an effect.
         silent: The replica said nothing in time.
         refusal: The error to raise if no other address does better.
+        status: The HTTP status, if there was an answer.
     """
 
-    def __init__(self, detail: str, *, sent: bool = True, silent: bool = False, refusal: Refused | None = None) -> None:
+    def __init__(
+        self, detail: str, *, sent: bool = True, silent: bool = False, refusal: Refused | None = None, status: int | None = None
+    ) -> None:
         super().__init__(detail)
         self.sent = sent
         self.silent = silent
         self.refusal = refusal
+        self.status = status
 
 
 class Addresses:

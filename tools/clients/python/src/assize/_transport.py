@@ -211,7 +211,7 @@ def error_of(document: bytes, http_status: int | None = None) -> Broken | Refuse
     if 300 <= status < 400:
         return Broken("it redirects", refusal=Refused("the address redirects, and the client follows no redirect", status))
     if status in (408, 429) or not 400 <= status < 500:
-        return Broken(facts[0])
+        return Broken(facts[0], status=status)
     # These two speak of one address only: a removed member's address may serve something else by now.
     if problem.title == "Another cluster":
         return Broken(facts[0], sent=False, refusal=AnotherCluster(*facts))

@@ -136,7 +136,7 @@ final class Cluster {
     /** Returns the reply if it is final, and fails over if another replica may answer better. */
     Reply refusal(HttpUrl address, Reply reply) throws Unavailable {
         if (reply.isTransient()) {
-            throw fail(address, reply.detail(), true, null);
+            throw fail(address, reply.detail(), true, null).withStatus(reply.status());
         }
         if (reply.isOfStranger()) {
             // Only a 4xx proves that nothing was done. A proxy may redirect after it has passed the request on.

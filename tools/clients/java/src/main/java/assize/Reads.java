@@ -15,6 +15,11 @@ import okhttp3.HttpUrl;
 
 /** Reads entities. */
 final class Reads {
+    /** A query is sent once, so it must outlast an election. */
+    private static final int QUERY_PATIENCE_MS = 10_000;
+    private static final String QUERY_LOST =
+        "query_lost: the replica did not answer. The query may have stopped it, so no other replica was asked";
+
     final Consistency consistency;
     private final Cluster cluster;
 
@@ -42,8 +47,25 @@ final class Reads {
     JsonNode query(String domain, String member, Object what, Duration timeout) {
         byte[] body = Json.bytes(Map.of("domain", domain, member, what, "consistency", consistency.name().toLowerCase(Locale.ROOT)));
         Deadline deadline = Deadline.after(timeout);
-        return cluster.persist(deadline, (address, retry) ->
-                cluster.request(address, Cluster.url(address, "v1/queries").build(), body, retry, deadline).orThrow());
+        Cluster.Attempt<JsonNode> attempt = (address, retry) ->
+                cluster.request(address, Cluster.url(address, "v1/queries").build(), body, retry, deadline).orThrow();
+        return cluster.persist(deadline, member.equals("event") ? once(attempt, deadline) : attempt);
+    }
+
+    /** A query runs the domain's rules. If they have stopped one replica, they would stop the next one, too. */
+    private Cluster.Attempt<JsonNode> once(Cluster.Attempt<JsonNode> attempt, Deadline deadline) {
+        return (address, retry) -> {
+            retry.waitAtLeast(QUERY_PATIENCE_MS);
+            try {
+                return attempt.run(address, retry);
+            } catch (Unavailable failure) {
+                if (!failure.mayHaveLeft || failure.wasTurnedDown()) {
+                    throw failure;
+                }
+                cluster.check(deadline, failure);
+                throw new RequestException(RequestException.Kind.REFUSED, QUERY_LOST + " (" + failure.getMessage() + ")", failure);
+            }
+        };
     }
 
     Stream<Entity> scan(String domain, Scan scan, Duration timeout) {

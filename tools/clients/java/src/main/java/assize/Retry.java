@@ -20,6 +20,10 @@ final class Retry {
         return patienceMs;
     }
 
+    void waitAtLeast(int millis) {
+        patienceMs = Math.max(patienceMs, millis);
+    }
+
     /** Only silences make the patience grow. A refused connection says nothing about the time that an answer needs. */
     void silence(HttpUrl address) {
         silent.add(address);

@@ -8,10 +8,21 @@ final class Unavailable extends Exception {
     final boolean mayHaveLeft;
     /** What ends the call because no address will serve it, or null. */
     final RequestException hopeless;
+    private int status;
 
     Unavailable(String message, boolean mayHaveLeft, Throwable cause, RequestException hopeless) {
         super(message, cause);
         this.mayHaveLeft = mayHaveLeft;
         this.hopeless = hopeless;
+    }
+
+    Unavailable withStatus(int answered) {
+        status = answered;
+        return this;
+    }
+
+    /** Tells whether the server has said that it did not run the request, or is none of the cluster. */
+    boolean wasTurnedDown() {
+        return getCause() instanceof RequestException || status != 0 && status != 502 && status != 504;
     }
 }

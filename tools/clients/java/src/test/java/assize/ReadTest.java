@@ -35,6 +35,21 @@ class ReadTest {
     }
 
     @Test
+    void aQueryThatMayHaveRunIsNotSentAgain() throws Exception {
+        for (boolean hangsUp : List.of(true, false)) {
+            var asked = CompletableFuture.supplyAsync(() -> client.query(Event.of("books", "{}")));
+            replica.take().answer(503, "{}");
+            var second = replica.take();
+            if (hangsUp) {
+                second.exchange().close();
+            } else {
+                second.answer(504, "{}");
+            }
+            assertTrue(assertThrows(CompletionException.class, asked::join).getCause().getMessage().startsWith("query_lost"));
+        }
+    }
+
+    @Test
     void onlyAnAbsentEntityIsEmpty() throws Exception {
         var absent = client.getAsync("bank", "account:a/b?");
         var request = replica.take();
