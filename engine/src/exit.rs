@@ -27,11 +27,13 @@ pub enum Exit {
     Assertion = 7,
     /// The cluster has removed this replica from its members. A restart ends the same way.
     Removed = 8,
+    /// A query hung, or a stop did not finish in time. Nothing that was answered is lost, and a restart is safe.
+    Hung = 9,
 }
 
 impl Exit {
     /// All of them, ascending.
-    pub const ALL: [Exit; 9] = [
+    pub const ALL: [Exit; 10] = [
         Exit::Success,
         Exit::Internal,
         Exit::Usage,
@@ -41,6 +43,7 @@ impl Exit {
         Exit::Device,
         Exit::Assertion,
         Exit::Removed,
+        Exit::Hung,
     ];
 
     /// The exit code.
@@ -51,7 +54,7 @@ impl Exit {
 
     /// Whether another start may help, and does no harm. The packaged service restarts a process after the same codes.
     pub(crate) fn may_pass(self) -> bool {
-        matches!(self, Exit::Internal | Exit::Host)
+        matches!(self, Exit::Internal | Exit::Host | Exit::Hung)
     }
 
     /// Ends the process at once.
@@ -73,6 +76,13 @@ pub(crate) fn complain(error: &dyn Display, exit: Exit) -> Exit {
     exit
 }
 
+/// Says why, and ends the process whatever its other threads are waiting for.
+pub(crate) fn end_hung(why: &dyn Display) -> ! {
+    // The message may block, too, if nobody reads standard error.
+    crate::signals::kill_soon();
+    complain(why, Exit::Hung).now()
+}
+
 /// The codes as `assize --help` lists them.
 pub const TABLE: &str = "\
 Exit codes:
@@ -85,6 +95,7 @@ Exit codes:
   6  a write or flush failed; the replica stopped rather than retry
   7  an assertion of the engine failed; the message names it
   8  the cluster has removed this replica; its data directory is left as it is
+  9  a query hung, or a stop did not finish in time; nothing that was answered is lost
 With several --config, serve exits with the code of the first ring whose last run failed.";
 
 #[cfg(test)]

@@ -1,20 +1,22 @@
-//! Names the event that a domain was evaluating when the process aborted (D4). A stack overflow, a failed allocation
-//! and a second panic cannot be caught, and all end in SIGABRT. The same event would end every replica at each start.
+//! Names what a domain was evaluating when the process aborted (D4). A stack overflow, a failed allocation and a second
+//! panic cannot be caught, and all end in SIGABRT. The same event would end every replica at each start.
 
-use std::cell::Cell;
+use std::cell::OnceCell;
 use std::io::{self, Write};
 
-use assize_wire::{EventKey, Slot};
+use assize_shards::Purpose;
+use assize_wire::CoreId;
 
+use crate::doing::Cores;
 use crate::logging::DomainGuard;
 
 thread_local! {
-    static LAST: Cell<Option<(Slot, EventKey)>> = const { Cell::new(None) };
+    static OWN: OnceCell<(Cores, CoreId)> = const { OnceCell::new() };
 }
 
-/// This thread evaluates this event from now on, or none.
-pub(crate) fn note(event: Option<(Slot, EventKey)>) {
-    LAST.set(event);
+/// This thread is that core.
+pub(crate) fn note_core(cores: Cores, own: CoreId) {
+    OWN.with(|cell| drop(cell.set((cores, own))));
 }
 
 /// From now on an abort within a domain names its event, unless the program handles SIGABRT itself.
@@ -27,7 +29,7 @@ pub(crate) fn tell_at_abort() {
             return;
         }
         action.sa_sigaction = tell as extern "C" fn(libc::c_int) as usize;
-        action.sa_flags = libc::SA_RESETHAND | libc::SA_ONSTACK;
+        action.sa_flags = libc::SA_ONSTACK;
         libc::sigaction(libc::SIGABRT, &raw const action, std::ptr::null_mut());
     }
 }
@@ -58,20 +60,25 @@ impl Drop for SignalStack {
     }
 }
 
+/// It stays the handler until it has spoken, because several cores may abort at once.
 extern "C" fn tell(signal: libc::c_int) {
-    let mut line = io::Cursor::new([0; 256 + libc::PATH_MAX as usize]);
-    if let Some((slot, key)) = LAST.get().filter(|_| DomainGuard::entered()) {
-        let ring = assize_gate::crew::ring();
-        let file = ring.as_deref().unwrap_or("FILE");
-        let _fits = writeln!(
-            line,
-            "assize: a domain ended the process while it evaluated an event. If it does so on every replica, run on each: \
-             assize declare-fault --config {file} --slot {slot} --key {key}"
-        );
+    let mut line = io::Cursor::new([0; 4096 + libc::PATH_MAX as usize]);
+    if DomainGuard::entered() {
+        OWN.with(|own| {
+            let Some((cores, own)) = own.get() else { return };
+            let Some((_, call)) = cores.doing[usize::from(own.0)].read() else { return };
+            if call.purpose == Purpose::Event && cores.doing.len() > 1 {
+                // The other cores go on until they need this one. The line must cover all that they publish (D9).
+                std::thread::sleep(std::time::Duration::from_millis(500));
+            }
+            let _fits =
+                writeln!(line, "assize: a domain ended the process while it evaluated {}", cores.words(call));
+        });
     }
-    // SAFETY: both calls are allowed in a signal handler, and so many bytes were written to the buffer.
+    // SAFETY: all three calls are allowed in a signal handler, and so many bytes were written to the buffer.
     unsafe {
         libc::write(libc::STDERR_FILENO, line.get_ref().as_ptr().cast(), line.position() as usize);
+        libc::signal(signal, libc::SIG_DFL);
         libc::raise(signal);
     }
 }

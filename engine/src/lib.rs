@@ -27,6 +27,8 @@ pub mod cli;
 mod demo;
 mod deploy;
 pub mod doctor;
+mod doing;
+mod edited;
 pub mod exit;
 mod faces;
 mod faults;
@@ -52,6 +54,7 @@ mod serve;
 mod signals;
 mod standby;
 mod sweeper;
+mod watch;
 
 pub use assize_setup::config;
 pub use program::register;

@@ -8,12 +8,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::exit::Exit;
 
 static IS_WANTED: AtomicBool = AtomicBool::new(false);
+static IS_STOPPING: AtomicBool = AtomicBool::new(false);
 /// Carries the exit code and the reason into the new process.
 const FAILURE: &str = "ASSIZE_HELD_AFTER";
 
 /// From now on a failure replaces the process.
 pub(crate) fn enable() {
     IS_WANTED.store(true, Ordering::Relaxed);
+}
+
+/// The process was told to stop, and a new one would not know that.
+pub(crate) fn disable() {
+    IS_STOPPING.store(true, Ordering::Relaxed);
 }
 
 /// The reason and the code of the failure that has brought this process about.
@@ -26,6 +32,7 @@ pub(crate) fn cause() -> Option<(String, Exit)> {
 /// Returns only if this failure is not held.
 pub(crate) fn after(why: &str, exit: Exit) {
     if IS_WANTED.load(Ordering::Relaxed)
+        && !IS_STOPPING.load(Ordering::Relaxed)
         && !exit.may_pass()
         && let Ok(program) = std::env::current_exe()
     {

@@ -22,7 +22,8 @@ use crossbeam_channel::{Receiver, after, never, select, tick};
 use crate::addresses;
 use crate::boot::{self, BootError, Replica};
 use crate::config::{Agreed, ConfigFile};
-use crate::exit::{Exit, complain};
+use crate::edited::Edited;
+use crate::exit::{Exit, complain, end_hung};
 use crate::faces::{self, Asked};
 use crate::file_budget::FileBudget;
 
@@ -165,6 +166,9 @@ impl Life {
         if !is_marked {
             boot::unmark_unreadable(file, self.domains.speaks()).map_err(|error| self.refuse(&error))?;
         }
+        boot::declare_configured(file, &self.domains).map_err(|error| self.refuse(&error))?;
+        let edited =
+            Edited::before_start(file, self.domains.speaks()).map_err(|error| self.refuse(&error))?;
         let replica = boot::start_at(file, Arc::clone(&self.domains), self.fault(), kept);
         if let Err(error @ BootError::Recovery(RecoveryError::Rebuild { .. })) = &replica {
             return Ok(Next::Damaged(Box::new(file.clone()), error.to_string(), error.exit()));
@@ -192,8 +196,9 @@ impl Life {
         let asked = faces::serve(file, &mut replica, &bulletin, started).map_err(no_http)?;
         *standby = None;
         asked.iter().for_each(|asked| self.print(format_args!("http {}", asked.address)));
-        let _sweepers = crate::sweeper::start(&file.config, &replica)
-            .map_err(|error| self.complain(&format!("starting a thread: {error}"), Exit::Host))?;
+        let no_thread = |error| self.complain(&format!("starting a thread: {error}"), Exit::Host);
+        let _sweepers = crate::sweeper::start(&file.config, &replica).map_err(no_thread)?;
+        let _watch = crate::watch::start(&replica, &bulletin).map_err(no_thread)?;
         // Not only once it serves: the first replica of a cluster waits for the others.
         self.notify("READY=1");
         if let Setting::Embedded(_, tell) = &self.setting {
@@ -201,7 +206,7 @@ impl Life {
         }
         let (scanner, members) =
             (Arc::clone(&replica.scanner), replica.agreed.members(replica.list.as_deref()));
-        let end = self.listen(file, replica, &bulletin, asked.as_ref(), started);
+        let end = self.listen(file, replica, &bulletin, asked.as_ref(), started, &edited);
         scanner.close();
         if matches!(end, Ok(Next::Start)) {
             *standby = port.map(|port| Standby::start(port, file, members, &self.domains));
@@ -239,6 +244,7 @@ impl Life {
         bulletin: &Bulletin,
         asked: Option<&Asked>,
         started: Instant,
+        edited: &Edited,
     ) -> Result<Next, RingError> {
         let (mut alarms, seconds) = (Alarms::new(file, &replica), tick(Duration::from_secs(1)));
         // `end` is set once the cores were asked to stop.
@@ -259,6 +265,9 @@ impl Life {
                 }),
                 recv(self.requests) -> request => match request {
                     Ok(Request::Measure) => replica.measure(),
+                    Ok(Request::Stop(_)) if self.claim().is_none() && bulletin.read().hung_rule.is_some() => {
+                        end_hung(&"a rule hangs, so the stop cannot finish and the process ends now. Nothing that was answered is lost")
+                    }
                     Ok(Request::Stop(signal)) => {
                         tracing::info!(signal, "stopping: no more events are admitted");
                         replica.stop();
@@ -270,6 +279,7 @@ impl Life {
                     Ok(Notice::Serving(_)) => {
                         serving += 1;
                         if serving == replica.mailboxes.len() {
+                            edited.note_served();
                             self.announce(&replica, started.elapsed());
                         }
                     }
@@ -295,7 +305,7 @@ impl Life {
                     Ok(Notice::Told(notice)) => crate::alarms::notices::log(&notice),
                     Ok(Notice::Denied(_) | Notice::PeerTls(_) | Notice::DialFailed(_)) => {}
                     Ok(Notice::ClockContradicted(contradicted)) => log_clock(contradicted),
-                    Ok(Notice::Quarantined(quarantine)) => log_quarantine(&quarantine),
+                    Ok(Notice::Quarantined(quarantine)) => log_quarantine(&quarantine, edited, bulletin),
                     Ok(Notice::Switch(ask, end)) => faces::switched(asked, ask, &end),
                     Ok(Notice::HandOver(ask, end)) => {
                         log_hand_over(end);
@@ -453,7 +463,7 @@ fn log_hand_over(end: HandOverEnd) {
 }
 
 /// What an operator is to do about a quarantined replica (C5).
-fn log_quarantine(quarantine: &Quarantine) {
+fn log_quarantine(quarantine: &Quarantine, edited: &Edited, bulletin: &Bulletin) {
     if quarantine.ends_by_take_over() {
         tracing::warn!(code = %"rebuilding", "{quarantine}: until a checkpoint has come this replica publishes nothing and answers nobody");
         return;
@@ -461,6 +471,13 @@ fn log_quarantine(quarantine: &Quarantine) {
     tracing::error!(code = %"quarantined", "quarantined: {quarantine}");
     if quarantine.keeps_disk() {
         return;
+    }
+    if edited.explains(quarantine) {
+        let text = "the program or its `[faults]` has changed since this slot was evaluated. Check the rules first: a rule \
+            that gives another outcome needs a new version. Start the former or a mended program, and the replica comes back \
+            by itself. If no rule has changed, test this machine's memory, CPU and disk, then rebuild the replica";
+        tracing::error!(code = %"quarantined", "{text}");
+        return bulletin.alarm(text.to_owned(), None);
     }
     tracing::error!(
         code = %"quarantined",

@@ -24,6 +24,12 @@ pub(crate) fn block_with_hangup() -> io::Result<StopSignals> {
     block_all(&[libc::SIGTERM, libc::SIGINT, libc::SIGHUP])
 }
 
+/// Has the kernel end the process in five seconds, by SIGALRM.
+pub(crate) fn kill_soon() {
+    // SAFETY: it takes no pointer, and nothing else here sets an alarm.
+    unsafe { libc::alarm(5) };
+}
+
 /// The name that [`StopSignals::wait`] gives SIGHUP.
 pub(crate) const HANGUP: &str = "SIGHUP";
 

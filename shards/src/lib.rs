@@ -45,7 +45,7 @@ mod timers;
 pub mod warden;
 mod work;
 
-pub use arbiter::{Dictated, PanicGuard};
+pub use arbiter::{Dictated, DomainCall, PanicGuard, Purpose, Variant};
 pub use assize_wire::manifest::Ordered as OrderedSlot;
 pub use budget::Budget;
 pub use checkpoint::{CheckpointStep, PartRecord, PartSize, RestoreError, ShardRestore, StateDigest};

@@ -1,11 +1,13 @@
 //! What the programs assume of their host: limits, shortages, paths, signals and a service manager.
 
 use std::os::unix::net::UnixDatagram;
+use std::time::Duration;
 
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 
 use crate::engine::{DEADLINE, Engine};
 use crate::faces::{adjust_body, ask, ask_until, post};
+use crate::load::adjust;
 use crate::memory::{Shop, small_site};
 use crate::raw::Raw;
 use crate::site::{Settings, Site, assize, assize_load, assizectl, text, with_files};
@@ -74,6 +76,7 @@ fn h3_a_shortage_of_files_is_named_and_is_no_damage() {
         let before = prlimit(pid, Resource::Nofile, few).unwrap();
         std::thread::scope(|scope| {
             scope.spawn(|| if writes { shop.age(&mut client, 220_000) } else { shop.check(&mut client) });
+            engine.wait_until_said("is tried until it can", 1);
             engine.wait_until_said("the process has too many open files (EMFILE)", 1);
             prlimit(pid, Resource::Nofile, before).unwrap();
         });
@@ -82,6 +85,35 @@ fn h3_a_shortage_of_files_is_named_and_is_no_damage() {
         assert!(!engine.said().contains("damage"), "{}", engine.said());
     }
     engine.stop();
+}
+
+#[test]
+fn h9_h10_a_shortage_is_named_to_a_new_caller_and_sigterm_ends_the_process() {
+    let site = Site::formatted(Settings::with_checkpoints(vec![vec![0]]));
+    let mut engine = site.start();
+    let mut client = engine.client();
+    assert!(client.submit(&[adjust(1, 1)]).unwrap()[0].took_effect());
+    let pid = Pid::from_raw(engine.id() as i32);
+    let few = Rlimit { current: Some(3), ..getrlimit(Resource::Nofile) };
+    let before = prlimit(pid, Resource::Nofile, few).unwrap();
+    engine.wait_until_said("this replica is not ready: the process has too many open files", 1);
+    prlimit(pid, Resource::Nofile, before).unwrap();
+    ask_until(&engine, "/readyz", |answer| answer.status == 200);
+
+    // These need more segments than are prepared.
+    prlimit(pid, Resource::Nofile, few).unwrap();
+    for item in 0..100_000 {
+        client.enqueue(&adjust(item % 100, 1)).unwrap();
+    }
+    while !client.poll(Duration::from_secs(1)).unwrap().is_empty() {}
+    engine.terminate();
+    let (status, said) = engine.wait();
+    // On a busy host the pause may have had another cause, and then the stop can finish.
+    assert!(
+        status.success() || status.code() == Some(9) && said.contains("the stop has not finished"),
+        "{said}"
+    );
+    site.start().stop();
 }
 
 #[test]

@@ -31,6 +31,10 @@ pub struct News {
     pub quarantine: Option<String>,
     /// Why it is not ready though it was, in words (R6).
     pub not_ready: Option<String>,
+    /// Which rule of a domain hangs, in words (D7).
+    pub hung_rule: Option<String>,
+    /// What the process lacks, in words (H10).
+    pub shortage: Option<String>,
     /// Replicas to which a connection has been missing for a while.
     pub unreached: BTreeSet<u8>,
     /// What an operator was told last, the newest last: at most [`ALARMS_MAX`].
@@ -98,6 +102,10 @@ pub enum Passing {
     LeaderPort,
     /// A core's thread hangs.
     Stuck,
+    /// A rule of a domain hangs.
+    HungRule,
+    /// The process lacks open files or memory.
+    Shortage,
     /// A connection to this peer is missing.
     Unreached(u8),
     /// The archive does not keep up.
@@ -187,6 +195,8 @@ impl Bulletin {
                     | Passing::Disk
                     | Passing::Outcomes
                     | Passing::NotReady
+                    | Passing::HungRule
+                    | Passing::Shortage
                     | Passing::LeaderPort
                     | Passing::Founders
                     | Passing::Backup
@@ -195,6 +205,8 @@ impl Bulletin {
         );
         match about {
             Some(Passing::NotReady) => news.not_ready = Some(text.clone()),
+            Some(Passing::HungRule) => news.hung_rule = Some(text.clone()),
+            Some(Passing::Shortage) => news.shortage = Some(text.clone()),
             Some(Passing::Unreached(peer)) => drop(news.unreached.insert(peer)),
             _ => {}
         }
@@ -216,6 +228,8 @@ impl Bulletin {
         let mut news = self.news();
         match about {
             Passing::NotReady => news.not_ready = None,
+            Passing::HungRule => news.hung_rule = None,
+            Passing::Shortage => news.shortage = None,
             Passing::Unreached(peer) => drop(news.unreached.remove(&peer)),
             _ => {}
         }
@@ -242,12 +256,12 @@ impl News {
     pub fn why_not_ready(&self, readings: &Readings) -> Option<String> {
         Some(match (readings.state(), readings.stuck_core, &self.not_ready) {
             _ if readings.is_ready() => return None,
+            _ if let Some(cause) = self.hung_rule.as_ref().or(self.shortage.as_ref()) => cause.clone(),
             (State::Quarantined, ..) => Problem::not_ready(true).detail.clone(),
             (State::Stopping, ..) => "this replica is stopping; ask another one".to_owned(),
             (_, Some(core), _) => format!(
-                "this replica is not ready: the thread of core {core} hangs. If it takes a whole CPU (top -H), a \
-                 domain's rule may loop without end. Else check the device of `data_directory` (dmesg, iostat), and \
-                 whether the thread gets CPU time"
+                "this replica is not ready: the thread of core {core} hangs. Check the device of `data_directory` \
+                 (dmesg, iostat), and whether the thread gets CPU time"
             ),
             (.., Some(why)) => why.clone(),
             _ if let Some(alarm) =

@@ -14,7 +14,7 @@ resolves() { getent hosts "$1" > /dev/null; }
 # The name of the peers is also missing while DNS fails.
 is_uninstalled() { ! resolves "$peers" && resolves "$kubernetes" && ! resolves "$peers"; }
 # Such a replica is part of no majority.
-is_leaderless() { "$program" ctl ready 2>&1 | grep -q 'hears no leader'; }
+is_leaderless() { "$program" ctl ready 2>&1 | grep -q -e 'hears no leader' -e 'a rule hangs'; }
 
 while [ "$(date +%s)" -lt "$deadline" ]; do
     why=$("$program" cluster may-stop --others "$others" 2>&1)

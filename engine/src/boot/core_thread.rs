@@ -21,12 +21,13 @@ use assize_shards::{Rehearsal, Shard};
 use assize_wal::journal::Journaled;
 use assize_wal::recovery::Recovered;
 use assize_wal::{LogConfig, LogIdentity, Superblock};
-use assize_wire::{CoreId, LogId, ShardId};
+use assize_wire::{CoreId, LogId, ShardId, Slot};
 use crossbeam_channel::{Receiver, Sender};
 
 use super::guard::CatchUnwind;
 use super::logic::Logic;
 use crate::config::{Agreed, Config, Idle};
+use crate::doing::{Cores, Doing};
 use crate::reactor::{self, DISK_TAG, Failure, IdlePolicy, Network};
 use crate::reactor::{Mailbox, Notice, Parker, ReactorParts};
 
@@ -89,6 +90,7 @@ impl CoreThread {
                 tracing::warn!(code = %"not-pinned", cpu, "the thread cannot be pinned: it runs wherever the kernel puts it");
             }
             let _stack = crate::last_event::SignalStack::widen();
+            let doing = plan.show_doing(&peers);
             let others = peers.len() as u32 - 1;
             let device = DirectDevice::new(&data, DISK_TAG, DeviceOptions { others, ..device }, waker)
                 .with_journal(journal);
@@ -105,7 +107,7 @@ impl CoreThread {
                 .iter()
                 .filter(|domain| plan.config.time.hold_timers.iter().any(|name| name == domain.name()));
             let held: Vec<_> = held.map(|domain| domain.id()).collect();
-            let mut core = match plan.build() {
+            let mut core = match plan.build(doing) {
                 Ok(core) => core,
                 Err(error) => return drop(notices.send(Notice::Failed(id, Failure::Read(error)))),
             };
@@ -165,7 +167,29 @@ pub(super) struct CorePlan {
 }
 
 impl CorePlan {
-    fn build(self) -> Result<Core, ReadError> {
+    /// Lets an abort on this thread name what a domain is doing. Returns where this core notes that.
+    fn show_doing(&self, peers: &[Mailbox]) -> Arc<Doing> {
+        let doing = peers[usize::from(self.id.0)].doing();
+        let checkpoint =
+            self.recovered.checkpoint.as_ref().map_or(Slot::ZERO, |checkpoint| checkpoint.at.slot);
+        // A replay may hang before it has evaluated again all that was published.
+        for shard in &self.owned {
+            doing.note_evaluated(
+                *shard,
+                self.recovered.outcomes.last(*shard).unwrap_or(checkpoint).max(checkpoint),
+            );
+        }
+        let cores = Cores {
+            doing: peers.iter().map(Mailbox::doing).collect(),
+            domains: Arc::clone(&self.domains),
+            shards: self.agreed.shard_count,
+            ring: crew::ring(),
+        };
+        crate::last_event::note_core(cores, self.id);
+        doing
+    }
+
+    fn build(self, doing: Arc<Doing>) -> Result<Core, ReadError> {
         let CorePlan { id, owned, config, agreed, layout, domains, greeting, federation, rehearsal, .. } =
             self;
         let Logic { in_force: logic, wanted } = self.logic;
@@ -173,7 +197,7 @@ impl CorePlan {
         let identity = log_identity(&self.superblock);
         let quarantine = self.superblock.quarantine;
         let routing = agreed.routing();
-        let guard: Arc<dyn assize_shards::PanicGuard> = Arc::new(CatchUnwind);
+        let guard: Arc<dyn assize_shards::PanicGuard> = Arc::new(CatchUnwind(doing));
         let (detail, times) = (config.detail(), config.federation.election_times());
         let budget =
             config.memory.budget(&agreed.under(self.superblock.list.as_deref()), domains.state_bytes_max());

@@ -1,16 +1,17 @@
 //! A domain's panic becomes the outcome `fault` (D4): caught here, where threads and unwinding are.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
-use assize_shards::PanicGuard;
-use assize_wire::{EventKey, Slot};
+use assize_shards::{DomainCall, PanicGuard};
+use assize_wire::{EventKey, ShardId, Slot};
 
-use crate::last_event;
+use crate::doing::Doing;
 use crate::logging::DomainGuard;
 
-/// Catches the panics of domains. The engine's own panics are not caught anywhere: they end the process.
+/// Catches the panics of domains on one core. The engine's own panics are not caught anywhere: they end the process.
 #[derive(Debug)]
-pub(super) struct CatchUnwind;
+pub(super) struct CatchUnwind(pub(super) Arc<Doing>);
 
 impl PanicGuard for CatchUnwind {
     fn run(&self, body: &mut dyn FnMut()) -> bool {
@@ -19,11 +20,15 @@ impl PanicGuard for CatchUnwind {
         catch_unwind(AssertUnwindSafe(body)).is_ok()
     }
 
-    fn evaluate(&self, slot: Slot, key: EventKey, body: &mut dyn FnMut()) -> bool {
-        last_event::note(Some((slot, key)));
+    fn call(&self, call: &DomainCall, body: &mut dyn FnMut()) -> bool {
+        self.0.begin(call);
         let completed = self.run(body);
-        last_event::note(None);
+        self.0.end();
         completed
+    }
+
+    fn note_evaluated(&self, shard: ShardId, slot: Slot) {
+        self.0.note_evaluated(shard, slot);
     }
 
     fn tell_fault(&self, slot: Slot, key: EventKey) {

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `format.rs` | `assize format`: what the options say all replicas agree on |
 //! | `rebuild.rs` | `assize rebuild` and `assize declare-fault`: what the next start is to do (R3, D4) |
+//! | `declared.rs` | `[faults]`: events and variants that end as `fault` (D9) |
 //! | `recover.rs` | reads all logs, each in a thread of its own |
 //! | `start.rs` | superblock, recovery, the threads |
 //! | `listen.rs` | the ports: for clients, peers and HTTP |
@@ -14,6 +15,7 @@
 //! | `error.rs` | why a replica does not start, with its exit code |
 
 mod core_thread;
+mod declared;
 mod error;
 mod format;
 mod guard;
@@ -28,12 +30,13 @@ mod replay;
 mod start;
 
 pub use assize_setup::NewDisk;
+pub(crate) use declared::declare_configured;
 pub use error::BootError;
 pub use format::{FormatReport, format, format_on};
 pub(crate) use listen::{bind, resolve};
 pub(crate) use ports::check_exposed;
 pub use rebuild::rebuild;
-pub(crate) use rebuild::{declare_fault, mark_unreadable, unmark_unreadable};
+pub(crate) use rebuild::{declare_fault, lift_quarantine, mark_unreadable, unmark_unreadable};
 pub use start::{Replica, start, start_on};
 pub(crate) use start::{check_host, start_at};
 

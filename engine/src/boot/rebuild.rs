@@ -3,6 +3,7 @@
 
 use assize_device::DataDirectory;
 use assize_node::agreed::lock_of;
+use assize_shards::Variant;
 use assize_wal::formatted::{Formatted, formatted};
 use assize_wal::limits::DECLARED_MAX;
 use assize_wal::superblock::{SuperblockError, SuperblockStore};
@@ -50,11 +51,14 @@ pub(crate) fn mark_unreadable(file: &ConfigFile, has: Speaks) -> bool {
 /// A new process tries its own state again: somebody may have mended the cause.
 pub(crate) fn unmark_unreadable(file: &ConfigFile, has: Speaks) -> Result<(), BootError> {
     match super::superblock_in(&file.config.data_directory).and_then(|superblock| superblock.quarantine) {
-        Some(Quarantine::UNREADABLE) => {
-            change(file, has, |superblock, _| Ok(superblock.quarantine.take())).map(drop)
-        }
+        Some(Quarantine::UNREADABLE) => lift_quarantine(file, has),
         _ => Ok(()),
     }
+}
+
+/// The next start replays the log, and is quarantined again if the cause is still there.
+pub(crate) fn lift_quarantine(file: &ConfigFile, has: Speaks) -> Result<(), BootError> {
+    change(file, has, |superblock, _| Ok(superblock.quarantine.take())).map(drop)
 }
 
 /// Has the event with this key in this slot end as `fault` without being evaluated, or takes that back.
@@ -69,13 +73,14 @@ pub(crate) fn declare_fault(
         if event.0 <= checkpoint {
             return Err(BootError::Evaluated(event.0));
         }
-        superblock.declared.retain(|declared| *declared != event && declared.0 > checkpoint);
+        let is_needed = |(slot, key): (Slot, EventKey)| slot > checkpoint || Variant::of_key(key).is_some();
+        superblock.declared.retain(|declared| *declared != event && is_needed(*declared));
         superblock.declared.extend((!undo).then_some(event));
         if superblock.declared.len() > DECLARED_MAX { Err(BootError::TooManyDeclared) } else { Ok(()) }
     })
 }
 
-fn change<T>(
+pub(super) fn change<T>(
     file: &ConfigFile,
     has: Speaks,
     how: impl FnOnce(&mut Superblock, &Agreed) -> Result<T, BootError>,

@@ -10,12 +10,15 @@ use assize_node::{CoreMessage, Now};
 use crossbeam_channel::{Receiver, Sender, unbounded};
 use io_uring::{opcode, squeue, types};
 
+use crate::doing::Doing;
+
 /// The sending side of a core's channel. Never blocks and never waits for room (X3): what a core may have under way is
 /// bounded by its window.
 #[derive(Clone)]
 pub struct Mailbox {
     sender: Sender<CoreMessage>,
     wake: Arc<Wake>,
+    doing: Arc<Doing>,
 }
 
 impl Mailbox {
@@ -35,6 +38,11 @@ impl Mailbox {
         self.wake.abandoned.store(true, Ordering::SeqCst);
         // Also if it is awake: it may have looked at the flag, and be about to sleep.
         self.wake.write();
+    }
+
+    /// What the core has asked a domain to do. A core that hangs answers no message.
+    pub(crate) fn doing(&self) -> Arc<Doing> {
+        Arc::clone(&self.doing)
     }
 
     /// A callback that wakes the core, for other threads that have something ready for it.
@@ -130,7 +138,7 @@ pub fn mailbox() -> io::Result<(Mailbox, Receiver<CoreMessage>, Parker)> {
     let (sender, receiver) = unbounded();
     let wake = Arc::new(Wake { parked: AtomicBool::new(false), abandoned: AtomicBool::new(false), event });
     let parker = Parker { wake: Arc::clone(&wake), counter: Box::new(0), reading: false };
-    Ok((Mailbox { sender, wake }, receiver, parker))
+    Ok((Mailbox { sender, doing: Arc::new(Doing::new()), wake }, receiver, parker))
 }
 
 /// The clocks that a core is told of.

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::thread;
+use std::time::Duration;
 
 use assize_domain::DomainRegistry;
 use crossbeam_channel::{Sender, unbounded};
@@ -13,7 +14,7 @@ use super::{Claim, RingError, claims, held};
 use crate::boot::BootError;
 use crate::cli::ServeCommand;
 use crate::config::{ConfigError, ConfigFile};
-use crate::exit::{Exit, complain};
+use crate::exit::{Exit, complain, end_hung};
 use crate::serve::{Life, Request, Setting};
 use crate::{logging, relaunch, signals};
 
@@ -108,14 +109,30 @@ fn watch(
         (blocked.map_err(|error| BootError::Io("blocking signals", error))?, requests.clone());
     let wait = move || {
         while let Ok(name) = set.wait() {
-            if of_signals.send(Request::Stop(name)).is_err() {
-                return;
+            match name {
+                signals::HANGUP => drop(of_signals.send(Request::Stop(name))),
+                _ => stop(&of_signals, name),
             }
         }
     };
     let thread = thread::Builder::new().name("signals".to_owned()).spawn(wait);
     thread.map_err(|error| BootError::Io("starting the signal thread", error))?;
-    if command.until_stdin_closes { watch_stdin(requests) } else { Ok(()) }
+    if command.until_stdin_closes {
+        return watch_stdin(requests);
+    }
+    Ok(())
+}
+
+/// Asks the replicas to stop, and ends the process if they have not done so in time (H9). That is as safe as a crash.
+fn stop(requests: &Sender<Request>, reason: &'static str) {
+    relaunch::disable();
+    // The replicas may have ended already.
+    let _ = requests.send(Request::Stop(reason));
+    thread::sleep(STOPPED_WITHIN);
+    end_hung(&format_args!(
+        "the stop has not finished {STOPPED_WITHIN:?} after {reason}, so the process ends now. Nothing that was answered \
+         is lost. The lines above may say what it waited for"
+    ))
 }
 
 /// Makes the end of standard input a reason to stop, and a line `measure` the begin of the latencies.
@@ -127,8 +144,11 @@ fn watch_stdin(requests: Sender<Request>) -> Result<(), BootError> {
                 let _ = requests.send(Request::Measure);
             }
         }
-        let _ = requests.send(Request::Stop("end of standard input"));
+        stop(&requests, "end of standard input");
     };
     let thread = thread::Builder::new().name("stdin".to_owned()).spawn(wait);
     thread.map(drop).map_err(|error| BootError::Io("starting the thread that reads standard input", error))
 }
+
+/// A stop takes a few seconds. systemd and the chart kill after 60, and Kubernetes by default after 30.
+const STOPPED_WITHIN: Duration = Duration::from_secs(15);

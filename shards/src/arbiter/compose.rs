@@ -202,6 +202,7 @@ impl Composer {
         };
         self.touched.resize(padded(self.touched.len()), 0);
         let (digest, evaluated) = self.digested.finish(rules.keeps_pieces);
+        rules.guard.note_evaluated(rules.shard, stripe.slot());
         Published {
             slot: stripe.slot(),
             shard: rules.shard,

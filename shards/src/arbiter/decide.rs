@@ -20,7 +20,7 @@ use assize_wire::{DomainId, EngineVersion, EntityId, EventKey, Slot, StreamTime}
 
 use super::asks::Asks;
 use super::carriers::{carry_out_command, of_source};
-use super::rules::{Logic, LogicFinder, Rules};
+use super::rules::{DomainCall, Logic, LogicFinder, Purpose, Rules};
 use super::sheet::{Decision, EVERYWHERE, Sheet, Unrun};
 use super::stripe::ChosenStripe;
 use crate::Name;
@@ -74,6 +74,7 @@ pub(super) struct Seeds {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Unnamed {
     Invalid(u16),
+    /// Its domain has panicked, or an operator has declared its variant a fault (D9).
     Panicked,
 }
 
@@ -280,8 +281,16 @@ impl Decider<'_> {
         let domain = logic.domain;
         let entities = &mut *self.entities;
         entities.clear();
+        let declared = &self.rules.declared;
+        if !declared.is_empty()
+            && self.engine >= EngineVersion::V9
+            && logic.variant_of(event.payload()).is_declared(declared, self.slot, self.rules.shard)
+        {
+            return Err(Unnamed::Panicked);
+        }
         let mut named = Ok(());
-        if !self.rules.guard.run(&mut || named = domain.entities(event, entities)) {
+        let call = DomainCall::outside_log(Purpose::Entities, event.domain(), event.payload());
+        if !self.rules.guard.call(&call, &mut || named = domain.entities(event, entities)) {
             self.rules.guard.tell_fault(self.slot, event.key());
             return Err(Unnamed::Panicked);
         }

@@ -130,7 +130,7 @@ impl<'a> Evaluator<'a> {
         response.clear();
         let Task { event, time, .. } = task;
         let mut verdict = Verdict::Rejected(0);
-        let has_returned = self.rules.guard.evaluate(task.slot, task.unique_key(), &mut || {
+        let has_returned = self.rules.guard.call(&logic.call_for(task), &mut || {
             verdict = domain.evaluate(event, time, &mut States::within(cells, state_bytes_max), response);
         });
         match verdict {

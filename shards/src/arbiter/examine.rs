@@ -17,7 +17,7 @@ use assize_wire::{LogicVersion, LogicVersions, ShardId};
 
 use super::decide::{Consulted, Decider, Keyed, Seeds};
 use super::plan::Plan;
-use super::rules::Rules;
+use super::rules::{DomainCall, Purpose, Rules};
 use super::sheet::{Decision, Step, Unrun};
 use super::stripe::ChosenStripe;
 use crate::Name;
@@ -132,8 +132,11 @@ impl Examiner {
             };
             self.entities.clear();
             let mut is_named = false;
+            let call = DomainCall::outside_log(Purpose::Entities, event.domain(), event.payload());
             let has_returned = domain.reads(event.version())
-                && rules.guard.run(&mut || is_named = domain.entities(&event, &mut self.entities).is_ok());
+                && rules
+                    .guard
+                    .call(&call, &mut || is_named = domain.entities(&event, &mut self.entities).is_ok());
             if has_returned && is_named {
                 for id in self.entities.as_slice() {
                     found(

@@ -11,6 +11,7 @@
 //! | | `sheet.rs` | a step for each event: what becomes of it, and which entities it uses |
 //! | examine | `examine.rs` | walks through a stripe |
 //! | | `decide.rs`, `decide_transaction.rs` | ask the Warden and the domain about one event or transaction |
+//! | | `declared.rs` | variants whose events an operator has declared `fault` |
 //! | | `asks.rs` | keys that other shards own |
 //! | | `carriers.rs` | events whose source's number depends on how they end |
 //! | way 1 | `alone.rs` | the only shard runs its events on its records |
@@ -41,6 +42,7 @@ mod carriers;
 mod compose;
 mod decide;
 mod decide_transaction;
+mod declared;
 mod dictated;
 mod digest;
 mod evaluate;
@@ -71,6 +73,7 @@ pub(crate) use asks::Asking;
 pub(crate) use books::Books;
 pub(crate) use compose::Composer;
 pub(crate) use decide::Consulted;
+pub use declared::Variant;
 pub use dictated::Dictated;
 pub(crate) use evaluate::Scratch;
 pub(crate) use examine::Examiner;
@@ -80,8 +83,8 @@ pub(crate) use parcel::Needs;
 pub use parcel::Parcel;
 pub(crate) use plan::{Dispatch, Plan, Spares};
 pub(crate) use query::{BetweenSlots, Queries};
-pub use rules::PanicGuard;
 pub(crate) use rules::Rules;
+pub use rules::{DomainCall, PanicGuard, Purpose};
 pub(crate) use stock::Records;
 pub(crate) use stripe::{ChosenStripe, shards_in};
 pub(crate) use visit::{Visit, WaitsFor};

@@ -15,7 +15,7 @@ use assize_wire::{EntityId, LogicVersions, Slot, StreamTime};
 
 use super::ground::{Ground, Known};
 use super::reach::RUN_WORK;
-use super::rules::{LogicFinder, Rules};
+use super::rules::{DomainCall, LogicFinder, Purpose, Rules};
 use super::stock::Records;
 use crate::lsm::memtable::Entities;
 use crate::{ReadAnswer, ReadRequest};
@@ -154,7 +154,8 @@ impl Query {
             source: &ground,
             response_bytes_max: QUERY_RESPONSE_BYTES_MAX,
         };
-        let (status, reason) = draft.run(&call, |body| rules.guard.run(body))?;
+        let named = DomainCall::outside_log(Purpose::Query, event.domain(), event.payload());
+        let (status, reason) = draft.run(&call, |body| rules.guard.call(&named, body))?;
         if status == Status::Fault {
             rules.guard.tell_fault(slot, event.key());
         }

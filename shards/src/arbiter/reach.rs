@@ -104,7 +104,8 @@ impl Reacher {
             source: ground,
             response_bytes_max: reach.response_room(task.event.payload(), *engine),
         };
-        let guard = |body: &mut dyn FnMut()| ground.rules.guard.evaluate(task.slot, task.unique_key(), body);
+        let named = ground.logic.call_for(*task);
+        let guard = |body: &mut dyn FnMut()| ground.rules.guard.call(&named, body);
         let ended = match dictated {
             None => self.draft.run(&call, guard),
             Some(rejected) => self.draft.run_note(&call, *rejected, guard),

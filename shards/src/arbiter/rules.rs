@@ -12,20 +12,67 @@ use assize_wire::annex::Detail;
 use assize_wire::routing::Routing;
 use assize_wire::{DomainId, EventKey, LogicVersion, LogicVersions, ShardId, Slot};
 
+use super::declared::Variant;
 use super::dictated::Dictated;
+use super::stripe::Task;
 
 /// Catches panics of a domain; the shell has it, because catching needs `std` (D4).
 pub trait PanicGuard: Send + Sync {
     /// Calls `body` once. True when it came back, false when it panicked.
     fn run(&self, body: &mut dyn FnMut()) -> bool;
 
-    /// The same for the evaluation of the event with this key in this slot, which can be named if the process ends.
-    fn evaluate(&self, _slot: Slot, _key: EventKey, body: &mut dyn FnMut()) -> bool {
+    /// The same for a call that can be named if it hangs, or ends the process (D7).
+    fn call(&self, _call: &DomainCall, body: &mut dyn FnMut()) -> bool {
         self.run(body)
     }
 
+    /// A stripe has all its outcomes. From now on they may be published (D9).
+    fn note_evaluated(&self, _shard: ShardId, _slot: Slot) {}
+
     /// The event that was last given to a domain ends as `fault`. Not every panic does: it may be that of a try (A4).
     fn tell_fault(&self, _slot: Slot, _key: EventKey) {}
+}
+
+/// What a domain is asked to do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DomainCall {
+    /// Why it is called.
+    pub purpose: Purpose,
+    /// Its number means nothing for a timer.
+    pub variant: Variant,
+    /// Only for [`Purpose::Event`].
+    pub slot: Slot,
+    /// Likewise. A member of a transaction has the key of that.
+    pub key: EventKey,
+}
+
+impl DomainCall {
+    /// A call that has no place in the log.
+    #[inline(always)]
+    #[must_use]
+    pub fn outside_log(purpose: Purpose, domain: DomainId, payload: &[u8]) -> DomainCall {
+        let variant = Variant::of(LogicVersion { domain, version: 0 }, payload);
+        DomainCall { purpose, variant, slot: Slot::ZERO, key: EventKey(0) }
+    }
+}
+
+/// Why a domain is called.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Purpose {
+    /// It evaluates an event of the log, with its indexes and its note.
+    Event = 1,
+    /// It answers a query.
+    Query,
+    /// It names the entities of an event.
+    Entities,
+    /// It says when an entity is due, or with which event.
+    Timer,
+}
+
+impl Purpose {
+    /// All of them.
+    pub const ALL: [Purpose; 4] = [Purpose::Event, Purpose::Query, Purpose::Entities, Purpose::Timer];
 }
 
 /// What examining, running and composing share, and never change.
@@ -44,7 +91,7 @@ pub(crate) struct Rules {
     pub(crate) keeps_pieces: bool,
     /// What the outcome stream gets about each event's entities.
     pub(crate) detail: Detail,
-    /// Events that end as `fault` without being evaluated, as an operator has declared (D4).
+    /// Events and variants that end as `fault` without being evaluated, as an operator has declared (D4, D9).
     pub(crate) declared: Vec<(Slot, EventKey)>,
     /// Outcomes that events of the present slot get without running (Y21).
     pub(crate) dictated: Dictated,
@@ -71,6 +118,7 @@ impl Rules {
         };
         Some(Logic {
             id: domain,
+            version: version.version,
             domain: found,
             state_bytes_max: found.state_bytes_max(),
             homes: self.domains.homes(version),
@@ -83,12 +131,27 @@ impl Rules {
 #[derive(Clone, Copy)]
 pub(super) struct Logic<'a> {
     pub(super) id: DomainId,
+    pub(super) version: u16,
     pub(super) domain: &'a dyn Domain,
     pub(super) state_bytes_max: usize,
     /// Where its entities are at home.
     pub(super) homes: Homes<'a>,
     /// What evaluates its events if it reaches.
     pub(super) reach: Option<&'a dyn Reach>,
+}
+
+impl Logic<'_> {
+    #[inline(always)]
+    pub(super) fn variant_of(&self, payload: &[u8]) -> Variant {
+        Variant::of(LogicVersion { domain: self.id, version: self.version }, payload)
+    }
+
+    /// The call that evaluates an event.
+    #[inline(always)]
+    pub(super) fn call_for(&self, task: Task<'_>) -> DomainCall {
+        let variant = self.variant_of(task.event.payload());
+        DomainCall { purpose: Purpose::Event, variant, slot: task.slot, key: task.unique_key() }
+    }
 }
 
 /// Finds the logic of events. It remembers the last one, because most events are of the domain of the one before.

@@ -14,7 +14,7 @@ use assize_domain::{Payload, Timers};
 use assize_wire::canary::{self, Canary};
 use assize_wire::{DomainId, EntityId, LogicVersions, StreamTime};
 
-use crate::arbiter::Rules;
+use crate::arbiter::{DomainCall, Purpose, Rules};
 use crate::lsm::runs::Row;
 use crate::{Name, Store};
 use cold::ColdTimers;
@@ -292,7 +292,8 @@ impl Domains {
             self.logic.as_ref()?.get(name.domain()).filter(|_| !self.held.contains(&name.domain()))?;
         let domain = rules.domains.get(assize_wire::LogicVersion { domain: name.domain(), version })?;
         let (timers, mut answer) = (domain.timers()?, None);
-        if !rules.guard.run(&mut || answer = ask(timers)) {
+        let call = DomainCall::outside_log(Purpose::Timer, name.domain(), &[]);
+        if !rules.guard.call(&call, &mut || answer = ask(timers)) {
             self.trouble = Some(TimerTrouble { domain: name.domain(), entity: name.id(), panicked: true });
         }
         answer

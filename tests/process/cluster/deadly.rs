@@ -1,13 +1,49 @@
-//! An event that ends every process that evaluates it (D4).
+//! Rules that end or hang every process that evaluates them (D4, D7 to D9), and one that was edited (D10).
 
+use std::io::Write;
+use std::net::TcpStream;
 use std::thread;
 
+use assize_client::NewEvent;
+use assize_inventory::INVENTORY;
+use assize_test_support::wait::wait_until;
+use assize_wire::EventKey;
 use assize_wire::outcome::Status;
+use serde_json::json;
 
 use super::replicas::{Cluster, REPLICAS, Running};
 use crate::ctl::ctl_document;
-use crate::load::adjust;
-use crate::site::text;
+use crate::engine::{DEADLINE, Engine};
+use crate::faces::{Answer, ask_until, ask_with};
+use crate::load::{adjust, item_of};
+use crate::site::{Settings, Site, text};
+
+/// The entry for `[faults] declared` that a replica has named.
+fn entry_in(said: &str) -> Option<String> {
+    Some(said.split_once("This one names `")?.1.split_once('`')?.0.to_owned())
+}
+
+fn months_body(rate: u64) -> String {
+    json!({"domain": "loans", "event": {"months": {"loan": "1:1", "rate": rate}}}).to_string()
+}
+
+fn months(engine: &Engine, rate: u64) -> Answer {
+    ask_with(engine, "POST", "/v1/queries", "Content-Type: application/json\r\n", &months_body(rate))
+}
+
+/// In the first moments of a cluster or a domain, a query fails or takes a slot of the log.
+fn await_queries(engine: &Engine) {
+    let slot = || Some(months(engine, 1)).filter(|answer| answer.status == 200)?.json()["slot"].as_u64();
+    wait_until(DEADLINE, || slot().filter(|first| slot() == Some(*first)))
+        .expect("queries run beside the log");
+}
+
+fn deadly_site() -> Site {
+    let site = Site::new(Settings::on_fixed_ports(vec![vec![0]]));
+    site.deadly.set(true);
+    site.format(&["--warden-capacity", "16Ki", "--entity-capacity", "4Ki"]);
+    site
+}
 
 #[test]
 fn d4_an_event_that_ends_the_process_is_named_and_declared_a_fault() {
@@ -33,4 +69,176 @@ fn d4_an_event_that_ends_the_process_is_named_and_declared_a_fault() {
     // This program's inventory would apply the event.
     let replayed = ctl_document(&["digest", "--data", cluster.sites[0].data().to_str().expect("a path")], 0);
     assert_eq!(replayed["digest"], digest.as_str());
+}
+
+#[test]
+fn d9_one_stop_cures_all_events_of_a_variant_until_the_next_version() {
+    let cluster = Cluster::formatted().with_quick_elections();
+    cluster.sites.iter().for_each(|site| site.deadly.set(true));
+    let mut running = Running::start(&cluster);
+    let mut client = cluster.client();
+    let before: Vec<NewEvent> = (0..20).map(|item| adjust(item, 5)).collect();
+    assert!(client.submit(&before).unwrap().iter().all(|answer| answer.took_effect()));
+    let mut deadly: Vec<NewEvent> = (0..40).map(|item| adjust(item, 13)).collect();
+    deadly.push(NewEvent::all(&[adjust(1, 1), adjust(2, 13)]).unwrap());
+    // Some shards may publish these in the slot of a deadly event, or after it.
+    let harmless = (1..5).map(|number| {
+        let mut client = cluster.client();
+        let items = 100 * number..100 * number + 8;
+        thread::spawn(move || {
+            Vec::from_iter(
+                items.map(|item| (item, client.submit(&[adjust(item, 1)]).unwrap()[0].took_effect())),
+            )
+        })
+    });
+    let harmless: Vec<_> = harmless.collect();
+    let submitted = thread::spawn(move || client.submit(&deadly));
+    // The last replica may never learn that the slot is chosen.
+    let named = || {
+        let entries: Vec<String> =
+            running.engines.iter().flatten().filter_map(|it| entry_in(&it.said())).collect();
+        (entries.len() >= 2).then_some(entries)
+    };
+    let entries = wait_until(DEADLINE, named).expect("two replicas name their entries");
+    assert!(entries[0].starts_with("inventory.v1.adjust@"), "{entries:?}");
+    running.engines.clear();
+    cluster.sites.iter().for_each(|site| drop(site.more.replace(format!("faults.declared = {entries:?}"))));
+    let running = Running::start(&cluster);
+    let answers = submitted.join().unwrap().expect("the cluster serves again");
+    assert!(answers.iter().all(|answer| answer.first_status == Status::Fault), "{answers:?}");
+    let mut client = cluster.client();
+    assert_eq!(client.submit(&[adjust(1, 5)]).unwrap()[0].status, Status::Fault);
+    for (item, took_effect) in harmless.into_iter().flat_map(|thread| thread.join().unwrap()) {
+        assert_eq!(
+            client.read(INVENTORY, &[item_of(item)]).unwrap()[0].is_some(),
+            took_effect,
+            "item {item}"
+        );
+    }
+    running.settle();
+
+    // This program would apply all of them, and its configuration declares nothing.
+    for site in &cluster.sites {
+        site.deadly.set(false);
+        site.more.replace("logic.inventory = 2".to_owned());
+    }
+    let mut running = Running::start(&cluster);
+    let mut client = cluster.client();
+    let applied = || client.submit(&[adjust(39, 13)]).unwrap()[0].took_effect().then_some(());
+    wait_until(DEADLINE, applied).expect("the next version evaluates the variant");
+    for (item, quantity) in [(1, 5), (39, 13)] {
+        let read = ask_until(running.engine(0), &format!("/v1/entities/inventory/item:7:{item}"), |it| {
+            it.status == 200
+        });
+        assert_eq!(read.json()["state"]["quantity"], quantity);
+    }
+    let (_, digest) = running.settle();
+    let replayed = ctl_document(&["digest", "--data", cluster.sites[0].data().to_str().expect("a path")], 0);
+    assert_eq!(replayed["digest"], digest.as_str());
+}
+
+#[test]
+fn d7_an_event_that_hangs_is_named_also_in_a_replay_and_sigterm_ends_the_process() {
+    let site = deadly_site();
+    let mut engine = site.start();
+    let mut client = engine.client();
+    let key = EventKey(0xabc);
+    let submitted = thread::spawn(move || client.submit(&[NewEvent { key: Some(key), ..adjust(1, 14) }]));
+    let mut slot = String::new();
+    for is_replay in [false, true] {
+        if is_replay {
+            engine = site.spawn();
+        }
+        engine.wait_until_said(
+            "a rule hangs on core 0 while it evaluates an event (domain inventory, variant adjust, slot ",
+            1,
+        );
+        for path in ["/readyz"] {
+            ask_until(&engine, path, |answer| {
+                answer.status == 503 && answer.body.contains(&format!("key {key}"))
+            });
+        }
+        ask_until(&engine, "/v1/status", |answer| {
+            answer.json()["alarms"].to_string().contains("variant adjust")
+        });
+        slot = engine.said().split_once("--slot ").unwrap().1.split(' ').next().unwrap().to_owned();
+        engine.terminate();
+        wait_until(DEADLINE, || (!engine.is_running()).then_some(())).expect("SIGTERM ends it");
+    }
+    let (status, said) = engine.wait();
+    assert!(status.code() == Some(9) && !said.contains("Check the device"), "{said}");
+    site.more.replace("faults.declared = ['inventory.v1.adjsut@1']".to_owned());
+    let refused = site.run("serve", &[]);
+    assert!(
+        refused.status.code() == Some(2) && text(&refused).contains("a variant of inventory"),
+        "{}",
+        text(&refused)
+    );
+    site.more.replace(format!("faults.declared = ['{key}@{slot}']"));
+    let engine = site.start();
+    assert_eq!(submitted.join().unwrap().unwrap()[0].first_status, Status::Fault);
+    assert!(engine.client().submit(&[adjust(1, 5)]).unwrap()[0].took_effect());
+    engine.stop();
+}
+
+#[test]
+fn d8_a_query_that_hangs_costs_one_replica_one_restart() {
+    let cluster = Cluster::formatted().with_quick_elections();
+    for site in &cluster.sites {
+        site.deadly.set(true);
+        site.more.replace("logic.loans = 1".to_owned());
+    }
+    let mut running = Running::start(&cluster);
+    (0..REPLICAS).for_each(|replica| await_queries(running.engine(replica)));
+    let leader = cluster.leader();
+    let follower = (leader + 1) % REPLICAS;
+    let lost = months(running.engine(follower), 0);
+    assert!(lost.status == 422 && lost.body.contains("query_lost"), "{}", lost.body);
+    let (status, said) = running.engines[leader].take().unwrap().wait();
+    assert!(status.code() == Some(9) && said.contains("a query (domain loans, variant months)"), "{said}");
+    assert_eq!(months(running.engine(follower), 1).status, 200);
+    running.spawn(leader);
+    running.wait_until_serving();
+    running.settle();
+}
+
+#[test]
+fn d8_a_query_that_overflows_the_stack_is_named_and_no_fault_is_to_be_declared() {
+    let site = deadly_site();
+    let engine = site.start();
+    await_queries(&engine);
+    let body = months_body(13);
+    let head = "POST /v1/queries HTTP/1.1\r\nhost: assize\r\ncontent-type: application/json";
+    let mut stream = TcpStream::connect(engine.http()).unwrap();
+    stream.write_all(format!("{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).as_bytes()).unwrap();
+    let (_, said) = engine.wait();
+    assert!(
+        said.contains("evaluated a query (domain loans, variant months)") && !said.contains("declare"),
+        "{said}"
+    );
+    site.start().stop();
+}
+
+#[test]
+fn d10_an_edited_rule_is_named_and_the_former_program_brings_the_replica_back() {
+    let cluster = Cluster::formatted();
+    let mut running = Running::start(&cluster);
+    assert!(cluster.client().submit(&[adjust(1, 15)]).unwrap()[0].took_effect());
+    ask_until(running.engine(2), "/v1/entities/inventory/item:7:1?consistency=local", |answer| {
+        answer.status == 200
+    });
+    running.engines[2].take().unwrap().stop();
+    cluster.sites[2].deadly.set(true);
+    // The same program stays quarantined.
+    for _ in 0..2 {
+        let mut edited = cluster.sites[2].spawn();
+        edited.wait_until_said("has changed since this slot was evaluated. Check the rules first", 1);
+        assert!(!edited.said().contains("replays its log again"), "{}", edited.said());
+        assert!(cluster.client().submit(&[adjust(1, 1)]).unwrap()[0].took_effect());
+        edited.stop();
+    }
+    cluster.sites[2].deadly.set(false);
+    running.spawn(2);
+    running.wait_until_serving();
+    running.settle();
 }

@@ -30,6 +30,7 @@ pub fn outlast<T>(mut attempt: impl FnMut() -> io::Result<T>) -> io::Result<T> {
 /// Tells the operator why something waits. All threads wait for the same reason, so they share one line.
 pub(crate) fn report(cause: &dyn Display) {
     static REPORTED: Mutex<Option<Instant>> = Mutex::new(None);
+    *WAITING.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), cause.to_string()));
     let mut reported = REPORTED.lock().unwrap_or_else(PoisonError::into_inner);
     if reported.is_some_and(|at| at.elapsed() < REPORTED_EVERY) {
         return;
@@ -43,6 +44,18 @@ pub(crate) fn report(cause: &dyn Display) {
         let _ = writeln!(io::stderr(), "{text}");
     }
 }
+
+/// What the process lacks now: an operation waits for it, or no file can be opened (H10).
+#[must_use]
+pub fn present() -> Option<String> {
+    let waiting = WAITING.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    // An idle replica opens no file, but it cannot take a connection either.
+    let tried = || std::fs::File::open("/dev/null").err()?.raw_os_error().and_then(shortage_advice);
+    tried().map(str::to_owned).or(waiting.filter(|(at, _)| at.elapsed() < 25 * PAUSE).map(|(_, cause)| cause))
+}
+
+/// When the last try has failed, and why.
+static WAITING: Mutex<Option<(Instant, String)>> = Mutex::new(None);
 
 const REPORTED_EVERY: Duration = Duration::from_secs(10);
 

@@ -176,6 +176,8 @@ pub struct Config {
     pub cluster: Option<ClusterSection>,
     /// Continuous backups.
     pub backup: Option<BackupSection>,
+    /// Events that end as `fault` without being evaluated.
+    pub faults: Option<Faults>,
 }
 
 impl Config {
@@ -224,6 +226,7 @@ impl Default for Config {
             kafka: None,
             cluster: None,
             backup: None,
+            faults: None,
         }
     }
 }
@@ -506,6 +509,14 @@ impl Default for Time {
     fn default() -> Time {
         Time { leap_hold: 600_000_000_000, hold_timers: Vec::new() }
     }
+}
+
+/// `[faults]`: events that end as `fault` without being evaluated (rule D9).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Faults {
+    /// Entries as the replicas name them: `DOMAIN.vVERSION.VARIANT@SLOT/SLOT…`, or `KEY@SLOT`.
+    pub declared: Vec<String>,
 }
 
 /// `[logging]`: what is written to standard error.

@@ -1,0 +1,118 @@
+//! Names a rule that hangs (D7), and a shortage of the host (H10).
+//!
+//! It has a thread of its own, because a shortage holds up the replica's thread, too.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use assize_gate::crew;
+use assize_http::{Bulletin, Passing};
+use assize_shards::{DomainCall, Purpose};
+use crossbeam_channel::{RecvTimeoutError, Sender, bounded};
+
+use crate::boot::Replica;
+use crate::doing::Cores;
+use crate::reactor::Mailbox;
+use crate::{exit, logging};
+
+/// The thread ends when the result is dropped.
+pub(crate) fn start(replica: &Replica, bulletin: &Arc<Bulletin>) -> io::Result<Sender<()>> {
+    let cores = Cores {
+        doing: replica.mailboxes.iter().map(Mailbox::doing).collect(),
+        domains: Arc::clone(&replica.domains),
+        shards: replica.agreed.shard_count,
+        ring: crew::ring(),
+    };
+    let mut watch = Watch {
+        calls: vec![Streak::default(); cores.doing.len()],
+        shortage: Streak::default(),
+        cores,
+        bulletin: Arc::clone(bulletin),
+    };
+    let gate = Arc::clone(&replica.gate);
+    let (wanted, unwanted) = bounded(0);
+    crew::spawn("watch", move || {
+        gate.leave_pinned_cpus();
+        while unwanted.recv_timeout(LOOKED_EVERY) == Err(RecvTimeoutError::Timeout) {
+            watch.look();
+        }
+    })?;
+    Ok(wanted)
+}
+
+struct Watch {
+    cores: Cores,
+    bulletin: Arc<Bulletin>,
+    /// By core.
+    calls: Vec<Streak<(u64, DomainCall)>>,
+    shortage: Streak<String>,
+}
+
+impl Watch {
+    fn look(&mut self) {
+        let news = self.bulletin.read();
+        let hung_rule = self.find_hung_rule();
+        let cause = self.shortage.add(assize_device::shortage::present(), SHORT_AFTER_LOOKS);
+        let shortage = cause.map(|cause| format!("this replica is not ready: {cause}"));
+        if let Some(text) = self.post(Passing::HungRule, news.hung_rule, hung_rule) {
+            tracing::error!(code = %"rule-hangs", "{text}");
+        }
+        if let Some(text) = self.post(Passing::Shortage, news.shortage, shortage) {
+            tracing::error!(code = %"not-ready", "{text}");
+        }
+    }
+
+    /// Ends the process if a restart is the cure, because no thread can be stopped alone (D8).
+    fn find_hung_rule(&mut self) -> Option<String> {
+        let mut first = None;
+        for (core, (streak, doing)) in self.calls.iter_mut().zip(&self.cores.doing).enumerate() {
+            let Some((_, call)) = streak.add(doing.read(), HUNG_AFTER_LOOKS) else { continue };
+            let text = format!("a rule hangs on core {core} while it evaluates {}", self.cores.words(call));
+            if matches!(call.purpose, Purpose::Query | Purpose::Entities) {
+                exit::end_hung(&format_args!("{text}{}", logging::ring_field()));
+            }
+            first.get_or_insert(text);
+        }
+        first
+    }
+
+    /// Raises or ends an alarm. Returns its text if that is new.
+    fn post(&self, about: Passing, before: Option<String>, now: Option<String>) -> Option<String> {
+        match &now {
+            _ if before == now => return None,
+            Some(text) => self.bulletin.alarm(text.clone(), Some(about)),
+            None => self.bulletin.over(about),
+        }
+        now
+    }
+}
+
+/// Counts the looks in a row that have found the same. A clock would take a paused process for one that hangs.
+#[derive(Clone)]
+struct Streak<T> {
+    last: Option<T>,
+    looks: u32,
+}
+
+impl<T> Default for Streak<T> {
+    fn default() -> Streak<T> {
+        Streak { last: None, looks: 0 }
+    }
+}
+
+impl<T: Clone + PartialEq> Streak<T> {
+    /// Returns what was found, if so many further looks have found it, too.
+    fn add(&mut self, found: Option<T>, looks_min: u32) -> Option<T> {
+        self.looks = if found == self.last { self.looks.saturating_add(1) } else { 0 };
+        self.last = found;
+        self.last.clone().filter(|_| self.looks >= looks_min)
+    }
+}
+
+const LOOKED_EVERY: Duration = Duration::from_millis(500);
+
+/// Five seconds. After eight the board calls a core stuck, and that alarm would blame the disk.
+const HUNG_AFTER_LOOKS: u32 = 10;
+
+const SHORT_AFTER_LOOKS: u32 = 2;
