@@ -52,6 +52,7 @@ mod run;
 mod scanner;
 mod serve;
 mod signals;
+mod spare;
 mod standby;
 mod sweeper;
 mod watch;

@@ -198,7 +198,8 @@ impl Life {
         asked.iter().for_each(|asked| self.print(format_args!("http {}", asked.address)));
         let no_thread = |error| self.complain(&format!("starting a thread: {error}"), Exit::Host);
         let _sweepers = crate::sweeper::start(&file.config, &replica).map_err(no_thread)?;
-        let _watch = crate::watch::start(&replica, &bulletin).map_err(no_thread)?;
+        let watched = port.as_ref().map(Bound::try_clone).transpose().map_err(no_http)?;
+        let _watch = crate::watch::start(&replica, &bulletin, watched).map_err(no_thread)?;
         // Not only once it serves: the first replica of a cluster waits for the others.
         self.notify("READY=1");
         if let Setting::Embedded(_, tell) = &self.setting {

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use assize_gate::crew;
-use assize_http::{Bulletin, Passing};
+use assize_http::{Bound, Bulletin, Passing};
+use assize_metrics::Board;
 use assize_shards::{DomainCall, Purpose};
 use crossbeam_channel::{RecvTimeoutError, Sender, bounded};
 
@@ -17,7 +18,11 @@ use crate::reactor::Mailbox;
 use crate::{exit, logging};
 
 /// The thread ends when the result is dropped.
-pub(crate) fn start(replica: &Replica, bulletin: &Arc<Bulletin>) -> io::Result<Sender<()>> {
+pub(crate) fn start(
+    replica: &Replica,
+    bulletin: &Arc<Bulletin>,
+    http: Option<Bound>,
+) -> io::Result<Sender<()>> {
     let cores = Cores {
         doing: replica.mailboxes.iter().map(Mailbox::doing).collect(),
         domains: Arc::clone(&replica.domains),
@@ -29,6 +34,8 @@ pub(crate) fn start(replica: &Replica, bulletin: &Arc<Bulletin>) -> io::Result<S
         shortage: Streak::default(),
         cores,
         bulletin: Arc::clone(bulletin),
+        board: Arc::clone(&replica.board),
+        http,
     };
     let gate = Arc::clone(&replica.gate);
     let (wanted, unwanted) = bounded(0);
@@ -44,6 +51,8 @@ pub(crate) fn start(replica: &Replica, bulletin: &Arc<Bulletin>) -> io::Result<S
 struct Watch {
     cores: Cores,
     bulletin: Arc<Bulletin>,
+    board: Arc<Board>,
+    http: Option<Bound>,
     /// By core.
     calls: Vec<Streak<(u64, DomainCall)>>,
     shortage: Streak<String>,
@@ -55,11 +64,15 @@ impl Watch {
         let hung_rule = self.find_hung_rule();
         let cause = self.shortage.add(assize_device::shortage::present(), SHORT_AFTER_LOOKS);
         let shortage = cause.map(|cause| format!("this replica is not ready: {cause}"));
+        self.board.write_hindered(hung_rule.is_some() || shortage.is_some());
         if let Some(text) = self.post(Passing::HungRule, news.hung_rule, hung_rule) {
             tracing::error!(code = %"rule-hangs", "{text}");
         }
-        if let Some(text) = self.post(Passing::Shortage, news.shortage, shortage) {
+        if let Some(text) = self.post(Passing::Shortage, news.shortage, shortage.clone()) {
             tracing::error!(code = %"not-ready", "{text}");
+        }
+        if let Some((http, why)) = self.http.as_ref().zip(shortage) {
+            crate::spare::tell_waiting(http.listener(), &why);
         }
     }
 

@@ -96,6 +96,11 @@ fn h9_h10_a_shortage_is_named_to_a_new_caller_and_sigterm_ends_the_process() {
     let pid = Pid::from_raw(engine.id() as i32);
     let few = Rlimit { current: Some(3), ..getrlimit(Resource::Nofile) };
     let before = prlimit(pid, Resource::Nofile, few).unwrap();
+    for _ in 0..2 {
+        ask_until(&engine, "/readyz", |answer| {
+            answer.status == 503 && answer.body.contains("(EMFILE): raise ulimit -n")
+        });
+    }
     engine.wait_until_said("this replica is not ready: the process has too many open files", 1);
     prlimit(pid, Resource::Nofile, before).unwrap();
     ask_until(&engine, "/readyz", |answer| answer.status == 200);

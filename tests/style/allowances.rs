@@ -22,6 +22,7 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     "engine/src/reactor/ring.rs",
     "engine/src/reactor/wake.rs",
     "engine/src/signals.rs",
+    "engine/src/spare.rs",
     // What the wrapper of librdkafka lacks.
     "tools/kafka/connector/src/native.rs",
     "wal/device/src/dax.rs",

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use assize_client::{Client, NewEvent, Outcome, QueryAnswer};
+use assize_client::{Client, NewEvent, Outcome, QUERY_LOST, QueryAnswer};
 use assize_domain::{DomainId, Payload};
 use assize_typed::{Logic, Typed};
 
@@ -25,7 +25,8 @@ pub fn event<L: Logic>(event: &L) -> NewEvent {
 
 /// Runs a query.
 pub fn ask<L: Logic>(client: &mut Client, query: &L) -> L::Response {
-    let answer: QueryAnswer = client.query(&event(query)).expect("the cluster answers");
+    let mut answers = std::iter::repeat_with(|| client.query(&event(query)).expect("the cluster answers"));
+    let answer: QueryAnswer = answers.find(|answer| answer.reason != QUERY_LOST).expect("it asks again");
     Typed::<L>::decode(&answer.response).unwrap_or_else(|| panic!("{answer:?}"))
 }
 
@@ -51,7 +52,8 @@ pub fn run<L: Logic>(
         {
             match &call {
                 Call::Query(query) => {
-                    _ = queries.insert(client.enqueue_query(&event(query)).expect("it fits"), due(number))
+                    let query = event(query);
+                    queries.insert(client.enqueue_query(&query).expect("it fits"), (due(number), query));
                 }
                 Call::Applied(one) | Call::Rejected(one) => {
                     events.insert(
@@ -73,8 +75,14 @@ pub fn run<L: Logic>(
         }
         while let Some((number, read)) = client.poll_read() {
             let answer: Option<QueryAnswer> = read[0].state.as_deref().and_then(QueryAnswer::parse);
+            let (since, query) = queries.remove(&number).expect("it was sent");
+            // These queries stop no replica, so the leader was lost for another reason.
+            if answer.as_ref().is_some_and(|answer| answer.reason == QUERY_LOST) {
+                queries.insert(client.enqueue_query(&query).expect("it fits"), (since, query));
+                continue;
+            }
             assert!(answer.as_ref().is_some_and(|answer| !answer.response.is_empty()), "{answer:?}");
-            times.push(now - queries.remove(&number).expect("it was sent"));
+            times.push(now - since);
         }
     }
     times

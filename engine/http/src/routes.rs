@@ -30,7 +30,7 @@ pub(crate) fn router(faces: Faces) -> Router {
     Router::new()
         .route("/", get(dashboard::page))
         .route("/assets/{name}", get(dashboard::asset))
-        .route("/healthz", get(|| async { "ok\n" }))
+        .route("/healthz", get(healthz))
         .route("/readyz", get(readyz))
         .route("/metrics", get(metrics))
         .route("/v1/openapi.json", get(openapi::document))
@@ -113,6 +113,15 @@ pub(crate) fn restarting(limits: crate::HttpLimits, why: Arc<Mutex<Option<String
 fn expects_closed_port(headers: &HeaderMap) -> bool {
     let agent: &[u8] = headers.get(header::USER_AGENT).map_or(b"", |agent| agent.as_bytes());
     ["assize/0.1.", "assize/0.2.", "assizectl/0.1."].iter().any(|old| agent.starts_with(old.as_bytes()))
+}
+
+/// D7: it fails only while a rule hangs, which no replica gets over by itself.
+async fn healthz(State(faces): State<Faces>) -> Response {
+    let hung_rule: Option<String> = faces.bulletin.news().hung_rule.clone();
+    match hung_rule {
+        None => "ok\n".into_response(),
+        Some(why) => Problem::new(503, "Not ready", why).into_response(),
+    }
 }
 
 /// R2, R6: whether whoever distributes requests may send some here.

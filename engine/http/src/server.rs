@@ -61,6 +61,12 @@ impl Bound {
         self.address.port()
     }
 
+    /// The socket, which does not block.
+    #[must_use]
+    pub fn listener(&self) -> &TcpListener {
+        &self.listener
+    }
+
     /// A second handle of the socket. The port stays open for as long as one of them lives.
     ///
     /// # Errors

@@ -18,6 +18,7 @@ pub struct Board {
     began: Instant,
     control: ControlCells,
     leader_unreached: AtomicBool,
+    hindered: AtomicBool,
     cores: Box<[CoreCells]>,
     /// By core.
     logs: Box<[[LogCells; LOGS.len()]]>,
@@ -76,6 +77,8 @@ pub struct Readings {
     pub stuck_core: Option<usize>,
     /// What comes by HTTP cannot be passed on to the leader. It counts as not ready (H4).
     pub leader_unreached: bool,
+    /// A rule hangs, or the process lacks files or memory. It counts as not ready (D7, H10).
+    pub hindered: bool,
     /// By core, each as [`LOGS`].
     pub logs: Vec<[LogNumbers; LOGS.len()]>,
     /// By shard.
@@ -96,6 +99,7 @@ impl Board {
             began: Instant::now(),
             control: ControlCells::default(),
             leader_unreached: AtomicBool::new(false),
+            hindered: AtomicBool::new(false),
             cores: (0..cores).map(|_| CoreCells::default()).collect(),
             logs: (0..cores).map(|_| Default::default()).collect(),
             shards: (0..shards).map(|_| ShardCells::default()).collect(),
@@ -124,6 +128,11 @@ impl Board {
     /// Whether the leader's client port has been out of reach for too long. Returns what was written before.
     pub fn write_leader_unreached(&self, unreached: bool) -> bool {
         self.leader_unreached.swap(unreached, Ordering::Relaxed)
+    }
+
+    /// See [`Readings::hindered`].
+    pub fn write_hindered(&self, hindered: bool) {
+        self.hindered.store(hindered, Ordering::Relaxed);
     }
 
     /// Who leads; none if nobody is heard.
@@ -245,6 +254,7 @@ impl Board {
             cores,
             stuck_core,
             leader_unreached: self.leader_unreached.load(Ordering::Relaxed),
+            hindered: self.hindered.load(Ordering::Relaxed),
             logs: self.logs.iter().map(|logs| logs.each_ref().map(LogCells::load)).collect(),
             shards: self.shards.iter().map(ShardCells::load).collect(),
             domains: self

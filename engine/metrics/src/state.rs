@@ -48,7 +48,9 @@ impl Readings {
     /// Whether every core stands where the cluster does, and none is quarantined (R2, C5).
     #[must_use]
     pub fn is_ready(&self) -> bool {
-        !self.leader_unreached && self.cores.iter().all(|core| core.ready == 1 && core.quarantined == 0)
+        !self.leader_unreached
+            && !self.hindered
+            && self.cores.iter().all(|core| core.ready == 1 && core.quarantined == 0)
     }
 
     /// Whether what the replica has may be read. Without a leader nothing newer exists, as far as it knows.

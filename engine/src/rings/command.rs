@@ -120,6 +120,7 @@ fn watch(
     if command.until_stdin_closes {
         return watch_stdin(requests);
     }
+    crate::spare::take_stdin();
     Ok(())
 }
 

@@ -153,7 +153,7 @@ fn d7_an_event_that_hangs_is_named_also_in_a_replay_and_sigterm_ends_the_process
             "a rule hangs on core 0 while it evaluates an event (domain inventory, variant adjust, slot ",
             1,
         );
-        for path in ["/readyz"] {
+        for path in ["/healthz", "/readyz"] {
             ask_until(&engine, path, |answer| {
                 answer.status == 503 && answer.body.contains(&format!("key {key}"))
             });

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use assize_domain::reach::{Excess, ReachReason, Scope};
 use assize_domain::{Domain, DomainId, DomainRegistry, EngineReason, Entities, Homes, TransactionReason};
-use assize_shards::PanicGuard;
+use assize_shards::{DomainCall, PanicGuard, Purpose};
 use assize_wire::event::Event;
 use assize_wire::large::LARGE_RESPONSE_BYTES_MAX;
 use assize_wire::outcome::Status;
@@ -94,7 +94,8 @@ impl<'a> Validator<'a> {
         let (_, domain) = last.ok_or(EngineReason::UnknownDomain as u16)?;
         entities.clear();
         let mut named = Ok(());
-        if !guard.run(&mut || named = domain.entities(event, entities)) {
+        let call = DomainCall::outside_log(Purpose::Entities, event.domain(), event.payload());
+        if !guard.call(&call, &mut || named = domain.entities(event, entities)) {
             // D4: it is the log that makes a domain's panic the outcome `fault`, and records it.
             entities.clear();
             return Ok(());
