@@ -370,6 +370,22 @@ def y23_all_replicas_undo_the_same_events(folder):
         assert code == 2 and "left from an earlier undo" in said, said
 
 
+def y27_the_archive_of_a_restored_cluster_gets_its_first_stripe(folder):
+    with alone(folder) as shop:
+        shop.await_archived()
+        old = shop.get(0)["cluster"]
+        shop.kill(0)
+        shop.unfollow(0)
+        shop.changes.append(f'cluster = {{ restore = "archive/{old}" }}')
+        shop.start_empty(0)
+        shop.await_ready()
+        # No accept encloses so large a stripe, so it is the first record of the log.
+        status, body = shop.request(0, "/v1/events?order=any", [adjust(1, f"sku:1:a{item}") for item in range(1000)])
+        assert status == 200, body
+        shop.follow(0)
+        shop.await_archived()
+
+
 def a_gap_between_two_backups_is_told(folder):
     with alone(folder, OFTEN) as shop:
         take, slot = ["ctl", "backup", "take", "backups", "--data", "data-0"], shop.await_archived()
@@ -395,5 +411,6 @@ CASES = [
     y22_other_figures_beside_a_timer_that_has_not_fired_are_an_outcome,
     y22_submit_names_what_comes_out_differently,
     y23_all_replicas_undo_the_same_events,
+    y27_the_archive_of_a_restored_cluster_gets_its_first_stripe,
     a_gap_between_two_backups_is_told,
 ]

@@ -6,7 +6,7 @@
 //! Invariants:
 //! 1. Each place lies in a log that has a tail, and is filed under what its header says.
 //! 2. It keeps no accept and no chunk of outcomes that the archive has.
-//! 3. It forgets a stripe when the archive has grown by twice `SLOTS_AROUND` since it saw that stripe.
+//! 3. It forgets a stripe when the archive is twice `SLOTS_AROUND` beyond the slot near which that stripe lies (Y27).
 
 use alloc::collections::{BTreeMap, btree_map};
 use alloc::sync::Arc;
@@ -38,7 +38,7 @@ pub struct ChosenReader {
     tails: BTreeMap<LogId, Tail>,
     /// The last accept of each slot.
     accepts: BTreeMap<Slot, Place>,
-    /// Each with the archive's end when it was seen.
+    /// Each with the slot near which it lies.
     stripes: BTreeMap<Hash, (Place, Slot)>,
     /// Chunks of outcomes, by shard and last slot.
     chunks: BTreeMap<(ShardId, Slot), Place>,
@@ -114,14 +114,14 @@ impl ChosenReader {
             assert!(is_filed, "{place:?} is no chunk of {key:?}");
             assert!(*slot > archived, "the chunk of {key:?} stays, and the archive has {archived}");
         }
-        for (hash, (place, seen)) in &self.stripes {
+        for (hash, (place, near)) in &self.stripes {
             let is_filed = match entry_at(place) {
                 Entry::Stripe(id) => id.hash == *hash,
                 _ => place.1.encloses(),
             };
             assert!(is_filed, "{place:?} cannot have stripe {hash:?}");
-            let is_recent = *seen <= archived && archived.0 - seen.0 < 2 * SLOTS_AROUND;
-            assert!(is_recent, "a stripe that was seen at {seen} stays, and the archive has {archived}");
+            let is_recent = archived.0 < near.0 + 2 * SLOTS_AROUND;
+            assert!(is_recent, "a stripe near slot {near} stays, and the archive has {archived}");
         }
     }
 
@@ -139,7 +139,7 @@ impl ChosenReader {
         self.accepts = self.accepts.split_off(&archived.next());
         self.published = self.published.split_off(&(archived.next(), ShardId(0)));
         self.chunks.retain(|(_, last), _| *last > archived);
-        self.stripes.retain(|_, (_, seen)| seen.0 + 2 * SLOTS_AROUND > archived.0);
+        self.stripes.retain(|_, (_, near)| near.0 + 2 * SLOTS_AROUND > archived.0);
         for purpose in ["outcomes", "stripes"] {
             for &cut in superblock.cuts.iter().filter(|cut| LogIds::purpose(cut.log) == purpose) {
                 let tail: &mut Tail = match self.tails.entry(cut.log) {
@@ -156,11 +156,13 @@ impl ChosenReader {
                 tail.refresh();
                 while let Some(header) = tail.poll(disk, cut)? {
                     let place: Place = (cut.log, header);
+                    // The archive's end may leap to a checkpoint, and the slot of this stripe may lie beyond that.
+                    let near = header.mark.slot.max(archived);
                     match header.entry {
                         Entry::Outcomes { shard, last, .. } if last > archived => {
                             self.chunks.insert((shard, last), place);
                         }
-                        Entry::Stripe(id) => drop(self.stripes.insert(id.hash, (place, archived))),
+                        Entry::Stripe(id) => drop(self.stripes.insert(id.hash, (place, near))),
                         Entry::Accept { slot, .. } if slot > archived => {
                             // Another core may have had the control role in a later start.
                             let newest: &mut Place = self.accepts.entry(slot).or_insert(place);
@@ -175,7 +177,7 @@ impl ChosenReader {
                                 enclosed
                                     .iter()
                                     .flat_map(|all| &all.stripes)
-                                    .map(|(id, _)| (id.hash, (place, archived))),
+                                    .map(|(id, _)| (id.hash, (place, near))),
                             );
                         }
                         _ => {}
