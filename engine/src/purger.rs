@@ -1,12 +1,13 @@
-//! The shell's part of a purge (U14): it orders one of every core, and deletes the files that they give up.
+//! The shell's part of a purge (U14): it orders one of every core, and deletes the files that they give up. It
+//! deletes those of former cores, too (L13).
 
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use assize_device::{DataDirectory, ReadOnlyDirectory};
-use assize_node::{CoreMessage, LogIds};
-use assize_wal::{SegmentId, SegmentReader};
-use assize_wire::{CoreId, LogId, Slot};
+use assize_device::DataDirectory;
+use assize_node::CoreMessage;
+use assize_wal::SegmentId;
+use assize_wire::{LogId, Slot};
 
 use crate::reactor::Mailbox;
 
@@ -36,7 +37,6 @@ impl Purger {
         let mut progress = self.progress();
         progress.failure.clone().map_or(Ok(()), Err)?;
         if progress.done < Some(through) && progress.working == 0 {
-            self.check_owners()?;
             progress.working = self.cores.len();
             for core in &self.cores {
                 core.post(CoreMessage::Purge(through));
@@ -60,20 +60,6 @@ impl Purger {
         if progress.working == 0 {
             progress.done = progress.done.max(through);
         }
-    }
-
-    /// Only its core can give a log's files up.
-    fn check_owners(&self) -> Result<(), String> {
-        let beyond: LogId = LogIds::of(CoreId(self.cores.len() as u16)).stripes;
-        let logs: Vec<LogId> =
-            ReadOnlyDirectory::unlocked(&self.root).logs().map_err(|error| error.to_string())?;
-        if logs.iter().any(|log| *log >= beyond && LogIds::shard_of(*log).is_none()) {
-            return Err(
-                "it once ran on more cores, and still has their logs: start it on that many for the purge"
-                    .to_owned(),
-            );
-        }
-        Ok(())
     }
 
     fn progress(&self) -> MutexGuard<'_, Progress> {

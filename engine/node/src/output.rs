@@ -18,7 +18,7 @@ pub enum Output {
     Notice(Notice),
     /// The control core: this replica takes over a peer's checkpoint, so it cannot keep its own outcomes for a reader.
     GiveUpOutcomes,
-    /// A purge gets on (U14).
+    /// A purge gets on (U14), or the logs of former cores shrink (L13).
     Purged {
         /// The shell deletes the files of these segments.
         discarded: Vec<(LogId, SegmentId)>,

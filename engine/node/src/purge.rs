@@ -71,8 +71,9 @@ impl Purge {
             let id: LogId = log.identity().log;
             discarded.extend(core::iter::from_fn(|| log.poll_discarded()).map(|segment| (id, segment)));
         }
-        let is_done: bool =
-            self.stage == Stage::Releasing && purged_logs(storage).all(|log| log.begins_behind_fence());
+        let is_done: bool = self.stage == Stage::Releasing
+            && storage.former.hold_only_keys()
+            && purged_logs(storage).all(|log| log.begins_behind_fence());
         if is_done || !discarded.is_empty() {
             out.tell(Output::Purged { discarded, through: is_done.then_some(self.through) });
         }

@@ -109,7 +109,8 @@ impl Core {
         assert_eq!(control.is_some(), id == layout.control, "only the control core runs the Docket");
         let ids = shards.iter().map(Shard::id);
         assert!(ids.eq(layout.owned_by(id)), "core {id} has other shards than the layout gives it");
-        let CoreStart { logs, index, stored, retention, checkpoints, tip, stripes, accepts, mark } = start;
+        let CoreStart { logs, index, stored, retention, former, checkpoints, tip, stripes, accepts, mark } =
+            start;
         let segment_bytes = logs.outcomes.identity().segment_bytes;
         let configured: u32 = limits.stripe_events;
         let limits: UsherLimits = limits.widened_for(&domains);
@@ -131,7 +132,8 @@ impl Core {
         let outcomes = OutcomeStream::new(logs.outcomes, index, stored, greeting.warden_ttl_ns);
         let accepts = if control.is_some() { accepts } else { BTreeMap::new() };
         let logs = (logs.stripes, logs.parts, logs.keys, logs.runs);
-        let storage = Storage::new(logs, outcomes, stripes, retention, room, accepts);
+        let mut storage = Storage::new(logs, outcomes, stripes, retention, room, accepts);
+        storage.former = former;
         let own = (greeting.replica, federation.identity.failure_domain);
         for shard in &mut shards {
             shard.handle_failure_domain(own.0, own.1);
@@ -142,11 +144,9 @@ impl Core {
         let lifetime = shards.first().map_or(KeyLifetime::of(ttl_ns), Shard::key_lifetime);
         let control = control.map(|start| start.build(&members, own.1, logic, mark, quarantine.is_some()));
         let mut out = Outbox::new(id);
-        if let (Some(quarantine), Some(_)) = (quarantine, &control) {
-            out.tell(Output::Quarantined(quarantine));
-        }
-        if control.is_some() && members.has_dropped(greeting.replica) {
-            out.tell(Output::Removed);
+        storage.former.release(&[], &mut out);
+        if control.is_some() {
+            tell_of_exclusion(quarantine, members.has_dropped(greeting.replica), &mut out);
         }
         // With peers a client can always be told who leads.
         let listening = !members.is_alone();
@@ -197,6 +197,16 @@ impl Core {
             out,
             standing,
         }
+    }
+}
+
+/// What keeps a replica out of its cluster from the start.
+fn tell_of_exclusion(quarantine: Option<Quarantine>, is_removed: bool, out: &mut Outbox) {
+    if let Some(quarantine) = quarantine {
+        out.tell(Output::Quarantined(quarantine));
+    }
+    if is_removed {
+        out.tell(Output::Removed);
     }
 }
 

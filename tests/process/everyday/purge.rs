@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::{SETTINGS, await_logic};
 use crate::cluster::{Cluster, Running};
 use crate::ctl::ctl;
-use crate::faces::{ask, ask_until, post};
-use crate::site::Settings;
+use crate::faces::{adjust_body, ask, ask_until, post};
+use crate::site::{Settings, Site};
 
 const NAME: &str = "erase-me@example.org";
 
@@ -54,5 +54,38 @@ fn u14_after_a_purge_no_file_of_any_replica_has_the_name() {
             |read| read.status == 200,
         );
         assert_eq!(read.json()["state"]["quantity"], 8);
+    }
+}
+
+#[test]
+fn l13_a_purge_takes_the_logs_of_former_cores() {
+    let (one, two) = (vec![vec![0, 1]], vec![vec![0], vec![1]]);
+    let mut site = Site::new(Settings { cores: two.clone(), ..Settings::small() });
+    site.format(&["--warden-capacity", "1Ki", "--entity-capacity", "1Ki", "--warden-ttl", "2s"]);
+    let add_to_all = |site: &Site| {
+        let engine = site.start();
+        let answers = post(&engine, None, &(0..20).map(|item| adjust_body(item, 1)).collect()).json();
+        (engine, answers[19]["response"]["quantity"].clone())
+    };
+    add_to_all(&site).0.stop();
+
+    site.settings.cores = one;
+    let (engine, _) = add_to_all(&site);
+    let files_of = |log: &str| std::fs::read_dir(site.data().join(log)).unwrap().count();
+    assert!(files_of("log-00004") > 0 && files_of("log-00005") > 0);
+    ctl(&["purge", "--http", &engine.http()], 0);
+    assert_eq!(["log-00004", "log-00005"].map(files_of), [0; 2]);
+    let stream = ask(&engine, "GET", "/v1/outcomes?from=oldest&follow=false");
+    assert!(stream.status == 200 && !stream.body.contains("problem"), "{}", stream.body);
+    let folder = crate::ctl::backup::folder();
+    let backup = folder.path().join("backup");
+    ctl(&["backup", "take", backup.to_str().unwrap(), "--data", site.data().to_str().unwrap()], 0);
+    engine.kill();
+
+    site.settings.cores = two;
+    for quantity in [3, 4] {
+        let (engine, answered) = add_to_all(&site);
+        assert_eq!(answered, quantity);
+        engine.kill();
     }
 }

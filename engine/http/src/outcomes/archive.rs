@@ -383,14 +383,16 @@ impl Archive {
     /// Forgets the chunks of a log that lie below its first segment: their files were used again. Returns that segment.
     fn forget_given_up(&mut self, log: LogId) -> Result<SegmentId, Ended> {
         let segments = self.reader.segments(log).map_err(unreadable)?;
-        let Some((first, _)) = segments.first() else { return Ok(SegmentId(0)) };
+        let first = segments.first().map(|(first, _)| *first);
+        // The log of a former core ends up without any segment (L13).
+        let kept = first.unwrap_or(SegmentId(u64::MAX));
         let gone =
-            self.index.iter().filter(|chunk| chunk.location.log == log && chunk.location.segment < *first);
+            self.index.iter().filter(|chunk| chunk.location.log == log && chunk.location.segment < kept);
         if let Some(last) = gone.map(|chunk| chunk.last).max() {
-            self.index.forget(log, *first);
+            self.index.forget(log, kept);
             self.keep_from(Slot(last.0 + 1));
         }
-        Ok(*first)
+        Ok(first.unwrap_or_default())
     }
 
     fn keep_from(&mut self, slot: Slot) {

@@ -25,7 +25,7 @@ use assize_wire::{CoreId, EngineVersion, LogId, LogicVersions, ShardId, Slot};
 use crate::agreed::lock_of;
 use crate::checkpoint::CheckpointsStart;
 use crate::layout::Layout;
-use crate::storage::{CoreLogs, LogIds, Retention, Stripes};
+use crate::storage::{CoreLogs, FormerLogs, LogIds, Retention, Stripes};
 
 /// What recovery left for one core.
 pub struct CoreStart {
@@ -34,6 +34,7 @@ pub struct CoreStart {
     /// For each of the core's shards the last slot whose outcomes are stored.
     pub(crate) stored: Vec<(ShardId, Slot)>,
     pub(crate) retention: Retention,
+    pub(crate) former: FormerLogs,
     pub(crate) checkpoints: CheckpointsStart,
     pub(crate) tip: LogTip,
     /// Stripes of the core's shards in whatever log.
@@ -54,24 +55,6 @@ impl CoreStart {
         tuning: LogConfig,
         recovered: &Recovered,
     ) -> CoreStart {
-        let ids = LogIds::of(core);
-        let mut retention = Retention::default();
-        let unsure = recovered.damaged.iter().chain(&recovered.doubtful);
-        let damaged = unsure.filter_map(|slot| slot.found.as_ref());
-        for slot in recovered.accepted.iter().chain(damaged) {
-            let stripes = slot.stripes.iter().map(|(_, location)| *location);
-            for location in stripes.chain([slot.location]).filter(|location| location.log == ids.stripes) {
-                retention.note_slot(location.segment, slot.slot);
-            }
-        }
-        for chunk in recovered.outcomes.iter().filter(|chunk| chunk.location.log == ids.outcomes) {
-            retention.note_outcomes(chunk.location.segment, chunk.last, chunk.time);
-        }
-        recovered
-            .keys
-            .iter()
-            .filter(|keys| keys.location.log == ids.keys)
-            .for_each(|keys| retention.note_keys(keys));
         let stored = layout.owned_by(core).into_iter();
         let mut stripes = Stripes::default();
         for slot in &recovered.accepted {
@@ -83,7 +66,8 @@ impl CoreStart {
             logs: CoreLogs::open(core, &layout.owned_by(core), identity, tuning, recovered),
             index: recovered.outcomes.clone(),
             stored: stored.map(|shard| (shard, recovered.outcomes.last(shard).unwrap_or_default())).collect(),
-            retention,
+            retention: Retention::recovered(LogIds::of(core), recovered),
+            former: FormerLogs::new(layout, identity, recovered),
             checkpoints: CheckpointsStart::new(&layout.owned_by(core), recovered),
             tip: tip(recovered),
             stripes,

@@ -45,7 +45,7 @@ use assize_wire::{ReplicaId, ShardId, Slot, StreamTime};
 use crate::messages::{ActiveCheckpoint, CheckpointReport, PartFailure, ToControl};
 use crate::outbox::Outbox;
 use crate::standing::Standing;
-use crate::storage::{Storage, place_of};
+use crate::storage::{Needed, Storage, place_of};
 use incoming::{Incoming, OutcomesTaken};
 use keys_ahead::KeysAhead;
 use pace::{LogUse, Pace};
@@ -458,7 +458,8 @@ impl Checkpoints {
             log.cut(durable.min(Option::unwrap_or(wanted, durable)).min(sent))
         };
         // Somebody may read what is old: who was a duplicate before its key ran out.
-        let young = retention.first_of_outcomes(slot, oldest.min(at.outcomes_held_after));
+        let outcomes_after = oldest.min(at.outcomes_held_after);
+        let young = retention.first_of_outcomes(slot, outcomes_after);
         let first_read = young.into_iter().chain(outcomes.first_read()).min();
         let first_of_part = taking.parts.iter().filter_map(Part::first_segment).min();
         let mut cuts = Vec::from([
@@ -476,6 +477,14 @@ impl Checkpoints {
             // No release before version 7 knows this log, and until then nothing is written there.
             cuts.extend((shelf.log.durable_through() > 0).then(|| cut(&shelf.log, wanted)));
         }
+        let needed = Needed {
+            slot,
+            log_from: taking.log_from,
+            outcomes_after,
+            live_keys: &live,
+            stripes: &storage.stripes,
+        };
+        cuts.extend(storage.former.cuts(&needed, |log| sending.first_of(log)));
         CheckpointReport { slot, core, of_peer, part: Ok((heads, cuts)) }
     }
 }

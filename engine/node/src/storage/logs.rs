@@ -59,6 +59,11 @@ impl LogIds {
         log.0.checked_sub(FIRST_OF_RUNS).map(ShardId)
     }
 
+    /// The core that writes a log, unless it is a shard's log of runs.
+    pub(crate) fn core_of(log: LogId) -> Option<CoreId> {
+        (log.0 < FIRST_OF_RUNS).then_some(CoreId(log.0 / LOGS_PER_CORE))
+    }
+
     /// Whether a log is one of stripes and accepts.
     #[must_use]
     pub fn are_stripes(log: LogId) -> bool {

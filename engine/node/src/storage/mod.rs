@@ -17,9 +17,11 @@
 //! | `disk_full.rs` | what follows when they can take no more |
 //! | `scrubber.rs` | the search for damage where nobody reads |
 //! | `retention.rs` | which segments are still wanted |
+//! | `former.rs` | the logs of cores that an earlier start had |
 
 mod accept_records;
 mod disk_full;
+mod former;
 mod fresh;
 mod logs;
 mod missing_stripes;
@@ -42,9 +44,11 @@ use assize_wal::{
 use assize_wire::{Ballot, EngineVersion, LogId, ReplicaId, Slot, StripeId};
 
 use crate::messages::ActiveCheckpoint;
+use crate::outbox::Outbox;
 use crate::standing::Standing;
 
 use accept_records::AcceptRecords;
+pub(crate) use former::{FormerLogs, Needed};
 pub use fresh::Fresh;
 pub use logs::{CoreLogs, LogIds};
 pub(crate) use outcome_stream::{Found, OutcomeStream};
@@ -86,6 +90,7 @@ pub(crate) struct Storage<T> {
     pub(crate) shelves: Vec<Shelf>,
     pub(crate) stripes: Stripes,
     pub(crate) retention: Retention,
+    pub(crate) former: FormerLogs,
     /// What the logs can still take.
     pub(crate) room: Room,
     pub(crate) scrubber: Scrubber,
@@ -121,6 +126,7 @@ impl<T: Copy> Storage<T> {
             shelves: runs.into_iter().map(Shelf::new).collect(),
             stripes,
             retention,
+            former: FormerLogs::default(),
             room,
             accepts: AcceptRecords::new(accepts),
             scrubber: Scrubber::default(),
@@ -276,8 +282,9 @@ impl<T: Copy> Storage<T> {
     }
 
     /// A checkpoint is active: what it makes superfluous is given up.
-    pub(crate) fn release(&mut self, active: &ActiveCheckpoint) {
+    pub(crate) fn release(&mut self, active: &ActiveCheckpoint, out: &mut Outbox) {
         let cuts = &active.cuts;
+        self.former.release(cuts, out);
         for log in self.logs_mut() {
             if let Some(cut) = cuts.iter().find(|cut| cut.log == log.identity().log) {
                 log.release(cut);

@@ -12,9 +12,11 @@
 use alloc::collections::BTreeMap;
 
 use assize_wal::recovery::KeysRecord;
-use assize_wal::{RecordLocation, SegmentId};
+use assize_wal::{RecordLocation, Recovered, SegmentId};
 use assize_wire::canary::{self, Canary};
 use assize_wire::{ShardId, Slot, StreamTime};
+
+use super::LogIds;
 
 /// What lies in the segments of one core's logs.
 #[derive(Debug, Default)]
@@ -28,6 +30,26 @@ pub(crate) struct Retention {
 }
 
 impl Retention {
+    /// What recovery found in these logs.
+    pub(crate) fn recovered(ids: LogIds, recovered: &Recovered) -> Retention {
+        let mut retention = Retention::default();
+        let unsure = recovered.damaged.iter().chain(&recovered.doubtful);
+        let damaged = unsure.filter_map(|slot| slot.found.as_ref());
+        for slot in recovered.accepted.iter().chain(damaged) {
+            let stripes = slot.stripes.iter().map(|(_, location)| *location);
+            for location in stripes.chain([slot.location]).filter(|location| location.log == ids.stripes) {
+                retention.note_slot(location.segment, slot.slot);
+            }
+        }
+        for chunk in recovered.outcomes.iter().filter(|chunk| chunk.location.log == ids.outcomes) {
+            retention.note_outcomes(chunk.location.segment, chunk.last, chunk.time);
+        }
+        for keys in recovered.keys.iter().filter(|keys| keys.location.log == ids.keys) {
+            retention.note_keys(keys);
+        }
+        retention
+    }
+
     /// A stripe or the accept record of this slot lies there.
     pub(crate) fn note_slot(&mut self, segment: SegmentId, slot: Slot) {
         let highest = self.stripes.entry(segment).or_default();

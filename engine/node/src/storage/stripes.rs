@@ -165,6 +165,12 @@ impl Stripes {
         unnamed.filter(move |location| location.log == log)
     }
 
+    /// The same, and those that a slot above `through` names.
+    pub(crate) fn wanted_in(&self, log: LogId, through: Slot) -> impl Iterator<Item = RecordLocation> {
+        let wanted = self.held.values().filter(move |stripe| stripe.slot.is_none_or(|slot| slot > through));
+        wanted.filter_map(|stripe| stripe.location).filter(move |location| location.log == log)
+    }
+
     /// Whether a stripe of this ballot comes too late to be of use to anybody: nothing would ever release it again,
     /// and the log could not give up its segment.
     pub(crate) fn is_too_late(&self, ballot: Ballot) -> bool {

@@ -7,6 +7,7 @@ mod contents;
 mod crash;
 mod duplicates;
 mod flips;
+mod former_cores;
 mod load;
 mod memory;
 mod one_request;

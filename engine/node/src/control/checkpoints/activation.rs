@@ -64,7 +64,10 @@ impl Coordinator {
 
     /// `taken_over` from a peer that had promised this ballot.
     pub(super) fn activate(&mut self, gathering: Gathering, digest: Hash, taken_over: Option<Ballot>) {
-        let Gathering { slot, time, ballot, manifest, heads, cuts, log_from, .. } = gathering;
+        let Gathering { slot, time, ballot, manifest, heads, mut cuts, log_from, .. } = gathering;
+        // Every core reports a cut for the logs of former cores, and the lowest one counts (L13).
+        cuts.sort_by_key(|cut| (cut.log, cut.first_segment));
+        cuts.dedup_by_key(|cut| cut.log);
         let at = CheckpointRef { slot, time, ballot, manifest, digest };
         let engine = heads.first().map_or(EngineVersion::FIRST, |head| head.logic.engine());
         let active = ActiveCheckpoint { slot, heads: Arc::new(heads), cuts: Arc::new(cuts), log_from };
