@@ -64,7 +64,7 @@ pub(crate) fn serve(
         replica.outcomes.take().map(|(start, tap)| Outcomes::start(start, &tap, Arc::clone(&replica.board)));
     let (scanner, purger) = (Arc::clone(&replica.scanner), Arc::clone(&replica.purger));
     let _serving = http.serve(Faces {
-        walk: Arc::new(move |shard, domain, from| {
+        walk: assize_http::Walk::new(move |shard, domain, from| {
             scanner.step(shard, domain, from).map(|step| (step.entities, step.places, step.next))
         }),
         board: Arc::clone(&replica.board),

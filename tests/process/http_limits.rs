@@ -12,11 +12,11 @@ use crate::load::adjust;
 use crate::site::{Settings, Site};
 
 /// A replica with this section.
-fn limited(http: &str) -> Site {
+pub(crate) fn limited(http: &str) -> Site {
     Site::formatted(Settings { http: http.to_owned(), ..Settings::small() })
 }
 
-fn connect(engine: &Engine) -> TcpStream {
+pub(crate) fn connect(engine: &Engine) -> TcpStream {
     let stream = TcpStream::connect(engine.http()).expect("connecting");
     stream.set_read_timeout(Some(DEADLINE)).expect("a time limit");
     stream
@@ -109,12 +109,12 @@ fn one_connection_too_many_is_turned_away_until_another_ends() {
     assert!(detail.as_str().is_some_and(|detail| detail.contains("connections_max")), "{detail}");
     drop(open);
     // Their ends are seen in a while.
-    assert_eq!(ask_until(&engine, "/healthz", |answer| answer.status == 200).body, "ok\n");
+    ask_until(&engine, "/v1/status", |answer| answer.status == 200);
     engine.stop();
 }
 
 /// A connection that was answered, so that it is known to be counted, and goes on.
-fn held_open(engine: &Engine) -> TcpStream {
+pub(crate) fn held_open(engine: &Engine) -> TcpStream {
     let mut stream = connect(engine);
     stream.write_all(b"GET /healthz HTTP/1.1\r\nhost: assize\r\n\r\n").expect("asking");
     let mut answer = [0; 4096];
@@ -154,7 +154,7 @@ fn whoever_takes_nothing_of_an_answer_is_not_waited_for() {
     deaf.write_all(b"GET /v1/outcomes?from=oldest HTTP/1.1\r\nhost: assize\r\n\r\n").expect("asking");
     // Its place was taken when the first bytes come.
     deaf.read_exact(&mut [0; 12]).expect("the beginning of an answer");
-    assert_eq!(ask_until(&engine, "/healthz", |answer| answer.status == 200).body, "ok\n");
+    ask_until(&engine, "/v1/status", |answer| answer.status == 200);
     engine.stop();
 }
 

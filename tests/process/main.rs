@@ -16,6 +16,7 @@
 //! | `federation.rs` | do three processes find each other by themselves, and refuse whom they do not know |
 //! | `secure/` | TLS, rights, replaced secrets and strangers |
 //! | `faces.rs` | what it says of itself by HTTP |
+//! | `floods.rs` | does a flood of requests keep events out, or fill the memory; where does a reader follow from |
 //! | `metrics/` | is every metric moved by something, and is who looks on free of charge |
 //! | `outcomes.rs` | is everything that was answered in the outcomes that it gives out, once and in order |
 //! | `replay.rs` | does a replayed file end as its lines expect, once, and as duplicates from then on |
@@ -48,6 +49,7 @@ mod engine;
 mod everyday;
 mod faces;
 mod federation;
+mod floods;
 mod healing;
 mod hosts;
 mod http_limits;

@@ -2,49 +2,90 @@
 
 use axum::body::{Body, Bytes};
 use axum::http::header;
+use axum::http::request::Parts;
 use http_body_util::BodyExt;
 use tokio::time::timeout;
 
+use crate::guard::Visit;
+use crate::room::SMALL_BYTES;
 use crate::{HttpLimits, Problem};
 
+/// A large one waits in its socket until there is room for it (B31).
 pub(crate) async fn whole_body(
     limits: HttpLimits,
-    head: &axum::http::request::Parts,
+    visit: &Visit,
+    of_events: bool,
+    head: &Parts,
     body: Body,
 ) -> Result<Bytes, Problem> {
     let declared =
         head.headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
+    let mut reader = Reader { body, taken: Vec::new() };
     if declared.is_some_and(|bytes: u64| bytes > limits.body_bytes_max as u64) {
         // Whoever asked first whether to send it does not. All others are told while they send.
         if !head.headers.contains_key(header::EXPECT) {
-            drop(tokio::spawn(timeout(limits.request_timeout, take_in(body, 0))));
+            reader.pass_over(limits);
         }
         return Err(Problem::body_too_long(limits.body_bytes_max));
     }
-    timeout(limits.request_timeout, take_in(body, limits.body_bytes_max))
-        .await
-        .unwrap_or_else(|_| Err(Problem::body_too_slow(limits.request_timeout)))
+    if reader.ends_within(limits.body_bytes_max.min(SMALL_BYTES), limits).await? {
+        return Ok(reader.taken.into());
+    }
+    let (room, patience) = visit.shares.bodies(of_events);
+    let bytes_max = declared.map_or(limits.body_bytes_max, |bytes| bytes as usize);
+    let Ok(part) = timeout(patience, room.take(bytes_max, &visit.closer)).await else {
+        reader.pass_over(limits);
+        return Err(Problem::no_turn("large requests"));
+    };
+    if declared.is_some() {
+        reader.taken.reserve_exact(bytes_max.saturating_sub(reader.taken.len()));
+    }
+    if !reader.ends_within(limits.body_bytes_max, limits).await? {
+        reader.pass_over(limits);
+        return Err(Problem::body_too_long(limits.body_bytes_max));
+    }
+    Ok(part.arrived().holding(reader.taken.into()))
 }
 
-/// All of a body. What is too long is read on for a while and dropped: a connection that is closed with bytes unread
-/// takes the answer with it.
-async fn take_in(mut body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
-    let (mut taken, mut bytes) = (Vec::new(), 0);
-    while let Some(frame) = body.frame().await {
-        let frame =
-            frame.map_err(|error| Problem::malformed(format!("the body does not come whole: {error}")))?;
-        let Some(data) = frame.data_ref() else { continue };
-        bytes += data.len();
-        if bytes <= bytes_max {
-            taken.extend_from_slice(data);
-        } else if bytes > bytes_max.saturating_add(DROPPED_BYTES_MAX) {
-            break;
+/// Reads a body for a while, and keeps nothing: a connection that is closed with bytes unread takes the answer with it.
+pub(crate) async fn drop_body(limits: HttpLimits, mut body: Body) {
+    let read = async {
+        let mut bytes = 0;
+        while bytes <= limits.body_bytes_max + DROPPED_BYTES_MAX
+            && let Some(Ok(frame)) = body.frame().await
+        {
+            bytes += frame.data_ref().map_or(0, Bytes::len);
         }
+    };
+    let _ = timeout(limits.request_timeout, read).await;
+}
+
+struct Reader {
+    body: Body,
+    taken: Vec<u8>,
+}
+
+impl Reader {
+    /// Reads to the end, or until it has more than so many bytes.
+    async fn ends_within(&mut self, bytes_max: usize, limits: HttpLimits) -> Result<bool, Problem> {
+        let read = async {
+            while self.taken.len() <= bytes_max {
+                let Some(frame) = self.body.frame().await else { return Ok(true) };
+                let frame = frame
+                    .map_err(|error| Problem::malformed(format!("the body does not come whole: {error}")))?;
+                self.taken.extend_from_slice(frame.data_ref().map_or(&[], |data| data));
+            }
+            Ok(false)
+        };
+        timeout(limits.request_timeout, read)
+            .await
+            .unwrap_or_else(|_| Err(Problem::body_too_slow(limits.request_timeout)))
     }
-    if bytes > bytes_max {
-        return Err(Problem::body_too_long(bytes_max));
+
+    /// The caller gets its answer while the rest is dropped.
+    fn pass_over(self, limits: HttpLimits) {
+        drop(tokio::spawn(drop_body(limits, self.body)));
     }
-    Ok(taken.into())
 }
 
 /// How much is read of a body beyond what it may have.

@@ -17,7 +17,7 @@ use crate::guard::Acting;
 use crate::notation::{
     base64, domain_name, domain_of, entity_name, entity_of, inspected, inspection_of, state_shown,
 };
-use crate::{Faces, Problem};
+use crate::{After, Faces, Problem};
 
 /// What may be asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -38,6 +38,7 @@ pub(crate) fn entity_answer(
         entity: entity_name(domains, domain, entity, [Mention::State(state)]),
         consistency,
         slot: slot.0,
+        after: None,
         state: state_shown(domains, domain, entity, state).unwrap_or_default(),
         state_bytes: base64(state),
     }
@@ -76,6 +77,7 @@ async fn answer(
     let domain = domain_of(domains, &DomainName::Name(domain))?;
     let entity = entity_of(domains, domain, &asked)?;
     let within = faces.limits.request_timeout;
+    let mut after = None;
     let read = match consistency {
         ReadConsistency::Linearizable => {
             let read = timeout(within, faces.gateway.read(domain, entity)).await;
@@ -90,25 +92,31 @@ async fn answer(
             read.map_err(|_| Problem::unanswered(within).with_cause(faces))?
                 .map_err(|error| Problem::no_local_read(&error))?
         }
-        ReadConsistency::Verified => verified(faces, domain, entity).await?,
+        ReadConsistency::Verified => {
+            let (read, position) = verified(faces, domain, entity).await?;
+            after = Some(position.to_string());
+            read
+        }
     };
     let EntityRead { slot, state } = read;
     let Some(bytes) = state else {
         let name = entity_name(domains, domain, entity, [Mention::Text(&asked)]);
-        return Err(Problem::no_such_entity(&domain_name(domains, domain), &name, slot));
+        return Err(Problem::no_such_entity(&domain_name(domains, domain), &name, slot, after));
     };
-    Ok(entity_answer(domains, (domain, entity), (consistency, slot), &bytes))
+    Ok(EntityAnswer { after, ..entity_answer(domains, (domain, entity), (consistency, slot), &bytes) })
 }
 
-/// Submits an event that reads (C8).
-async fn verified(faces: &Faces, domain: DomainId, entity: EntityId) -> Result<EntityRead, Problem> {
+/// Submits an event that reads (C8). Later events of its slot may change the entity, so it tells its position (B34).
+async fn verified(faces: &Faces, domain: DomainId, entity: EntityId) -> Result<(EntityRead, After), Problem> {
     let Some(Payload { version, bytes }) = inspection_of(&faces.domains, domain, entity) else {
         return Err(Problem::no_verified_read(&domain_name(&faces.domains, domain)));
     };
     let within = faces.limits.request_timeout;
-    let submitted =
-        timeout(within, faces.gateway.submit(vec![NewEvent::new(domain, version, bytes)].into(), Order::Any))
-            .await;
+    let submitted = timeout(
+        within,
+        faces.gateway.reading().submit(vec![NewEvent::new(domain, version, bytes)].into(), Order::Any),
+    )
+    .await;
     let submitted =
         submitted.map_err(|_| Problem::undecided(within).with_cause(faces))?.map_err(Problem::of_gateway)?;
     let [one] = &submitted[..] else { panic!("{} outcomes of one event", submitted.len()) };
@@ -118,7 +126,7 @@ async fn verified(faces: &Faces, domain: DomainId, entity: EntityId) -> Result<E
     }
     let read = one.answer.as_ref().and_then(|answer| {
         let state = inspected(&faces.domains, domain, &answer.response)?;
-        Some(EntityRead { slot: answer.position.slot, state })
+        Some((EntityRead { slot: answer.position.slot, state }, After::Outcome(answer.position)))
     });
     read.ok_or_else(|| Problem::no_verified_read(&domain_name(&faces.domains, domain)))
 }

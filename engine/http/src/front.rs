@@ -16,7 +16,7 @@ use crate::{Faces, bounded, hosts, stamps};
 pub(crate) async fn pass<F: Future<Output = Response>>(
     faces: &Faces,
     visit: &Visit,
-    needs: Needs,
+    (needs, of_events): (Needs, bool),
     (head, body): (Parts, Body),
     route: impl FnOnce(Parts, Option<Caller>, Bytes) -> F,
 ) -> Response {
@@ -28,20 +28,15 @@ pub(crate) async fn pass<F: Future<Output = Response>>(
         Err(problem) => return closing(visit.refuse(faces, &head, body, problem).await),
     };
     let is_stranger: bool = caller.is_none();
-    let response: Response = match bounded::whole_body(
-        faces.limits,
-        &head,
-        if is_stranger { Body::empty() } else { body },
-    )
-    .await
-    {
+    let body = if is_stranger { Body::empty() } else { body };
+    let response: Response = match bounded::whole_body(faces.limits, visit, of_events, &head, body).await {
         Err(problem) => problem.into_response(),
         Ok(body) => match stamps::check(faces, &head.headers) {
             Ok(()) => stamps::stamped(faces, route(head, caller, body).await),
             Err(problem) => stamps::stamped(faces, problem.into_response()),
         },
     };
-    if is_stranger { closing(response) } else { fresh(response) }
+    if is_stranger || !of_events && visit.shares.is_crowded() { closing(response) } else { fresh(response) }
 }
 
 /// What a replica says holds when it says it. Nobody keeps it unless the answer itself allows that.

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use assize_client::{
@@ -17,10 +17,12 @@ use assize_wire::outcome::Status;
 use assize_wire::submitters::Submitter;
 use assize_wire::{ClusterId, DomainId, EntityId, EventKey, StreamTime};
 use serde::Deserialize;
+use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use crate::bulletin::{Bulletin, Place};
 use crate::problem::{DEADLINE_PASSED, NO_ROOM_FOR_KEYS, Problem};
+use crate::read_window::{Read, ReadWindow, Wanted};
 use crate::stamps::LeaderClock;
 
 /// Where events and reads go that came by HTTP.
@@ -28,8 +30,10 @@ use crate::stamps::LeaderClock;
 pub struct Gateway {
     by: Submitter,
     shared: Arc<Shared>,
-    /// A permit for each event and read that is not decided.
+    /// A permit for each event that is not decided.
     room: Arc<Semaphore>,
+    /// The same for reads, also those that go through the log: they never take the room of events (B30).
+    read_room: Arc<Semaphore>,
     waiting_max: usize,
 }
 
@@ -41,6 +45,8 @@ struct Shared {
     gate: Arc<Gate>,
     threads: Mutex<BTreeMap<Submitter, Way>>,
     clock: LeaderClock,
+    /// The runtime of the connections.
+    connections: OnceLock<Handle>,
 }
 
 impl Shared {
@@ -70,13 +76,7 @@ struct Way {
 #[derive(Debug)]
 enum Request {
     Submit(Submission),
-    Read { wanted: Wanted, answer: oneshot::Sender<EntityRead>, room: OwnedSemaphorePermit },
-}
-
-#[derive(Debug)]
-enum Wanted {
-    Entity(DomainId, EntityId),
-    Query(NewEvent),
+    Read(Read),
 }
 
 #[derive(Debug)]
@@ -150,7 +150,7 @@ impl Problem {
             }
             GatewayError::Full { max } => {
                 let detail = format!(
-                    "{max} events and reads are waited for already ([http] waiting_max): send less at once, or try again \
+                    "{max} events or reads are waited for already ([http] waiting_max): send less at once, or try again \
                      later, under the same keys"
                 );
                 Problem::new(503, "Too much under way", detail)
@@ -224,8 +224,20 @@ impl Gateway {
             gate,
             threads: Mutex::default(),
             clock: LeaderClock::default(),
+            connections: OnceLock::new(),
         });
-        Gateway { by: Submitter::default(), shared, room: Arc::new(Semaphore::new(waiting_max)), waiting_max }
+        let room = || Arc::new(Semaphore::new(waiting_max));
+        Gateway { by: Submitter::default(), shared, room: room(), read_room: room(), waiting_max }
+    }
+
+    /// Requests are handed on by this runtime, so that events never wait for another one that is busy.
+    pub(crate) fn gather_on(&self, connections: &Handle) {
+        self.shared.connections.get_or_init(|| connections.clone());
+    }
+
+    /// The same for events that only read.
+    pub(crate) fn reading(&self) -> Gateway {
+        Gateway { room: Arc::clone(&self.read_room), ..self.clone() }
     }
 
     /// The same in this identity's name.
@@ -304,11 +316,8 @@ impl Gateway {
             let mut reads = Vec::new();
             for entity in some {
                 let (answer, read) = oneshot::channel();
-                self.send(Request::Read {
-                    wanted: Wanted::Entity(domain, *entity),
-                    answer,
-                    room: self.room_for(1)?,
-                })?;
+                let room = self.take_room(&self.read_room, 1)?;
+                self.send(Request::Read(Read { wanted: Wanted::Entity(domain, *entity), answer, room }))?;
                 reads.push(read);
             }
             for read in reads {
@@ -321,9 +330,9 @@ impl Gateway {
     /// Runs a query at whichever replica leads. Its answer is the state of the result.
     pub(crate) async fn query(&self, query: NewEvent) -> Result<EntityRead, GatewayError> {
         query.check().map_err(GatewayError::Event)?;
-        // Its answer may be as long as those of many events.
-        let ((answer, read), room) = (oneshot::channel(), self.room_for(self.waiting_max.div_ceil(1024))?);
-        self.send(Request::Read { wanted: Wanted::Query(query), answer, room })?;
+        let (answer, read) = oneshot::channel();
+        let room = self.take_room(&self.read_room, 1)?;
+        self.send(Request::Read(Read { wanted: Wanted::Query(query), answer, room }))?;
         Ok(read.await.unwrap_or_else(|_| panic!("the gateway's thread has ended")))
     }
 
@@ -336,16 +345,17 @@ impl Gateway {
         events.iter().try_for_each(NewEvent::check).map_err(GatewayError::Event)?;
         let weight: usize = events.iter().map(NewEvent::weight).sum();
         // One transaction cannot come in parts.
-        let room = self.room_for(if events.len() == 1 { weight.min(self.waiting_max) } else { weight })?;
+        let room = self
+            .take_room(&self.room, if events.len() == 1 { weight.min(self.waiting_max) } else { weight })?;
         let (accepted, told) = oneshot::channel();
         self.send(Request::Submit(Submission { events, order, accepted, decided, room }))?;
         Ok(told)
     }
 
-    fn room_for(&self, count: usize) -> Result<OwnedSemaphorePermit, GatewayError> {
+    fn take_room(&self, room: &Arc<Semaphore>, count: usize) -> Result<OwnedSemaphorePermit, GatewayError> {
         let full = GatewayError::Full { max: self.waiting_max };
         let permits = u32::try_from(count).map_err(|_| full)?;
-        Arc::clone(&self.room).try_acquire_many_owned(permits).map_err(|_| full)
+        Arc::clone(room).try_acquire_many_owned(permits).map_err(|_| full)
     }
 
     fn send(&self, request: Request) -> Result<(), GatewayError> {
@@ -362,7 +372,7 @@ impl Gateway {
         if gathered.len() == 1 {
             // This runs after the connections that are ready now, so their requests share one wake and one frame.
             let (shared, by) = (Arc::clone(&self.shared), self.by);
-            tokio::spawn(async move { shared.hand_on(by) });
+            self.shared.connections.get_or_init(Handle::current).spawn(async move { shared.hand_on(by) });
         }
         Ok(())
     }
@@ -383,8 +393,7 @@ struct Loop {
     /// By number: what is not decided as a whole.
     open: BTreeMap<u64, Open>,
     of_tickets: BTreeMap<Ticket, (u64, usize)>,
-    /// By the client's number for it.
-    reads: BTreeMap<u64, (oneshot::Sender<EntityRead>, OwnedSemaphorePermit)>,
+    reads: ReadWindow,
     submissions: u64,
 }
 
@@ -415,7 +424,7 @@ impl Loop {
             early: VecDeque::new(),
             open: BTreeMap::new(),
             of_tickets: BTreeMap::new(),
-            reads: BTreeMap::new(),
+            reads: ReadWindow::default(),
             submissions: 0,
         };
         crew::spawn("gateway", move || state.run()).ok()?;
@@ -453,6 +462,7 @@ impl Loop {
                 while let Some(request) = self.early.pop_front() {
                     self.take(request);
                 }
+                self.reads.send(&mut self.client);
             }
             match self.client.poll(TURN) {
                 Ok(done) if done.is_empty() => {}
@@ -466,15 +476,8 @@ impl Loop {
                 Err(error) => panic!("the gateway cannot wait for sockets: {error}"),
             }
             while let Some((number, states)) = self.client.poll_read() {
-                let (Some((answer, room)), Some(state)) =
-                    (self.reads.remove(&number), states.into_iter().next())
-                else {
-                    continue;
-                };
-                drop(room);
                 self.shared.clock.set(self.client.stream_time());
-                // Whoever asked may be gone.
-                let _ = answer.send(state);
+                self.reads.answer(number, states);
             }
             if swept.elapsed() >= SWEPT_EVERY {
                 swept = Instant::now();
@@ -505,16 +508,7 @@ impl Loop {
     fn take(&mut self, request: Request) {
         match request {
             Request::Submit(submission) => self.submit(submission),
-            Request::Read { answer, .. } if answer.is_closed() => {}
-            Request::Read { wanted, answer, room } => {
-                let number = match wanted {
-                    Wanted::Entity(domain, entity) => self.client.enqueue_read(domain, entity),
-                    Wanted::Query(query) => {
-                        self.client.enqueue_query(&query).expect("its length was checked")
-                    }
-                };
-                self.reads.insert(number, (answer, room));
-            }
+            Request::Read(read) => self.reads.push(read),
         }
     }
 
@@ -579,14 +573,12 @@ impl Loop {
                 }
             }
         }
-        for (number, _) in self.reads.extract_if(.., |_, (answer, _)| answer.is_closed()) {
-            self.client.forget_read(number);
-        }
+        self.reads.forget_abandoned(&mut self.client);
         self.early.retain(|request| match request {
             Request::Submit(Submission { decided, .. }) => {
                 !decided.as_ref().is_some_and(oneshot::Sender::is_closed)
             }
-            Request::Read { answer, .. } => !answer.is_closed(),
+            Request::Read(read) => !read.answer.is_closed(),
         });
     }
 }

@@ -16,11 +16,12 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use http_body_util::BodyExt;
 use serde_json::Value;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Notify, OwnedSemaphorePermit};
 use tokio::time::{sleep, timeout};
 
 use crate::hosts::Reached;
 use crate::needs::{Needs, ROUTES};
+use crate::shares::Shares;
 use crate::sorted::sorted;
 use crate::status::leader_of;
 use crate::{Faces, Problem};
@@ -30,10 +31,12 @@ pub(crate) struct Visit {
     from: IpAddr,
     pub(crate) reached: Option<Reached>,
     proof: Proof,
-    /// Its place among the strangers, and then among the `connections_max` of `room`.
+    /// Its place among the strangers, and then among the `connections_max` of `shares`.
     seat: Arc<Seat>,
-    room: Arc<Semaphore>,
+    pub(crate) shares: Arc<Shares>,
     place: OnceLock<OwnedSemaphorePermit>,
+    /// Ends the connection.
+    pub(crate) closer: Arc<Notify>,
     /// Who made the last request.
     last: Mutex<Option<(Proof, Caller)>>,
     /// Makes it count among the connections without a proof.
@@ -46,36 +49,42 @@ impl Visit {
         reached: Option<Reached>,
         proof: Proof,
         seat: Arc<Seat>,
-        room: Arc<Semaphore>,
+        shares: Arc<Shares>,
     ) -> Visit {
         Visit {
             from,
             reached,
             proof,
             seat,
-            room,
+            shares,
             place: OnceLock::new(),
+            closer: Arc::default(),
             last: Mutex::default(),
             anonymous: OnceLock::new(),
         }
     }
 
     /// A listed certificate ends the bounds on strangers: a pool opens its connections long before it asks.
-    pub(crate) fn welcome(&self, gate: &Gate) {
+    pub(crate) async fn welcome(&self, gate: &Gate) {
         if matches!(self.proof, Proof::Certificate(_)) && gate.identify(&self.proof, self.from).is_ok() {
-            self.take_place();
+            self.find_place().await;
         }
     }
 
-    /// Moves it from the strangers to the connections that count; false if those are too many.
-    pub(crate) fn take_place(&self) -> bool {
-        if self.place.get().is_none()
-            && let Ok(place) = Arc::clone(&self.room).try_acquire_owned()
-        {
+    /// Moves it from the strangers to the connections that count, unless those are too many.
+    pub(crate) async fn find_place(&self) {
+        self.settle(self.shares.find_place().await);
+    }
+
+    pub(crate) fn has_place(&self) -> bool {
+        self.place.get().is_some()
+    }
+
+    fn settle(&self, place: Option<OwnedSemaphorePermit>) {
+        if let Some(place) = place {
             self.place.get_or_init(|| place);
             self.seat.leave();
         }
-        self.place.get().is_some()
     }
 
     /// Ends when its caller has lost a right, since a stream of outcomes would go on for ever (S18).
@@ -116,7 +125,14 @@ impl Visit {
                 return Err(Problem::unidentified(why));
             }
         };
-        if !self.take_place() {
+        if !self.has_place() {
+            self.settle(self.shares.free_place());
+        }
+        // A supervisor would end a replica that is only full (B32).
+        if !self.has_place() && needs == Needs::Nothing {
+            return Ok(None);
+        }
+        if !self.has_place() {
             return Err(Problem::too_many_connections(faces.limits.connections_max));
         }
         if matches!(needs, Needs::Nothing | Needs::Tls) {

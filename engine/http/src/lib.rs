@@ -14,6 +14,7 @@
 //! | `whole.rs` | objects whose members have names |
 //! | `notation.rs` | domains, entities, events and states as JSON names them |
 //! | `gateway.rs` | the way from there into the engine, wherever it is led |
+//! | `read_window.rs` | how few reads it sends at a time |
 //! | `local.rs` | reads of this replica, leading or not |
 //! | `outcomes/` | `GET /v1/outcomes`: what was published, in order, from any place that is kept |
 //! | `status.rs` | `GET /v1/status`: what the replica is at, as JSON |
@@ -30,11 +31,13 @@
 //! | `problem.rs` | errors, as RFC 9457 has them |
 //! | `order_problems.rs` | why an order was not carried out |
 //! | `limits.rs`, `bounded.rs`, `silence.rs` | how much of anybody's asking is put up with |
+//! | `kinds.rs`, `shares.rs`, `room.rs` | how requests share places, turns and memory |
+//! | `bounds.allium` | the rules for that |
 //! | `front.rs` | what every request passes before its route |
 //! | `guard.rs` | who calls and whether it may; `GET /v1/whoami` |
 //! | `hosts.rs` | whom a request is for |
 //! | `negotiation.rs` | what a caller would rather have |
-//! | `server.rs` | the thread that serves them |
+//! | `server.rs` | the threads that serve them |
 //!
 //! Everything here runs on threads of its own. What is read is what the cores wrote on their [`Board`]: nothing is
 //! asked of a core. What is submitted goes the way of any client's events. To hand leadership over takes one message to
@@ -60,6 +63,7 @@ mod gateway;
 mod guard;
 mod hosts;
 mod kafka;
+mod kinds;
 mod leadership;
 mod limits;
 mod listing;
@@ -75,9 +79,12 @@ mod problem;
 mod process;
 mod purge;
 mod queries;
+mod read_window;
+mod room;
 mod routes;
 mod scan_request;
 mod server;
+mod shares;
 mod silence;
 mod sorted;
 mod sources;

@@ -17,7 +17,7 @@ pub struct HttpLimits {
     pub request_timeout: Duration,
     /// How long a connection may stand still: between two requests, or while whoever asked takes nothing of an answer.
     pub idle_timeout: Duration,
-    /// Events and reads that callers wait for, of all connections together.
+    /// Events that callers wait for, of all connections together, and as many reads.
     pub waiting_max: usize,
 }
 

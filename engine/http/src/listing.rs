@@ -9,25 +9,38 @@ use std::time::Duration;
 use assize_api::{EntityAnswer, EntityPage, ReadConsistency};
 use assize_domain::notation::{DomainName, Schema};
 use assize_domain::{DomainRegistry, Mention, Notation};
-use assize_wire::{DomainId, EntityId, ShardId};
+use assize_wire::{DomainId, EntityId, ShardId, Slot};
 use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query};
 use serde::Deserialize;
 use serde_json::Value;
+use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use crate::entities::entity_answer;
 use crate::guard::Acting;
 use crate::notation::{domain_of, entity_name, entity_of};
-use crate::scan_request::holds_request;
+use crate::scan_request::is_by_index;
 use crate::sorted::sorted;
-use crate::{Cursor, Faces, Problem};
+use crate::{Cursor, Faces, GatewayError, Problem};
 
 /// One step of a walk over a shard, from a place on: entities with their states where they are at rest, their places,
 /// and the next place. It blocks, and gives nothing if the core does not answer.
-pub type Walk = Arc<dyn Fn(ShardId, DomainId, u32) -> Option<Step> + Send + Sync>;
+#[derive(Clone)]
+pub struct Walk {
+    step: Arc<dyn Fn(ShardId, DomainId, u32) -> Option<Step> + Send + Sync>,
+    /// Steps run between events, so the replica asks for one at a time (B33).
+    turn: Arc<Mutex<()>>,
+}
+
+impl Walk {
+    /// With steps that are taken so.
+    pub fn new(step: impl Fn(ShardId, DomainId, u32) -> Option<Step> + Send + Sync + 'static) -> Walk {
+        Walk { step: Arc::new(step), turn: Arc::default() }
+    }
+}
 
 type Step = (Vec<Candidate>, Vec<u32>, Option<u32>);
 type Candidate = (EntityId, Option<Vec<u8>>);
@@ -50,9 +63,9 @@ pub(crate) async fn list(
 ) -> Result<Json<Value>, Problem> {
     let Path(domain) = path.map_err(|error| Problem::malformed(error.body_text()))?;
     let domain = domain_of(&faces.domains, &DomainName::Name(domain))?;
-    if parameters.iter().any(|(name, text)| name == "index" || name == "from" && holds_request(text)) {
+    if is_by_index(&parameters) {
         let page = crate::queries::scan_by(&faces, domain, parameters).await?;
-        return Ok(sorted(&EntityPage { entities: page.entities, next: page.next }));
+        return Ok(sorted(&EntityPage { after: page.after, entities: page.entities, next: page.next }));
     }
     let Query(ListQuery { of, kind, from, prefix, limit }) =
         query.map_err(|error| Problem::malformed(error.body_text()))?;
@@ -109,14 +122,15 @@ async fn page(faces: &Faces, cursor: Cursor, limit: usize) -> Result<EntityPage<
         (owner.is_none() || notation.and_then(|of| of.owner(id, state)) == owner)
             && cursor.prefix.as_ref().is_none_or(|prefix| has_prefix(id, state, prefix))
     };
-    let (mut entities, mut steps) = (Vec::new(), 0);
+    // Every step and every read of this page, and of later ones, sees this slot or a later one (B34).
+    let after = catch_up(faces, domain).await?.to_string();
+    let mut entities = Vec::new();
+    let mut steps = 0;
+    let mut bytes = 0;
     while usize::from(shard) < readings.shards.len() {
-        if entities.len() >= PAGE_ENTITIES.min(limit) || steps == PAGE_STEPS {
+        if entities.len() >= PAGE_ENTITIES.min(limit) || bytes >= PAGE_BYTES || steps == PAGE_STEPS {
             let next: String = Cursor { place: (shard, from), ..cursor }.to_text();
-            return Ok(EntityPage { entities, next: Some(next) });
-        }
-        if steps == 0 || from == 0 {
-            catch_up(faces, domain, ShardId(shard)).await?;
+            return Ok(EntityPage { after, entities, next: Some(next) });
         }
         let (candidates, places, mut next) = step(faces, ShardId(shard), domain, from).await?;
         let worth = candidates.iter().zip(places).filter(|((id, state), _)| {
@@ -124,15 +138,18 @@ async fn page(faces: &Faces, cursor: Cursor, limit: usize) -> Result<EntityPage<
                 && !reach.is_some_and(|reach| reach.is_page(*id))
                 && state.as_ref().is_none_or(|state| is_wanted(*id, state))
         });
-        let (mut ids, places): (Vec<EntityId>, Vec<u32>) = worth.map(|((id, _), place)| (*id, place)).unzip();
+        let (worth, places): (Vec<&Candidate>, Vec<u32>) = worth.unzip();
+        let mut ids: Vec<EntityId> = worth.iter().map(|(id, _)| *id).collect();
+        let room = fitting(&worth, PAGE_BYTES - bytes).min(limit - entities.len());
         // Entities with the same place stay on one page.
-        if let Some(cut) = (limit - entities.len()..ids.len()).find(|at| places[at - 1] < places[*at]) {
+        if let Some(cut) = (room..ids.len()).find(|at| places[at - 1] < places[*at]) {
             ids.truncate(cut);
             next = Some(places[cut - 1].midpoint(places[cut] - 1) + 1);
         }
         let reads = faces.gateway.read_all(domain, &ids).await.map_err(Problem::of_gateway)?;
         for (id, read) in ids.into_iter().zip(reads) {
             if let Some(state) = read.state.filter(|state| is_wanted(id, state)) {
+                bytes += state.len();
                 let at = (ReadConsistency::Linearizable, read.slot);
                 entities.push(entity_answer(&faces.domains, (domain, id), at, &state));
             }
@@ -140,17 +157,35 @@ async fn page(faces: &Faces, cursor: Cursor, limit: usize) -> Result<EntityPage<
         (shard, from) = next.map_or((shard + 1, 0), |next| (shard, next));
         steps += 1;
     }
-    Ok(EntityPage { entities, next: None })
+    Ok(EntityPage { after, entities, next: None })
 }
 
-/// A follower that lags would miss a shard's newest entities. A read of any of its ids tells how far it must be.
-async fn catch_up(faces: &Faces, domain: DomainId, shard: ShardId) -> Result<(), Problem> {
-    let id: EntityId = faces.domains.id_at(&faces.about.routing, domain, shard);
-    let slot = faces.gateway.read(domain, id).await.map_err(Problem::of_gateway)?.slot;
+/// How many of them it takes to reach so many bytes of states, and one at least.
+fn fitting(candidates: &[&Candidate], bytes_max: usize) -> usize {
+    let mut bytes = 0;
+    let fit = candidates.iter().take_while(|(_, state)| {
+        bytes += state.as_ref().map_or(0, Vec::len);
+        bytes < bytes_max
+    });
+    fit.count() + 1
+}
+
+/// Waits for a slot that the leader has published, and returns it. A follower that lags would miss the newest entities.
+async fn catch_up(faces: &Faces, domain: DomainId) -> Result<Slot, Problem> {
+    let slot = reached_by_leader(faces, domain).await.map_err(Problem::of_gateway)?;
     while faces.board.read().control.published < slot.0 {
         sleep(Duration::from_millis(2)).await;
     }
-    Ok(())
+    Ok(slot)
+}
+
+/// A read tells at least the last published slot in which its shard had a part. So this reads an id of each shard.
+pub(crate) async fn reached_by_leader(faces: &Faces, domain: DomainId) -> Result<Slot, GatewayError> {
+    let routing = &faces.about.routing;
+    let ids: Vec<EntityId> =
+        (0..routing.shards).map(|shard| faces.domains.id_at(routing, domain, ShardId(shard))).collect();
+    let reads = faces.gateway.read_all(domain, &ids).await?;
+    Ok(reads.iter().map(|read| read.slot).max().unwrap_or_default())
 }
 
 /// One step of [`Walk`], off the thread that serves.
@@ -160,11 +195,18 @@ pub(crate) async fn step(
     domain: DomainId,
     from: u32,
 ) -> Result<Step, Problem> {
-    let walk = Arc::clone(&faces.walk);
-    let stepped = spawn_blocking(move || walk(shard, domain, from)).await;
+    let Walk { step, turn } = faces.walk.clone();
+    let turn = turn.lock_owned().await;
+    let stepped = spawn_blocking(move || {
+        // The step keeps its turn also if the caller leaves.
+        let _turn = turn;
+        step(shard, domain, from)
+    });
+    let stepped = stepped.await;
     stepped.ok().flatten().ok_or_else(|| Problem::unanswered(faces.limits.request_timeout))
 }
 
-/// A page ends with the step that brings it to this many entities, or after this many steps.
+/// A page ends with the step that brings it to this many entities or bytes of states, or after this many steps.
 const PAGE_ENTITIES: usize = 1000;
+const PAGE_BYTES: usize = 512 << 10;
 const PAGE_STEPS: u32 = 256;

@@ -11,7 +11,7 @@ use assize_wire::event::Event;
 use assize_wire::message::{Consistency, EntityRef, Query};
 use assize_wire::{ClusterId, DomainId, EntityId};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Semaphore};
 
 /// Reads of this replica.
 #[derive(Clone)]
@@ -21,6 +21,8 @@ pub struct LocalReader {
     gate: Arc<Gate>,
     /// Connections that nobody uses now.
     idle: Arc<Mutex<Vec<Connection>>>,
+    /// A read takes a connection, and the core has only so many for all its clients (B33).
+    turns: Arc<Semaphore>,
 }
 
 struct Connection {
@@ -51,7 +53,13 @@ impl LocalReader {
     /// Of the replica of this cluster whose clients connect there.
     #[must_use]
     pub fn new(cluster: ClusterId, address: SocketAddr, gate: Arc<Gate>) -> LocalReader {
-        LocalReader { cluster, address, gate, idle: Arc::default() }
+        LocalReader {
+            cluster,
+            address,
+            gate,
+            idle: Arc::default(),
+            turns: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+        }
     }
 
     /// An entity as of the last slot that this replica has published, or a later one.
@@ -68,6 +76,7 @@ impl LocalReader {
     }
 
     async fn ask(&self, wanted: &(dyn Fn(&mut Session) + Sync)) -> Result<EntityRead, LocalError> {
+        let _turn = self.turns.acquire().await;
         let kept = self.idle.lock().await.pop();
         let (read, connection) = match kept {
             // It may have been closed meanwhile.
@@ -78,10 +87,7 @@ impl LocalReader {
             },
             None => self.connect().await?.read(wanted).await?,
         };
-        let mut idle = self.idle.lock().await;
-        if idle.len() < IDLE_MAX {
-            idle.push(connection);
-        }
+        self.idle.lock().await.push(connection);
         Ok(read)
     }
 
@@ -133,5 +139,4 @@ impl Connection {
     }
 }
 
-/// Connections that are kept for later reads.
-const IDLE_MAX: usize = 4;
+const CONNECTIONS_MAX: usize = 8;

@@ -169,9 +169,10 @@ impl Problem {
 
     /// An entity that is absent.
     #[must_use]
-    pub(crate) fn no_such_entity(domain: &str, entity: &str, slot: Slot) -> Problem {
+    pub(crate) fn no_such_entity(domain: &str, entity: &str, slot: Slot, after: Option<String>) -> Problem {
         let detail = format!("{domain} has no {} at slot {slot}", entity.replace('\n', "\\u000a"));
-        Problem::new(404, "No such entity", detail).with(|problem| problem.slot = Some(slot.0))
+        Problem::new(404, "No such entity", detail)
+            .with(|problem| (problem.slot, problem.after) = (Some(slot.0), after))
     }
 
     /// There are as many connections as the configuration allows.
@@ -180,6 +181,12 @@ impl Problem {
         let detail =
             format!("{connections_max} connections are open ([http] connections_max): try again later");
         Problem::new(503, "Too many connections", detail)
+    }
+
+    /// A request did not get its turn, or room for its body.
+    pub(crate) fn no_turn(others: &str) -> Problem {
+        let detail = format!("too many other {others} are under way: send fewer at once, or try again later");
+        Problem::new(503, "Too much under way", detail)
     }
 
     /// Outcomes that are wanted are not kept any more.

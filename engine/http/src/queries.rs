@@ -25,7 +25,7 @@ use crate::guard::Acting;
 use crate::notation::{domain_name, domain_of, entity_of, event_of, inspected, inspection_of};
 use crate::scan_request::{Origin, ScanRequest, cursor_of};
 use crate::sorted::sorted;
-use crate::{Faces, Problem};
+use crate::{After, Faces, Problem};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -86,10 +86,10 @@ impl Asker<'_> {
                 "this event is no `#[query]`: submit it to /v1/events".to_owned(),
             ));
         }
-        let (slot, response) = self.ask(query, false).await?;
+        let (after, response) = self.ask(query, false).await?;
         let response: Value =
             domains.response_to_json(self.domain, (Status::Applied, 0), None, &response).unwrap_or_default();
-        Ok(QueryResult { slot: slot.0, response, ..QueryResult::default() })
+        Ok(QueryResult { slot: after.slot().0, after: after.to_string(), response, ..QueryResult::default() })
     }
 
     async fn scan(&self, request: ScanRequest) -> Result<QueryResult, Problem> {
@@ -98,17 +98,23 @@ impl Asker<'_> {
         let origin = Origin { cluster: self.faces.about.cluster.clone(), domain: self.domain.0 };
         let scan = request.resolve(&origin, reach)?;
         let query = reach.scan(&scan).map_err(|error| Problem::malformed(error.to_string()))?;
-        let (slot, response) = self.ask(query, true).await?;
+        let (after, response) = self.ask(query, true).await?;
         let page = reach
             .page(&response)
             .ok_or_else(|| Problem::query_failed("the leader's answer is no page".to_owned()))?;
         let entities = page
             .entities
             .iter()
-            .map(|(entity, state)| self.shown(*entity, (self.consistency, slot), state))
+            .map(|(entity, state)| self.shown(*entity, (self.consistency, after.slot()), state))
             .collect();
         let next = (!page.next.is_empty()).then(|| cursor_of(origin, scan, page.next));
-        Ok(QueryResult { slot: slot.0, entities, next, response: Value::Null })
+        Ok(QueryResult {
+            slot: after.slot().0,
+            after: after.to_string(),
+            entities,
+            next,
+            response: Value::Null,
+        })
     }
 
     /// They may have any homes, so this is a transaction of verified reads.
@@ -137,6 +143,7 @@ impl Asker<'_> {
         };
         Ok(QueryResult {
             slot: at.1.0,
+            after: After::Outcome(answer.position).to_string(),
             entities: ids.iter().zip(answer.members()).filter_map(found).collect(),
             ..QueryResult::default()
         })
@@ -151,13 +158,13 @@ impl Asker<'_> {
         answer
     }
 
-    /// The response of a query, and the slot at which it holds. A scan runs no rule of the domain, so it goes to the
+    /// The response of a query, and where it holds. A scan runs no rule of the domain, so it goes to the
     /// next leader if one is lost (U35).
     async fn ask(
         &self,
         Payload { version, bytes }: Payload,
         is_scan: bool,
-    ) -> Result<(Slot, Vec<u8>), Problem> {
+    ) -> Result<(After, Vec<u8>), Problem> {
         let (query, within) = (NewEvent::new(self.domain, version, bytes), self.faces.limits.request_timeout);
         let read = async {
             loop {
@@ -180,10 +187,10 @@ impl Asker<'_> {
         })??;
         let needs_log = [ReachReason::SeveralHomes, ReachReason::NoQuery].map(ReachReason::number);
         match read {
-            Some((answer, slot)) if !needs_log.contains(&answer.reason) => {
-                self.check(answer.status, answer.reason, &answer.response).map(|()| (slot, answer.response))
-            }
-            _ => self.log(query).await.map(|answer| (answer.position.slot, answer.response)),
+            Some((answer, slot)) if !needs_log.contains(&answer.reason) => self
+                .check(answer.status, answer.reason, &answer.response)
+                .map(|()| (After::Slot(slot), answer.response)),
+            _ => self.log(query).await.map(|answer| (After::Outcome(answer.position), answer.response)),
         }
     }
 
@@ -227,7 +234,8 @@ impl Asker<'_> {
     /// As an ordinary event.
     async fn log(&self, query: NewEvent) -> Result<AnswerOwned, Problem> {
         let within = self.faces.limits.request_timeout;
-        let submitted = timeout(within, self.faces.gateway.submit(vec![query].into(), Order::Any)).await;
+        let submitted =
+            timeout(within, self.faces.gateway.reading().submit(vec![query].into(), Order::Any)).await;
         let one = submitted
             .map_err(|_| Problem::unanswered(within).with_cause(self.faces))?
             .map_err(Problem::of_gateway)?

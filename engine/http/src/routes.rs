@@ -16,9 +16,10 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 
 use crate::guard::{Acting, Visit, audited, whoami};
-
+use crate::kinds::Kind;
 use crate::needs::Needs;
 use crate::negotiation::prefers;
+use crate::room::SMALL_BYTES;
 use crate::{
     About, Faces, Problem, cluster, dashboard, entities, events, front, leadership, listing, members,
     openapi, outcomes, process, upgrade,
@@ -69,17 +70,22 @@ async fn in_front(
     let (head, body) = request.into_parts();
     let route = |mut head: Parts, caller: Option<Caller>, body: Bytes| {
         caller.map(|caller| head.extensions.insert(caller));
-        next.run(Request::from_parts(head, body.into()))
+        let kind = Kind::of(&head, &body);
+        visit.shares.run_in_turn(kind, &visit.closer, next.run(Request::from_parts(head, body.into())))
     };
-    front::pass(&faces, &visit, crate::guard::needs(&head), (head, body), route).await
+    front::pass(&faces, &visit, (crate::guard::needs(&head), false), (head, body), route).await
 }
 
 /// The route that every event takes. The server calls this without the router, which would double the cost.
 pub(crate) async fn submit_directly(faces: &Faces, visit: &Visit, request: Request) -> Response {
-    let route = |head, caller: Option<Caller>, body| {
-        events::submit(faces, head, caller.expect("the route needs an identity"), body)
+    let route = async |head, caller: Option<Caller>, body: Bytes| {
+        if body.len() > SMALL_BYTES {
+            visit.shares.await_taken_answers(&visit.closer).await;
+        }
+        let response = events::submit(faces, head, caller.expect("the route needs an identity"), body).await;
+        visit.shares.counted(Kind::Events, &visit.closer, response).await
     };
-    front::pass(faces, visit, Needs::Identity, request.into_parts(), route).await
+    front::pass(faces, visit, (Needs::Identity, true), request.into_parts(), route).await
 }
 
 async fn submit(Acting(faces, caller): Acting, head: Parts, body: Bytes) -> Response {
@@ -101,10 +107,8 @@ pub(crate) fn restarting(limits: crate::HttpLimits, why: Arc<Mutex<Option<String
         // It takes the body in: a connection that closes with unread bytes may lose its answer.
         .layer(axum::middleware::from_fn(move |request: Request, next: Next| async move {
             let (head, body) = request.into_parts();
-            front::fresh(match crate::bounded::whole_body(limits, &head, body).await {
-                Ok(_) => next.run(Request::from_parts(head, Body::empty())).await,
-                Err(problem) => problem.into_response(),
-            })
+            crate::bounded::drop_body(limits, body).await;
+            front::fresh(next.run(Request::from_parts(head, Body::empty())).await)
         }))
 }
 

@@ -123,8 +123,13 @@ pub(crate) fn cursor_of(origin: Origin, scan: IndexScan, entry: &[u8]) -> String
     format!("{}{DOT}{}", URL_SAFE_NO_PAD.encode(entry), URL_SAFE_NO_PAD.encode(kept))
 }
 
+/// Whether these parameters of a list ask for a page of an index.
+pub(crate) fn is_by_index(parameters: &[(String, String)]) -> bool {
+    parameters.iter().any(|(name, text)| name == "index" || name == "from" && holds_request(text))
+}
+
 /// Whether a `from` brings its own index. No other cursor has a dot.
-pub(crate) fn holds_request(cursor: &str) -> bool {
+fn holds_request(cursor: &str) -> bool {
     cursor.contains(DOT)
 }
 

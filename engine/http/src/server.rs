@@ -1,4 +1,4 @@
-//! The thread that serves.
+//! The thread that serves the connections, and the one that runs the requests which would hold it up (B30).
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -19,14 +19,16 @@ use hyper_util::service::TowerToHyperService;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::guard::Visit;
 use crate::hosts::Reached;
 use crate::routes::{restarting, router, submit_directly};
+use crate::shares::Shares;
 use crate::silence::Silence;
-use crate::{Faces, HttpLimits, Problem};
+use crate::{Faces, Gateway, HttpLimits, Problem};
 
 /// A socket on which somebody may connect already; who does waits until it is served.
 #[derive(Debug)]
@@ -80,10 +82,8 @@ impl Bound {
     /// # Errors
     /// The thread, or what it runs on, cannot be had.
     pub fn serve(self, faces: Faces) -> io::Result<Serving> {
-        let (gate, limits, gateway) = (Arc::clone(&faces.gate), faces.limits, faces.gateway.clone());
-        self.spawn(Routes(router(faces.clone()), Some(Arc::new(faces))), gate, limits, move || {
-            gateway.close()
-        })
+        let (gate, limits) = (Arc::clone(&faces.gate), faces.limits);
+        self.spawn(Routes(router(faces.clone()), Some(Arc::new(faces))), gate, limits)
     }
 
     /// The same for a replica that has not started: it lives, and answers all else with 503 (H5).
@@ -96,30 +96,63 @@ impl Bound {
         limits: HttpLimits,
         why: Arc<Mutex<Option<String>>>,
     ) -> io::Result<Serving> {
-        self.spawn(Routes(restarting(limits, why), None), gate, limits, || ())
+        self.spawn(Routes(restarting(limits, why), None), gate, limits)
     }
 
-    fn spawn(
-        self,
-        router: Routes,
-        gate: Arc<Gate>,
-        limits: HttpLimits,
-        at_end: impl FnOnce() + Send + 'static,
-    ) -> io::Result<Serving> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_io().enable_time().build()?;
+    fn spawn(self, router: Routes, gate: Arc<Gate>, limits: HttpLimits) -> io::Result<Serving> {
+        let runtime = new_runtime()?;
+        let gateway = router.1.as_ref().map(|faces| faces.gateway.clone());
+        gateway.iter().for_each(|gateway| gateway.gather_on(runtime.handle()));
+        // A replica that has not started has no request that takes turns.
+        let aside = gateway.as_ref().map(|_| Aside::start(Arc::clone(&gate))).transpose()?;
+        let shares = Arc::new(Shares::new(
+            limits,
+            aside.as_ref().map_or(runtime.handle(), |aside| &aside.handle).clone(),
+        ));
         let ((_wanted, unwanted), (drain, draining)) = (oneshot::channel(), watch::channel(()));
         crew::spawn("http", move || {
             runtime.block_on(async {
-                select(pin!(accept(self.listener, router, gate, limits, draining)), unwanted).await;
+                select(pin!(accept(self.listener, router, gate, shares, limits, draining)), unwanted).await;
                 drain.send_replace(());
                 // Each connection has a receiver. A stream of outcomes never ends by itself, and is cut off.
                 let _ = timeout(DRAINED_WITHIN, drain.closed()).await;
             });
             // The requests go first: each of them relies on an answer from the gateway.
             drop(runtime);
-            at_end();
+            aside.into_iter().for_each(Aside::end);
+            gateway.iter().for_each(Gateway::close);
         })?;
         Ok(Serving { _wanted })
+    }
+}
+
+fn new_runtime() -> io::Result<Runtime> {
+    tokio::runtime::Builder::new_current_thread().enable_io().enable_time().build()
+}
+
+/// The thread for the requests that take turns.
+struct Aside {
+    handle: Handle,
+    wanted: oneshot::Sender<()>,
+    thread: crew::Worker,
+}
+
+impl Aside {
+    fn start(gate: Arc<Gate>) -> io::Result<Aside> {
+        let runtime = new_runtime()?;
+        let handle = runtime.handle().clone();
+        let (wanted, unwanted) = oneshot::channel();
+        let thread = crew::spawn("http-aside", move || {
+            gate.leave_pinned_cpus();
+            let _ = runtime.block_on(unwanted);
+        })?;
+        Ok(Aside { handle, wanted, thread })
+    }
+
+    /// Returns when its requests are gone.
+    fn end(self) {
+        drop(self.wanted);
+        self.thread.wait();
     }
 }
 
@@ -139,12 +172,12 @@ async fn accept(
     listener: TcpListener,
     router: Routes,
     gate: Arc<Gate>,
+    shares: Arc<Shares>,
     limits: HttpLimits,
     draining: watch::Receiver<()>,
 ) {
     let listener = tokio::net::TcpListener::from_std(listener);
     let listener = listener.unwrap_or_else(|error| panic!("a listener cannot be waited for: {error}"));
-    let room = Arc::new(Semaphore::new(limits.connections_max));
     let room_to_tell = Arc::new(Semaphore::new(TOLD_AT_ONCE_MAX));
     let lobby = Lobby::new(Port::Http);
     gate.leave_pinned_cpus();
@@ -158,8 +191,8 @@ async fn accept(
                 continue;
             }
         };
-        let (room, gate, router, reached) =
-            (Arc::clone(&room), Arc::clone(&gate), router.clone(), tune(&stream, limits));
+        let (shares, gate, router, reached) =
+            (Arc::clone(&shares), Arc::clone(&gate), router.clone(), tune(&stream, limits));
         let draining = draining.clone();
         if gate.has_tls() {
             let seat = lobby.enter(&gate, from).await;
@@ -167,8 +200,8 @@ async fn accept(
                 let seat = seat?;
                 let visited = async {
                     let (proof, stream) = gate.accept_http(stream, from, Arc::clone(&seat)).await?;
-                    let visit = Arc::new(Visit::new(from, reached, proof, Arc::clone(&seat), room));
-                    visit.welcome(&gate);
+                    let visit = Arc::new(Visit::new(from, reached, proof, Arc::clone(&seat), shares));
+                    visit.welcome(&gate).await;
                     select(
                         pin!(serve(stream, router, limits, Arc::clone(&visit), draining)),
                         pin!(visit.cut_off(&gate)),
@@ -182,13 +215,19 @@ async fn accept(
             tokio::task::yield_now().await;
             continue;
         }
-        let visit = Visit::new(from, reached, Proof::Plain, Arc::default(), room);
-        if visit.take_place() {
-            tokio::spawn(serve(Box::new(stream), router, limits, Arc::new(visit), draining));
+        let visit = Arc::new(Visit::new(from, reached, Proof::Plain, Arc::default(), shares));
+        visit.find_place().await;
+        if visit.has_place() {
+            tokio::spawn(serve(Box::new(stream), router, limits, visit, draining));
         } else if let Ok(place) = Arc::clone(&room_to_tell).try_acquire_owned() {
             // Whoever comes while many are being told is closed without a word, and so is whoever does not listen.
             tokio::spawn(async move {
-                let _ = timeout(TOLD_WITHIN, turn_away(stream, limits.connections_max)).await;
+                if is_probe(&stream).await {
+                    let _ =
+                        timeout(TOLD_WITHIN, serve(Box::new(stream), router, limits, visit, draining)).await;
+                } else {
+                    let _ = timeout(TOLD_WITHIN, turn_away(stream, limits.connections_max)).await;
+                }
                 drop(place);
             });
         }
@@ -232,21 +271,33 @@ async fn serve(
         .max_headers(limits.headers_max)
         .max_buf_size(limits.head_bytes_max);
     let mut connection = pin!(server.serve_connection(TokioIo::new(stream), service));
+    let silent = visit.has_place().then(|| visit.shares.silent.enter(&visit.closer));
     let is_to_end = pin!(async {
         // Whoever was accepted gets one answer at least.
         asked.notified().await;
+        drop(silent);
         draining.changed().await
     });
-    let served = match select(connection.as_mut(), is_to_end).await {
-        Either::Left((served, _)) => served,
-        Either::Right((_, mut connection)) => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
+    let served = pin!(async {
+        match select(connection.as_mut(), is_to_end).await {
+            Either::Left((served, _)) => served,
+            Either::Right((_, mut connection)) => {
+                connection.as_mut().graceful_shutdown();
+                connection.await
+            }
         }
-    };
-    if let Err(error) = served {
+    });
+    if let Either::Left((Err(error), _)) = select(served, pin!(visit.closer.notified())).await {
         tracing::debug!(%error, "an HTTP connection ended early");
     }
+}
+
+/// Whether a connection asks `/healthz` or `/readyz`, which need no place (B32).
+async fn is_probe(stream: &TcpStream) -> bool {
+    let mut first = [0; 16];
+    let _ = timeout(PROBE_ASKS_WITHIN, stream.peek(&mut first)).await;
+    let mut words = first.split(|byte| b" ?".contains(byte));
+    matches!(words.nth(1), Some(b"/healthz" | b"/readyz"))
 }
 
 /// There are too many connections: says so, and waits until the other side closes. One that is closed with a request
@@ -272,5 +323,7 @@ const DRAINED_WITHIN: Duration = Duration::from_secs(1);
 const BACKLOG: i32 = 4096;
 
 const TOLD_WITHIN: Duration = Duration::from_secs(1);
+
+const PROBE_ASKS_WITHIN: Duration = Duration::from_millis(100);
 
 const TOLD_AT_ONCE_MAX: usize = 64;

@@ -346,6 +346,17 @@ impl Client {
         self.core.enqueue_read(Vec::from([EntityRef::new(domain, entity)]))
     }
 
+    /// The same for several entities in one request. Each state has its own slot.
+    ///
+    /// # Panics
+    /// When they are none, or more than [`READ_ENTITIES_MAX`].
+    pub fn enqueue_reads(&mut self, entities: impl IntoIterator<Item = (DomainId, EntityId)>) -> u64 {
+        let refs: Vec<EntityRef> =
+            entities.into_iter().map(|(domain, entity)| EntityRef::new(domain, entity)).collect();
+        assert!((1..=READ_ENTITIES_MAX).contains(&refs.len()), "a read of {} entities", refs.len());
+        self.core.enqueue_read(refs)
+    }
+
     /// Takes a query in. [`QueryAnswer::parse`] reads the one state that [`Client::poll_read`] brings for it.
     ///
     /// # Errors

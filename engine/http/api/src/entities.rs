@@ -14,9 +14,11 @@ pub struct EntityAnswer {
     pub entity: String,
     /// How it was read.
     pub consistency: ReadConsistency,
-    /// A published slot at which this holds: the last one in which the entity's shard had a part, or a verified read's
-    /// own. Later changes are found after it.
+    /// A published slot at whose end this holds. A verified read holds within its slot, at `after`.
     pub slot: u64,
+    /// Of a verified read of this entity alone: its position. The outcomes from there on have all later changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
     /// The state, in its domain's own words; `null` if that has no form in JSON.
     pub state: Value,
     /// The same in bytes, in base64.
@@ -42,6 +44,9 @@ pub enum ReadConsistency {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct EntityPage<E> {
+    /// A position. The outcomes from that of the first page on have all changes that the list lacks.
+    #[serde(default)]
+    pub after: String,
     /// They may be none. Only an index gives them an order.
     pub entities: Vec<E>,
     /// Where the list goes on; `null` at its end.
@@ -68,8 +73,10 @@ pub struct DomainAnswer {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct QueryResult {
-    /// A published slot at which all of it holds.
+    /// A published slot at whose end all of it holds. What went through the log holds within its slot, at `after`.
     pub slot: u64,
+    /// The position at which all of it holds. The outcomes from there on have all later changes.
+    pub after: String,
     /// Of an `event`: what it returned, in its domain's own words.
     pub response: Value,
     /// Of a `scan`: one page. Of `entities`: those that exist, in the order of their names.

@@ -23,6 +23,9 @@ pub struct Problem {
     /// Of an absent entity: a published slot at which it is absent. Of undone outcomes: the slot of the restore.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub slot: Option<u64>,
+    /// Of an entity that a verified read did not find: the position of that read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
     /// Of what only the leader does: who leads, if that is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader: Option<u8>,

@@ -36,6 +36,13 @@ impl After {
         }
     }
 
+    /// The slot that it lies in, or ends.
+    pub(crate) fn slot(self) -> Slot {
+        match self {
+            After::Slot(slot) | After::Outcome(Position { slot, .. }) => slot,
+        }
+    }
+
     /// The last slot of which all outcomes lie before it.
     pub(super) fn whole_slot(self) -> Slot {
         match self {

@@ -9,13 +9,11 @@
 
 use std::time::Duration;
 
-use assize_domain::DomainRegistry;
-use assize_wire::routing::Routing;
-use assize_wire::{DomainId, EntityId, ShardId};
+use assize_wire::DomainId;
 use tokio::time::timeout;
 
 use super::After;
-use crate::{Faces, Problem};
+use crate::{Faces, Problem, listing};
 
 /// Refuses the position, or leaves it to the subscription.
 pub(super) async fn check(faces: &Faces, position: After) -> Result<(), Problem> {
@@ -47,15 +45,9 @@ async fn judge(
 
 async fn reached_by_leader(faces: &Faces) -> Option<u64> {
     let domain: DomainId = faces.domains.iter().next()?.id();
-    let entities: Vec<EntityId> = one_of_each_shard(&faces.domains, faces.about.routing, domain);
-    // The replica reads in its own name, and tells nobody of the states.
-    let reads = timeout(LEADER_WITHIN, faces.gateway.read_all(domain, &entities)).await.ok()?.ok()?;
-    reads.iter().map(|read| read.slot.0).max()
-}
-
-/// They need not exist.
-fn one_of_each_shard(domains: &DomainRegistry, routing: Routing, domain: DomainId) -> Vec<EntityId> {
-    (0..routing.shards).map(|shard| domains.id_at(&routing, domain, ShardId(shard))).collect()
+    // It tells nobody of the states.
+    let reached = timeout(LEADER_WITHIN, listing::reached_by_leader(faces, domain)).await.ok()?.ok()?;
+    Some(reached.0)
 }
 
 /// The largest window has 256 slots. The rest is for the last slots of the log, if no shard had a part in them.

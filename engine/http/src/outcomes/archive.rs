@@ -278,10 +278,7 @@ impl Archive {
     /// A restore leaves a long run of slots without outcomes, with a stripe of shard 0 at each end. A position in there
     /// is of the history that the restore gave up.
     fn check_not_undone(&self, after: After) -> Result<(), Ended> {
-        let slot = match after {
-            After::Slot(slot) => slot,
-            After::Outcome(position) => position.slot,
-        };
+        let slot = after.slot();
         let shards = || (0..self.shards).map(ShardId);
         let next = shards().filter_map(|shard| Some(self.index.resume(shard, slot)?.0)).min();
         let before = shards().filter_map(|shard| self.index.before(shard, slot)).max();

@@ -83,9 +83,11 @@ pub(super) struct Wanted {
 #[derive(Debug)]
 enum Request {
     Fresh(Fresh),
-    Open(Begin, oneshot::Sender<Result<Opened, Ended>>),
+    Open(Begin, OpenedTo),
     Next(Wanted, oneshot::Sender<Result<Batch, Ended>>),
 }
+
+type OpenedTo = oneshot::Sender<Result<Opened, Ended>>;
 
 impl Outcomes {
     /// Starts the thread. `board` is where the cores say how far they are.
@@ -97,7 +99,17 @@ impl Outcomes {
         tap.0.1.get_or_init(|| requests.clone());
         let (tap, waiting) = (Arc::downgrade(&tap.0), Vec::new());
         let run = move || {
-            Keeper { archive: Archive::open(start), board, received, waiting, tap, asked: None }.run()
+            Keeper {
+                archive: Archive::open(start),
+                board,
+                received,
+                opening: Vec::new(),
+                waiting,
+                has_news: false,
+                tap,
+                asked: None,
+            }
+            .run()
         };
         crew::spawn("outcomes", run)?;
         Ok(Outcomes { requests, places: Arc::new(Semaphore::new(OUTCOME_SUBSCRIBERS_MAX)) })
@@ -132,7 +144,11 @@ struct Keeper {
     archive: Result<Archive, Ended>,
     board: Arc<Board>,
     received: Receiver<Request>,
+    /// New subscribers. They begin once a round, so a flood of them stops nobody who follows.
+    opening: Vec<(Begin, OpenedTo)>,
     waiting: Vec<Waiting>,
+    /// Something came during the last round.
+    has_news: bool,
     /// Weak, or the thread would keep its own channel open.
     tap: Weak<(AtomicBool, OnceLock<Sender<Request>>)>,
     /// When a subscriber last asked or waited.
@@ -150,14 +166,20 @@ impl Keeper {
         self.tell_if_unreadable();
         loop {
             // What is written is looked at all the time: what nobody noted before its segment is given up is lost here.
-            let turn = if self.waiting.is_empty() { IDLE_TURN } else { TURN };
+            let turn = match (self.has_news, self.waiting.is_empty()) {
+                (true, _) => Duration::ZERO,
+                (false, true) => IDLE_TURN,
+                (false, false) => TURN,
+            };
             match self.received.recv_timeout(turn) {
                 Ok(request) => self.take(request),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return,
             }
-            while let Ok(request) = self.received.try_recv() {
-                self.take(request);
+            self.take_all();
+            self.has_news = false;
+            for (from, answer) in std::mem::take(&mut self.opening) {
+                self.begin(from, answer);
             }
             if !self.waiting.is_empty() {
                 self.asked = Some(Instant::now());
@@ -165,6 +187,8 @@ impl Keeper {
             self.want_fresh();
             for waiting in std::mem::take(&mut self.waiting) {
                 self.serve(waiting);
+                // What the cores hand over must not pile up during a long round.
+                self.take_all();
             }
             // Afterwards, since this reads the disk.
             self.advance();
@@ -179,20 +203,33 @@ impl Keeper {
         }
     }
 
+    fn take_all(&mut self) {
+        while let Ok(request) = self.received.try_recv() {
+            self.take(request);
+        }
+    }
+
+    /// It reads the disk, so it does nothing for a caller that has left.
+    fn begin(&mut self, from: Begin, answer: OpenedTo) {
+        if answer.is_closed() {
+            return;
+        }
+        self.asked = Some(Instant::now());
+        self.want_fresh();
+        self.advance();
+        // Whoever asked may be gone, here and below.
+        let _ = answer.send(self.open(from));
+    }
+
     fn take(&mut self, request: Request) {
+        self.has_news = true;
         match request {
             Request::Fresh(fresh) => {
                 if let Ok(archive) = &mut self.archive {
                     archive.push(fresh);
                 }
             }
-            Request::Open(from, answer) => {
-                self.asked = Some(Instant::now());
-                self.want_fresh();
-                self.advance();
-                // Whoever asked may be gone, here and below.
-                let _ = answer.send(self.open(from));
-            }
+            Request::Open(from, answer) => self.opening.push((from, answer)),
             Request::Next(wanted, answer) => {
                 self.waiting.push(Waiting { wanted, since: Instant::now(), answer });
             }
