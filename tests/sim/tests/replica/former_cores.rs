@@ -15,12 +15,13 @@ fn l13_logs_of_former_cores_go_and_the_cores_come_back() {
             control_apart: seed % 2 == 0,
             segment_bytes: 64 << 10,
             segments_max: 1000,
-            checkpoint_bytes: 100 << 10,
-            ttl_ns: 20_000_000,
+            checkpoint_bytes: 40 << 10,
+            ttl_ns: 2_000_000_000,
             ..Shape::smallest()
         };
         let mut world = ClusterWorld::serving(shape, seed);
         world.run(1500);
+        assert!(world.replica().seen.checkpoints > 0, "no keys lie in the logs");
         world.crash();
         let fewer = Shape { cores: 1 + seed as u16 / 2 % 2, control_apart: false, ..shape };
         world.replica().shape = fewer;
@@ -36,7 +37,10 @@ fn l13_logs_of_former_cores_go_and_the_cores_come_back() {
             world.crash();
             world.check_disk();
             world.serve();
+            // The first checkpoints still need the keys and the outcomes.
+            world.replica().pass(shape.ttl_ns / 4);
         }
+        assert!(rounds > 3, "they went before their TTL");
 
         for _ in 0..2 {
             world.crash();
