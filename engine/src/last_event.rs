@@ -71,6 +71,10 @@ extern "C" fn tell(signal: libc::c_int) {
                 // The other cores go on until they need this one. The line must cover all that they publish (D9).
                 std::thread::sleep(std::time::Duration::from_millis(500));
             }
+            if call.purpose == Purpose::Query {
+                // Clients repeat a query whose connection breaks at once, as after any crash (U35).
+                std::thread::sleep(std::time::Duration::from_secs(3));
+            }
             let _fits =
                 writeln!(line, "assize: a domain ended the process while it evaluated {}", cores.words(call));
         });

@@ -86,6 +86,7 @@ impl Asker<'_> {
                 "this event is no `#[query]`: submit it to /v1/events".to_owned(),
             ));
         }
+        self.try_outside_log(&query).await?;
         let (after, response) = self.ask(query, false).await?;
         let response: Value =
             domains.response_to_json(self.domain, (Status::Applied, 0), None, &response).unwrap_or_default();
@@ -191,6 +192,26 @@ impl Asker<'_> {
                 .check(answer.status, answer.reason, &answer.response)
                 .map(|()| (After::Slot(slot), answer.response)),
             _ => self.log(query).await.map(|answer| (After::Outcome(answer.position), answer.response)),
+        }
+    }
+
+    /// A rule that hangs stops one replica outside the log, and all of them in it (D8).
+    async fn try_outside_log(&self, query: &Payload) -> Result<(), Problem> {
+        let runs_queries = self.faces.board.read().control.engine >= EngineVersion::V8.0.into();
+        if self.consistency != ReadConsistency::Verified || !runs_queries {
+            return Ok(());
+        }
+        let within = self.faces.limits.request_timeout;
+        let query = NewEvent::new(self.domain, query.version, query.bytes.clone());
+        let tried = timeout(within, self.faces.gateway.query(query)).await;
+        let read = tried
+            .map_err(|_| Problem::unanswered(within).with_cause(self.faces))?
+            .map_err(Problem::of_gateway)?;
+        match read.state.as_deref().and_then(QueryAnswer::parse) {
+            Some(lost) if lost.reason == ReachReason::QueryLost.number() => {
+                self.check(lost.status, lost.reason, &[])
+            }
+            _ => Ok(()),
         }
     }
 

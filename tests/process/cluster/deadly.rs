@@ -200,6 +200,16 @@ fn d8_a_query_that_hangs_costs_one_replica_one_restart() {
     running.spawn(leader);
     running.wait_until_serving();
     running.settle();
+
+    // One that overflows the stack, and that is meant for the log.
+    let leader = cluster.leader();
+    let follower = running.engine((leader + 1) % REPLICAS);
+    let verified = months_body(13).replacen('{', r#"{"consistency":"verified","#, 1);
+    let lost = ask_with(follower, "POST", "/v1/queries", "Content-Type: application/json\r\n", &verified);
+    assert!(lost.status == 422 && lost.body.contains("query_lost"), "{}", lost.body);
+    assert_eq!(months(follower, 1).status, 200);
+    let (_, said) = running.engines[leader].take().unwrap().wait();
+    assert!(said.contains("evaluated a query (domain loans, variant months)"), "{said}");
 }
 
 #[test]

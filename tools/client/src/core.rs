@@ -33,7 +33,7 @@ use crate::clock::{StreamClock, Tick};
 use crate::error::SessionError;
 use crate::event::{Completion, EntityRead, NewEvent, Outcome, Ticket};
 use crate::finder::{Finder, FinderCounts, Found, SiteAction, SiteId};
-use crate::lane::{InFlight, Lane, MEMBER, Part};
+use crate::lane::{InFlight, Lane, MEMBER, Part, QUERY_STOPS_NOBODY_WITHIN, SentQuery};
 use crate::options::Options;
 use crate::roster::Roster;
 use crate::session::Session;
@@ -396,7 +396,7 @@ impl Core {
     }
 
     /// A lane's connection could not be made or is gone. What was under way on it goes again, same keys, same bytes.
-    /// Only queries do not.
+    /// Only a query that may have stopped its replica does not (U35).
     pub fn handle_lost(&mut self, lane: LaneId, now: Tick) {
         match self.place(lane) {
             Place::Site(site) => self.finder.handle_lost(site, now),
@@ -407,8 +407,15 @@ impl Core {
                 }
                 let jobs = lane.jobs();
                 let queries = lane.queries();
+                let is_given_up = lane.close_at(&self.options) <= now;
                 lane.handle_lost(now, &self.options);
-                queries.into_iter().for_each(|number| self.lose_query(number));
+                for query in queries {
+                    if is_given_up || now >= query.sent_at.after(QUERY_STOPS_NOBODY_WITHIN) {
+                        self.lose_query(query.number);
+                    } else {
+                        self.requeue(Job::Read(query.number));
+                    }
+                }
                 jobs.into_iter().for_each(|job| self.requeue(job));
             }
         }
@@ -710,7 +717,7 @@ impl Core {
             if lane.probing {
                 return self.reads.push_front(number);
             }
-            let tag = lane.track(InFlight::Query(number), now);
+            let tag = lane.track(InFlight::Query(SentQuery { number, sent_at: now }), now);
             let session = lane.session.as_mut().expect("the lane is ready");
             session.query(tag, &Query { consistency: Consistency::Linearizable, event });
         }

@@ -64,8 +64,17 @@ pub(super) enum InFlight {
     Events(Vec<u64>),
     Read(u64),
     /// It stays with its replica until that answers it, refuses it or is gone (U35).
-    Query(u64),
+    Query(SentQuery),
 }
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SentQuery {
+    pub number: u64,
+    pub sent_at: Tick,
+}
+
+/// A replica that a query stops keeps its connections for longer than this (D8).
+pub(super) const QUERY_STOPS_NOBODY_WITHIN: Duration = Duration::from_secs(2);
 
 /// Shorter than any election.
 const QUIET_AFTER: Duration = Duration::from_millis(100);
@@ -181,10 +190,10 @@ impl Lane {
     }
 
     /// The queries that are under way, also at a former leader.
-    pub(super) fn queries(&self) -> Vec<u64> {
-        let number =
-            |request: &InFlight| if let InFlight::Query(number) = request { Some(*number) } else { None };
-        self.in_flight.iter().flatten().filter_map(number).collect()
+    pub(super) fn queries(&self) -> Vec<SentQuery> {
+        let query =
+            |request: &InFlight| if let InFlight::Query(query) = request { Some(*query) } else { None };
+        self.in_flight.iter().flatten().filter_map(query).collect()
     }
 
     /// Another replica leads, or none is known to.

@@ -95,9 +95,11 @@ func (c *Client) exchangeOnce(ctx context.Context, r request, result *queryResul
 	hasLeft := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { hasLeft = true }})
 	r.silence = max(r.silence, querySilence)
+	began := time.Now()
 	err := c.exchange(ctx, r, result)
 	status := httpStatus(err)
-	isOpen := status == 0 || status == http.StatusBadGateway || status == http.StatusGatewayTimeout
+	isBroken := status == 0 || status == http.StatusBadGateway
+	isOpen := status == http.StatusGatewayTimeout || isBroken && time.Since(began) >= queryStopsNobodyWithin
 	if err == nil || !hasLeft || !isOpen || isUnfit(err) || c.interrupted(ctx) != nil {
 		return err
 	}
@@ -109,6 +111,9 @@ func (c *Client) exchangeOnce(ctx context.Context, r request, result *queryResul
 		Detail:     fmt.Sprintf("%s (%s: %v)", queryLost, r.address, err),
 	}
 }
+
+// A replica that a query stops keeps its connections for longer than this.
+const queryStopsNobodyWithin = 2 * time.Second
 
 const (
 	// A query is sent once, so it must outlast an election.

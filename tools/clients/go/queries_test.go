@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestAScanGoesOnAtItsCursorUntilItsLimit(t *testing.T) {
@@ -32,10 +33,14 @@ func TestAScanGoesOnAtItsCursorUntilItsLimit(t *testing.T) {
 func TestAQueryThatMayHaveRunIsNotSentAgain(t *testing.T) {
 	for _, hangsUp := range []bool{true, false} {
 		client := newReplica(t, func(w http.ResponseWriter, _ *http.Request, n int, _ []Prepared) {
-			if n == 1 && hangsUp {
+			if n == 2 && hangsUp {
+				time.Sleep(queryStopsNobodyWithin)
+			}
+			// A crash at once is no fault of the query.
+			if n == 0 || n == 2 && hangsUp {
 				panic(http.ErrAbortHandler)
 			}
-			w.WriteHeader([]int{503, 504, 200}[n])
+			w.WriteHeader([]int{0, 503, 504, 200}[n])
 			fmt.Fprint(w, `{"response":7}`)
 		}).connect(t)
 		_, err := client.Query(t.Context(), JSON("d", 1), Linearizable)

@@ -31,14 +31,12 @@ def statement(trial: Trial) -> None:
         require([each["state"]["transfer"] for each in found["entities"]] == expected, f"wrong lines with {part}")
     require(next(requests) >= 7, "each scan must have had several pages")
 
-    # U36: unlike a scan, a query that has lost its answer is not sent again.
+    # U36: a connection that breaks at once is no fault of the query, so the query goes again.
     asked = itertools.count()
     trial.proxy.rule = lambda exchange: lose_answer(exchange) if "queries" in exchange.path and next(asked) == 0 else exchange.relay()
-    lost = driver.call("query", domain="ledger", event={"balance": {"account": wallet}})
-    require("error" in lost and next(asked) == 1, f"a query without an answer ended as {lost}")
-
     balance = driver.call("query", domain="ledger", event={"balance": {"account": wallet}})["response"]["balance"]
     equal("the balance", (int(balance["credits"]), balance["last"]), (LINES * AMOUNT, transfers[-1]))
+    equal("how often it was asked for", next(asked), 2)
     require("error" in driver.call("query", domain="ledger", event={"balance": {"account": transfers[0]}}), "nobody has a balance")
 
 

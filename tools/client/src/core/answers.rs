@@ -188,7 +188,7 @@ impl Core {
     ) -> Result<(), SessionError> {
         let (number, is_query) = match self.lanes[lane].in_flight[tag as usize] {
             Some(InFlight::Read(number)) => (number, false),
-            Some(InFlight::Query(number)) => (number, true),
+            Some(InFlight::Query(query)) => (query.number, true),
             _ => return Err(SessionError::UnknownRequest { number: tag }),
         };
         if whole {
@@ -228,10 +228,11 @@ impl Core {
                 tickets.into_iter().filter(|ticket| *ticket < MEMBER).map(Job::Event).collect()
             }
             // Unlike the others, it has not gone elsewhere when this replica ceased to lead.
-            Some(InFlight::Query(number)) if self.lanes[lane].part != Part::Current => {
-                return self.requeue(Job::Read(number));
+            Some(InFlight::Query(query)) if self.lanes[lane].part != Part::Current => {
+                return self.requeue(Job::Read(query.number));
             }
-            Some(InFlight::Read(number) | InFlight::Query(number)) => vec![Job::Read(number)],
+            Some(InFlight::Query(query)) => vec![Job::Read(query.number)],
+            Some(InFlight::Read(number)) => vec![Job::Read(number)],
             None => Vec::new(),
         };
         for job in &jobs {

@@ -59,11 +59,18 @@ def test_a_scan_goes_on_at_its_cursor_until_its_limit(replica, client):
 
 
 @pytest.mark.parametrize("ending", [None, (504, {})])
-def test_a_query_that_may_have_run_is_not_sent_again(replica, client, ending):
+def test_a_query_that_may_have_run_is_not_sent_again(replica, client, ending, monkeypatch):
+    if ending is None:
+        monkeypatch.setattr("assize._entities._QUERY_STOPS_NOBODY_WITHIN_S", 0.0)
     replica.script = [(503, {}), ending, (200, {"entities": [], "response": 7})]
     with pytest.raises(assize.Refused, match="query_lost"):
         client.query("books", {"total": {}})
     assert len(replica.arrays) == 2
+
+
+def test_a_query_is_sent_again_after_a_crash_that_came_too_soon_to_be_its_fault(replica, client):
+    replica.script = [None, (200, {"entities": [], "response": 7})]
+    assert client.query("books", {"total": {}}) == 7
 
 
 def test_a_query_takes_what_submit_takes(replica, client):

@@ -14,6 +14,8 @@ interface Found {
 
 /** A query is sent once, so it must outlast an election. */
 const QUERY_SILENCE_MS = 10_000;
+/** A replica that a query stops keeps its connections for longer than this. */
+const QUERY_STOPS_NOBODY_WITHIN_MS = 2_000;
 const QUERY_LOST = "query_lost: the replica did not answer. The query may have stopped it, so no other replica was asked";
 
 const REQUEST = { path: "/v1/queries", headers: { "content-type": "application/json" } };
@@ -27,15 +29,17 @@ async function ask(cluster: Cluster, query: object, limits: Limits): Promise<Fou
 export async function runQuery(cluster: Cluster, { domain, event }: DomainEvent, options: GetOptions & Limits): Promise<Value> {
     const text = JSON.stringify(exact({ domain, event, consistency: options.consistency ?? "linearizable" }));
     const found = await retry(cluster, options, async (attempt) => {
-        const progress = { hasLeft: false };
+        const progress = { leftAt: Infinity };
         const body = (): string => {
-            progress.hasLeft = true;
+            progress.leftAt = performance.now();
             return text;
         };
         try {
             return await cluster.json({ ...attempt, silenceMs: Math.max(attempt.silenceMs, QUERY_SILENCE_MS) }, { ...REQUEST, body });
         } catch (failure) {
-            if (!progress.hasLeft || attempt.signal.aborted || wasTurnedDown(failure)) throw failure;
+            const hasTimedOut = failure instanceof Refused && failure.status === 504;
+            const isLate = performance.now() - progress.leftAt >= QUERY_STOPS_NOBODY_WITHIN_MS;
+            if (!(hasTimedOut || isLate) || attempt.signal.aborted || wasTurnedDown(failure)) throw failure;
             cluster.addresses.leave(attempt.origin);
             throw new Refused(422, "Query failed", `${QUERY_LOST} (${String(failure)})`);
         }

@@ -80,10 +80,12 @@ test("a rejected event has its typed response, also as the failed member of a tr
 });
 
 test("a query that may have run is not sent again", async (t) => {
-    for (const end of [(response) => void response.destroy(), (response) => problem(response, 504)]) {
-        const steps = [(response) => problem(response, 503), end, () => ({ response: 7 })];
+    const late = (response) => void setTimeout(() => response.destroy(), 2_100);
+    for (const end of [late, (response) => problem(response, 504)]) {
+        // A crash at once is no fault of the query.
+        const steps = [(response) => void response.destroy(), (response) => problem(response, 503), end, () => ({ response: 7 })];
         const { client, requests } = await connect(t, ({ response, count }) => steps[count - 1](response));
         await assert.rejects(client.query({ domain: "books", event: "total" }), { name: "Refused", message: /query_lost/ });
-        assert.equal(requests.length, 2);
+        assert.equal(requests.length, 3);
     }
 });

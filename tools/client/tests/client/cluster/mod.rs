@@ -295,7 +295,7 @@ fn query_across_an_election(before: fn(&mut Cluster), after: fn(&mut Cluster)) -
     cluster.core.enqueue_query(&NewEvent::new(DomainId(1), 1, vec![1])).unwrap();
     cluster.run_for(5);
     cluster.elect(Some(1));
-    cluster.run_for(2000);
+    cluster.run_for(2500);
     after(&mut cluster);
     cluster.run_for(10_000);
     let (_, mut states) = cluster.core.poll_read().expect("the query has ended");
@@ -320,4 +320,18 @@ fn u35_a_query_that_no_replica_has_begun_goes_to_the_next_leader() {
     let answered = (vec![1], 1);
     assert_eq!(query_across_an_election(|cluster| cluster.replicas[0].does = Does::Refuse, |_| {}), answered);
     assert_eq!(query_across_an_election(|cluster| cluster.replicas[0].does = Does::Hang, |_| {}), answered);
+}
+
+#[test]
+fn u35_a_query_goes_to_the_next_leader_if_its_replica_crashes_too_soon_to_be_its_victim() {
+    let mut cluster = Cluster::led_by(0, 3);
+    cluster.run_for(1000);
+    cluster.replicas[0].holds = true;
+    cluster.core.enqueue_query(&NewEvent::new(DomainId(1), 1, vec![1])).unwrap();
+    cluster.run_for(500);
+    assert_eq!(cluster.replicas[0].evaluated, 1);
+    cluster.kill(0);
+    cluster.elect(Some(1));
+    cluster.run_for(3000);
+    assert_eq!(cluster.core.poll_read().expect("the query has ended").1[0].state, Some(vec![1]));
 }

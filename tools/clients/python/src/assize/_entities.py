@@ -24,6 +24,8 @@ Values: TypeAlias = Sequence[object] | str | int | date
 _READS_MAX = 32
 # A query is sent once, so it must outlast an election.
 _QUERY_PATIENCE_S = 10.0
+# A replica that a query stops keeps its connections for longer than this.
+_QUERY_STOPS_NOBODY_WITHIN_S = 2.0
 _QUERY_LOST = "query_lost: the replica did not answer. The query may have stopped it, so no other replica was asked"
 
 
@@ -112,9 +114,13 @@ class Entities:
             """A query runs the domain's rules. If they have stopped this replica, they would stop the next one, too."""
             retry.patience_s = max(retry.patience_s, _QUERY_PATIENCE_S)
             try:
-                return await attempt(retry)
+                async with self._turns:
+                    began = time.monotonic()
+                    return _read_page(await self._transport.request(retry, "/v1/queries", body))
             except Broken as broken:
-                if not broken.sent or broken.refusal is not None or broken.status not in (None, 502, 504):
+                is_late = time.monotonic() - began >= _QUERY_STOPS_NOBODY_WITHIN_S
+                may_have_stopped_it = broken.status == 504 or (broken.status in (None, 502) and is_late)
+                if not broken.sent or broken.refusal is not None or not may_have_stopped_it:
                     raise
                 self._transport.addresses.leave(retry.address)
                 raise Refused(f"{_QUERY_LOST} ({retry.address}: {broken})", 422, "Query failed") from broken

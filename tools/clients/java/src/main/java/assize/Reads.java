@@ -17,6 +17,8 @@ import okhttp3.HttpUrl;
 final class Reads {
     /** A query is sent once, so it must outlast an election. */
     private static final int QUERY_PATIENCE_MS = 10_000;
+    /** A replica that a query stops keeps its connections for longer than this. */
+    private static final Duration QUERY_STOPS_NOBODY_WITHIN = Duration.ofSeconds(2);
     private static final String QUERY_LOST =
         "query_lost: the replica did not answer. The query may have stopped it, so no other replica was asked";
 
@@ -56,10 +58,12 @@ final class Reads {
     private Cluster.Attempt<JsonNode> once(Cluster.Attempt<JsonNode> attempt, Deadline deadline) {
         return (address, retry) -> {
             retry.waitAtLeast(QUERY_PATIENCE_MS);
+            long began = System.nanoTime();
             try {
                 return attempt.run(address, retry);
             } catch (Unavailable failure) {
-                if (!failure.mayHaveLeft || failure.wasTurnedDown()) {
+                boolean isCrash = System.nanoTime() - began < QUERY_STOPS_NOBODY_WITHIN.toNanos() && !failure.hasTimedOut();
+                if (!failure.mayHaveLeft || failure.wasTurnedDown() || isCrash) {
                     throw failure;
                 }
                 cluster.check(deadline, failure);

@@ -21,6 +21,11 @@ final class Unavailable extends Exception {
         return this;
     }
 
+    /** Tells whether the server has said that it waited for the answer in vain. */
+    boolean hasTimedOut() {
+        return status == 504;
+    }
+
     /** Tells whether the server has said that it did not run the request, or is none of the cluster. */
     boolean wasTurnedDown() {
         return getCause() instanceof RequestException || status != 0 && status != 502 && status != 504;

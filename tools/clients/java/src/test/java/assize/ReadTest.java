@@ -38,9 +38,12 @@ class ReadTest {
     void aQueryThatMayHaveRunIsNotSentAgain() throws Exception {
         for (boolean hangsUp : List.of(true, false)) {
             var asked = CompletableFuture.supplyAsync(() -> client.query(Event.of("books", "{}")));
+            // A crash at once is no fault of the query.
+            replica.take().exchange().close();
             replica.take().answer(503, "{}");
             var second = replica.take();
             if (hangsUp) {
+                Thread.sleep(2_000);
                 second.exchange().close();
             } else {
                 second.answer(504, "{}");
