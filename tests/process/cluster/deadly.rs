@@ -199,7 +199,6 @@ fn d8_a_query_that_hangs_costs_one_replica_one_restart() {
     assert_eq!(months(running.engine(follower), 1).status, 200);
     running.spawn(leader);
     running.wait_until_serving();
-    running.settle();
 
     // One that overflows the stack, and that is meant for the log.
     let leader = cluster.leader();
@@ -210,6 +209,9 @@ fn d8_a_query_that_hangs_costs_one_replica_one_restart() {
     assert_eq!(months(follower, 1).status, 200);
     let (_, said) = running.engines[leader].take().unwrap().wait();
     assert!(said.contains("evaluated a query (domain loans, variant months)"), "{said}");
+    running.spawn(leader);
+    running.wait_until_serving();
+    running.settle();
 }
 
 #[test]

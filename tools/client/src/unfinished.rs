@@ -95,8 +95,8 @@ impl PendingEvent {
 
     /// Whether the deadlines let `later` stand behind it in one request (N18). The log judges equal ones alike. Others
     /// must not let it refuse this event and run the later one:
-    /// * This deadline may pass first. That is unlikely if it is far away, and then it stays passed, because nobody sets
-    ///   it anew: see [`Pending::fix_deadlines_before`].
+    /// * This deadline may pass first. That is unlikely if it is far away. It then stays passed, because nobody sets it
+    ///   anew: see [`Pending::fix_deadlines_before`].
     /// * This deadline may lie more than a TTL ahead. A copy could run once it does not, so the log must rule that out.
     fn may_be_followed_by(&self, later: &PendingEvent, safe: &RangeInclusive<StreamTime>) -> bool {
         let is_fixed = |event: &PendingEvent| event.deadline_known.load(Ordering::Relaxed);
@@ -233,7 +233,7 @@ struct KeyUse {
 impl Pending {
     /// Whether an event may stand in this request, behind those that are there. One that it must come after is
     /// decided, or stands before it and cannot take effect after it: a replica takes a request's events of a shard in
-    /// their order, or all if it keeps the request whole. The log will not refuse a `safe` deadline.
+    /// their order, or all if it keeps the request whole. The log refuses no `safe` deadline.
     pub(super) fn turn_of(
         &self,
         event: &PendingEvent,

@@ -1,6 +1,7 @@
 //! The shards of a core work in short steps, the most urgent work first (X12).
 //!
-//! Nobody knows beforehand how long a query takes. So each is a step of its own, taken only when the core is at rest (B29).
+//! Nobody knows beforehand how long a query takes. So each is a step of its own, taken only when the core is at
+//! rest (B29).
 
 use assize_shards::{Shard, Work};
 
