@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout } from "node:timers";
 import { AnotherCluster, OutcomesGone } from "../dist/index.js";
 import { CLUSTER, collect, connect, problem } from "./replica.js";
 
