@@ -45,7 +45,7 @@ const CAUGHT: &[(Canary, Runs, u64, &str)] = &[
     (Canary::RoomFromNow, Drawn(Kind::SingleLoad), 1, "outputs"),
     (Canary::PublishOutOfOrder, Drawn(Kind::SingleLoad), 5, "assertion"),
     (Canary::ReadBeforePublished, Drawn(Kind::SingleLoad), 1, "reads"),
-    (Canary::ReadInMidSlot, Drawn(Kind::Flood), 0, "reads"),
+    (Canary::ReadInMidSlot, Drawn(Kind::Flood), 5, "reads"),
     (Canary::ReadsUnbounded, Drawn(Kind::Flood), 0, "bounds"),
     (Canary::QueriesWithoutPause, Drawn(Kind::Flood), 0, "bounds"),
     (Canary::NoPreImage, Drawn(Kind::SingleCrash), 0, "assertion, checkpoint"),
