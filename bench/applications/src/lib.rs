@@ -65,6 +65,9 @@ pub struct Drive {
     /// Seconds of the mix or the flood, or the number of transfers or statements
     #[arg(long, default_value_t = 0)]
     count: u32,
+    /// The transfers that earlier runs have made
+    #[arg(long, default_value_t = 0)]
+    after: u32,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -81,7 +84,7 @@ enum Step {
 impl Drive {
     /// Does what these words of a command line say.
     pub fn main(words: impl Iterator<Item = String>) {
-        let Drive { step, to, size, terminals, rate, count } = Drive::parse_from(words);
+        let Drive { step, to, size, terminals, rate, count, after } = Drive::parse_from(words);
         if let Step::Flood = step {
             return flood_with_statements(&to[0], terminals, count);
         }
@@ -98,9 +101,9 @@ impl Drive {
                 times = run(client, (terminals, rate), calls);
             }
             Step::Transfers => {
-                submit(client, (0..size).map(open));
-                times =
-                    run(client, (terminals, rate), (0..count).map(|at| Call::Applied(transfer(at, size))));
+                submit(client, (0..size).filter(|_| after == 0).map(open));
+                let transfers = (after..after + count).map(|at| Call::Applied(transfer(at, size)));
+                times = run(client, (terminals, rate), transfers);
             }
             Step::Statements => {
                 times = (0..count).map(|at| statement(client, Uuid((at % u32::from(size)).into()))).collect()
@@ -116,7 +119,7 @@ impl Drive {
                     _ => panic!("no balance"),
                 }
             });
-            assert_eq!(sums, [u128::from(count); 2], "the books");
+            assert_eq!(sums, [u128::from(after + count); 2], "the books");
         }
         times.sort_unstable();
         let [p50, p99] =
