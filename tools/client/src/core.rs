@@ -687,7 +687,7 @@ impl Core {
 
     /// The deadlines that will not pass while a request is under way, and that no slot to come finds too early (N18).
     fn safe_deadlines(&self, now: Tick) -> std::ops::RangeInclusive<StreamTime> {
-        const UNDER_WAY_NS: u64 = 5_000_000_000;
+        const UNDER_WAY_NS: u64 = 1_000_000_000;
         let ttl_ns = self.welcome.as_ref().map_or(0, |welcome| welcome.warden_ttl_ns);
         let earliest = self.clock.now(now).0.saturating_add(UNDER_WAY_NS.min(ttl_ns / 8));
         StreamTime(earliest)..=StreamTime(self.decided_time.0.saturating_add(ttl_ns))

@@ -437,9 +437,9 @@ fn an_event_goes_behind_the_one_that_it_must_follow_or_waits_for_it() {
         |ms: u64| NewEvent::new(DomainId(1), 1, vec![0; 40]).with_deadline(StreamTime((1_000_000 + ms) * MS));
     for same_deadline in [true, false] {
         let mut pair = Pair::open(Options::default());
-        let first = pair.core.enqueue(&event(4_000), EventKey(1), Tick(0)).unwrap();
+        let first = pair.core.enqueue(&event(400), EventKey(1), Tick(0)).unwrap();
         // The first deadline is so near that it may pass alone.
-        let second = event(if same_deadline { 4_000 } else { 4_001 });
+        let second = event(if same_deadline { 400 } else { 401 });
         pair.core.enqueue_after(&second, EventKey(2), &[first], Tick(0)).unwrap();
         let sent = pair.turn(0);
         if same_deadline {
@@ -495,7 +495,7 @@ fn n18_events_with_deadlines_of_their_own_go_together_where_the_log_cannot_part_
         ([9_000, 9_001, 20_000, 90_000].map(Some), vec![4]),
         ([30_000, 20_000, 25_000, 9_000].map(Some), vec![1, 3]),
         ([Some(9_000), None, Some(9_000), None], vec![2, 2]),
-        ([4_000, 4_001, 9_000, 9_001].map(Some), vec![1, 1, 2]),
+        ([400, 401, 9_000, 9_001].map(Some), vec![1, 1, 2]),
         ([30_000, 20_000, 90_000, 20_000].map(Some), vec![1, 2, 1]),
     ] {
         let mut pair = Pair::open(Options::default());
@@ -530,9 +530,9 @@ fn what_must_follow_an_event_that_may_still_take_effect_is_not_sent() {
         let event = |ms: u64| {
             NewEvent::new(DomainId(1), 1, vec![0; 40]).with_deadline(StreamTime((1_000_000 + ms) * MS))
         };
-        let first = pair.core.enqueue(&event(4_000), EventKey(1), Tick(0)).unwrap();
-        let second = pair.core.enqueue_after(&event(4_001), EventKey(2), &[first], Tick(0)).unwrap();
-        pair.core.enqueue_after(&event(4_002), EventKey(3), &[second], Tick(0)).unwrap();
+        let first = pair.core.enqueue(&event(400), EventKey(1), Tick(0)).unwrap();
+        let second = pair.core.enqueue_after(&event(401), EventKey(2), &[first], Tick(0)).unwrap();
+        pair.core.enqueue_after(&event(402), EventKey(3), &[second], Tick(0)).unwrap();
         let sent = pair.turn(0);
         pair.answer(sent[0].1, &[status], 0, 1);
         assert_eq!(pair.turn(1), []);
