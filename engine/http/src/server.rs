@@ -21,6 +21,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
+use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
 use crate::guard::Visit;
@@ -212,7 +213,7 @@ async fn accept(
                 seat.during(visited).await
             });
             // Callers who are here come before new handshakes.
-            tokio::task::yield_now().await;
+            yield_now().await;
             continue;
         }
         let visit = Arc::new(Visit::new(from, reached, Proof::Plain, Arc::default(), shares));
@@ -259,10 +260,19 @@ async fn serve(
         if let (Some(faces), &hyper::Method::POST, "/v1/events") =
             (faces, request.method(), request.uri().path())
         {
-            return Either::Left(submit_directly(faces, visit, request.map(axum::body::Body::new)).map(Ok));
+            return Either::Left(async move {
+                let response = submit_directly(faces, visit, request.map(axum::body::Body::new)).await;
+                // Any other event has waited for its outcome.
+                if !response.status().is_success() {
+                    yield_now().await;
+                }
+                Ok(response)
+            });
         }
         request.extensions_mut().insert(Arc::clone(visit));
-        Either::Right(service.call(request))
+        // A caller that sends requests ahead gets one answer at each turn of the connections, as all others do (B30).
+        let response = service.call(request);
+        Either::Right(yield_now().then(|()| response))
     });
     let mut server = http1::Builder::new();
     server

@@ -225,8 +225,11 @@ pub(crate) const UNREAD_SECONDS: u32 = 3;
 /// After so many its connection is closed.
 pub(crate) const UNREAD_SECONDS_MAX: u32 = 30;
 
-/// A connection that has nothing to send keeps no larger buffer for more than a second or two.
-pub(crate) const IDLE_BUFFER_BYTES_MAX: usize = 256 << 10;
+/// A connection that has nothing to send keeps no larger buffer.
+pub(crate) const IDLE_BUFFER_BYTES_MAX: usize = 16 << 10;
+
+/// The same if it brings events, whose next answers come in a moment.
+pub(crate) const EVENTS_BUFFER_BYTES_MAX: usize = 4 << 20;
 
 /// A core runs at most so many queries before it looks at its sockets and its disk again (B29).
 pub const QUERIES_WITHOUT_PAUSE_MAX: u32 = 32;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use assize_gate::Pass;
 use assize_node::{Again, ConnectionId, Core, Landing, LinkId};
 use assize_tls::Records;
+use assize_wire::frame::{Frame, FrameKind};
 use io_uring::{opcode, squeue, types};
 
 use super::ring::{TAG_RECEIVE, TAG_SEND};
@@ -221,9 +222,16 @@ impl Socket {
     /// Gives the core what it has not consumed.
     pub(super) fn give(&mut self, core: &mut Core) {
         let (consumed, again) = self.owner.received(core, &self.input[..self.filled]);
+        let was_large_read = consumed > INPUT_BYTES
+            && matches!(self.owner, Owner::Client(_))
+            && Frame::begins_as(&self.input, FrameKind::Read);
         if consumed > 0 {
             self.input.copy_within(consumed..self.filled, 0);
             self.filled -= consumed;
+        }
+        // The core counts that memory as free from now on (B26).
+        if was_large_read {
+            self.input = self.input[..INPUT_BYTES.max(self.filled)].to_vec();
         }
         self.held = again == Again::AtItsTurn;
         if let Again::WithBytes(needed) = again {

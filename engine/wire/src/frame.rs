@@ -120,6 +120,12 @@ impl<'a> Frame<'a> {
         let frame = Frame { kind, request: header.request.get(), payload };
         Ok(Parsed::Whole { frame, bytes: FRAME_HEADER_BYTES + payload_bytes })
     }
+
+    /// Whether these bytes begin with the header of such a frame. Nothing else of it is checked.
+    #[must_use]
+    pub fn begins_as(bytes: &[u8], kind: FrameKind) -> bool {
+        FrameHeader::ref_from_prefix(bytes).is_ok_and(|(header, _)| header.kind.get() == kind as u16)
+    }
 }
 
 /// Writes a frame into a byte vector: begin, append the payload, [`FrameWriter::finish`].

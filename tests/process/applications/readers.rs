@@ -5,11 +5,12 @@ use std::io::Write;
 
 use assize_client::{IndexScan, NewEvent};
 use assize_domain::Domain;
+use assize_inventory::INVENTORY;
 use assize_typed::Typed;
 use assize_wire::event::{Event, encode_event};
 use assize_wire::frame::FrameKind;
-use assize_wire::message::{Consistency, Query};
-use assize_wire::{EventKey, StreamTime};
+use assize_wire::message::{Consistency, EntityRef, Query, Read};
+use assize_wire::{EntityId, EventKey, StreamTime};
 use serde_json::json;
 
 use super::apply;
@@ -17,6 +18,7 @@ use super::reach::{ledger, leg, open_accounts, put, query, single, uuid};
 use crate::engine::Engine;
 use crate::healing::limits::rise;
 use crate::raw::{Raw, frame};
+use crate::site::{Settings, Site};
 
 /// Makes so many transfers, and returns a scan of so many lines of the payer's statement.
 fn statement(engine: &Engine, transfers: u64, limit: u16) -> NewEvent {
@@ -61,6 +63,33 @@ fn b26_twenty_thousand_scans_at_once_take_little_memory_and_keep_no_event_out() 
     drop(raw);
     engine.stop();
 }
+
+#[test]
+fn b26_many_connections_with_a_large_read_each_take_little_memory() {
+    let site = Site::formatted(Settings { cores: vec![vec![0]], connections_max: 1000, ..Settings::small() });
+    let engine = site.start();
+    let entities: Vec<_> = (0..8190).map(|entity| EntityRef::new(INVENTORY, EntityId(entity))).collect();
+    let mut payload = Vec::new();
+    Read { consistency: Consistency::Local, entities: &entities }.encode(&mut payload);
+    let read = frame(FrameKind::Read, 1, &payload);
+    let mut all: Vec<Raw> = (0..CONNECTIONS).map(|_| Raw::welcomed(engine.address())).collect();
+    let mib = rise(&engine, || {
+        // Each has begun its frame before any is whole.
+        all.iter_mut().for_each(|raw| raw.send(&read[..1000]));
+        std::thread::scope(|scope| {
+            for raw in &mut all {
+                scope.spawn(|| {
+                    raw.send(&read[1000..]);
+                    assert_eq!(raw.read().expect("an answer").kind, FrameKind::States);
+                });
+            }
+        });
+    });
+    assert!(mib < CONNECTIONS / 4 * 2 / 3, "{mib} MiB more, and their frames have {}", CONNECTIONS / 4);
+    engine.stop();
+}
+
+const CONNECTIONS: u64 = 240;
 
 #[test]
 fn a18_a_page_that_goes_through_the_log_has_four_kib() {

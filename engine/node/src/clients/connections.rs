@@ -8,8 +8,8 @@ use assize_wire::message::{Order, Refused, RefusedCode};
 
 use crate::access::Caller;
 use crate::limits::{
-    CROWDED_UNSENT_BYTES_MAX, HELLO_NS, IDLE_BUFFER_BYTES_MAX, PARTIAL_FRAME_NS, ReadLimits, UNREAD_SECONDS,
-    UNREAD_SECONDS_MAX, UNSENT_BYTES_MAX,
+    CROWDED_UNSENT_BYTES_MAX, EVENTS_BUFFER_BYTES_MAX, HELLO_NS, IDLE_BUFFER_BYTES_MAX, PARTIAL_FRAME_NS,
+    ReadLimits, UNREAD_SECONDS, UNREAD_SECONDS_MAX, UNSENT_BYTES_MAX,
 };
 use crate::messages::ConnectionId;
 
@@ -40,11 +40,14 @@ pub(crate) struct HeldRequest {
 pub(crate) struct Connection {
     pub(crate) caller: Caller,
     pub(crate) greeted: bool,
+    has_submitted: bool,
     /// Events that were taken and not answered yet; at most the credit.
     pub(crate) unanswered: u32,
     pub(crate) held: Option<HeldRequest>,
     /// What its reads that are inside have reserved (B26).
     pub(crate) reserved: usize,
+    /// The frame of a large read that it is receiving, or that waits in its buffer (B26).
+    pub(crate) receiving: usize,
     /// Frames that wait to be sent.
     out: Vec<u8>,
     /// The bytes that its socket took last. They are sent when the socket asks for more.
@@ -108,9 +111,11 @@ impl Connections {
         place.connection = Some(Connection {
             caller,
             greeted: false,
+            has_submitted: false,
             unanswered: 0,
             held: None,
             reserved: 0,
+            receiving: 0,
             out: Vec::new(),
             in_socket: 0,
             unread_seconds: 0,
@@ -161,6 +166,7 @@ impl Connections {
         self.inside += events;
         if let Some(connection) = self.get(id) {
             connection.unanswered += events;
+            connection.has_submitted = true;
             let listens = !connection.closing;
             self.unanswered += if listens { events } else { 0 };
         }
@@ -241,12 +247,18 @@ impl Connections {
         let Some(connection) = self.get(id) else { return true };
         let sent = core::mem::replace(&mut connection.in_socket, connection.out.len());
         connection.unread_seconds = 0;
-        // An idle socket gets the smaller buffer, so that `close_stalled` finds the larger one.
-        let keeps_buffer = connection.out.is_empty() && connection.out.capacity() > out.capacity();
-        if out.is_empty() && !keeps_buffer {
-            core::mem::swap(out, &mut connection.out);
-        } else {
+        if !out.is_empty() {
             out.append(&mut connection.out);
+        } else if connection.out.is_empty() {
+            // Else each connection that ever had large answers would keep their memory (B27).
+            let kept_max =
+                if connection.has_submitted { EVENTS_BUFFER_BYTES_MAX } else { IDLE_BUFFER_BYTES_MAX };
+            for buffer in [out, &mut connection.out].into_iter().filter(|buffer| buffer.capacity() > kept_max)
+            {
+                *buffer = Vec::new();
+            }
+        } else {
+            core::mem::swap(out, &mut connection.out);
         }
         let closing = connection.closing;
         self.unsent -= sent;
@@ -365,10 +377,6 @@ impl Connections {
                     text: "no whole frame came for 10 seconds: the connection is closed".into(),
                 };
                 self.refuse(id, 0, &refused, true);
-            } else if connection.unsent() == 0 && connection.out.capacity() > IDLE_BUFFER_BYTES_MAX {
-                connection.out = Vec::new();
-                // Its socket then hands over the other buffer.
-                self.list(id);
             }
         }
     }

@@ -221,7 +221,7 @@ impl Clients {
     /// Panics when what is counted is not what there is.
     pub(crate) fn check_invariants(&self) {
         self.connections.check_invariants();
-        self.readers.check_invariants(self.connections.iter().map(|connection| connection.reserved).sum());
+        self.readers.check_invariants(&self.connections);
     }
 }
 

@@ -7,15 +7,20 @@
 //! 2. The core takes them all and runs them all. Their answers take a gigabyte.
 //! 3. It hears no peer meanwhile, and loses the leadership.
 //!
-//! Invariant: `reserved` is at least the sum of what the connections have reserved. The rest is that of closed ones.
+//! The frame of a large read takes memory before it can be looked at. So only a few connections at a time receive one.
+//!
+//! Invariants:
+//! * `reserved` is at least the sum of what the connections have reserved. The rest is that of closed ones.
+//! * `receiving` is the sum of what the connections are receiving.
 
 use alloc::collections::VecDeque;
 
 use assize_wire::canary::{self, Canary};
+use assize_wire::frame::{Frame, FrameKind};
 use assize_wire::message::{Consistency, Refused, RefusedCode};
 
 use super::Clients;
-use super::connections::Connection;
+use super::connections::{Connection, Connections};
 use crate::limits::BUSY_RETRY_AFTER_US;
 use crate::messages::{Asker, ConnectionId};
 use crate::standing::Standing;
@@ -32,6 +37,10 @@ pub(super) struct Readers {
     is_contended: bool,
     /// Whose turn it is.
     given: Option<ConnectionId>,
+    /// The frames of large reads that are being received or wait, in bytes.
+    receiving: usize,
+    /// Those who have sent the head of such a frame, with its length.
+    senders: VecDeque<(ConnectionId, usize)>,
 }
 
 /// What a read or a query asks of a core.
@@ -82,6 +91,7 @@ impl Clients {
         let refused = match obstacle {
             None => {
                 self.readers.round_work += wish.work;
+                self.end_receiving(id);
                 return Intake::Taken;
             }
             Some(Obstacle::OwnShare | Obstacle::Core) => {
@@ -98,7 +108,44 @@ impl Clients {
             },
         };
         self.connections.refuse(id, request, &refused, false);
+        self.end_receiving(id);
         Intake::Refused
+    }
+
+    /// Whether the rest of the frame that begins with `head` may be received now. It has `frame_bytes` in all.
+    pub(crate) fn may_receive(&mut self, id: ConnectionId, head: &[u8], frame_bytes: usize) -> bool {
+        if frame_bytes <= SMALL_FRAME_BYTES || !Frame::begins_as(head, FrameKind::Read) {
+            return true;
+        }
+        if self.connections.look_at(id).is_some_and(|connection| connection.receiving == 0) {
+            self.readers.senders.push_back((id, frame_bytes));
+            if self.readers.senders.len() > 1 || self.next_sender().is_none() {
+                self.connections.hold(id, None);
+                return false;
+            }
+        }
+        true
+    }
+
+    /// The first of those who wait to send a large read, if there is room for it now.
+    fn next_sender(&mut self) -> Option<ConnectionId> {
+        let has_room = self.has_room_for_sender();
+        let (id, frame_bytes) = self.readers.senders.pop_front_if(|_| has_room)?;
+        self.readers.receiving += frame_bytes;
+        self.connections.get(id).expect("a connection leaves the queue when it goes").receiving = frame_bytes;
+        Some(id)
+    }
+
+    fn has_room_for_sender(&self) -> bool {
+        let Readers { receiving, senders, .. } = &self.readers;
+        let fits = |bytes: usize| *receiving == 0 || receiving + bytes <= self.connections.limits.core_bytes;
+        senders.front().is_some_and(|(_, bytes)| fits(*bytes) || canary::armed(Canary::ReadsUnbounded))
+    }
+
+    fn end_receiving(&mut self, id: ConnectionId) {
+        if let Some(connection) = self.connections.get(id) {
+            self.readers.receiving -= core::mem::take(&mut connection.receiving);
+        }
     }
 
     /// The parts of a read that was taken have reserved so many bytes.
@@ -121,6 +168,9 @@ impl Clients {
 
     /// A connection whose read may come in now, or is to be refused. After the last one a new round begins.
     pub(crate) fn next_reader(&mut self, at: &Standing) -> Option<ConnectionId> {
+        if let Some(sender) = self.next_sender() {
+            return Some(sender);
+        }
         let next = self.find_reader(at);
         self.readers.given = next.place.and_then(|place| self.readers.waiting.remove(place)).map(|it| it.id);
         if self.readers.given.is_none() {
@@ -133,12 +183,15 @@ impl Clients {
     /// Whether [`Clients::next_reader`] would name a connection, now or in the next round.
     pub(crate) fn has_reader(&self, at: &Standing) -> bool {
         let is_round_over = self.readers.round_work >= self.connections.limits.round_work;
-        !self.readers.waiting.is_empty() && (is_round_over || self.find_reader(at).place.is_some())
+        self.has_room_for_sender()
+            || !self.readers.waiting.is_empty() && (is_round_over || self.find_reader(at).place.is_some())
     }
 
     /// A connection is gone. True if it has reads inside.
     pub(super) fn forget_reader(&mut self, id: ConnectionId) -> bool {
         self.readers.waiting.retain(|waiter| waiter.id != id);
+        self.readers.senders.retain(|(sender, _)| *sender != id);
+        self.end_receiving(id);
         self.connections.get(id).is_some_and(|connection| connection.reserved > 0)
     }
 
@@ -206,13 +259,12 @@ impl Readers {
         self.given = None;
     }
 
-    /// Panics when the invariant at the head of this file is broken.
-    pub(super) fn check_invariants(&self, of_connections: usize) {
-        assert!(
-            of_connections <= self.reserved,
-            "B26: {of_connections} bytes reserved, {} counted",
-            self.reserved
-        );
+    /// Panics when an invariant at the head of this file is broken.
+    pub(super) fn check_invariants(&self, connections: &Connections) {
+        let reserved: usize = connections.iter().map(|connection| connection.reserved).sum();
+        assert!(reserved <= self.reserved, "B26: {reserved} bytes are reserved, {} counted", self.reserved);
+        let receiving: usize = connections.iter().map(|connection| connection.receiving).sum();
+        assert_eq!(receiving, self.receiving, "B26: the frames that are being received");
     }
 }
 
@@ -221,3 +273,6 @@ struct Next {
     place: Option<usize>,
     is_contended: bool,
 }
+
+/// Every connection has a buffer of this size anyway.
+const SMALL_FRAME_BYTES: usize = 16 << 10;

@@ -4,7 +4,7 @@
 use assize_node::{Core, QUERIES_WITHOUT_PAUSE_MAX};
 
 use super::hold;
-use crate::cluster::flooders::FLOOD_FRAMES_MAX;
+use crate::cluster::flooders::{FLOOD_FRAMES_MAX, LARGE_READ_ACCOUNTS};
 use crate::reaching_bank::queries_run;
 use crate::shape::Shape;
 
@@ -83,7 +83,7 @@ const SHARES_OF_A_STEP: u64 = 3 * 4;
 const WORK_OF_AN_EVENT: u64 = 64;
 
 /// What the largest read of any client here reserves.
-const READ_BYTES_MAX: usize = 200 << 10;
+const READ_BYTES_MAX: usize = LARGE_READ_ACCOUNTS as usize * (4 << 10);
 
 const PART_BYTES: usize = 2 << 10;
 

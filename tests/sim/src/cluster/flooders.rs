@@ -15,8 +15,9 @@ use crate::reaching_bank::number_of;
 /// The frames that a flooder has under way at most.
 pub(crate) const FLOOD_FRAMES_MAX: u64 = 150;
 
-/// The accounts of one of its reads at most.
-pub(crate) const FLOOD_ACCOUNTS_MAX: u64 = 40;
+/// The accounts of its usual reads at most, and those of a large one.
+const FLOOD_ACCOUNTS_MAX: u64 = 40;
+pub(crate) const LARGE_READ_ACCOUNTS: u64 = 520;
 
 pub(super) struct Flooders {
     lines: [Option<Line>; 3],
@@ -123,6 +124,8 @@ impl Line {
     fn draw_frame(&mut self, accounts: u64, random: &mut Random, checkers: &Checkers) -> Vec<u8> {
         let is_query = checkers.model.reaches() && random.below(3) > 0;
         let count = if is_query || random.below(8) > 0 { 1 } else { 1 + random.below(FLOOD_ACCOUNTS_MAX) };
+        // Now and then a frame is so large that it needs room to be received.
+        let count = if count == FLOOD_ACCOUNTS_MAX { LARGE_READ_ACCOUNTS } else { count };
         let accounts: Vec<u128> = (0..count).map(|_| random.below(accounts).into()).collect();
         let consistency = [Consistency::Local, Consistency::Linearizable][random.below(2) as usize];
         self.requests += 1;
