@@ -10,6 +10,7 @@ use assize_gate::crew;
 use assize_http::{Bound, Bulletin, Passing};
 use assize_metrics::Board;
 use assize_shards::{DomainCall, Purpose};
+use assize_wire::ReplicaId;
 use crossbeam_channel::{RecvTimeoutError, Sender, bounded};
 
 use crate::boot::Replica;
@@ -36,6 +37,8 @@ pub(crate) fn start(
         bulletin: Arc::clone(bulletin),
         board: Arc::clone(&replica.board),
         http,
+        hand_over: Box::new(replica.hand_over()),
+        has_stepped_back: false,
     };
     let gate = Arc::clone(&replica.gate);
     let (wanted, unwanted) = bounded(0);
@@ -56,6 +59,9 @@ struct Watch {
     /// By core.
     calls: Vec<Streak<(u64, DomainCall)>>,
     shortage: Streak<String>,
+    hand_over: Box<dyn Fn(u64, Option<ReplicaId>) + Send>,
+    /// It has asked for another leader during the present shortage.
+    has_stepped_back: bool,
 }
 
 impl Watch {
@@ -71,8 +77,18 @@ impl Watch {
         if let Some(text) = self.post(Passing::Shortage, news.shortage, shortage.clone()) {
             tracing::error!(code = %"not-ready", "{text}");
         }
+        self.step_back(shortage.is_some());
         if let Some((http, why)) = self.http.as_ref().zip(shortage) {
             crate::spare::tell_waiting(http.listener(), &why);
+        }
+    }
+
+    /// A leader that can accept no connection keeps new clients out. It asks only once, since all may be short (H10).
+    fn step_back(&mut self, is_short: bool) {
+        self.has_stepped_back &= is_short;
+        if is_short && !self.has_stepped_back && self.board.read().control.leads == 1 {
+            self.has_stepped_back = true;
+            (self.hand_over)(NOBODYS_ORDER, None);
         }
     }
 
@@ -129,3 +145,6 @@ const LOOKED_EVERY: Duration = Duration::from_millis(500);
 const HUNG_AFTER_LOOKS: u32 = 10;
 
 const SHORT_AFTER_LOOKS: u32 = 2;
+
+/// No caller by HTTP waits for the order with this number.
+const NOBODYS_ORDER: u64 = u64::MAX;

@@ -39,6 +39,8 @@ pub struct Retrace {
     tip: LogTip,
     /// The slots so far that have switched logic or ordered a list.
     controlling: Vec<Manifest>,
+    /// The events and variants that end as `fault` (D4, D9).
+    declared: Vec<(Slot, assize_wire::EventKey)>,
     disk: OfflineDisk,
 }
 
@@ -87,8 +89,15 @@ impl Retrace {
                 .audit(|place| disk.read(place, false))
                 .map_err(|damage| RetraceError::Damaged { shard: shard.id(), damage })?;
         }
-        let mut states =
-            Retrace { shards, domains, logic, tip: tip(recovered), controlling: Vec::new(), disk };
+        let mut states = Retrace {
+            shards,
+            domains,
+            logic,
+            tip: tip(recovered),
+            controlling: Vec::new(),
+            declared: recovered.declared.clone(),
+            disk,
+        };
         while states.serve_disk()? {}
         Ok(states)
     }
@@ -125,6 +134,15 @@ impl Retrace {
     /// These events end as `fault` from now on (D4).
     pub fn declare(&mut self, declared: &[(Slot, assize_wire::EventKey)]) {
         self.shards = self.shards.drain(..).map(|shard| shard.with_declared_faults(declared)).collect();
+        self.declared = declared.to_vec();
+    }
+
+    /// The declared variants, as entries for a cluster that begins with these states. Its rules are as deadly (D9).
+    #[must_use]
+    pub fn lasting_declarations(&self) -> Vec<(Slot, assize_wire::EventKey)> {
+        let variants: alloc::collections::BTreeSet<assize_shards::Variant> =
+            self.declared.iter().filter_map(|(_, key)| assize_shards::Variant::of_key(*key)).collect();
+        variants.into_iter().flat_map(|variant| variant.entries(&[self.tip.slot])).collect()
     }
 
     /// All shards as they stand, by id: for a checkpoint of them.

@@ -22,7 +22,8 @@ pub(crate) fn declare_configured(file: &ConfigFile, domains: &DomainRegistry) ->
     }
     // The start says why there is none.
     let Some(superblock) = super::superblock_in(&file.config.data_directory) else { return Ok(()) };
-    let mut wanted = Wanted::default();
+    let checkpoint = superblock.checkpoint.map_or(Slot::ZERO, |checkpoint| checkpoint.slot);
+    let mut wanted = Wanted { checkpoint, ..Wanted::default() };
     for entry in entries {
         wanted.add(entry, domains, file.config.cores.shard_count()).map_err(|accepted| {
             BootError::Config(file.source.refuse("faults.declared", entry.clone(), accepted))
@@ -46,6 +47,8 @@ pub(crate) fn declare_configured(file: &ConfigFile, domains: &DomainRegistry) ->
 
 #[derive(Default)]
 struct Wanted {
+    /// No slot through this one is evaluated again.
+    checkpoint: Slot,
     events: Vec<(Slot, EventKey)>,
     /// The first slot, by shard.
     variants: BTreeMap<Variant, Vec<Slot>>,
@@ -67,7 +70,11 @@ impl Wanted {
             ([key], [slot]) if key.len() == 32 => {
                 self.events.push((*slot, EventKey(u128::from_str_radix(key, 16).map_err(|_| form())?)));
             }
-            ([domain, version, name], _) if slots.len() == shards => {
+            // After a restore to another number of shards, an entry has the slots of the former ones.
+            ([domain, version, name], _)
+                if slots.len() == shards || slots.iter().all(|slot| *slot <= self.checkpoint) =>
+            {
+                let slots = if slots.len() == shards { slots } else { vec![self.checkpoint; shards] };
                 let version =
                     version.strip_prefix('v').and_then(|number| number.parse().ok()).ok_or_else(form)?;
                 let from =
@@ -82,10 +89,9 @@ impl Wanted {
 
     /// Together with what is stored. A variant that is configured takes its slots from there.
     fn beside(&self, superblock: &Superblock) -> Vec<(Slot, EventKey)> {
-        let checkpoint = superblock.checkpoint.map_or(Slot::ZERO, |checkpoint| checkpoint.slot);
         let is_needed = |(slot, key): &(Slot, EventKey)| match Variant::of_key(*key) {
             Some(variant) => !self.variants.contains_key(&variant),
-            None => *slot > checkpoint,
+            None => *slot > self.checkpoint,
         };
         let mut all: Vec<_> =
             superblock.declared.iter().chain(&self.events).copied().filter(is_needed).collect();

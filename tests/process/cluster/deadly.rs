@@ -1,7 +1,5 @@
 //! Rules that end or hang every process that evaluates them (D4, D7 to D9), and one that was edited (D10).
 
-use std::io::Write;
-use std::net::TcpStream;
 use std::thread;
 
 use assize_client::NewEvent;
@@ -9,14 +7,16 @@ use assize_inventory::INVENTORY;
 use assize_test_support::wait::wait_until;
 use assize_wire::EventKey;
 use assize_wire::outcome::Status;
+use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 use serde_json::json;
 
 use super::replicas::{Cluster, REPLICAS, Running};
-use crate::ctl::ctl_document;
+use crate::ctl::backup::{folder, path};
+use crate::ctl::{ctl, ctl_document};
 use crate::engine::{DEADLINE, Engine};
 use crate::faces::{Answer, ask_until, ask_with};
 use crate::load::{adjust, item_of};
-use crate::site::{Settings, Site, text};
+use crate::site::{Settings, Site, built, run_in, text};
 
 /// The entry for `[faults] declared` that a replica has named.
 fn entry_in(said: &str) -> Option<String> {
@@ -138,6 +138,48 @@ fn d9_one_stop_cures_all_events_of_a_variant_until_the_next_version() {
 }
 
 #[test]
+fn d9_a_restored_cluster_keeps_its_declared_variants_also_on_other_shards() {
+    let mut site = deadly_site();
+    site.more.replace("faults.declared = ['inventory.v1.adjust@1']".to_owned());
+    let engine = site.start();
+    assert_eq!(engine.client().submit(&[adjust(1, 5)]).unwrap()[0].status, Status::Fault);
+    engine.stop();
+    let (backup, data) = (folder(), site.data());
+    let own_ctl = |arguments: &[&str]| {
+        let ended =
+            run_in(None, &built("examples/deadly_event")).arg("ctl").args(arguments).output().unwrap();
+        assert!(ended.status.success(), "{}", text(&ended));
+    };
+    own_ctl(&["backup", "take", path(backup.path()), "--data", path(&data)]);
+    std::fs::remove_dir_all(&data).unwrap();
+    own_ctl(&["restore", path(backup.path()), "--data", path(&data), "--replica", "0", "--shards", "2"]);
+    site.settings.cores[0].push(1);
+    for more in ["", "faults.declared = ['inventory.v1.adjust@1']"] {
+        site.more.replace(more.to_owned());
+        let engine = site.start();
+        assert_eq!(engine.client().submit(&[adjust(1, 5)]).unwrap()[0].status, Status::Fault, "{more}");
+        engine.stop();
+    }
+}
+
+#[test]
+fn h10_a_leader_that_is_short_of_files_hands_over() {
+    let cluster = Cluster::formatted();
+    let mut running = Running::start(&cluster);
+    let leader = cluster.leader();
+    let pid = Pid::from_raw(running.engine(leader).id() as i32);
+    let few = Rlimit { current: Some(3), ..getrlimit(Resource::Nofile) };
+    let before = prlimit(pid, Resource::Nofile, few).unwrap();
+    ask_until(running.engine(leader), "/readyz", |answer| answer.status == 503);
+    ask_until(running.engine((leader + 1) % REPLICAS), "/v1/status", |status| {
+        status.json()["leader"].as_u64().is_some_and(|now| now != leader as u64)
+    });
+    prlimit(pid, Resource::Nofile, before).unwrap();
+    running.wait_until_serving();
+    running.settle();
+}
+
+#[test]
 fn d7_an_event_that_hangs_is_named_also_in_a_replay_and_sigterm_ends_the_process() {
     let site = deadly_site();
     let mut engine = site.start();
@@ -219,10 +261,9 @@ fn d8_a_query_that_overflows_the_stack_is_named_and_no_fault_is_to_be_declared()
     let site = deadly_site();
     let engine = site.start();
     await_queries(&engine);
-    let body = months_body(13);
-    let head = "POST /v1/queries HTTP/1.1\r\nhost: assize\r\ncontent-type: application/json";
-    let mut stream = TcpStream::connect(engine.http()).unwrap();
-    stream.write_all(format!("{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).as_bytes()).unwrap();
+    let query = r#"{"months": {"loan": "1:1", "rate": 13}}"#;
+    let lost = text(&ctl(&["query", "loans", query, "--http", &engine.http()], 2));
+    assert!(lost.contains("query_lost"), "{lost}");
     let (_, said) = engine.wait();
     assert!(
         said.contains("evaluated a query (domain loans, variant months)") && !said.contains("declare"),

@@ -125,7 +125,8 @@ pub(super) fn write(
     };
     let lock: EngineVersion = founded.heads[0].logic.engine().max(EngineVersion::V6);
     drop(device);
-    write_superblock(&directory, who, segment_bytes, founded, lock).map(|()| digest)
+    write_superblock(&directory, who, segment_bytes, founded, lock, states.lasting_declarations())
+        .map(|()| digest)
 }
 
 /// Writes a stripe without events.
@@ -228,6 +229,7 @@ fn write_superblock(
     segment_bytes: u64,
     founded: Founded,
     lock: EngineVersion,
+    declared: Vec<(Slot, assize_wire::EventKey)>,
 ) -> Result<(), Ended> {
     let Identity { agreed, replica, record_key, .. } = who;
     let cluster = agreed.cluster;
@@ -242,6 +244,7 @@ fn write_superblock(
         checkpoint: Some(checkpoint),
         cuts,
         generations,
+        declared,
         parameters: agreed.locked(lock),
         ..Superblock::first(cluster, replica, record_key, segment_bytes)
     };

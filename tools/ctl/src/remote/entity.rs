@@ -109,8 +109,21 @@ pub(crate) fn query(command: &QueryCommand, printer: &mut Printer<'_>) -> Result
         names => body["entities"] = names.into(),
     }
     let cluster = Cluster::at(&command.at)?;
-    let result: Received<QueryResult> =
-        cluster.typed(&cluster.post("/v1/queries", body.to_string().as_bytes())?)?;
+    let answer = cluster.ask(|address| {
+        let began = std::time::Instant::now();
+        let answer = cluster.post_to(address, "/v1/queries", body.to_string().as_bytes());
+        answer.map_err(|failure| match failure {
+            super::Failure::Final(words) if body.get("event").is_some() && began.elapsed() >= QUERY_STOPS_NOBODY_WITHIN => {
+                let detail = format!(
+                    "query_lost: {address} did not answer ({words}). The query may have stopped it, so no other replica was asked"
+                );
+                let problem = json!({"status": 422, "title": "Query failed", "detail": detail});
+                super::Failure::Ended(Box::new(super::problem_of(422, problem)))
+            }
+            other => other,
+        })
+    })?;
+    let result: Received<QueryResult> = cluster.typed(&answer)?;
     printer.answer(&result, || match &result.entities[..] {
         _ if body.get("event").is_some() => format!("after slot {}: {}", result.slot, result.response),
         [] => format!("after slot {}, none of them exists", result.slot),
@@ -118,6 +131,9 @@ pub(crate) fn query(command: &QueryCommand, printer: &mut Printer<'_>) -> Result
     })?;
     Ok(Exit::Success)
 }
+
+/// A replica that a query stops keeps its connections for longer than this (D8).
+const QUERY_STOPS_NOBODY_WITHIN: std::time::Duration = std::time::Duration::from_secs(2);
 
 fn name_of(consistency: Consistency) -> &'static str {
     match consistency {
