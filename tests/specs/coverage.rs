@@ -21,8 +21,10 @@ fn every_rule_of_the_manual_is_in_a_spec() {
 
 #[test]
 fn every_test_that_a_spec_names_exists() {
-    let others =
-        [".java", ".py"].into_iter().flat_map(tree::files).filter(|file| file.path.starts_with("tests/"));
+    let others = [".java", ".py"]
+        .into_iter()
+        .flat_map(tree::files)
+        .filter(|file| file.path.starts_with("tests/") || file.path.contains("/tests/"));
     let tests: String = others.map(|file| file.text).chain([crate::test_text()]).collect();
     for spec in crate::specs() {
         for (_, name) in spec.text.lines().filter_map(|line| line.split_once(TEST)) {
