@@ -337,3 +337,49 @@ const TOLD_WITHIN: Duration = Duration::from_secs(1);
 const PROBE_ASKS_WITHIN: Duration = Duration::from_millis(100);
 
 const TOLD_AT_ONCE_MAX: usize = 64;
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use axum::http::Uri;
+
+    use super::*;
+
+    #[test]
+    fn b30_callers_that_send_requests_ahead_take_turns() {
+        let runtime = new_runtime().unwrap();
+        let limits = HttpLimits::default();
+        let shares = Arc::new(Shares::new(limits, runtime.handle().clone()));
+        let served = Arc::new(Mutex::new(String::new()));
+        let noted = Arc::clone(&served);
+        let router =
+            Router::new().fallback(async move |uri: Uri| noted.lock().unwrap().push_str(&uri.path()[1..]));
+        let (_keep_serving, draining) = watch::channel(());
+        runtime.block_on(async {
+            let mut callers = Vec::new();
+            for name in ["a", "b"] {
+                let (mut caller, stream) = tokio::io::duplex(1 << 16);
+                let request = |more: &str| format!("GET /{name} HTTP/1.1\r\nhost: assize\r\n{more}\r\n");
+                let requests = request("").repeat(11) + &request("connection: close\r\n");
+                caller.write_all(requests.as_bytes()).await.unwrap();
+                let visit = Visit::new(
+                    Ipv4Addr::LOCALHOST.into(),
+                    None,
+                    Proof::Plain,
+                    Arc::default(),
+                    shares.clone(),
+                );
+                let routes = Routes(router.clone(), None);
+                tokio::spawn(serve(Box::new(stream), routes, limits, Arc::new(visit), draining.clone()));
+                callers.push(caller);
+            }
+            for mut caller in callers {
+                caller.read_to_end(&mut Vec::new()).await.unwrap();
+            }
+        });
+        let served = served.lock().unwrap();
+        assert_eq!(served.len(), 24);
+        assert!(!served.contains("aaaa") && !served.contains("bbbb"), "{served}");
+    }
+}
