@@ -37,7 +37,7 @@ groups:
       - alert: KeysFillUp
         expr: assize_shard_live_keys / assize_shard_keys_capacity > 0.8
       - alert: EntitiesFillUp
-        expr: assize_shard_entities / assize_shard_entities_capacity > 0.8
+        expr: assize_shard_entities / (assize_shard_entities_capacity < 2147483646) > 0.8
       - alert: EventsNotTaken
         expr: rate(assize_shard_events_total{status=~"full|fault|invalid"}[5m]) > 0
         for: 5m

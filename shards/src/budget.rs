@@ -28,7 +28,7 @@ impl Budget {
     pub const COLD_KEY_BYTES: u64 = 5;
 
     /// What an entity on the disk takes in the summaries, at their peak: it may have rows in several runs.
-    pub const COLD_ENTITY_BYTES: u64 = 4;
+    pub const COLD_ENTITY_BYTES: u64 = 8;
 
     /// The ring has no fewer entries, so that keys become durable long before their places are needed.
     pub const KEYS_MIN: u32 = 128 << 10;

@@ -17,6 +17,12 @@ pub struct Grain {
     pub group_keys: u32,
     /// A shard asks for a checkpoint after it has loaded or newly changed so many entities (G21).
     pub checkpoint_entities: u32,
+    /// It also asks after so much work in held turns. A run counts 4, and 1 for each entity that it uses (G21).
+    pub checkpoint_work: u32,
+    /// A shard whose domains reach turns to runs at so many entities, so that its checkpoints stay short (G28).
+    pub whole_entities: u32,
+    /// Bytes of a batch of history at most.
+    pub history_bytes: u64,
     /// The bits of a hash that count. All starts of one replica must have the same.
     pub hash_mask: u64,
 }
@@ -31,6 +37,14 @@ impl Grain {
         full_merge_bytes: 128 << 20,
         group_keys: 4096,
         checkpoint_entities: 512 << 10,
+        checkpoint_work: 4 << 20,
+        whole_entities: 512 << 10,
+        history_bytes: 512 << 20,
         hash_mask: u64::MAX,
     };
+
+    /// Runs of history from which on the large ones merge, too (G27).
+    pub(crate) fn history_runs(&self) -> usize {
+        32 * self.fan_in as usize
+    }
 }

@@ -59,7 +59,7 @@ pub use grain::Grain;
 #[doc(hidden)]
 pub use lsm::runs::{ProbedRun, probe_run};
 pub use lsm::runs::{RangeRead, Snapshot};
-pub use lsm::{Scanned, StorageCounts, Store, disk};
+pub use lsm::{MemoryPool, Scanned, StorageCounts, Store, disk};
 pub use name::Name;
 pub use parameters::PARAMETERS;
 pub use published::{DuplicateResponse, FirstResponse, Outcomes, OutcomesIter, Published};

@@ -22,7 +22,7 @@ pub(crate) const fn warden_reserve(capacity: u32) -> usize {
 /// Live keys that a Warden can be built for at most: with the reserve they fill the largest index.
 pub const WARDEN_CAPACITY_MAX: u32 = POSITIONS_MAX - warden_reserve(POSITIONS_MAX) as u32;
 
-/// Entities that a Registrar can be built for at most.
+/// The highest capacity for entities. It sets no bound at all: such a shard grows until its disk is full (G30).
 pub const ENTITY_CAPACITY_MAX: u32 = POSITIONS_MAX;
 
 /// One step of a shard does about the work of so many events from their bytes to their digest (X12).

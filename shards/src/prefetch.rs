@@ -28,6 +28,12 @@ pub(crate) fn prefetch_stream<T: Copy>(all: &[T], at: usize) {
     }
 }
 
+/// The same for the unused end of a buffer that has just got so many bytes, and will get more.
+#[inline]
+pub(crate) fn prefetch_spare(buffer: &mut alloc::vec::Vec<u8>, bytes: usize) {
+    buffer.spare_capacity_mut().iter().skip(STREAM_BYTES).take(bytes).step_by(64).for_each(prefetch);
+}
+
 const STREAM_BYTES: usize = 2048;
 
 /// By how many look-ups an announcement is ahead.

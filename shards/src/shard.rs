@@ -202,8 +202,9 @@ impl Shard {
     ) -> Shard {
         let ShardConfig { shard, routing, .. } = config;
         assert!(shard.0 < routing.shards, "shard {shard} of {} shards", routing.shards);
-        let state_bytes_max = domains.state_bytes_max();
-        let reaches = domains.reaches().next().is_some();
+        let store =
+            Store::new(config.entity_capacity, domains.state_bytes_max(), config.body_seed, config.budget)
+                .for_domains(&domains);
         Shard {
             rules: Rules {
                 shard,
@@ -223,8 +224,7 @@ impl Shard {
             warden: Warden::within(&config.budget, config.warden_capacity, config.ttl_ns, config.body_seed),
             slice: Slice::new(routing.shards),
             sources: Sources::default(),
-            store: Store::new(config.entity_capacity, state_bytes_max, config.body_seed, config.budget)
-                .with_large_states(reaches),
+            store,
             timers: TimerIndex::default(),
             window: Window::after(executed, config.entity_capacity.into()),
             own: OwnStripes::new(routing.shards),
@@ -686,6 +686,7 @@ impl Shard {
         }
         self.checkpoint_finished(self.executed());
         self.store.entities.look_again();
+        self.store.entities.grow_between_slots();
         let is_committed = match self.rehearsal.filter(|fault| self.executed() >= fault.slot()) {
             Some(Rehearsal::FlipBit(_)) => self.store.entities.flip_bit(),
             Some(Rehearsal::FlipResponse(_)) => self.warden.flip_response(),

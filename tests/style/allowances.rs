@@ -11,6 +11,8 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     // Advises them: a global allocator, too.
     "engine/src/huge_pages.rs",
     "engine/src/last_event.rs",
+    // Calls a function for AVX2, once the processor has said that it has that.
+    "shards/lanes/src/avx2.rs",
     // The handler of SIGBUS.
     "engine/src/boot/journals.rs",
     // libibverbs, which is loaded at run time.

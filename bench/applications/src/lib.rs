@@ -7,17 +7,19 @@ mod flood;
 pub mod terminals;
 pub mod tickets;
 pub mod tpcc;
+mod transfers;
 
 use std::time::{Duration, Instant};
 
 use assize_client::{Client, IndexScan, NewEvent, Options};
 use assize_domain::{Domain, DomainRegistry};
-use assize_typed::{Id, Logic, Text, Typed, TypedError, Uuid};
+use assize_typed::{Logic, Typed, TypedError, Uuid};
 use clap::{Parser, ValueEnum};
-use ledger::{Account, Answer, Figures, Ledger, Leg, Limit, NewAccount, Transfer};
+use ledger::Ledger;
 
 use company::Company;
-use terminals::{Call, ask, run, submit};
+use terminals::run;
+use transfers::{Accounts, IdOrder, Pace, Transfers};
 
 /// Adds TPC-C, or else the ledger. The compiler keeps a domain's overflow checks only if the crate that registers it
 /// has them too, and the engine's examples have none in a release build.
@@ -55,7 +57,16 @@ pub struct Drive {
     to: Vec<String>,
     /// Warehouses, or accounts
     #[arg(long)]
-    size: u16,
+    size: u32,
+    /// Sets of books that the accounts are dealt to
+    #[arg(long, default_value_t = 1)]
+    books: u16,
+    /// The order of the transfers' ids
+    #[arg(long, default_value = "rising")]
+    ids: IdOrder,
+    /// Prints a line before the first transfer, and after each tenth of them
+    #[arg(long)]
+    tenths: bool,
     /// Calls under way
     #[arg(long, default_value_t = 1000)]
     terminals: usize,
@@ -84,80 +95,52 @@ enum Step {
 impl Drive {
     /// Does what these words of a command line say.
     pub fn main(words: impl Iterator<Item = String>) {
-        let Drive { step, to, size, terminals, rate, count, after } = Drive::parse_from(words);
+        let Drive { step, to, size, books, ids, tenths, terminals, rate, count, after } =
+            Drive::parse_from(words);
         if let Step::Flood = step {
             return flood_with_statements(&to[0], terminals, count);
         }
         let client: &mut Client = &mut Client::connect(&to, Options::default()).expect("the cluster answers");
-        let (mut company, mut times, began) =
-            (Company::new(size, 100, fastrand::u64(..)), Vec::new(), Instant::now());
+        let accounts = Accounts { count: size, books };
+        if matches!(step, Step::Transfers) && after == 0 {
+            accounts.open(client);
+        }
+        let company = || Company::new(size.try_into().expect("fewer warehouses"), 100, fastrand::u64(..));
+        let mut times = Vec::new();
+        let began = Instant::now();
         match step {
-            Step::Populate => company.populate(client),
-            Step::Audit => _ = company.audit(client),
+            Step::Populate => company().populate(client),
+            Step::Audit => _ = company().audit(client),
             Step::Flood => unreachable!("it needs no client"),
             Step::Mix => {
+                let mut company = company();
                 let calls =
                     std::iter::from_fn(|| (began.elapsed().as_secs() < count.into()).then(|| company.draw()));
                 times = run(client, (terminals, rate), calls);
             }
             Step::Transfers => {
-                submit(client, (0..size).filter(|_| after == 0).map(open));
-                let transfers = (after..after + count).map(|at| Call::Applied(transfer(at, size)));
-                times = run(client, (terminals, rate), transfers);
+                let tell = || {
+                    if tenths {
+                        println!("{}", began.elapsed().as_secs_f64());
+                    }
+                };
+                tell();
+                let pace = Pace { under_way: terminals, rate };
+                times = Transfers::new(accounts, ids).run(client, after..after + count, pace, tell);
             }
             Step::Statements => {
-                times = (0..count).map(|at| statement(client, Uuid((at % u32::from(size)).into()))).collect()
+                times = (0..count).map(|at| statement(client, Uuid((at % size).into()))).collect()
             }
         }
         let rate: f64 = times.len() as f64 / began.elapsed().as_secs_f64();
         if let Step::Transfers = step {
-            let sums = (0..size).fold([0; 2], |[all_debits, all_credits], at| {
-                match ask(client, &Ledger::Balance { account: account(at.into()), at: None }) {
-                    Answer::Balance(Figures { debits, credits, .. }) => {
-                        [all_debits + debits, all_credits + credits]
-                    }
-                    _ => panic!("no balance"),
-                }
-            });
-            assert_eq!(sums, [u128::from(after + count); 2], "the books");
+            accounts.audit(client, after + count);
         }
         times.sort_unstable();
         let [p50, p99] =
             [50, 99].map(|at| times.get(times.len() * at / 100).map(|time| time.as_secs_f64() * 1e3));
         println!("{}", serde_json::json!({"events/s": rate, "p50 ms": p50, "p99 ms": p99}));
     }
-}
-
-fn account(number: u128) -> Id<Account> {
-    Account::id(0, Uuid(number).into())
-}
-
-fn open(number: u16) -> Ledger {
-    Ledger::Open(NewAccount {
-        account: account(number.into()),
-        currency: Text::truncated("EUR"),
-        limit: Limit::None,
-        at: None,
-        reference: None,
-        user_data: None,
-    })
-}
-
-fn transfer(number: u32, accounts: u16) -> Ledger {
-    let (accounts, first): (u128, u128) = (accounts.into(), fastrand::u16(..accounts).into());
-    let [debit, credit] = [first, (first + fastrand::u128(1..accounts)) % accounts].map(account);
-    Ledger::Transfer(Leg {
-        transfer: Transfer::id(0, Uuid(number.into()).into()),
-        debit,
-        credit,
-        amount: 1,
-        pending: None,
-        balancing: None,
-        currency: None,
-        at: None,
-        reference: None,
-        user_data: None,
-    })
 }
 
 fn scan_of(account: Uuid, limit: u16) -> IndexScan {

@@ -54,7 +54,7 @@ pub struct Customer {
 }
 
 #[derive(Entity)]
-#[entity(kind = 4, id = (w: u16, d: u8, c: u32, payment: u32), partition = w)]
+#[entity(kind = 4, id = (w: u16, d: u8, c: u32, payment: u32), partition = w, history)]
 pub struct History {
     district: Id<District>,
     at: Time,

@@ -452,6 +452,12 @@ pub const METRICS: &[Metric] = &[
         "Pages of runs that a shard read for such entities",
     ),
     counter(
+        "assize_shard_history_rows_total",
+        BY_SHARD,
+        Value::Shard(|shard| shard.history_rows),
+        "Entities that a shard created as history, past its cache",
+    ),
+    counter(
         "assize_shard_memory_waits_total",
         BY_SHARD,
         Value::Shard(|shard| shard.waits),

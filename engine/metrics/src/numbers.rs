@@ -184,6 +184,8 @@ numbers! {
         loads,
         /// Pages of runs that it read for such entities.
         page_reads,
+        /// Entities that it created as history.
+        history_rows,
         /// Times that a slot waited until it had made room in memory.
         waits,
         /// Sorted runs in which it keeps entities.

@@ -42,7 +42,9 @@ fn fit(agreed: &Agreed, budget: &Budget, state_bytes_max: usize, memory: u64) ->
         return Ok(());
     }
     let defaults = [FormatArgs::KEYS, FormatArgs::ENTITIES].map(|in_all| in_all / u64::from(shards));
-    let (at_once, are_default) = (parts.keys > memory, [warden_capacity, entity_capacity] == defaults);
+    let at_once = parts.keys > memory;
+    let are_default =
+        warden_capacity == defaults[0] && [defaults[1], FormatArgs::UNLIMITED].contains(&entity_capacity);
     Err(TablesTooLarge {
         warden_capacity,
         entity_capacity,
@@ -74,8 +76,11 @@ impl Parts {
         let ring: u64 = agreed.shard_config(ShardId(0), ReplicaId(0), agreed.logic(), *budget).ring_entries();
         let cached: u64 = agreed.entity_capacity.min(budget.entities.into());
         let cold = |capacity: u64, held: u64, each: u64| if capacity > held { capacity * each } else { 0 };
+        // A table without a limit is never full. An alarm watches what it takes (G30).
+        let entities: u64 =
+            if agreed.entity_capacity == FormatArgs::UNLIMITED { 0 } else { agreed.entity_capacity };
         let summaries: u64 = cold(agreed.warden_capacity, ring, Budget::COLD_KEY_BYTES)
-            + cold(agreed.entity_capacity, cached, Budget::COLD_ENTITY_BYTES);
+            + cold(entities, cached, Budget::COLD_ENTITY_BYTES);
         let stripes: u64 = agreed.stripe_bytes_max * u64::from(agreed.window_max.min(STRIPES_HELD));
         let shards = u64::from(agreed.shard_count);
         Parts {
@@ -116,7 +121,10 @@ pub fn carried(agreed: &Agreed, config: &Config, state_bytes_max: usize) -> Stri
         rate => format!("{}", rate as u64),
     };
     let (keys, ttl) = (agreed.warden_capacity * shards, show_duration_ns(agreed.warden_ttl_ns));
-    let (entities, cores) = (agreed.entity_capacity * shards, config.cores.assignments.len().max(1) as u64);
+    let cores = config.cores.assignments.len().max(1) as u64;
+    let is_unlimited = agreed.entity_capacity == FormatArgs::UNLIMITED;
+    let entities =
+        if is_unlimited { "any number of".to_owned() } else { (agreed.entity_capacity * shards).to_string() };
     let about =
         |bytes: u64| show_bytes(bytes.next_multiple_of(if bytes < 10 << 30 { 1 << 20 } else { 1 << 30 }));
     let parts = Parts::of(agreed, &config.memory.budget(agreed, state_bytes_max), state_bytes_max);
@@ -130,6 +138,12 @@ pub fn carried(agreed: &Agreed, config: &Config, state_bytes_max: usize) -> Stri
         about(keys * (KEY_DISK_BYTES + OUTCOME_BYTES) + 2 * config.log.checkpoint_bytes),
         about(ENTITY_DISK_BYTES * 1_000_000),
     );
+    if is_unlimited {
+        text += &format!(", which also take {} of memory", about(Budget::COLD_ENTITY_BYTES * 1_000_000));
+    } else if shards > 1 {
+        text +=
+            &format!("; one partition lies on one shard, which takes {} entities", agreed.entity_capacity);
+    }
     let outcomes: u64 = config.log.outcome_bytes_max().saturating_mul(cores) / OUTCOME_BYTES;
     if outcomes < keys {
         let needed = show_bytes((keys * OUTCOME_BYTES / cores).next_multiple_of(1 << 30));
@@ -257,7 +271,7 @@ mod tests {
         assert_eq!(
             carried(&of(1), &config, 160),
             "it carries 12 new events/s on average: 1048576 keys that live for 1d, and 1048576 entities. At that rate it \
-             needs 131MiB of memory, of which 9MiB come only as the tables fill, and 2.2GiB of disk, with 191MiB more for \
+             needs 135MiB of memory, of which 13MiB come only as the tables fill, and 2.2GiB of disk, with 191MiB more for \
              each million entities"
         );
         let text = carried(&Agreed { warden_capacity: 100_000_000, ..of(1) }, &config, 160);

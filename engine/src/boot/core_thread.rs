@@ -151,6 +151,8 @@ pub(super) struct CorePlan {
     pub(super) agreed: Agreed,
     pub(super) layout: Arc<Layout>,
     pub(super) domains: Arc<DomainRegistry>,
+    /// What the shards of all cores share of `[memory] entities`.
+    pub(super) memory: Arc<assize_shards::MemoryPool>,
     pub(super) greeting: Greeting,
     /// What recovery found, and where it is read from.
     pub(super) recovered: Arc<Recovered>,
@@ -212,6 +214,9 @@ impl CorePlan {
             })
             .collect::<Result<Vec<Shard>, ReadError>>()?;
         shards.iter_mut().for_each(|shard| shard.set_shipping(config.cores.ship));
+        if routing.shards > 1 && domains.have_partitions() {
+            shards.iter_mut().for_each(|shard| shard.store.join_pool(Arc::clone(&self.memory)));
+        }
         let control = (layout.control == id).then(|| {
             Ok::<_, ReadError>(ControlStart {
                 peers_wait_ns: self.peers_wait_ns,

@@ -52,6 +52,9 @@ pub fn format_on(
         agreed.warden_capacity = if is_auto[0] { keys } else { agreed.warden_capacity };
         agreed.entity_capacity = if is_auto[1] { entities } else { agreed.entity_capacity };
     }
+    if is_auto[1] && domains.have_history() {
+        agreed.entity_capacity = FormatArgs::UNLIMITED;
+    }
     if disk == NewDisk::Rejoins && agreed.replicas > 1 {
         says_whom_it_rejoins(args)?;
         warnings.extend(is_auto.contains(&true).then(|| OTHER_DEFAULTS.to_owned()));

@@ -452,16 +452,15 @@ fn run(
     let peers = Peers::draw(gate.secret())?;
     let (durable, mut journals) = (is_durable(config), journals.into_iter());
     let greeting = greeting(config, &agreed, &layout, &addresses, durable);
-    let ports = PeerPorts { client: addresses[0].port(), http: http.as_ref().map_or(0, Bound::port) };
-    let identity = identity(&agreed, &superblock, config, &domains, ports);
+    let identity = identity(&agreed, &superblock, config, &domains, peer_ports(addresses[0], http.as_ref()));
     let mut outcomes =
         stored_outcomes(mailboxes.clone(), config, &directory, &superblock, &recovered, (&agreed, &domains));
     let hold = hold(config, &mut outcomes)?;
     let founding = Founding::of(config, &superblock).map_err(failed("reading the data directory"))?;
     let (recovered, (notices, inbox)) = (Arc::new(recovered), unbounded());
     let (board, tap, mut threads) = (board(&agreed, &domains, cores.len()), Tap::default(), Vec::new());
-    for (index, ((receiver, parker), network)) in ends.into_iter().zip(networks).enumerate() {
-        let id = CoreId(index as u16);
+    let memory = Arc::default();
+    for (id, ((receiver, parker), network)) in (0..).map(CoreId).zip(ends.into_iter().zip(networks)) {
         let plan = CorePlan {
             id,
             owned: layout.owned_by(id),
@@ -469,6 +468,7 @@ fn run(
             agreed: agreed.clone(),
             layout: Arc::clone(&layout),
             domains: Arc::clone(&domains),
+            memory: Arc::clone(&memory),
             greeting: greeting.clone(),
             recovered: Arc::clone(&recovered),
             directory: directory.clone(),
@@ -479,7 +479,7 @@ fn run(
             logic,
         };
         let thread = CoreThread {
-            cpu: config.cores.pin.then(|| cpus[index]),
+            cpu: config.cores.pin.then(|| cpus[usize::from(id.0)]),
             data: directory.root().to_owned(),
             device: device.clone(),
             journal: journals.next(),
@@ -529,6 +529,10 @@ fn run(
         _leash,
         _directory: directory,
     })
+}
+
+fn peer_ports(client: SocketAddr, http: Option<&Bound>) -> PeerPorts {
+    PeerPorts { client: client.port(), http: http.map_or(0, Bound::port) }
 }
 
 /// By shard.

@@ -99,6 +99,9 @@ fn tables(formatted: Option<Agreed>, config: &Config, domains: &DomainRegistry) 
             (agreed.warden_capacity, agreed.entity_capacity) =
                 assize_setup::capacities_for(memory, &agreed, &config.memory, state_bytes_max);
         }
+        if domains.have_history() {
+            agreed.entity_capacity = FormatArgs::UNLIMITED;
+        }
         Some(agreed)
     };
     let of = if formatted.is_some() { "the tables" } else { "the default tables" };

@@ -162,6 +162,7 @@ fn of_shard(shard: &ShardGauges<'_>) -> ShardNumbers {
         cached: shard.storage.cached,
         loads: shard.storage.loads,
         page_reads: shard.storage.page_reads,
+        history_rows: shard.storage.history_rows,
         waits: shard.storage.waits,
         runs: shard.storage.runs,
         merges: shard.storage.merges,

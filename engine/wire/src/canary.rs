@@ -258,6 +258,10 @@ pub enum Canary {
     ReadsUnbounded,
     /// B29: a core runs all its queries without a pause.
     QueriesWithoutPause,
+    /// G26: a checkpoint lists history of later slots.
+    LaterHistoryListed,
+    /// G27: a merge drops a tombstone although history has the row that it hides.
+    HistoryReturns,
 }
 
 /// Whether this fault is to be committed now.

@@ -358,6 +358,22 @@ impl DomainRegistry {
     pub fn reaches(&self) -> impl Iterator<Item = &dyn Reach> {
         self.iter().filter_map(Domain::reach)
     }
+
+    /// Whether any domain keeps history.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn have_history(&self) -> bool {
+        self.reaches().any(Reach::has_history)
+    }
+
+    /// Whether any domain has partitions, so that one shard may have far more entities than another.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn have_partitions(&self) -> bool {
+        self.iter().any(|domain| {
+            self.homes(LogicVersion { domain: domain.id(), version: domain.version() }).are_partitioned()
+        })
+    }
 }
 
 impl Default for DomainRegistry {

@@ -129,14 +129,14 @@ pub(crate) struct Evaluated {
     pub(crate) reached: Vec<EntityId>,
     /// What was wrong, of a fault.
     pub(crate) fault: Option<String>,
-    /// What a piece has in place of its changes, if a digest stands for their pages (A14).
-    pub(crate) folded: Option<Vec<Change>>,
+    /// What a piece has of its changes, if it reaches: a digest may stand for pages (A14), or an append (A25).
+    pub(crate) in_piece: Option<Vec<Change>>,
 }
 
 impl Evaluated {
     /// Its ending, as a replica's piece has it.
     pub(crate) fn digested(&self) -> Ending {
-        let changes = self.folded.as_ref().unwrap_or(&self.ending.changes).clone();
+        let changes = self.in_piece.as_ref().unwrap_or(&self.ending.changes).clone();
         Ending { changes, response: self.ending.response.clone(), ..self.ending }
     }
 }
@@ -165,7 +165,7 @@ pub(crate) fn evaluate_member<'a>(
         reached: Vec::new(),
         entities: Vec::new(),
         fault: None,
-        folded: None,
+        in_piece: None,
     };
     let Some(domain) = in_force(domains, asked.logic, event.domain()).filter(|d| d.reads(event.version()))
     else {
@@ -231,7 +231,7 @@ pub(crate) fn evaluate_member<'a>(
         return fault(ids, why);
     }
     let ending = Ending { status, reason, response: response.as_slice().to_vec(), changes };
-    Evaluated { ending, reached: Vec::new(), entities: ids, fault: None, folded: None }
+    Evaluated { ending, reached: Vec::new(), entities: ids, fault: None, in_piece: None }
 }
 
 fn reaching(call: &Call<'_>, guard: &Guard, misses: bool) -> Evaluated {
@@ -241,14 +241,14 @@ fn reaching(call: &Call<'_>, guard: &Guard, misses: bool) -> Evaluated {
     });
     let (status, reason) = ended.expect("all states are here");
     let pages_digest = draft.pages_digest();
-    let (response, changes) = draft.result();
     let domain = call.event.domain();
-    let changes = changes.map(|it| Change { domain, entity: it.entity, state: it.state.map(<[u8]>::to_vec) });
-    let ending = Ending { status, reason, response: response.to_vec(), changes: changes.collect() };
-    let folded = pages_digest.map(|entity| {
-        let shown = ending.changes.iter().filter(|change| !call.reach.is_page(change.entity));
-        shown.cloned().chain([Change { domain, entity, state: None }]).collect()
-    });
+    let change = |entity, state: Option<&[u8]>| Change { domain, entity, state: state.map(<[u8]>::to_vec) };
+    let shown = draft.result().1.filter(|it| !it.is_page || pages_digest.is_none());
+    let shown = shown.map(|it| change(it.entity, it.state.map(|state| &state[it.unchanged..])));
+    let in_piece = Some(shown.chain(pages_digest.map(|entity| change(entity, None))).collect());
+    let (response, changes) = draft.result();
+    let changes = changes.map(|it| change(it.entity, it.state)).collect();
+    let ending = Ending { status, reason, response: response.to_vec(), changes };
     let reached: Vec<EntityId> = draft.used().collect();
     for &missing in reached.iter().filter(|_| misses) {
         let ended = draft
@@ -262,7 +262,7 @@ fn reaching(call: &Call<'_>, guard: &Guard, misses: bool) -> Evaluated {
         entities: call.named.to_vec(),
         reached,
         fault: fault.filter(|_| status == Status::Fault),
-        folded,
+        in_piece,
     }
 }
 
@@ -315,6 +315,6 @@ fn fault(entities: Vec<EntityId>, why: String) -> Evaluated {
         reached: Vec::new(),
         entities,
         fault: Some(why),
-        folded: None,
+        in_piece: None,
     }
 }

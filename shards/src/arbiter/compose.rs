@@ -110,6 +110,9 @@ impl Composer {
                 // The pieces of each parcel lie in their order.
                 prefetch_stream(buffer, piece.from as usize);
                 prefetch_stream(buffer, piece.from as usize + 64);
+                (piece.from as usize + 128..piece.end())
+                    .step_by(64)
+                    .for_each(|at| prefetch_stream(buffer, at));
                 self.digested.copy_in(piece, buffer)
             }
             Way::Borrows(borrowing) if borrowing.is_in_order() => {

@@ -12,13 +12,14 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cell::RefCell;
 
-use assize_domain::reach::{Loaded, Source};
+use assize_domain::reach::{Loaded, MISSES_MAX, Source};
 use assize_wire::{EntityId, Position, Slot};
 
 use super::rules::{Logic, Rules};
 use super::stock::Records;
 use crate::lsm::memtable::Entities;
 use crate::name::Name;
+use crate::state::{LOADING, State};
 
 /// Some states of one home, from before the event or transaction at a position.
 #[derive(Clone, Debug)]
@@ -49,11 +50,17 @@ pub(super) struct Known {
     pinned: Vec<u32>,
     /// The records whose loads the last run has missed.
     loading: Vec<u32>,
+    /// Entities without a record that this run takes for absent. The filters are asked at its end, when their lines
+    /// have come from memory.
+    unconfirmed: Vec<Name>,
+    /// Entities that the rules have said they will use. They are fetched together, before the next load.
+    expected: Vec<Name>,
 }
 
 struct KnownState {
     state: Option<Vec<u8>>,
     loaded: Loaded,
+    is_history: bool,
 }
 
 impl KnownState {
@@ -67,7 +74,7 @@ impl Known {
     pub(super) fn take_share(&mut self, share: Share) {
         for SharedState { name, state } in share.states {
             let loaded = Loaded { is_present: state.is_some(), has_room: share.has_room, token: ELSEWHERE };
-            let before = self.shared.insert(name, KnownState { state, loaded });
+            let before = self.shared.insert(name, KnownState { state, loaded, is_history: false });
             assert!(before.is_none(), "{name:?} is shared twice");
         }
     }
@@ -83,7 +90,27 @@ impl Known {
     /// Stores what the members of a transaction have changed.
     pub(super) fn store_changes(&self, slot: Slot, entities: &mut Entities) {
         for (name, copy) in &self.changed {
-            store(name, copy.state.as_deref(), copy.loaded, slot, entities);
+            let KnownState { state, loaded, is_history } = copy;
+            store(
+                name,
+                NewState { state: state.as_deref(), loaded: *loaded, is_history: *is_history },
+                slot,
+                entities,
+            );
+        }
+    }
+
+    /// Brings the expected entities from memory into the processor's cache, and begins the loads of the others.
+    #[inline]
+    fn fetch_expected(&mut self, entities: &mut Entities) {
+        if self.expected.is_empty() {
+            return;
+        }
+        entities.prefetch_all(&self.expected);
+        for name in self.expected.drain(..) {
+            if entities.takes_hints() {
+                entities.reach(&name);
+            }
         }
     }
 
@@ -114,8 +141,11 @@ impl Known {
         for record in self.pinned.drain(..) {
             entities.unpin(record);
         }
-        self.shared.clear();
-        self.changed.clear();
+        // Clearing a map takes time even if it is empty.
+        if !self.shared.is_empty() || !self.changed.is_empty() {
+            self.shared.clear();
+            self.changed.clear();
+        }
         self.used.clear();
         self.loading.clear();
     }
@@ -127,6 +157,7 @@ impl Known {
     /// Panics when a promise at the head of this file is broken.
     pub(super) fn check_invariants(&self) {
         assert!(self.unshared.is_empty(), "A3: other homes wait for {:?}", self.unshared);
+        assert!(self.unconfirmed.is_empty(), "G10: nobody has looked for {:?}", self.unconfirmed);
         assert!(self.used.is_empty(), "A3: the records {:?} may be evicted", self.used);
         assert!(self.pinned.is_sorted_by(|record, next| record < next), "a record is pinned twice");
         let is_pinned = |record: &u32| self.pinned.binary_search(record).is_ok();
@@ -141,6 +172,16 @@ pub(super) enum Target {
     Records(Slot),
     /// Into what is known, until its transaction has ended (O11).
     Copies,
+}
+
+/// What an event has made of an entity.
+#[derive(Clone, Copy)]
+pub(super) struct NewState<'a> {
+    pub(super) state: Option<&'a [u8]>,
+    /// How the event had loaded it.
+    pub(super) loaded: Loaded,
+    /// If the entity is new, it may go to history (G24).
+    pub(super) is_history: bool,
 }
 
 /// Where one run finds its states.
@@ -187,21 +228,27 @@ impl<'a> Ground<'a> {
             for name in names {
                 self.expect(name.id());
             }
+            let GroundStates { entities, known } = &mut *self.states.borrow_mut();
+            known.fetch_expected(entities);
         }
     }
 
-    /// The event has changed an entity, which it had loaded so.
-    pub(super) fn change(&self, name: &Name, state: Option<&[u8]>, loaded: Loaded, target: Target) {
+    /// The event has changed an entity.
+    pub(super) fn change(&self, name: &Name, new: NewState<'_>, target: Target) {
         let GroundStates { entities, known } = &mut *self.states.borrow_mut();
         match target {
-            Target::Records(slot) => store(name, state, loaded, slot, entities),
+            Target::Records(slot) => store(name, new, slot, entities),
             Target::Copies => {
+                let NewState { state, loaded, is_history } = new;
                 let loaded = Loaded { is_present: state.is_some(), ..loaded };
-                known.changed.insert(*name, KnownState { state: state.map(<[u8]>::to_vec), loaded });
+                known
+                    .changed
+                    .insert(*name, KnownState { state: state.map(<[u8]>::to_vec), loaded, is_history });
             }
         }
     }
 
+    #[inline]
     fn is_here(&self, entity: EntityId) -> bool {
         !self.is_shared() || self.logic.homes.of(&self.rules.routing, entity) == self.rules.shard
     }
@@ -218,6 +265,7 @@ impl Source for Ground<'_> {
     #[inline]
     fn load_committed(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
         let GroundStates { entities, known } = &mut *self.states.borrow_mut();
+        known.fetch_expected(entities);
         let name = Name::new(self.logic.id, entity);
         if let Some(copy) = known.shared.get(&name) {
             return Some(copy.load(out));
@@ -225,15 +273,20 @@ impl Source for Ground<'_> {
         if !self.is_here(entity) {
             return None;
         }
-        let record = entities.reach(&name);
+        // Other homes get only what is sure.
+        let record = if self.is_shared() { entities.reach(&name) } else { entities.reach_record(&name) };
+        if record.is_none() && entities.cache.is_on && !self.is_shared() {
+            known.unconfirmed.push(name);
+        }
+        let state = record.map_or(State::of(None), |record| entities.load_any(record));
         if let Some(record) = record.filter(|_| entities.cache.is_on) {
             known.used.push(record);
-            if entities.is_loading(record) {
+            if state.mark == LOADING {
                 known.loading.push(record);
                 return None;
             }
         }
-        let state = record.and_then(|record| entities.state(record));
+        let state = state.get();
         out.extend_from_slice(state.unwrap_or_default());
         let loaded = Loaded {
             is_present: state.is_some(),
@@ -242,18 +295,33 @@ impl Source for Ground<'_> {
         };
         if self.is_shared() {
             known.unshared.push(SharedState { name, state: state.map(<[u8]>::to_vec) });
-            known.shared.insert(name, KnownState { state: state.map(<[u8]>::to_vec), loaded });
+            known
+                .shared
+                .insert(name, KnownState { state: state.map(<[u8]>::to_vec), loaded, is_history: false });
         }
         Some(loaded)
     }
 
+    fn confirm_absent(&self) -> bool {
+        let GroundStates { entities, known } = &mut *self.states.borrow_mut();
+        known.fetch_expected(entities);
+        let missed = known.unconfirmed.drain(..).filter_map(|name| entities.reach_if_stored(&name));
+        let before = known.loading.len();
+        known.loading.extend(missed.take(MISSES_MAX as usize));
+        known.used.extend_from_slice(&known.loading[before..]);
+        known.loading.len() == before
+    }
+
     fn expect(&self, entity: EntityId) {
-        let entities = &mut *self.states.borrow_mut().entities;
-        let name = Name::new(self.logic.id, entity);
-        if entities.takes_hints() && self.is_here(entity) {
-            entities.reach(&name);
-        } else {
+        let GroundStates { entities, known } = &mut *self.states.borrow_mut();
+        if self.is_here(entity) {
+            let name = Name::new(self.logic.id, entity);
             entities.prefetch_name(&name);
+            known.expected.push(name);
+        }
+        // A rule that only gives hints takes no more memory for that.
+        if known.expected.len() == MISSES_MAX as usize {
+            known.fetch_expected(entities);
         }
     }
 
@@ -263,15 +331,18 @@ impl Source for Ground<'_> {
 }
 
 /// Stores a change, if this is the entity's home.
-fn store(name: &Name, state: Option<&[u8]>, loaded: Loaded, slot: Slot, entities: &mut Entities) {
-    let record = match loaded.token {
-        ELSEWHERE => return,
-        NO_RECORD => entities.find_or_add(name),
-        record => record,
-    };
-    entities.acquire(record, slot);
-    entities.store_any(record, state);
-    entities.tidy(record);
+fn store(name: &Name, new: NewState<'_>, slot: Slot, entities: &mut Entities) {
+    match (new.loaded.token, new.state) {
+        (ELSEWHERE, _) | (NO_RECORD, None) => {}
+        (NO_RECORD, Some(state)) => entities.create(name, state, new.is_history, slot),
+        (record, state) => {
+            entities.acquire(record, slot);
+            entities.store_any(record, state);
+            if state.is_none() {
+                entities.tidy(record);
+            }
+        }
+    }
 }
 
 /// In place of a record, as the token of a [`Loaded`]: the entity has another home.

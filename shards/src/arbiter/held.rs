@@ -146,20 +146,28 @@ impl<'a> HeldRunner<'a> {
 
     /// While the disk reads for the step `missed`, the next events run on the states of now (A4). A try costs as much
     /// as a run, so the tries stop where misses are rare, such as those of a filter's false matches.
-    fn try_ahead(&mut self, missed: usize) {
+    /// They also stop after so much `work`. Returns how much they were.
+    fn try_ahead(&mut self, missed: usize, work: usize) -> usize {
         let end = self.script.steps.len().min(missed + TRIES_MAX);
         // What the tries find must not reach the event that waits.
         let mut known = Known::default();
         let mut in_vain = 0;
+        let mut done = 0;
         self.turn.tried = self.turn.tried.max(missed + 1);
-        while self.turn.tried < end && in_vain < TRIES_IN_VAIN_MAX && self.records.entities.takes_hints() {
+        while self.turn.tried < end
+            && done < work
+            && in_vain < TRIES_IN_VAIN_MAX
+            && self.records.entities.takes_hints()
+        {
             let at = self.turn.tried;
             self.turn.tried += 1;
             // A head has nothing to run. Its members are tried one by one.
             if self.script.steps[at].members == 0 {
                 in_vain = if self.try_step(at, &mut known) { 0 } else { in_vain + 1 };
+                done += self.turn.reacher.take_work();
             }
         }
+        done
     }
 
     /// True if the try has begun a load.
@@ -238,15 +246,12 @@ impl Host for HeldRunner<'_> {
         self.turn.reacher.take_work()
     }
 
-    fn after_miss(&mut self, missed: usize) -> usize {
+    fn after_miss(&mut self, missed: usize, work: usize) -> usize {
         self.send_share();
         self.turn.known.pin_used(self.records.entities);
-        if self.turn.waits_for_disk(self.records.entities) {
-            self.try_ahead(missed);
-        } else {
-            self.turn.awaits_share = true;
-        }
-        self.turn.reacher.take_work()
+        let of_run = self.turn.reacher.take_work();
+        self.turn.awaits_share = !self.turn.waits_for_disk(self.records.entities);
+        if self.turn.awaits_share { of_run } else { of_run + self.try_ahead(missed, work) }
     }
 }
 

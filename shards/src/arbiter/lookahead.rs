@@ -76,7 +76,8 @@ impl Lookahead {
         for record in entering.iter().take(NAMED_WITH_TRAILS) {
             prefetch(&self.trails[*record as usize % TRAILS]);
         }
-        self.stages.rotate_left(1);
+        self.stages.swap(0, 1);
+        self.stages.swap(1, 2);
     }
 
     /// An event that names these entities has run. It has used the entities in `records`, and of those the `pages`.
@@ -103,6 +104,13 @@ impl Lookahead {
 impl Trail {
     /// The next event on its entity has used these pages.
     fn follow(&mut self, used: [u32; TRAIL_PAGES]) {
+        // Mostly an event uses the same pages of this entity again, and as many of another.
+        let known = &self.pages[..self.repeated as usize];
+        if used.get(2 * known.len()).is_none_or(|page| *page == NOBODY)
+            && known.iter().all(|page| used.contains(page))
+        {
+            return;
+        }
         let mut pages = used;
         let mut repeated = 0;
         for at in (0..TRAIL_PAGES).filter(|at| used[*at] != NOBODY && self.pages.contains(&used[*at])) {

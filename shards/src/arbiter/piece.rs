@@ -8,12 +8,13 @@
 //! | 1 | how many entities the event has changed. Each has the next five fields. |
 //! | 2 | domain |
 //! | 16 | id |
-//! | 1 | 1 if the entity is present, plus 2 if it is the page of an index (A12) |
+//! | 1 | 1 if the entity is present, plus 2 if it is the page of an index (A12), plus 4 for an append |
 //! | 1 or 3 | the length of its state (A7) |
 //! | | the state |
 //!
 //! A rejected event has changes only by its note (A16). Where the pages of an event do not fit, one absent page stands
-//! for them all, whose id is their digest (A14).
+//! for them all, whose id is their digest (A14). In place of the state, an append has only the bytes that the event has
+//! added to its page (A25).
 //!
 //! Integers are little-endian. Nothing else is covered, so neither padding nor the order of a table counts (D3).
 //! Released logs replay to these bytes. What a version of the engine digests otherwise counts from the slot on in which
@@ -106,11 +107,21 @@ impl<'a> PieceWriter<'a> {
     /// The event has left an entity in this state.
     #[inline(always)]
     pub(super) fn change(&mut self, name: &Name, state: State<'_>, is_page: bool) {
+        self.write(name, state, if is_page { PAGE } else { 0 });
+    }
+
+    /// The event has appended these bytes to a page, and has left the rest of it as it was.
+    pub(super) fn appended(&mut self, name: &Name, bytes: &[u8]) {
+        self.write(name, State::of(Some(bytes)), PAGE + APPENDED);
+    }
+
+    #[inline(always)]
+    fn write(&mut self, name: &Name, state: State<'_>, flags: u8) {
         self.changes += 1;
         let mut head = [0; CHANGE_HEAD_BYTES];
         head[..2].copy_from_slice(&name.domain().0.to_le_bytes());
         head[2..18].copy_from_slice(&name.id().0.to_le_bytes());
-        head[18] = u8::from(state.is_present()) + if is_page { PAGE } else { 0 };
+        head[18] = u8::from(state.is_present()) + flags;
         let Some(short) = state.short() else {
             return write_long_change(head, state, self.out);
         };
@@ -179,3 +190,4 @@ pub(super) fn read_changes(changes: &[u8]) -> impl Iterator<Item = Change<'_>> {
 const CHANGE_HEAD_BYTES: usize = 20;
 
 const PAGE: u8 = 2;
+const APPENDED: u8 = 4;

@@ -15,12 +15,13 @@ use assize_wire::outcome::Status;
 use assize_wire::{EngineVersion, EntityId};
 
 use super::evaluate::{Evaluator, Used};
-use super::ground::{Ground, Target};
+use super::ground::{Ground, NewState, Target};
 use super::lookahead::Lookahead;
 use super::piece::{PieceAt, PieceWriter};
 use super::stock::Stock;
 use super::stripe::Task;
 use crate::Name;
+use crate::prefetch::prefetch_spare;
 use crate::state::State;
 
 /// An event of a held turn.
@@ -65,10 +66,11 @@ impl Reacher {
         if event.ground.is_shared() {
             // So one share brings all that the event names.
             self.preloaded.load(event)?;
-        } else {
-            event.ground.expect_all(event.names);
         }
-        let ended = self.call_domain(event, reach)?;
+        let Some(ended) = self.call_domain(event, reach) else {
+            event.ground.expect_all(event.names);
+            return None;
+        };
         self.learn_pages(reach);
         Some(self.store_and_write(event, ended, target, out))
     }
@@ -139,17 +141,23 @@ impl Reacher {
         let pages_digest = self.draft.pages_digest();
         let (response, changes) = self.draft.result();
         let mut piece = PieceWriter::begin(&task.outcome(status, reason, response), out);
-        for Change { entity, state, loaded, is_page } in changes {
+        for Change { entity, state, loaded, is_page, is_history, unchanged } in changes {
             let name = Name::new(task.event.domain(), entity);
-            if !is_page || pages_digest.is_none() {
-                piece.change(&name, State::of(state), is_page);
+            match state {
+                _ if is_page && pages_digest.is_some() => {}
+                Some(page) if unchanged > 0 => piece.appended(&name, &page[unchanged..]),
+                _ => piece.change(&name, State::of(state), is_page),
             }
-            ground.change(&name, state, loaded, target);
+            // No earlier version reads a run of history.
+            let is_history = is_history && event.engine >= EngineVersion::V9;
+            ground.change(&name, NewState { state, loaded, is_history }, target);
         }
         if let Some(digest) = pages_digest {
             piece.change(&Name::new(task.event.domain(), digest), State::of(None), true);
         }
-        piece.finish()
+        let piece = piece.finish();
+        prefetch_spare(out, piece.bytes.into());
+        piece
     }
 }
 
@@ -176,7 +184,7 @@ impl Preloaded {
                 self.states.push(PreloadedState { bytes: from..self.bytes.len(), loaded });
             }
         }
-        (self.states.len() == event.names.len()).then_some(())
+        (event.ground.confirm_absent() && self.states.len() == event.names.len()).then_some(())
     }
 }
 
@@ -195,7 +203,8 @@ impl Stock for PreloadedStock<'_, '_> {
 
     fn store(&mut self, place: u32, state: State<'_>) {
         let loaded = self.preloaded.states[place as usize].loaded;
-        self.event.ground.change(&self.event.names[place as usize], state.get(), loaded, self.target);
+        let new = NewState { state: state.get(), loaded, is_history: false };
+        self.event.ground.change(&self.event.names[place as usize], new, self.target);
     }
 
     fn has_room(&self, place: u32) -> bool {

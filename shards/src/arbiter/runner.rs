@@ -41,8 +41,9 @@ pub(super) trait Host: Runner {
     /// So many steps have run. Says how much work that was.
     fn after_run(&mut self, steps: usize) -> usize;
 
-    /// The step at this place has missed a state. Says how much work it has done, and what it does meanwhile.
-    fn after_miss(&mut self, at: usize) -> usize;
+    /// The step at this place has missed a state. Says how much work it has done. What it does meanwhile is about so
+    /// much `work` at most (X12).
+    fn after_miss(&mut self, at: usize, work: usize) -> usize;
 }
 
 /// Runs events on a stock that has all their entities. It never misses.
@@ -128,7 +129,7 @@ impl<S: Stock> Host for StockRunner<'_, S> {
         steps
     }
 
-    fn after_miss(&mut self, at: usize) -> usize {
+    fn after_miss(&mut self, at: usize, _: usize) -> usize {
         unreachable!("step {at} has missed an entity of its stock")
     }
 }

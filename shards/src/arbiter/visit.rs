@@ -131,7 +131,7 @@ fn run_steps(
     while *next < steps.len() && done < work {
         host.prepare(*next);
         let Some(ran) = results.run_step(steps, *next, host) else {
-            return done + host.after_miss(results.missed_step(*next));
+            return done + host.after_miss(results.missed_step(*next), work);
         };
         done += host.after_run(ran);
         *next += ran;

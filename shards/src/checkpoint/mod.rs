@@ -20,7 +20,7 @@ pub use restore::{RestoreError, ShardRestore};
 use alloc::vec::Vec;
 
 use assize_wire::checkpoint::{
-    ENTITY_HEAD_BYTES, ListDigest, PART_HEAD_BYTES, PartHead, SAVED_KEY_BYTES, SavedEntity, SumDigest,
+    ENTITY_HEAD_BYTES, ListDigest, PART_HEAD_BYTES, PartHead, SAVED_KEY_BYTES, SumDigest,
 };
 use assize_wire::{Hash, LogicVersions, ShardId, Slot, StreamTime};
 
@@ -31,7 +31,7 @@ use crate::limits::{
 };
 use crate::lsm::disk::Damage;
 use crate::lsm::export::{Export, Waits};
-use crate::lsm::runs::Total;
+use crate::lsm::runs::{Row, Total, sum_of};
 use crate::warden::{KeyNumbers, SavedKeys};
 
 /// One record of a part, its payload given apart. In this order: keys, entities, the head.
@@ -294,7 +294,7 @@ impl Shard {
     #[must_use]
     pub fn checkpoint_entities(&self) -> u64 {
         if self.store.has_runs() {
-            self.store.entities.fresh_records().into()
+            self.store.entities.changed_records().into()
         } else {
             self.store.entities.present()
         }
@@ -335,9 +335,9 @@ impl Shard {
                 digest: intake.expected.sum,
             };
         }
-        let mut digest: SumDigest = self.store.entities.cache.sum;
-        let changed = self.store.entities.iter().filter(|at| self.store.entities.is_changed(*at));
-        changed.for_each(|at| digest.join(self.store.entities.hash_of_state(at)));
+        let entities = &self.store.entities;
+        let mut digest: SumDigest = entities.sum_of_unchanged();
+        digest.join(entities.sum_of_records(entities.iter().filter(|at| entities.is_changed(*at))));
         add_entities(&mut digest, &self.engine_entities().concat());
         StateDigest { shard, slot, entities: self.store.entities.present(), digest }
     }
@@ -421,7 +421,7 @@ impl Shard {
             is_given_up: false,
             export: None,
         });
-        self.store.checkpointed = self.store.since_start();
+        self.store.note_checkpoint();
     }
 
     /// A flagged slot was examined, and none above it: see [`crate::warden::Warden::note_flagged`].
@@ -452,12 +452,8 @@ impl Shard {
 }
 
 /// Adds encoded entities to a digest.
-pub(crate) fn add_entities(digest: &mut SumDigest, mut encoded: &[u8]) {
-    while !encoded.is_empty() {
-        let (_, own, after) = SavedEntity::parse(encoded).expect("it was encoded here");
-        digest.add(own);
-        encoded = after;
-    }
+pub(crate) fn add_entities(digest: &mut SumDigest, encoded: &[u8]) {
+    digest.join(sum_of(Row::all_in(encoded)));
 }
 
 const SOURCE_BYTES_MAX: usize = ENTITY_HEAD_BYTES + assize_wire::limits::ENTITY_STATE_BYTES_MAX;

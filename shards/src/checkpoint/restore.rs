@@ -183,8 +183,10 @@ impl ShardRestore {
             // The rows themselves are compared with the head by each full merge and each backup (G18).
             let entities = &mut self.shard.store.entities;
             entities.restore_count(self.shard.window.entities_executed);
-            entities.cache.sum = expected.sum;
-            entities.cache.sum.remove(found.sum);
+            entities.runs.end_restoring();
+            let mut of_rows: SumDigest = expected.sum;
+            of_rows.remove(found.sum);
+            entities.cache.sum.join(of_rows);
             self.shard.store.listed = Some(entities.runs.unpinned());
             self.shard.turn_to_runs();
         } else if is_partial {

@@ -46,7 +46,7 @@ impl Store {
         if is_given_up {
             return None;
         }
-        if self.entities.runs.sealed() > 0 {
+        if self.entities.runs.sealed() > 0 || !self.entities.runs.history.has_written_checkpoint() {
             return Some(Err(Waits));
         }
         let Export { walk, encoded, given, total } = export?;
@@ -63,8 +63,8 @@ impl Store {
                 break;
             }
             *given += row.0.len();
-            total.add(row);
         }
+        total.add_all(Row::all_in(&encoded[from..*given]));
         out.extend_from_slice(&encoded[from..*given]);
         Some(Ok(total.count - before))
     }

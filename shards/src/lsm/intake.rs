@@ -38,7 +38,7 @@ impl Store {
             }
             self.intake = None;
             // The next start is not to do all this again.
-            self.entities.cache.counts.newly_changed += u64::from(self.budget.grain.checkpoint_entities);
+            self.entities.cache.counts.claimed_loads += u64::from(self.budget.grain.checkpoint_entities);
             return true;
         };
         let payload: Option<Vec<u8>> = self.entities.takes_more().then(|| self.disk.take(ticket)).flatten();

@@ -4,8 +4,11 @@
 //! |---|---|
 //! | `memtable/` | the records in memory: loads, spills and eviction |
 //! | `runs/` | the sorted runs on the disk, and their compaction |
+//! | `due.rs` | when the shard asks for a checkpoint |
+//! | `hints.rs` | whether it guesses the entities of a stripe |
 //! | `disk.rs` | requests to the disk, also those for the Warden's cold keys |
 //! | `intake.rs` | a checkpoint that is larger than memory comes in |
+//! | `warming.rs` | a start loads what has changed last |
 //! | `export.rs` | the entities go into a checkpoint |
 //! | `scan.rs` | a walk over all entities |
 //! | `scrub.rs` | the search for damage in memory, and the comparison of rows with their sum |
@@ -13,20 +16,29 @@
 //! It knows no slots. `shard/waits.rs` decides when a slot waits for it.
 
 pub mod disk;
+mod due;
 pub(crate) mod export;
+mod hints;
 pub(crate) mod intake;
 pub(crate) mod memtable;
 pub(crate) mod runs;
 mod scan;
 mod scrub;
+mod warming;
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 use crate::Name;
 use crate::budget::Budget;
+use assize_domain::DomainRegistry;
 use assize_wire::checkpoint::ENTITY_HEAD_BYTES;
 use assize_wire::large::LARGE_STATE_BYTES_MAX;
 use disk::{Damage, Disk, Place, RunRecord, Ticket};
+use due::Done;
 use intake::Intake;
 use memtable::Entities;
+pub use memtable::MemoryPool;
 use runs::Snapshot;
 pub use scan::Scanned;
 
@@ -35,6 +47,8 @@ pub struct Store {
     pub(crate) entities: Entities,
     pub(crate) disk: Disk,
     pub(crate) budget: Budget,
+    /// Whether any domain reaches.
+    pub(crate) reaches: bool,
     pub(crate) state_bytes_max: usize,
     /// The most that the row of a state takes that lies in its record.
     pub(crate) row_bytes: usize,
@@ -42,8 +56,9 @@ pub struct Store {
     pub(crate) intake: Option<Intake>,
     /// The runs of the last checkpoint that it took or started from.
     pub(crate) listed: Option<Snapshot>,
-    /// Entities that were loaded or newly changed, and full merges, when the last checkpoint began (G21).
-    pub(crate) checkpointed: (u64, u64),
+    /// What it had done when the last checkpoint began (G21).
+    checkpointed: Done,
+    pub(crate) hints: hints::Hints,
     pub(crate) scans: scan::Scans,
     scrub: scrub::Cursor,
 }
@@ -61,6 +76,8 @@ pub struct StorageCounts {
     pub loads: u64,
     /// Pages that were read for them.
     pub page_reads: u64,
+    /// Entities that were created as history.
+    pub history_rows: u64,
     /// Runs.
     pub runs: u64,
     /// Spills that were begun.
@@ -79,37 +96,54 @@ pub struct StorageCounts {
 
 impl Store {
     pub(crate) fn new(capacity: u32, state_bytes_max: usize, seed: u64, budget: Budget) -> Store {
-        let (disk, intake, listed, checkpointed, scans, scrub) = Default::default();
+        let (disk, intake, listed, checkpointed, hints, scans, scrub) = Default::default();
         let entities = Entities::new(capacity, state_bytes_max, seed, &budget);
         let row_bytes: usize = ENTITY_HEAD_BYTES + state_bytes_max;
         Store {
             entities,
             disk,
             budget,
+            reaches: false,
             state_bytes_max,
             row_bytes,
             intake,
             listed,
             checkpointed,
+            hints,
             scans,
             scrub,
         }
     }
 
     /// The same for a program that may have domains that reach. Their states fill records to the end, and outgrow them.
-    pub(crate) fn with_large_states(mut self, has_them: bool) -> Store {
-        if has_them {
+    /// Their events ask for checkpoints so often that only small ones can be whole (G28).
+    pub(crate) fn for_domains(mut self, domains: &DomainRegistry) -> Store {
+        self.reaches = domains.reaches().next().is_some();
+        if self.reaches {
             (self.row_bytes, self.state_bytes_max) =
                 (memtable::record_bytes(self.state_bytes_max), LARGE_STATE_BYTES_MAX);
         }
+        // Whoever gives all memory may have no disk.
+        if self.reaches && self.budget.entities < Budget::ALL.entities {
+            // History that has got records would only keep the others apart.
+            let divisor = if domains.have_history() { 8 } else { 1 };
+            self.entities.cache.whole_max = self.budget.grain.whole_entities.div_ceil(divisor);
+            self.entities.fit_budget();
+        }
         self
+    }
+
+    /// From now on it shares its budget for entities with the other shards that join this pool (G29).
+    pub fn join_pool(&mut self, pool: Arc<MemoryPool>) {
+        self.entities.join_pool(pool);
     }
 
     /// One step each of spilling, writing and compaction. True if any did something.
     pub(crate) fn make_room(&mut self, at_leisure: bool) -> bool {
         let Store { entities, disk, .. } = self;
         let has_moved = entities.spill();
-        let has_written = entities.runs.write(disk) | entities.runs.merge(at_leisure, disk);
+        let has_written =
+            entities.runs.write(disk) | entities.write_history(disk) | entities.runs.merge(at_leisure, disk);
         if has_written {
             entities.runs.plan_merges();
             entities.look_again();
@@ -174,12 +208,6 @@ impl Store {
         self.entities.cache.is_on
     }
 
-    /// Entities that slots have loaded or newly changed, and full merges.
-    pub(crate) fn since_start(&self) -> (u64, u64) {
-        let counts = self.entities.cache.counts;
-        (counts.claimed_loads.max(counts.newly_changed), self.entities.runs.merged[1])
-    }
-
     /// Bytes of rows that are not written yet, at most.
     #[must_use]
     pub fn unwritten_row_bytes(&self) -> u64 {
@@ -187,6 +215,7 @@ impl Store {
         changed * self.row_bytes as u64
             + self.entities.overflow.bytes.min(changed * self.state_bytes_max as u64)
             + self.entities.runs.unwritten().1
+            + self.entities.runs.history.unwritten_bytes()
     }
 
     /// Whether the entities of its stripes are worth guessing. Homes turn to runs at about the same time.
@@ -221,16 +250,30 @@ impl Store {
         self.entities.runs.purging() != (false, false)
     }
 
-    /// Whether it asks for a checkpoint: to bound the reads of a replay (G21), or to free its log (G16).
+    /// Whether it asks for a checkpoint.
     pub(crate) fn wants_checkpoint(&self) -> bool {
-        if !self.has_runs() || self.intake.is_some() {
-            return false;
+        let frees_log = || Done::of(&self.entities).since(self.checkpointed).frees_log(&self.entities);
+        self.intake.is_none() && (self.replay_hundredths() >= 100 || self.has_runs() && frees_log())
+    }
+
+    /// How long a replay from the last checkpoint would take, in hundredths of what makes it ask for the next one
+    /// (G21).
+    #[must_use]
+    pub fn replay_hundredths(&self) -> u64 {
+        let done = Done::of(&self.entities).since(self.checkpointed);
+        done.replay_hundredths(&self.entities, &self.budget.grain, self.reaches)
+    }
+
+    /// A checkpoint begins.
+    pub(crate) fn note_checkpoint(&mut self) {
+        self.checkpointed = Done::of(&self.entities);
+    }
+
+    /// The shard was just restored. If its domains reach, it loads what has changed last (G31). `read` gives blocks.
+    pub fn warm_up(&mut self, read: impl FnMut(Place) -> Option<Vec<u8>>) {
+        if self.reaches {
+            warming::warm_up(&mut self.entities, read);
         }
-        let ((touched, merged), now) = (self.checkpointed, self.since_start());
-        now.0 - touched >= self.budget.grain.checkpoint_entities.into()
-            || now.1 > merged
-            || self.entities.runs.purging().0
-            || now.0 > touched && self.entities.runs.wants_full_merge(self.entities.present())
     }
 
     /// What it has on its disk.
@@ -240,6 +283,7 @@ impl Store {
             cached: self.entities.records().into(),
             loads: counts.loads,
             page_reads: counts.pages_read,
+            history_rows: runs.history.appended,
             runs: runs.all().len() as u64,
             spills: counts.spills,
             merges: runs.merged[0],

@@ -11,7 +11,7 @@ use assize_wire::{DomainId, EntityId, LogicVersions, Slot};
 use super::Store;
 use crate::limits::CHECKPOINT_STEP_ENTITIES;
 use crate::lsm::memtable::NOBODY;
-use crate::lsm::runs::Reading;
+use crate::lsm::runs::{Reading, Row};
 
 /// One step of a walk. Its states may be unpublished, so they only tell which entities are worth a read (C8).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,6 +45,8 @@ struct Step {
     /// What the records say, which counts before any row. Nothing: the entity is absent.
     records: BTreeMap<EntityId, Option<Option<Vec<u8>>>>,
     reading: Reading,
+    /// The rows that batches of history had. They count last.
+    unwritten: Vec<u8>,
     scanned: Scanned,
 }
 
@@ -73,11 +75,11 @@ impl Store {
         }
         let Scans { reading, done, .. } = &mut self.scans;
         let before: usize = done.len();
-        for Step { ask, domain, mut records, reading, scanned } in
+        for Step { ask, domain, mut records, reading, unwritten, scanned } in
             reading.extract_if(.., |step| step.reading.poll(&mut self.disk))
         {
-            for (_, row) in reading.range.rows().into_iter().filter(|(_, row)| row.name().domain() == domain)
-            {
+            let rows = reading.range.rows().into_iter().map(|(_, row)| row).chain(Row::all_in(&unwritten));
+            for row in rows.filter(|row| row.name().domain() == domain) {
                 records
                     .entry(row.name().id())
                     .or_insert_with(|| row.state().get().map(|state| Some(state.to_vec())));
@@ -102,9 +104,11 @@ impl Store {
             _ => Some(None),
         };
         let next: Option<u32> = ((*hashes.end() >> 32) as u32).checked_add(1);
+        let unwritten = entities.runs.history.unwritten_rows(hashes.clone(), entities.runs.now().order);
         Step {
             ask,
             domain,
+            unwritten: unwritten.flat_map(|row| row.0).copied().collect(),
             records: found.into_iter().map(|at| (entities.name(at).id(), state(at))).collect(),
             reading: Reading::begin(entities.runs.now().read(hashes), &mut self.disk),
             scanned: Scanned { next, logic, examined: self.scans.examined, ..Scanned::default() },

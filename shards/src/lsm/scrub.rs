@@ -1,9 +1,11 @@
 //! The scrubber of memory (G19): what only stands for something on the disk is in no digest, so it has checks of its
 //! own.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use super::Store;
+use crate::Name;
 use crate::limits::CHECKPOINT_STEP_ENTITIES;
 use crate::lsm::disk::{Damage, Place};
 use crate::lsm::runs::{Row, Total};
@@ -14,6 +16,8 @@ pub(super) enum Cursor {
     Record(u32),
     /// A piece of a run's summary.
     Summary(usize, usize),
+    /// A section of the filter of history.
+    Section(usize),
     /// A piece of the tables of cold keys.
     Table(usize),
 }
@@ -32,8 +36,8 @@ impl Store {
     pub fn audit(&self, read: impl FnMut(Place) -> Option<Vec<u8>>) -> Result<(), Damage> {
         let Some(runs) = &self.listed else { return Ok(()) };
         let mut found = Total::default();
-        runs.read_all(read, |entities| Row::all_in(entities).for_each(|row| found.add(row)))?;
-        (found == Total { count: self.entities.present(), sum: self.entities.cache.sum })
+        runs.read_all(read, |entities| found.add_all(Row::all_in(entities)))?;
+        (found == Total { count: self.entities.present(), sum: self.entities.sum_of_unchanged() })
             .then_some(())
             .ok_or(Damage::Sum)
     }
@@ -43,25 +47,31 @@ impl Store {
     pub fn check_rows(&self, read: impl FnMut(Place) -> Option<Vec<u8>>) {
         let (entities, mut found) = (&self.entities, Total::default());
         let is_cold = |row: &Row<'_>| entities.find(&row.name()).is_none_or(|at| entities.is_loading(at));
-        let read = entities
+        let runs = entities.runs.now();
+        let mut unwritten: BTreeMap<Name, Row<'_>> = entities
             .runs
-            .now()
-            .read_all(read, |rows| Row::all_in(rows).filter(is_cold).for_each(|row| found.add(row)));
+            .history
+            .unwritten_rows(0..=u64::MAX, runs.order)
+            .map(|row| (row.name(), row))
+            .collect();
+        let read = runs.read_rows(read, |row| {
+            unwritten.remove(&row.name());
+            if row.state().is_present() && is_cold(&row) {
+                found.add(row);
+            }
+        });
+        found.add_all(unwritten.into_values().filter(is_cold));
         if read.is_err()
             || entities.cache.damage.is_some()
             || !entities.iter().all(|at| entities.is_intact(at))
         {
             return;
         }
-        for at in entities.iter().filter(|at| entities.state(*at).is_some()) {
-            found.count += 1;
-            if !entities.is_changed(at) {
-                found.sum.join(entities.hash_of_state(at));
-            }
-        }
+        found.count += entities.iter().filter(|at| entities.state(*at).is_some()).count() as u64;
+        found.sum.join(entities.sum_of_records(entities.iter().filter(|at| !entities.is_changed(*at))));
         assert_eq!(
             found,
-            Total { count: entities.present(), sum: entities.cache.sum },
+            Total { count: entities.present(), sum: entities.sum_of_unchanged() },
             "rows and records (G17)"
         );
     }
@@ -80,6 +90,10 @@ impl Store {
                     (run.is_intact(piece), Some(Cursor::Summary(at, piece + 1)))
                 }
                 Some(_) => (true, Some(Cursor::Summary(at + 1, 0))),
+                None => (true, Some(Cursor::Section(0))),
+            },
+            Cursor::Section(section) => match self.entities.runs.is_section_intact(section) {
+                Some(is_intact) => (is_intact, Some(Cursor::Section(section + 1))),
                 None => (true, Some(Cursor::Table(0))),
             },
             Cursor::Table(piece) => is_table_intact(piece)

@@ -357,6 +357,9 @@ impl Home {
         let loads_before = entities.cache.wanted.len();
         let records = Records { entities, has_room };
         let done = visit.run(work, Hosting { rules, records, scratch, held: &mut self.held, outbox });
+        if visit.waits_for == WaitsFor::EarlierTurns {
+            entities.cache.counts.held_work += done as u64;
+        }
         counters.events_hosted += (visit.events_run() - events_before) as u64;
         entities.cache.counts.claimed_loads += (entities.cache.wanted.len() - loads_before) as u64;
         window.work_of(slot).entities_change += entities.present() as i64 - entities_before as i64;

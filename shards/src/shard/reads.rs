@@ -55,7 +55,7 @@ impl Loading {
     fn pin(&mut self, entities: &mut Entities) {
         self.absent.retain(|name| {
             let is_absent =
-                entities.find(name).is_none() && !entities.runs.now().may_have(entities.hash(name));
+                entities.find(name).is_none() && !entities.runs.may_have(name, entities.hash(name));
             if !is_absent {
                 let at: u32 = entities.find_or_add(name);
                 entities.pin(at);

@@ -199,6 +199,7 @@ impl Shard {
 
     #[inline]
     pub(crate) fn turn_to_runs_when_due(&mut self) {
+        self.store.entities.take_from_pool();
         // A checkpoint of an earlier slot must be one that the version before reads.
         self.may_spill |=
             !self.may_spill && self.taking.is_none() && self.logic.engine() >= EngineVersion::V7;
@@ -223,6 +224,9 @@ impl Shard {
     /// Tells `found` the entities that the events of a stripe will probably need, and their homes.
     pub fn guess_entities(&mut self, stripe: &[u8], found: impl FnMut(ShardId, Name)) {
         let count: u32 = Stripe::parse(stripe).map_or(0, |stripe| stripe.head.events);
+        if !self.store.hints.pay_for(count, self.store.entities.cache.counts.claimed_loads) {
+            return;
+        }
         let events = ChosenStripe::contents_of(stripe, count).events;
         self.own.examiner.guess_entities(events, &self.rules, &self.logic, found);
     }

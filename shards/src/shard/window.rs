@@ -15,7 +15,7 @@ use core::ops::Range;
 use assize_wire::canary::{self, Canary};
 use assize_wire::{ShardId, Slot};
 
-use crate::limits::WINDOW_SLOTS_MAX;
+use crate::limits::{ENTITY_CAPACITY_MAX, WINDOW_SLOTS_MAX};
 use crate::lsm::memtable::Entities;
 use crate::{OrderedSlot, StripeBytes};
 
@@ -180,9 +180,13 @@ impl Window {
         if let Some(list) = work.ordered.manifest.list() {
             self.entity_capacity = self.entity_capacity.max(list.parameters.entity_capacity.into());
         }
-        self.room[(self.executed.0 % WINDOW_SLOTS_MAX) as usize] =
-            self.entities_executed < self.entity_capacity;
+        self.room[(self.executed.0 % WINDOW_SLOTS_MAX) as usize] = self.is_below_capacity();
         true
+    }
+
+    fn is_below_capacity(&self) -> bool {
+        self.entities_executed < self.entity_capacity
+            || self.entity_capacity == u64::from(ENTITY_CAPACITY_MAX)
     }
 
     /// Whether this home has room for new entities in a slot under way.
@@ -202,7 +206,7 @@ impl Window {
     pub(super) fn raise_entity_capacity(&mut self, capacity: u64) {
         if capacity > self.entity_capacity {
             self.entity_capacity = capacity;
-            self.room.fill(self.entities_executed < capacity);
+            self.room = [self.is_below_capacity(); WINDOW_SLOTS_MAX as usize];
         }
     }
 
@@ -236,5 +240,19 @@ impl Window {
 impl SlotWork {
     pub(super) fn slot(&self) -> Slot {
         self.ordered.manifest.slot
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn g30_the_highest_capacity_leaves_room_at_any_count() {
+        let mut window = Window { entities_executed: 1 << 40, ..Window::after(Slot::ZERO, 1) };
+        window.raise_entity_capacity(u64::from(ENTITY_CAPACITY_MAX) - 1);
+        assert!(!window.room[0]);
+        window.raise_entity_capacity(ENTITY_CAPACITY_MAX.into());
+        assert!(window.room[0]);
     }
 }

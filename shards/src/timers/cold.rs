@@ -9,7 +9,7 @@ use alloc::collections::BTreeSet;
 
 use assize_wire::StreamTime;
 
-use crate::lsm::runs::Reading;
+use crate::lsm::runs::{Reading, Snapshot, Tags};
 use crate::{Name, Store};
 
 /// When an entity is due.
@@ -24,23 +24,39 @@ pub(super) struct ColdTimers {
     /// How many there are, as far as the first walk has come.
     pub(super) count: u64,
     walk: Option<Walk>,
+    /// Of the ids that may have timers.
+    tags: Tags,
+    /// So many batches of history must be runs before it walks.
+    awaited_batches: u64,
 }
 
 struct Walk {
     /// The first hash that it has not passed.
     next: u64,
-    reading: Option<Reading>,
+    /// With all runs of the moment at which it began, whose segments stay so (G16).
+    reading: Option<(Reading, Snapshot)>,
     is_first: bool,
 }
 
 impl ColdTimers {
     /// Forgets all, and looks through the runs if they may have timers.
     pub(super) fn begin(&mut self, tags: &[bool; 256], store: &mut Store) {
-        self.walk.take().and_then(|walk| walk.reading).inspect(|reading| reading.give_up(&mut store.disk));
-        let walk =
-            store.entities.runs.has_any(tags).then_some(Walk { next: 0, reading: None, is_first: true });
-        *self =
-            ColdTimers { earliest_max: store.budget.entities.max(2) as usize, walk, ..ColdTimers::default() };
+        self.walk
+            .take()
+            .and_then(|walk| walk.reading)
+            .inspect(|(reading, _)| reading.give_up(&mut store.disk));
+        let tags = Tags::of(tags);
+        let runs = &mut store.entities.runs;
+        // A new version of a domain may give a timer to what was history so far. The walk finds it only in a run.
+        let awaited_batches = runs.history.write_soon(tags);
+        let may_find = runs.has_any(tags) || !runs.history.has_landed(awaited_batches);
+        *self = ColdTimers {
+            earliest_max: store.budget.entities.max(2) as usize,
+            walk: may_find.then_some(Walk { next: 0, reading: None, is_first: true }),
+            tags,
+            awaited_batches,
+            ..ColdTimers::default()
+        };
     }
 
     /// Whether the first walk is under way.
@@ -103,12 +119,20 @@ impl ColdTimers {
     ) -> bool {
         let Store { entities, disk, .. } = store;
         let (Some(walk), runs) = (&mut self.walk, entities.runs.now()) else { return false };
-        walk.reading.get_or_insert_with(|| Reading::begin(runs.read(runs.range_from(walk.next)), disk));
-        let Some(Reading { range, .. }) = walk.reading.take_if(|reading| reading.poll(disk)) else {
+        if !entities.runs.history.has_landed(self.awaited_batches) {
+            return false;
+        }
+        walk.reading.get_or_insert_with(|| {
+            // A ledger's history has no timers, and is nearly all that it has.
+            let timed = runs.with_any(self.tags);
+            (Reading::begin(timed.read(timed.range_from(walk.next)), disk), runs.clone())
+        });
+        let Some((Reading { range, .. }, asked)) = walk.reading.take_if(|(reading, _)| reading.poll(disk))
+        else {
             return false;
         };
         // An entity may have changed and left the cache since other runs were asked.
-        if !range.is_of(runs) {
+        if !asked.is(runs) {
             return true;
         }
         let is_first = walk.is_first;
@@ -142,3 +166,58 @@ impl ColdTimers {
 
 /// A walk over many gigabytes takes this long.
 const WALK_AHEAD_NS: u64 = 60_000_000_000;
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use assize_wire::{DomainId, EntityId, Slot};
+
+    use super::*;
+    use crate::lsm::disk::{BLOCK_BYTES, HEADER_BYTES, Place};
+    use crate::{Budget, Grain};
+
+    /// Does what the disk is asked for, and says how many bytes it has read.
+    fn serve(store: &mut Store, log: &mut Vec<u8>) -> usize {
+        while store.make_room(false) {}
+        while let Some(record) = store.poll_run_record(false) {
+            let offset = log.len();
+            log.extend([0; HEADER_BYTES].iter().chain(&record.payload));
+            log.resize(log.len().next_multiple_of(BLOCK_BYTES), 0);
+            let place = Place { log: 0, offset: offset as u64, bytes: (log.len() - offset) as u32 };
+            store.handle_run_written(record.ticket, Ok(place));
+        }
+        let reads: Vec<_> = store.disk.reads.drain(..).collect();
+        for read in &reads {
+            store
+                .disk
+                .handle_read(read, Some(&log[read.place.offset as usize..][..read.place.bytes as usize]));
+        }
+        reads.iter().map(|read| read.place.bytes as usize).sum()
+    }
+
+    #[test]
+    fn e12_g24_a_walk_finds_history_that_gets_a_timer_and_reads_no_other_history() {
+        let grain = Grain { history_bytes: 10_000, ..Grain::USUAL };
+        let mut store = Store::new(100_000, 50, 1, Budget { entities: 100, grain, ..Budget::ALL });
+        let (mut log, mut cold) = (Vec::new(), ColdTimers::default());
+        let name = |domain: u16, tag: u128, id: u128| Name::new(DomainId(domain), EntityId(tag << 120 | id));
+        store.entities.turn_to_runs();
+        for id in 0..2000 {
+            store.entities.create(&name(1, 2, id), &[0; 40], true, Slot(1));
+            serve(&mut store, &mut log);
+        }
+        store.entities.create(&name(1, 3, 0), &[9], true, Slot(1));
+        store.entities.watch(core::array::from_fn(|tag| u64::from(tag == 3) << 1));
+        cold.begin(&core::array::from_fn(|tag| tag == 3), &mut store);
+        let mut read_bytes = 0;
+        for id in 0..20 {
+            // Another domain has the same top byte, so each new batch seems to have timers.
+            store.entities.create(&name(2, 3, id), &[0], true, Slot(1));
+            cold.walk(&mut store, |_, state| Some(StreamTime(state[0].into())));
+            read_bytes += serve(&mut store, &mut log);
+        }
+        assert_eq!((cold.is_counting(), cold.count, cold.first()), (false, 1, Some(StreamTime(9))));
+        assert!(read_bytes <= 3 * BLOCK_BYTES, "{read_bytes} of {} bytes", log.len());
+    }
+}

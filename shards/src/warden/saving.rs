@@ -18,6 +18,7 @@ use super::checks::{Check, is_intact};
 use super::entry::{ENTRY_WORDS, Entry};
 use super::{KeyLifetime, KeysAt, Warden};
 use crate::lsm::disk::{Damage, Disk};
+use crate::prefetch::AHEAD;
 
 /// A checkpoint of a Warden that is being taken.
 ///
@@ -296,7 +297,11 @@ impl Warden {
                 payload,
             );
         }
+        let all: &[[u8; SAVED_KEY_BYTES]] = payload.as_chunks().0;
         for (number, bytes) in (first..next).zip(keys).skip(skipped as usize) {
+            if let Some(later) = all.get((number - first) as usize + AHEAD) {
+                self.prefetch(self.hash(Entry::from_bytes(later).key()));
+            }
             let entry = Entry::from_bytes(bytes.try_into().expect("the chunks have this size"));
             let sound = entry.is_decided() && entry.time() <= self.now && entry.is_in_order(self.slot);
             let in_order = self.next == self.first || entry.time() >= self.entry(self.next - 1).time();

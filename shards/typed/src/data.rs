@@ -1,5 +1,7 @@
 //! Values as bytes: [`Data`], and what it reads from and writes to. Each value has exactly one encoding.
 
+use alloc::vec::Vec;
+
 use assize_domain::EntityId;
 
 use crate::Uuid;
@@ -53,8 +55,11 @@ pub trait Note<'a> {
     /// The next id.
     fn note(&mut self, entity: EntityId, text: &'a [u8]);
 
-    /// The next id is this key. Its name may cost a hash, so only who needs that computes it.
-    fn note_key(&mut self, _kind: &Kind, _key: &[u8]) {}
+    /// The next id is this key. Its name may cost a hash, so only who needs that computes it. Returns the name, or
+    /// zero.
+    fn note_key(&mut self, _kind: &Kind, _key: &[u8]) -> EntityId {
+        EntityId(0)
+    }
 }
 
 impl<'a, F: FnMut(EntityId, &'a [u8])> Note<'a> for F {
@@ -173,16 +178,13 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
         Some(length.into()).filter(|length| *length <= most)
     }
 
-    /// The bytes of the key that is an id of this kind.
+    /// The bytes of the key that is an id of this kind, behind its name or zero.
     #[inline]
-    pub(crate) fn key<K: Data>(&mut self, kind: &Kind) -> Option<&'a [u8]> {
+    pub(crate) fn key<K: Data>(&mut self, kind: &Kind) -> Option<(EntityId, &'a [u8])> {
         let mut fields: StoredReader<'a> = Reader::stored(self.rest);
         K::read(&mut fields)?;
         let key: &[u8] = self.take(self.rest.len() - fields.rest.len())?;
-        if let Some(note) = &mut self.note {
-            note.note_key(kind, key);
-        }
-        Some(key)
+        Some((self.note.as_mut().map_or(EntityId(0), |note| note.note_key(kind, key)), key))
     }
 
     /// An id, and its text if one follows. Whether the two belong together is decided against the entity's state.
@@ -314,6 +316,21 @@ pub(crate) fn store(value: &impl Data, version: u16, room: &mut [u8]) -> usize {
         },
     );
     length
+}
+
+/// The same at the end of a buffer.
+#[inline(always)]
+pub(crate) fn append_stored<T: Data>(value: &T, version: u16, out: &mut Vec<u8>) {
+    // Clearing the room for the longest value costs less than a check of the buffer for each field, unless that is
+    // long.
+    let most: usize = const { T::SHAPE.extent().bytes };
+    if most > 1024 {
+        return emit(value, version, |piece| out.extend_from_slice(piece));
+    }
+    let from: usize = out.len();
+    out.resize(from + most, 0);
+    let length: usize = store(value, version, &mut out[from..][..most]);
+    out.truncate(from + length);
 }
 
 /// The same piece by piece.

@@ -400,8 +400,10 @@ impl<const MOST: usize> Note<'_> for Ids<MOST> {
     }
 
     #[inline]
-    fn note_key(&mut self, kind: &Kind, key: &[u8]) {
-        self.add(crate::key::name(kind, key));
+    fn note_key(&mut self, kind: &Kind, key: &[u8]) -> EntityId {
+        let entity = crate::key::name(kind, key);
+        self.add(entity);
+        entity
     }
 }
 

@@ -7,7 +7,7 @@ use assize_domain::{EntityId, Payload, Placement, text_id};
 
 use crate::data::{Reader, Writer};
 use crate::id::{self, Key, LONG, SHORT_BYTES_MAX};
-use crate::index::{Declared, Entry, Fields, Tree};
+use crate::index::{Declared, Entry, Fields, IndexedState, Tree};
 use crate::key::INLINE_BYTES;
 use crate::shape::Shape;
 use crate::step::Step;
@@ -26,9 +26,11 @@ use crate::{Data, Id, Logic, Time};
 /// | `#[entity(partition = shop)]` | The first field of its key, or a constant, is its partition. |
 /// | `#[entity(id = (shop: u16 = 0, n: u32))]` | JSON may leave out a first field of 0. |
 /// | `#[entity(large)]` | Its state may take 3,900 bytes. |
+/// | `#[entity(history)]` | Most of its entities never change, so they pass the cache by. No outcome depends on it. |
 /// | `#[index(name, equal(a, b), order(c))]` | `Self::name(a, b)` is an [`Index`](crate::Index). |
 /// | `#[index(…, order(desc(c)))]` | The highest `c` comes first. |
 /// | `#[index(…, sparse)]` | It leaves out an entity that has `None` in a field of `equal`. |
+/// | `#[index(…, appends)]` | Most new entries come last, and then use one page. It cannot be added later. |
 /// | `#[owner]` | `list --of` shows it under the entity in this field. |
 /// | `#[since(2)]` | Version 2 added this field. |
 #[diagnostic::on_unimplemented(
@@ -49,6 +51,20 @@ pub trait Entity: Data {
     const INDEXES: &'static [Declared] = &[];
     #[doc(hidden)]
     const SWEEPS: &'static [Sweep] = &[];
+    #[doc(hidden)]
+    const IS_HISTORY: bool = false;
+
+    /// The name of the id that is all of `equal` in one of its indexes that append.
+    #[doc(hidden)]
+    fn index_owner(&self, _index: usize) -> Option<EntityId> {
+        None
+    }
+
+    /// Appends each field of the state that any index has. False if they do not fit.
+    #[doc(hidden)]
+    fn write_indexed(&self, _out: &mut IndexedState) -> bool {
+        true
+    }
 
     /// The fields of `equal` and of `order` of one of those, unless it is sparse and leaves this entity out.
     #[doc(hidden)]
@@ -100,6 +116,7 @@ pub struct Stored {
     pub(crate) timer: Option<Timer>,
     pub(crate) sweeps: &'static [Sweep],
     pub(crate) indexes: &'static [Declared],
+    pub(crate) is_history: bool,
     /// The name of the id at the front of these bytes.
     pub(crate) name: fn(&[u8]) -> Option<EntityId>,
     /// An entity's entries in the indexes of a version.
@@ -190,6 +207,7 @@ fn stored<T: Entity>() -> Stored {
         timer: T::TIMER,
         sweeps: T::SWEEPS,
         indexes: T::INDEXES,
+        is_history: T::IS_HISTORY,
         name: |bytes| Id::<T>::read(&mut Reader::stored(bytes)).map(Id::entity),
         entries: crate::index::entries::<T>,
     }

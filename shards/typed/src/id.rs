@@ -20,7 +20,7 @@ use crate::{Data, Entity, Text};
 
 /// The id of an entity of type `T`. An event without `#[reach]` touches exactly the entities whose ids it holds.
 pub struct Id<T>(
-    /// Zero if it is a key.
+    /// Of a key this is zero, unless its name is known already.
     pub(crate) EntityId,
     pub(crate) Bytes<KEY_BYTES_MAX>,
     PhantomData<fn() -> T>,
@@ -40,7 +40,7 @@ impl<T: Entity> Id<T> {
     #[must_use]
     #[inline]
     pub fn entity(self) -> EntityId {
-        if T::KIND.key.is_some() { key::name(&T::KIND, &self.1) } else { self.0 }
+        if T::KIND.key.is_some() && self.0 == EntityId(0) { key::name(&T::KIND, &self.1) } else { self.0 }
     }
 
     /// What it is made from. It does not compile for a text without a `partition`, of which an id may hold only a hash.
@@ -68,6 +68,12 @@ impl<T: Entity> Id<T> {
     #[inline]
     fn keyed(key: Bytes<KEY_BYTES_MAX>) -> Id<T> {
         Id(EntityId(0), key, PhantomData)
+    }
+
+    /// An empty key could not be told from a number, so it forgets its name.
+    #[inline]
+    fn named(entity: EntityId, key: &[u8]) -> Id<T> {
+        Id(if key.is_empty() { EntityId(0) } else { entity }, Bytes::of(key), PhantomData)
     }
 
     /// Of an entity that has this state.
@@ -104,7 +110,7 @@ impl<T: Entity> Data for Id<T> {
     #[inline(always)]
     fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Id<T>> {
         match T::KIND.key {
-            Some(_) => reader.key::<T::Key>(&T::KIND).map(Bytes::of).map(Id::keyed),
+            Some(_) => reader.key::<T::Key>(&T::KIND).map(|(entity, key)| Id::named(entity, key)),
             None => reader.id(&T::KIND).map(|(entity, _)| Id::of(entity)),
         }
     }
@@ -112,6 +118,14 @@ impl<T: Entity> Data for Id<T> {
     #[inline]
     fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>) {
         if T::KIND.key.is_some() { writer.bytes(&self.1) } else { writer.id(self.0, "") }
+    }
+}
+
+impl<T> Id<T> {
+    /// Zero for a key, whether its name is known or not.
+    #[inline]
+    fn unless_key(&self) -> EntityId {
+        if self.1.is_empty() { self.0 } else { EntityId(0) }
     }
 }
 
@@ -126,7 +140,7 @@ impl<T> Copy for Id<T> {}
 
 impl<T> PartialEq for Id<T> {
     fn eq(&self, other: &Id<T>) -> bool {
-        self.0 == other.0 && *self.1 == *other.1
+        self.unless_key() == other.unless_key() && *self.1 == *other.1
     }
 }
 
@@ -141,7 +155,7 @@ impl<T> PartialOrd for Id<T> {
 /// The same on every replica, but not alphabetical.
 impl<T> Ord for Id<T> {
     fn cmp(&self, other: &Id<T>) -> Ordering {
-        (self.0, self.1).cmp(&(other.0, other.1))
+        (self.unless_key(), self.1).cmp(&(other.unless_key(), other.1))
     }
 }
 

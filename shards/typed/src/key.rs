@@ -43,6 +43,17 @@ impl<const N: usize> Bytes<N> {
         self
     }
 
+    /// The same in place. False if the value might not fit.
+    #[inline]
+    #[must_use]
+    pub fn add<T: crate::Data>(&mut self, value: &T) -> bool {
+        let fits = usize::from(self.length) + const { T::SHAPE.extent().bytes } <= N;
+        if fits {
+            crate::data::emit(value, u16::MAX, |piece| self.extend(piece));
+        }
+        fits
+    }
+
     #[inline]
     pub(crate) fn extend(&mut self, bytes: &[u8]) {
         self.padded[self.length.into()..][..bytes.len()].copy_from_slice(bytes);
@@ -77,17 +88,18 @@ pub(crate) fn name(kind: &Kind, key: &[u8]) -> EntityId {
     let first = || kind.key.filter(|_| kind.is_partitioned).map(|shape| partition(shape, key));
     let partition: u32 = kind.partition.or_else(first).unwrap_or(0);
     match kind.key_bytes > INLINE_BYTES {
-        true => hashed(kind.number | LONG, partition, key),
+        true => inline(kind.number | LONG, partition, &hash(key)),
         false => inline(kind.number, partition, key),
     }
 }
 
-pub(crate) fn hashed(tag: u8, partition: u32, bytes: &[u8]) -> EntityId {
-    inline(tag, partition, &Hash::of(bytes).0[..INLINE_BYTES])
+/// What a name has of bytes that it has no room for.
+pub(crate) fn hash(bytes: &[u8]) -> [u8; INLINE_BYTES] {
+    *Hash::of(bytes).0.first_chunk().expect("a hash has more bytes")
 }
 
 #[inline]
-fn inline(tag: u8, partition: u32, bytes: &[u8]) -> EntityId {
+pub(crate) fn inline(tag: u8, partition: u32, bytes: &[u8]) -> EntityId {
     let mut name: [u8; ID_BYTES] = (u128::from(tag) << 120 | u128::from(partition)).to_le_bytes();
     name[PARTITION_BYTES..][..bytes.len()].copy_from_slice(bytes);
     EntityId(u128::from_le_bytes(name))
@@ -102,7 +114,21 @@ pub(crate) fn key_in(kind: &Kind, entity: EntityId, state: &[u8]) -> Option<Byte
 }
 
 /// The partition that the first field of a value stands for. A small number is its own, so that neighbours spread.
+#[inline]
 pub(crate) fn partition(shape: &Shape, bytes: &[u8]) -> u32 {
+    // Mostly it is a small number at the front of a key, or of an id that is a key.
+    let mut first: &Shape = shape;
+    loop {
+        first = match *first {
+            Shape::Tuple([part, ..]) => part.shape,
+            Shape::Id(Kind { key: Some(key), partition: None, .. }) => key,
+            Shape::Number(2, _) => return u16::from_le_bytes([bytes[0], bytes[1]]).into(),
+            _ => return partition_of_any(first, bytes),
+        };
+    }
+}
+
+fn partition_of_any(shape: &Shape, bytes: &[u8]) -> u32 {
     let folded = |length: usize| (0..length).fold(0, |all, at| all ^ u32::from(bytes[at]) << (at % 4 * 8));
     match *shape {
         Shape::Tuple([first, ..]) => partition(first.shape, bytes),

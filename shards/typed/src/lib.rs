@@ -97,7 +97,7 @@ pub mod derived {
     pub use crate::data::{Note, Reader, Writer};
     pub use crate::entity::{Kind, Owner, Stored, Sweep, Timer, ask, logic_of, swept};
     pub use crate::id::Key;
-    pub use crate::index::{Declared, Fields, Tree};
+    pub use crate::index::{Declared, Fields, IndexedState, Tree};
     pub use crate::key::Bytes;
     pub use crate::reach::Reaches;
     pub use crate::shape::{Part, Shape};

@@ -10,7 +10,7 @@ use assize_domain::{
     EntityId, Event, NotationError, Payload, RESPONSE_BYTES_MAX, StreamTime, Verdict, WIDE_STATE_BYTES_MAX,
 };
 
-use crate::data::{Reader, emit};
+use crate::data::{Note, Reader, emit};
 use crate::domain::is_text_of;
 use crate::entity::{Kind, Sweep};
 use crate::envelope::{
@@ -108,6 +108,30 @@ fn own(payload: &[u8]) -> Option<(EntityId, u8, &[u8])> {
     Some((EntityId(u128::from_le_bytes(*id)), *which, rest))
 }
 
+/// Hears of the ids of an event, and gives each key the name that the examination has hashed for it.
+struct Heard<'a> {
+    named: &'a [EntityId],
+    ids: usize,
+    /// Of its long ids.
+    texts: Vec<(EntityId, &'a [u8])>,
+}
+
+impl<'a> Note<'a> for Heard<'a> {
+    #[inline]
+    fn note(&mut self, entity: EntityId, text: &'a [u8]) {
+        self.ids += 1;
+        if !text.is_empty() {
+            self.texts.push((entity, text));
+        }
+    }
+
+    #[inline]
+    fn note_key(&mut self, _: &Kind, _: &[u8]) -> EntityId {
+        self.ids += 1;
+        self.named.get(self.ids - 1).copied().unwrap_or(EntityId(0))
+    }
+}
+
 impl<L: Logic> Typed<L> {
     /// The entity that one of those names.
     pub(crate) fn named_by_own(&self, payload: &[u8]) -> Option<EntityId> {
@@ -128,16 +152,32 @@ impl<L: Logic> Typed<L> {
         entries.into_iter().flatten().for_each(|(tree, entry)| tree.insert(view, &entry));
     }
 
-    /// One of the author's events, and the texts of its long ids.
-    fn read_event<'a>(&self, bytes: &'a [u8]) -> (L, Vec<(EntityId, &'a [u8])>) {
-        let mut texts = Vec::new();
-        let hear = |entity, text: &'a [u8]| {
-            if !text.is_empty() {
-                texts.push((entity, text));
+    /// Reads one of the author's events, and passes it on with the texts of its long ids. An event may be large, so it
+    /// is never moved: each variant calls `then` from where it was read.
+    #[inline(always)]
+    fn with_event<'a, R>(
+        &self,
+        bytes: &'a [u8],
+        mut named: &'a [EntityId],
+        mut then: impl FnMut(L, &[(EntityId, &'a [u8])]) -> R,
+    ) -> R {
+        loop {
+            let reader = Reader::event(bytes, self.version, Heard { named, ids: 0, texts: Vec::new() });
+            let result = L::read_then(
+                reader,
+                #[inline(always)]
+                |event, reader| {
+                    let Heard { ids, texts, .. } = reader.finish()?;
+                    if named.is_empty() || ids == named.len() { Some(then(event, &texts)) } else { None }
+                },
+            );
+            match result {
+                Some(result) => return result,
+                None => assert!(!named.is_empty(), "its entities were read from these bytes"),
             }
-        };
-        let event = Reader::event(bytes, self.version, hear).whole();
-        (event.expect("its entities were read from these bytes"), texts)
+            // The event has an id twice, so its ids and its names do not pair up.
+            named = &[];
+        }
     }
 
     fn rows<'a>(&self, view: View<'a>, texts: &'a [(EntityId, &'a [u8])]) -> Rows<'a> {
@@ -145,26 +185,52 @@ impl<L: Logic> Typed<L> {
     }
 
     fn run_reaching(&self, timer: Option<EntityId>, bytes: &[u8], now: Time, view: View<'_>) -> Verdict {
-        let (event, texts) = self.read_event(bytes);
+        self.with_event(
+            bytes,
+            view.named(),
+            #[inline(always)]
+            |event, texts| {
+                if let Some(reason) = self.refuse(timer, bytes, texts, now, view) {
+                    return Verdict::Rejected(reason.number());
+                }
+                let rows = self.rows(view, texts);
+                self.respond(&event.apply(&mut Tx::reaching(&rows, now)), &rows)
+            },
+        )
+    }
+
+    /// Why the rules must not see an event.
+    #[inline(never)]
+    fn refuse(
+        &self,
+        timer: Option<EntityId>,
+        bytes: &[u8],
+        texts: &[(EntityId, &[u8])],
+        now: Time,
+        view: View<'_>,
+    ) -> Option<OwnReason> {
         if !texts
             .iter()
             .all(|(entity, text)| is_text_of(&self.kinds, *entity, text, view.get(*entity).as_deref()))
         {
-            return Verdict::Rejected(OwnReason::WrongId.number());
+            return Some(OwnReason::WrongId);
         }
         let is_due = |entity| {
             view.may_use(entity)
                 && view.get(entity).is_some_and(|state| self.is_due(entity, &state, now, bytes))
         };
-        if !timer.is_none_or(is_due) {
-            return Verdict::Rejected(OwnReason::NotDue.number());
-        }
-        let rows = self.rows(view, &texts);
-        match event.apply(&mut Tx::reaching(&rows, now)) {
+        (!timer.is_none_or(is_due)).then_some(OwnReason::NotDue)
+    }
+
+    #[inline(never)]
+    fn respond(&self, ended: &Result<L::Response, Rejection<L::Reason>>, rows: &Rows<'_>) -> Verdict {
+        let view = rows.view;
+        match ended {
             Ok(_) if matches!(L::Response::SHAPE, Shape::Unit) => {}
             Ok(answer) => {
                 view.respond(|out| {
-                    emit(&(ANSWER, answer), self.version, |piece| out.extend_from_slice(piece))
+                    out.push(ANSWER);
+                    emit(answer, self.version, |piece| out.extend_from_slice(piece))
                 });
             }
             Err(rejection) => {
@@ -238,17 +304,21 @@ impl<L: Logic> Reach for Typed<L> {
 
     fn note(&self, event: &Event<'_>, now: StreamTime, rejected: Rejected<'_>, view: View<'_>) -> bool {
         let Wrapped::Event(_, bytes) = Wrapped::of(event.payload()) else { return false };
-        let response =
-            Self::decode(rejected.response).expect("`reject_with` takes a response of this domain");
-        let (event, texts) = self.read_event(bytes);
-        let rows = self.rows(view, &texts);
-        event
-            .keep_note(&mut Tx::reaching(&rows, Time(now.0)), Rejection::numbered(rejected.reason), response)
-            .is_ok()
+        self.with_event(bytes, view.named(), |event, texts| {
+            let response =
+                Self::decode(rejected.response).expect("`reject_with` takes a response of this domain");
+            let rows = self.rows(view, texts);
+            let why = Rejection::numbered(rejected.reason);
+            event.keep_note(&mut Tx::reaching(&rows, Time(now.0)), why, response).is_ok()
+        })
     }
 
     fn is_page(&self, entity: EntityId) -> bool {
         crate::index::is_page(entity)
+    }
+
+    fn has_history(&self) -> bool {
+        self.kinds_in_use.iter().any(|kind| (kind.stored)().is_history)
     }
 
     fn fills(&self) -> bool {
@@ -299,7 +369,7 @@ impl<L: Logic> Reach for Typed<L> {
         // An index that is declared twice may enter an entity under one value, and then does so once.
         let entries: alloc::collections::BTreeSet<_> =
             kinds.flat_map(|kind| ((kind.stored)().entries)(entity, state, self.version)).collect();
-        entries.iter().map(|(tree, entry)| tree.has(0, entry, page).then_some(tree.width as i64)).sum()
+        entries.iter().map(|(tree, entry)| tree.has(entry, page).then_some(tree.width as i64)).sum()
     }
 
     fn check(

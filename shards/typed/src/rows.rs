@@ -7,9 +7,10 @@ use core::num::NonZeroU16;
 use assize_domain::EntityId;
 use assize_domain::reach::View;
 
-use crate::data::emit;
+use crate::data::{append_stored, emit};
 use crate::entity::read_state;
 use crate::id::{is_long, is_well_formed};
+use crate::index::IndexedState;
 use crate::reason::OwnReason;
 use crate::tx::MISFIT;
 use crate::{Data, Entity, Id, Result, index};
@@ -90,8 +91,11 @@ impl Rows<'_> {
                 out.push(text.len() as u8);
                 out.extend_from_slice(text);
             }
-            emit(&state, self.version, |piece| out.extend_from_slice(piece));
+            append_stored(&state, self.version, out);
         });
+        if T::IS_HISTORY {
+            self.view.mark_history(entity);
+        }
         self.keep_indexes(id, entity, None, &state);
         Ok(state)
     }
@@ -105,11 +109,20 @@ impl Rows<'_> {
     ) -> Result<T, R> {
         let entity: EntityId = self.entity(id);
         let (head_bytes, mut state) = self.read(id, entity).ok_or(OwnReason::NotFound.rejection())?;
+        let mut before = IndexedState::EMPTY;
+        let mut after = IndexedState::EMPTY;
+        let fits = state.write_indexed(&mut before);
         change(&mut state)?;
-        let old: Option<(usize, T)> = if T::INDEXES.is_empty() { None } else { self.read(id, entity) };
-        self.view
-            .set(entity, head_bytes, |out| emit(&state, self.version, |piece| out.extend_from_slice(piece)));
-        self.keep_indexes(id, entity, old.as_ref().map(|(_, old)| old), &state);
+        let keeps_entries =
+            T::INDEXES.is_empty() || fits && state.write_indexed(&mut after) && *before == *after;
+        let old: Option<(usize, T)> = if keeps_entries { None } else { self.read(id, entity) };
+        self.view.set(entity, head_bytes, |out| append_stored(&state, self.version, out));
+        if !keeps_entries {
+            self.keep_indexes(id, entity, old.as_ref().map(|(_, old)| old), &state);
+        } else if !T::INDEXES.is_empty() {
+            // Released logs count a step for each of the reads that this has spared (A5).
+            (0..=u8::from(const { T::SHAPE.is_open() })).for_each(|_| _ = self.view.get(entity));
+        }
         Ok(state)
     }
 

@@ -63,7 +63,13 @@ impl Shape {
         self.extent_in(u16::MAX)
     }
 
-    /// The same without what later versions have added.
+    /// The most bytes that a state holds of it.
+    #[must_use]
+    pub const fn bytes_max(&self) -> usize {
+        self.extent().bytes
+    }
+
+    /// The same extent without what later versions have added.
     pub(crate) const fn extent_in(&self, version: u16) -> Extent {
         const fn plain(bytes: usize) -> Extent {
             Extent { bytes, text_bytes: 0, ids: 0 }

@@ -15,12 +15,14 @@
 //! | `readers.rs` | scans in a flood and through the log, and arrays with their own deadlines |
 //! | `books.rs` | declined transfers by HTTP and in imports, and long chains |
 //! | `audit.rs`, `bookkeeper.rs` | the ledger under kills, beside its rules in plain code |
+//! | `history.rs` | the ledger's history on replicas with different memory, and shards that share memory |
 //! | `resharding.rs` | a restore to another number of shards |
 
 mod audit;
 mod bookkeeper;
 mod books;
 mod cores;
+mod history;
 mod invoices;
 mod joining;
 mod pages;

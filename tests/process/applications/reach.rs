@@ -42,7 +42,7 @@ pub(super) fn single() -> Site {
     site
 }
 
-fn own_ctl(arguments: &[&str]) -> Value {
+pub(super) fn own_ctl(arguments: &[&str]) -> Value {
     let ended = run_in(None, &built("examples/applications"))
         .arg("ctl")
         .args(arguments)

@@ -24,7 +24,8 @@ use seen::Seen;
 /// Series that stay at 0 in all of this: the inventory's logic does not fail, and what it cannot read is refused before
 /// it is logged, unless its logic is switched in between. RDMA needs a device, so `tests/lab/rdma.py` moves its series.
 /// A sweep has series only while it is under way, and `applications/sweeps.rs` looks at those.
-const NOT_MOVED: [&str; 7] = [
+/// No built-in domain has history, so `applications/history.rs` counts the ledger's.
+const NOT_MOVED: [&str; 8] = [
     "assize_sweep_done_percent",
     "assize_sweep_stuck",
     "assize_rdma_failures_total",
@@ -32,6 +33,7 @@ const NOT_MOVED: [&str; 7] = [
     "assize_rdma_sent_bytes_total",
     "assize_shard_events_total status=fault",
     "assize_shard_events_total status=invalid",
+    "assize_shard_history_rows_total",
 ];
 
 #[test]

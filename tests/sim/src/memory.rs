@@ -32,6 +32,9 @@ pub fn draw(random: &mut Random, stripe_events: u32, hash_mask: u64) -> Budget {
             full_merge_bytes: among(&[0, 200_000, u32::MAX]).into(),
             group_keys: among(&[1, 4, 16]),
             checkpoint_entities: among(&[100, u32::MAX, u32::MAX]),
+            checkpoint_work: among(&[500, u32::MAX, u32::MAX]),
+            whole_entities: among(&[4, u32::MAX, u32::MAX]),
+            history_bytes: among(&[1, 200, 3000, u32::MAX]).into(),
             hash_mask,
         },
     }
@@ -78,9 +81,19 @@ impl Replica {
     pub fn stored(&self) -> Stored {
         let shards = self.cores.iter().flat_map(|core| core.shard_gauges());
         shards.fold(self.stored_before, |sum, shard| {
-            let StorageCounts { key_reads, page_reads, spills, merges, full_merges, waits, .. } =
-                shard.storage;
-            sum.and(Stored { key_reads, page_reads, spills, merges, full_merges, waits, ..Stored::default() })
+            let StorageCounts {
+                key_reads, page_reads, history_rows, spills, merges, full_merges, waits, ..
+            } = shard.storage;
+            sum.and(Stored {
+                key_reads,
+                page_reads,
+                history_rows,
+                spills,
+                merges,
+                full_merges,
+                waits,
+                ..Stored::default()
+            })
         })
     }
 }
@@ -92,6 +105,8 @@ pub struct Stored {
     pub key_reads: u64,
     /// Reads for entities.
     pub page_reads: u64,
+    /// Entities that were created as history.
+    pub history_rows: u64,
     /// Spills.
     pub spills: u64,
     /// Merges.
@@ -113,6 +128,7 @@ impl Stored {
         Stored {
             key_reads: self.key_reads + other.key_reads,
             page_reads: self.page_reads + other.page_reads,
+            history_rows: self.history_rows + other.history_rows,
             spills: self.spills + other.spills,
             merges: self.merges + other.merges,
             full_merges: self.full_merges + other.full_merges,
@@ -125,9 +141,22 @@ impl Stored {
 
 impl fmt::Display for Stored {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Stored { key_reads, page_reads, spills, merges, full_merges, waits, merges_cut, damaged } = self;
+        let Stored {
+            key_reads,
+            page_reads,
+            history_rows,
+            spills,
+            merges,
+            full_merges,
+            waits,
+            merges_cut,
+            damaged,
+        } = self;
         write!(f, "{key_reads} reads of keys, {page_reads} of entities, {waits} waits for room, ")?;
-        write!(f, "{spills} spills, {merges} merges, {full_merges} of them full, ")?;
+        write!(
+            f,
+            "{history_rows} rows of history, {spills} spills, {merges} merges, {full_merges} of them full, "
+        )?;
         write!(f, "{merges_cut} cut by the power, {damaged} damaged reads found")
     }
 }

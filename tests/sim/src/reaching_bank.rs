@@ -4,6 +4,8 @@
 //! * It adds its amount to an index, takes another out, and answers the next higher one that is there.
 //!
 //! A transfer that is rejected keeps a note (A16): the payer's balance from before its transaction leads to a tip.
+//!
+//! It marks each new account and page as history (G24), although all of them soon change or go.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -27,7 +29,7 @@ pub(crate) struct ReachingBank {
 const PLAIN: TimedBank = TimedBank(Bank(NEXT_VERSION));
 
 /// Four entries fill a page, so that few events make a deep tree.
-const AMOUNTS: Tree = Tree { root: EntityId(1 << 127), width: 120 };
+const AMOUNTS: Tree = Tree { root: EntityId(1 << 127), width: 120, has_tail: false };
 
 /// The account that a balance leads to.
 pub(crate) fn heir(balance: u64) -> u128 {
@@ -93,6 +95,15 @@ fn balance_in(view: View<'_>, account: u128) -> Option<u64> {
 
 fn set_in(view: View<'_>, account: u128, balance: u64) {
     view.set(EntityId(account), 0, |out| out.extend(state_of(account, balance)));
+    view.mark_history(EntityId(account));
+}
+
+/// Marks the root, and the pages that were made last.
+fn mark_pages(view: View<'_>) {
+    let made = view.get(AMOUNTS.root).map_or(0, |root| u16::from_le_bytes([root[1], root[2]]));
+    for page in (made.saturating_sub(4)..=made).chain([0]) {
+        view.mark_history(AMOUNTS.name(page.into()));
+    }
 }
 
 /// The account that this balance leads to gives 1 to the account that its own balance leads to.
@@ -162,6 +173,7 @@ impl Reach for ReachingBank {
             let [added, taken] =
                 entries(amount, left).map(|byte| Bytes::default().and(&[byte; AMOUNTS.width]));
             AMOUNTS.insert(view, &added);
+            mark_pages(view);
             AMOUNTS.remove(view, &taken);
             let higher = AMOUNTS.seek(view, Bound::Excluded(&added), false, &|_| {});
             view.respond(|out| out.extend(higher.map(|entry| entry[0])));

@@ -19,6 +19,7 @@ use assize_wire::checkpoint::PartHead;
 use assize_wire::manifest::Ordered;
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{Hash, ShardId, Slot};
+use zerocopy::IntoBytes;
 
 use super::ahead::ReadAhead;
 use crate::execution::StripePayload;
@@ -153,7 +154,13 @@ pub fn restore_shard(
     for keys in part.keys.iter().filter(|keys| keys.next > known) {
         restore.keys(keys.first, keys.next, read(keys.location)?.payload()).map_err(failed)?;
     }
-    restore.finish().map_err(failed)
+    let mut shard = restore.finish().map_err(failed)?;
+    shard.store.warm_up(|place| {
+        let RecordLocation { log, segment, offset, bytes } = location_of(&identity, place);
+        let mut blocks = vec![Block::ZERO; bytes as usize / BLOCK_BYTES];
+        reader.read(log, segment, offset, &mut blocks).ok().map(|()| blocks.as_bytes().to_vec())
+    });
+    Ok(shard)
 }
 
 fn record(

@@ -182,7 +182,9 @@ impl Checkpoints {
         let before = self.taking.as_ref().filter(|taking| !taking.reported).map(|taking| taking.slot);
         assert!(before.is_none(), "a checkpoint after slot {slot} beside the one after slot {before:?}");
         let entities = shards.iter().map(Shard::checkpoint_entities).sum();
-        self.pace.begin(entities, LogUse::of(&storage.log));
+        // A follower is a little behind the leader that has asked for it.
+        let is_pressing = shards.iter().any(|shard| shard.store.replay_hundredths() >= 50);
+        self.pace.begin(entities, LogUse::of(&storage.log), is_pressing);
         // Another log may have given some back since the last time.
         storage.parts.retry_space();
         storage.keys.retry_space();

@@ -4,7 +4,8 @@
 //! them half of either for ten seconds or more. Taken too slowly, it is not over when the log is full, and a start has
 //! much to evaluate again. So its steps are spread over somewhat fewer events than led to it: it is over when the next
 //! one is due, and before half of the log's free space is used. Where hardly any events come, a step now and then costs
-//! nobody anything. Where none come, or where it is over in a moment anyway, it is taken at once.
+//! nobody anything. One that is to bound a replay takes a fifth of those events (G21). Where none come, or where it is
+//! over in a moment anyway, it is taken at once.
 
 use assize_shards::limits::{CHECKPOINT_STEP_ENTITIES, CHECKPOINT_STEP_KEYS};
 use assize_wal::Log;
@@ -51,10 +52,12 @@ impl Pace {
     }
 
     /// A checkpoint of so many entities is begun, and of the keys that came since the last one.
-    pub(super) fn begin(&mut self, entities: u64, log: LogUse) {
+    /// `is_pressing`: it is to bound a replay.
+    pub(super) fn begin(&mut self, entities: u64, log: LogUse, is_pressing: bool) {
         let events = self.executed - core::mem::replace(&mut self.begun_at, self.executed);
         // In hundredths of the events that led to it.
-        let over = OVER_HUNDREDTHS.min(50 * log.free / log.used.max(1));
+        let over = if is_pressing { PRESSING_HUNDREDTHS } else { OVER_HUNDREDTHS }
+            .min(50 * log.free / log.used.max(1));
         let keys = events / CHECKPOINT_STEP_KEYS + 1;
         let entities = entities / u64::from(CHECKPOINT_STEP_ENTITIES);
         let steps = keys + entities;
@@ -92,6 +95,7 @@ impl Pace {
 
 /// A checkpoint takes so many hundredths of the events that led to it.
 const OVER_HUNDREDTHS: u64 = 90;
+const PRESSING_HUNDREDTHS: u64 = 20;
 
 /// A checkpoint whose records are written in so many steps is taken at once.
 const SMALL_STEPS: u64 = 64;
@@ -113,7 +117,7 @@ mod tests {
 
     /// After how many events a checkpoint is over that so many led to, with turns of so many.
     fn takes(pace: &mut Pace, led: u64, entities: u64, turn: u64, log: LogUse) -> u64 {
-        pace.begin(entities, log);
+        pace.begin(entities, log, false);
         let records = led.div_ceil(CHECKPOINT_STEP_KEYS) + entities / u64::from(CHECKPOINT_STEP_ENTITIES);
         let (begun, mut steps) = (pace.executed, 0);
         while steps < 2 * records {
@@ -147,10 +151,19 @@ mod tests {
     }
 
     #[test]
+    fn g21_a_checkpoint_that_bounds_a_replay_takes_a_fifth_of_the_events_that_led_to_it() {
+        let mut pace = Pace::default();
+        pace.rest(500_000);
+        pace.begin(20_000, ROOMY, true);
+        let steps = 500_000 / CHECKPOINT_STEP_KEYS + 20_000 / u64::from(CHECKPOINT_STEP_ENTITIES);
+        assert!((90_000..=100_000).contains(&(steps * (pace.events_a_write + pace.events_a_read))));
+    }
+
+    #[test]
     fn few_events_owe_few_steps_and_none_let_it_run() {
         let mut pace = Pace::default();
         pace.rest(1_000_000);
-        pace.begin(0, ROOMY);
+        pace.begin(0, ROOMY, false);
         assert_eq!(pace.steps(1_000_000, false, true, 50 * MILLISECOND), 1);
         assert_eq!(pace.steps(1_000_001, false, false, 51 * MILLISECOND), 0);
         assert_eq!(pace.next_due(), 60 * MILLISECOND);
@@ -167,7 +180,7 @@ mod tests {
     fn a_small_checkpoint_is_taken_at_once() {
         let mut pace = Pace::default();
         pace.rest(50_000);
-        pace.begin(20_000, ROOMY);
+        pace.begin(20_000, ROOMY, false);
         for turn in 1..50 {
             assert_eq!(pace.steps(50_000 + turn, false, true, 50 * MILLISECOND), 1);
         }

@@ -118,6 +118,9 @@ const OPEN_BYTES_MAX: u64 = 4 << 20;
 const QUEUED_MAX: usize = 1 << 18;
 const TOLD_EVERY: usize = 32;
 
+/// The entities of a range must fit a segment of the peer. Each has room for two stripes of the default size.
+const RANGE_BYTES_MAX: u64 = 3 << 20;
+
 impl Offered {
     /// What a start found.
     pub(super) fn recovered(
@@ -165,6 +168,7 @@ impl Offered {
         (shard, shards): (ShardId, u16),
         keys: &[KeysRecord],
         ttl_ns: u64,
+        record_bytes_max: u64,
     ) -> Option<Vec<(PartItem, Source)>> {
         let part = self.part(shard)?;
         let oldest = StreamTime(self.time.0.saturating_sub(ttl_ns));
@@ -187,7 +191,7 @@ impl Offered {
         let keys = keys
             .iter()
             .map(|keys| (PartItem::Keys { first: keys.first, next: keys.next }, Source::Log(keys.location)));
-        let ranges = part.runs.iter().flat_map(Snapshot::ranges).map(Source::Range);
+        let ranges = part.runs.iter().flat_map(|runs| runs.ranges(record_bytes_max)).map(Source::Range);
         let entities: Vec<Source> = part.entities.iter().copied().map(Source::Log).chain(ranges).collect();
         let records = entities.len() as u64;
         let entities = (0..).map(|number| PartItem::Entities { number }).zip(entities);
@@ -211,7 +215,12 @@ impl Sending {
         let known = |to: &SendingTo| (to.peer, to.shard, to.slot) == (peer, shard, slot);
         if !self.to.iter().any(known)
             && offered.slot == slot
-            && let Some(items) = offered.items((shard, shards), keys, ttl_ns)
+            && let Some(items) = offered.items(
+                (shard, shards),
+                keys,
+                ttl_ns,
+                log.identity().segment_bytes.min(RANGE_BYTES_MAX),
+            )
         {
             self.to.retain(|to| (to.peer, to.shard) != (peer, shard));
             let runs = offered.part(shard).and_then(|part| part.runs.clone());
@@ -459,8 +468,12 @@ mod tests {
             PartItem::Keys { first, next } => Some((first, next)),
             _ => None,
         };
-        let covered: Vec<_> =
-            offered.items((SHARD, 4), &known, 100).unwrap().into_iter().filter_map(of_keys).collect();
+        let covered: Vec<_> = offered
+            .items((SHARD, 4), &known, 100, RANGE_BYTES_MAX)
+            .unwrap()
+            .into_iter()
+            .filter_map(of_keys)
+            .collect();
         assert_eq!(covered, [(0, 4), (3, 7), (7, 9)]);
     }
 }

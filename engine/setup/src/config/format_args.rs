@@ -32,8 +32,8 @@ pub struct FormatArgs {
     pub warden_capacity: u64,
 
     /// Entities that one shard is home to. `auto` is 128Mi over all shards, or less on a single replica with little
-    /// memory
-    #[arg(long, value_name = "COUNT", default_value = "auto", value_parser = capacity::<ENTITY_CAPACITY_MAX>)]
+    /// memory. With a domain that keeps history it is `unlimited`, which leaves only the disk as a bound
+    #[arg(long, value_name = "COUNT", default_value = "auto", value_parser = entity_capacity)]
     pub entity_capacity: u64,
 
     /// Largest payload of one event
@@ -88,6 +88,8 @@ impl FormatArgs {
     pub const KEYS: u64 = 1 << 30;
     /// The same of entities.
     pub const ENTITIES: u64 = 128 << 20;
+    /// The capacity for entities that sets no bound (G30).
+    pub const UNLIMITED: u64 = ENTITY_CAPACITY_MAX as u64;
 
     /// The agreed parameters that these options ask for. Pure: `entropy` fills what was not given, and
     /// `shards_assigned` is what the replica's `[cores]` section assigns.
@@ -189,6 +191,10 @@ fn draw_u128() -> Result<u128, getrandom::Error> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes)?;
     Ok(u128::from_le_bytes(bytes))
+}
+
+fn entity_capacity(text: &str) -> Result<u64, String> {
+    if text == "unlimited" { Ok(FormatArgs::UNLIMITED) } else { capacity::<ENTITY_CAPACITY_MAX>(text) }
 }
 
 /// A count, or `auto`. `Agreed` checks the upper bound.

@@ -89,6 +89,7 @@ impl Draft {
     fn end(&mut self, call: &Call<'_>, verdict: Option<Verdict>) -> Option<Ended> {
         self.folds_pages = false;
         let rows = self.rows.get_mut();
+        rows.misses += u32::from(!call.source.confirm_absent());
         if rows.misses > 0 && !canary::armed(Canary::MissLooksAbsent) {
             return None;
         }

@@ -55,6 +55,13 @@ impl Meter {
     #[inline]
     pub(super) fn step(&mut self) {
         self.steps += 1;
+        if self.steps > STEPS_MAX || self.touched_bytes > TOUCHED_BYTES_MAX {
+            self.pass_limit();
+        }
+    }
+
+    #[cold]
+    fn pass_limit(&mut self) {
         self.check(Limit::Steps, STEPS_MAX, self.steps);
         self.check(Limit::TouchedBytes, TOUCHED_BYTES_MAX, self.touched_bytes);
         assert!(self.steps <= STEPS_MAX, "an event without end");

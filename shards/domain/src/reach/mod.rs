@@ -72,6 +72,11 @@ pub trait Reach: Sync {
         false
     }
 
+    /// Whether any of its kinds is history, and so grows for as long as it serves (G30).
+    fn has_history(&self) -> bool {
+        false
+    }
+
     /// Whether this version sweeps entities that exist, for a new index or for its author. The next one waits (A13).
     fn fills(&self) -> bool {
         false
@@ -150,6 +155,10 @@ pub struct Change<'a> {
     pub loaded: Loaded,
     /// See [`Reach::is_page`].
     pub is_page: bool,
+    /// See [`View::mark_history`].
+    pub is_history: bool,
+    /// If the run has only appended to this page: the bytes that it had before. Otherwise 0.
+    pub unchanged: usize,
 }
 
 /// How the rules have rejected an event. Its outcome holds both, so an undo can take the same note again (Y21).
@@ -222,6 +231,12 @@ pub trait Source {
         self.load(entity, out)
     }
 
+    /// A source may call an entity absent before it is sure, so that it need not wait for memory. It makes sure here,
+    /// at the end of a run. False means that one of them was a miss.
+    fn confirm_absent(&self) -> bool {
+        true
+    }
+
     /// The entity will probably be loaded soon.
     fn expect(&self, _entity: EntityId) {}
 
@@ -271,3 +286,6 @@ pub const CHANGES_MAX: usize = 250;
 
 /// What a change counts beside its state.
 pub const CHANGE_BYTES: usize = 22;
+
+/// One run asks for so many loads at most.
+pub const MISSES_MAX: u32 = 256;

@@ -6,7 +6,7 @@ use assize_wire::EngineVersion;
 use assize_wire::canary::{self, Canary};
 
 use super::meter::Meter;
-use super::{Call, Change, LARGE_STATE_BYTES_MAX, Loaded, Scope};
+use super::{Call, Change, LARGE_STATE_BYTES_MAX, Loaded, MISSES_MAX, Scope};
 use crate::EntityId;
 
 #[derive(Default)]
@@ -31,6 +31,7 @@ pub(super) struct Row {
     pub(super) entity: EntityId,
     pub(super) loaded: Loaded,
     is_page: bool,
+    is_history: bool,
     /// Its place in [`Rows::index`].
     indexed: u32,
     now: Version,
@@ -41,6 +42,8 @@ pub(super) struct Row {
 struct Version {
     from: u32,
     length: u16,
+    /// So many of its first bytes are the state that was loaded. Only appends keep any.
+    unchanged: u16,
     is_present: bool,
     is_written: bool,
 }
@@ -62,6 +65,7 @@ impl Rows {
         self.response.clear();
         self.partitions.clear();
         self.partitions.extend(call.named.iter().map(|entity| call.homes.partition(*entity)));
+        self.partitions.dedup();
         self.scope = call.reach.scope(call.event.payload());
         self.meter = Meter::new(call.engine < EngineVersion::V9);
         self.misses = 0;
@@ -89,6 +93,7 @@ impl Rows {
         &self.rows
     }
 
+    #[inline]
     pub(super) fn may_use(&self, entity: EntityId, call: &Call<'_>) -> bool {
         match self.scope.follows {
             true => self.partitions.contains(&call.homes.partition(entity)),
@@ -97,20 +102,17 @@ impl Rows {
     }
 
     /// The row of an entity. `None` once this run cannot count: the logic then sees it as absent, and mostly ends.
+    #[inline]
     pub(super) fn row(&mut self, entity: EntityId, call: &Call<'_>) -> Option<usize> {
-        let place = self.place_of(entity);
-        let known = self.rows.get(self.index[place] as usize);
-        let is_page = known.map_or_else(|| call.reach.is_page(entity), |row| row.is_page);
-        if self.meter.counts(is_page) {
+        // Mostly the rules write what they have just loaded.
+        let last = self.rows[self.first..].last().filter(|row| row.entity == entity);
+        let place = last.map_or_else(|| self.place_of(entity), |row| row.indexed as usize);
+        let row = self.index[place] as usize;
+        let Some(known) = self.rows.get(row) else { return self.load(entity, place, call) };
+        if self.meter.counts(known.is_page) {
             self.meter.step();
         }
-        if self.meter.excess.is_some() {
-            return None;
-        }
-        match self.index[place] {
-            NONE => self.load(entity, is_page, place, call),
-            row => Some(row as usize),
-        }
+        self.meter.excess.is_none().then_some(row)
     }
 
     /// Whether an entity existed before the event's transaction.
@@ -136,7 +138,15 @@ impl Rows {
         place
     }
 
-    fn load(&mut self, entity: EntityId, is_page: bool, place: usize, call: &Call<'_>) -> Option<usize> {
+    #[inline(never)]
+    fn load(&mut self, entity: EntityId, place: usize, call: &Call<'_>) -> Option<usize> {
+        let is_page = call.reach.is_page(entity);
+        if self.meter.counts(is_page) {
+            self.meter.step();
+        }
+        if self.meter.excess.is_some() {
+            return None;
+        }
         assert!(
             self.may_use(entity, call),
             "the rules used the entity {entity}, which is out of the event's reach"
@@ -158,7 +168,8 @@ impl Rows {
         };
         let now = self.version_from(from, is_page, loaded.is_present);
         self.index[place] = self.rows.len() as u32;
-        self.rows.push(Row { entity, loaded, is_page, indexed: place as u32, now });
+        let now = Version { unchanged: now.length, ..now };
+        self.rows.push(Row { entity, loaded, is_page, is_history: false, indexed: place as u32, now });
         if 2 * self.rows.len() > self.index.len() {
             self.grow_index();
         }
@@ -183,9 +194,10 @@ impl Rows {
         if self.meter.counts(is_page) {
             self.meter.touch(length);
         }
-        Version { from: from as u32, length: length as u16, is_present, is_written: false }
+        Version { from: from as u32, length: length as u16, unchanged: 0, is_present, is_written: false }
     }
 
+    #[inline]
     pub(super) fn state(&self, row: usize) -> Option<&[u8]> {
         let Version { from, length, is_present, .. } = self.rows[row].now;
         is_present.then(|| &self.bytes[from as usize..][..length.into()])
@@ -196,12 +208,41 @@ impl Rows {
     pub(super) fn write(&mut self, row: usize, kept: Option<usize>, write: impl FnOnce(&mut Vec<u8>)) {
         let from = self.bytes.len();
         let old = self.rows[row].now.from as usize;
-        self.bytes.extend_from_within(old..old + kept.unwrap_or(0));
+        if let Some(kept @ 1..) = kept {
+            self.bytes.extend_from_within(old..old + kept);
+        }
         write(&mut self.bytes);
         let now =
             Version { is_written: true, ..self.version_from(from, self.rows[row].is_page, kept.is_some()) };
         let before = self.replace(row, now);
         self.writes.push(Write { row: row as u32, before });
+    }
+
+    /// Adds bytes to the end of a page that exists.
+    #[inline]
+    pub(super) fn append(&mut self, row: usize, bytes: &[u8]) {
+        let Row { now: old, is_page, .. } = self.rows[row];
+        assert!(is_page && old.is_present, "A25: only a page that exists takes an append");
+        let kept = old.from as usize..old.from as usize + usize::from(old.length);
+        // Mostly the page was loaded last. Then both versions share its bytes.
+        let from = if kept.end == self.bytes.len() { kept.start } else { self.bytes.len() };
+        if from != kept.start {
+            self.bytes.extend_from_within(kept);
+        }
+        self.bytes.extend_from_slice(bytes);
+        let now =
+            Version { is_written: true, unchanged: old.unchanged, ..self.version_from(from, is_page, true) };
+        let before = self.replace(row, now);
+        self.writes.push(Write { row: row as u32, before });
+    }
+
+    /// It counts no step, so that the mark changes no outcome.
+    #[inline]
+    pub(super) fn mark_history(&mut self, entity: EntityId) {
+        let row = self.index[self.place_of(entity)];
+        if let Some(row) = self.rows.get_mut(row as usize) {
+            row.is_history = true;
+        }
     }
 
     #[inline]
@@ -238,8 +279,9 @@ impl Rows {
     /// By their first write.
     pub(super) fn changes(&self) -> impl Iterator<Item = Change<'_>> {
         self.writes.iter().filter(|write| !write.before.is_written).map(|write| {
-            let Row { entity, loaded, is_page, .. } = self.rows[write.row as usize];
-            Change { entity, state: self.state(write.row as usize), loaded, is_page }
+            let Row { entity, loaded, is_page, is_history, now, .. } = self.rows[write.row as usize];
+            let state = self.state(write.row as usize);
+            Change { entity, state, loaded, is_page, is_history, unchanged: now.unchanged.into() }
         })
     }
 }
@@ -247,6 +289,3 @@ impl Rows {
 const NONE: u32 = u32::MAX;
 const INDEX_PLACES_MIN: usize = 1024;
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
-
-/// One run asks for so many loads at most.
-const MISSES_MAX: u32 = 256;

@@ -36,6 +36,27 @@ impl<'a> View<'a> {
         self.write(entity, Some(kept), write);
     }
 
+    /// Adds bytes to the end of a page that exists. If the event does nothing else to it, its piece has only those
+    /// (A25).
+    pub fn append(self, page: EntityId, bytes: &[u8]) {
+        let rows: &mut Rows = &mut self.rows.borrow_mut();
+        assert!(!rows.scope.is_query, "a query must not change an entity");
+        if let Some(row) = rows.row(page, self.call) {
+            rows.append(row, bytes);
+        }
+    }
+
+    /// A hint that an entity which this run has created will probably never change (G24). No outcome depends on it.
+    pub fn mark_history(self, entity: EntityId) {
+        self.rows.borrow_mut().mark_history(entity);
+    }
+
+    /// The entities that the event names, each once and in the order of its bytes.
+    #[must_use]
+    pub fn named(self) -> &'a [EntityId] {
+        self.call.named
+    }
+
     /// Makes an entity absent.
     pub fn remove(self, entity: EntityId) {
         self.write(entity, None, |_| {});
@@ -68,6 +89,7 @@ impl<'a> View<'a> {
 
     /// Whether an entity is within reach.
     #[must_use]
+    #[inline]
     pub fn may_use(self, entity: EntityId) -> bool {
         self.rows.borrow().may_use(entity, self.call)
     }

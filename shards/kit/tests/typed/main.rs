@@ -6,6 +6,7 @@ mod bank;
 mod dates;
 mod encoding;
 mod first_ledger;
+mod history;
 mod ids;
 mod indexes;
 mod labels;

@@ -6,25 +6,29 @@
 //! * *clean*, and may go once that row is in a run;
 //! * or *loading*, from when somebody wants it until the runs have answered.
 //!
-//! Absent is a state here, too: such a record stays until it is evicted, and its row is a tombstone.
+//! Absent is a state here, too: such a record stays until it is evicted, and its row is a tombstone. Outside a claim,
+//! an entity that no filter matches gets no record.
 //!
 //! Invariants, which `Store::check_rows` checks:
-//! * `sum` is over every entity that exists and has no changed record;
-//! * an entity without a record has its newest row in a run, or none.
+//! * the sum is over every entity that exists and has no changed record, less the rows that history has not summed yet;
+//! * an entity without a record has its newest row in a run or in a batch of history, or none.
 
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use assize_wire::canary::{self, Canary};
-use assize_wire::checkpoint::{ENTITY_HEAD_BYTES, SumDigest};
-use assize_wire::large::LARGE;
+use assize_wire::checkpoint::SumDigest;
 use assize_wire::routing::hash_of_body;
 
+use super::bits::Bits;
 use super::entities::{CHANGED, CLEAN, Entities, FLAGS, HAS_ROW, IN_USE, NOBODY, TIMED, USED};
+use super::pool::MemoryPool;
+use super::sum::RunningSum;
 use crate::Name;
 use crate::lsm::disk::{Damage, Disk, DiskRead, Ticket};
 use crate::lsm::runs::{Row, Search, Sought};
-use crate::state::{ABSENT, LOADING, State};
+use crate::state::{LOADING, State};
 
 /// What the memtable knows beside its records, once it has turned to runs.
 #[derive(Debug, Default)]
@@ -34,11 +38,19 @@ pub(crate) struct Cache {
     limit: u32,
     /// Records at which it turns to runs.
     turns_at: u32,
-    /// Both of those, while no state lies outside its record.
-    budget: (u32, u32),
+    /// The limit while no state lies outside its record, and there is no history.
+    budget: u32,
+    /// The budget has room for all entities that the capacity allows.
+    holds_capacity: bool,
+    /// It turns to runs at so many records, whatever its budget (G28).
+    pub(crate) whole_max: u32,
+    pool: Option<Arc<MemoryPool>>,
     pub(crate) timed: u32,
     pub(super) clean: u32,
-    pub(crate) sum: SumDigest,
+    /// The records that are changed.
+    pub(super) changed: Bits,
+    /// While a checkpoint is taken, that has the part of the sum which counts for its slot.
+    pub(crate) sum: RunningSum,
     /// By record.
     pub(super) notes: Vec<Note>,
     /// Records that so many reads wait for.
@@ -58,10 +70,8 @@ pub(crate) struct Cache {
 }
 
 impl Cache {
-    pub(super) fn of(limit: u32, capacity: u32) -> Cache {
-        // Where all that the capacity allows fits, nothing is to go to the disk.
-        let turns_at: u32 = if limit >= capacity { limit } else { limit / 2 };
-        Cache { limit, turns_at, budget: (limit, turns_at), ..Cache::default() }
+    pub(super) fn of(budget: u32, capacity: u32) -> Cache {
+        Cache { holds_capacity: budget >= capacity, whole_max: u32::MAX, ..Cache::default() }
     }
 }
 
@@ -74,6 +84,8 @@ pub(crate) struct CacheCounts {
     pub(crate) pages_read: u64,
     pub(crate) newly_changed: u64,
     pub(crate) spills: u64,
+    /// Of held turns, in plain events.
+    pub(crate) held_work: u64,
 }
 
 /// What is kept beside a clean record.
@@ -91,14 +103,16 @@ impl Entities {
     pub(crate) fn turn_to_runs(&mut self) {
         self.cache.is_on = true;
         self.cache.notes.resize(self.fresh as usize, Note::default());
+        self.cache.changed = Bits::below(self.fresh);
+        (0..self.free.len()).for_each(|at| self.cache.changed.clear(self.free[at]));
     }
 
-    /// A record was just added. The runs may know its entity.
+    /// A record was just added. `loads`: the runs may know its entity.
     #[inline(never)]
-    pub(super) fn begin_load(&mut self, at: u32, hash: u64) {
+    pub(super) fn begin_clean(&mut self, at: u32, loads: bool) {
         self.record_mut(at)[FLAGS] |= CLEAN;
         self.cache.clean += 1;
-        if self.runs.now().may_have(hash) {
+        if loads {
             self.set_mark(at, LOADING);
             self.cache.wanted.push_front(at);
         }
@@ -108,7 +122,8 @@ impl Entities {
     /// Loads entities that nobody waits for yet, after all others (G11).
     pub(crate) fn warm(&mut self, names: &[Name]) {
         let before: usize = self.cache.wanted.len();
-        self.look_up(names, |entities, at| entities.record_mut(at)[FLAGS] |= USED);
+        names.iter().for_each(|name| self.prefetch_name(name));
+        names.iter().for_each(|name| _ = self.reach(name));
         let new: usize = self.cache.wanted.len() - before;
         self.cache.wanted.rotate_left(new);
         self.cache.counts.claimed_loads += new as u64;
@@ -128,20 +143,58 @@ impl Entities {
         self.load(at).mark == LOADING
     }
 
-    /// The record of an entity that is used outside a claim. It may be loading. Only a cache gives an absent one a
-    /// record.
-    #[inline]
+    /// The record of an entity that is used outside a claim. It may be loading. None if the entity is absent, and has
+    /// no record.
     pub(crate) fn reach(&mut self, name: &Name) -> Option<u32> {
-        if !self.cache.is_on {
-            return self.find(name);
+        self.reach_record(name).or_else(|| self.reach_if_stored(name))
+    }
+
+    /// The same if it has a record already. Otherwise this announces a call of [`Entities::reach_if_stored`].
+    #[inline]
+    pub(crate) fn reach_record(&mut self, name: &Name) -> Option<u32> {
+        let hash = self.hash(name);
+        let found = self.find_hashed(name, hash);
+        match found {
+            _ if !self.cache.is_on => {}
+            Some(at) => self.record_mut(at)[FLAGS] |= USED,
+            None => self.runs.prefetch(name, hash),
         }
+        found
+    }
+
+    /// The record of an entity that had none, if the runs may know it. It is loading then.
+    #[inline]
+    pub(crate) fn reach_if_stored(&mut self, name: &Name) -> Option<u32> {
+        self.runs.may_have(name, self.hash(name)).then_some(())?;
         let at: u32 = self.find_or_add(name);
         self.record_mut(at)[FLAGS] |= USED;
         Some(at)
     }
 
-    /// Begins as many loads as may be under way. True if one has ended at once: a merge has replaced the runs whose
-    /// filters matched.
+    /// How many rows a start may load before anybody asks.
+    pub(crate) fn room_for_warming(&self) -> u64 {
+        (self.cache.limit / 2).into()
+    }
+
+    /// Loads an entity of a shard that has run nothing yet, from its newest row (G31).
+    pub(crate) fn install_early(&mut self, row: Row<'_>) {
+        if row.state().is_present() && u64::from(self.records()) < self.room_for_warming() {
+            let at: u32 = self.add_known_absent(&row.name());
+            self.set_mark(at, LOADING);
+            self.install(at, row.state());
+        }
+    }
+
+    /// Somebody knows that no run has this entity. What the disk still brings for it is ignored.
+    #[cold]
+    pub(super) fn end_load_as_absent(&mut self, at: u32) {
+        self.cache.wanted.retain(|wanted| *wanted != at);
+        self.cache.loading.retain(|_, (loading, _)| *loading != at);
+        self.install(at, State::of(None));
+    }
+
+    /// Begins as many loads as may be under way. True if one has ended at once: a batch of history has its row, or a
+    /// merge has replaced the runs whose filters matched.
     pub(crate) fn begin_loads(&mut self, disk: &mut Disk) -> bool {
         let mut has_ended: bool = false;
         while self.cache.loading.len() < LOADS_MAX
@@ -149,7 +202,7 @@ impl Entities {
         {
             self.cache.counts.loads += 1;
             let under_way: usize = self.cache.loading.len();
-            self.go_on_loading(at, Search::new(self.runs.now(), *self.name(at)), disk);
+            self.go_on_loading(at, self.runs.search(*self.name(at)), disk);
             has_ended |= self.cache.loading.len() == under_way;
         }
         has_ended
@@ -176,7 +229,7 @@ impl Entities {
     fn go_on_loading(&mut self, at: u32, mut search: Search, disk: &mut Disk) {
         match search.next_page() {
             Some(place) => drop(self.cache.loading.insert(disk.ask(place, false), (at, search))),
-            None => self.install(at, State { mark: ABSENT, bytes: &[] }),
+            None => self.install(at, search.outside_runs()),
         }
     }
 
@@ -224,20 +277,17 @@ impl Entities {
     pub(super) fn soil(&mut self, at: u32) {
         assert!(self.record(at)[FLAGS] & IN_USE != 0, "record {at} is not in use");
         self.verify(at);
-        let hash: SumDigest = self.hash_of_state(at);
-        self.cache.sum.remove(hash);
         // Only a slot of the checkpoint changes a record that the checkpoint still wants.
-        if self.is_wanted(at) || canary::armed(Canary::SumBookedEarly) {
-            self.saving.iter_mut().for_each(|saving| saving.sum.remove(hash));
-        }
+        self.book(at, self.is_wanted(at) || canary::armed(Canary::SumBookedEarly), RunningSum::remove);
         self.record_mut(at)[FLAGS] &= !CLEAN;
+        self.cache.changed.set(at);
         self.cache.clean -= 1;
         self.cache.counts.newly_changed += 1;
     }
 
-    /// Takes the row of a changed record, which is clean then. Returns its hash.
-    pub(super) fn take_row(&mut self, at: u32) -> SumDigest {
-        let (hash, is_present) = (self.hash_of_state(at), self.load(at).is_present());
+    /// Takes the row of a changed record, which is clean then.
+    pub(super) fn take_row(&mut self, at: u32, is_of_checkpoint: bool) {
+        let is_present: bool = self.load(at).is_present();
         let had_row: bool = self.record(at)[FLAGS] & HAS_ROW != 0;
         if is_present || had_row {
             self.cache.notes[at as usize].batch = self.give_row(at);
@@ -245,28 +295,29 @@ impl Entities {
         self.mark_clean(at);
         let flags: &mut u8 = &mut self.record_mut(at)[FLAGS];
         *flags = *flags & !HAS_ROW | if is_present { HAS_ROW } else { 0 };
-        self.cache.sum.join(hash);
-        hash
+        self.book(at, is_of_checkpoint, RunningSum::add);
     }
 
     pub(super) fn mark_clean(&mut self, at: u32) {
         self.record_mut(at)[FLAGS] |= CLEAN;
+        self.cache.changed.clear(at);
         self.cache.notes[at as usize].check = self.check_of(at);
         self.cache.clean += 1;
     }
 
-    /// What a record adds to a sum.
-    pub(crate) fn hash_of_state(&self, at: u32) -> SumDigest {
-        let Some(state) = self.state(at) else { return SumDigest::EMPTY };
-        if state.len() >= LARGE.into() {
-            let mut row: Vec<u8> = Vec::with_capacity(ENTITY_HEAD_BYTES + 2 + state.len());
-            Row::encode(self.name(at), State::of(Some(state)), &mut row);
-            return SumDigest::of(&row);
-        }
-        let mut row = [0; ENTITY_HEAD_BYTES + u8::MAX as usize];
-        row[..ENTITY_HEAD_BYTES].copy_from_slice(&Row::head(self.name(at), state.len() as u8));
-        row[ENTITY_HEAD_BYTES..][..state.len()].copy_from_slice(state);
-        SumDigest::of(&row[..ENTITY_HEAD_BYTES + state.len()])
+    /// The sum over all entities that have no changed record.
+    pub(crate) fn sum_of_unchanged(&self) -> SumDigest {
+        let mut sum: SumDigest = self.cache.sum.value();
+        self.saving.iter().for_each(|saving| sum.join(saving.sum.value()));
+        sum.join(self.runs.history.unsummed());
+        sum
+    }
+
+    /// The sum over the entities of these records.
+    pub(crate) fn sum_of_records(&self, records: impl Iterator<Item = u32>) -> SumDigest {
+        let mut sum = RunningSum::default();
+        records.for_each(|at| sum.add(self.name(at), self.load_any(at)));
+        sum.value()
     }
 
     /// Notes the damage if a clean record is not what it was (G19). No digest would show it while nothing changes it.
@@ -287,6 +338,8 @@ impl Entities {
     pub(crate) fn check_cache(&self) {
         let Cache { is_on, notes, wanted, loading, pins, .. } = &self.cache;
         assert_eq!(notes.len(), if *is_on { self.fresh as usize } else { 0 }, "notes");
+        let is_listed = |at: &u32| self.cache.changed.has(*at) == (*is_on && self.is_changed(*at));
+        assert!((0..self.fresh).all(|at| is_listed(&at)), "G13: a checkpoint would miss a changed record");
         let mut loads: Vec<u32> = wanted.iter().chain(loading.values().map(|(at, _)| at)).copied().collect();
         loads.sort_unstable();
         assert!(loads.is_sorted_by(|a, b| a < b), "a record is loaded twice");
@@ -313,13 +366,24 @@ impl Entities {
         !self.cache.is_on && self.records() >= self.cache.turns_at && self.saving.is_none()
     }
 
-    /// It takes fewer records by as much as their large states add on average (A8).
-    pub(super) fn fit_budget(&mut self) {
+    /// The budget has the memory of so many records from now on.
+    pub(super) fn set_budget(&mut self, records: u32) {
+        self.cache.budget = records;
+        self.runs.set_history_budget(u64::from(records) * self.stride as u64 / 2);
+        self.fit_budget();
+    }
+
+    /// It takes fewer records by as much as their large states add on average (A8). History gets half of the budget.
+    pub(crate) fn fit_budget(&mut self) {
+        let Cache { budget, holds_capacity, whole_max, .. } = self.cache;
         // The first few states must not stand for all.
-        let own: u64 = u64::from(self.records().max(self.cache.budget.0 / 64).max(1)) * self.stride as u64;
+        let own: u64 = u64::from(self.records().max(budget / 64).max(1)) * self.stride as u64;
         let share: u64 = (own << 16) / (own + self.overflow.bytes);
+        let share: u64 = if self.runs.history.is_used() { share / 2 } else { share };
         let fitted = |records: u32| (((u64::from(records) * share) >> 16) as u32).max(records.min(8));
-        (self.cache.limit, self.cache.turns_at) = (fitted(self.cache.budget.0), fitted(self.cache.budget.1));
+        self.cache.limit = fitted(budget);
+        // Where all that the capacity allows fits, nothing is to go to the disk.
+        self.cache.turns_at = fitted(if holds_capacity { budget } else { budget / 2 }).min(whole_max);
         self.runs.batch_rows = (self.cache.limit / 8).max(1);
     }
 
@@ -341,7 +405,7 @@ impl Entities {
                 || self.is_spill_due()
                 || may_evict && self.is_eviction_due()
         };
-        self.is_full() && makes_room() || self.runs.are_too_many()
+        self.is_full() && makes_room() || self.runs.are_too_many() || self.runs.history.is_full()
     }
 
     /// Turns have ended or rows are written, so the hands may find something again.
@@ -369,8 +433,8 @@ impl Entities {
         for _ in 0..self.cache.spill_left.min(STEP_RECORDS) {
             let at: u32 = self.cache.spill_hand % self.fresh;
             (self.cache.spill_hand, self.cache.spill_left) = (at + 1, self.cache.spill_left - 1);
-            if self.is_changed(at) && self.queue(at) == NOBODY {
-                self.take_row(at);
+            if self.cache.changed.has(at) && self.queue(at) == NOBODY {
+                self.take_row(at, false);
                 self.look_again();
             }
             if self.runs.sealed() > sealed {
@@ -419,6 +483,41 @@ impl Entities {
         let is_written: bool = self.runs.has_landed(self.cache.notes[at as usize].batch)
             || canary::armed(Canary::EvictedUnwritten);
         is_written && self.queue(at) == NOBODY && !self.is_loading(at) && !self.cache.pins.contains_key(&at)
+    }
+}
+
+/// Memory that the shards share (G29).
+impl Entities {
+    /// Gives the pool what it does not need yet of its budget.
+    pub(crate) fn join_pool(&mut self, pool: Arc<MemoryPool>) {
+        let share = self.cache.budget;
+        // Where the whole capacity fits, nobody needs more.
+        if self.cache.holds_capacity {
+            return;
+        }
+        pool.give(share - share.div_ceil(4));
+        self.cache.pool = Some(pool);
+        self.set_budget(share.div_ceil(4));
+        self.take_from_pool();
+    }
+
+    /// Takes memory before the shard would turn to runs, evict, or cut its history into small runs.
+    #[inline]
+    pub(crate) fn take_from_pool(&mut self) {
+        while let Some(pool) = &self.cache.pool
+            && self.needs_memory()
+            && let taken @ 1.. = pool.take(self.cache.budget.div_ceil(8))
+        {
+            self.set_budget(self.cache.budget.saturating_add(taken));
+        }
+    }
+
+    fn needs_memory(&self) -> bool {
+        if self.cache.is_on {
+            self.records() >= self.cache.limit - self.cache.limit / 4 || self.runs.history_needs_memory()
+        } else {
+            self.records() >= self.cache.turns_at && self.cache.turns_at < self.cache.whole_max
+        }
     }
 }
 

@@ -13,6 +13,7 @@ use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use assize_wire::Slot;
 use assize_wire::large::LARGE;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
@@ -20,6 +21,7 @@ use super::cache::{Cache, Note};
 use super::growth::{Growth, first_positions};
 use super::overflow::{Overflow, number_in};
 use super::saving::Saving;
+use super::sum::RunningSum;
 use crate::Name;
 use crate::budget::Budget;
 use crate::index::Index;
@@ -39,14 +41,12 @@ pub(crate) struct Entities {
     pub(crate) cache: Cache,
     pub(crate) runs: Runs,
     /// Records that were in use and are not.
-    free: Vec<u32>,
+    pub(super) free: Vec<u32>,
     /// Records at or above this one were never in use.
     pub(super) fresh: u32,
     present: u64,
     /// Bytes of all states, until it turns to runs.
     state_bytes: u64,
-    /// What the flag [`SAVED`] of a record is when no checkpoint wants it any more.
-    pub(super) saved_flag: u8,
     /// The checkpoint that is being taken.
     pub(super) saving: Option<Saving>,
     /// By the top byte of an id: a bit for each domain, modulo 64, in which its entity may have a timer.
@@ -62,7 +62,7 @@ impl Entities {
     pub(crate) fn new(capacity: u32, state_bytes_max: usize, seed: u64, budget: &Budget) -> Entities {
         let (order, limit) = (Order { seed, mask: budget.grain.hash_mask }, budget.entities);
         let records: u32 = capacity.min(limit.saturating_add(limit / 4));
-        Entities {
+        let mut entities = Entities {
             chunks: Vec::new(),
             stride: record_bytes(state_bytes_max),
             overflow: Overflow::default(),
@@ -70,17 +70,18 @@ impl Entities {
             growth: Growth::default(),
             order,
             cache: Cache::of(limit, capacity),
-            runs: Runs::new(order, limit / 8, budget.grain),
+            runs: Runs::new(order, budget.grain),
             free: Vec::new(),
             fresh: 0,
             present: 0,
             state_bytes: 0,
-            saved_flag: 0,
             saving: None,
             watched: [0; 256],
             changed: Vec::new(),
             loaded: Vec::new(),
-        }
+        };
+        entities.set_budget(limit);
+        entities
     }
 
     /// How many entities exist.
@@ -118,12 +119,19 @@ impl Entities {
 
     /// Announces a look-up.
     pub(crate) fn prefetch_name(&self, name: &Name) {
-        self.index.prefetch(self.hash(name));
+        let hash = self.hash(name);
+        self.index.prefetch(hash);
+        if let Some((old, _)) = &self.growth.old {
+            old.prefetch(hash);
+        }
     }
 
     /// Probably the record of an entity, once its look-up was announced; else any number.
     pub(crate) fn guess(&self, name: &Name) -> u32 {
-        self.index.guess(self.hash(name))
+        let hash = self.hash(name);
+        let Some((old, _)) = &self.growth.old else { return self.index.guess(hash) };
+        // A large index takes seconds to grow, and most records are in the old one meanwhile.
+        self.index.find(hash, |_| true).or_else(|| old.find(hash, |_| true)).unwrap_or(NOBODY)
     }
 
     /// Once a record was announced: announces its look-up, and where its state lies.
@@ -142,6 +150,19 @@ impl Entities {
     pub(crate) fn prefetch_state(&self, at: u32) {
         if at < self.fresh && self.record(at)[MARK] == LARGE {
             self.overflow.get(&self.record(at)[STATE..]).iter().step_by(CACHE_LINE_BYTES).for_each(prefetch);
+        }
+    }
+
+    /// Announces the use of these entities and their states. The misses of each stage overlap.
+    pub(crate) fn prefetch_all(&self, names: &[Name]) {
+        for names in names.chunks(AHEAD) {
+            let mut guesses = [NOBODY; AHEAD];
+            for (guess, name) in guesses.iter_mut().zip(names) {
+                *guess = self.guess(name);
+                self.prefetch_record(*guess);
+            }
+            guesses[..names.len()].iter().for_each(|at| self.prefetch_place(*at));
+            guesses[..names.len()].iter().for_each(|at| self.prefetch_state(*at));
         }
     }
 
@@ -168,8 +189,20 @@ impl Entities {
 
     /// The record of an entity, if it has one.
     pub(crate) fn find(&self, name: &Name) -> Option<u32> {
-        let (hash, is_it) = (self.hash(name), |at| self.is_of(at, name));
-        self.index.find(hash, is_it).or_else(|| self.growth.old.as_ref()?.0.find(hash, is_it))
+        self.find_hashed(name, self.hash(name))
+    }
+
+    #[inline]
+    pub(super) fn find_hashed(&self, name: &Name, hash: u64) -> Option<u32> {
+        match (self.index.find(hash, |at| self.is_of(at, name)), &self.growth.old) {
+            (None, Some((old, _))) => self.find_in_old(old, name, hash),
+            (found, _) => found,
+        }
+    }
+
+    #[inline(never)]
+    fn find_in_old(&self, old: &Index, name: &Name, hash: u64) -> Option<u32> {
+        old.find(hash, |at| self.is_of(at, name))
     }
 
     #[inline]
@@ -189,9 +222,38 @@ impl Entities {
         let hash: u64 = self.hash(name);
         let at: u32 = self.add_absent(name, hash);
         if self.cache.is_on {
-            self.begin_load(at, hash);
+            self.runs.prefetch(name, hash);
+            self.begin_clean(at, self.runs.may_have(name, hash));
         }
         at
+    }
+
+    /// The record of an entity that has no row, whatever the filters say.
+    pub(super) fn add_known_absent(&mut self, name: &Name) -> u32 {
+        let at: u32 = self.add_absent(name, self.hash(name));
+        if self.cache.is_on {
+            self.begin_clean(at, false);
+        }
+        at
+    }
+
+    /// Stores the state of an entity that was absent and had no record when the turn that holds this home looked.
+    /// `is_history`: its author expects that it never changes (G24).
+    pub(crate) fn create(&mut self, name: &Name, state: &[u8], is_history: bool, slot: Slot) {
+        let found = self.find(name);
+        // The index of timers knows only records.
+        if found.is_none() && is_history && self.cache.is_on && !self.is_watched(name) {
+            self.runs.append_history(name, State::of(Some(state)));
+            self.present += 1;
+            return;
+        }
+        let at = found.unwrap_or_else(|| self.add_known_absent(name));
+        // A filter may have come to match since, and a reader has asked for the entity. The runs would say "absent".
+        if self.is_loading(at) {
+            self.end_load_as_absent(at);
+        }
+        self.acquire(at, slot);
+        self.store_any(at, Some(state));
     }
 
     /// Adds an entity of a checkpoint, of which no run knows. False if it is here already.
@@ -199,6 +261,9 @@ impl Entities {
         let is_new: bool = self.find(name).is_none();
         if is_new {
             let at: u32 = self.add_absent(name, self.hash(name));
+            if self.cache.is_on {
+                self.cache.changed.set(at);
+            }
             self.store_any(at, Some(state));
         }
         is_new
@@ -214,11 +279,11 @@ impl Entities {
         let at = self.free.pop().unwrap_or_else(|| self.add_fresh());
         self.index.insert(hash, at);
         // A checkpoint begins when every record that its slot needs is there: it does not want a new one.
-        let saved_flag = self.saved_flag;
+        self.saving.iter_mut().for_each(|saving| saving.unsaved.clear(at));
         let record = self.record_mut(at);
         record[..MARK].copy_from_slice(name.as_bytes());
         record[MARK] = ABSENT;
-        record[FLAGS] = IN_USE | saved_flag;
+        record[FLAGS] = IN_USE;
         record[QUEUE..STATE].copy_from_slice(&NOBODY.to_le_bytes());
         at
     }
@@ -244,6 +309,27 @@ impl Entities {
             name_in(record),
             resolved(State { mark: record[MARK], bytes: &record[STATE..] }, &self.overflow),
         )
+    }
+
+    /// Adds a record's row to the sum of entities, or removes it (G17).
+    pub(super) fn book(
+        &mut self,
+        at: u32,
+        is_of_checkpoint: bool,
+        change: fn(&mut RunningSum, &Name, State<'_>),
+    ) {
+        let from = at as usize % CHUNK_RECORDS * self.stride;
+        let record: &[u8] = &self.chunks[at as usize / CHUNK_RECORDS].as_bytes()[from..from + self.stride];
+        let sum = self
+            .saving
+            .as_mut()
+            .filter(|_| is_of_checkpoint)
+            .map_or(&mut self.cache.sum, |saving| &mut saving.sum);
+        change(
+            sum,
+            name_in(record),
+            resolved(State { mark: record[MARK], bytes: &record[STATE..] }, &self.overflow),
+        );
     }
 
     /// Whether a record has a timer. The index of timers decides when such a one leaves the cache.
@@ -291,13 +377,44 @@ impl Entities {
     }
 
     /// The state of any entity.
-    #[inline]
-    pub(super) fn load_any(&self, at: u32) -> State<'_> {
+    #[inline(always)]
+    pub(crate) fn load_any(&self, at: u32) -> State<'_> {
         resolved(self.load(at), &self.overflow)
     }
 
     /// Sets the state of any entity.
+    #[inline]
     pub(crate) fn store_any(&mut self, at: u32, state: Option<&[u8]>) {
+        if !state.is_some_and(|state| self.overwrite(at, state)) {
+            self.replace(at, state);
+        }
+    }
+
+    /// The usual change of an entity that reaches: it has changed before, has no timer, and stays where it lies.
+    /// Returns false, and does nothing, for any other.
+    #[inline]
+    fn overwrite(&mut self, at: u32, state: &[u8]) -> bool {
+        let from = at as usize % CHUNK_RECORDS * self.stride;
+        let record = &mut self.chunks[at as usize / CHUNK_RECORDS].as_mut_bytes()[from..from + self.stride];
+        let (head, room) = record.split_first_chunk_mut::<STATE>().expect("a record has a head");
+        let is_watched = self.watched[usize::from(head[TAG])] >> (head[TAG + 1] % 64) & 1 == 1;
+        if head[FLAGS] & (IN_USE | CLEAN) != IN_USE || is_watched {
+            return false;
+        }
+        let before = match (head[MARK], room.get_mut(..state.len())) {
+            (LARGE, None) => self.overflow.overwrite(number_in(room), state),
+            (..LARGE, Some(room)) => {
+                room.copy_from_slice(state);
+                core::mem::replace(&mut head[MARK], state.len() as u8).into()
+            }
+            _ => return false,
+        };
+        self.state_bytes = (self.state_bytes + state.len() as u64).saturating_sub(before as u64);
+        true
+    }
+
+    #[inline(never)]
+    fn replace(&mut self, at: u32, state: Option<&[u8]>) {
         if !self.is_changed(at) {
             self.soil(at);
         }
@@ -446,7 +563,6 @@ impl Entities {
                 "record {at} of entity {id} is neither present nor wanted"
             );
         }
-        self.check_saving();
         assert_eq!(
             self.iter().filter(|at| self.record(*at)[MARK] == LARGE).count(),
             self.overflow.in_use(),
@@ -530,7 +646,6 @@ const STATE: usize = 24;
 pub(super) const IN_USE: u8 = 1;
 /// Its state is that of its last row.
 pub(super) const CLEAN: u8 = 2;
-pub(super) const SAVED: u8 = 4;
 /// The index of timers has not seen its state.
 pub(super) const CHANGED: u8 = 8;
 /// Somebody has used it since the clock hand passed.

@@ -6,7 +6,7 @@
 //! 2. When the index is full, the next one takes its place, and each new record brings some old ones over. Until then
 //!    those are found in the old index, which no longer changes.
 
-use super::entities::Entities;
+use super::entities::{Entities, FLAGS, IN_USE};
 use crate::index::{Clearing, Index, POSITIONS_MAX};
 
 /// What there is beside the index while it grows.
@@ -43,16 +43,27 @@ impl Entities {
                 self.growth.old = Some((core::mem::replace(&mut self.index, cleared.finish()), 0));
             }
         }
+        self.bring_over(BROUGHT_OVER);
+    }
+
+    /// A slot has ended. Few records may come, and each look-up in vain asks both indexes until the old one is gone.
+    pub(crate) fn grow_between_slots(&mut self) {
+        self.bring_over(BROUGHT_OVER_FOR_A_SLOT);
+    }
+
+    #[inline]
+    fn bring_over(&mut self, records: u32) {
         let Some((old, first)) = self.growth.old.take() else { return };
-        let end = old.positions().min(first + BROUGHT_OVER);
-        // No record is free while a fresh one is needed. One that was used again since is in the new index already.
+        let end = old.positions().min(first + records);
+        // A record that was used again since is in the new index already.
         for at in first..end {
             let hash = self.hash(self.name(at));
-            if self.index.find(hash, |found| found == at).is_none() {
+            if self.record(at)[FLAGS] & IN_USE != 0 && self.index.find(hash, |found| found == at).is_none() {
                 self.index.insert(hash, at);
             }
         }
-        (end..old.positions().min(end + BROUGHT_OVER)).for_each(|at| self.prefetch_name(self.name(at)));
+        (end..old.positions().min(end + BROUGHT_OVER))
+            .for_each(|at| self.index.prefetch(self.hash(self.name(at))));
         self.growth.old = (end < old.positions()).then_some((old, end));
     }
 }
@@ -62,3 +73,4 @@ const FIRST_POSITIONS_MAX: u32 = 1 << 15;
 
 /// Old records that each new one brings over.
 const BROUGHT_OVER: u32 = 4;
+const BROUGHT_OVER_FOR_A_SLOT: u32 = 256;

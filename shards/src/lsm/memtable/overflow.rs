@@ -26,6 +26,7 @@ impl Overflow {
     }
 
     /// Stores a state in the place that a record has, or in a new one.
+    #[inline]
     pub(super) fn put(&mut self, place: Option<u32>, state: &[u8]) -> u32 {
         self.bytes += place.map_or(BESIDE_BYTES, |_| 0);
         let at: u32 = place.or_else(|| self.free.pop()).unwrap_or_else(|| {
@@ -34,13 +35,22 @@ impl Overflow {
         });
         let (kept, room): (&mut Vec<u8>, usize) =
             (&mut self.states[at as usize], state.len().next_multiple_of(GRAIN_BYTES));
-        if !(room..=2 * room).contains(&kept.capacity()) {
+        let room: usize = if place.is_some() && room > kept.capacity() { room.max(KEPT_BYTES) } else { room };
+        if !(room..=KEPT_BYTES.max(2 * room)).contains(&kept.capacity()) {
             self.bytes -= core::mem::replace(kept, Vec::with_capacity(room)).capacity() as u64;
             self.bytes += kept.capacity() as u64;
         }
         kept.clear();
         kept.extend_from_slice(state);
         at
+    }
+
+    /// The same in a place that a record has. Returns the length of the state before.
+    #[inline]
+    pub(super) fn overwrite(&mut self, place: u32, state: &[u8]) -> usize {
+        let before: usize = self.states[place as usize].len();
+        self.put(Some(place), state);
+        before
     }
 
     pub(super) fn release(&mut self, at: u32) {
@@ -59,4 +69,7 @@ pub(super) fn number_in(record: &[u8]) -> u32 {
 }
 
 const GRAIN_BYTES: usize = 64;
+/// A state that grows gets so much memory at once, and keeps it when it shrinks.
+/// The tail of an index grows to this again and again (A25).
+const KEPT_BYTES: usize = 512;
 const BESIDE_BYTES: u64 = size_of::<Vec<u8>>() as u64;

@@ -7,12 +7,7 @@
 //!    queue every stripe up to the checkpoint has given it back, so its state is the one wanted: the pre-image is kept.
 //! 3. The walk over all records comes to it, once every stripe up to the checkpoint has given everything back.
 //!
-//! Once the records are a cache, saving takes the row of a changed record and leaves a clean one alone (G13).
-//!
-//! Whether a record is saved is one bit, whose meaning turns over with each checkpoint, so that beginning one touches
-//! no record.
-//!
-//! Invariants: while no checkpoint is taken every record in use is saved; the walk leaves only saved ones behind it.
+//! Once the records are a cache, saving takes the row of a changed record, and the walk visits only those (G13).
 
 use alloc::vec::Vec;
 
@@ -21,8 +16,11 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::{SavedEntity, SumDigest};
 
 use crate::limits::CHECKPOINT_STEP_PRE_IMAGE_BYTES;
+use crate::lsm::disk::Disk;
 
-use super::entities::{Entities, FLAGS, IN_USE, SAVED, USED};
+use super::bits::Bits;
+use super::entities::{Entities, FLAGS, IN_USE, USED};
+use super::sum::RunningSum;
 
 /// A checkpoint of a home's entities that is being taken.
 #[derive(Debug)]
@@ -33,10 +31,12 @@ pub(super) struct Saving {
     cursor: u32,
     /// Records from this one on were added later.
     end: u32,
+    /// Records that were neither added nor acquired since it began. Behind the walk these bits mean nothing.
+    pub(super) unsaved: Bits,
     /// Entities that were acquired before the walk came to them.
     pre_images: Vec<PreImages>,
     /// Of a cache: the sum over the entities after the slot, but for changed records that are not saved (G17).
-    pub(super) sum: SumDigest,
+    pub(super) sum: RunningSum,
     /// The walk only comes to its end, and takes nothing.
     is_given_up: bool,
 }
@@ -52,9 +52,16 @@ impl Entities {
     /// Begins a checkpoint after `slot`. Every turn of the slot is open, and none of a slot above it.
     pub(crate) fn begin_saving(&mut self, slot: Slot) {
         assert!(self.saving.is_none(), "a checkpoint of slot {slot} within another one");
-        self.saved_flag ^= SAVED;
-        let (end, sum) = (self.fresh, self.cache.sum);
-        self.saving = Some(Saving { slot, cursor: 0, end, pre_images: Vec::new(), sum, is_given_up: false });
+        self.runs.history.begin_checkpoint();
+        self.saving = Some(Saving {
+            slot,
+            cursor: 0,
+            end: self.fresh,
+            unsaved: Bits::below(self.fresh),
+            pre_images: Vec::new(),
+            sum: core::mem::take(&mut self.cache.sum),
+            is_given_up: false,
+        });
     }
 
     /// Nobody wants the rest of the checkpoint.
@@ -64,7 +71,18 @@ impl Entities {
 
     /// The checkpoint has listed its runs, or has none: spills may go on (G14). Returns the sum of a cache.
     pub(crate) fn end_saving(&mut self) -> SumDigest {
-        self.saving.take().map_or(SumDigest::EMPTY, |saving| saving.sum)
+        self.runs.history.end_checkpoint();
+        let sum: SumDigest = self.saving.take().map_or(SumDigest::EMPTY, |saving| saving.sum.value());
+        self.cache.sum.join(sum);
+        sum
+    }
+
+    /// One step of writing history. True if it did something.
+    pub(crate) fn write_history(&mut self, disk: &mut Disk) -> bool {
+        let Some(sum) = self.runs.write_history(disk) else { return false };
+        // Only its own batches are written while a checkpoint is taken (G26).
+        self.saving.as_mut().map_or(&mut self.cache.sum, |saving| &mut saving.sum).join(sum);
+        true
     }
 
     /// A turn of `slot` has the entity from now on, and may change it; every earlier turn is over for it. The one place
@@ -95,6 +113,9 @@ impl Entities {
             out.extend_from_slice(&encoded);
             return Some(count);
         }
+        if self.cache.is_on {
+            return self.save_next_changed(records).then_some(0);
+        }
         let (from, mut to) = (saving.cursor, saving.end.min(saving.cursor + records));
 
         let mut count = 0;
@@ -115,11 +136,27 @@ impl Entities {
         (from < to).then_some(count)
     }
 
-    /// Panics when a promise at the head of this file is broken.
-    pub(super) fn check_saving(&self) {
-        let walked = self.saving.as_ref().map_or(self.fresh, |saving| saving.cursor);
-        let missed = (0..walked).find(|at| self.is_wanted(*at));
-        assert!(missed.is_none(), "record {missed:?} is behind the walk and not saved");
+    /// The same in a cache, for so many changed records. False when there are no more.
+    fn save_next_changed(&mut self, records: u32) -> bool {
+        let Some(Saving { cursor: from, end, .. }) = self.saving else { return false };
+        let end = end.min(from.saturating_add(records.saturating_mul(SKIPPED_FOR_A_RECORD)));
+        let mut cursor = from;
+        for _ in 0..records {
+            let Some(at) = self.cache.changed.first_in(cursor, end) else {
+                cursor = end;
+                break;
+            };
+            let later = |distance: u32| self.cache.changed.first_in(end.min(at + distance), end);
+            later(24).inspect(|later| self.prefetch_record(*later));
+            later(12).inspect(|later| self.prefetch_place(*later));
+            later(4).inspect(|later| self.prefetch_state(*later));
+            if self.is_wanted(at) {
+                self.save(at, &mut Vec::new());
+            }
+            cursor = at + 1;
+        }
+        self.saving.iter_mut().for_each(|saving| saving.cursor = cursor);
+        from < cursor
     }
 
     #[cold]
@@ -136,17 +173,16 @@ impl Entities {
         }
     }
 
+    #[inline]
     pub(super) fn is_wanted(&self, at: u32) -> bool {
-        let flags = self.record(at)[FLAGS];
-        flags & IN_USE != 0 && flags & SAVED != self.saved_flag
+        self.saving.as_ref().is_some_and(|saving| at >= saving.cursor && saving.unsaved.has(at))
+            && self.record(at)[FLAGS] & IN_USE != 0
     }
 
     /// Appends the entity if it exists, and says whether it did. A cache appends nothing.
     #[inline]
     fn save(&mut self, at: u32, out: &mut Vec<u8>) -> bool {
-        let saved_flag = self.saved_flag;
-        let flags = &mut self.record_mut(at)[FLAGS];
-        *flags = *flags & !SAVED | saved_flag;
+        self.saving.iter_mut().for_each(|saving| saving.unsaved.clear(at));
         let is_given_up: bool = self.saving.as_ref().is_some_and(|saving| saving.is_given_up);
         if self.cache.is_on {
             self.save_row(at, is_given_up);
@@ -160,12 +196,15 @@ impl Entities {
     #[inline(never)]
     fn save_row(&mut self, at: u32, is_given_up: bool) {
         if !self.is_changed(at) {
-            self.verify(at);
-        } else if !is_given_up {
-            let hash: SumDigest = self.take_row(at);
-            self.saving.iter_mut().for_each(|saving| saving.sum.join(hash));
+            return;
+        }
+        if !is_given_up {
+            self.take_row(at, true);
         } else if canary::armed(Canary::GivenUpClears) {
             self.mark_clean(at);
         }
     }
 }
+
+/// The walk passes so many clean records in the time that it takes for a changed one.
+const SKIPPED_FOR_A_RECORD: u32 = 1024;

@@ -1,5 +1,6 @@
 //! The records against a map, and the queues.
 
+mod history;
 mod stored;
 
 use alloc::collections::BTreeMap;

@@ -1,6 +1,8 @@
-//! Compaction: neighbouring runs merge (G15), so that a load asks few filters and the log's beginning comes free.
+//! Compaction: neighbouring runs merge (G15), so that a load asks few filters and the log's beginning comes free. Runs
+//! of history merge only while they are small, or too many (G27).
 
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::ops::Range;
 
 use assize_wire::canary::{self, Canary};
@@ -8,6 +10,8 @@ use assize_wire::canary::{self, Canary};
 use super::range::{Snapshot, Total, Walk};
 use super::run::Run;
 use super::writer::{Finishing, Writer};
+use crate::Name;
+use crate::grain::Grain;
 use crate::lsm::disk::{Damage, Disk};
 
 /// A merge under way.
@@ -16,7 +20,7 @@ pub(super) struct Merge {
     pub(super) inputs: Snapshot,
     pub(super) writer: Writer,
     walk: Walk,
-    /// No older run may have a row that a tombstone hides.
+    /// Only history may have a row that a tombstone hides.
     has_oldest: bool,
     /// Of a full merge: what its checkpoint says, and what it has found so far (G18).
     totals: Option<[Total; 2]>,
@@ -38,7 +42,8 @@ impl Merge {
         self.inputs.runs.iter().any(|input| input.id == run.id)
     }
 
-    pub(super) fn step(&mut self, disk: &mut Disk) -> Finishing {
+    /// `in_history` says whether history may have a row of an entity with this name and hash.
+    pub(super) fn step(&mut self, in_history: impl Fn(&Name, u64) -> bool, disk: &mut Disk) -> Finishing {
         if self.walk.is_over() {
             if self.totals.is_some_and(|[expected, found]| expected != found) {
                 disk.damage.get_or_insert(Damage::Sum);
@@ -48,13 +53,18 @@ impl Merge {
         }
         let range = self.writer.has_room(disk).then(|| self.walk.poll(&self.inputs, disk));
         let Some(range) = range.flatten() else { return Finishing::Waits };
-        let drops: bool = self.has_oldest || canary::armed(Canary::TombstoneDropped);
-        let rows = range.rows();
+        let mut rows = range.rows();
         self.owed = (self.owed - rows.len() as i64).max(0);
-        for (hash, row) in rows.into_iter().filter(|(_, row)| !drops || row.state().is_present()) {
-            self.totals.iter_mut().for_each(|[_, found]| found.add(row));
-            self.writer.push(hash, row, disk);
+        if self.has_oldest || canary::armed(Canary::TombstoneDropped) {
+            let reads_history = self.is_full() || canary::armed(Canary::HistoryReturns);
+            rows.retain(|(hash, row)| {
+                row.state().is_present() || !reads_history && in_history(&row.name(), *hash)
+            });
         }
+        if let Some([_, found]) = &mut self.totals {
+            found.add_all(rows.iter().map(|(_, row)| *row));
+        }
+        rows.into_iter().for_each(|(hash, row)| self.writer.push(hash, row, disk));
         Finishing::Moved
     }
 
@@ -80,4 +90,19 @@ pub(super) fn choose(
         (pile_up || most * fan_in as u64 <= 3 * all && 4 * most <= 3 * all).then_some((all, at))
     });
     sized.min().map(|(_, at)| at..at + fan_in)
+}
+
+/// Which runs of history are to merge. Their order means nothing, so they need not be neighbours.
+pub(super) fn choose_history(
+    runs: &[Arc<Run>],
+    grain: &Grain,
+    is_free: impl Fn(&Run) -> bool,
+) -> Option<Vec<Arc<Run>>> {
+    let mut free: Vec<Arc<Run>> = runs.iter().filter(|run| is_free(run)).cloned().collect();
+    if free.len() < grain.history_runs() {
+        free.retain(|run| run.shape.row_bytes < grain.history_bytes / u64::from(grain.fan_in));
+    }
+    free.sort_by_key(|run| run.shape.rows);
+    let chosen = choose(&free, grain.fan_in as usize, |_| true)?;
+    Some(free[chosen].to_vec())
 }

@@ -6,7 +6,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use crate::prefetch::prefetch;
 
-/// Tells most hashes that a run does not have. It errs for about one in 200.
+/// Tells most hashes that a run does not have. It errs for about one in 10,000.
 #[derive(Debug, Default)]
 pub(super) struct Filter {
     /// Hashes are added in order, so the lines are made as they are reached.
@@ -25,6 +25,16 @@ impl Line {
         let spread: u64 = hash.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         Line(core::array::from_fn(|word| 1 << (spread >> (58 - 6 * word) & 63)))
     }
+
+    #[inline]
+    pub(super) fn add(&mut self, bits: &Line) {
+        self.0.iter_mut().zip(bits.0).for_each(|(word, bit)| *word |= bit);
+    }
+
+    #[inline]
+    pub(super) fn has(&self, bits: &Line) -> bool {
+        self.0.iter().zip(bits.0).fold(0, |missing, (word, bit)| missing | bit & !word) == 0
+    }
 }
 
 impl Filter {
@@ -41,7 +51,7 @@ impl Filter {
         if at >= self.lines.len() {
             self.lines.resize(at + 1, Line::default());
         }
-        self.lines[at].0.iter_mut().zip(Line::of(hash).0).for_each(|(word, bit)| *word |= bit);
+        self.lines[at].add(&Line::of(hash));
     }
 
     /// Makes the lines that no hash has reached.
@@ -55,9 +65,8 @@ impl Filter {
     }
 
     #[inline]
-    pub(super) fn may_have(&self, hash: u64, bits: &Line) -> bool {
-        let words = self.lines[self.line_of(hash)].0.iter().zip(bits.0);
-        words.fold(0, |missing, (word, bit)| missing | bit & !word) == 0
+    pub(super) fn may_have(&self, hash: u64) -> bool {
+        self.lines[self.line_of(hash)].has(&Line::of(hash))
     }
 
     #[inline]
@@ -66,7 +75,8 @@ impl Filter {
     }
 }
 
-const ROW_BITS: u64 = 12;
+/// A false match stops a held turn for a read. A stored run says how many lines it has, so this may change.
+const ROW_BITS: u64 = 24;
 
 #[cfg(test)]
 mod tests {
@@ -80,8 +90,8 @@ mod tests {
         let mut filter = Filter::for_rows(20_000);
         (0..20_000).for_each(|number| filter.add(hash(number)));
         filter.finish();
-        let has = |number: &u32| filter.may_have(hash(*number), &Line::of(hash(*number)));
+        let has = |number: &u32| filter.may_have(hash(*number));
         assert_eq!((0..20_000).filter(has).count(), 20_000);
-        assert!((20_000..120_000).filter(has).count() < 600);
+        assert!((20_000..120_000).filter(has).count() < 30);
     }
 }

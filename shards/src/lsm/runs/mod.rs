@@ -8,6 +8,8 @@
 //! | `run.rs` | a run's summary |
 //! | `filter.rs` | which hashes a run may have |
 //! | `batch.rs` | rows that wait to become a run |
+//! | `history.rs` | new entities that get no record, and their runs |
+//! | `history_batch.rs`, `history_filter.rs`, `prints.rs` | their rows in memory, and how one is found |
 //! | `writer.rs` | a run on its way to the disk |
 //! | `search.rs` | the newest row of one entity |
 //! | `range.rs` | the entities of a range of hashes |
@@ -18,6 +20,10 @@
 mod batch;
 mod compaction;
 mod filter;
+mod history;
+mod history_batch;
+mod history_filter;
+mod prints;
 mod probe;
 mod range;
 mod row;
@@ -28,12 +34,13 @@ mod writer;
 use alloc::collections::VecDeque;
 use alloc::sync::{Arc, Weak};
 use alloc::vec::Vec;
-use core::ops::Range;
+
+use assize_wire::checkpoint::SumDigest;
 
 pub use probe::{ProbedRun, probe_run};
+pub(crate) use range::{Amount, Reading, Total, Walk};
 pub use range::{RangeRead, Snapshot};
-pub(crate) use range::{Reading, Total, Walk};
-pub(crate) use row::{Order, Row};
+pub(crate) use row::{Order, Row, Tags, sum_of};
 pub(crate) use run::Run;
 pub(crate) use search::{Search, Sought};
 
@@ -43,6 +50,7 @@ use crate::lsm::disk::{Disk, Place};
 use crate::state::State;
 use batch::Batch;
 use compaction::Merge;
+use history::{History, Writing};
 use writer::{Finishing, Writer};
 
 /// The runs of one shard.
@@ -61,6 +69,7 @@ pub(crate) struct Runs {
     writer: Option<Writer>,
     /// Batches that have become runs.
     landed: u32,
+    pub(crate) history: History,
     merges: Vec<Merge>,
     /// Merges that have ended, and the full ones of them.
     pub(crate) merged: [u64; 2],
@@ -69,17 +78,24 @@ pub(crate) struct Runs {
 }
 
 impl Runs {
-    pub(crate) fn new(order: Order, batch_rows: u32, grain: Grain) -> Runs {
+    pub(crate) fn new(order: Order, grain: Grain) -> Runs {
         Runs {
-            now: Snapshot { runs: Arc::new([]), order, range_pages: grain.range_pages },
+            now: Snapshot {
+                runs: Arc::new([]),
+                history: 0,
+                changed_tags: Tags::default(),
+                order,
+                range_pages: grain.range_pages,
+            },
             earlier: Vec::new(),
             grain,
             next_id: 0,
-            batch_rows: batch_rows.max(1),
+            batch_rows: 1,
             open: Batch::default(),
             sealed: VecDeque::new(),
             writer: None,
             landed: 0,
+            history: History::default(),
             merges: Vec::new(),
             merged: [0; 2],
             is_purged: false,
@@ -95,9 +111,75 @@ impl Runs {
         &self.now.runs
     }
 
-    /// Appends a run, which is newer than all others.
+    /// Adds a run. Unless it is of history, it is newer than all others.
     pub(crate) fn push(&mut self, run: Run) {
-        self.replace(self.all().len()..self.all().len(), run);
+        let at: usize = if run.is_history() { self.now.history } else { self.all().len() };
+        let mut runs: Vec<Arc<Run>> = self.all().to_vec();
+        runs.insert(at, Arc::new(run));
+        self.set(runs);
+    }
+
+    /// Two batches of history may take so many bytes together. Very small ones would make too many runs.
+    pub(crate) fn set_history_budget(&mut self, bytes: u64) {
+        self.history.batch_bytes = (bytes / 2).max(HISTORY_BYTES_MIN).min(self.grain.history_bytes);
+    }
+
+    /// Whether a larger budget would soon make a larger batch of history.
+    pub(crate) fn history_needs_memory(&self) -> bool {
+        let full: u64 = self.history.batch_bytes;
+        full < self.grain.history_bytes && self.history.unwritten_bytes() >= full / 2
+    }
+
+    /// A start has pushed the runs of its checkpoint.
+    pub(crate) fn end_restoring(&mut self) {
+        self.history.restore(&self.now);
+    }
+
+    /// Announces a call of [`Runs::may_have`].
+    #[inline]
+    pub(crate) fn prefetch(&self, name: &Name, hash: u64) {
+        self.now.prefetch_filters(name, hash);
+        self.history.prefetch(name, hash);
+    }
+
+    /// False if no run and no batch of history has a row of this entity.
+    #[inline]
+    pub(crate) fn may_have(&self, name: &Name, hash: u64) -> bool {
+        self.now.changes_with(name, hash, self.all().len()).is_some()
+            || self.history.may_have(name, hash, &self.now)
+    }
+
+    /// Begins to look for the newest row of an entity.
+    pub(crate) fn search(&self, name: Name) -> Search {
+        Search::new(&self.now, name, self.history.unwritten_row(&name, self.now.order.hash(&name)))
+    }
+
+    /// Adds an entity that has no row anywhere to history (G24).
+    #[inline]
+    pub(crate) fn append_history(&mut self, name: &Name, state: State<'_>) {
+        self.history.append(name, state, &self.now);
+    }
+
+    /// One step of the oldest batch of history. Returns what it adds to the sum of entities, unless it did nothing.
+    pub(crate) fn write_history(&mut self, disk: &mut Disk) -> Option<SumDigest> {
+        let begin = |rows: u64| {
+            self.next_id += 1;
+            Writer::of_history(self.next_id, rows, false, &self.grain)
+        };
+        match self.history.write(self.now.order, begin, disk) {
+            Writing::Waits => None,
+            Writing::Moved(sum) => Some(sum),
+            Writing::Done(run) => {
+                self.land(*run);
+                Some(SumDigest::EMPTY)
+            }
+        }
+    }
+
+    /// A batch has become this run.
+    fn land(&mut self, run: Run) {
+        self.merges.iter_mut().for_each(|merge| merge.owed += MERGED_FOR_A_ROW * run.shape.rows as i64);
+        self.push(run);
     }
 
     /// Adds a row to the open batch. Returns the number of that batch, counted from 1.
@@ -153,10 +235,9 @@ impl Runs {
             Finishing::Moved => return true,
             Finishing::Waits => return false,
         };
-        self.merges.iter_mut().for_each(|merge| merge.owed += MERGED_FOR_A_ROW * run.shape.rows as i64);
         (self.writer, self.landed) = (None, self.landed + 1);
         self.sealed.pop_front();
-        self.push(run);
+        self.land(run);
         true
     }
 
@@ -168,15 +249,13 @@ impl Runs {
             if !is_urgent && self.merges[at].owed == 0 {
                 continue;
             }
-            match self.merges[at].step(disk) {
+            match self.merges[at].step(|name, hash| self.history.may_have(name, hash, &self.now), disk) {
                 Finishing::Waits => continue,
                 Finishing::Moved => {}
                 Finishing::Done(run) => {
                     let merge: Merge = self.merges.remove(at);
-                    let first: usize =
-                        self.all().iter().position(|run| merge.reads(run)).expect("inputs stay");
                     self.merged = [self.merged[0] + 1, self.merged[1] + u64::from(merge.is_full())];
-                    self.replace(first..first + merge.inputs.runs.len(), *run);
+                    self.replace(&merge, *run);
                 }
             }
             return true;
@@ -190,7 +269,10 @@ impl Runs {
 
     /// Whether slots must wait for merges (G4).
     pub(crate) fn are_too_many(&self) -> bool {
-        self.is_merging() && self.all().len() >= 6 * self.grain.fan_in as usize
+        let fan_in = self.grain.fan_in as usize;
+        self.is_merging()
+            && (self.now.of_changes().len() >= 6 * fan_in
+                || self.now.history >= self.grain.history_runs() + 6 * fan_in)
     }
 
     /// Whether the log has so many more bytes than so many `entities` need that all runs are to merge.
@@ -206,7 +288,7 @@ impl Runs {
     }
 
     pub(crate) fn purge(&mut self) {
-        self.is_purged = !self.all().is_empty();
+        self.is_purged = !self.all().is_empty() || self.history.unwritten_count() > 0;
     }
 
     /// Whether a purge waits for a checkpoint, and whether a full merge runs.
@@ -222,34 +304,44 @@ impl Runs {
             || self.wants_full_merge(total.count)
         {
             self.merges.drain(..).for_each(|merge| merge.give_up(disk));
-            self.begin_merge(0..self.all().len(), Some(total));
+            self.next_id += 1;
+            let writer = Writer::new(self.next_id, total.count, true, &self.grain);
+            self.merges.push(Merge::new(self.unpinned(), writer, true, Some(total)));
         }
         self.unpinned()
     }
 
     /// The runs as they are, for somebody who sees to their segments himself.
     pub(crate) fn unpinned(&self) -> Snapshot {
-        Snapshot { runs: self.all().into(), ..self.now }
+        self.now.with(self.all().into())
     }
 
     /// Where the first record lies that is in a run, or will be, or that somebody reads (G16).
     pub(crate) fn first_place(&self, disk: &Disk) -> Option<Place> {
         let lists = self.earlier.iter().filter_map(Weak::upgrade).chain([Arc::clone(&self.now.runs)]);
-        let listed = lists.filter_map(|runs| Snapshot { runs, ..self.now }.first_place());
-        let writers = self.merges.iter().map(|merge| &merge.writer).chain(&self.writer);
-        let wanted = listed.chain(writers.filter_map(Writer::first_place)).chain(disk.places_written());
+        let listed = lists.filter_map(|runs| self.now.with(runs).first_place());
+        let wanted =
+            listed.chain(self.writers().filter_map(Writer::first_place)).chain(disk.places_written());
         wanted.min()
     }
 
-    /// Whether a run has an id whose top byte is among these.
-    pub(crate) fn has_any(&self, tags: &[bool; 256]) -> bool {
-        let has = |tag: usize| self.all().iter().any(|run| run.shape.tags[tag / 64] >> (tag % 64) & 1 == 1);
-        (0..256).any(|tag| tags[tag] && has(tag))
+    fn writers(&self) -> impl Iterator<Item = &Writer> {
+        self.merges.iter().map(|merge| &merge.writer).chain(&self.writer).chain(&self.history.writer)
+    }
+
+    /// Whether a run has an id with one of these top bytes.
+    pub(crate) fn has_any(&self, tags: Tags) -> bool {
+        self.all().iter().any(|run| run.shape.tags.meets(tags))
     }
 
     pub(crate) fn refutes(&self, id: u64, number: u64, payload: &[u8]) -> bool {
-        let mut writers = self.merges.iter().map(|merge| &merge.writer).chain(&self.writer);
-        self.now.refutes(id, number, payload) || writers.any(|writer| writer.run.refutes(id, number, payload))
+        self.now.refutes(id, number, payload)
+            || self.writers().any(|writer| writer.run.refutes(id, number, payload))
+    }
+
+    /// Whether this section of the filter of history is intact (G19). None behind the last one.
+    pub(crate) fn is_section_intact(&self, section: usize) -> Option<bool> {
+        self.history.is_section_intact(section, &self.now)
     }
 
     /// Rows of all runs.
@@ -259,7 +351,7 @@ impl Runs {
 
     /// Bytes of memory that the summaries take.
     pub(crate) fn summary_bytes(&self) -> u64 {
-        self.all().iter().map(|run| run.summary_bytes()).sum()
+        self.all().iter().map(|run| run.summary_bytes()).sum::<u64>() + self.history.filter_bytes()
     }
 
     /// Panics when a run is out of order, or the merges do not read disjoint stretches of the list (G15).
@@ -281,40 +373,56 @@ impl Runs {
             );
         }
         for merge in &self.merges {
-            let inputs: Vec<u64> = merge.inputs.runs.iter().map(|run| run.id).collect();
+            let inputs: Vec<u64> = merge.inputs.of_changes().iter().map(|run| run.id).collect();
             assert!(
-                ids.windows(inputs.len()).any(|window| window == inputs),
+                inputs.is_empty() || ids.windows(inputs.len()).any(|window| window == inputs),
                 "{inputs:?} are no neighbours in {ids:?}"
             );
         }
         assert!(self.writer.is_none() || !self.sealed.is_empty(), "a run is written of no batch");
+        assert!(self.now.of_changes().iter().all(|run| !run.is_history()), "G24: history hides a change");
+        self.history.check_invariants();
     }
 
     /// Begins the merges that are due. Not while a start takes up runs, when they have no ids yet.
     pub(crate) fn plan_merges(&mut self) {
-        while self.merges.len() < MERGES_MAX {
-            let is_free = |run: &Run| !self.merges.iter().any(|merge| merge.reads(run));
-            let Some(inputs) = compaction::choose(self.all(), self.grain.fan_in as usize, is_free) else {
-                return;
-            };
-            self.begin_merge(inputs, None);
+        while self.merges.len() < MERGES_MAX
+            && let Some(merge) = self.next_merge()
+        {
+            self.merges.push(merge);
         }
     }
 
-    fn begin_merge(&mut self, of: Range<usize>, total: Option<Total>) {
-        let inputs = Snapshot { runs: self.all()[of.clone()].into(), ..self.now };
-        let rows: u64 =
-            total.map_or_else(|| inputs.runs.iter().map(|run| run.shape.rows).sum(), |total| total.count);
+    fn next_merge(&mut self) -> Option<Merge> {
+        let is_free = |run: &Run| !self.merges.iter().any(|merge| merge.reads(run));
+        let rows = |inputs: &[Arc<Run>]| inputs.iter().map(|run| run.shape.rows).sum();
+        if let Some(chosen) = compaction::choose(self.now.of_changes(), self.grain.fan_in as usize, is_free) {
+            // A full merge of history alone puts its run below these.
+            let has_oldest = chosen.start == 0 && !self.merges.iter().any(Merge::is_full);
+            let inputs = self.now.with(self.now.of_changes()[chosen].into());
+            self.next_id += 1;
+            let writer = Writer::new(self.next_id, rows(&inputs.runs), true, &self.grain);
+            return Some(Merge::new(inputs, writer, has_oldest, None));
+        }
+        let inputs = compaction::choose_history(self.now.of_history(), &self.grain, is_free)?;
         self.next_id += 1;
-        let writer = Writer::new(self.next_id, rows, true, &self.grain);
-        self.merges.push(Merge::new(inputs, writer, of.start == 0, total));
+        let writer = Writer::of_history(self.next_id, rows(&inputs), true, &self.grain);
+        Some(Merge::new(self.now.with(inputs.into()), writer, false, None))
     }
 
-    fn replace(&mut self, old: Range<usize>, new: Run) {
-        let mut runs: Vec<Arc<Run>> = self.all().to_vec();
-        runs.splice(old, [Arc::new(new)]);
+    /// The run of a merge takes the place of its inputs.
+    fn replace(&mut self, merge: &Merge, new: Run) {
+        let first = self.now.of_changes().iter().position(|run| merge.reads(run));
+        let mut runs: Vec<Arc<Run>> = self.all().iter().filter(|run| !merge.reads(run)).cloned().collect();
+        let history = runs.partition_point(|run| run.is_history());
+        runs.insert(history + first.unwrap_or(0), Arc::new(new));
+        self.set(runs);
+    }
+
+    fn set(&mut self, runs: Vec<Arc<Run>>) {
+        let new = self.now.with(runs.into());
         self.earlier.retain(|list| list.strong_count() > 0);
-        self.earlier.push(Arc::downgrade(&core::mem::replace(&mut self.now.runs, runs.into())));
+        self.earlier.push(Arc::downgrade(&core::mem::replace(&mut self.now, new).runs));
     }
 }
 
@@ -322,3 +430,5 @@ impl Runs {
 const MERGED_FOR_A_ROW: i64 = 8;
 
 const MERGES_MAX: usize = 3;
+
+const HISTORY_BYTES_MIN: u64 = 2 << 20;

@@ -7,20 +7,71 @@ use core::ops::RangeInclusive;
 
 use assize_wire::checkpoint::SumDigest;
 
-use super::row::{Order, Row};
+use super::row::{Order, Row, Tags, sum_of};
 use super::run::Run;
 use crate::lsm::disk::{BLOCK_BYTES, Damage, Disk, DiskRead, Place, Ticket};
 
-/// A shard's runs at one moment, the oldest first. They never change, so anybody may read them while their segments
-/// are kept.
+/// A shard's runs at one moment: those of history, and then the others, the oldest first. They never change, so anybody
+/// may read them while their segments are kept.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     pub(super) runs: Arc<[Arc<Run>]>,
-    pub(super) order: Order,
+    /// So many are of history.
+    pub(super) history: usize,
+    /// Of all the others.
+    pub(super) changed_tags: Tags,
+    pub(crate) order: Order,
     pub(super) range_pages: u32,
 }
 
 impl Snapshot {
+    /// Other runs of the same shard.
+    pub(super) fn with(&self, runs: Arc<[Arc<Run>]>) -> Snapshot {
+        let history = runs.partition_point(|run| run.is_history());
+        let mut changed_tags = Tags::default();
+        runs[history..].iter().for_each(|run| changed_tags.join(run.shape.tags));
+        Snapshot { runs, history, changed_tags, ..*self }
+    }
+
+    pub(super) fn of_history(&self) -> &[Arc<Run>] {
+        &self.runs[..self.history]
+    }
+
+    /// The runs that have what the cache has changed.
+    pub(super) fn of_changes(&self) -> &[Arc<Run>] {
+        &self.runs[self.history..]
+    }
+
+    /// The newest runs of changes that stay within a limit together. An entity's newest row in them is its newest of
+    /// all.
+    pub(crate) fn newest_within(&self, limit: Amount) -> Snapshot {
+        self.with(self.runs[self.runs.len() - self.count_within(limit)..].into())
+    }
+
+    /// Whether those are all runs of changes.
+    pub(crate) fn are_changes_within(&self, limit: Amount) -> bool {
+        self.count_within(limit) == self.of_changes().len()
+    }
+
+    fn count_within(&self, limit: Amount) -> usize {
+        let mut taken = Amount { rows: 0, bytes: 0 };
+        let fits = |run: &&Arc<Run>| {
+            taken = Amount { rows: taken.rows + run.shape.rows, bytes: taken.bytes + run.shape.row_bytes };
+            taken.rows <= limit.rows && taken.bytes <= limit.bytes
+        };
+        self.of_changes().iter().rev().take_while(fits).count()
+    }
+
+    /// The runs that have an id with one of these top bytes. Of other entities they may lack the newest rows.
+    pub(crate) fn with_any(&self, tags: Tags) -> Snapshot {
+        self.with(self.runs.iter().filter(|run| run.shape.tags.meets(tags)).cloned().collect())
+    }
+
+    /// Whether both are of one moment.
+    pub(crate) fn is(&self, other: &Snapshot) -> bool {
+        Arc::ptr_eq(&self.runs, &other.runs)
+    }
+
     /// Where the first of its records lies.
     #[must_use]
     pub fn first_place(&self) -> Option<Place> {
@@ -33,17 +84,32 @@ impl Snapshot {
         self.runs.iter().any(|listed| listed.refutes(run, number, payload))
     }
 
-    /// Ranges of a few pages each, which together have all hashes.
-    pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<u64>> {
-        let first: RangeInclusive<u64> = self.range_from(0);
-        core::iter::successors(Some(first), |before| Some(self.range_from(before.end().checked_add(1)?)))
+    /// Ranges of a few pages each, which together have all hashes. Many runs of history make a range larger, but not
+    /// beyond so many bytes.
+    pub fn ranges(&self, bytes_max: u64) -> impl Iterator<Item = RangeInclusive<u64>> {
+        let room = (bytes_max / BLOCK_BYTES as u64).saturating_sub(self.runs.len() as u64);
+        let pages = self.pages_of_range().min(room).max(self.range_pages.into());
+        let first: RangeInclusive<u64> = self.range_of(0, pages);
+        core::iter::successors(Some(first), move |before| {
+            Some(self.range_of(before.end().checked_add(1)?, pages))
+        })
     }
 
-    /// A range that begins at this hash. Each run has its share of the pages in it, and at most two more.
+    /// A range that begins at this hash.
     pub(crate) fn range_from(&self, from: u64) -> RangeInclusive<u64> {
+        self.range_of(from, self.pages_of_range())
+    }
+
+    /// Each range reads a page of each run. So with many runs a small one would read little else.
+    fn pages_of_range(&self) -> u64 {
+        u64::from(self.range_pages).max(2 * self.history as u64)
+    }
+
+    /// Each run has its share of so many pages in it, and at most two more.
+    fn range_of(&self, from: u64, pages: u64) -> RangeInclusive<u64> {
         let all: u64 = self.runs.iter().map(|run| run.shape.pages).sum::<u64>().max(1);
         let ends = self.runs.iter().filter_map(|run| {
-            let share = (u64::from(self.range_pages) * run.shape.pages / all) as usize;
+            let share = (pages * run.shape.pages / all) as usize;
             run.firsts.get(run.firsts.partition_point(|first| *first <= from) + share)
         });
         from..=ends.min().map_or(u64::MAX, |end| end - 1)
@@ -70,18 +136,42 @@ impl Snapshot {
     /// [`Damage`] when a page is not what its summary says.
     pub fn read_all(
         &self,
-        mut read: impl FnMut(Place) -> Option<Vec<u8>>,
+        read: impl FnMut(Place) -> Option<Vec<u8>>,
         mut take: impl FnMut(&[u8]),
     ) -> Result<(), Damage> {
-        for hashes in self.ranges() {
+        self.read_ranges(read, |range| take(&range.entities()))
+    }
+
+    /// The same for the newest row of each entity. Tombstones are among them.
+    pub(crate) fn read_rows(
+        &self,
+        read: impl FnMut(Place) -> Option<Vec<u8>>,
+        mut take: impl FnMut(Row<'_>),
+    ) -> Result<(), Damage> {
+        self.read_ranges(read, |range| range.rows().into_iter().for_each(|(_, row)| take(row)))
+    }
+
+    fn read_ranges(
+        &self,
+        mut read: impl FnMut(Place) -> Option<Vec<u8>>,
+        mut take: impl FnMut(&RangeRead),
+    ) -> Result<(), Damage> {
+        for hashes in self.ranges(u64::MAX) {
             let mut range: RangeRead = self.read(hashes);
             for (number, place) in range.places().enumerate().collect::<Vec<_>>() {
                 range.fill(number, read(place).ok_or(Damage::Disk(place))?)?;
             }
-            take(&range.entities());
+            take(&range);
         }
         Ok(())
     }
+}
+
+/// So many rows, of so many bytes together.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Amount {
+    pub(crate) rows: u64,
+    pub(crate) bytes: u64,
 }
 
 /// How many entities there are, and the sum of their hashes (G18).
@@ -95,6 +185,12 @@ impl Total {
     pub(crate) fn add(&mut self, row: Row<'_>) {
         self.count += 1;
         self.sum.add(row.0);
+    }
+
+    /// Many rows cost less together.
+    pub(crate) fn add_all<'a>(&mut self, rows: impl Iterator<Item = Row<'a>>) {
+        let sum = sum_of(rows.inspect(|_| self.count += 1));
+        self.sum.join(sum);
     }
 }
 
@@ -138,10 +234,6 @@ impl RangeRead {
     #[must_use]
     pub fn is_whole(&self) -> bool {
         self.missing == 0
-    }
-
-    pub(crate) fn is_of(&self, runs: &Snapshot) -> bool {
-        Arc::ptr_eq(&self.snapshot.runs, &runs.runs)
     }
 
     /// Where the next range begins, unless this is the last one.

@@ -6,10 +6,11 @@
 
 use alloc::vec::Vec;
 
-use assize_wire::checkpoint::ENTITY_HEAD_BYTES;
-use assize_wire::large::LARGE;
+use assize_wire::checkpoint::{ENTITY_HEAD_BYTES, SumDigest};
+use assize_wire::large::{LARGE, LARGE_STATE_BYTES_MAX};
 use assize_wire::routing::{hash_of_body, hash_of_name};
 use assize_wire::{DomainId, EntityId};
+use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use crate::Name;
 use crate::lsm::disk::{BLOCK_BYTES, HEADER_BYTES};
@@ -23,6 +24,8 @@ pub(super) const PAGE_BYTES: usize = BLOCK_BYTES - HEADER_BYTES;
 pub(crate) struct Row<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Row<'a> {
+    pub(super) const BYTES_MAX: usize = ENTITY_HEAD_BYTES + 2 + LARGE_STATE_BYTES_MAX;
+
     /// The head of the row of this entity.
     #[inline]
     pub(crate) fn head(name: &Name, mark: u8) -> [u8; ENTITY_HEAD_BYTES] {
@@ -70,6 +73,46 @@ impl<'a> Row<'a> {
     pub(crate) fn state(self) -> State<'a> {
         let mark: u8 = self.0[ENTITY_HEAD_BYTES - 1];
         State { mark, bytes: &self.0[ENTITY_HEAD_BYTES + 2 * usize::from(mark == LARGE)..] }
+    }
+}
+
+/// What these rows add to a sum of entities.
+pub(crate) fn sum_of<'a>(rows: impl Iterator<Item = Row<'a>>) -> SumDigest {
+    let mut sum = SumDigest::EMPTY;
+    assize_lanes::hash_each(rows.map(|row| row.0), |hash| sum.join(SumDigest::from_bytes(hash)));
+    sum
+}
+
+/// A set of the top bytes of ids. That byte mostly tells an entity's kind, so most searches skip most runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+pub(crate) struct Tags([u64; 4]);
+
+impl Tags {
+    pub(crate) fn of(tags: &[bool; 256]) -> Tags {
+        let mut all = Tags::default();
+        (0..256).filter(|tag| tags[*tag]).for_each(|tag| all.0[tag / 64] |= 1 << (tag % 64));
+        all
+    }
+
+    #[inline]
+    pub(super) fn add(&mut self, name: &Name) {
+        let tag = (name.id().0 >> 120) as usize;
+        self.0[tag / 64] |= 1 << (tag % 64);
+    }
+
+    #[inline]
+    pub(super) fn has(&self, name: &Name) -> bool {
+        let tag = (name.id().0 >> 120) as usize;
+        self.0[tag / 64] >> (tag % 64) & 1 == 1
+    }
+
+    pub(super) fn join(&mut self, other: Tags) {
+        self.0.iter_mut().zip(other.0).for_each(|(own, other)| *own |= other);
+    }
+
+    pub(super) fn meets(self, other: Tags) -> bool {
+        self.0.into_iter().zip(other.0).any(|(own, other)| own & other != 0)
     }
 }
 

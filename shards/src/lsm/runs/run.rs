@@ -1,7 +1,8 @@
 //! What memory holds of a run: its *summary*.
 //!
 //! It is stored behind the pages, in pieces (`pieces.rs`): the [`Shape`], the first hash of each page (8), the check
-//! of each page (4), and the filter.
+//! of each page (4), and the filter. A run of history has no line of a filter. It has where each section of its
+//! fingerprints begins and the last one ends (4), and each fingerprint (4).
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -11,7 +12,8 @@ use assize_wire::checkpoint::ListedRun;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use super::filter::Filter;
-use super::row::{check_of_page, has_its_rows};
+use super::prints::{Print, Prints};
+use super::row::{Tags, check_of_page, has_its_rows};
 use crate::lsm::disk::{BLOCK_BYTES, Damage, HEADER_BYTES, Place};
 use crate::pieces;
 
@@ -22,7 +24,9 @@ pub(crate) struct Run {
     pub(super) shape: Shape,
     pub(super) firsts: Vec<u64>,
     pub(super) checks: Vec<u32>,
+    /// One of these two is empty.
     pub(super) filter: Filter,
+    pub(super) prints: Prints,
     /// The records of its pages, and then those of its summary.
     pub(super) records: Vec<Place>,
     /// Of the pieces of its summary.
@@ -38,8 +42,7 @@ pub(super) struct Shape {
     /// Pages of each record but the last.
     pub(super) record_pages: u64,
     pub(super) filter_lines: u64,
-    /// A bit for each top byte that an id has here. Timers look for some (T1).
-    pub(super) tags: [u64; 4],
+    pub(super) tags: Tags,
 }
 
 impl Run {
@@ -61,14 +64,15 @@ impl Run {
             }
             run.piece_checks.push(pieces::check_of(&piece));
         }
-        let (is_whole, first) = (run.pieces() == summary.len(), summary[0]);
+        let (is_whole, first) = (run.pieces() == summary.len() && run.prints.is_sound(), summary[0]);
         Ok(is_whole.then_some(Run { records, ..run }).ok_or(Damage::Disk(first)))
     }
 
     fn take_shape(&mut self, piece: &[u8], listed: ListedRun) -> bool {
         let Ok((shape, _)) = Shape::read_from_prefix(piece) else { return false };
         let most = u64::from(listed.records - listed.page_records) * pieces::PIECE_BYTES as u64;
-        let is_sound: bool = (1..=most / 64).contains(&shape.filter_lines)
+        let is_sound: bool = shape.filter_lines <= most / 64
+            && (shape.filter_lines > 0 || (1..=most / 4).contains(&shape.rows))
             && shape.pages <= most / 12
             && shape.record_pages > 0
             && shape.pages.div_ceil(shape.record_pages) == u64::from(listed.page_records);
@@ -76,23 +80,46 @@ impl Run {
             (self.firsts, self.checks) = (vec![0; shape.pages as usize], vec![0; shape.pages as usize]);
             self.filter = Filter::of_lines(shape.filter_lines as usize);
             self.filter.finish();
+            if shape.filter_lines == 0 {
+                self.prints = Prints::zeroed(shape.rows as usize);
+            }
         }
         is_sound
     }
 
     fn scatter(&mut self, number: usize, piece: &[u8]) -> bool {
-        let Run { shape, firsts, checks, filter, .. } = self;
+        let Run { shape, firsts, checks, filter, prints, .. } = self;
         let arrays = &mut [
             shape.as_mut_bytes(),
             firsts.as_mut_bytes(),
             checks.as_mut_bytes(),
             filter.lines.as_mut_bytes(),
+            prints.starts.as_mut_bytes(),
+            prints.bits.as_mut_bytes(),
         ];
         pieces::scatter(arrays, number, piece)
     }
 
-    fn arrays(&self) -> [&[u8]; 4] {
-        [self.shape.as_bytes(), self.firsts.as_bytes(), self.checks.as_bytes(), self.filter.lines.as_bytes()]
+    fn arrays(&self) -> [&[u8]; 6] {
+        [
+            self.shape.as_bytes(),
+            self.firsts.as_bytes(),
+            self.checks.as_bytes(),
+            self.filter.lines.as_bytes(),
+            self.prints.starts.as_bytes(),
+            self.prints.bits.as_bytes(),
+        ]
+    }
+
+    /// Of a run that is finished.
+    pub(super) fn is_history(&self) -> bool {
+        self.shape.filter_lines == 0
+    }
+
+    /// False if it has no row with this hash.
+    #[inline]
+    pub(super) fn may_have(&self, hash: u64) -> bool {
+        if self.is_history() { self.prints.has(Print::of(hash)) } else { self.filter.may_have(hash) }
     }
 
     pub(crate) fn pieces(&self) -> usize {

@@ -1,23 +1,43 @@
 //! The newest row of one entity (G10). It tries the runs whose filters match, the newest first, and compares whole
-//! names on every page that may hold the hash.
+//! names on every page that may hold the hash. History comes last.
 
+use alloc::vec::Vec;
 use core::ops::Range;
 
 use assize_wire::checkpoint::ENTITY_HEAD_BYTES;
 
-use super::filter::Line;
+use super::prints::Print;
 use super::range::Snapshot;
 use super::row::Row;
 use crate::Name;
 use crate::lsm::disk::{Damage, Place};
+use crate::state::State;
 
 impl Snapshot {
-    /// Whether a run may have a row with this hash.
     #[inline]
-    pub(crate) fn may_have(&self, hash: u64) -> bool {
-        self.runs.iter().for_each(|run| run.filter.prefetch(hash));
-        let bits = Line::of(hash);
-        self.runs.iter().any(|run| run.filter.may_have(hash, &bits))
+    pub(super) fn prefetch_filters(&self, name: &Name, hash: u64) {
+        if !self.changed_tags.has(name) {
+            return;
+        }
+        for run in self.of_changes().iter().filter(|run| run.shape.tags.has(name)) {
+            run.filter.prefetch(hash);
+        }
+    }
+
+    /// The last run of changes before the run `end` that may have a row of this entity.
+    #[inline]
+    pub(super) fn changes_with(&self, name: &Name, hash: u64, end: usize) -> Option<usize> {
+        let runs = self.runs.get(self.history..end).filter(|_| self.changed_tags.has(name))?;
+        Some(self.history + runs.iter().rposition(|run| run.shape.tags.has(name) && run.may_have(hash))?)
+    }
+
+    /// The same of the runs of history. The misses of the cache in all of them overlap.
+    pub(super) fn history_with(&self, name: &Name, hash: u64, end: usize) -> Option<usize> {
+        let runs = &self.runs[..end.min(self.history)];
+        let of_kind = runs.iter().filter(|run| run.shape.tags.has(name));
+        of_kind.clone().for_each(|run| run.prints.prefetch_start(Print::of(hash)));
+        of_kind.for_each(|run| run.prints.prefetch_bits(Print::of(hash)));
+        runs.iter().rposition(|run| run.shape.tags.has(name) && run.may_have(hash))
     }
 }
 
@@ -30,6 +50,8 @@ pub(crate) struct Search {
     /// The run that it is in, and the pages of it that are left. The last of them is read next.
     run: usize,
     pages: Range<usize>,
+    /// The entity's row, if a batch of history had it when the search began. That batch is in no run of the snapshot.
+    unwritten: Option<Vec<u8>>,
 }
 
 /// What a page has told.
@@ -41,26 +63,31 @@ pub(crate) enum Sought<'a> {
 }
 
 impl Search {
-    pub(crate) fn new(snapshot: &Snapshot, name: Name) -> Search {
+    pub(super) fn new(snapshot: &Snapshot, name: Name, unwritten: Option<Row<'_>>) -> Search {
         Search {
             hash: snapshot.order.hash(&name),
             run: snapshot.runs.len(),
             pages: 0..0,
             snapshot: snapshot.clone(),
             name,
+            unwritten: unwritten.map(|row| row.0.to_vec()),
         }
     }
 
     /// The page that is to be read next. None if no run has the entity.
     pub(crate) fn next_page(&mut self) -> Option<Place> {
-        let bits = Line::of(self.hash);
-        while self.pages.is_empty() {
-            self.run = self.snapshot.runs[..self.run]
-                .iter()
-                .rposition(|run| run.filter.may_have(self.hash, &bits))?;
-            self.pages = self.snapshot.runs[self.run].pages_of(&(self.hash..=self.hash));
+        let Search { snapshot, name, hash, run, pages, unwritten } = self;
+        while Range::is_empty(pages) {
+            let in_history = || unwritten.is_none().then(|| snapshot.history_with(name, *hash, *run))?;
+            *run = snapshot.changes_with(name, *hash, *run).or_else(in_history)?;
+            *pages = snapshot.runs[*run].pages_of(&(*hash..=*hash));
         }
-        Some(self.snapshot.runs[self.run].place_of(&(self.pages.end - 1..self.pages.end)))
+        Some(snapshot.runs[*run].place_of(&(pages.end - 1..pages.end)))
+    }
+
+    /// The state of an entity that no run has.
+    pub(crate) fn outside_runs(&self) -> State<'_> {
+        self.unwritten.as_deref().map_or(State::of(None), |row| Row(row).state())
     }
 
     /// That page has come.

@@ -5,6 +5,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::filter::Filter;
+use super::prints::{Print, Prints};
 use super::row::{PAGE_BYTES, Row, check_of_page};
 use super::run::{Run, Shape};
 use crate::grain::Grain;
@@ -16,6 +17,7 @@ use crate::pieces;
 pub(super) struct Writer {
     pub(super) run: Run,
     of_merge: bool,
+    is_history: bool,
     page_rows: u32,
     /// The record that is filled. Its last page begins at `page`, and has so many rows.
     record: Vec<u8>,
@@ -40,6 +42,7 @@ impl Writer {
         Writer {
             run: Run { id, shape, filter: Filter::for_rows(rows), ..Run::default() },
             of_merge,
+            is_history: false,
             page_rows: grain.page_rows,
             record: Vec::new(),
             page: 0,
@@ -47,6 +50,14 @@ impl Writer {
             under_way: VecDeque::new(),
             is_closed: false,
         }
+    }
+
+    /// The same for a run of history.
+    pub(super) fn of_history(id: u64, rows: u64, of_merge: bool, grain: &Grain) -> Writer {
+        let mut writer = Writer { is_history: true, ..Writer::new(id, 0, of_merge, grain) };
+        writer.run.filter = Filter::default();
+        writer.run.prints = Prints::for_rows(rows as usize);
+        writer
     }
 
     /// Whether more may be given to it now. What waits for the disk is bounded so.
@@ -75,10 +86,14 @@ impl Writer {
         }
         self.record.extend_from_slice(row.0);
         self.rows += 1;
-        self.run.filter.add(hash);
-        let (shape, tag) = (&mut self.run.shape, (row.name().id().0 >> 120) as usize);
-        (shape.rows, shape.row_bytes) = (shape.rows + 1, shape.row_bytes + row.0.len() as u64);
-        shape.tags[tag / 64] |= 1 << (tag % 64);
+        if self.is_history {
+            self.run.prints.push(Print::of(hash));
+        } else {
+            self.run.filter.add(hash);
+        }
+        self.run.shape.rows += 1;
+        self.run.shape.row_bytes += row.0.len() as u64;
+        self.run.shape.tags.add(&row.name());
     }
 
     /// One step behind the last row.
@@ -90,6 +105,9 @@ impl Writer {
             if self.rows > 0 {
                 self.end_page();
                 self.give_record(disk);
+            }
+            if self.is_history {
+                self.run.prints.finish();
             }
             self.run.filter.finish();
             self.run.shape.filter_lines = self.run.filter.lines.len() as u64;

@@ -15,6 +15,7 @@ pub(crate) struct Settings {
     sweeps: Vec<Tokens>,
     is_wide: bool,
     is_large: bool,
+    is_history: bool,
     pub(crate) is_partitioned: bool,
     /// Of its key, if they have names.
     pub(crate) fields: Vec<(Ident, Type)>,
@@ -49,6 +50,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
         sweeps,
         is_wide,
         is_large,
+        is_history,
         is_partitioned,
         fields,
         has_default,
@@ -82,6 +84,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
                     .keyed(<#key as ::assize_typed::Data>::SHAPE, #is_declared, ::core::option::Option::#partition);
             #timer
             const SWEEPS: &'static [::assize_typed::derived::Sweep] = &[#(#sweeps),*];
+            const IS_HISTORY: bool = #is_history;
             #owner
             #indexes
         }
@@ -101,7 +104,7 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
     let (mut kind, mut key, mut timer): (Option<u8>, Option<Type>, Option<Path>) = (None, None, None);
     let mut sweeps: Vec<Tokens> = Vec::new();
     let mut has_default = false;
-    let [mut is_wide, mut is_large, mut is_partitioned] = [false; 3];
+    let [mut is_wide, mut is_large, mut is_history, mut is_partitioned] = [false; 4];
     let (mut fields, mut partition, mut by): (Vec<(Ident, Type)>, Option<u32>, Option<Ident>) =
         Default::default();
     for attribute in input.attrs.iter().filter(|attribute| attribute.path().is_ident("entity")) {
@@ -120,6 +123,8 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
                 }
             } else if setting.path.is_ident("large") {
                 is_large = true;
+            } else if setting.path.is_ident("history") {
+                is_history = true;
             } else if setting.path.is_ident("timer") {
                 timer = Some(setting.value()?.parse()?);
             } else if setting.path.is_ident("sweep") {
@@ -130,7 +135,7 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
                 is_partitioned = true;
             } else {
                 return Err(setting.error(
-                    "expected `kind`, `id`, `timer`, `sweep`, `wide`, `large`, `partition` or `partitioned`",
+                    "expected `kind`, `id`, `timer`, `sweep`, `wide`, `large`, `history`, `partition` or `partitioned`",
                 ));
             }
             Ok(())
@@ -153,6 +158,7 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
         sweeps,
         is_wide,
         is_large,
+        is_history,
         is_partitioned,
         fields,
         has_default,

@@ -1,4 +1,4 @@
-//! `#[index(name, equal(…), order(…), since = N, sparse)]` on an entity.
+//! `#[index(name, equal(…), order(…), since = N, sparse, appends)]` on an entity.
 
 use proc_macro2::TokenStream as Tokens;
 use quote::{ToTokens, quote};
@@ -31,6 +31,7 @@ struct Index {
     name: Ident,
     since: u16,
     is_sparse: bool,
+    appends: bool,
     equal: Vec<Field>,
     order: Vec<Field>,
 }
@@ -38,11 +39,11 @@ struct Index {
 impl Index {
     /// What all declarations of one index must share.
     fn form(&self) -> String {
-        let Index { since, is_sparse, .. } = self;
+        let Index { since, is_sparse, appends, .. } = self;
         let equal = types(&self.equal);
         let order = types(&self.order);
         let descends = self.order.iter().map(|field| field.descends);
-        quote!(#since #is_sparse (#(#equal),*) (#(#order),*) #(#descends)*).to_string()
+        quote!(#since #is_sparse #appends (#(#equal),*) (#(#order),*) #(#descends)*).to_string()
     }
 
     fn has_unknown_field(&self) -> bool {
@@ -50,10 +51,11 @@ impl Index {
     }
 
     fn declared(&self) -> Tokens {
-        let Index { since, is_sparse, .. } = self;
+        let Index { since, is_sparse, appends, .. } = self;
         let name = self.name.to_string();
         let equal = types(&self.equal);
         let order = types(&self.order);
+        let order = quote!(<(#(#order,)*) as ::assize_typed::Data>::SHAPE);
         let equal_names = self.equal.iter().map(|field| &field.name);
         let order_names = self.order.iter().map(|field| &field.name);
         let descends = self.order.iter().map(|field| field.descends);
@@ -61,10 +63,12 @@ impl Index {
             name: #name,
             since: #since,
             equal: <(#(#equal,)*) as ::assize_typed::Data>::SHAPE,
-            order: <(#(#order,)*) as ::assize_typed::Data>::SHAPE,
+            order: #order,
+            order_bytes: #order.bytes_max(),
             fields: [&[#(::core::stringify!(#equal_names)),*], &[#(::core::stringify!(#order_names)),*]],
             descends: &[#(#descends),*],
             is_sparse: #is_sparse,
+            appends: #appends,
         })
     }
 
@@ -80,6 +84,15 @@ impl Index {
                 ::core::option::Option::Some([none #(.and(&#equal))*, none #(.and(&#order))*])
             }
         }
+    }
+
+    /// The arm of `Entity::index_owner`, if the index has one. A field of the key would have to be hashed anyway.
+    fn owner_arm(&self, at: usize, state: &FieldsNamed) -> Option<Tokens> {
+        let [field @ Field { name, .. }] = &self.equal[..] else { return None };
+        let is_of_state = state.named.iter().any(|other| other.ident.as_ref() == Some(name));
+        let value = &field.value;
+        (self.appends && is_of_state && field.has_type("Id"))
+            .then(|| quote!(#at => ::core::option::Option::Some(#value.entity()),))
     }
 
     /// The function by which rules name a part of the index.
@@ -132,8 +145,7 @@ pub(crate) fn derive(
                 if other.form() == index.form() || other.has_unknown_field() || index.has_unknown_field() => {
             }
             Some(_) => {
-                let why =
-                    "an index that is declared twice needs the same types, directions, `since` and `sparse`";
+                let why = "an index that is declared twice needs the same types, directions, `since`, `sparse` and `appends`";
                 return Err(Error::new_spanned(&index.name, why));
             }
             None => functions.extend(index.function(at, input)),
@@ -141,9 +153,28 @@ pub(crate) fn derive(
     }
     let declared = indexes.iter().map(Index::declared);
     let arms = indexes.iter().enumerate().map(|(at, index)| index.arm(at));
+    let is_indexed = |name: &&Ident| {
+        indexes
+            .iter()
+            .flat_map(|index| index.equal.iter().chain(&index.order))
+            .any(|field| field.name == **name)
+    };
+    let indexed = state.named.iter().filter_map(|field| field.ident.as_ref()).filter(is_indexed);
+    let owners = indexes.iter().enumerate().filter_map(|(at, index)| index.owner_arm(at, state));
     let items = quote! {
+        #[inline]
+        fn index_owner(&self, index: usize) -> ::core::option::Option<::assize_typed::derived::EntityId> {
+            match index { #(#owners)* _ => ::core::option::Option::None }
+        }
+
+        #[inline]
+        fn write_indexed(&self, _out: &mut ::assize_typed::derived::IndexedState) -> bool {
+            true #(&& _out.add(&self.#indexed))*
+        }
+
         const INDEXES: &'static [::assize_typed::derived::Declared] = &[#(#declared),*];
 
+        #[inline]
         fn indexed(
             &self,
             id: ::assize_typed::Id<Self>,
@@ -157,18 +188,28 @@ pub(crate) fn derive(
 }
 
 fn parse(attribute: &Attribute, known: &[Field], settings: &Settings) -> Result<Index> {
-    const FORM: &str = "expected `#[index(name, equal(field, …), order(field, desc(field), …))]`, perhaps with `since = 2` or `sparse`";
+    const FORM: &str = "expected `#[index(name, equal(field, …), order(field, desc(field), …))]`, \
+        perhaps with `since = 2`, `sparse` or `appends`";
     let mut index: Option<Index> = None;
     attribute.parse_nested_meta(|setting| {
         let Some(index) = &mut index else {
             let name = setting.path.require_ident()?.clone();
-            index = Some(Index { name, since: 1, is_sparse: false, equal: Vec::new(), order: Vec::new() });
+            index = Some(Index {
+                name,
+                since: 1,
+                is_sparse: false,
+                appends: false,
+                equal: Vec::new(),
+                order: Vec::new(),
+            });
             return Ok(());
         };
         if setting.path.is_ident("since") {
             index.since = setting.value()?.parse::<LitInt>()?.base10_parse::<u16>()?.max(1);
         } else if setting.path.is_ident("sparse") {
             index.is_sparse = true;
+        } else if setting.path.is_ident("appends") {
+            index.appends = true;
         } else if setting.path.is_ident("equal") {
             setting.parse_nested_meta(|named| find(&named, known).map(|field| index.equal.push(field)))?;
         } else if setting.path.is_ident("order") {

@@ -2,6 +2,7 @@
 
 pub(crate) mod page;
 mod scan;
+mod tail;
 mod tree;
 
 pub use scan::{Index, Scan};
@@ -20,7 +21,7 @@ use serde_json::{Value, json};
 use crate::data::{Reader, StoredReader};
 use crate::entity::{Kind, read_state};
 use crate::id::{ID_BYTES, LONG};
-use crate::key::{self, Bytes};
+use crate::key::{self, Bytes, INLINE_BYTES};
 use crate::shape::{Part, Shape};
 use crate::{Entity, Id};
 use tree::Pages;
@@ -36,34 +37,65 @@ pub struct Declared {
     pub equal: &'static Shape,
     /// One of the fields that sort it.
     pub order: &'static Shape,
+    /// The most that those take. Later variants of an enum have no fields, so they change nothing here.
+    pub order_bytes: usize,
     /// The names of both kinds of fields, for people.
     pub fields: [&'static [&'static str]; 2],
     /// For each field of `order`, whether its highest value comes first.
     pub descends: &'static [bool],
     /// It leaves out an entity that has `None` in a field of `equal`.
     pub is_sparse: bool,
+    /// Its trees have tails (A25).
+    pub appends: bool,
 }
 
 /// The values of `equal` and of `order`, as a state holds them.
 pub type Fields = [Bytes<ENTRY_BYTES_MAX>; 2];
 
+/// All fields of a state that any of its indexes has. While they stay as they are, so do its entries.
+pub type IndexedState = Bytes<255>;
+
 impl Declared {
     pub(crate) fn tree(&self, kind: &Kind, equal: &[u8]) -> Tree {
-        let mut named: Bytes<255> = Bytes::of(&[kind.number, self.name.len() as u8]);
-        named.extend(self.name.as_bytes());
-        named.extend(equal);
-        let root: EntityId = match kind.is_partitioned {
-            true => {
-                key::hashed(LONG, kind.partition.unwrap_or_else(|| key::partition(self.equal, equal)), &named)
-            }
-            false => key::hashed(0, 0, &named),
-        };
-        Tree { root, width: self.order_bytes() + kind.key_bytes }
+        self.tree_of(kind, equal, None)
     }
 
-    /// Later variants of an enum have no fields, so they change nothing here.
-    fn order_bytes(&self) -> usize {
-        self.order.extent().bytes
+    /// `owner` is the name of the id that is all of `equal`, if the caller has it.
+    #[inline]
+    fn tree_of(&self, kind: &Kind, equal: &[u8], owner: Option<EntityId>) -> Tree {
+        let hash: [u8; INLINE_BYTES] = match self.hashed_owner() {
+            Some(of) => self.hash_beside(kind, owner.unwrap_or_else(|| key::name(of, equal))),
+            None => {
+                let mut named: Bytes<255> = Bytes::of(&[kind.number, self.name.len() as u8]);
+                named.extend(self.name.as_bytes());
+                named.extend(equal);
+                key::hash(&named)
+            }
+        };
+        let root: EntityId = match kind.is_partitioned {
+            true => {
+                key::inline(LONG, kind.partition.unwrap_or_else(|| key::partition(self.equal, equal)), &hash)
+            }
+            false => key::inline(0, 0, &hash),
+        };
+        Tree { root, width: self.order_bytes + kind.key_bytes, has_tail: self.appends }
+    }
+
+    /// The kind of the id that is all of `equal`, if the index appends and the names of that kind are hashes.
+    #[inline]
+    fn hashed_owner(&self) -> Option<&'static Kind> {
+        let is_alone = matches!(self.equal, Shape::Tuple([_]));
+        self.first_id()
+            .filter(|of| self.appends && is_alone && of.key.is_some() && of.key_bytes > INLINE_BYTES)
+    }
+
+    /// Such an owner's name is a hash already. So the index only moves it by a number of its own (A25): the FNV-1a of
+    /// its kind and its name.
+    #[inline]
+    fn hash_beside(&self, kind: &Kind, owner: EntityId) -> [u8; INLINE_BYTES] {
+        let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+        let own: u64 = self.name.bytes().fold(add(0xcbf2_9ce4_8422_2325, kind.number), add);
+        *(owner.0 >> 32 ^ u128::from(own)).to_le_bytes().first_chunk().expect("a name has more bytes")
     }
 
     /// Whether a version may scan it. The version that adds it only fills it (A13).
@@ -82,6 +114,9 @@ impl Declared {
         if self.is_sparse {
             json["sparse"] = true.into();
         }
+        if self.appends {
+            json["appends"] = true.into();
+        }
         json
     }
 
@@ -93,8 +128,9 @@ impl Declared {
         }
     }
 
-    fn entry<T: Entity>(&self, id: Id<T>, [equal, order]: &Fields) -> (Tree, Entry) {
-        let tree = self.tree(&T::KIND, equal);
+    #[inline]
+    fn entry<T: Entity>(&self, id: Id<T>, [equal, order]: &Fields, owner: Option<EntityId>) -> (Tree, Entry) {
+        let tree = self.tree_of(&T::KIND, equal, owner);
         // Else a scan would find an id that it cannot reach.
         if T::KIND.is_partitioned && T::KIND.partition.is_none() && self.first_id().is_some() {
             let partition = T::KIND.key.map(|shape| key::partition(shape, &id.1));
@@ -141,6 +177,14 @@ fn sortable(shape: &Shape, value: &[u8]) -> Entry {
 
 /// `None` if the bytes are no such value.
 fn sort_into(shape: &Shape, reader: &mut StoredReader<'_>, out: &mut Entry) -> Option<()> {
+    // Most orders have only these, whose lengths need no walk over their shapes.
+    match *shape {
+        Shape::Tuple(parts) => return parts.iter().try_for_each(|part| sort_into(part.shape, reader, out)),
+        Shape::Number(8, false) | Shape::Time => {
+            return reader.array().map(|bytes| out.extend(&u64::from_le_bytes(bytes).to_be_bytes()));
+        }
+        _ => {}
+    }
     let (from, bytes): (usize, usize) = (out.len(), shape.extent().bytes);
     match *shape {
         Shape::Number(..) | Shape::Time | Shape::Decimal(_) | Shape::Id(Kind { key: None, .. }) => {
@@ -166,9 +210,8 @@ fn sort_into(shape: &Shape, reader: &mut StoredReader<'_>, out: &mut Entry) -> O
             sort_into(value, reader, out)?;
         }
         Shape::Option(_) => {}
-        Shape::Tuple(parts) => parts.iter().try_for_each(|part| sort_into(part.shape, reader, out))?,
         Shape::Array(item, count) => (0..count).try_for_each(|_| sort_into(item, reader, out))?,
-        Shape::List(..) | Shape::Struct(_) => return None,
+        Shape::Tuple(_) | Shape::List(..) | Shape::Struct(_) => return None,
     }
     out.fill(0, from + bytes);
     Some(())
@@ -188,13 +231,13 @@ pub(crate) fn keep<T: Entity>(view: View<'_>, version: u16, id: Id<T>, [old, new
         if let Some(fields) =
             old.and_then(|old| old.indexed(id, at)).filter(|fields| !has(new, index, fields))
         {
-            let (tree, entry) = index.entry(id, &fields);
+            let (tree, entry) = index.entry(id, &fields, None);
             tree.remove(view, &entry);
         }
         if let Some(fields) =
             new.and_then(|new| new.indexed(id, at)).filter(|fields| !has(old, index, fields))
         {
-            let (tree, entry) = index.entry(id, &fields);
+            let (tree, entry) = index.entry(id, &fields, new.and_then(|new| new.index_owner(at)));
             tree.insert(view, &entry);
         }
     }
@@ -204,7 +247,7 @@ pub(crate) fn entries<T: Entity>(entity: EntityId, state: &[u8], version: u16) -
     let (id, (_, state)) =
         Id::stored(entity, state).zip(read_state::<T>(entity, state)).expect(crate::tx::MISFIT);
     let kept = T::INDEXES.iter().enumerate().filter(|(_, index)| index.since <= version);
-    kept.filter_map(|(at, index)| Some(index.entry(id, &state.indexed(id, at)?))).collect()
+    kept.filter_map(|(at, index)| Some(index.entry(id, &state.indexed(id, at)?, None))).collect()
 }
 
 /// Checks the trees, and compares them with the entities. All replicas would agree on a wrong tree, so no digest shows

@@ -61,7 +61,7 @@ pub(crate) fn query(kinds: &[Kind], scan: &IndexScan) -> Result<Payload, Notatio
             .map_err(|error| error.within(name))?;
         push_state(&if is_order { index.directed(bytes) } else { bytes }, &mut payload.bytes);
     }
-    if ![0, index.order_bytes() + kind.key_bytes].contains(&scan.from.len()) {
+    if ![0, index.order_bytes + kind.key_bytes].contains(&scan.from.len()) {
         return Err(NotationError::new("this is no cursor of that index").within("from"));
     }
     push_state(&scan.from, &mut payload.bytes);

@@ -33,7 +33,7 @@ use crate::key::Bytes;
 
 /// The fields of `order` in a form whose bytes sort, and an id.
 pub(crate) type Entry = Bytes<ENTRY_BYTES_MAX>;
-type Cell = Bytes<{ ENTRY_BYTES_MAX + NUMBER_BYTES }>;
+pub(super) type Cell = Bytes<{ ENTRY_BYTES_MAX + NUMBER_BYTES }>;
 
 /// The entries that share one value of `equal`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,25 +42,47 @@ pub struct Tree {
     pub root: EntityId,
     /// Bytes of each entry.
     pub width: usize,
+    /// Its highest entries lie in a page beside it (`tail.rs`).
+    pub has_tail: bool,
 }
 
-struct Page<'a> {
-    level: u8,
+/// A search for the first entry from a bound on.
+pub(super) struct Seek<'a> {
+    pub(super) from: Bound<&'a Entry>,
+    pub(super) reverse: bool,
+    /// It gets all entries beyond the bound that the leaf has.
+    pub(super) ahead: &'a dyn Fn(&[u8]),
+}
+
+impl Seek<'_> {
+    /// Whether an entry lies below the place at which the search begins.
+    #[inline]
+    pub(super) fn is_below(&self, entry: &[u8]) -> bool {
+        match (self.from, self.reverse) {
+            (Bound::Included(bound), false) | (Bound::Excluded(bound), true) => *entry < **bound,
+            (Bound::Included(bound), true) | (Bound::Excluded(bound), false) => *entry <= **bound,
+            (Bound::Unbounded, reverse) => reverse,
+        }
+    }
+}
+
+pub(super) struct Page<'a> {
+    pub(super) level: u8,
     cells: &'a [u8],
     width: usize,
     stride: usize,
 }
 
 impl<'a> Page<'a> {
-    fn count(&self) -> usize {
+    pub(super) fn count(&self) -> usize {
         self.cells.len() / self.stride
     }
 
-    fn entry(&self, at: usize) -> &'a [u8] {
+    pub(super) fn entry(&self, at: usize) -> &'a [u8] {
         &self.cells[at * self.stride..][..self.width]
     }
 
-    fn child(&self, at: usize) -> u64 {
+    pub(super) fn child(&self, at: usize) -> u64 {
         number_in(&self.cells[at * self.stride + self.width..])
     }
 
@@ -77,12 +99,13 @@ impl<'a> Page<'a> {
 
 impl Tree {
     /// The root is page 0. The others lie in its partition, and far from the pages of other trees.
-    fn name(self, page: u64) -> EntityId {
+    #[must_use]
+    pub fn name(self, page: u64) -> EntityId {
         const HASH: u128 = ((1 << 88) - 1) << 32;
         EntityId(self.root.0 ^ u128::from(page).wrapping_mul(0x9e_3779_b97f_4a7c_15f3_9cc1) << 32 & HASH)
     }
 
-    fn parse(self, bytes: &[u8]) -> Page<'_> {
+    pub(super) fn parse(self, bytes: &[u8]) -> Page<'_> {
         let (level, width): (u8, usize) = (bytes[0], self.width);
         Page {
             level,
@@ -93,7 +116,7 @@ impl Tree {
     }
 
     /// How many cells of a page are not above an entry; and of the last of those its child, or whether it is equal.
-    fn find(self, view: View<'_>, page: u64, entry: &[u8]) -> Option<(usize, Result<u64, bool>)> {
+    pub(super) fn find(self, view: View<'_>, page: u64, entry: &[u8]) -> Option<(usize, Result<u64, bool>)> {
         let bytes = view.get(self.name(page))?;
         let page: Page<'_> = self.parse(&bytes);
         let rank: usize = page.rank(|other| other <= entry);
@@ -111,6 +134,10 @@ impl Tree {
     pub fn insert(self, view: View<'_>, entry: &[u8]) {
         self.assert_width(entry);
         view.count_entry();
+        if self.has_tail { self.insert_at_tail(view, entry) } else { self.insert_in_tree(view, entry) }
+    }
+
+    pub(super) fn insert_in_tree(self, view: View<'_>, entry: &[u8]) {
         if view.get(self.root).is_none() {
             return self.put(view, 0, [&[0; HEAD_BYTES], entry]);
         }
@@ -124,8 +151,13 @@ impl Tree {
             Ok(child) => self.insert_below(view, child, entry)?,
             Err(is_there) => (!is_there).then(|| Cell::of(entry))?,
         };
+        self.add_cell(view, page, at, &cell)
+    }
+
+    /// Puts a cell at this place of a page. Returns the cell of a new page to the right of it.
+    pub(super) fn add_cell(self, view: View<'_>, page: u64, at: usize, cell: &[u8]) -> Option<Cell> {
         let mut room = [0; PAGE_BYTES + size_of::<Cell>()];
-        let bytes: &[u8] = self.spliced(view, page, at..at, &cell, &mut room)?;
+        let bytes: &[u8] = self.spliced(view, page, at..at, cell, &mut room)?;
         if bytes.len() <= PAGE_BYTES {
             self.put(view, page, [bytes]);
             return None;
@@ -137,20 +169,32 @@ impl Tree {
             !left.is_empty() && !right.is_empty(),
             "A11: a split at cell {at} leaves page {page} an empty half"
         );
-        let add = |cells: &[u8]| {
-            let (number, mut cell): (u64, Cell) = (self.draw_number(view)?, Cell::of(&cells[..self.width]));
-            self.put(view, number, [&head(full.level, 0), cells]);
-            cell.extend(&number.to_le_bytes()[..NUMBER_BYTES]);
-            Some(cell)
-        };
         if page > 0 {
             self.put(view, page, [&head(full.level, 0), left]);
-            return add(right);
+            return self.add_page(view, full.level, right);
         }
         // The root keeps its name, so both halves move.
-        let (left, right): (Cell, Cell) = (add(left)?, add(right)?);
-        self.put(view, 0, [&head(full.level + 1, number_in(&right[self.width..])), &left, &right]);
+        let halves = [self.add_page(view, full.level, left)?, self.add_page(view, full.level, right)?];
+        self.put_root_above(view, full.level, halves);
         None
+    }
+
+    /// Makes a page, and returns its cell.
+    pub(super) fn add_page(self, view: View<'_>, level: u8, cells: &[u8]) -> Option<Cell> {
+        let number: u64 = self.draw_number(view)?;
+        self.put(view, number, [&head(level, 0), cells]);
+        let mut cell = Cell::of(&cells[..self.width]);
+        cell.extend(&number.to_le_bytes()[..NUMBER_BYTES]);
+        Some(cell)
+    }
+
+    /// The root gets the two pages of this level that were made last as its only children.
+    pub(super) fn put_root_above(self, view: View<'_>, level: u8, [left, right]: [Cell; 2]) {
+        self.put(view, 0, [&head(level + 1, self.child_of(&right)), &left, &right]);
+    }
+
+    pub(super) fn child_of(self, cell: &Cell) -> u64 {
+        number_in(&cell[self.width..])
     }
 
     fn draw_number(self, view: View<'_>) -> Option<u64> {
@@ -165,11 +209,15 @@ impl Tree {
     pub fn remove(self, view: View<'_>, entry: &[u8]) {
         self.assert_width(entry);
         view.count_entry();
-        self.remove_below(view, 0, entry);
+        if self.has_tail {
+            self.remove_at_tail(view, entry);
+        } else {
+            self.remove_below(view, 0, entry);
+        }
     }
 
     /// Returns something if this page is gone.
-    fn remove_below(self, view: View<'_>, page: u64, entry: &[u8]) -> Option<()> {
+    pub(super) fn remove_below(self, view: View<'_>, page: u64, entry: &[u8]) -> Option<()> {
         let (rank, found) = self.find(view, page, entry)?;
         found
             .map_or_else(|is_there| is_there.then_some(()), |child| self.remove_below(view, child, entry))?;
@@ -180,7 +228,7 @@ impl Tree {
     }
 
     /// A copy of a page, with `new` in the place of some cells.
-    fn spliced<'a>(
+    pub(super) fn spliced<'a>(
         self,
         view: View<'_>,
         page: u64,
@@ -197,7 +245,7 @@ impl Tree {
         Some(&room[..length])
     }
 
-    fn put<const N: usize>(self, view: View<'_>, page: u64, parts: [&[u8]; N]) {
+    pub(super) fn put<const N: usize>(self, view: View<'_>, page: u64, parts: [&[u8]; N]) {
         let bytes: usize = parts.iter().map(|part| part.len()).sum();
         assert!((HEAD_BYTES..=PAGE_BYTES).contains(&bytes), "A11: page {page} would have {bytes} bytes");
         view.set(self.name(page), 0, |out| parts.iter().for_each(|part| out.extend_from_slice(part)));
@@ -222,25 +270,21 @@ impl Tree {
         reverse: bool,
         ahead: &dyn Fn(&[u8]),
     ) -> Option<Entry> {
-        let is_below = |entry: &[u8]| match (from, reverse) {
-            (Bound::Included(bound), false) | (Bound::Excluded(bound), true) => *entry < **bound,
-            (Bound::Included(bound), true) | (Bound::Excluded(bound), false) => *entry <= **bound,
-            (Bound::Unbounded, _) => reverse,
-        };
         view.count_entry();
-        self.seek_below(view, 0, (&is_below, reverse), ahead).break_value()?
+        let seek = Seek { from, reverse, ahead };
+        if self.has_tail { self.seek_with_tail(view, &seek) } else { self.seek_from(view, 0, &seek) }
     }
 
-    fn seek_below(
-        self,
-        view: View<'_>,
-        page: u64,
-        (is_below, reverse): (&impl Fn(&[u8]) -> bool, bool),
-        ahead: &dyn Fn(&[u8]),
-    ) -> ControlFlow<Option<Entry>> {
+    /// Searches from the root, or in the tail.
+    pub(super) fn seek_from(self, view: View<'_>, page: u64, seek: &Seek<'_>) -> Option<Entry> {
+        self.seek_below(view, page, seek).break_value()?
+    }
+
+    fn seek_below(self, view: View<'_>, page: u64, seek: &Seek<'_>) -> ControlFlow<Option<Entry>> {
+        let Seek { reverse, ahead, .. } = *seek;
         let Some(bytes) = view.get(self.name(page)) else { return ControlFlow::Break(None) };
         let page: Page<'_> = self.parse(&bytes);
-        let rank: usize = page.rank(is_below);
+        let rank: usize = page.rank(|entry| seek.is_below(entry));
         if page.level == 0 {
             let (below, above) = page.cells.split_at(rank * self.width);
             ahead(if reverse { below } else { above });
@@ -253,23 +297,19 @@ impl Tree {
         let children = [rank - 1, if reverse { rank.wrapping_sub(2) } else { rank }]
             .map(|at| (at < page.count()).then(|| page.child(at)));
         drop(bytes);
-        children
-            .into_iter()
-            .flatten()
-            .try_for_each(|child| self.seek_below(view, child, (is_below, reverse), ahead))
+        children.into_iter().flatten().try_for_each(|child| self.seek_below(view, child, seek))
     }
 
-    /// For checks: whether a search from this page finds the entry.
-    pub(crate) fn has(
-        self,
-        page: u64,
-        entry: &[u8],
-        state: &mut dyn FnMut(EntityId) -> Option<Vec<u8>>,
-    ) -> bool {
+    /// For checks: whether a search finds the entry.
+    pub(crate) fn has(self, entry: &[u8], state: &mut dyn FnMut(EntityId) -> Option<Vec<u8>>) -> bool {
+        self.has_tail && self.has_below(TAIL, entry, state) || self.has_below(0, entry, state)
+    }
+
+    fn has_below(self, page: u64, entry: &[u8], state: &mut dyn FnMut(EntityId) -> Option<Vec<u8>>) -> bool {
         let Some(bytes) = state(self.name(page)) else { return false };
         let page: Page<'_> = self.parse(&bytes);
         match page.rank(|other| other <= entry) {
-            rank if page.level > 0 => self.has(page.child(rank - 1), entry, state),
+            rank if page.level > 0 => self.has_below(page.child(rank - 1), entry, state),
             rank => rank > 0 && page.entry(rank - 1) == entry,
         }
     }
@@ -286,6 +326,10 @@ impl Tree {
         let mut walk = Walk { tree: self, unclaimed, made: 0, entries: Vec::new() };
         if walk.unclaimed.contains_key(&self.root) {
             walk.visit(Expected { number: 0, level: None, from: Bound::Unbounded, below: Bound::Unbounded })?;
+        }
+        if self.has_tail && (!walk.entries.is_empty() || walk.unclaimed.contains_key(&self.name(TAIL))) {
+            let from = walk.entries.last().map_or(Bound::Unbounded, |highest| Bound::Excluded(*highest));
+            walk.visit(Expected { number: TAIL, level: Some(0), from, below: Bound::Unbounded })?;
         }
         Ok(walk.entries)
     }
@@ -357,7 +401,7 @@ impl<'a> Walk<'a, '_> {
                 return Err(format!("has level {}, not {level}", page.level));
             }
             Some(_) if made > 0 => return Err(format!("is no root, and counts {made} pages")),
-            Some(_) if expected.number > self.made => {
+            Some(_) if (self.made + 1..TAIL).contains(&expected.number) => {
                 return Err(format!("lies above the root's count of {}", self.made));
             }
             Some(_) => {}
@@ -373,7 +417,7 @@ impl<'a> Walk<'a, '_> {
     }
 }
 
-fn head(level: u8, made: u64) -> [u8; HEAD_BYTES] {
+pub(super) fn head(level: u8, made: u64) -> [u8; HEAD_BYTES] {
     let [head @ .., _] = (made << 8 | u64::from(level)).to_le_bytes();
     head
 }
@@ -383,9 +427,12 @@ fn number_in(bytes: &[u8]) -> u64 {
 }
 
 pub(crate) const ENTRY_BYTES_MAX: usize = 120;
-const PAGE_BYTES: usize = 512;
+pub(super) const PAGE_BYTES: usize = 512;
 const NUMBER_BYTES: usize = 6;
-const HEAD_BYTES: usize = 1 + NUMBER_BYTES;
+pub(super) const HEAD_BYTES: usize = 1 + NUMBER_BYTES;
+
+/// The number of the tail. No cell can name it.
+pub(super) const TAIL: u64 = 1 << (8 * NUMBER_BYTES);
 
 const _: () = assert!(
     HEAD_BYTES + 4 * (ENTRY_BYTES_MAX + NUMBER_BYTES) <= PAGE_BYTES,

@@ -11,6 +11,7 @@ use assize_node::archive::LogTip;
 use assize_node::retrace::Retrace;
 use assize_node::{Founded, Founding};
 use assize_shards::Published;
+use assize_shards::limits::ENTITY_CAPACITY_MAX;
 use assize_wal::LogIdentity;
 use assize_wal::recovery::Recovered;
 use assize_wal::superblock::{Superblock, SuperblockStore};
@@ -118,7 +119,10 @@ pub(super) fn write(
             founding.finish_on(agreed.routing(), states, ballot).map_err(BackupError::Founding)?;
         for head in &founded.heads {
             agreed.warden_capacity = agreed.warden_capacity.max(head.keys_next + head.keys_next / 8 + 1);
-            agreed.entity_capacity = agreed.entity_capacity.max(head.entities + head.entities / 8 + 1);
+            agreed.entity_capacity = agreed
+                .entity_capacity
+                .max(head.entities + head.entities / 8 + 1)
+                .min(ENTITY_CAPACITY_MAX.into());
         }
         agreed.check().map_err(|error| Ended::Usage(format!("the backup needs more shards: {error}")))?;
         founded

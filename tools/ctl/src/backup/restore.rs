@@ -289,7 +289,10 @@ fn raised(mut agreed: Agreed, command: &RestoreCommand, domains: &DomainRegistry
             (capacity * u64::from(agreed.shard_count)).div_ceil(shards.into()).min(most.into())
         };
         agreed.warden_capacity = share(agreed.warden_capacity, WARDEN_CAPACITY_MAX);
-        agreed.entity_capacity = share(agreed.entity_capacity, ENTITY_CAPACITY_MAX);
+        // The highest capacity sets no bound, so there is none to share (G30).
+        if agreed.entity_capacity < ENTITY_CAPACITY_MAX.into() {
+            agreed.entity_capacity = share(agreed.entity_capacity, ENTITY_CAPACITY_MAX);
+        }
         agreed.shard_count = shards;
     }
     for (option, asked, capacity) in [

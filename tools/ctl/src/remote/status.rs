@@ -4,6 +4,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use assize_api::{ClusterStatus, KafkaTask, Received, ReplicaSeen, Role, ShardStatus, Status, SweepStatus};
+use assize_setup::config::FormatArgs;
 use assize_tools::aside;
 
 use super::upgrade::{Versions, versions_of};
@@ -70,7 +71,7 @@ fn troubles(status: &Status) -> Vec<String> {
         } else if keys_max > 0 && keys * 10 >= keys_max * 9 {
             lacks.push(format!("shard {shard} is NEARLY FULL: {keys} of {keys_max} keys are live"));
         }
-        if entities_max > 0 && entities >= entities_max {
+        if (1..FormatArgs::UNLIMITED).contains(&entities_max) && entities >= entities_max {
             lacks.push(format!(
                 "shard {shard} is FULL: it has {entities} entities, and rejects events that create one"
             ));
@@ -125,7 +126,12 @@ fn text(seen: &ClusterStatus, rate: Option<f64>, at: &str) -> String {
             of(|status| status.slots.published),
             of(|status| status.slots.checkpoint),
             format!("{}/{}", sum(|shard| shard.live_keys), sum(|shard| shard.keys_capacity)),
-            format!("{}/{}", sum(|shard| shard.entities), sum(|shard| shard.entities_capacity)),
+            match replica.current().and_then(|status| status.shards.first()) {
+                Some(shard) if shard.entities_capacity == FormatArgs::UNLIMITED => {
+                    format!("{}/unlimited", sum(|shard| shard.entities))
+                }
+                _ => format!("{}/{}", sum(|shard| shard.entities), sum(|shard| shard.entities_capacity)),
+            },
             of(|status| status.cores.iter().map(|core| core.connections).sum()),
             of(|status| status.divergences),
             or_dash(replica.current().and_then(|status| status.engine).map(versions_of)),

@@ -158,3 +158,27 @@ fn g21_so_many_changes_ask_for_a_checkpoint() {
         assert_eq!(store.wants_checkpoint(), asks);
     }
 }
+
+#[test]
+fn g21_so_much_work_of_held_turns_asks_for_a_checkpoint_also_without_runs() {
+    let mut store = crate::Store::new(1000, 50, 1, Budget::ALL);
+    for _ in 0..2 {
+        store.entities.cache.counts.held_work += u64::from(Grain::USUAL.checkpoint_work) - 1;
+        assert!(!store.wants_checkpoint());
+        store.entities.cache.counts.held_work += 1;
+        assert!(store.wants_checkpoint());
+        store.note_checkpoint();
+    }
+}
+
+#[test]
+fn g21_g31_changes_count_more_where_domains_reach_unless_a_start_would_load_them() {
+    let budget = Budget { grain: Grain { checkpoint_entities: 240, ..Grain::USUAL }, ..Budget::ALL };
+    let mut store = crate::Store::new(1000, 50, 1, budget);
+    store.entities = Stored::filled().entities;
+    assert_eq!(store.replay_hundredths(), 25);
+    store.reaches = true;
+    assert_eq!(store.replay_hundredths(), 100);
+    store.entities.set_budget(1000);
+    assert_eq!(store.replay_hundredths(), 0);
+}

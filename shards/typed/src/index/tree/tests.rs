@@ -33,6 +33,57 @@ fn a11_short_entries_are_a_sorted_set() {
 }
 
 #[test]
+fn a25_a_tree_with_a_tail_is_a_sorted_set() {
+    for seed in 0..3 {
+        assert!(grow_and_empty_in(Store::with_tail(ENTRY_BYTES_MAX), 120, seed) >= 2);
+        assert!(grow_and_empty_in(Store::with_tail(101), 60, seed) >= 1);
+    }
+    assert!(grow_and_empty_in(Store::with_tail(24), 300, 1) >= 1);
+}
+
+#[test]
+fn a25_an_entry_that_rises_reads_one_page_and_only_it_is_digested_and_the_bytes_stay_as_they_are() {
+    let mut store = Store::with_tail(30);
+    for number in 0..2000 {
+        let rising = entry(number, 30);
+        if number % 16 > 0 {
+            assert!(store.run(1, &|view| store.tree.insert(view, &rising)).is_some(), "{number}");
+            assert_eq!(store.digested_by(&rising), [rising.to_vec()]);
+        }
+        store.insert(&rising);
+    }
+    let full = store.pages.values().filter(|page| page[0] == 0 && page.len() == HEAD_BYTES + 16 * 30);
+    assert_eq!(full.count(), 125);
+    let all =
+        store.pages.iter().flat_map(|(name, page)| name.0.to_le_bytes().into_iter().chain(page.clone()));
+    assert_eq!(
+        assize_wire::Hash::of(&all.collect::<Vec<u8>>()).0[..4],
+        [119, 120, 176, 174],
+        "logs would replay otherwise"
+    );
+}
+
+#[test]
+fn a25_a_tail_that_has_decayed_shows_in_the_digest_of_the_event_that_makes_it_a_leaf() {
+    let mut store = Store::with_tail(30);
+    (0..16).for_each(|number| store.insert(&entry(number, 30)));
+    let mut decayed = store.clone();
+    decayed.pages.get_mut(&store.tree.name(TAIL)).unwrap()[HEAD_BYTES + 5] ^= 1;
+    assert_ne!(decayed.digested_by(&entry(16, 30)), store.digested_by(&entry(16, 30)));
+}
+
+#[test]
+fn a25_the_check_names_a_tail_that_is_missing_or_lies_below_its_tree() {
+    let mut store = Store::with_tail(30);
+    (0..20).for_each(|number| store.insert(&entry(number, 30)));
+    let tail = store.tree.name(TAIL);
+    store.pages.get_mut(&tail).unwrap()[HEAD_BYTES + 1] = 3;
+    assert!(store.entries().unwrap_err().contains("cell 0 out of order"));
+    store.pages.remove(&tail);
+    assert!(store.entries().unwrap_err().contains("is missing"));
+}
+
+#[test]
 fn a11_the_check_names_each_damage() {
     // The root has the leaves 1, 2 and 3. They begin with the entries 0, 4 and 8.
     const WIDTH: usize = ENTRY_BYTES_MAX;
@@ -69,7 +120,11 @@ fn a11_an_entry_of_another_width_is_refused() {
 
 /// Fills a tree up to so many entries and empties it, twice. Returns the highest level that its root has had.
 fn grow_and_empty(width: usize, entries_max: usize, seed: u64) -> u8 {
-    let mut store = Store::new(width);
+    grow_and_empty_in(Store::new(width), entries_max, seed)
+}
+
+fn grow_and_empty_in(mut store: Store, entries_max: usize, seed: u64) -> u8 {
+    let width = store.tree.width;
     let mut model = BTreeSet::new();
     let mut dice = Dice(seed);
     let mut level_max = 0;
@@ -133,7 +188,22 @@ struct Store {
 
 impl Store {
     fn new(width: usize) -> Store {
-        Store { tree: Tree { root: EntityId(1 << 127), width }, pages: BTreeMap::new(), changes: 0 }
+        Store {
+            tree: Tree { root: EntityId(1 << 127), width, has_tail: false },
+            pages: BTreeMap::new(),
+            changes: 0,
+        }
+    }
+
+    fn with_tail(width: usize) -> Store {
+        let store = Store::new(width);
+        Store { tree: Tree { has_tail: true, ..store.tree }, ..store }
+    }
+
+    /// The bytes that the piece of an insert would have of each page.
+    fn digested_by(&self, entry: &[u8]) -> Vec<Vec<u8>> {
+        let mut draft = self.run(usize::MAX, &|view| self.tree.insert(view, entry)).unwrap();
+        draft.result().1.map(|change| change.state.unwrap()[change.unchanged..].to_vec()).collect()
     }
 
     fn insert(&mut self, entry: &[u8]) {

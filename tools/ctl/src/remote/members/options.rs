@@ -1,6 +1,6 @@
 //! The command line of `assizectl members`, and the order that it stands for.
 
-use assize_setup::config::{Peer, count, duration_ns};
+use assize_setup::config::{FormatArgs, Peer, count, duration_ns};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
@@ -68,8 +68,8 @@ pub enum Change {
     /// Raise a capacity, or change the TTL or copies
     #[command(group = clap::ArgGroup::new("parameter").required(true).multiple(true))]
     Set {
-        /// The entities that one shard holds, such as 20M
-        #[arg(long, value_name = "COUNT", value_parser = count, group = "parameter")]
+        /// The entities that one shard holds, such as 20M, or `unlimited`
+        #[arg(long, value_name = "COUNT", value_parser = entity_capacity, group = "parameter")]
         entity_capacity: Option<u64>,
         /// The idempotency keys that one shard remembers
         #[arg(long, value_name = "COUNT", value_parser = count, group = "parameter")]
@@ -81,6 +81,14 @@ pub enum Change {
         #[arg(long, value_name = "N|majority", value_parser = copies, group = "parameter")]
         copies: Option<Value>,
     },
+}
+
+fn entity_capacity(text: &str) -> Result<u64, String> {
+    if text == "unlimited" {
+        Ok(FormatArgs::UNLIMITED)
+    } else {
+        count(text).map_err(|error| error.to_string())
+    }
 }
 
 impl Change {

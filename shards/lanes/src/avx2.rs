@@ -1,0 +1,213 @@
+//! Eight inputs in the lanes of AVX2. Each is one chunk, and so the root of its own tree.
+//!
+//! The constants and the order of the steps are those of the BLAKE3 specification, section 2.
+
+use core::arch::x86_64::{
+    __m256i, _mm256_add_epi32, _mm256_extract_epi64, _mm256_or_si256, _mm256_permute2x128_si256,
+    _mm256_set1_epi32, _mm256_setr_epi32, _mm256_setr_epi64x, _mm256_setzero_si256, _mm256_shuffle_epi8,
+    _mm256_slli_epi32, _mm256_srli_epi32, _mm256_unpackhi_epi32, _mm256_unpackhi_epi64,
+    _mm256_unpacklo_epi32, _mm256_unpacklo_epi64, _mm256_xor_si256,
+};
+
+cpufeatures::new!(avx2_support, "avx2");
+
+/// It exists only on a processor that has AVX2.
+#[derive(Clone, Copy)]
+pub(crate) struct Lanes(());
+
+/// Inputs with the same number of blocks, which wait until they fill the lanes.
+#[derive(Clone, Copy, Default)]
+struct Group<'a> {
+    inputs: [&'a [u8]; LANES],
+    count: usize,
+}
+
+impl Lanes {
+    pub(crate) fn detect() -> Option<Lanes> {
+        avx2_support::get().then_some(Lanes(()))
+    }
+
+    pub(crate) fn hash_each<'a>(
+        self,
+        inputs: impl Iterator<Item = &'a [u8]>,
+        mut found: impl FnMut(&[u8; 32]),
+    ) {
+        let mut groups = [Group::default(); CHUNK_BLOCKS];
+        for input in inputs {
+            let Some(group) = groups.get_mut(last_block(input)) else {
+                found(blake3::hash(input).as_bytes());
+                continue;
+            };
+            group.inputs[group.count] = input;
+            group.count = (group.count + 1) % LANES;
+            if group.count == 0 {
+                // SAFETY: `detect` has found AVX2, or there would be no `self`.
+                unsafe { hash_group(&group.inputs) }.iter().for_each(&mut found);
+            }
+        }
+        for input in groups.iter().flat_map(|group| &group.inputs[..group.count]) {
+            found(blake3::hash(input).as_bytes());
+        }
+    }
+}
+
+/// An empty input has one block, too.
+fn last_block(input: &[u8]) -> usize {
+    input.len().saturating_sub(1) / BLOCK_BYTES
+}
+
+#[target_feature(enable = "avx2")]
+fn hash_group(inputs: &[&[u8]; LANES]) -> [[u8; 32]; LANES] {
+    let last = last_block(inputs[0]);
+    let mut padded = [[0; BLOCK_BYTES]; LANES];
+    let mut lengths = [0; LANES];
+    for lane in 0..LANES {
+        let rest = &inputs[lane][last * BLOCK_BYTES..];
+        padded[lane][..rest.len()].copy_from_slice(rest);
+        lengths[lane] = rest.len() as i32;
+    }
+    let mut chain = IV.map(|word| _mm256_set1_epi32(word.cast_signed()));
+    let mut flags = CHUNK_START;
+    for block in 0..last {
+        let blocks = core::array::from_fn(|lane| &inputs[lane].as_chunks().0[block]);
+        compress(&mut chain, &blocks, _mm256_set1_epi32(BLOCK_BYTES as i32), flags);
+        flags = 0;
+    }
+    let [a, b, c, d, e, f, g, h] = lengths;
+    compress(
+        &mut chain,
+        &padded.each_ref(),
+        _mm256_setr_epi32(a, b, c, d, e, f, g, h),
+        flags | CHUNK_END | ROOT,
+    );
+    transpose(&mut chain);
+    let mut hashes = [[0; 32]; LANES];
+    for (hash, vector) in hashes.iter_mut().zip(chain) {
+        *hash = store(vector);
+    }
+    hashes
+}
+
+/// Takes one block of each lane into the chaining values. The counter of a first chunk is 0.
+#[target_feature(enable = "avx2")]
+fn compress(chain: &mut [__m256i; 8], blocks: &[&[u8; BLOCK_BYTES]; LANES], lengths: __m256i, flags: i32) {
+    let zero = _mm256_setzero_si256();
+    let mut halves = [[zero; LANES]; 2];
+    for (half, words) in halves.iter_mut().enumerate() {
+        for lane in 0..LANES {
+            words[lane] = load(&blocks[lane].as_chunks().0[half]);
+        }
+        transpose(words);
+    }
+    let message: &[__m256i] = halves.as_flattened();
+    let mut state = [zero; 16];
+    state[..8].copy_from_slice(chain);
+    for word in 0..4 {
+        state[8 + word] = _mm256_set1_epi32(IV[word].cast_signed());
+    }
+    state[14] = lengths;
+    state[15] = _mm256_set1_epi32(flags);
+    // A macro, because the state stays in registers only if every index is a constant.
+    macro_rules! rounds {
+        ($($round:literal)*) => {$(
+            rounds!(@mix $round: 0 [0 4 8 12] 2 [1 5 9 13] 4 [2 6 10 14] 6 [3 7 11 15]);
+            rounds!(@mix $round: 8 [0 5 10 15] 10 [1 6 11 12] 12 [2 7 8 13] 14 [3 4 9 14]);
+        )*};
+        (@mix $round:literal: $($word:literal [$a:literal $b:literal $c:literal $d:literal])*) => {$(
+            let words = [message[SCHEDULE[$round][$word]], message[SCHEDULE[$round][$word + 1]]];
+            [state[$a], state[$b], state[$c], state[$d]] = mix([state[$a], state[$b], state[$c], state[$d]], words);
+        )*};
+    }
+    rounds!(0 1 2 3 4 5 6);
+    for word in 0..8 {
+        chain[word] = _mm256_xor_si256(state[word], state[word + 8]);
+    }
+}
+
+/// The specification's function G. A rotation by whole bytes is one shuffle.
+#[inline]
+#[target_feature(enable = "avx2")]
+fn mix([mut a, mut b, mut c, mut d]: [__m256i; 4], [first, second]: [__m256i; 2]) -> [__m256i; 4] {
+    let by_16 = _mm256_setr_epi64x(BY_16[0], BY_16[1], BY_16[0], BY_16[1]);
+    let by_8 = _mm256_setr_epi64x(BY_8[0], BY_8[1], BY_8[0], BY_8[1]);
+    a = _mm256_add_epi32(_mm256_add_epi32(a, first), b);
+    d = _mm256_shuffle_epi8(_mm256_xor_si256(d, a), by_16);
+    c = _mm256_add_epi32(c, d);
+    b = _mm256_xor_si256(b, c);
+    b = _mm256_or_si256(_mm256_srli_epi32::<12>(b), _mm256_slli_epi32::<20>(b));
+    a = _mm256_add_epi32(_mm256_add_epi32(a, second), b);
+    d = _mm256_shuffle_epi8(_mm256_xor_si256(d, a), by_8);
+    c = _mm256_add_epi32(c, d);
+    b = _mm256_xor_si256(b, c);
+    b = _mm256_or_si256(_mm256_srli_epi32::<7>(b), _mm256_slli_epi32::<25>(b));
+    [a, b, c, d]
+}
+
+/// Word `i` of vector `j` becomes word `j` of vector `i`.
+#[inline]
+#[target_feature(enable = "avx2")]
+fn transpose(vectors: &mut [__m256i; 8]) {
+    let mut quads = *vectors;
+    for from in [0, 4] {
+        let [a, b, c, d] = [0, 1, 2, 3].map(|at| vectors[from + at]);
+        let low = [_mm256_unpacklo_epi32(a, b), _mm256_unpacklo_epi32(c, d)];
+        let high = [_mm256_unpackhi_epi32(a, b), _mm256_unpackhi_epi32(c, d)];
+        quads[from] = _mm256_unpacklo_epi64(low[0], low[1]);
+        quads[from + 1] = _mm256_unpackhi_epi64(low[0], low[1]);
+        quads[from + 2] = _mm256_unpacklo_epi64(high[0], high[1]);
+        quads[from + 3] = _mm256_unpackhi_epi64(high[0], high[1]);
+    }
+    for at in 0..4 {
+        vectors[at] = _mm256_permute2x128_si256::<0x20>(quads[at], quads[at + 4]);
+        vectors[at + 4] = _mm256_permute2x128_si256::<0x31>(quads[at], quads[at + 4]);
+    }
+}
+
+/// The compiler makes one instruction of this, and it needs no pointer.
+#[inline]
+#[target_feature(enable = "avx2")]
+fn load(bytes: &[u8; 32]) -> __m256i {
+    let word = |at: usize| i64::from_le_bytes(bytes.as_chunks().0[at]);
+    _mm256_setr_epi64x(word(0), word(1), word(2), word(3))
+}
+
+#[inline]
+#[target_feature(enable = "avx2")]
+fn store(vector: __m256i) -> [u8; 32] {
+    let words = [
+        _mm256_extract_epi64::<0>(vector).to_le_bytes(),
+        _mm256_extract_epi64::<1>(vector).to_le_bytes(),
+        _mm256_extract_epi64::<2>(vector).to_le_bytes(),
+        _mm256_extract_epi64::<3>(vector).to_le_bytes(),
+    ];
+    let mut bytes = [0; 32];
+    bytes.copy_from_slice(words.as_flattened());
+    bytes
+}
+
+const LANES: usize = 8;
+const BLOCK_BYTES: usize = 64;
+const CHUNK_BLOCKS: usize = 16;
+
+const CHUNK_START: i32 = 1;
+const CHUNK_END: i32 = 2;
+const ROOT: i32 = 8;
+
+const IV: [u32; 8] =
+    [0x6a09_e667, 0xbb67_ae85, 0x3c6e_f372, 0xa54f_f53a, 0x510e_527f, 0x9b05_688c, 0x1f83_d9ab, 0x5be0_cd19];
+
+/// The bytes of four words after a rotation to the right.
+const BY_16: [i64; 2] = [0x0504_0706_0100_0302, 0x0d0c_0f0e_0908_0b0a];
+const BY_8: [i64; 2] = [0x0407_0605_0003_0201, 0x0c0f_0e0d_080b_0a09];
+
+/// By round, the order in which it takes the words of the message.
+const SCHEDULE: [[usize; 16]; 7] = {
+    const PERMUTATION: [usize; 16] = [2, 6, 3, 10, 7, 0, 4, 13, 1, 11, 12, 5, 9, 14, 15, 8];
+    let mut rounds = [[0; 16]; 7];
+    let mut at = 0;
+    while at < 7 * 16 {
+        rounds[at / 16][at % 16] = if at < 16 { at } else { rounds[at / 16 - 1][PERMUTATION[at % 16]] };
+        at += 1;
+    }
+    rounds
+};

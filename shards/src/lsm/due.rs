@@ -1,0 +1,57 @@
+//! When a shard asks for a checkpoint: to bound the work and the reads of a replay (G21), or to free its log (G16).
+
+use super::memtable::Entities;
+use super::warming::would_warm_all;
+use crate::grain::Grain;
+
+/// What a shard has done since its start, or since some moment.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Done {
+    /// Entities that slots have loaded, and that they have newly changed.
+    loaded: u64,
+    changed: u64,
+    held_work: u64,
+    full_merges: u64,
+}
+
+impl Done {
+    pub(super) fn of(entities: &Entities) -> Done {
+        let counts = entities.cache.counts;
+        Done {
+            loaded: counts.claimed_loads,
+            changed: counts.newly_changed,
+            held_work: counts.held_work,
+            full_merges: entities.runs.merged[1],
+        }
+    }
+
+    pub(super) fn since(self, before: Done) -> Done {
+        Done {
+            loaded: self.loaded - before.loaded,
+            changed: self.changed - before.changed,
+            held_work: self.held_work - before.held_work,
+            full_merges: self.full_merges - before.full_merges,
+        }
+    }
+
+    /// How long a replay of this would take, in hundredths of what asks for a checkpoint.
+    pub(super) fn replay_hundredths(self, entities: &Entities, grain: &Grain, reaches: bool) -> u64 {
+        let reads = match reaches {
+            true if would_warm_all(entities) => HELD_READ_WEIGHT * self.loaded,
+            true => HELD_READ_WEIGHT * self.loaded.max(self.changed),
+            false => self.loaded.max(self.changed),
+        };
+        let of_reads = 100 * reads / u64::from(grain.checkpoint_entities);
+        of_reads.max(100 * self.held_work / u64::from(grain.checkpoint_work))
+    }
+
+    /// Whether a checkpoint after this would let the log of runs give up segments, or a full merge begin.
+    pub(super) fn frees_log(self, entities: &Entities) -> bool {
+        self.full_merges > 0
+            || entities.runs.purging().0
+            || self.loaded + self.changed > 0 && entities.runs.wants_full_merge(entities.present())
+    }
+}
+
+/// The reads of a claim are under way together. Those of a held turn overlap far less.
+const HELD_READ_WEIGHT: u64 = 4;

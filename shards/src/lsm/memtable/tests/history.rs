@@ -1,0 +1,370 @@
+//! History beside a map: through changes, checkpoints, merges and starts.
+
+use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use assize_wire::checkpoint::ListedRun;
+use assize_wire::{LogicVersions, Slot};
+use proptest::prelude::*;
+
+use super::{DOMAIN, name};
+use crate::budget::Budget;
+use crate::grain::Grain;
+use crate::lsm::disk::{BLOCK_BYTES, Damage, HEADER_BYTES, Place};
+use crate::lsm::runs::{Row, Run, Total};
+use crate::state::State;
+use crate::{MemoryPool, Store};
+
+type Model = BTreeMap<u128, Vec<u8>>;
+
+/// A store, and its log of runs.
+struct Shelved {
+    store: Store,
+    log: Vec<u8>,
+    /// By run, each record with its payload.
+    records: BTreeMap<u64, Vec<(Place, Vec<u8>)>>,
+    slot: Slot,
+}
+
+/// What a checkpoint has.
+struct Listed {
+    runs: Vec<ListedRun>,
+    total: Total,
+}
+
+fn grain(history_bytes: u64, hash_mask: u64) -> Grain {
+    let full_merge_bytes = u64::MAX;
+    Grain {
+        page_rows: 3,
+        record_pages: 2,
+        range_pages: 2,
+        fan_in: 2,
+        full_merge_bytes,
+        history_bytes,
+        hash_mask,
+        ..Grain::USUAL
+    }
+}
+
+impl Shelved {
+    fn new(grain: Grain) -> Shelved {
+        let mut store = Store::new(100_000, 50, 1, Budget { entities: 16, grain, ..Budget::ALL });
+        store.entities.turn_to_runs();
+        Shelved { store, log: Vec::new(), records: BTreeMap::new(), slot: Slot(1) }
+    }
+
+    fn serve(&mut self) -> bool {
+        let Store { entities, disk, .. } = &mut self.store;
+        let mut any = entities.begin_loads(disk);
+        while let Some(record) = disk.writes.iter_mut().find_map(|writes| writes.pop_front()) {
+            let offset = self.log.len();
+            self.log.extend([0; HEADER_BYTES].iter().chain(&record.payload));
+            self.log.resize(self.log.len().next_multiple_of(BLOCK_BYTES), 0);
+            let place = Place { log: 0, offset: offset as u64, bytes: (self.log.len() - offset) as u32 };
+            disk.handle_written(record.ticket, place);
+            self.records.entry(record.run).or_default().push((place, record.payload));
+            any = true;
+        }
+        while let Some(read) = disk.reads.pop_back() {
+            let blocks = &self.log[read.place.offset as usize..][..read.place.bytes as usize];
+            if !entities.handle_page(&read, Some(blocks), disk) {
+                disk.handle_read(&read, Some(blocks));
+            }
+            any = true;
+        }
+        any
+    }
+
+    fn tend(&mut self) {
+        self.store.entities.look_again();
+        while self.store.entities.evict(|_, _, _| true) | self.store.make_room(true) | self.serve() {}
+        assert_eq!(self.store.poll_damage(), None);
+    }
+
+    fn check(&self) {
+        self.store.check_invariants();
+        self.store
+            .check_rows(|place| Some(self.log[place.offset as usize..][..place.bytes as usize].to_vec()));
+    }
+
+    fn get(&mut self, id: u128) -> Option<Vec<u8>> {
+        let at = self.store.entities.reach(&name(id))?;
+        while self.serve() {}
+        self.store.entities.state(at).map(<[u8]>::to_vec)
+    }
+
+    /// As an event of a held turn does it, whose entities are all marked as history.
+    fn put(&mut self, id: u128, state: Option<&[u8]>) {
+        self.get(id);
+        let entities = &mut self.store.entities;
+        match (entities.find(&name(id)), state) {
+            (Some(at), _) => {
+                entities.acquire(at, self.slot);
+                entities.store_any(at, state);
+            }
+            (None, Some(state)) => entities.create(&name(id), state, true, self.slot),
+            (None, None) => {}
+        }
+    }
+
+    /// Later changes belong to the next slot. Returns the count of the checkpoint's entities.
+    fn begin_checkpoint(&mut self) -> u64 {
+        self.store.entities.begin_saving(self.slot);
+        self.slot = self.slot.next();
+        self.store.entities.present()
+    }
+
+    fn end_checkpoint(&mut self, count: u64) -> Listed {
+        while self.store.step_rows(false, None, 0, &mut Vec::new()).is_some() {
+            self.tend();
+        }
+        let total = Total { count, sum: self.store.entities.end_saving() };
+        let mut head =
+            assize_wire::checkpoint::PartHead::empty(self.slot, assize_wire::ShardId(0)).encode().to_vec();
+        self.store.entities.runs.list(total, &mut head, &mut self.store.disk);
+        Listed { runs: ListedRun::behind_head(&head).unwrap().1, total }
+    }
+
+    fn checkpoint(&mut self) -> Listed {
+        let count = self.begin_checkpoint();
+        let listed = self.end_checkpoint(count);
+        self.tend();
+        listed
+    }
+
+    /// Another store on the same disk, as a start makes it.
+    fn started_from(&self, listed: &Listed) -> Shelved {
+        let mut started = Shelved { log: self.log.clone(), ..Shelved::new(self.store.budget.grain) };
+        let entities = &mut started.store.entities;
+        for run in &listed.runs {
+            let records = &self.records[&run.id];
+            let read = |place| {
+                records.iter().find(|record| record.0 == place).map(|record| record.1.clone()).ok_or(())
+            };
+            entities.runs.push(
+                Run::restore(*run, records.iter().map(|record| record.0).collect(), read).unwrap().unwrap(),
+            );
+        }
+        entities.runs.end_restoring();
+        entities.restore_count(listed.total.count);
+        entities.cache.sum.join(listed.total.sum);
+        started
+    }
+
+    fn warm_up(&mut self) {
+        self.store.warm_up(|place| Some(self.log[place.offset as usize..][..place.bytes as usize].to_vec()));
+    }
+
+    fn walk(&mut self) -> Model {
+        let (mut found, mut next) = (Model::new(), Some(0));
+        while let Some(from) = next {
+            self.store.handle_scan(0, DOMAIN, from, &LogicVersions::NONE);
+            while self.serve() | self.store.serve_scans(&LogicVersions::NONE) {}
+            let (_, step) = self.store.poll_scanned().unwrap();
+            found.extend(step.entities.into_iter().map(|(id, state)| (id.0, state.unwrap())));
+            next = step.next;
+        }
+        found
+    }
+
+    fn has_on_disk(&self, id: u128) -> bool {
+        let first = self.store.first_run_place().map_or(self.log.len(), |place| place.offset as usize);
+        let head = Row::head(&name(id), 9);
+        self.log[first..].windows(head.len()).any(|bytes| bytes == head)
+    }
+}
+
+fn total_of(model: &Model) -> Total {
+    let mut total = Total::default();
+    for (id, state) in model {
+        let mut row = Vec::new();
+        Row::encode(&name(*id), State::of(Some(state)), &mut row);
+        total.add(Row(&row));
+    }
+    total
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(20))]
+    /// Entities are removed and created again, and later slots go on while each checkpoint is taken.
+    #[test]
+    fn g24_g26_g27_history_does_what_a_map_does_and_a_start_finds_the_map_of_its_checkpoint(
+        steps in proptest::collection::vec((0u128..150, proptest::option::weighted(0.7, 0u8..50), any::<bool>()), 300),
+        history_bytes in prop_oneof![Just(1), Just(300), Just(1 << 20)],
+        hash_mask in prop_oneof![Just(u64::MAX), Just(0xff << 56)],
+        purged in 0usize..8,
+    ) {
+        let (mut shelved, mut model) = (Shelved::new(grain(history_bytes, hash_mask)), Model::new());
+        for (round, steps) in steps.chunks(50).enumerate() {
+            let mut taking = None;
+            for (at, (id, length, tends)) in steps.iter().enumerate() {
+                if at == 40 {
+                    taking = Some((shelved.begin_checkpoint(), model.clone()));
+                }
+                prop_assert_eq!(shelved.get(*id), model.get(id).cloned());
+                let state = length.map(|length| vec![at as u8; length.into()]);
+                shelved.put(*id, state.as_deref());
+                match state {
+                    Some(state) => model.insert(*id, state),
+                    None => model.remove(id),
+                };
+                if *tends {
+                    shelved.tend();
+                }
+            }
+            shelved.tend();
+            shelved.check();
+            prop_assert_eq!(&shelved.walk(), &model);
+            if round == purged {
+                shelved.store.purge();
+            }
+            let (count, saved) = taking.unwrap();
+            let listed = shelved.end_checkpoint(count);
+            prop_assert_eq!(listed.total, total_of(&saved));
+            let mut started = shelved.started_from(&listed);
+            started.store.reaches = round % 2 == 0;
+            started.warm_up();
+            started.check();
+            for id in 0..150 {
+                prop_assert_eq!(started.get(id), saved.get(&id).cloned());
+            }
+        }
+        prop_assert!(shelved.store.counts().history_rows > 50);
+    }
+}
+
+#[test]
+fn g24_g25_new_history_takes_no_record_and_no_read_and_an_old_row_takes_one_of_each() {
+    let mut shelved = Shelved::new(Grain { page_rows: u32::MAX, fan_in: 8, ..grain(10_000, u64::MAX) });
+    for id in 0..20_000 {
+        shelved.put(id, Some(&[id as u8; 9]));
+        shelved.tend();
+    }
+    let counts = shelved.store.counts();
+    assert_eq!((counts.cached, counts.page_reads, counts.merges), (0, 0, 0));
+    assert!(counts.runs > 50, "G27: {} runs", counts.runs);
+    assert_eq!(shelved.get(7), Some(vec![7; 9]));
+    assert_eq!((shelved.store.counts().cached, shelved.store.counts().page_reads), (1, 1));
+}
+
+#[test]
+fn g27_runs_of_history_merge_once_they_are_too_many() {
+    let mut shelved = Shelved::new(grain(1, u64::MAX));
+    for id in 0..200 {
+        shelved.put(id, Some(&[1; 9]));
+        shelved.tend();
+        assert!(shelved.store.counts().runs <= 64);
+    }
+    assert_eq!(shelved.walk().len(), 200);
+}
+
+#[test]
+fn g27_a_removed_row_of_history_stays_removed_through_merges_and_a_purge_erases_it() {
+    let mut shelved = Shelved::new(grain(1 << 20, u64::MAX));
+    shelved.put(1000, Some(&[1; 9]));
+    shelved.put(1000, None);
+    shelved.store.purge();
+    shelved.checkpoint();
+    assert!(!shelved.has_on_disk(1000), "it was only in a batch when the purge began");
+
+    shelved = Shelved::new(grain(1, u64::MAX));
+    shelved.put(1000, Some(&[1; 9]));
+    shelved.put(1000, None);
+    for step in 0..200 {
+        shelved.put(step % 40, Some(&[step as u8; 9]));
+        shelved.tend();
+    }
+    assert!(shelved.store.counts().merges > 10 && shelved.store.entities.find(&name(1000)).is_none());
+    assert_eq!((shelved.get(1000), shelved.has_on_disk(1000)), (None, true));
+    shelved.store.purge();
+    shelved.checkpoint();
+    assert_eq!((shelved.get(1000), shelved.has_on_disk(1000)), (None, false));
+}
+
+#[test]
+fn g27_the_disk_stays_bounded_where_every_row_of_history_changes() {
+    let mut shelved =
+        Shelved::new(Grain { page_rows: u32::MAX, full_merge_bytes: 0, ..grain(20_000, u64::MAX) });
+    for round in 0..12 {
+        for id in 0..3000 {
+            shelved.put(id, Some(&[round; 40]));
+        }
+        shelved.checkpoint();
+        let kept = shelved.log.len() - shelved.store.first_run_place().unwrap().offset as usize;
+        assert!(kept <= 4 * 3000 * 59, "round {round}: {kept} bytes");
+    }
+    assert!(shelved.store.counts().full_merges > 0);
+}
+
+#[test]
+fn g10_an_entity_is_created_although_a_filter_has_come_to_match_it_and_a_load_has_begun() {
+    // With one hash for all, each filter matches each name.
+    let mut shelved = Shelved::new(grain(1, 0));
+    assert_eq!(shelved.store.entities.reach(&name(1)), None);
+    shelved.put(2, Some(&[2]));
+    shelved.tend();
+    let Store { entities, disk, .. } = &mut shelved.store;
+    let at = entities.reach(&name(1)).unwrap();
+    entities.begin_loads(disk);
+    assert!(entities.is_loading(at) && !disk.reads.is_empty());
+    entities.create(&name(1), &[1], true, Slot(1));
+    assert_eq!(shelved.get(1), Some(vec![1]));
+    shelved.check();
+}
+
+#[test]
+fn g19_g25_the_scrubber_finds_a_filter_of_history_that_has_lost_bits() {
+    let mut shelved = Shelved::new(grain(100, u64::MAX));
+    (0..50).for_each(|id| shelved.put(id, Some(&[1; 9])));
+    shelved.tend();
+    for damage in [None, Some(Damage::Summary)] {
+        while shelved.store.scrub(|_| None) {}
+        assert_eq!(shelved.store.poll_damage(), damage);
+        let hash = shelved.store.entities.hash(&name(7));
+        shelved.store.entities.runs.history.spoil_filter(hash);
+    }
+}
+
+#[test]
+fn g13_a_checkpoint_of_a_cache_takes_no_step_for_clean_records() {
+    let mut store = Store::new(100_000, 50, 1, Budget::ALL);
+    store.entities.turn_to_runs();
+    (0..50_000).for_each(|id| _ = store.entities.find_or_add(&name(id)));
+    store.entities.create(&name(50_000), &[1], false, Slot(1));
+    store.entities.begin_saving(Slot(1));
+    assert_eq!(core::iter::from_fn(|| store.entities.save_next(1024, &mut Vec::new())).count(), 1);
+    assert_eq!(store.entities.runs.unwritten().0, 1);
+}
+
+#[test]
+fn g29_a_shard_takes_the_memory_that_the_others_do_not_need_and_leaves_each_a_quarter() {
+    let pool = Arc::new(MemoryPool::default());
+    let mut stores = [(); 8].map(|()| Store::new(1 << 20, 50, 1, Budget { entities: 1000, ..Budget::ALL }));
+    stores.iter_mut().for_each(|store| store.join_pool(Arc::clone(&pool)));
+    // A shard turns to runs at half of its budget.
+    let held_whole = stores.each_mut().map(|Store { entities, .. }| {
+        while !entities.outgrow() {
+            entities.create(&name(entities.present().into()), &[1], false, Slot(1));
+            entities.take_from_pool();
+        }
+        entities.present()
+    });
+    assert_eq!(held_whole, [(8000 - 7 * 250) / 2, 125, 125, 125, 125, 125, 125, 125]);
+}
+
+#[test]
+fn g31_a_start_has_what_changed_last_in_memory_and_no_history() {
+    let mut shelved = Shelved::new(Grain { fan_in: 8, ..grain(1, u64::MAX) });
+    (0..100).for_each(|id| shelved.put(id, Some(&[1; 9])));
+    shelved.checkpoint();
+    shelved.put(7, Some(&[2; 9]));
+    shelved.put(8, None);
+    let listed = shelved.checkpoint();
+    let mut started = shelved.started_from(&listed);
+    started.store.reaches = true;
+    started.warm_up();
+    assert_eq!((started.store.counts().cached, started.get(7)), (1, Some(vec![2; 9])));
+    assert_eq!((started.store.counts().page_reads, started.get(8)), (0, None));
+}

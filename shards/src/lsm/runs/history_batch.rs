@@ -1,0 +1,152 @@
+//! New rows of history that are to become one run (G24). They lie in the order in which they came, and a list for each
+//! section says where. No entity has two of them.
+
+use alloc::vec::Vec;
+
+use super::prints::{Print, SECTIONS};
+use super::row::{Order, Row, Tags};
+use crate::Name;
+use crate::prefetch::{prefetch, prefetch_spare};
+use crate::state::State;
+
+#[derive(Debug, Default)]
+pub(super) struct HistoryBatch {
+    /// No row crosses the end of one. Those behind the first `chunks_used` are empty.
+    chunks: Vec<Vec<u8>>,
+    chunks_used: usize,
+    /// By section. There are none until it has had a row.
+    sections: Vec<Vec<Entry>>,
+    /// The newest rows, with their sections. They join the lists together, so that the misses of the cache overlap.
+    unlisted: Vec<(usize, Entry)>,
+    pub(super) rows: u64,
+    pub(super) bytes: u64,
+    pub(super) tags: Tags,
+    /// The sections below this one are with the writer, and in the sum of entities.
+    pub(super) given: usize,
+}
+
+/// The bits of a row's fingerprint, and below them its place in the chunks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Entry(u64);
+
+impl Entry {
+    fn bits(self) -> u32 {
+        (self.0 >> 32) as u32
+    }
+
+    fn place(self) -> usize {
+        self.0 as u32 as usize
+    }
+}
+
+impl HistoryBatch {
+    /// An empty batch in the same memory, as far as this one has used it.
+    pub(super) fn emptied(self) -> HistoryBatch {
+        let HistoryBatch { mut chunks, chunks_used, mut sections, .. } = self;
+        chunks.truncate(chunks_used);
+        chunks.iter_mut().for_each(Vec::clear);
+        sections.iter_mut().for_each(Vec::clear);
+        HistoryBatch { chunks, sections, ..HistoryBatch::default() }
+    }
+
+    #[inline]
+    pub(super) fn push(&mut self, print: Print, name: &Name, state: State<'_>) {
+        if self.chunks[..self.chunks_used]
+            .last()
+            .is_none_or(|chunk| chunk.len() + Row::BYTES_MAX > CHUNK_BYTES)
+        {
+            self.begin_chunk();
+        }
+        let number = self.chunks_used - 1;
+        let chunk = &mut self.chunks[number];
+        let from = chunk.len();
+        Row::encode(name, state, chunk);
+        prefetch_spare(chunk, chunk.len() - from);
+        let place = u32::try_from(number * CHUNK_BYTES + from).expect("slots wait long before this (G4)");
+        self.unlisted.push((print.section, Entry(u64::from(print.bits) << 32 | u64::from(place))));
+        self.rows += 1;
+        self.bytes += (chunk.len() - from) as u64;
+        self.tags.add(name);
+        if self.unlisted.len() == LISTED_TOGETHER {
+            self.list();
+        }
+    }
+
+    #[cold]
+    fn begin_chunk(&mut self) {
+        self.sections.resize(SECTIONS, Vec::new());
+        if self.chunks_used == self.chunks.len() {
+            self.chunks.push(Vec::with_capacity(CHUNK_BYTES));
+        }
+        self.chunks_used += 1;
+    }
+
+    fn list(&mut self) {
+        for (section, _) in &self.unlisted {
+            self.sections[*section].spare_capacity_mut().first().into_iter().for_each(prefetch);
+        }
+        for (section, entry) in self.unlisted.drain(..) {
+            self.sections[section].push(entry);
+        }
+    }
+
+    pub(super) fn find(&self, print: Print, name: &Name) -> Option<Row<'_>> {
+        let alike = self.entries(print.section).filter(|entry| entry.bits() == print.bits);
+        alike.map(|entry| self.row(entry)).find(|row| row.name() == *name)
+    }
+
+    pub(super) fn bits_of(&self, section: usize) -> impl Iterator<Item = u32> {
+        self.entries(section).map(Entry::bits)
+    }
+
+    /// In no order.
+    pub(super) fn rows_of(&self, section: usize) -> impl Iterator<Item = Row<'_>> {
+        self.entries(section).map(|entry| self.row(entry))
+    }
+
+    /// The rows of the next sections with their hashes, in order: at least so many, or all that are left.
+    pub(super) fn give(&mut self, wanted: usize, order: Order) -> Vec<(u64, Row<'_>)> {
+        self.list();
+        let mut entries: Vec<Entry> = Vec::new();
+        while entries.len() < wanted
+            && let Some(section) = self.sections.get_mut(self.given)
+        {
+            section.sort_unstable();
+            entries.extend_from_slice(section);
+            self.given += 1;
+        }
+        let mut rows = Vec::with_capacity(entries.len());
+        for (at, entry) in entries.iter().enumerate() {
+            if let Some(later) = entries.get(at + ROWS_AHEAD) {
+                self.bytes_from(*later).iter().step_by(64).take(LINES_AHEAD).for_each(prefetch);
+            }
+            let row = self.row(*entry);
+            rows.push((order.hash(&row.name()), row));
+        }
+        // Only rows with equal fingerprints still move.
+        Order::newest(&mut rows);
+        rows
+    }
+
+    fn entries(&self, section: usize) -> impl Iterator<Item = Entry> {
+        let unlisted = self.unlisted.iter().filter(move |(of, _)| *of == section).map(|(_, entry)| entry);
+        self.sections[section].iter().chain(unlisted).copied()
+    }
+
+    #[inline]
+    fn row(&self, entry: Entry) -> Row<'_> {
+        Row::all_in(self.bytes_from(entry)).next().expect("a row was put there")
+    }
+
+    #[inline]
+    fn bytes_from(&self, entry: Entry) -> &[u8] {
+        &self.chunks[entry.place() / CHUNK_BYTES][entry.place() % CHUNK_BYTES..]
+    }
+}
+
+const CHUNK_BYTES: usize = 256 << 10;
+const LISTED_TOGETHER: usize = 64;
+
+/// The rows of a section lie all over the chunks, so the first lines of each are asked for so many rows ahead.
+const ROWS_AHEAD: usize = 12;
+const LINES_AHEAD: usize = 4;
