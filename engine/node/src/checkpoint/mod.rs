@@ -238,7 +238,7 @@ impl Checkpoints {
     /// Takes in what became durable and what was read back.
     pub(crate) fn take_in<T: Copy>(&mut self, shards: &mut [Shard], storage: &mut Storage<T>) {
         let Checkpoints { taking, sending, known_keys, keys_ahead, .. } = self;
-        let Storage { parts, keys, retention, .. } = storage;
+        let Storage { parts, keys, retention, checkpoint_has_read, .. } = storage;
         while let Some(Durable { sequence, location, .. }) = parts.poll_durable() {
             let own = taking.iter_mut().flat_map(|taking| &mut taking.parts);
             own.for_each(|part| _ = part.handle_durable(false, sequence, location));
@@ -270,6 +270,7 @@ impl Checkpoints {
                 }
                 let Some(taking) = taking else { continue };
                 let Some(seat) = taking.parts.iter().position(|part| part.is_reading(id)) else { continue };
+                *checkpoint_has_read = true;
                 if let Err(fault) = taking.parts[seat].handle_read(id, read) {
                     if let Some(location) =
                         taking.parts[seat].first_keys().filter(|_| taking.incoming.is_none())

@@ -43,9 +43,12 @@ impl Execution {
         out: &mut Outbox,
     ) -> bool {
         let (mut any, mut is_working) = (false, false);
+        // A checkpoint's reads come to an end, so they cannot hide a read that hangs.
+        let checkpoint_has_read = core::mem::take(&mut storage.checkpoint_has_read);
         for (shelf, shard) in storage.shelves.iter_mut().zip(&mut self.shards) {
             let (waited, has_come) = (shard.waits_for_disk(), shelf.bring(shard));
-            (any, is_working) = (any || has_come, is_working || waited && has_come);
+            any |= has_come;
+            is_working |= waited && (has_come || checkpoint_has_read);
         }
         if is_working
             && at.now.monotonic_ns >= self.chores.working_at

@@ -106,6 +106,8 @@ pub(crate) struct Storage<T> {
     disk_full_told: Option<u64>,
     /// A log of keys or runs for whose next segment a shard waits in vain (G4).
     pub(crate) holds_slots_back: Option<LogId>,
+    /// A checkpoint has read a record back since the shards last looked. Their reads may wait behind such ones (E15).
+    pub(crate) checkpoint_has_read: bool,
 }
 
 impl<T: Copy> Storage<T> {
@@ -136,6 +138,7 @@ impl<T: Copy> Storage<T> {
             short_told: 0,
             disk_full_told: None,
             holds_slots_back: None,
+            checkpoint_has_read: false,
         };
         // A stripe is fetched again by its hash.
         storage.logs_mut().skip(1).for_each(Log::await_repairs);
