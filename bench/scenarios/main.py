@@ -21,7 +21,7 @@ from pathlib import Path
 
 from launcher.checks import Failure
 
-from . import applications, archive, clients, counts, flood, healing, host, loads, peers, rest, shop, state, sweep
+from . import applications, archive, clients, counts, flood, healing, host, ledger, loads, peers, rest, shop, state, sweep
 from .round import TARGET, TOP, Cases, Figures, Round
 
 SCENARIOS: list[Callable[..., Cases]] = [
@@ -29,7 +29,7 @@ SCENARIOS: list[Callable[..., Cases]] = [
     *(state.recovery, state.aged, state.large, state.merge, state.members, sweep.sweep),
     *(healing.rejoin, healing.flips, healing.holds, archive.following, archive.requests, archive.restore),
     *(rest.rest, rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
-    *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, applications.ledger),
+    *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, ledger.ledger),
     *(counts.scale, counts.forecast, counts.threads, counts.board, counts.typed),
 ]
 # These take long, repeat themselves, or come to the same each time.

@@ -6,6 +6,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from launcher import processes
 from launcher.checks import Failure
 from launcher.replicas import Replicas
 
@@ -24,6 +25,34 @@ def restart(cluster: Replicas, within: Sequence[str] = ()) -> Figures:
     cluster.start(0, within=within)
     cluster.await_ready()
     return {"start s": time.monotonic() - began} | peak(cluster)
+
+
+def await_worst_moment(cluster: Replicas) -> None:
+    """Under load, watches one checkpoint follow another. Returns when the next one is nearly as far behind as it gets."""
+
+    def marks() -> tuple[int, int]:
+        text = cluster.request(0, "/metrics")[1].decode()
+        published, checkpoint = (int(re.findall(rf'assize_slot{{mark="{it}"}} (\d+)', text)[0]) for it in ("published", "checkpoint"))
+        return checkpoint, published - checkpoint
+
+    seen: dict[int, int] = {}
+    while True:
+        checkpoint, behind = marks()
+        seen[checkpoint] = behind
+        # The first one was not watched from its beginning, and may have come while there was no load.
+        # The distance can shrink as the state grows, so the last one is the measure.
+        if len(seen) >= 3 and behind >= 0.95 * list(seen.values())[-2]:
+            return
+        time.sleep(0.02)
+
+
+def start_at_worst_moment(cluster: Replicas, load: processes.Process) -> Figures:
+    try:
+        await_worst_moment(cluster)
+        cluster.running[0].kill()
+    finally:
+        processes.end(load)
+    return restart(cluster)
 
 
 def peak(cluster: Replicas) -> Figures:
