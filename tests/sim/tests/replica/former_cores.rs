@@ -20,6 +20,7 @@ fn l13_logs_of_former_cores_go_and_the_cores_come_back() {
             ..Shape::smallest()
         };
         let mut world = ClusterWorld::serving(shape, seed);
+        let began_ns = world.cluster.now_ns;
         world.run(1500);
         assert!(world.replica().seen.checkpoints > 0, "no keys lie in the logs");
         world.crash();
@@ -40,7 +41,7 @@ fn l13_logs_of_former_cores_go_and_the_cores_come_back() {
             // The first checkpoints still need the keys and the outcomes.
             world.replica().pass(shape.ttl_ns / 4);
         }
-        assert!(rounds > 3, "they went before their TTL");
+        assert!(world.cluster.now_ns >= began_ns + shape.ttl_ns, "they went before their TTL");
 
         for _ in 0..2 {
             world.crash();
