@@ -361,7 +361,9 @@ impl Home {
             entities.cache.counts.held_work += done as u64;
         }
         counters.events_hosted += (visit.events_run() - events_before) as u64;
-        entities.cache.counts.claimed_loads += (entities.cache.wanted.len() - loads_before) as u64;
+        // An event that creates an entity ends the load that a hint began for it, so fewer may be wanted now.
+        let new_loads = entities.cache.wanted.len().saturating_sub(loads_before);
+        entities.cache.counts.claimed_loads += new_loads as u64;
         window.work_of(slot).entities_change += entities.present() as i64 - entities_before as i64;
         if visit.has_run() {
             let visit = self.visits.remove(at);
