@@ -167,14 +167,15 @@ def y5_a_bucket_with_versions_is_pruned_and_takes_a_deleted_name_again(folder):
 
 def y26_bases_go_on_without_the_right_to_delete(folder):
     denied = []
+    denies_request = False
 
     def deny(request):
         """Amazon denies each key of a batch by itself. Other servers deny the request."""
         if request.kind != "DELETE":
             return None
         denied.append(request)
-        if len(denied) % 2:
-            return s3_error(403, "AccessDenied", "Access Denied")
+        if denies_request:
+            return s3_error(403, "AccessDenied", "é" * 2000 + " by the bucket's policy")
         keys = re.findall("<Key>.*?</Key>", request.body.decode())
         errors = "".join(f"<Error>{key}<Code>AccessDenied</Code><Message>Access Denied</Message></Error>" for key in keys)
         return Answer(200, f"<DeleteResult>{errors}</DeleteResult>".encode())
@@ -189,6 +190,8 @@ def y26_bases_go_on_without_the_right_to_delete(folder):
         before = bases()
         shop.sell_until("two more bases are taken", lambda: bases() >= before + 2)
         shop.wait_until("the status names the refusal", lambda: "AccessDenied" in (shop.backup(0).get("prune_error") or ""))
+        denies_request = True
+        shop.sell_until("it names the end of a long reason", lambda: "bucket's policy" in (shop.backup(0).get("prune_error") or ""))
         shop.check_restore()
 
 

@@ -218,8 +218,18 @@ pub fn trouble(status: &BackupStatus) -> Option<String> {
     (status.behind_ms > BEHIND_MS_MAX).then_some(behind)
 }
 
+/// Cuts the middle out of a long error. It begins with what has failed, and ends with the server's own reason.
 fn brief(text: &str) -> String {
-    format!("{text:.400}")
+    if text.len() <= BRIEF_HEAD_BYTES + BRIEF_TAIL_BYTES {
+        return text.to_owned();
+    }
+    let head = &text[..text.floor_char_boundary(BRIEF_HEAD_BYTES)];
+    let tail = &text[text.ceil_char_boundary(text.len() - BRIEF_TAIL_BYTES)..];
+    format!("{head} ... {tail}")
 }
 
+/// Three errors must fit the one block of the status file.
+const BRIEF_HEAD_BYTES: usize = 200;
+/// Amazon's answer has a sentence and two long ids behind its code.
+const BRIEF_TAIL_BYTES: usize = 600;
 const BEHIND_MS_MAX: u64 = 15_000;
