@@ -328,14 +328,18 @@ fn order_status(tx: &Tx, who: Who) -> Result<Screen, Refusal> {
     let (Customer { first, middle, last, balance, .. }, (w, d, c)) = (tx.get(customer)?, customer.key());
     let id = tx.scan(Order::by_customer(w, d, c), ..).next_back().ok_or(Refusal::NoOrder)?;
     let (order, mut lines) = (tx.get(id)?, List::new());
+    lines_of(id.key(), order.lines).for_each(|line| tx.expect(line));
     lines_of(id.key(), order.lines).filter_map(|line| tx.find(line)).try_for_each(|it| lines.push(it))?;
     Ok(Screen::Status { name: (first, middle, last), balance, order: (id, order), lines })
 }
 
 fn stock_level(tx: &Tx, (w, d): (u16, u8), below: i16) -> Result<Screen, Refusal> {
     let last_orders = (1..=tx.get(District::id(w, d))?.orders).rev().take(20);
+    last_orders.clone().for_each(|o| tx.expect(Order::id(w, d, o)));
     let lines = last_orders.filter_map(|o| Some(lines_of((w, d, o), tx.find(Order::id(w, d, o))?.lines)));
-    let mut items: Vec<u32> = lines.flatten().filter_map(|it| Some(tx.find(it)?.stock.key().1)).collect();
+    let lines: Vec<Id<Line>> = lines.flatten().collect();
+    lines.iter().for_each(|line| tx.expect(*line));
+    let mut items: Vec<u32> = lines.into_iter().filter_map(|it| Some(tx.find(it)?.stock.key().1)).collect();
     items.sort_unstable();
     items.dedup();
     items.iter().for_each(|i| tx.expect(Stock::id(w, *i)));
