@@ -29,6 +29,14 @@ pub(crate) struct Index {
     used: u32,
 }
 
+/// What one bucket says of a hash.
+pub(crate) enum Glance {
+    Absent,
+    /// The first position whose slot matches.
+    Probably(u32),
+    Unknown,
+}
+
 /// The slots, and then the counts. A slot is 0 while it is empty; else it has `position + 1` in the bits of
 /// `position_mask`, and bits of the hash above them.
 #[derive(Clone, Copy, FromBytes, IntoBytes, Immutable)]
@@ -161,6 +169,19 @@ impl Index {
         let bucket = &self.buckets[self.home(hash)];
         let first = (bucket.matching(!self.position_mask, self.tag(hash)) | 1 << COUNT).trailing_zeros();
         (bucket.0[first as usize] & self.position_mask).wrapping_sub(1)
+    }
+
+    /// What the first bucket of a probe says.
+    #[inline(always)]
+    pub(crate) fn glance(&self, hash: u64) -> Glance {
+        let bucket = &self.buckets[self.home(hash)];
+        match bucket.matching(!self.position_mask, self.tag(hash)) {
+            0 if bucket.passed(hash) == 0 => Glance::Absent,
+            0 => Glance::Unknown,
+            slots => {
+                Glance::Probably((bucket.0[slots.trailing_zeros() as usize & SLOTS] & self.position_mask) - 1)
+            }
+        }
     }
 
     /// Looks for the position for which `is_it` holds.

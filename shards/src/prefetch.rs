@@ -28,10 +28,28 @@ pub(crate) fn prefetch_stream<T: Copy>(all: &[T], at: usize) {
     }
 }
 
+/// The same for a walk that takes all these bytes at once.
+#[inline(always)]
+pub(crate) fn prefetch_behind(all: &[u8], taken: core::ops::Range<usize>) {
+    prefetch_lines(all.get(taken.start + STREAM_BYTES..taken.end + STREAM_BYTES).unwrap_or_default());
+}
+
 /// The same for the unused end of a buffer that has just got so many bytes, and will get more.
 #[inline]
 pub(crate) fn prefetch_spare(buffer: &mut alloc::vec::Vec<u8>, bytes: usize) {
-    buffer.spare_capacity_mut().iter().skip(STREAM_BYTES).take(bytes).step_by(64).for_each(prefetch);
+    if let Some(later) = buffer.spare_capacity_mut().get(STREAM_BYTES..STREAM_BYTES + bytes) {
+        prefetch_lines(later);
+    }
+}
+
+/// Asks for every 64th of these bytes.
+#[inline(always)]
+pub(crate) fn prefetch_lines<Byte: Copy>(bytes: &[Byte]) {
+    let mut at = 0;
+    while let Some(byte) = bytes.get(at) {
+        prefetch(byte);
+        at += 64;
+    }
 }
 
 const STREAM_BYTES: usize = 2048;

@@ -7,7 +7,7 @@ use crate::{Answer, Currency, Name, Reference, UserData};
 use crate::{chart, totals};
 
 #[derive(Entity)]
-#[entity(kind = 1, id = (books: u16 = 0, name: Name), partition = books, large)]
+#[entity(kind = 1, id = (books: u16 = 0, name: Name), partition = books, large, compact)]
 #[index(accounts, equal(books, currency), order(name))]
 #[index(account_reference, equal(books, reference), sparse)]
 pub struct Account {

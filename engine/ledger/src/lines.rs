@@ -12,7 +12,7 @@ use crate::{Reference, chart, totals};
 
 /// One line of an account's statement.
 #[derive(Entity)]
-#[entity(kind = 5, id = (books: u16, account_number: u32, number: u64), partition = books, large, history)]
+#[entity(kind = 5, id = (books: u16, account_number: u32, number: u64), partition = books, large, compact, history)]
 #[index(statement, equal(account), order(at, number), appends)]
 pub struct Line {
     pub account: Id<Account>,

@@ -10,7 +10,7 @@ use crate::refusal::Refusal;
 
 /// The balances of a currency always sum to zero, so `debit_balances` equals `credit_balances`. So do the pending sums.
 #[derive(Entity, Default)]
-#[entity(kind = 6, id = (books: u16 = 0, currency: Currency), partition = books)]
+#[entity(kind = 6, id = (books: u16 = 0, currency: Currency), partition = books, compact)]
 #[index(currencies, equal(books), order(currency))]
 pub struct Totals {
     pub accounts: u32,

@@ -10,7 +10,7 @@ use crate::{Answer, Currency, Name, Reference, UserData};
 
 /// What was asked for, and how it stands now. Only `state`, `posted`, `ended_by` and `reversed_by` change.
 #[derive(Entity)]
-#[entity(kind = 2, id = (books: u16 = 0, name: Name), partition = books, large, history)]
+#[entity(kind = 2, id = (books: u16 = 0, name: Name), partition = books, large, compact, history)]
 #[index(reference, equal(books, reference), order(at), sparse)]
 #[index(reference, equal(books, ended_by), order(at), sparse)]
 pub struct Transfer {

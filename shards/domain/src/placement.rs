@@ -18,6 +18,8 @@ pub enum Placement {
     },
     /// The id's bytes are a text, the lowest first. The partition is [`partition_of`] that text.
     Text,
+    /// The partition is the number `id as u16`.
+    ShortNumber,
 }
 
 impl Placement {
@@ -33,6 +35,7 @@ impl Placement {
         match self {
             Placement::Hashed | Placement::Unused => None,
             Placement::Number { shift } => Some(entity.0.unbounded_shr(shift.into()) as u32),
+            Placement::ShortNumber => Some((entity.0 as u16).into()),
             Placement::Text => Some(partition_of(&entity.0.to_le_bytes()[..15])),
         }
     }
@@ -91,6 +94,10 @@ impl Homes<'_> {
     #[inline(always)]
     #[must_use]
     pub fn partition(&self, entity: EntityId) -> Option<u32> {
-        self.placements?[(entity.0 >> 120) as usize].partition(entity)
+        match self.placements?[(entity.0 >> 120) as usize] {
+            // Most keys are placed so, and a shift of 128 bits by a variable is slow.
+            Placement::Number { shift: 0 } => Some(entity.0 as u32),
+            other => other.partition(entity),
+        }
     }
 }

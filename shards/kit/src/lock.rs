@@ -105,6 +105,13 @@ pub fn check_lock_with<L: Logic>(
         if is_new {
             *section = record::<L>(sandbox_of(version)).map_err(in_version)?;
         }
+        if let Some(kind) = changed_form(&sandbox_of::<L>(version), section) {
+            return Err(in_version(format!(
+                "the kind `{kind}` cannot get or lose the mark `compact`, also not in a new version, because its \
+                 stored states would be misread. Move its entities to a new kind with a sweep.\n\
+                 If no cluster has run these rules yet, remove {file}"
+            )));
+        }
         compare::<L>(version, section).map_err(|what| {
             let (name, first, next) = (L::NAME, *L::VERSIONS.start(), L::VERSIONS.end() + 1);
             format!(
@@ -274,6 +281,16 @@ fn blind_spots<L: Logic>(sandbox: &Sandbox<L>, section: &str) -> Option<String> 
              Write a scenario that applies each, and give it to `assize_kit::check_with`",
             names.join("`, `")
         )
+    })
+}
+
+/// A kind whose states are compact either now or in these lines, but not in both (A27).
+fn changed_form<L: Logic>(sandbox: &Sandbox<L>, section: &str) -> Option<&'static str> {
+    schema_of(sandbox).states.into_iter().find_map(|(kind, now)| {
+        let head = format!("state {kind} ");
+        let was: Value =
+            serde_json::from_str(section.lines().find_map(|line| line.strip_prefix(&head))?).ok()?;
+        (was["x-compact"] != now["x-compact"]).then_some(kind)
     })
 }
 

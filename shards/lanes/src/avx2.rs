@@ -10,43 +10,112 @@ use core::arch::x86_64::{
 };
 
 cpufeatures::new!(avx2_support, "avx2");
+cpufeatures::new!(avx512_support, "avx512f", "avx512vl");
+
+/// A macro, because the state stays in registers only if every index is a constant.
+macro_rules! rounds {
+    ($state:ident, $message:ident: $($round:literal)*) => {$(
+        rounds!(@mix $state $message $round: 0 [0 4 8 12] 2 [1 5 9 13] 4 [2 6 10 14] 6 [3 7 11 15]);
+        rounds!(@mix $state $message $round: 8 [0 5 10 15] 10 [1 6 11 12] 12 [2 7 8 13] 14 [3 4 9 14]);
+    )*};
+    (@mix $state:ident $message:ident $round:literal: $($word:literal [$($at:literal)*])*) => {$(
+        let words = [$message[SCHEDULE[$round][$word]], $message[SCHEDULE[$round][$word + 1]]];
+        [$($state[$at]),*] = mix([$($state[$at]),*], words);
+    )*};
+}
+
+/// Defines the function that takes a block into the chaining values. The counter of a first chunk is 0.
+macro_rules! compress {
+    ($name:ident, $features:literal) => {
+        #[target_feature(enable = $features)]
+        fn $name(chain: &mut [__m256i; 8], block: &Block<'_>) {
+            let zero = _mm256_setzero_si256();
+            let mut halves = [[zero; LANES]; 2];
+            for (half, words) in halves.iter_mut().enumerate() {
+                for lane in 0..LANES {
+                    words[lane] = load(&block.bytes[lane].as_chunks().0[half]);
+                }
+                transpose(words);
+            }
+            let message: &[__m256i] = halves.as_flattened();
+            let mut state = [zero; 16];
+            state[..8].copy_from_slice(chain);
+            for word in 0..4 {
+                state[8 + word] = _mm256_set1_epi32(IV[word].cast_signed());
+            }
+            let [a, b, c, d, e, f, g, h] = block.lengths;
+            state[14] = _mm256_setr_epi32(a, b, c, d, e, f, g, h);
+            state[15] = _mm256_set1_epi32(block.flags);
+            rounds!(state, message: 0 1 2 3 4 5 6);
+            for word in 0..8 {
+                chain[word] = _mm256_xor_si256(state[word], state[word + 8]);
+            }
+        }
+    };
+}
+
+compress!(compress, "avx2");
+// The same source. The compiler then rotates in one instruction, and keeps the message in registers, too.
+compress!(compress_with_avx512, "avx512f,avx512vl");
 
 /// It exists only on a processor that has AVX2.
 #[derive(Clone, Copy)]
-pub(crate) struct Lanes(());
+pub(crate) struct Lanes {
+    /// The processor can run this one.
+    compress: Compress,
+}
+
+// SAFETY: whoever calls one knows that the processor has its features.
+type Compress = unsafe fn(&mut [__m256i; 8], &Block<'_>);
+
+/// One block of each lane.
+struct Block<'a> {
+    bytes: [&'a [u8; BLOCK_BYTES]; LANES],
+    lengths: [i32; LANES],
+    flags: i32,
+}
 
 /// Inputs with the same number of blocks, which wait until they fill the lanes.
 #[derive(Clone, Copy, Default)]
 struct Group<'a> {
     inputs: [&'a [u8]; LANES],
+    places: [usize; LANES],
     count: usize,
 }
 
 impl Lanes {
-    pub(crate) fn detect() -> Option<Lanes> {
-        avx2_support::get().then_some(Lanes(()))
+    /// Those that this processor has, the quickest first.
+    pub(crate) fn detect() -> impl Iterator<Item = Lanes> {
+        let wide = avx512_support::get().then_some(Lanes { compress: compress_with_avx512 });
+        wide.into_iter().chain([Lanes { compress }]).filter(|_| avx2_support::get())
     }
 
     pub(crate) fn hash_each<'a>(
         self,
         inputs: impl Iterator<Item = &'a [u8]>,
-        mut found: impl FnMut(&[u8; 32]),
+        mut found: impl FnMut(usize, &[u8; 32]),
     ) {
         let mut groups = [Group::default(); CHUNK_BLOCKS];
-        for input in inputs {
+        for (place, input) in inputs.enumerate() {
             let Some(group) = groups.get_mut(last_block(input)) else {
-                found(blake3::hash(input).as_bytes());
+                found(place, blake3::hash(input).as_bytes());
                 continue;
             };
             group.inputs[group.count] = input;
+            group.places[group.count] = place;
             group.count = (group.count + 1) % LANES;
             if group.count == 0 {
                 // SAFETY: `detect` has found AVX2, or there would be no `self`.
-                unsafe { hash_group(&group.inputs) }.iter().for_each(&mut found);
+                let hashes = unsafe { hash_group(self, &group.inputs) };
+                for (place, hash) in group.places.iter().zip(&hashes) {
+                    found(*place, hash);
+                }
             }
         }
-        for input in groups.iter().flat_map(|group| &group.inputs[..group.count]) {
-            found(blake3::hash(input).as_bytes());
+        for (place, input) in
+            groups.iter().flat_map(|group| group.places.iter().copied().zip(&group.inputs[..group.count]))
+        {
+            found(place, blake3::hash(input).as_bytes());
         }
     }
 }
@@ -57,7 +126,7 @@ fn last_block(input: &[u8]) -> usize {
 }
 
 #[target_feature(enable = "avx2")]
-fn hash_group(inputs: &[&[u8]; LANES]) -> [[u8; 32]; LANES] {
+fn hash_group(lanes: Lanes, inputs: &[&[u8]; LANES]) -> [[u8; 32]; LANES] {
     let last = last_block(inputs[0]);
     let mut padded = [[0; BLOCK_BYTES]; LANES];
     let mut lengths = [0; LANES];
@@ -67,61 +136,21 @@ fn hash_group(inputs: &[&[u8]; LANES]) -> [[u8; 32]; LANES] {
         lengths[lane] = rest.len() as i32;
     }
     let mut chain = IV.map(|word| _mm256_set1_epi32(word.cast_signed()));
+    // SAFETY: `detect` has found the features of this function.
+    let mut compress = |block: Block<'_>| unsafe { (lanes.compress)(&mut chain, &block) };
     let mut flags = CHUNK_START;
     for block in 0..last {
-        let blocks = core::array::from_fn(|lane| &inputs[lane].as_chunks().0[block]);
-        compress(&mut chain, &blocks, _mm256_set1_epi32(BLOCK_BYTES as i32), flags);
+        let bytes = core::array::from_fn(|lane| &inputs[lane].as_chunks().0[block]);
+        compress(Block { bytes, lengths: [BLOCK_BYTES as i32; LANES], flags });
         flags = 0;
     }
-    let [a, b, c, d, e, f, g, h] = lengths;
-    compress(
-        &mut chain,
-        &padded.each_ref(),
-        _mm256_setr_epi32(a, b, c, d, e, f, g, h),
-        flags | CHUNK_END | ROOT,
-    );
+    compress(Block { bytes: padded.each_ref(), lengths, flags: flags | CHUNK_END | ROOT });
     transpose(&mut chain);
     let mut hashes = [[0; 32]; LANES];
     for (hash, vector) in hashes.iter_mut().zip(chain) {
         *hash = store(vector);
     }
     hashes
-}
-
-/// Takes one block of each lane into the chaining values. The counter of a first chunk is 0.
-#[target_feature(enable = "avx2")]
-fn compress(chain: &mut [__m256i; 8], blocks: &[&[u8; BLOCK_BYTES]; LANES], lengths: __m256i, flags: i32) {
-    let zero = _mm256_setzero_si256();
-    let mut halves = [[zero; LANES]; 2];
-    for (half, words) in halves.iter_mut().enumerate() {
-        for lane in 0..LANES {
-            words[lane] = load(&blocks[lane].as_chunks().0[half]);
-        }
-        transpose(words);
-    }
-    let message: &[__m256i] = halves.as_flattened();
-    let mut state = [zero; 16];
-    state[..8].copy_from_slice(chain);
-    for word in 0..4 {
-        state[8 + word] = _mm256_set1_epi32(IV[word].cast_signed());
-    }
-    state[14] = lengths;
-    state[15] = _mm256_set1_epi32(flags);
-    // A macro, because the state stays in registers only if every index is a constant.
-    macro_rules! rounds {
-        ($($round:literal)*) => {$(
-            rounds!(@mix $round: 0 [0 4 8 12] 2 [1 5 9 13] 4 [2 6 10 14] 6 [3 7 11 15]);
-            rounds!(@mix $round: 8 [0 5 10 15] 10 [1 6 11 12] 12 [2 7 8 13] 14 [3 4 9 14]);
-        )*};
-        (@mix $round:literal: $($word:literal [$a:literal $b:literal $c:literal $d:literal])*) => {$(
-            let words = [message[SCHEDULE[$round][$word]], message[SCHEDULE[$round][$word + 1]]];
-            [state[$a], state[$b], state[$c], state[$d]] = mix([state[$a], state[$b], state[$c], state[$d]], words);
-        )*};
-    }
-    rounds!(0 1 2 3 4 5 6);
-    for word in 0..8 {
-        chain[word] = _mm256_xor_si256(state[word], state[word + 8]);
-    }
 }
 
 /// The specification's function G. A rotation by whole bytes is one shuffle.

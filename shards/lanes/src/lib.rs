@@ -7,13 +7,13 @@
 #[cfg(target_arch = "x86_64")]
 mod avx2;
 
-/// Tells `found` the hash of each input, in any order.
-pub fn hash_each<'a>(inputs: impl Iterator<Item = &'a [u8]>, mut found: impl FnMut(&[u8; 32])) {
+/// Tells `found` the place and the hash of each input, in any order.
+pub fn hash_each<'a>(inputs: impl Iterator<Item = &'a [u8]>, mut found: impl FnMut(usize, &[u8; 32])) {
     #[cfg(target_arch = "x86_64")]
-    if let Some(lanes) = avx2::Lanes::detect() {
+    if let Some(lanes) = avx2::Lanes::detect().next() {
         return lanes.hash_each(inputs, found);
     }
-    inputs.for_each(|input| found(blake3::hash(input).as_bytes()));
+    inputs.enumerate().for_each(|(place, input)| found(place, blake3::hash(input).as_bytes()));
 }
 
 #[cfg(test)]
@@ -33,12 +33,19 @@ mod tests {
                 .flat_map(|length| (0..copies).map(move |from| from..from + length))
                 .map(|at| &bytes[at])
                 .collect();
-            let mut expected: Vec<[u8; 32]> = inputs.iter().map(|input| blake3::hash(input).into()).collect();
+            let expected: Vec<(usize, [u8; 32])> =
+                inputs.iter().map(|input| blake3::hash(input).into()).enumerate().collect();
             let mut found = Vec::new();
-            hash_each(inputs.into_iter(), |hash| found.push(*hash));
-            expected.sort_unstable();
+            hash_each(inputs.iter().copied(), |place, hash| found.push((place, *hash)));
             found.sort_unstable();
             assert!(found == expected, "{copies} of each length");
+            #[cfg(target_arch = "x86_64")]
+            for slower in avx2::Lanes::detect().skip(1) {
+                found.clear();
+                slower.hash_each(inputs.iter().copied(), |place, hash| found.push((place, *hash)));
+                found.sort_unstable();
+                assert!(found == expected, "{copies} of each length, without AVX-512");
+            }
         }
     }
 }

@@ -20,7 +20,7 @@ use super::rules::Rules;
 use super::sheet::{Decision, Step};
 use super::transaction::HeadOutcome;
 use super::unrun;
-use crate::prefetch::{AHEAD, prefetch, prefetch_stream};
+use crate::prefetch::{AHEAD, prefetch, prefetch_behind, prefetch_stream};
 use crate::{DuplicateResponse, Outcomes, Published};
 
 /// Composes one stripe at a time, in steps.
@@ -108,11 +108,7 @@ impl Composer {
             Way::Travels(travel) => {
                 let (piece, buffer) = travel.piece(index);
                 // The pieces of each parcel lie in their order.
-                prefetch_stream(buffer, piece.from as usize);
-                prefetch_stream(buffer, piece.from as usize + 64);
-                (piece.from as usize + 128..piece.end())
-                    .step_by(64)
-                    .for_each(|at| prefetch_stream(buffer, at));
+                prefetch_behind(buffer, piece.from as usize..piece.end());
                 self.digested.copy_in(piece, buffer)
             }
             Way::Borrows(borrowing) if borrowing.is_in_order() => {

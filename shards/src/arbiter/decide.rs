@@ -20,6 +20,7 @@ use assize_wire::{DomainId, EngineVersion, EntityId, EventKey, Slot, StreamTime}
 
 use super::asks::Asks;
 use super::carriers::{carry_out_command, of_source};
+use super::long_keys::LongKeys;
 use super::rules::{DomainCall, Logic, LogicFinder, Purpose, Rules};
 use super::sheet::{Decision, EVERYWHERE, Sheet, Unrun};
 use super::stripe::ChosenStripe;
@@ -49,6 +50,16 @@ pub(super) struct Decider<'a> {
     /// The entities that a domain has named last, and their homes.
     pub(super) entities: &'a mut EntityList,
     homes: [u8; WIDE_EVENT_ENTITIES_MAX],
+    long_keys: &'a mut LongKeys,
+}
+
+/// When an event's entities get their true names.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Naming {
+    /// A transaction may take the uses of its members out of the sheet again.
+    AtOnce,
+    /// At the end of the examination's step (A26).
+    Later,
 }
 
 /// An event or a head, with what is needed to look its key up.
@@ -96,6 +107,7 @@ impl<'a> Decider<'a> {
         sheet: &'a mut Sheet,
         asks: Option<&'a mut Asks>,
         entities: &'a mut EntityList,
+        long_keys: &'a mut LongKeys,
     ) -> Decider<'a> {
         Decider {
             rules: consulted.rules,
@@ -109,6 +121,7 @@ impl<'a> Decider<'a> {
             time: stripe.time(),
             mask: stripe.mask,
             entities,
+            long_keys,
             homes: [0; WIDE_EVENT_ENTITIES_MAX],
         }
     }
@@ -151,7 +164,7 @@ impl Decider<'_> {
     #[inline(always)]
     fn decide_new_key(&mut self, keyed: &Keyed<'_>, body: u64, vacancy: Vacancy) -> Result<Seen, Decision> {
         let event = &keyed.event;
-        let named = self.name_entities(event);
+        let named = self.name_entities(event, Naming::Later);
         if let Err(Unnamed::Invalid(reason)) = named {
             return Err(invalid(reason));
         }
@@ -183,7 +196,7 @@ impl Decider<'_> {
     #[inline(never)]
     fn decide_until_verdict(&mut self, keyed: &Keyed<'_>) -> Result<Seen, Decision> {
         let event = &keyed.event;
-        let named = self.name_entities(event);
+        let named = self.name_entities(event, Naming::Later);
         let is_fit = !matches!(named, Err(Unnamed::Invalid(_)));
         let seen = self.ask(keyed, event.body(), is_fit).ok_or(invalid(EngineReason::WrongShard.number()))?;
         match named {
@@ -256,7 +269,7 @@ impl Decider<'_> {
 
     /// What becomes of a numbered event if it is the next of its source.
     fn decide_next_of_source(&mut self, event: &Event<'_>) -> Decision {
-        match self.name_entities(event) {
+        match self.name_entities(event, Naming::Later) {
             Err(Unnamed::Invalid(reason)) => invalid(reason),
             Ok(()) if !self.is_declared(event.unique_key()) => {
                 self.add_uses(event.domain());
@@ -274,13 +287,14 @@ impl Decider<'_> {
     /// It also notes in the sheet whether the event reaches or has several homes. That chooses the stripe's way, even
     /// if the event does not run in the end.
     #[inline(always)]
-    pub(super) fn name_entities(&mut self, event: &Event<'_>) -> Result<(), Unnamed> {
+    pub(super) fn name_entities(&mut self, event: &Event<'_>, naming: Naming) -> Result<(), Unnamed> {
         let unnamed = |reason: EngineReason| Unnamed::Invalid(reason.number());
         let logic = self.logic.find(event.domain()).filter(|logic| logic.domain.reads(event.version()));
         let logic = logic.ok_or(unnamed(EngineReason::UnknownDomain))?;
         let domain = logic.domain;
         let entities = &mut *self.entities;
         entities.clear();
+        self.long_keys.forget_unused();
         let declared = &self.rules.declared;
         if !declared.is_empty()
             && self.engine >= EngineVersion::V9
@@ -290,7 +304,15 @@ impl Decider<'_> {
         }
         let mut named = Ok(());
         let call = DomainCall::outside_log(Purpose::Entities, event.domain(), event.payload());
-        if !self.rules.guard.call(&call, &mut || named = domain.entities(event, entities)) {
+        let has_returned = match logic.reach {
+            Some(reach) if naming == Naming::Later => self.rules.guard.call(&call, &mut || {
+                if !self.long_keys.outline(reach, event, self.sheet.names.len(), entities) {
+                    named = domain.entities(event, entities);
+                }
+            }),
+            _ => self.rules.guard.call(&call, &mut || named = domain.entities(event, entities)),
+        };
+        if !has_returned {
             self.rules.guard.tell_fault(self.slot, event.key());
             return Err(Unnamed::Panicked);
         }
@@ -313,6 +335,7 @@ impl Decider<'_> {
     /// Adds the entities that were named last to the sheet, as the uses of an event that runs.
     #[inline(always)]
     pub(super) fn add_uses(&mut self, domain: DomainId) {
+        self.long_keys.keep();
         for (id, home) in self.entities.as_slice().iter().zip(&self.homes) {
             if self.rules.takes_turns {
                 self.sheet.homes.push(*home);

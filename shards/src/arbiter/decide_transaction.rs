@@ -8,7 +8,7 @@ use assize_wire::limits::{TRANSACTION_EVENTS_MAX, TRANSACTION_USES_MAX};
 use assize_wire::routing::hash_of_body;
 use assize_wire::transaction::{HEAD_BYTES, Transaction};
 
-use super::decide::{Decider, Keyed, Unnamed};
+use super::decide::{Decider, Keyed, Naming, Unnamed};
 use super::sheet::{Decision, Step, Unrun, UnrunTransaction};
 use crate::warden::{Look, Refusal, Seen};
 
@@ -109,7 +109,7 @@ impl Decider<'_> {
         let uses_before = self.sheet.names.len();
         let mut panicked = None;
         for (number, event) in (0_u16..).zip(transaction.members()) {
-            match self.name_entities(&event) {
+            match self.name_entities(&event, Naming::AtOnce) {
                 Err(Unnamed::Invalid(reason)) => {
                     return Err(UnrunTransaction { why: Unrun::Invalid(reason), failed: Some(number) });
                 }

@@ -156,10 +156,10 @@ impl<'a> Evaluator<'a> {
             // Both branches do the same. In the first, the compiler leaves out all that a short state does not need.
             if state.short().is_some() {
                 stock.store(*place, state);
-                piece.change(name, state, false);
+                piece.change(name, state);
             } else {
                 store_long(stock, *place, state);
-                piece.change(name, state, false);
+                piece.change(name, state);
             }
         }
     }

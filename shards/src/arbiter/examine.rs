@@ -16,6 +16,7 @@ use assize_wire::transaction::Transaction;
 use assize_wire::{LogicVersion, LogicVersions, ShardId};
 
 use super::decide::{Consulted, Decider, Keyed, Seeds};
+use super::long_keys::LongKeys;
 use super::plan::Plan;
 use super::rules::{DomainCall, Purpose, Rules};
 use super::sheet::{Decision, Step, Unrun};
@@ -38,6 +39,7 @@ pub(crate) struct Examiner {
     submitters: Vec<Submitted>,
     /// Scratch in which a domain names an event's entities.
     entities: EntityList,
+    long_keys: LongKeys,
 }
 
 /// The events of one submitter.
@@ -95,8 +97,14 @@ impl Examiner {
             end: self.unexamined.end,
             hashes: &mut self.hashes,
         };
-        let mut decider =
-            Decider::new(consulted, &plan.stripe, &mut plan.sheet, plan.asks.as_mut(), &mut self.entities);
+        let mut decider = Decider::new(
+            consulted,
+            &plan.stripe,
+            &mut plan.sheet,
+            plan.asks.as_mut(),
+            &mut self.entities,
+            &mut self.long_keys,
+        );
         if before == 0 {
             for index in 0..AHEAD as u32 {
                 reader.announce(index, decider.warden);
@@ -109,6 +117,7 @@ impl Examiner {
                 reader.examine_next(submitted.seeds, &mut decider);
             }
         }
+        self.long_keys.replace_stand_ins(&mut plan.sheet.names);
         self.examined = reader.index;
         self.unexamined.start = reader.end - reader.unexamined.len();
         self.unannounced = reader.end - reader.unannounced.len();
@@ -151,6 +160,7 @@ impl Examiner {
     /// Panics unless the last step of the stripe that it examines is that of the last event that it has read.
     pub(crate) fn check_invariants(&self, plan: &Plan) {
         assert!(self.examined <= plan.stripe.events, "{} events of {}", self.examined, plan.stripe.events);
+        assert!(self.long_keys.is_empty(), "A26: a stand-in is left in the sheet");
         if let Some(last) = plan.sheet.steps.last() {
             assert_eq!(u32::from(last.index) + 1, self.examined, "the last step");
         }

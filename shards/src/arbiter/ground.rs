@@ -19,7 +19,7 @@ use super::rules::{Logic, Rules};
 use super::stock::Records;
 use crate::lsm::memtable::Entities;
 use crate::name::Name;
-use crate::state::{LOADING, State};
+use crate::state::LOADING;
 
 /// Some states of one home, from before the event or transaction at a position.
 #[derive(Clone, Debug)]
@@ -51,8 +51,8 @@ pub(super) struct Known {
     /// The records whose loads the last run has missed.
     loading: Vec<u32>,
     /// Entities without a record that this run takes for absent. The filters are asked at its end, when their lines
-    /// have come from memory.
-    unconfirmed: Vec<Name>,
+    /// have come from memory. Each has its hash.
+    unconfirmed: Vec<(Name, u64)>,
     /// Entities that the rules have said they will use. They are fetched together, before the next load.
     expected: Vec<Name>,
 }
@@ -87,13 +87,21 @@ impl Known {
         Some(Share { position, has_room, states: core::mem::take(&mut self.unshared) })
     }
 
+    /// A member of a transaction has changed an entity.
+    #[inline(never)]
+    fn keep_change(&mut self, name: Name, new: NewState<'_>) {
+        let NewState { state, loaded, is_history, .. } = new;
+        let loaded = Loaded { is_present: state.is_some(), ..loaded };
+        self.changed.insert(name, KnownState { state: state.map(<[u8]>::to_vec), loaded, is_history });
+    }
+
     /// Stores what the members of a transaction have changed.
     pub(super) fn store_changes(&self, slot: Slot, entities: &mut Entities) {
         for (name, copy) in &self.changed {
             let KnownState { state, loaded, is_history } = copy;
             store(
                 name,
-                NewState { state: state.as_deref(), loaded: *loaded, is_history: *is_history },
+                NewState { state: state.as_deref(), loaded: *loaded, is_history: *is_history, unchanged: 0 },
                 slot,
                 entities,
             );
@@ -101,11 +109,15 @@ impl Known {
     }
 
     /// Brings the expected entities from memory into the processor's cache, and begins the loads of the others.
-    #[inline]
+    #[inline(always)]
     fn fetch_expected(&mut self, entities: &mut Entities) {
-        if self.expected.is_empty() {
-            return;
+        if !self.expected.is_empty() {
+            self.fetch_all_expected(entities);
         }
+    }
+
+    #[inline(never)]
+    fn fetch_all_expected(&mut self, entities: &mut Entities) {
         entities.prefetch_all(&self.expected);
         for name in self.expected.drain(..) {
             if entities.takes_hints() {
@@ -129,6 +141,11 @@ impl Known {
 
     pub(super) fn waits_for_disk(&self, entities: &Entities) -> bool {
         self.loading.iter().any(|record| entities.is_loading(*record))
+    }
+
+    /// An event has run, which a replay would repeat.
+    pub(super) fn count_unwarmed(&self, entities: &mut Entities) {
+        entities.count_unwarmed(&self.used);
     }
 
     /// Whether none of the records that the last run has used has decayed (G19).
@@ -182,6 +199,8 @@ pub(super) struct NewState<'a> {
     pub(super) loaded: Loaded,
     /// If the entity is new, it may go to history (G24).
     pub(super) is_history: bool,
+    /// So many of its first bytes are the state that was loaded.
+    pub(super) unchanged: usize,
 }
 
 /// Where one run finds its states.
@@ -198,6 +217,26 @@ pub(super) struct Ground<'a> {
 struct GroundStates<'a> {
     entities: &'a mut Entities,
     known: &'a mut Known,
+}
+
+impl GroundStates<'_> {
+    /// Appends the state of this record. `None` while it is loading.
+    #[inline(always)]
+    fn load(&mut self, record: Option<u32>, has_room: bool, out: &mut Vec<u8>) -> Option<Loaded> {
+        let Some(record) = record else {
+            return Some(Loaded { is_present: false, has_room, token: NO_RECORD });
+        };
+        if self.entities.cache.is_on {
+            self.known.used.push(record);
+        }
+        let state = self.entities.load_used(record);
+        if state.mark == LOADING {
+            self.known.loading.push(record);
+            return None;
+        }
+        out.extend_from_slice(&state.bytes[..state.len()]);
+        Some(Loaded { is_present: state.is_present(), has_room, token: record })
+    }
 }
 
 impl<'a> Ground<'a> {
@@ -234,18 +273,34 @@ impl<'a> Ground<'a> {
     }
 
     /// The event has changed an entity.
+    #[inline(always)]
     pub(super) fn change(&self, name: &Name, new: NewState<'_>, target: Target) {
         let GroundStates { entities, known } = &mut *self.states.borrow_mut();
         match target {
             Target::Records(slot) => store(name, new, slot, entities),
-            Target::Copies => {
-                let NewState { state, loaded, is_history } = new;
-                let loaded = Loaded { is_present: state.is_some(), ..loaded };
-                known
-                    .changed
-                    .insert(*name, KnownState { state: state.map(<[u8]>::to_vec), loaded, is_history });
-            }
+            Target::Copies => known.keep_change(*name, new),
         }
+    }
+
+    /// The same as [`Source::load_committed`] where other homes run the event, too. They get only what is sure.
+    #[inline(never)]
+    fn load_shared(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
+        let states = &mut *self.states.borrow_mut();
+        states.known.fetch_expected(states.entities);
+        let name = Name::new(self.logic.id, entity);
+        if let Some(copy) = states.known.shared.get(&name) {
+            return Some(copy.load(out));
+        }
+        if !self.is_here(entity) {
+            return None;
+        }
+        let from = out.len();
+        let record = states.entities.reach(&name);
+        let loaded = states.load(record, self.has_room, out)?;
+        let state = loaded.is_present.then(|| out[from..].to_vec());
+        states.known.unshared.push(SharedState { name, state: state.clone() });
+        states.known.shared.insert(name, KnownState { state, loaded, is_history: false });
+        Some(loaded)
     }
 
     #[inline]
@@ -262,53 +317,36 @@ impl Source for Ground<'_> {
         self.load_committed(entity, out)
     }
 
-    #[inline]
+    #[inline(always)]
     fn load_committed(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
-        let GroundStates { entities, known } = &mut *self.states.borrow_mut();
-        known.fetch_expected(entities);
-        let name = Name::new(self.logic.id, entity);
-        if let Some(copy) = known.shared.get(&name) {
-            return Some(copy.load(out));
-        }
-        if !self.is_here(entity) {
-            return None;
-        }
-        // Other homes get only what is sure.
-        let record = if self.is_shared() { entities.reach(&name) } else { entities.reach_record(&name) };
-        if record.is_none() && entities.cache.is_on && !self.is_shared() {
-            known.unconfirmed.push(name);
-        }
-        let state = record.map_or(State::of(None), |record| entities.load_any(record));
-        if let Some(record) = record.filter(|_| entities.cache.is_on) {
-            known.used.push(record);
-            if state.mark == LOADING {
-                known.loading.push(record);
-                return None;
-            }
-        }
-        let state = state.get();
-        out.extend_from_slice(state.unwrap_or_default());
-        let loaded = Loaded {
-            is_present: state.is_some(),
-            has_room: self.has_room,
-            token: record.unwrap_or(NO_RECORD),
-        };
         if self.is_shared() {
-            known.unshared.push(SharedState { name, state: state.map(<[u8]>::to_vec) });
-            known
-                .shared
-                .insert(name, KnownState { state: state.map(<[u8]>::to_vec), loaded, is_history: false });
+            return self.load_shared(entity, out);
         }
-        Some(loaded)
+        let states = &mut *self.states.borrow_mut();
+        states.known.fetch_expected(states.entities);
+        let name = Name::new(self.logic.id, entity);
+        let hash = states.entities.hash(&name);
+        let record = states.entities.find_hashed(&name, hash);
+        if record.is_none() && states.entities.cache.is_on {
+            states.entities.runs.prefetch(&name, hash);
+            states.known.unconfirmed.push((name, hash));
+        }
+        states.load(record, self.has_room, out)
     }
 
     fn confirm_absent(&self) -> bool {
         let GroundStates { entities, known } = &mut *self.states.borrow_mut();
         known.fetch_expected(entities);
-        let missed = known.unconfirmed.drain(..).filter_map(|name| entities.reach_if_stored(&name));
         let before = known.loading.len();
-        known.loading.extend(missed.take(MISSES_MAX as usize));
-        known.used.extend_from_slice(&known.loading[before..]);
+        for (name, hash) in &known.unconfirmed {
+            if known.loading.len() - before < MISSES_MAX as usize
+                && let Some(record) = entities.reach_if_stored(name, *hash)
+            {
+                known.loading.push(record);
+                known.used.push(record);
+            }
+        }
+        known.unconfirmed.clear();
         known.loading.len() == before
     }
 
@@ -331,13 +369,14 @@ impl Source for Ground<'_> {
 }
 
 /// Stores a change, if this is the entity's home.
+#[inline(always)]
 fn store(name: &Name, new: NewState<'_>, slot: Slot, entities: &mut Entities) {
     match (new.loaded.token, new.state) {
         (ELSEWHERE, _) | (NO_RECORD, None) => {}
         (NO_RECORD, Some(state)) => entities.create(name, state, new.is_history, slot),
         (record, state) => {
             entities.acquire(record, slot);
-            entities.store_any(record, state);
+            entities.store_behind(record, state, new.unchanged);
             if state.is_none() {
                 entities.tidy(record);
             }

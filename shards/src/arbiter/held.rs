@@ -242,6 +242,7 @@ impl Host for HeldRunner<'_> {
 
     fn after_run(&mut self, _: usize) -> usize {
         self.send_share();
+        self.turn.known.count_unwarmed(self.records.entities);
         self.turn.known.forget(self.records.entities);
         self.turn.reacher.take_work()
     }

@@ -6,6 +6,7 @@
 
 use alloc::vec::Vec;
 
+use assize_domain::reach::Draft;
 use assize_wire::EntityId;
 
 use super::stripe::Script;
@@ -43,7 +44,7 @@ impl Lookahead {
     pub(super) fn advance(&mut self, at: usize, script: &Script<'_>, entities: &Entities) {
         for step in self.entered.max(at)..=at + DEPTH {
             self.move_on(names_of(script, step.wrapping_sub(1)), entities);
-            for name in names_of(script, step) {
+            for name in names_of(script, step).iter().filter(|name| entities.has_records_like(name)) {
                 entities.prefetch_name(name);
             }
         }
@@ -68,7 +69,7 @@ impl Lookahead {
         }
         // The nearest step has left the pipeline, so its list serves the one that enters.
         let entering = nearest;
-        for name in names {
+        for name in names.iter().filter(|name| entities.has_records_like(name)) {
             let record = entities.guess(name);
             entities.prefetch_record(record);
             entering.push(record);
@@ -80,22 +81,19 @@ impl Lookahead {
         self.stages.swap(1, 2);
     }
 
-    /// An event that names these entities has run. It has used the entities in `records`, and of those the `pages`.
-    pub(super) fn learn(
-        &mut self,
-        named: &[EntityId],
-        records: impl Iterator<Item = (EntityId, u32)>,
-        pages: impl Iterator<Item = u32>,
-    ) {
+    /// An event that names these entities has run in this draft.
+    pub(super) fn learn(&mut self, named: &[EntityId], draft: &mut Draft) {
         let mut used = [NOBODY; TRAIL_PAGES];
-        for (place, page) in used.iter_mut().zip(pages) {
+        for (place, page) in used.iter_mut().zip(draft.present_pages()) {
             *place = page;
         }
         if used[0] == NOBODY {
             return;
         }
         let named = &named[..named.len().min(NAMED_WITH_TRAILS)];
-        for (_, record) in records.filter(|(entity, _)| named.contains(entity)).take(NAMED_WITH_TRAILS) {
+        for (_, record) in
+            draft.present().filter(|(entity, _)| named.contains(entity)).take(NAMED_WITH_TRAILS)
+        {
             self.trails[record as usize % TRAILS].follow(used);
         }
     }

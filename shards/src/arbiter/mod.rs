@@ -11,6 +11,7 @@
 //! | | `sheet.rs` | a step for each event: what becomes of it, and which entities it uses |
 //! | examine | `examine.rs` | walks through a stripe |
 //! | | `decide.rs`, `decide_transaction.rs` | ask the Warden and the domain about one event or transaction |
+//! | | `long_keys.rs` | hashes the keys of many events at once |
 //! | | `declared.rs` | variants whose events an operator has declared `fault` |
 //! | | `asks.rs` | keys that other shards own |
 //! | | `carriers.rs` | events whose source's number depends on how they end |
@@ -51,6 +52,7 @@ mod ground;
 mod groups;
 mod held;
 mod loans;
+mod long_keys;
 mod lookahead;
 mod parcel;
 mod piece;

@@ -104,27 +104,36 @@ impl<'a> PieceWriter<'a> {
         PieceWriter { out, piece, count_at, changes: 0 }
     }
 
-    /// The event has left an entity in this state.
+    /// The event has left an entity or a page in this state.
     #[inline(always)]
-    pub(super) fn change(&mut self, name: &Name, state: State<'_>, is_page: bool) {
-        self.write(name, state, if is_page { PAGE } else { 0 });
+    pub(super) fn change_exactly(&mut self, name: &Name, state: Option<&[u8]>, is_page: bool) {
+        let flags = u8::from(state.is_some()) + if is_page { PAGE } else { 0 };
+        self.write(name, flags, state.unwrap_or_default());
     }
 
     /// The event has appended these bytes to a page, and has left the rest of it as it was.
+    #[inline(always)]
     pub(super) fn appended(&mut self, name: &Name, bytes: &[u8]) {
-        self.write(name, State::of(Some(bytes)), PAGE + APPENDED);
+        self.write(name, PRESENT + PAGE + APPENDED, bytes);
     }
 
     #[inline(always)]
-    fn write(&mut self, name: &Name, state: State<'_>, flags: u8) {
+    fn write(&mut self, name: &Name, flags: u8, bytes: &[u8]) {
         self.changes += 1;
-        let mut head = [0; CHANGE_HEAD_BYTES];
+        self.out.extend_from_slice(&name.domain().0.to_le_bytes());
+        self.out.extend_from_slice(&name.id().0.to_le_bytes());
+        self.out.push(flags);
+        push_state(bytes, self.out);
+    }
+
+    /// The event has left an entity in this state, which comes with the bytes behind it.
+    #[inline(always)]
+    pub(super) fn change(&mut self, name: &Name, state: State<'_>) {
+        let Some(short) = state.short() else { return self.change_exactly(name, state.get(), false) };
+        self.changes += 1;
+        let mut head = [PRESENT; CHANGE_HEAD_BYTES];
         head[..2].copy_from_slice(&name.domain().0.to_le_bytes());
         head[2..18].copy_from_slice(&name.id().0.to_le_bytes());
-        head[18] = u8::from(state.is_present()) + flags;
-        let Some(short) = state.short() else {
-            return write_long_change(head, state, self.out);
-        };
         // A copy of a fixed width is cheaper than one of the exact length.
         head[19] = state.mark;
         self.out.extend_from_slice(&head);
@@ -138,13 +147,6 @@ impl<'a> PieceWriter<'a> {
         self.out[self.count_at] = self.changes;
         PieceAt { bytes: (self.out.len() - self.piece.from as usize) as u16, ..self.piece }
     }
-}
-
-/// The last byte of `head` is not filled in, because the length of such a state may take three.
-#[inline]
-fn write_long_change(head: [u8; CHANGE_HEAD_BYTES], state: State<'_>, out: &mut Vec<u8>) {
-    out.extend_from_slice(&head[..CHANGE_HEAD_BYTES - 1]);
-    push_state(state.get().unwrap_or_default(), out);
 }
 
 /// Appends the piece of an outcome that has changed nothing.
@@ -189,5 +191,6 @@ pub(super) fn read_changes(changes: &[u8]) -> impl Iterator<Item = Change<'_>> {
 /// Domain, id, whether the entity is present, and the first byte of the length of its state.
 const CHANGE_HEAD_BYTES: usize = 20;
 
+const PRESENT: u8 = 1;
 const PAGE: u8 = 2;
 const APPENDED: u8 = 4;

@@ -71,7 +71,7 @@ impl Reacher {
             event.ground.expect_all(event.names);
             return None;
         };
-        self.learn_pages(reach);
+        self.lookahead.learn(&self.named, &mut self.draft);
         Some(self.store_and_write(event, ended, target, out))
     }
 
@@ -116,13 +116,6 @@ impl Reacher {
         ended
     }
 
-    /// Tells the lookahead which pages of indexes the last run has used.
-    fn learn_pages(&mut self, reach: &dyn Reach) {
-        let records = self.draft.present();
-        let pages = records.clone().filter_map(|(entity, record)| reach.is_page(entity).then_some(record));
-        self.lookahead.learn(&self.named, records, pages);
-    }
-
     fn store_and_write(
         &mut self,
         event: &HeldEvent<'_>,
@@ -146,14 +139,14 @@ impl Reacher {
             match state {
                 _ if is_page && pages_digest.is_some() => {}
                 Some(page) if unchanged > 0 => piece.appended(&name, &page[unchanged..]),
-                _ => piece.change(&name, State::of(state), is_page),
+                _ => piece.change_exactly(&name, state, is_page),
             }
             // No earlier version reads a run of history.
             let is_history = is_history && event.engine >= EngineVersion::V9;
-            ground.change(&name, NewState { state, loaded, is_history }, target);
+            ground.change(&name, NewState { state, loaded, is_history, unchanged }, target);
         }
         if let Some(digest) = pages_digest {
-            piece.change(&Name::new(task.event.domain(), digest), State::of(None), true);
+            piece.change_exactly(&Name::new(task.event.domain(), digest), None, true);
         }
         let piece = piece.finish();
         prefetch_spare(out, piece.bytes.into());
@@ -203,7 +196,7 @@ impl Stock for PreloadedStock<'_, '_> {
 
     fn store(&mut self, place: u32, state: State<'_>) {
         let loaded = self.preloaded.states[place as usize].loaded;
-        let new = NewState { state: state.get(), loaded, is_history: false };
+        let new = NewState { state: state.get(), loaded, is_history: false, unchanged: 0 };
         self.event.ground.change(&self.event.names[place as usize], new, self.target);
     }
 

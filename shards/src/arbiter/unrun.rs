@@ -70,10 +70,10 @@ fn write_duplicate(
         let name = Name::new(ENGINE, EntityId(task.key.0));
         match first.response {
             FirstResponse::Inline { bytes, length } => {
-                piece.change(&name, State::of(Some(&bytes[..length.into()])), false)
+                piece.change(&name, State::of(Some(&bytes[..length.into()])))
             }
             FirstResponse::InStream { check, .. } => {
-                piece.change(&name, State::of(Some(&check.to_le_bytes())), false)
+                piece.change(&name, State::of(Some(&check.to_le_bytes())))
             }
         }
     }

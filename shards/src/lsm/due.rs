@@ -1,7 +1,6 @@
 //! When a shard asks for a checkpoint: to bound the work and the reads of a replay (G21), or to free its log (G16).
 
 use super::memtable::Entities;
-use super::warming::would_warm_all;
 use crate::grain::Grain;
 
 /// What a shard has done since its start, or since some moment.
@@ -10,6 +9,8 @@ pub(super) struct Done {
     /// Entities that slots have loaded, and that they have newly changed.
     loaded: u64,
     changed: u64,
+    /// Those that they have used, and that a start would not load (G31).
+    unwarmed: u64,
     held_work: u64,
     full_merges: u64,
 }
@@ -20,6 +21,7 @@ impl Done {
         Done {
             loaded: counts.claimed_loads,
             changed: counts.newly_changed,
+            unwarmed: counts.unwarmed,
             held_work: counts.held_work,
             full_merges: entities.runs.merged[1],
         }
@@ -29,16 +31,16 @@ impl Done {
         Done {
             loaded: self.loaded - before.loaded,
             changed: self.changed - before.changed,
+            unwarmed: self.unwarmed - before.unwarmed,
             held_work: self.held_work - before.held_work,
             full_merges: self.full_merges - before.full_merges,
         }
     }
 
     /// How long a replay of this would take, in hundredths of what asks for a checkpoint.
-    pub(super) fn replay_hundredths(self, entities: &Entities, grain: &Grain, reaches: bool) -> u64 {
+    pub(super) fn replay_hundredths(self, grain: &Grain, reaches: bool) -> u64 {
         let reads = match reaches {
-            true if would_warm_all(entities) => HELD_READ_WEIGHT * self.loaded,
-            true => HELD_READ_WEIGHT * self.loaded.max(self.changed),
+            true => HELD_READ_WEIGHT * self.loaded.max(self.unwarmed),
             false => self.loaded.max(self.changed),
         };
         let of_reads = 100 * reads / u64::from(grain.checkpoint_entities);

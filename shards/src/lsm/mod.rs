@@ -147,6 +147,9 @@ impl Store {
         if has_written {
             entities.runs.plan_merges();
             entities.look_again();
+            if self.reaches {
+                warming::note_unwarmed(entities);
+            }
         }
         has_moved || has_written
     }
@@ -261,18 +264,20 @@ impl Store {
     #[must_use]
     pub fn replay_hundredths(&self) -> u64 {
         let done = Done::of(&self.entities).since(self.checkpointed);
-        done.replay_hundredths(&self.entities, &self.budget.grain, self.reaches)
+        done.replay_hundredths(&self.budget.grain, self.reaches)
     }
 
     /// A checkpoint begins.
     pub(crate) fn note_checkpoint(&mut self) {
         self.checkpointed = Done::of(&self.entities);
+        self.entities.forget_unwarmed();
     }
 
     /// The shard was just restored. If its domains reach, it loads what has changed last (G31). `read` gives blocks.
     pub fn warm_up(&mut self, read: impl FnMut(Place) -> Option<Vec<u8>>) {
         if self.reaches {
             warming::warm_up(&mut self.entities, read);
+            warming::note_unwarmed(&mut self.entities);
         }
     }
 

@@ -14,9 +14,9 @@ pub(super) fn warm_up(entities: &mut Entities, read: impl FnMut(Place) -> Option
     _ = newest.read_rows(read, |row| entities.install_early(row));
 }
 
-/// Whether that would load all entities but those of history.
-pub(super) fn would_warm_all(entities: &Entities) -> bool {
-    entities.runs.now().are_changes_within(limit(entities))
+/// The runs have changed. Notes which rows a start would leave on the disk.
+pub(super) fn note_unwarmed(entities: &mut Entities) {
+    entities.cache.unwarmed_through = entities.runs.now().newest_batch_beyond(limit(entities));
 }
 
 fn limit(entities: &Entities) -> Amount {

@@ -65,7 +65,7 @@ pub const fn check_entity<T: Entity>(name: &str, is_wide: bool, is_large: bool) 
     if matches!(T::Key::TEXT_BYTES_MAX, Some(0)) {
         refuse(&[Words("the ids of `"), Words(name), Words("` need at least one byte")]);
     }
-    let (fields, id): (usize, usize) = (T::SHAPE.extent().bytes, T::KIND.text_bytes());
+    let (fields, id): (usize, usize) = (T::KIND.field_bytes(T::SHAPE.extent()), T::KIND.text_bytes());
     if fields + id > limit {
         refuse(&[
             Words("a state of `"),
@@ -178,7 +178,7 @@ pub(crate) const fn check_logic<L: Logic>() {
 const fn check_event(event: &Part, is_wide: bool) {
     let ids_max: usize = if is_wide { WIDE_EVENT_ENTITIES_MAX } else { EVENT_ENTITIES_MAX };
     let (the, name) = (Words("the event `"), Words(event.name));
-    let Extent { bytes, text_bytes, ids } = event.shape.extent();
+    let Extent { bytes, text_bytes, ids, .. } = event.shape.extent();
     let (bytes, limit): (usize, usize) = (1 + bytes + text_bytes, EVENT_PAYLOAD_BYTES_MAX - OWN_HEAD_BYTES);
     if equal(event.name, "inspect") || equal(event.name, "timer") {
         refuse(&[the, name, Words("` exists in every typed domain: give yours another name")]);

@@ -9,7 +9,10 @@ use crate::entity::Kind;
 use crate::id;
 use crate::reach::Reaches;
 use crate::shape::{Shape, length_bytes};
+use crate::sink::{Room, Sink};
 
+// Only tiny implementations may have `inline(always)`. A build without optimisation obeys that, too, and then keeps the
+// locals of all fields of all events in one frame of the stack.
 /// A value in an event, a state or a response. `#[derive(Data)]` implements it; nobody does so by hand.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be part of an event, a state or a response",
@@ -30,7 +33,7 @@ pub trait Data: Sized {
     fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Self>;
 
     #[doc(hidden)]
-    fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>);
+    fn write(&self, writer: &mut Writer<impl Sink>);
 
     /// Reads a value and passes it on. An enum calls `then` once for each variant, so the compiler knows in each call
     /// how many ids there were, and where.
@@ -57,7 +60,7 @@ pub trait Note<'a> {
 
     /// The next id is this key. Its name may cost a hash, so only who needs that computes it. Returns the name, or
     /// zero.
-    fn note_key(&mut self, _kind: &Kind, _key: &[u8]) -> EntityId {
+    fn note_key(&mut self, _kind: &Kind, _key: &'a [u8]) -> EntityId {
         EntityId(0)
     }
 }
@@ -78,23 +81,47 @@ pub struct Reader<'a, N> {
     note: Option<N>,
     /// A long id is an error if this is false. Code for short ids alone is much faster.
     takes_long_ids: bool,
+    /// The bytes are the fields of a `compact` kind.
+    pub(crate) is_compact: bool,
+    /// The rules have stored these bytes, so it does not check the characters of texts again.
+    pub(crate) is_trusted: bool,
 }
 
 /// A reader that hears of no ids.
 pub(crate) type StoredReader<'a> = Reader<'a, fn(EntityId, &'a [u8])>;
 
 impl<'a> StoredReader<'a> {
-    /// Over the fields of a state, or over a response.
+    /// Over the fields of a state of this kind.
+    #[inline(always)]
+    pub(crate) fn state(kind: &Kind, fields: &'a [u8]) -> StoredReader<'a> {
+        Reader { is_compact: kind.is_compact, ..Reader::stored(fields) }
+    }
+
+    /// Over a key or a response.
     #[inline(always)]
     pub(crate) fn stored(bytes: &'a [u8]) -> StoredReader<'a> {
-        Reader { rest: bytes, version: u16::MAX, note: None, takes_long_ids: true }
+        Reader {
+            rest: bytes,
+            version: u16::MAX,
+            note: None,
+            takes_long_ids: true,
+            is_compact: false,
+            is_trusted: false,
+        }
     }
 }
 
 impl<'a, N: Note<'a>> Reader<'a, N> {
     #[inline(always)]
     pub(crate) fn event(bytes: &'a [u8], version: u16, note: N) -> Reader<'a, N> {
-        Reader { rest: bytes, version, note: Some(note), takes_long_ids: true }
+        Reader {
+            rest: bytes,
+            version,
+            note: Some(note),
+            takes_long_ids: true,
+            is_compact: false,
+            is_trusted: false,
+        }
     }
 
     #[inline(always)]
@@ -113,6 +140,11 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
     #[inline(always)]
     pub(crate) fn finish(self) -> Option<N> {
         if self.is_done() { self.note } else { None }
+    }
+
+    #[inline(always)]
+    pub(crate) fn rest(&self) -> &'a [u8] {
+        self.rest
     }
 
     #[inline(always)]
@@ -146,32 +178,23 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
     }
 
     /// The text of a label. It is empty if a UUID follows, which has no other encoding.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn label_text(&mut self, bytes_max: usize) -> Option<&'a str> {
-        if let Some(rest) = self.rest.strip_prefix(&[0]) {
-            self.rest = rest;
-            return Some("");
+        match self.length(bytes_max)? {
+            0 => Some(""),
+            length => checked_label(self.take(length)?),
         }
-        self.text(bytes_max).filter(|text| Uuid::parse(text).is_none())
     }
 
-    /// A text as bytes. Most texts are ASCII, which one pass without a branch shows.
-    #[inline]
-    pub(crate) fn text_bytes(&mut self, bytes_max: usize) -> Option<&'a [u8]> {
-        let length: usize = self.length(bytes_max)?;
-        self.take(length).filter(|text| {
-            text.iter().fold(0, |bits, byte| bits | byte | byte.wrapping_sub(1)) < 0x80
-                || str::from_utf8(text).is_ok() && !text.contains(&0)
-        })
-    }
-
-    #[inline]
+    #[inline(always)]
     pub(crate) fn take(&mut self, length: usize) -> Option<&'a [u8]> {
-        self.rest.split_off(..length)
+        let (taken, rest) = self.rest.split_at_checked(length)?;
+        self.rest = rest;
+        Some(taken)
     }
 
     /// Of a text or a list with this bound.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn length(&mut self, most: usize) -> Option<usize> {
         let length: u16 =
             if length_bytes(most) == 1 { self.byte()?.into() } else { u16::from_le_bytes(self.array()?) };
@@ -179,12 +202,15 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
     }
 
     /// The bytes of the key that is an id of this kind, behind its name or zero.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn key<K: Data>(&mut self, kind: &Kind) -> Option<(EntityId, &'a [u8])> {
         let mut fields: StoredReader<'a> = Reader::stored(self.rest);
         K::read(&mut fields)?;
         let key: &[u8] = self.take(self.rest.len() - fields.rest.len())?;
-        Some((self.note.as_mut().map_or(EntityId(0), |note| note.note_key(kind, key)), key))
+        match &mut self.note {
+            Some(note) => Some((note.note_key(kind, key), key)),
+            None => Some((EntityId(0), key)),
+        }
     }
 
     /// An id, and its text if one follows. Whether the two belong together is decided against the entity's state.
@@ -227,12 +253,19 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
     }
 }
 
+#[inline(never)]
+fn checked_label(bytes: &[u8]) -> Option<&str> {
+    str::from_utf8(bytes).ok().filter(|text| !text.contains('\0') && Uuid::parse(text).is_none())
+}
+
 /// Where bytes go.
 pub struct Writer<O> {
     out: O,
     /// What a later version added is not written.
     version: u16,
     is_event: bool,
+    /// It writes the fields of a `compact` kind.
+    pub(crate) is_compact: bool,
     /// Added fields without a value, whose bytes are only written if one with a value follows.
     nones: usize,
     /// A variant of a later version was written, so the bytes must not be used.
@@ -242,20 +275,41 @@ pub struct Writer<O> {
 impl<O: FnMut(&[u8])> Writer<O> {
     #[inline(always)]
     pub(crate) fn stored(version: u16, out: O) -> Writer<O> {
-        Writer { is_event: false, ..Writer::event(version, out) }
+        Writer::to(version, out)
     }
 
     #[inline(always)]
     pub(crate) fn event(version: u16, out: O) -> Writer<O> {
-        Writer { out, version, is_event: true, nones: 0, is_too_new: false }
+        Writer { is_event: true, ..Writer::to(version, out) }
+    }
+}
+
+impl<O: Sink> Writer<O> {
+    #[inline(always)]
+    fn to(version: u16, out: O) -> Writer<O> {
+        Writer { out, version, is_event: false, is_compact: false, nones: 0, is_too_new: false }
+    }
+
+    /// Writes a value that the rules have made.
+    #[inline(always)]
+    fn whole(mut self, value: &impl Data) -> O {
+        value.write(&mut self);
+        assert!(!self.is_too_new, "the rules used a variant that their version lacks: check `tx.version()`");
+        self.out
     }
 
     #[inline(always)]
     pub(crate) fn bytes(&mut self, bytes: &[u8]) {
-        (self.out)(bytes);
+        self.out.put(bytes);
     }
 
-    #[inline]
+    /// The first `length` of these bytes. The others are zeros.
+    #[inline(always)]
+    pub(crate) fn padded(&mut self, padded: &[u8], length: usize) {
+        self.out.put_padded(padded, length);
+    }
+
+    #[inline(always)]
     pub(crate) fn length(&mut self, length: usize, most: usize) {
         self.bytes(&(length as u16).to_le_bytes()[..length_bytes(most)]);
     }
@@ -305,40 +359,32 @@ impl<O: FnMut(&[u8])> Writer<O> {
 /// Writes the fields of a state, or a response, and returns their length.
 #[inline(always)]
 pub(crate) fn store(value: &impl Data, version: u16, room: &mut [u8]) -> usize {
-    let mut length: usize = 0;
-    emit(
-        value,
-        version,
-        #[inline(always)]
-        |piece: &[u8]| {
-            room[length..][..piece.len()].copy_from_slice(piece);
-            length += piece.len();
-        },
-    );
-    length
+    room.len() - Writer::to(version, Room(room)).whole(value).0.len()
 }
 
-/// The same at the end of a buffer.
+/// Writes the fields of a state of this kind at the end of a buffer.
 #[inline(always)]
-pub(crate) fn append_stored<T: Data>(value: &T, version: u16, out: &mut Vec<u8>) {
+pub(crate) fn append_state<T: Data>(kind: &Kind, state: &T, version: u16, out: &mut Vec<u8>) {
+    let is_compact = kind.is_compact;
     // Clearing the room for the longest value costs less than a check of the buffer for each field, unless that is
     // long.
-    let most: usize = const { T::SHAPE.extent().bytes };
+    let most = kind.field_bytes(const { T::SHAPE.extent() });
     if most > 1024 {
-        return emit(value, version, |piece| out.extend_from_slice(piece));
+        _ = Writer { is_compact, ..Writer::stored(version, |piece| out.extend_from_slice(piece)) }
+            .whole(state);
+        return;
     }
-    let from: usize = out.len();
+    let from = out.len();
     out.resize(from + most, 0);
-    let length: usize = store(value, version, &mut out[from..][..most]);
-    out.truncate(from + length);
+    let writer = Writer { is_compact, ..Writer::to(version, Room(&mut out[from..][..most])) };
+    let unused = writer.whole(state).0.len();
+    out.truncate(from + most - unused);
 }
 
-/// The same piece by piece.
+/// Writes a response piece by piece.
 #[inline(always)]
 pub(crate) fn emit(value: &impl Data, version: u16, out: impl FnMut(&[u8])) {
-    let mut writer = Writer::stored(version, out);
-    value.write(&mut writer);
-    assert!(!writer.is_too_new, "the rules used a variant that their version lacks: check `tx.version()`");
+    _ = Writer::stored(version, out).whole(value);
 }
 
 macro_rules! numbers {
@@ -352,14 +398,14 @@ macro_rules! numbers {
             }
 
             #[inline(always)]
-            fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>) {
+            fn write(&self, writer: &mut Writer<impl Sink>) {
                 writer.bytes(&self.to_le_bytes());
             }
         })*
     };
 }
 
-numbers!(u8 u16 u32 u64 u128 i8 i16 i32 i64 i128);
+numbers!(u8 u16 u32 u64 i8 i16 i32 i64);
 
 impl Data for () {
     const SHAPE: &'static Shape = &Shape::Unit;
@@ -368,7 +414,7 @@ impl Data for () {
         Some(())
     }
 
-    fn write(&self, _: &mut Writer<impl FnMut(&[u8])>) {}
+    fn write(&self, _: &mut Writer<impl Sink>) {}
 }
 
 impl Data for bool {
@@ -380,7 +426,7 @@ impl Data for bool {
     }
 
     #[inline]
-    fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>) {
+    fn write(&self, writer: &mut Writer<impl Sink>) {
         writer.bytes(&[u8::from(*self)]);
     }
 }
@@ -394,7 +440,7 @@ impl<T: Data> Data for Option<T> {
     }
 
     #[inline]
-    fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>) {
+    fn write(&self, writer: &mut Writer<impl Sink>) {
         self.is_some().write(writer);
         if let Some(value) = self {
             value.write(writer);

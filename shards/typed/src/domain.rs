@@ -30,6 +30,8 @@ pub struct Typed<L> {
     /// Those that this version has.
     pub(crate) kinds_in_use: Vec<Kind>,
     pub(crate) bounds: Bounds,
+    /// The most that a state takes in its record. A shard asks for this at each step.
+    record_bytes: usize,
     timers: Vec<(Kind, Timer)>,
     logic: PhantomData<fn() -> L>,
 }
@@ -111,6 +113,7 @@ impl<L: Logic> Typed<L> {
         let kinds_in_use: Vec<Kind> = kinds_of::<L>(version);
         Ok(Typed {
             version,
+            record_bytes: kinds.iter().filter_map(|kind| bytes_in_record(kind, version)).max().unwrap_or(0),
             kinds,
             timers,
             bounds: Bounds::of::<L>(version, &kinds_in_use),
@@ -282,23 +285,24 @@ impl<L: Logic> Domain for Typed<L> {
     }
 
     fn entities_max(&self) -> usize {
-        L::SHAPE.extent().ids.max(EVENT_ENTITIES_MAX)
+        EVENT_ENTITIES_MAX.max(const { L::SHAPE.extent().ids })
     }
 
     fn state_bytes_max(&self) -> usize {
-        // Large kinds do not widen the records (A8).
-        let in_record = |kind: &Kind| {
-            [u16::MAX, self.version]
-                .map(|version| kind.state_bytes(version))
-                .into_iter()
-                .find(|bytes| *bytes <= WIDE_STATE_BYTES_MAX)
-        };
-        self.kinds.iter().filter_map(in_record).max().unwrap_or(0)
+        self.record_bytes
     }
 
     fn entities(&self, event: &Event<'_>, entities: &mut Entities) -> Result<(), InvalidEvent> {
         let payload: &[u8] = event.payload();
-        let named: Option<()> = with_ids!(self.list::<_, false>(payload, entities));
+        let named: Option<()> = if self.bounds.is_needed && entities.as_slice().is_empty() {
+            let named = self.name_entities(payload, None, entities);
+            if named.is_none() {
+                entities.clear();
+            }
+            named
+        } else {
+            with_ids!(self.list::<_, false>(payload, entities))
+        };
         named
             .or_else(|| self.list_any(payload, entities))
             .ok_or(InvalidEvent { reason: OwnReason::Malformed.number() })
@@ -354,6 +358,12 @@ impl<L: Logic> Timers for Typed<L> {
         self.ask(entity, state, &mut |piece| payload.bytes.extend_from_slice(piece))?;
         Some(payload)
     }
+}
+
+/// None for a large kind, which does not widen the records (A8).
+fn bytes_in_record(kind: &Kind, version: u16) -> Option<usize> {
+    let sizes = [u16::MAX, version].map(|version| kind.state_bytes(version));
+    sizes.into_iter().find(|bytes| *bytes <= WIDE_STATE_BYTES_MAX)
 }
 
 /// What the engine passes beside an event.

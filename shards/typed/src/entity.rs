@@ -9,7 +9,7 @@ use crate::data::{Reader, Writer};
 use crate::id::{self, Key, LONG, SHORT_BYTES_MAX};
 use crate::index::{Declared, Entry, Fields, IndexedState, Tree};
 use crate::key::INLINE_BYTES;
-use crate::shape::Shape;
+use crate::shape::{Extent, Part, Shape};
 use crate::step::Step;
 use crate::{Data, Id, Logic, Time};
 
@@ -27,6 +27,7 @@ use crate::{Data, Id, Logic, Time};
 /// | `#[entity(id = (shop: u16 = 0, n: u32))]` | JSON may leave out a first field of 0. |
 /// | `#[entity(large)]` | Its state may take 3,900 bytes. |
 /// | `#[entity(history)]` | Most of its entities never change, so they pass the cache by. No outcome depends on it. |
+/// | `#[entity(compact)]` | Numbers of 128 bits and some keys take fewer bytes. It cannot be added later. |
 /// | `#[index(name, equal(a, b), order(c))]` | `Self::name(a, b)` is an [`Index`](crate::Index). |
 /// | `#[index(…, order(desc(c)))]` | The highest `c` comes first. |
 /// | `#[index(…, sparse)]` | It leaves out an entity that has `None` in a field of `equal`. |
@@ -66,9 +67,13 @@ pub trait Entity: Data {
         true
     }
 
-    /// The fields of `equal` and of `order` of one of those, unless it is sparse and leaves this entity out.
+    /// Calls `visit` with the place of each index. Each call has its own code, in which the index is a constant.
     #[doc(hidden)]
-    fn indexed(&self, _id: Id<Self>, _index: usize) -> Option<Fields> {
+    fn each_index(_visit: impl FnMut(usize)) {}
+
+    /// Appends the fields of `equal` and of `order` of one of those, unless it is sparse and leaves this entity out.
+    #[doc(hidden)]
+    fn write_fields(&self, _id: &Id<Self>, _index: usize, _out: &mut Fields) -> Option<()> {
         None
     }
 
@@ -102,6 +107,10 @@ pub struct Kind {
     pub(crate) key_bytes: usize,
     /// Its key has two fields, and JSON leaves out the first one if that is 0.
     pub(crate) has_default: bool,
+    /// Its states have numbers of 128 bits in their short form (A27).
+    pub(crate) is_compact: bool,
+    /// Its key is all of its name but the kind, and begins with its partition (A27).
+    pub(crate) key_is_name: bool,
     /// The one partition of all its entities.
     pub(crate) partition: Option<u32>,
     /// A function, because a state may hold ids of its own kind, and a constant cannot contain itself.
@@ -137,6 +146,8 @@ impl Kind {
             key: None,
             key_bytes: id::ID_BYTES,
             has_default: false,
+            is_compact: false,
+            key_is_name: false,
             partition: None,
         }
     }
@@ -168,15 +179,38 @@ impl Kind {
         Kind { has_default, ..self }
     }
 
+    /// The same with the short forms of numbers and keys, or without. Its key and its partition must be set.
+    #[must_use]
+    pub const fn compact(self, is_compact: bool) -> Kind {
+        let begins_with_partition = self.is_partitioned
+            && self.partition.is_none()
+            && matches!(self.key, Some(Shape::Tuple([Part { shape: Shape::Number(2, false), .. }, ..])));
+        let spares_hash = self.key_bytes > INLINE_BYTES && self.key_bytes <= SHORT_BYTES_MAX;
+        Kind { is_compact, key_is_name: is_compact && begins_with_partition && spares_hash, ..self }
+    }
+
+    /// Whether its ids are keys for which a name has no room.
+    #[inline(always)]
+    pub(crate) const fn has_hashed_key(&self) -> bool {
+        self.key.is_some() && self.key_bytes > INLINE_BYTES && !self.key_is_name
+    }
+
+    /// The most bytes that its fields take, given their extent.
+    #[inline(always)]
+    pub(crate) const fn field_bytes(&self, fields: Extent) -> usize {
+        fields.bytes + if self.is_compact { fields.wide_numbers } else { 0 }
+    }
+
     /// The most bytes of a state in a version.
     pub(crate) fn state_bytes(&self, version: u16) -> usize {
-        self.text_bytes() + (self.stored)().shape.extent_in(version).bytes
+        self.text_bytes() + self.field_bytes((self.stored)().shape.extent_in(version))
     }
 
     /// Of its ids with this top byte.
     pub(crate) fn placement(&self, tag: u8) -> Placement {
         match self.text_bytes_max {
             _ if !self.is_partitioned => Placement::Hashed,
+            _ if self.key_is_name => Placement::ShortNumber,
             _ if self.key.is_some() => Placement::Number { shift: 0 },
             None => Placement::Number { shift: 32 },
             Some(_) if tag & LONG == 0 => Placement::Text,
@@ -187,7 +221,7 @@ impl Kind {
     /// The most bytes that the text of a long id takes, with its length. 0 if no id is long.
     pub(crate) const fn text_bytes(&self) -> usize {
         match self.text_bytes_max {
-            _ if self.key.is_some() && self.key_bytes > INLINE_BYTES => 1 + self.key_bytes,
+            _ if self.has_hashed_key() => 1 + self.key_bytes,
             Some(most) if most > SHORT_BYTES_MAX => 1 + most,
             _ => 0,
         }
@@ -226,7 +260,7 @@ pub(crate) fn split_state(entity: EntityId, state: &[u8]) -> Option<(&[u8], &[u8
 pub(crate) fn read_state<T: Entity>(entity: EntityId, state: &[u8]) -> Option<(&[u8], T)> {
     let (head, fields) =
         if T::KIND.text_bytes() > 0 { split_state(entity, state)? } else { (&[][..], state) };
-    Some((head, Reader::stored(fields).whole()?))
+    Some((head, Reader::state(&T::KIND, fields).whole()?))
 }
 
 /// An entity's timer function, without its types.

@@ -16,6 +16,7 @@ use crate::data::{Note, Reader, Writer};
 use crate::entity::Kind;
 use crate::key::{self, Bytes, KEY_BYTES_MAX};
 use crate::shape::Shape;
+use crate::sink::Sink;
 use crate::{Data, Entity, Text};
 
 /// The id of an entity of type `T`. An event without `#[reach]` touches exactly the entities whose ids it holds.
@@ -40,7 +41,17 @@ impl<T: Entity> Id<T> {
     #[must_use]
     #[inline]
     pub fn entity(self) -> EntityId {
-        if T::KIND.key.is_some() && self.0 == EntityId(0) { key::name(&T::KIND, &self.1) } else { self.0 }
+        self.name()
+    }
+
+    #[inline(always)]
+    pub(crate) fn name(&self) -> EntityId {
+        if T::KIND.key.is_none() || self.0 != EntityId(0) {
+            return self.0;
+        }
+        // A name has zeros behind a short key, too.
+        let is_short = !T::KIND.has_hashed_key();
+        key::name(&T::KIND, if is_short { &self.1.padded[..T::KIND.key_bytes] } else { &self.1 })
     }
 
     /// What it is made from. It does not compile for a text without a `partition`, of which an id may hold only a hash.
@@ -54,7 +65,7 @@ impl<T: Entity> Id<T> {
             )
         };
         let number: [u8; ID_BYTES] = self.0.0.to_le_bytes();
-        T::Key::read(&mut Reader::stored(if T::KIND.key.is_some() { &self.1 } else { &number }))
+        T::Key::read(&mut Reader::stored(if T::KIND.key.is_some() { &self.1.padded } else { &number }))
             .expect("it was made from one")
     }
 
@@ -70,10 +81,13 @@ impl<T: Entity> Id<T> {
         Id(EntityId(0), key, PhantomData)
     }
 
-    /// An empty key could not be told from a number, so it forgets its name.
     #[inline]
-    fn named(entity: EntityId, key: &[u8]) -> Id<T> {
-        Id(if key.is_empty() { EntityId(0) } else { entity }, Bytes::of(key), PhantomData)
+    fn read_key<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Id<T>> {
+        let from_key = reader.rest();
+        let (entity, key) = reader.key::<T::Key>(&T::KIND)?;
+        // An empty key could not be told from a number, so it forgets its name.
+        let entity = if key.is_empty() { EntityId(0) } else { entity };
+        Some(Id(entity, Bytes::first_of(from_key, key.len()), PhantomData))
     }
 
     /// Of an entity that has this state.
@@ -110,14 +124,18 @@ impl<T: Entity> Data for Id<T> {
     #[inline(always)]
     fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Id<T>> {
         match T::KIND.key {
-            Some(_) => reader.key::<T::Key>(&T::KIND).map(|(entity, key)| Id::named(entity, key)),
+            Some(_) => Id::read_key(reader),
             None => reader.id(&T::KIND).map(|(entity, _)| Id::of(entity)),
         }
     }
 
     #[inline]
-    fn write(&self, writer: &mut Writer<impl FnMut(&[u8])>) {
-        if T::KIND.key.is_some() { writer.bytes(&self.1) } else { writer.id(self.0, "") }
+    fn write(&self, writer: &mut Writer<impl Sink>) {
+        if T::KIND.key.is_some() {
+            writer.padded(&self.1.padded[..T::KIND.key_bytes], self.1.len())
+        } else {
+            writer.id(self.0, "")
+        }
     }
 }
 

@@ -213,6 +213,11 @@ pub(crate) fn decode<'a>(shape: &Shape, reader: &mut Reader<'a, impl Note<'a>>) 
     Some(match *shape {
         Shape::Unit => Value::Null,
         Shape::Bool => bool::read(reader)?.into(),
+        Shape::Number(16, true) => number_to_json(i128::read(reader)?),
+        Shape::Number(16, false) => {
+            let number = u128::read(reader)?;
+            i128::try_from(number).map_or_else(|_| number.to_string().into(), number_to_json)
+        }
         Shape::Number(bytes, signed) => {
             let mut wide: [u8; 16] = [0; 16];
             for byte in &mut wide[..bytes] {
@@ -221,7 +226,7 @@ pub(crate) fn decode<'a>(shape: &Shape, reader: &mut Reader<'a, impl Note<'a>>) 
             let (number, unused_bits): (u128, usize) = (u128::from_le_bytes(wide), 8 * (wide.len() - bytes));
             match signed {
                 true => number_to_json((number << unused_bits).cast_signed() >> unused_bits),
-                false => i128::try_from(number).map_or_else(|_| number.to_string().into(), number_to_json),
+                false => number_to_json(number.cast_signed()),
             }
         }
         Shape::Time => moment::to_text(u64::read(reader)?).into(),
@@ -242,7 +247,13 @@ pub(crate) fn decode<'a>(shape: &Shape, reader: &mut Reader<'a, impl Note<'a>>) 
         Shape::Tuple(parts) => {
             parts.iter().map(|part| decode(part.shape, reader)).collect::<Option<Value>>()?
         }
-        Shape::Id(kind @ Kind { key: Some(_), .. }) => key::to_text(&kind, reader)?.into(),
+        Shape::Id(kind @ Kind { key: Some(_), .. }) => {
+            // A key has the same bytes in a compact state.
+            let mut key = Reader::stored(reader.rest());
+            let text = key::to_text(&kind, &mut key)?;
+            reader.take(reader.rest().len() - key.rest().len())?;
+            text.into()
+        }
         Shape::Id(kind) => {
             let (entity, text) = reader.id(&kind)?;
             id_to_json(&kind, entity, str::from_utf8(text).ok()?)

@@ -2,6 +2,7 @@
 //!
 //! Events and states hold the key itself. The engine's name for it has the partition (4 bytes), the key (11) and the
 //! kind. A key that may be longer is hashed, the top bit says so, and the entity's state begins with the key.
+//! A `compact` kind whose key begins with a partition of two bytes has all 15 bytes for that key (A27).
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -11,11 +12,12 @@ use assize_domain::{EntityId, NotationError, partition_of};
 use assize_wire::Hash;
 use serde_json::Value;
 
-use crate::data::{Note, Reader, Writer};
+use crate::data::{Note, Reader, Writer, store};
 use crate::entity::Kind;
 use crate::id::{ID_BYTES, LONG, RAW};
 use crate::json::{decode, encode};
 use crate::shape::Shape;
+use crate::sink::padded;
 
 /// The bytes of a key, or of other short values.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,23 +37,45 @@ impl<const N: usize> Bytes<N> {
         all
     }
 
-    /// Appends a value as a state holds it.
-    #[inline]
+    /// The first `length` of these bytes.
+    #[inline(always)]
+    pub(crate) fn first_of(bytes: &[u8], length: usize) -> Bytes<N> {
+        Bytes { padded: padded(bytes, length), length: length as u8 }
+    }
+
+    /// Appends a value as a key holds it.
+    #[inline(always)]
+    pub fn push(&mut self, value: &impl crate::Data) {
+        self.length += store(value, u16::MAX, &mut self.padded[self.length.into()..]) as u8;
+    }
+
+    /// The same by value.
+    #[inline(always)]
     #[must_use]
-    pub fn and(mut self, value: &impl crate::Data) -> Bytes<N> {
-        crate::data::emit(value, u16::MAX, |piece| self.extend(piece));
+    pub(crate) fn and(mut self, value: &impl crate::Data) -> Bytes<N> {
+        self.push(value);
         self
     }
 
-    /// The same in place. False if the value might not fit.
-    #[inline]
+    /// The same unless the value might not fit. Then it returns false.
+    #[inline(always)]
     #[must_use]
     pub fn add<T: crate::Data>(&mut self, value: &T) -> bool {
         let fits = usize::from(self.length) + const { T::SHAPE.extent().bytes } <= N;
         if fits {
-            crate::data::emit(value, u16::MAX, |piece| self.extend(piece));
+            self.push(value);
         }
         fits
+    }
+
+    /// Appends zeros up to that length.
+    #[inline(always)]
+    pub(crate) fn pad(&mut self, length: usize) {
+        assert!(
+            (self.length.into()..=N).contains(&length),
+            "padding cannot shorten a value, or pass its room"
+        );
+        self.length = length as u8;
     }
 
     #[inline]
@@ -83,13 +107,26 @@ impl<const N: usize> core::ops::Deref for Bytes<N> {
 }
 
 /// What the engine calls the entity with this key.
-#[inline]
+#[inline(always)]
 pub(crate) fn name(kind: &Kind, key: &[u8]) -> EntityId {
-    let first = || kind.key.filter(|_| kind.is_partitioned).map(|shape| partition(shape, key));
-    let partition: u32 = kind.partition.or_else(first).unwrap_or(0);
-    match kind.key_bytes > INLINE_BYTES {
+    if kind.key_is_name {
+        let mut name = [0; ID_BYTES];
+        name[..key.len()].copy_from_slice(key);
+        return EntityId(u128::from(kind.number) << 120 | u128::from_le_bytes(name));
+    }
+    let partition = partition_of_key(kind, key);
+    match kind.has_hashed_key() {
         true => inline(kind.number | LONG, partition, &hash(key)),
         false => inline(kind.number, partition, key),
+    }
+}
+
+#[inline(always)]
+pub(crate) fn partition_of_key(kind: &Kind, key: &[u8]) -> u32 {
+    match (kind.partition, kind.key) {
+        (Some(all), _) => all,
+        (None, Some(shape)) if kind.is_partitioned => partition(shape, key),
+        _ => 0,
     }
 }
 
@@ -98,33 +135,41 @@ pub(crate) fn hash(bytes: &[u8]) -> [u8; INLINE_BYTES] {
     *Hash::of(bytes).0.first_chunk().expect("a hash has more bytes")
 }
 
-#[inline]
+#[inline(always)]
 pub(crate) fn inline(tag: u8, partition: u32, bytes: &[u8]) -> EntityId {
-    let mut name: [u8; ID_BYTES] = (u128::from(tag) << 120 | u128::from(partition)).to_le_bytes();
-    name[PARTITION_BYTES..][..bytes.len()].copy_from_slice(bytes);
-    EntityId(u128::from_le_bytes(name))
+    let mut key = [0; ID_BYTES];
+    key[..INLINE_BYTES][..bytes.len()].copy_from_slice(bytes);
+    EntityId(u128::from(tag) << 120 | u128::from_le_bytes(key) << u32::BITS | u128::from(partition))
 }
 
 /// Bytes that begin with an entity's key, if its name or this state has it.
 pub(crate) fn key_in(kind: &Kind, entity: EntityId, state: &[u8]) -> Option<Bytes<KEY_BYTES_MAX>> {
-    if kind.key_bytes <= INLINE_BYTES {
+    if kind.key_is_name {
+        return Some(Bytes::of(&entity.0.to_le_bytes()[..kind.key_bytes]));
+    }
+    if !kind.has_hashed_key() {
         return Some(Bytes::of(&entity.0.to_le_bytes()[PARTITION_BYTES..][..INLINE_BYTES]));
     }
     state.get(1..=usize::from(*state.first()?).min(KEY_BYTES_MAX)).map(Bytes::of)
 }
 
 /// The partition that the first field of a value stands for. A small number is its own, so that neighbours spread.
-#[inline]
+#[inline(always)]
 pub(crate) fn partition(shape: &Shape, bytes: &[u8]) -> u32 {
-    // Mostly it is a small number at the front of a key, or of an id that is a key.
-    let mut first: &Shape = shape;
-    loop {
-        first = match *first {
-            Shape::Tuple([part, ..]) => part.shape,
-            Shape::Id(Kind { key: Some(key), partition: None, .. }) => key,
-            Shape::Number(2, _) => return u16::from_le_bytes([bytes[0], bytes[1]]).into(),
-            _ => return partition_of_any(first, bytes),
-        };
+    // Mostly it is a small number at the front of a key, or of an id that is a key. The compiler knows the shape, and
+    // follows it if that takes no loop.
+    match first_part(first_part(first_part(shape))) {
+        Shape::Number(2, _) => u16::from_le_bytes([bytes[0], bytes[1]]).into(),
+        first => partition_of_any(first, bytes),
+    }
+}
+
+#[inline(always)]
+fn first_part(shape: &Shape) -> &Shape {
+    match shape {
+        Shape::Tuple([part, ..]) => part.shape,
+        Shape::Id(Kind { key: Some(key), partition: None, .. }) => key,
+        _ => shape,
     }
 }
 

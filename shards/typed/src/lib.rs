@@ -45,6 +45,7 @@
 extern crate alloc;
 
 mod checks;
+mod compact;
 mod data;
 mod decimal;
 mod domain;
@@ -58,12 +59,14 @@ mod key;
 mod label;
 mod list;
 mod logic;
+mod naming;
 mod notation;
 mod reach;
 mod reason;
 mod rows;
 mod schema;
 mod shape;
+mod sink;
 mod step;
 mod text;
 mod time;
@@ -101,5 +104,6 @@ pub mod derived {
     pub use crate::key::Bytes;
     pub use crate::reach::Reaches;
     pub use crate::shape::{Part, Shape};
+    pub use crate::sink::Sink;
     pub use crate::step::Step;
 }

@@ -98,7 +98,7 @@ impl<L: Logic> Notation for Typed<L> {
     fn state_to_json(&self, entity: EntityId, state: &[u8]) -> Option<Value> {
         let kind: &Kind = self.kind(entity)?;
         let mut json: Value =
-            decode_whole((kind.stored)().shape, Reader::stored(split_state(entity, state)?.1))?;
+            decode_whole((kind.stored)().shape, Reader::state(kind, split_state(entity, state)?.1))?;
         json["id"] = match kind.key {
             Some(_) => key::text_of(kind, entity, state)?.into(),
             None if id::is_long(entity) => text_id::split(state)?.0.into(),

@@ -4,10 +4,11 @@ use alloc::vec::Vec;
 use core::cell::RefCell;
 
 use assize_domain::reach::{
-    CHANGE_BYTES, IndexPage, IndexScan, LARGE_RESPONSE_BYTES_MAX, Reach, Rejected, Scope, View,
+    CHANGE_BYTES, IndexPage, IndexScan, LARGE_RESPONSE_BYTES_MAX, LongKeyNote, Reach, Rejected, Scope, View,
 };
 use assize_domain::{
-    EntityId, Event, NotationError, Payload, RESPONSE_BYTES_MAX, StreamTime, Verdict, WIDE_STATE_BYTES_MAX,
+    Entities, EntityId, Event, NotationError, Payload, RESPONSE_BYTES_MAX, StreamTime, Verdict,
+    WIDE_STATE_BYTES_MAX,
 };
 
 use crate::data::{Note, Reader, emit};
@@ -85,7 +86,7 @@ impl Bounds {
             answer_bytes,
             kinds: kinds.iter().fold(0, |all, kind| all | 1 << kind.number),
             is_needed: scopes.iter().any(|scope| scope.follows)
-                || kinds.iter().any(|kind| kind.key.is_some() || is_indexed(kind))
+                || kinds.iter().any(|kind| kind.key.is_some() || kind.is_compact || is_indexed(kind))
                 || kinds.iter().flat_map(|kind| (kind.stored)().sweeps).any(|sweep| sweep.version <= version)
                 || state_bytes > WIDE_STATE_BYTES_MAX
                 || answer_bytes > RESPONSE_BYTES_MAX,
@@ -270,6 +271,10 @@ impl<L: Logic> Reach for Typed<L> {
 
     fn has_scans(&self) -> bool {
         self.bounds.has_indexes
+    }
+
+    fn outline(&self, payload: &[u8], entities: &mut Entities, note: &mut LongKeyNote<'_>) -> bool {
+        self.name_entities(payload, Some(note), entities).is_some()
     }
 
     fn scope(&self, payload: &[u8]) -> Scope {

@@ -5,10 +5,10 @@ use core::cell::RefCell;
 use core::num::NonZeroU16;
 
 use assize_domain::EntityId;
-use assize_domain::reach::View;
+use assize_domain::reach::{Opened, View};
 
-use crate::data::{append_stored, emit};
-use crate::entity::read_state;
+use crate::data::{Reader, append_state, emit};
+use crate::entity::split_state;
 use crate::id::{is_long, is_well_formed};
 use crate::index::IndexedState;
 use crate::reason::OwnReason;
@@ -26,7 +26,33 @@ pub(crate) struct Rows<'a> {
     pub(crate) responses: RefCell<Vec<Vec<u8>>>,
 }
 
-impl Rows<'_> {
+/// An entity that exists.
+#[derive(Clone, Copy)]
+struct Found<'a> {
+    opened: Opened<'a>,
+    /// So many bytes of its state stand before the fields.
+    head_bytes: usize,
+}
+
+impl Found<'_> {
+    /// States are large, so this is the one function that builds one. It does that where the caller keeps it.
+    #[inline(never)]
+    fn read<T: Entity>(self) -> T {
+        let state = self.opened.state().expect("it was found");
+        let mut reader = Reader::state(&T::KIND, &state[self.head_bytes..]);
+        reader.is_trusted = true;
+        match T::read(&mut reader) {
+            Some(state) if reader.is_done() => state,
+            _ => panic!("{MISFIT}"),
+        }
+    }
+
+    fn read_again<T: Entity>(self) -> Option<T> {
+        self.opened.again().map(|_| self.read())
+    }
+}
+
+impl<'a> Rows<'a> {
     /// Returns its number, from 1.
     pub(crate) fn keep_response(&self, response: &impl Data) -> NonZeroU16 {
         let mut bytes = Vec::new();
@@ -37,18 +63,20 @@ impl Rows<'_> {
     }
 
     #[track_caller]
+    #[inline]
     pub(crate) fn check_kind<T: Entity>(&self) {
-        let (kind, path) = (T::KIND.number, T::KIND.path);
         assert!(
-            self.kinds >> kind & 1 == 1,
-            "no event or state of this version holds an id of {path}: name it in `#[reach(…)]`"
+            self.kinds >> T::KIND.number & 1 == 1,
+            "no event or state of this version holds an id of {}: name it in `#[reach(…)]`",
+            T::KIND.path
         );
     }
 
     #[track_caller]
-    fn entity<T: Entity>(&self, id: Id<T>) -> EntityId {
+    #[inline(always)]
+    fn entity<T: Entity>(&self, id: &Id<T>) -> EntityId {
         self.check_kind::<T>();
-        let entity: EntityId = id.entity();
+        let entity: EntityId = id.name();
         assert!(
             self.view.may_use(entity),
             "the rules used {id:?}: the event needs that id, or `#[reach]` and an id of its partition"
@@ -58,91 +86,115 @@ impl Rows<'_> {
 
     #[track_caller]
     pub(crate) fn existed<T: Entity>(&self, id: Id<T>) -> bool {
-        self.view.existed(self.entity(id))
+        self.view.existed(self.entity(&id))
     }
 
-    /// The bytes before the fields, and the state. Another key with the same hash is not this one.
-    fn read<T: Entity>(&self, id: Id<T>, entity: EntityId) -> Option<(usize, T)> {
-        let bytes = self.view.get(entity)?;
-        let (head, state) = read_state(entity, &bytes).expect(MISFIT);
-        (T::KIND.key.is_none() || head.is_empty() || head[1..] == *id.1).then_some((head.len(), state))
+    /// Another key with the same hash is not this one.
+    #[track_caller]
+    #[inline(never)]
+    fn look_up<T: Entity>(&self, id: &Id<T>) -> Option<Found<'a>> {
+        let entity = self.entity(id);
+        let opened = self.view.open(entity)?;
+        let state = opened.state()?;
+        let head = if T::KIND.text_bytes() > 0 { split_state(entity, &state).expect(MISFIT).0 } else { &[] };
+        let is_own = T::KIND.key.is_none() || head.is_empty() || head[1..] == *id.1;
+        is_own.then_some(Found { opened, head_bytes: head.len() })
     }
 
     #[track_caller]
-    #[inline(never)]
+    #[inline(always)]
     pub(crate) fn find<T: Entity>(&self, id: Id<T>) -> Option<T> {
-        self.read(id, self.entity(id)).map(|(_, state)| state)
+        Some(self.look_up(&id)?.read())
     }
 
     #[track_caller]
     #[inline(never)]
-    pub(crate) fn create<T: Entity, R>(&self, id: Id<T>, state: T) -> Result<T, R> {
+    pub(crate) fn create<T: Entity, R>(&self, id: &Id<T>, state: &T) -> Result<(), R> {
         let entity: EntityId = self.entity(id);
-        if self.view.get(entity).is_some() {
-            return Err(self.read(id, entity).map_or(OwnReason::WrongId, |_| OwnReason::Exists).rejection());
+        let opened = self.view.open(entity);
+        if opened.is_some_and(|opened| opened.state().is_some()) {
+            return Err(self.find(*id).map_or(OwnReason::WrongId, |_| OwnReason::Exists).rejection());
         }
         let text: &[u8] = match self.texts.iter().find(|(named, _)| *named == entity) {
             Some((_, text)) => text,
             None if T::KIND.key.is_some() || is_well_formed(&T::KIND, entity) => &id.1,
             None => return Err(OwnReason::WrongId.rejection()),
         };
-        self.view.set(entity, 0, |out| {
-            if is_long(entity) {
-                out.push(text.len() as u8);
-                out.extend_from_slice(text);
+        if let Some(opened) = opened {
+            opened.set(0, |out| {
+                if is_long(entity) {
+                    out.push(text.len() as u8);
+                    out.extend_from_slice(text);
+                }
+                append_fields(state, self.version, out);
+            });
+            if T::IS_HISTORY {
+                opened.mark_history();
             }
-            append_stored(&state, self.version, out);
-        });
-        if T::IS_HISTORY {
-            self.view.mark_history(entity);
         }
-        self.keep_indexes(id, entity, None, &state);
-        Ok(state)
+        if !T::INDEXES.is_empty() {
+            index::enter(self.view, self.version, id, self.as_stored(id).as_ref().unwrap_or(state));
+        }
+        Ok(())
     }
 
     #[track_caller]
-    #[inline(never)]
+    #[inline]
     pub(crate) fn update<T: Entity, R>(
         &self,
         id: Id<T>,
         change: impl FnOnce(&mut T) -> Result<(), R>,
     ) -> Result<T, R> {
-        let entity: EntityId = self.entity(id);
-        let (head_bytes, mut state) = self.read(id, entity).ok_or(OwnReason::NotFound.rejection())?;
+        let found = self.look_up(&id).ok_or(OwnReason::NotFound.rejection())?;
+        let mut state: T = found.read();
         let mut before = IndexedState::EMPTY;
         let mut after = IndexedState::EMPTY;
         let fits = state.write_indexed(&mut before);
         change(&mut state)?;
-        let keeps_entries =
-            T::INDEXES.is_empty() || fits && state.write_indexed(&mut after) && *before == *after;
-        let old: Option<(usize, T)> = if keeps_entries { None } else { self.read(id, entity) };
-        self.view.set(entity, head_bytes, |out| append_stored(&state, self.version, out));
-        if !keeps_entries {
-            self.keep_indexes(id, entity, old.as_ref().map(|(_, old)| old), &state);
-        } else if !T::INDEXES.is_empty() {
-            // Released logs count a step for each of the reads that this has spared (A5).
-            (0..=u8::from(const { T::SHAPE.is_open() })).for_each(|_| _ = self.view.get(entity));
+        if T::INDEXES.is_empty() || fits && state.write_indexed(&mut after) && *before == *after {
+            self.replace(found, &state);
+        } else {
+            self.replace_in_indexes(&id, found, &state);
         }
         Ok(state)
     }
 
-    fn keep_indexes<T: Entity>(&self, id: Id<T>, entity: EntityId, old: Option<&T>, new: &T) {
+    /// Stores a state that has the same entries as the one before.
+    #[inline(never)]
+    fn replace<T: Entity>(&self, found: Found<'_>, state: &T) {
+        found.opened.set(found.head_bytes, |out| append_fields(state, self.version, out));
+        // Released logs count a step for each of the reads that this has spared (A5).
         if !T::INDEXES.is_empty() {
-            // The fields of later versions were not stored, so they must not count.
-            let stored: Option<(usize, T)> =
-                if const { T::SHAPE.is_open() } { self.read(id, entity) } else { None };
-            index::keep(
-                self.view,
-                self.version,
-                id,
-                [old, Some(stored.as_ref().map_or(new, |(_, stored)| stored))],
-            );
+            found.opened.again();
+            if const { T::SHAPE.is_open() } {
+                found.opened.again();
+            }
         }
+    }
+
+    #[inline(never)]
+    fn replace_in_indexes<T: Entity>(&self, id: &Id<T>, found: Found<'_>, state: &T) {
+        let old: Option<T> = found.read_again();
+        found.opened.set(found.head_bytes, |out| append_fields(state, self.version, out));
+        let stored = self.as_stored(id);
+        index::keep(self.view, self.version, id, [old.as_ref(), stored.as_ref().or(Some(state))]);
+    }
+
+    /// Reads a state back if it may differ from what was written. The fields of later versions were not stored, so they
+    /// must not count in an index.
+    #[inline(always)]
+    fn as_stored<T: Entity>(&self, id: &Id<T>) -> Option<T> {
+        if const { T::SHAPE.is_open() } { self.find(*id) } else { None }
     }
 
     #[inline(never)]
     pub(crate) fn remove<T: Entity>(&self, id: Id<T>, state: &T) {
         self.view.remove(id.entity());
-        index::keep(self.view, self.version, id, [Some(state), None]);
+        index::keep(self.view, self.version, &id, [Some(state), None]);
     }
+}
+
+#[inline(never)]
+fn append_fields<T: Entity>(state: &T, version: u16, out: &mut Vec<u8>) {
+    append_state(&T::KIND, state, version, out);
 }

@@ -40,7 +40,12 @@ pub(crate) fn schema<L: Logic>(version: u16) -> Schema {
 
 fn of_state(kind: &Kind, version: u16) -> Value {
     let Shape::Struct(fields) = *(kind.stored)().shape else { unreachable!("other entities do not compile") };
-    object(members(fields, version).chain([("id".into(), of_shape(&Shape::Id(*kind), version))]))
+    let mut state =
+        object(members(fields, version).chain([("id".into(), of_shape(&Shape::Id(*kind), version))]));
+    if kind.is_compact {
+        state["x-compact"] = true.into();
+    }
+    state
 }
 
 fn of_shape(shape: &Shape, version: u16) -> Value {

@@ -56,6 +56,8 @@ pub(crate) struct Extent {
     /// What the texts of long ids add to `bytes` in an event.
     pub(crate) text_bytes: usize,
     pub(crate) ids: usize,
+    /// Its numbers of 128 bits. A `compact` state has a further byte for each.
+    pub(crate) wide_numbers: usize,
 }
 
 impl Shape {
@@ -72,14 +74,20 @@ impl Shape {
     /// The same extent without what later versions have added.
     pub(crate) const fn extent_in(&self, version: u16) -> Extent {
         const fn plain(bytes: usize) -> Extent {
-            Extent { bytes, text_bytes: 0, ids: 0 }
+            Extent { bytes, text_bytes: 0, ids: 0, wide_numbers: 0 }
         }
         const fn counted(head: usize, one: Extent, most: usize) -> Extent {
-            Extent { bytes: head + most * one.bytes, text_bytes: most * one.text_bytes, ids: most * one.ids }
+            Extent {
+                bytes: head + most * one.bytes,
+                text_bytes: most * one.text_bytes,
+                ids: most * one.ids,
+                wide_numbers: most * one.wide_numbers,
+            }
         }
         match *self {
             Shape::Unit => plain(0),
             Shape::Bool => plain(1),
+            Shape::Number(bytes @ 16, _) => Extent { wide_numbers: 1, ..plain(bytes) },
             Shape::Number(bytes, _) => plain(bytes),
             Shape::Uuid => plain(size_of::<u128>()),
             Shape::Array(item, count) => counted(0, item.extent_in(version), count),
@@ -88,8 +96,10 @@ impl Shape {
             Shape::Label(most) => plain(1 + if most > size_of::<u128>() { most } else { size_of::<u128>() }),
             Shape::List(item, most) => counted(length_bytes(most), item.extent_in(version), most),
             Shape::Option(value) => counted(1, value.extent_in(version), 1),
-            Shape::Id(Kind { key: Some(key), .. }) => Extent { ids: 1, ..key.extent() },
-            Shape::Id(kind) => Extent { bytes: ID_BYTES, text_bytes: kind.text_bytes(), ids: 1 },
+            Shape::Id(Kind { key: Some(key), .. }) => Extent { ids: 1, wide_numbers: 0, ..key.extent() },
+            Shape::Id(kind) => {
+                Extent { bytes: ID_BYTES, text_bytes: kind.text_bytes(), ids: 1, wide_numbers: 0 }
+            }
             Shape::Struct(parts) | Shape::Enum(parts) | Shape::Tuple(parts) => {
                 let is_enum: bool = matches!(self, Shape::Enum(_));
                 let (mut all, mut at): (Extent, usize) = (plain(0), 0);
@@ -98,6 +108,7 @@ impl Shape {
                     all.bytes = join(all.bytes, part.bytes, is_enum);
                     all.text_bytes = join(all.text_bytes, part.text_bytes, is_enum);
                     all.ids = join(all.ids, part.ids, is_enum);
+                    all.wide_numbers = join(all.wide_numbers, part.wide_numbers, is_enum);
                     at += 1;
                 }
                 all.bytes += is_enum as usize;

@@ -85,10 +85,11 @@ impl<'a> Tx<'a> {
     ///
     /// # Errors
     /// `exists`. Or `wrong_id`, if the event has only the raw form of a long id.
+    #[inline]
     #[track_caller]
     pub fn create<T: Entity, R>(&mut self, id: Id<T>, state: T) -> Result<T, R> {
         if let Some(rows) = self.rows {
-            return rows.create(id, state);
+            return rows.create(&id, &state).map(|()| state);
         }
         let at: usize = self.place(id);
         if self.states.get(at).is_some() {

@@ -170,8 +170,11 @@ impl Reach for ReachingBank {
         if let (Verdict::Applied, Op::Transfer { from, amount, .. }) = (verdict, op) {
             let left: u64 = get(from).expect("bank: the payer was missed");
             tip(view, left);
-            let [added, taken] =
-                entries(amount, left).map(|byte| Bytes::default().and(&[byte; AMOUNTS.width]));
+            let [added, taken] = entries(amount, left).map(|byte| {
+                let mut entry = Bytes::default();
+                entry.push(&[byte; AMOUNTS.width]);
+                entry
+            });
             AMOUNTS.insert(view, &added);
             mark_pages(view);
             AMOUNTS.remove(view, &taken);

@@ -37,6 +37,8 @@ pub(super) struct Validator<'a> {
     pub(super) homes: Homes<'a>,
     /// Whether the version in force of that domain reaches, or a later one does.
     may_reach: bool,
+    /// The caller takes the names in `entities`. An event needs only their homes (A26).
+    needs_names: bool,
     /// Of the last event, if it reaches.
     reached: Option<Reached>,
 }
@@ -58,6 +60,7 @@ impl<'a> Validator<'a> {
                 widest: Widest::default(),
                 homes,
                 may_reach: false,
+                needs_names: false,
                 reached: None,
             },
             batches,
@@ -95,7 +98,14 @@ impl<'a> Validator<'a> {
         entities.clear();
         let mut named = Ok(());
         let call = DomainCall::outside_log(Purpose::Entities, event.domain(), event.payload());
-        if !guard.call(&call, &mut || named = domain.entities(event, entities)) {
+        let in_force = if *may_reach { domain.reach().filter(|_| !self.needs_names) } else { None };
+        let mut name = || {
+            if !in_force.is_some_and(|reach| reach.outline(event.payload(), entities, &mut |_, _| {})) {
+                entities.clear();
+                named = domain.entities(event, entities);
+            }
+        };
+        if !guard.call(&call, &mut name) {
             // D4: it is the log that makes a domain's panic the outcome `fault`, and records it.
             entities.clear();
             return Ok(());
@@ -161,6 +171,7 @@ impl<'a> Validator<'a> {
     /// The one home of a query (A6).
     pub(super) fn query(&mut self, event: &Event<'_>) -> Result<ShardId, u16> {
         let mut reach = Reach::default();
+        self.needs_names = true;
         self.event(event, 0, &mut reach)?;
         let logic = self
             .last

@@ -8,7 +8,6 @@ use assize_wire::checkpoint::ListDigest;
 use assize_wire::outcome::Status;
 
 use super::excess::Excess;
-use super::meter::Changed;
 use super::rows::Rows;
 use super::{Call, Change, ReachReason, Rejected, View};
 use crate::{ENGINE_REASONS, EngineReason, EntityId, Verdict};
@@ -113,23 +112,14 @@ impl Draft {
     /// How an event ends that its logic has applied.
     fn judge(&mut self, call: &Call<'_>) -> Ended {
         let rows = self.rows.get_mut();
-        let mut pages = Changed::default();
-        let mut is_barred = false;
-        for Change { state, loaded, is_page, .. } in rows.changes() {
-            if is_page {
-                pages.add(state.map_or(0, <[u8]>::len));
-            } else {
-                is_barred |= state.is_some() && !loaded.is_present && !loaded.has_room;
-            }
-        }
-        if let Some(excess) = rows.meter.judge(pages, rows.scope, rows.response.len()) {
+        if let Some(excess) = rows.meter.judge(rows.scope, rows.response.len()) {
             return self.refuse_excess(excess, call);
         }
         let needs_room = !rows.scope.is_timer || call.engine < EngineVersion::V9;
-        if is_barred && needs_room {
+        if needs_room && rows.lacks_room() {
             return self.refuse(EngineReason::NoRoom.number());
         }
-        self.folds_pages = rows.meter.must_fold(pages, rows.response.len());
+        self.folds_pages = rows.meter.must_fold(rows.response.len());
         (Status::Applied, 0)
     }
 
@@ -182,5 +172,11 @@ impl Draft {
     pub fn present(&mut self) -> impl Iterator<Item = (EntityId, u32)> + Clone {
         let rows = self.rows.get_mut().all().iter();
         rows.filter(|row| row.loaded.is_present).map(|row| (row.entity, row.loaded.token))
+    }
+
+    /// The tokens of the pages among those.
+    pub fn present_pages(&mut self) -> impl Iterator<Item = u32> {
+        let rows = self.rows.get_mut().all().iter();
+        rows.filter(|row| row.is_page && row.loaded.is_present).map(|row| row.loaded.token)
     }
 }

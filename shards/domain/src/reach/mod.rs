@@ -12,7 +12,7 @@ mod view;
 pub use assize_wire::large::{LARGE_RESPONSE_BYTES_MAX, LARGE_STATE_BYTES_MAX, QUERY_RESPONSE_BYTES_MAX};
 pub use draft::{Draft, Ended};
 pub use excess::{Excess, Limit};
-pub use view::{Savepoint, View};
+pub use view::{Opened, Savepoint, View};
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 use assize_wire::EngineVersion;
 use serde_json::Value;
 
-use crate::{EntityId, Event, Homes, NotationError, Payload, StreamTime, Verdict};
+use crate::{Entities, EntityId, Event, Homes, NotationError, Payload, StreamTime, Verdict};
 
 /// A version of a domain that has this evaluates all its events by it. Every later version must have it, too.
 ///
@@ -52,6 +52,13 @@ pub trait Reach: Sync {
 
     /// Whether any event is a scan.
     fn has_scans(&self) -> bool {
+        false
+    }
+
+    /// Fills an empty list as [`Domain::entities`](crate::Domain::entities) does, but may put a *stand-in* with the
+    /// same home in place of a name that costs a hash (A26). False if it cannot: the caller then forgets what it has
+    /// got, and asks that method.
+    fn outline(&self, _payload: &[u8], _entities: &mut Entities, _note: &mut LongKeyNote<'_>) -> bool {
         false
     }
 
@@ -123,6 +130,18 @@ pub trait Reach: Sync {
     fn check(&self, _states: &alloc::collections::BTreeMap<EntityId, &[u8]>) -> Result<(), String> {
         Ok(())
     }
+}
+
+/// Hears the place of each stand-in in an outline, and its key.
+pub type LongKeyNote<'a> = dyn FnMut(usize, &[u8]) + 'a;
+
+/// The name that a stand-in stands for, given the blake3 of its key. That lies between its partition and its kind.
+#[inline]
+#[must_use]
+pub fn name_of_stand_in(stand_in: EntityId, hash: &[u8; 32]) -> EntityId {
+    let mut name = stand_in.0.to_le_bytes();
+    name[4..15].copy_from_slice(&hash[..11]);
+    EntityId(u128::from_le_bytes(name))
 }
 
 /// One event, and all that it may see.

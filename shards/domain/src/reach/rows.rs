@@ -16,6 +16,7 @@ pub(super) struct Rows {
     first: usize,
     is_note: bool,
     /// By the hash of an id, with linear probing: its place in `rows`, or [`NONE`]. At most half of it is taken.
+    /// It is empty while the rows are so few that a search through all of them is quicker.
     index: Vec<u32>,
     /// Every state that a row has had.
     bytes: Vec<u8>,
@@ -30,10 +31,8 @@ pub(super) struct Rows {
 pub(super) struct Row {
     pub(super) entity: EntityId,
     pub(super) loaded: Loaded,
-    is_page: bool,
+    pub(super) is_page: bool,
     is_history: bool,
-    /// Its place in [`Rows::index`].
-    indexed: u32,
     now: Version,
 }
 
@@ -56,7 +55,7 @@ struct Write {
 
 impl Rows {
     pub(super) fn begin(&mut self, call: &Call<'_>) {
-        self.forget_index();
+        self.index.clear();
         self.rows.clear();
         self.first = 0;
         self.is_note = false;
@@ -64,8 +63,12 @@ impl Rows {
         self.writes.clear();
         self.response.clear();
         self.partitions.clear();
-        self.partitions.extend(call.named.iter().map(|entity| call.homes.partition(*entity)));
-        self.partitions.dedup();
+        for entity in call.named {
+            let partition = call.homes.partition(*entity);
+            if self.partitions.last() != Some(&partition) {
+                self.partitions.push(partition);
+            }
+        }
         self.scope = call.reach.scope(call.event.payload());
         self.meter = Meter::new(call.engine < EngineVersion::V9);
         self.misses = 0;
@@ -73,27 +76,18 @@ impl Rows {
 
     /// From here on each entity is loaded anew, as it was before the event's transaction (A16).
     pub(super) fn begin_note(&mut self) {
-        self.forget_index();
+        self.index.clear();
         self.first = self.rows.len();
         self.is_note = true;
         self.writes.clear();
         self.meter = Meter::new(self.meter.counts_pages);
     }
 
-    fn forget_index(&mut self) {
-        if self.index.is_empty() {
-            self.index.resize(INDEX_PLACES_MIN, NONE);
-        }
-        for row in &self.rows[self.first..] {
-            self.index[row.indexed as usize] = NONE;
-        }
-    }
-
     pub(super) fn all(&self) -> &[Row] {
         &self.rows
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn may_use(&self, entity: EntityId, call: &Call<'_>) -> bool {
         match self.scope.follows {
             true => self.partitions.contains(&call.homes.partition(entity)),
@@ -102,17 +96,30 @@ impl Rows {
     }
 
     /// The row of an entity. `None` once this run cannot count: the logic then sees it as absent, and mostly ends.
-    #[inline]
+    #[inline(never)]
     pub(super) fn row(&mut self, entity: EntityId, call: &Call<'_>) -> Option<usize> {
-        // Mostly the rules write what they have just loaded.
-        let last = self.rows[self.first..].last().filter(|row| row.entity == entity);
-        let place = last.map_or_else(|| self.place_of(entity), |row| row.indexed as usize);
-        let row = self.index[place] as usize;
-        let Some(known) = self.rows.get(row) else { return self.load(entity, place, call) };
-        if self.meter.counts(known.is_page) {
+        match self.find(entity) {
+            Some(row) => self.use_again(row).then_some(row),
+            None => self.load(entity, call),
+        }
+    }
+
+    /// Counts the step for a row that the run has. False once the run cannot count.
+    #[inline(always)]
+    pub(super) fn use_again(&mut self, row: usize) -> bool {
+        if self.meter.counts(self.rows[row].is_page) {
             self.meter.step();
         }
-        self.meter.excess.is_none().then_some(row)
+        self.meter.excess.is_none()
+    }
+
+    #[inline(always)]
+    pub(super) fn find(&self, entity: EntityId) -> Option<usize> {
+        if self.index.is_empty() {
+            return Some(self.first + self.rows[self.first..].iter().position(|row| row.entity == entity)?);
+        }
+        let row = self.index[self.place_of(entity)];
+        (row != NONE).then_some(row as usize)
     }
 
     /// Whether an entity existed before the event's transaction.
@@ -138,8 +145,8 @@ impl Rows {
         place
     }
 
-    #[inline(never)]
-    fn load(&mut self, entity: EntityId, place: usize, call: &Call<'_>) -> Option<usize> {
+    #[inline(always)]
+    fn load(&mut self, entity: EntityId, call: &Call<'_>) -> Option<usize> {
         let is_page = call.reach.is_page(entity);
         if self.meter.counts(is_page) {
             self.meter.step();
@@ -147,10 +154,9 @@ impl Rows {
         if self.meter.excess.is_some() {
             return None;
         }
-        assert!(
-            self.may_use(entity, call),
-            "the rules used the entity {entity}, which is out of the event's reach"
-        );
+        if !self.may_use(entity, call) {
+            out_of_reach(entity);
+        }
         if self.meter.counts(is_page) {
             self.meter.use_another();
         }
@@ -167,22 +173,27 @@ impl Rows {
             return None;
         };
         let now = self.version_from(from, is_page, loaded.is_present);
-        self.index[place] = self.rows.len() as u32;
         let now = Version { unchanged: now.length, ..now };
-        self.rows.push(Row { entity, loaded, is_page, is_history: false, indexed: place as u32, now });
-        if 2 * self.rows.len() > self.index.len() {
-            self.grow_index();
+        self.rows.push(Row { entity, loaded, is_page, is_history: false, now });
+        if self.rows.len() - self.first > UNINDEXED_MAX {
+            self.index_last();
         }
         Some(self.rows.len() - 1)
     }
 
-    #[cold]
-    fn grow_index(&mut self) {
-        self.index = alloc::vec![NONE; 2 * self.index.len()];
-        for row in self.first..self.rows.len() {
+    /// Adds the last row to the index, which it makes anew if that has no room.
+    #[inline(never)]
+    fn index_last(&mut self) {
+        let mut from = self.rows.len() - 1;
+        let count = self.rows.len() - self.first;
+        if 2 * count > self.index.len() {
+            self.index.clear();
+            self.index.resize(8 * count.next_power_of_two(), NONE);
+            from = self.first;
+        }
+        for row in from..self.rows.len() {
             let place = self.place_of(self.rows[row].entity);
             self.index[place] = row as u32;
-            self.rows[row].indexed = place as u32;
         }
     }
 
@@ -238,24 +249,29 @@ impl Rows {
 
     /// It counts no step, so that the mark changes no outcome.
     #[inline]
-    pub(super) fn mark_history(&mut self, entity: EntityId) {
-        let row = self.index[self.place_of(entity)];
-        if let Some(row) = self.rows.get_mut(row as usize) {
-            row.is_history = true;
-        }
+    pub(super) fn mark_history(&mut self, row: usize) {
+        self.rows[row].is_history = true;
     }
 
     #[inline]
     fn replace(&mut self, row: usize, now: Version) -> Version {
         let row = &mut self.rows[row];
         let before = core::mem::replace(&mut row.now, now);
-        if !row.is_page && before.is_written {
-            self.meter.changed.subtract(before.length.into());
+        let changed = if row.is_page { &mut self.meter.changed_pages } else { &mut self.meter.changed };
+        if before.is_written {
+            changed.subtract(before.length.into());
         }
-        if !row.is_page && now.is_written {
-            self.meter.changed.add(now.length.into());
+        if now.is_written {
+            changed.add(now.length.into());
         }
         before
+    }
+
+    /// Whether the run creates an entity for which its home has no room. A page needs none (A12).
+    pub(super) fn lacks_room(&self) -> bool {
+        let is_barred =
+            |row: &Row| !row.loaded.has_room && !row.is_page && !row.loaded.is_present && row.now.is_present;
+        self.rows[self.first..].iter().any(is_barred)
     }
 
     pub(super) fn writes(&self) -> usize {
@@ -277,6 +293,7 @@ impl Rows {
     }
 
     /// By their first write.
+    #[inline]
     pub(super) fn changes(&self) -> impl Iterator<Item = Change<'_>> {
         self.writes.iter().filter(|write| !write.before.is_written).map(|write| {
             let Row { entity, loaded, is_page, is_history, now, .. } = self.rows[write.row as usize];
@@ -286,6 +303,11 @@ impl Rows {
     }
 }
 
+#[cold]
+fn out_of_reach(entity: EntityId) -> ! {
+    panic!("the rules used the entity {entity}, which is out of the event's reach")
+}
+
 const NONE: u32 = u32::MAX;
-const INDEX_PLACES_MIN: usize = 1024;
+const UNINDEXED_MAX: usize = 12;
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;

@@ -1,7 +1,7 @@
 //! What the logic of an event that reaches sees of its draft.
 
 use alloc::vec::Vec;
-use core::cell::{Ref, RefCell};
+use core::cell::{Ref, RefCell, RefMut};
 
 use super::Call;
 use super::rows::Rows;
@@ -17,12 +17,72 @@ pub struct View<'a> {
 /// The writes so far.
 pub struct Savepoint(usize);
 
+/// An entity that the run has looked up. Its further uses need no search, and count as those by its name do (A5).
+#[derive(Clone, Copy)]
+pub struct Opened<'a> {
+    rows: &'a RefCell<Rows>,
+    row: usize,
+}
+
+impl<'a> Opened<'a> {
+    /// Its state, if it exists. [`View::open`] has counted the step for this.
+    #[must_use]
+    #[inline(always)]
+    pub fn state(self) -> Option<Ref<'a, [u8]>> {
+        Ref::filter_map(self.rows.borrow(), |rows| rows.state(self.row)).ok()
+    }
+
+    /// The same as opening it once more.
+    #[inline(always)]
+    pub fn again(self) -> Option<Opened<'a>> {
+        self.rows.borrow_mut().use_again(self.row).then_some(self)
+    }
+
+    /// See [`View::set`].
+    #[inline(always)]
+    pub fn set(self, kept: usize, write: impl FnOnce(&mut Vec<u8>)) {
+        let rows = &mut *for_change(self.rows);
+        if rows.use_again(self.row) {
+            rows.write(self.row, Some(kept), write);
+        }
+    }
+
+    /// Adds bytes to the end of a page that exists. If the event does nothing else to it, its piece has only those
+    /// (A25).
+    #[inline]
+    pub fn append(self, bytes: &[u8]) {
+        let rows = &mut *for_change(self.rows);
+        if rows.use_again(self.row) {
+            rows.append(self.row, bytes);
+        }
+    }
+
+    /// See [`View::mark_history`].
+    #[inline]
+    pub fn mark_history(self) {
+        self.rows.borrow_mut().mark_history(self.row);
+    }
+}
+
+#[inline(always)]
+fn for_change(rows: &RefCell<Rows>) -> RefMut<'_, Rows> {
+    let rows = rows.borrow_mut();
+    assert!(!rows.scope.is_query, "a query must not change an entity");
+    rows
+}
+
 impl<'a> View<'a> {
+    /// Looks an entity up. `None` once the run cannot count: the logic then takes the entity for absent.
+    #[must_use]
+    #[inline(always)]
+    pub fn open(self, entity: EntityId) -> Option<Opened<'a>> {
+        Some(Opened { rows: self.rows, row: self.rows.borrow_mut().row(entity, self.call)? })
+    }
+
     /// An entity's state, if it exists.
     #[must_use]
     pub fn get(self, entity: EntityId) -> Option<Ref<'a, [u8]>> {
-        let row: usize = self.rows.borrow_mut().row(entity, self.call)?;
-        Ref::filter_map(self.rows.borrow(), |rows| rows.state(row)).ok()
+        self.open(entity)?.state()
     }
 
     /// Whether an entity existed before the event and its transaction.
@@ -36,19 +96,12 @@ impl<'a> View<'a> {
         self.write(entity, Some(kept), write);
     }
 
-    /// Adds bytes to the end of a page that exists. If the event does nothing else to it, its piece has only those
-    /// (A25).
-    pub fn append(self, page: EntityId, bytes: &[u8]) {
-        let rows: &mut Rows = &mut self.rows.borrow_mut();
-        assert!(!rows.scope.is_query, "a query must not change an entity");
-        if let Some(row) = rows.row(page, self.call) {
-            rows.append(row, bytes);
-        }
-    }
-
     /// A hint that an entity which this run has created will probably never change (G24). No outcome depends on it.
     pub fn mark_history(self, entity: EntityId) {
-        self.rows.borrow_mut().mark_history(entity);
+        let rows = &mut *self.rows.borrow_mut();
+        if let Some(row) = rows.find(entity) {
+            rows.mark_history(row);
+        }
     }
 
     /// The entities that the event names, each once and in the order of its bytes.
@@ -63,14 +116,14 @@ impl<'a> View<'a> {
     }
 
     fn write(self, entity: EntityId, kept: Option<usize>, write: impl FnOnce(&mut Vec<u8>)) {
-        let rows: &mut Rows = &mut self.rows.borrow_mut();
-        assert!(!rows.scope.is_query, "a query must not change an entity");
+        let rows = &mut *for_change(self.rows);
         if let Some(row) = rows.row(entity, self.call) {
             rows.write(row, kept, write);
         }
     }
 
     /// The rules read, add or remove one entry of an index. That counts in place of its pages (A14).
+    #[inline]
     pub fn count_entry(self) {
         let meter = &mut self.rows.borrow_mut().meter;
         if !meter.counts_pages {
@@ -89,7 +142,7 @@ impl<'a> View<'a> {
 
     /// Whether an entity is within reach.
     #[must_use]
-    #[inline]
+    #[inline(always)]
     pub fn may_use(self, entity: EntityId) -> bool {
         self.rows.borrow().may_use(entity, self.call)
     }

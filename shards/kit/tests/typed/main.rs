@@ -3,6 +3,7 @@
 #[path = "../../../../engine/template/src/lib.rs"]
 #[allow(unused_attributes, unreachable_pub, reason = "it is the root of another crate")]
 mod bank;
+mod compact;
 mod dates;
 mod encoding;
 mod first_ledger;
@@ -14,9 +15,11 @@ mod limits;
 mod mistakes;
 mod notes;
 mod order_book;
+mod outlines;
 mod partitions;
 mod reach;
 mod schemas;
+mod steps;
 mod sweeps;
 mod timers;
 mod values;

@@ -44,6 +44,12 @@ pub(crate) struct Cache {
     holds_capacity: bool,
     /// It turns to runs at so many records, whatever its budget (G28).
     pub(crate) whole_max: u32,
+    /// Some entities were created as history before it turned to runs.
+    pub(super) has_early_history: bool,
+    /// A start would not load the rows of this batch and of earlier ones. None if it would load all (G31).
+    pub(crate) unwarmed_through: Option<u32>,
+    /// The records that `unwarmed` has looked at since the last checkpoint began.
+    judged: Bits,
     pool: Option<Arc<MemoryPool>>,
     pub(crate) timed: u32,
     pub(super) clean: u32,
@@ -83,6 +89,8 @@ pub(crate) struct CacheCounts {
     pub(crate) claimed_loads: u64,
     pub(crate) pages_read: u64,
     pub(crate) newly_changed: u64,
+    /// Records that slots have used, and that a replay would have to read although its start has warmed the cache.
+    pub(crate) unwarmed: u64,
     pub(crate) spills: u64,
     /// Of held turns, in plain events.
     pub(crate) held_work: u64,
@@ -101,6 +109,9 @@ pub(super) struct Note {
 impl Entities {
     /// From now on it is a cache. Every record that is there counts as changed.
     pub(crate) fn turn_to_runs(&mut self) {
+        if core::mem::take(&mut self.cache.has_early_history) {
+            self.move_early_history();
+        }
         self.cache.is_on = true;
         self.cache.notes.resize(self.fresh as usize, Note::default());
         self.cache.changed = Bits::below(self.fresh);
@@ -146,26 +157,19 @@ impl Entities {
     /// The record of an entity that is used outside a claim. It may be loading. None if the entity is absent, and has
     /// no record.
     pub(crate) fn reach(&mut self, name: &Name) -> Option<u32> {
-        self.reach_record(name).or_else(|| self.reach_if_stored(name))
-    }
-
-    /// The same if it has a record already. Otherwise this announces a call of [`Entities::reach_if_stored`].
-    #[inline]
-    pub(crate) fn reach_record(&mut self, name: &Name) -> Option<u32> {
         let hash = self.hash(name);
-        let found = self.find_hashed(name, hash);
-        match found {
-            _ if !self.cache.is_on => {}
-            Some(at) => self.record_mut(at)[FLAGS] |= USED,
-            None => self.runs.prefetch(name, hash),
-        }
-        found
+        let Some(at) = self.find_hashed(name, hash) else {
+            self.runs.prefetch(name, hash);
+            return self.reach_if_stored(name, hash);
+        };
+        self.load_used(at);
+        Some(at)
     }
 
     /// The record of an entity that had none, if the runs may know it. It is loading then.
-    #[inline]
-    pub(crate) fn reach_if_stored(&mut self, name: &Name) -> Option<u32> {
-        self.runs.may_have(name, self.hash(name)).then_some(())?;
+    #[inline(always)]
+    pub(crate) fn reach_if_stored(&mut self, name: &Name, hash: u64) -> Option<u32> {
+        self.runs.may_have(name, hash).then_some(())?;
         let at: u32 = self.find_or_add(name);
         self.record_mut(at)[FLAGS] |= USED;
         Some(at)
@@ -174,6 +178,25 @@ impl Entities {
     /// How many rows a start may load before anybody asks.
     pub(crate) fn room_for_warming(&self) -> u64 {
         (self.cache.limit / 2).into()
+    }
+
+    /// A slot has used these records. Each counts once between two checkpoints, if a start would not load it (G31).
+    #[inline]
+    pub(crate) fn count_unwarmed(&mut self, records: &[u32]) {
+        let Some(unwarmed_through) = self.cache.unwarmed_through else { return };
+        for at in records.iter().copied() {
+            if !self.cache.judged.has(at) {
+                self.cache.judged.set(at);
+                let has_row = self.record(at)[FLAGS] & HAS_ROW != 0;
+                let is_unwarmed = has_row && self.cache.notes[at as usize].batch <= unwarmed_through;
+                self.cache.counts.unwarmed += u64::from(is_unwarmed);
+            }
+        }
+    }
+
+    /// A checkpoint begins, so each record counts again.
+    pub(crate) fn forget_unwarmed(&mut self) {
+        self.cache.judged = Bits::default();
     }
 
     /// Loads an entity of a shard that has run nothing yet, from its newest row (G31).
@@ -239,8 +262,8 @@ impl Entities {
         self.put_loaded(at, state);
         self.record_mut(at)[FLAGS] |= USED | if state.is_present() { HAS_ROW } else { 0 };
         self.cache.notes[at as usize].check = self.check_of(at);
-        // A record that a turn holds cannot go yet. The hand would circle in vain for as long as that turn loads.
-        if self.queue(at) == NOBODY {
+        // A record that a turn holds or has pinned cannot go yet. The hand would circle in vain after each load.
+        if self.queue(at) == NOBODY && !self.cache.pins.contains_key(&at) {
             self.cache.passed = 0;
         }
     }
@@ -277,6 +300,7 @@ impl Entities {
     pub(super) fn soil(&mut self, at: u32) {
         assert!(self.record(at)[FLAGS] & IN_USE != 0, "record {at} is not in use");
         self.verify(at);
+        self.count_unwarmed(&[at]);
         // Only a slot of the checkpoint changes a record that the checkpoint still wants.
         self.book(at, self.is_wanted(at) || canary::armed(Canary::SumBookedEarly), RunningSum::remove);
         self.record_mut(at)[FLAGS] &= !CLEAN;

@@ -24,9 +24,9 @@ use super::saving::Saving;
 use super::sum::RunningSum;
 use crate::Name;
 use crate::budget::Budget;
-use crate::index::Index;
+use crate::index::{Glance, Index};
 use crate::lsm::runs::{Order, Row, Runs};
-use crate::prefetch::{AHEAD, prefetch};
+use crate::prefetch::{AHEAD, prefetch, prefetch_lines};
 use crate::state::{ABSENT, State};
 
 /// The records.
@@ -44,6 +44,8 @@ pub(crate) struct Entities {
     pub(super) free: Vec<u32>,
     /// Records at or above this one were never in use.
     pub(super) fresh: u32,
+    /// By the top byte of an id, how many records are in use. Most kinds of history have none.
+    records_by_tag: [u32; 256],
     present: u64,
     /// Bytes of all states, until it turns to runs.
     state_bytes: u64,
@@ -73,6 +75,7 @@ impl Entities {
             runs: Runs::new(order, budget.grain),
             free: Vec::new(),
             fresh: 0,
+            records_by_tag: [0; 256],
             present: 0,
             state_bytes: 0,
             saving: None,
@@ -118,6 +121,7 @@ impl Entities {
     }
 
     /// Announces a look-up.
+    #[inline(always)]
     pub(crate) fn prefetch_name(&self, name: &Name) {
         let hash = self.hash(name);
         self.index.prefetch(hash);
@@ -127,29 +131,43 @@ impl Entities {
     }
 
     /// Probably the record of an entity, once its look-up was announced; else any number.
+    #[inline(always)]
     pub(crate) fn guess(&self, name: &Name) -> u32 {
         let hash = self.hash(name);
-        let Some((old, _)) = &self.growth.old else { return self.index.guess(hash) };
-        // A large index takes seconds to grow, and most records are in the old one meanwhile.
+        match &self.growth.old {
+            None => self.index.guess(hash),
+            Some((old, _)) => self.guess_in_both(old, hash),
+        }
+    }
+
+    /// A large index takes seconds to grow, and most records are in the old one meanwhile.
+    #[inline(never)]
+    fn guess_in_both(&self, old: &Index, hash: u64) -> u32 {
         self.index.find(hash, |_| true).or_else(|| old.find(hash, |_| true)).unwrap_or(NOBODY)
     }
 
     /// Once a record was announced: announces its look-up, and where its state lies.
+    #[inline(always)]
     pub(crate) fn prefetch_place(&self, at: u32) {
         if at < self.fresh {
             let record: &[u8] = self.record(at);
             self.prefetch_name(name_in(record));
+            // A change verifies a clean record first, and so does a query.
+            if record[FLAGS] & CLEAN != 0 {
+                prefetch(&self.cache.notes[at as usize]);
+            }
             match record[MARK] {
                 LARGE => self.overflow.prefetch(&record[STATE..]),
-                _ => record.iter().step_by(CACHE_LINE_BYTES).skip(1).for_each(prefetch),
+                _ => prefetch_lines(record.get(CACHE_LINE_BYTES..).unwrap_or_default()),
             }
         }
     }
 
     /// After that: announces a state that lies outside its record.
+    #[inline(always)]
     pub(crate) fn prefetch_state(&self, at: u32) {
         if at < self.fresh && self.record(at)[MARK] == LARGE {
-            self.overflow.get(&self.record(at)[STATE..]).iter().step_by(CACHE_LINE_BYTES).for_each(prefetch);
+            prefetch_lines(self.overflow.get(&self.record(at)[STATE..]));
         }
     }
 
@@ -192,20 +210,32 @@ impl Entities {
         self.find_hashed(name, self.hash(name))
     }
 
-    #[inline]
-    pub(super) fn find_hashed(&self, name: &Name, hash: u64) -> Option<u32> {
-        match (self.index.find(hash, |at| self.is_of(at, name)), &self.growth.old) {
-            (None, Some((old, _))) => self.find_in_old(old, name, hash),
-            (found, _) => found,
+    /// False if no entity of this kind has a record. That spares a miss of the processor's cache.
+    #[inline(always)]
+    pub(crate) fn has_records_like(&self, name: &Name) -> bool {
+        self.records_by_tag[tag_of(name)] > 0
+    }
+
+    /// Nearly every look-up ends with the first slot that matches, or in the first bucket.
+    #[inline(always)]
+    pub(crate) fn find_hashed(&self, name: &Name, hash: u64) -> Option<u32> {
+        if !self.has_records_like(name) {
+            return None;
+        }
+        match self.index.glance(hash) {
+            Glance::Probably(at) if self.is_of(at, name) => Some(at),
+            Glance::Absent if self.growth.old.is_none() => None,
+            _ => self.search(*name, hash),
         }
     }
 
     #[inline(never)]
-    fn find_in_old(&self, old: &Index, name: &Name, hash: u64) -> Option<u32> {
-        old.find(hash, |at| self.is_of(at, name))
+    fn search(&self, name: Name, hash: u64) -> Option<u32> {
+        let is_it = |at: u32| self.is_of(at, &name);
+        self.index.find(hash, is_it).or_else(|| self.growth.old.as_ref()?.0.find(hash, is_it))
     }
 
-    #[inline]
+    #[inline(always)]
     fn is_of(&self, at: u32, name: &Name) -> bool {
         at < self.fresh && {
             let record = self.record(at);
@@ -240,10 +270,11 @@ impl Entities {
     /// Stores the state of an entity that was absent and had no record when the turn that holds this home looked.
     /// `is_history`: its author expects that it never changes (G24).
     pub(crate) fn create(&mut self, name: &Name, state: &[u8], is_history: bool, slot: Slot) {
-        let found = self.find(name);
+        let hash = self.hash(name);
+        let found = self.find_hashed(name, hash);
         // The index of timers knows only records.
         if found.is_none() && is_history && self.cache.is_on && !self.is_watched(name) {
-            self.runs.append_history(name, State::of(Some(state)));
+            self.runs.append_history(name, hash, State::of(Some(state)));
             self.present += 1;
             return;
         }
@@ -254,6 +285,25 @@ impl Entities {
         }
         self.acquire(at, slot);
         self.store_any(at, Some(state));
+        if is_history && !self.cache.is_on {
+            self.cache.has_early_history = true;
+            self.record_mut(at)[FLAGS] |= EARLY_HISTORY;
+        }
+    }
+
+    /// The shard is about to turn to runs, so no entity has a row yet. What was created as history moves there (G32).
+    pub(super) fn move_early_history(&mut self) {
+        for at in 0..self.fresh {
+            let name = *self.name(at);
+            let is_idle = self.queue(at) == NOBODY && !self.is_watched(&name);
+            if self.record(at)[FLAGS] & EARLY_HISTORY != 0
+                && is_idle
+                && let Some(state) = self.state(at).map(<[u8]>::to_vec)
+            {
+                self.runs.append_history(&name, self.hash(&name), State::of(Some(&state)));
+                self.give_up(at);
+            }
+        }
     }
 
     /// Adds an entity of a checkpoint, of which no run knows. False if it is here already.
@@ -278,6 +328,7 @@ impl Entities {
     fn add_absent(&mut self, name: &Name, hash: u64) -> u32 {
         let at = self.free.pop().unwrap_or_else(|| self.add_fresh());
         self.index.insert(hash, at);
+        self.records_by_tag[tag_of(name)] += 1;
         // A checkpoint begins when every record that its slot needs is there: it does not want a new one.
         self.saving.iter_mut().for_each(|saving| saving.unsaved.clear(at));
         let record = self.record_mut(at);
@@ -382,18 +433,36 @@ impl Entities {
         resolved(self.load(at), &self.overflow)
     }
 
+    /// The same for a rule that uses it: the clock hand is to pass it once more (G12).
+    #[inline(always)]
+    pub(crate) fn load_used(&mut self, at: u32) -> State<'_> {
+        let from = at as usize % CHUNK_RECORDS * self.stride;
+        let record = &mut self.chunks[at as usize / CHUNK_RECORDS].as_mut_bytes()[from..from + self.stride];
+        let (head, bytes) = record.split_first_chunk_mut::<STATE>().expect("a record has a head");
+        if self.cache.is_on {
+            head[FLAGS] |= USED;
+        }
+        resolved(State { mark: head[MARK], bytes }, &self.overflow)
+    }
+
     /// Sets the state of any entity.
     #[inline]
     pub(crate) fn store_any(&mut self, at: u32, state: Option<&[u8]>) {
-        if !state.is_some_and(|state| self.overwrite(at, state)) {
+        self.store_behind(at, state, 0);
+    }
+
+    /// The same for a state whose first `unchanged` bytes are the one that the entity has.
+    #[inline(always)]
+    pub(crate) fn store_behind(&mut self, at: u32, state: Option<&[u8]>, unchanged: usize) {
+        if !state.is_some_and(|state| self.overwrite(at, state, unchanged)) {
             self.replace(at, state);
         }
     }
 
     /// The usual change of an entity that reaches: it has changed before, has no timer, and stays where it lies.
     /// Returns false, and does nothing, for any other.
-    #[inline]
-    fn overwrite(&mut self, at: u32, state: &[u8]) -> bool {
+    #[inline(always)]
+    fn overwrite(&mut self, at: u32, state: &[u8], unchanged: usize) -> bool {
         let from = at as usize % CHUNK_RECORDS * self.stride;
         let record = &mut self.chunks[at as usize / CHUNK_RECORDS].as_mut_bytes()[from..from + self.stride];
         let (head, room) = record.split_first_chunk_mut::<STATE>().expect("a record has a head");
@@ -402,7 +471,10 @@ impl Entities {
             return false;
         }
         let before = match (head[MARK], room.get_mut(..state.len())) {
-            (LARGE, None) => self.overflow.overwrite(number_in(room), state),
+            (LARGE, _) => match self.overflow.overwrite(number_in(room), state, unchanged) {
+                Some(before) => before,
+                None => return false,
+            },
             (..LARGE, Some(room)) => {
                 room.copy_from_slice(state);
                 core::mem::replace(&mut head[MARK], state.len() as u8).into()
@@ -460,7 +532,7 @@ impl Entities {
     }
 
     pub(crate) fn is_watched(&self, name: &Name) -> bool {
-        self.watched[(name.id().0 >> 120) as usize] >> (name.domain().0 % 64) & 1 == 1
+        self.watched[tag_of(name)] >> (name.domain().0 % 64) & 1 == 1
     }
 
     /// The next record that has changed. It may be free by now, or another entity's.
@@ -523,6 +595,7 @@ impl Entities {
             self.put(at, State::of(None));
         }
         self.record_mut(at)[FLAGS] = 0;
+        self.records_by_tag[tag_of(&name)] -= 1;
         self.free.push(at);
     }
 
@@ -569,6 +642,7 @@ impl Entities {
             "A8: large states"
         );
         let (in_use, indexed) = (self.iter().count() as u32, self.index.used());
+        assert_eq!(in_use, self.records_by_tag.iter().sum::<u32>(), "the records of all kinds");
         assert_eq!(in_use, self.records(), "of {} records", self.fresh);
         assert!(indexed == in_use || self.growth.old.is_some(), "{indexed} of {in_use} records are indexed");
     }
@@ -621,6 +695,11 @@ struct CacheLine([u8; CACHE_LINE_BYTES]);
 
 const CACHE_LINE_BYTES: usize = 64;
 
+#[inline(always)]
+fn tag_of(name: &Name) -> usize {
+    (name.id().0 >> 120) as usize
+}
+
 #[inline]
 fn name_in(record: &[u8]) -> &Name {
     Name::ref_from_prefix(record).expect("a record begins with a name").0
@@ -646,6 +725,8 @@ const STATE: usize = 24;
 pub(super) const IN_USE: u8 = 1;
 /// Its state is that of its last row.
 pub(super) const CLEAN: u8 = 2;
+/// It was created as history while the shard had no runs.
+const EARLY_HISTORY: u8 = 4;
 /// The index of timers has not seen its state.
 pub(super) const CHANGED: u8 = 8;
 /// Somebody has used it since the clock hand passed.

@@ -45,12 +45,18 @@ impl Overflow {
         at
     }
 
-    /// The same in a place that a record has. Returns the length of the state before.
-    #[inline]
-    pub(super) fn overwrite(&mut self, place: u32, state: &[u8]) -> usize {
-        let before: usize = self.states[place as usize].len();
-        self.put(Some(place), state);
-        before
+    /// The same in the memory that a place has, if that suits the state. Returns the length of the state before.
+    #[inline(always)]
+    pub(super) fn overwrite(&mut self, place: u32, state: &[u8], unchanged: usize) -> Option<usize> {
+        let kept = &mut self.states[place as usize];
+        let before = kept.len();
+        let is_wasteful = kept.capacity() != KEPT_BYTES && kept.capacity() > 2 * state.len();
+        if state.len() > kept.capacity() || is_wasteful {
+            return None;
+        }
+        kept.truncate(unchanged);
+        kept.extend_from_slice(&state[kept.len()..]);
+        Some(before)
     }
 
     pub(super) fn release(&mut self, at: u32) {

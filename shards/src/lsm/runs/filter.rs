@@ -23,7 +23,7 @@ impl Line {
     #[inline]
     pub(super) fn of(hash: u64) -> Line {
         let spread: u64 = hash.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        Line(core::array::from_fn(|word| 1 << (spread >> (58 - 6 * word) & 63)))
+        Line(core::array::from_fn(|word| BITS[(spread >> (58 - 6 * word) & 63) as usize]))
     }
 
     #[inline]
@@ -74,6 +74,17 @@ impl Filter {
         (((hash >> 32) * self.count as u64) >> 32) as usize
     }
 }
+
+/// A load from here is quicker than a shift by a variable, in a program that runs on any x86-64.
+static BITS: [u64; 64] = {
+    let mut bits = [0; 64];
+    let mut at = 0;
+    while at < bits.len() {
+        bits[at] = 1 << at;
+        at += 1;
+    }
+    bits
+};
 
 /// A false match stops a held turn for a read. A stored run says how many lines it has, so this may change.
 const ROW_BITS: u64 = 24;

@@ -61,11 +61,11 @@ pub(super) enum Writing {
 impl History {
     /// Adds the row of an entity that has none anywhere.
     #[inline]
-    pub(super) fn append(&mut self, name: &Name, state: State<'_>, runs: &Snapshot) {
+    pub(super) fn append(&mut self, name: &Name, hash: u64, state: State<'_>, runs: &Snapshot) {
         if self.batches.len() == self.sealed {
             self.batches.push_back(core::mem::take(&mut self.spare));
         }
-        let print = Print::of(runs.order.hash(name));
+        let print = Print::of(hash);
         let open = &mut self.batches[self.sealed];
         open.push(print, name, state);
         // While an earlier batch waits, a larger run is better than another one.

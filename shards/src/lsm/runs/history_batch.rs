@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use super::prints::{Print, SECTIONS};
 use super::row::{Order, Row, Tags};
 use crate::Name;
-use crate::prefetch::{prefetch, prefetch_spare};
+use crate::prefetch::{prefetch, prefetch_header, prefetch_lines, prefetch_spare};
 use crate::state::State;
 
 #[derive(Debug, Default)]
@@ -64,6 +64,7 @@ impl HistoryBatch {
         prefetch_spare(chunk, chunk.len() - from);
         let place = u32::try_from(number * CHUNK_BYTES + from).expect("slots wait long before this (G4)");
         self.unlisted.push((print.section, Entry(u64::from(print.bits) << 32 | u64::from(place))));
+        prefetch_header(&self.sections[print.section]);
         self.rows += 1;
         self.bytes += (chunk.len() - from) as u64;
         self.tags.add(name);
@@ -115,10 +116,12 @@ impl HistoryBatch {
             entries.extend_from_slice(section);
             self.given += 1;
         }
+        let average_bytes = (self.bytes / self.rows) as usize;
         let mut rows = Vec::with_capacity(entries.len());
         for (at, entry) in entries.iter().enumerate() {
             if let Some(later) = entries.get(at + ROWS_AHEAD) {
-                self.bytes_from(*later).iter().step_by(64).take(LINES_AHEAD).for_each(prefetch);
+                let bytes = self.bytes_from(*later);
+                prefetch_lines(bytes.get(..average_bytes + 64).unwrap_or(bytes));
             }
             let row = self.row(*entry);
             rows.push((order.hash(&row.name()), row));
@@ -149,4 +152,3 @@ const LISTED_TOGETHER: usize = 64;
 
 /// The rows of a section lie all over the chunks, so the first lines of each are asked for so many rows ahead.
 const ROWS_AHEAD: usize = 12;
-const LINES_AHEAD: usize = 4;

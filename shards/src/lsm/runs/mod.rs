@@ -156,8 +156,8 @@ impl Runs {
 
     /// Adds an entity that has no row anywhere to history (G24).
     #[inline]
-    pub(crate) fn append_history(&mut self, name: &Name, state: State<'_>) {
-        self.history.append(name, state, &self.now);
+    pub(crate) fn append_history(&mut self, name: &Name, hash: u64, state: State<'_>) {
+        self.history.append(name, hash, state, &self.now);
     }
 
     /// One step of the oldest batch of history. Returns what it adds to the sum of entities, unless it did nothing.
@@ -237,7 +237,7 @@ impl Runs {
         };
         (self.writer, self.landed) = (None, self.landed + 1);
         self.sealed.pop_front();
-        self.land(run);
+        self.land(Run { newest_batch: self.landed, ..run });
         true
     }
 
@@ -415,7 +415,8 @@ impl Runs {
         let first = self.now.of_changes().iter().position(|run| merge.reads(run));
         let mut runs: Vec<Arc<Run>> = self.all().iter().filter(|run| !merge.reads(run)).cloned().collect();
         let history = runs.partition_point(|run| run.is_history());
-        runs.insert(history + first.unwrap_or(0), Arc::new(new));
+        let newest_batch = merge.inputs.runs.last().map_or(0, |run| run.newest_batch);
+        runs.insert(history + first.unwrap_or(0), Arc::new(Run { newest_batch, ..new }));
         self.set(runs);
     }
 

@@ -48,9 +48,9 @@ impl Snapshot {
         self.with(self.runs[self.runs.len() - self.count_within(limit)..].into())
     }
 
-    /// Whether those are all runs of changes.
-    pub(crate) fn are_changes_within(&self, limit: Amount) -> bool {
-        self.count_within(limit) == self.of_changes().len()
+    /// The newest batch in the other runs of changes, if there are any.
+    pub(crate) fn newest_batch_beyond(&self, limit: Amount) -> Option<u32> {
+        self.of_changes().iter().nth_back(self.count_within(limit)).map(|run| run.newest_batch)
     }
 
     fn count_within(&self, limit: Amount) -> usize {

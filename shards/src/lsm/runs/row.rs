@@ -37,7 +37,10 @@ impl<'a> Row<'a> {
 
     #[inline]
     pub(crate) fn encode(name: &Name, state: State<'_>, out: &mut Vec<u8>) {
-        out.extend_from_slice(&Row::head(name, state.mark));
+        // Field by field: a copy of a head that was just put together would wait for those stores.
+        out.extend_from_slice(&name.domain().0.to_le_bytes());
+        out.extend_from_slice(&name.id().0.to_le_bytes());
+        out.push(state.mark);
         if state.mark == LARGE {
             out.extend_from_slice(&(state.len() as u16).to_le_bytes());
         }
@@ -79,7 +82,7 @@ impl<'a> Row<'a> {
 /// What these rows add to a sum of entities.
 pub(crate) fn sum_of<'a>(rows: impl Iterator<Item = Row<'a>>) -> SumDigest {
     let mut sum = SumDigest::EMPTY;
-    assize_lanes::hash_each(rows.map(|row| row.0), |hash| sum.join(SumDigest::from_bytes(hash)));
+    assize_lanes::hash_each(rows.map(|row| row.0), |_, hash| sum.join(SumDigest::from_bytes(hash)));
     sum
 }
 

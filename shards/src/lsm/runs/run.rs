@@ -21,6 +21,8 @@ use crate::pieces;
 #[derive(Debug, Default)]
 pub(crate) struct Run {
     pub(super) id: u64,
+    /// The newest batch of changes that it has rows of. Batches count from the start, so this is not stored.
+    pub(super) newest_batch: u32,
     pub(super) shape: Shape,
     pub(super) firsts: Vec<u64>,
     pub(super) checks: Vec<u32>,

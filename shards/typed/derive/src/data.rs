@@ -51,7 +51,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
             #read_then
 
             #[inline(always)]
-            fn write(&self, writer: &mut ::assize_typed::derived::Writer<impl ::core::ops::FnMut(&[u8])>) {
+            fn write(&self, writer: &mut ::assize_typed::derived::Writer<impl ::assize_typed::derived::Sink>) {
                 #write
             }
 

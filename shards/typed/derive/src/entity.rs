@@ -16,6 +16,7 @@ pub(crate) struct Settings {
     is_wide: bool,
     is_large: bool,
     is_history: bool,
+    is_compact: bool,
     pub(crate) is_partitioned: bool,
     /// Of its key, if they have names.
     pub(crate) fields: Vec<(Ident, Type)>,
@@ -51,6 +52,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
         is_wide,
         is_large,
         is_history,
+        is_compact,
         is_partitioned,
         fields,
         has_default,
@@ -81,7 +83,8 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<Tokens> {
                 ::assize_typed::derived::Kind::of::<Self>(#kind, #json, ::core::concat!(::core::module_path!(), "::", #text))
                     .partitioned(#is_partitioned)
                     .with_default(#has_default)
-                    .keyed(<#key as ::assize_typed::Data>::SHAPE, #is_declared, ::core::option::Option::#partition);
+                    .keyed(<#key as ::assize_typed::Data>::SHAPE, #is_declared, ::core::option::Option::#partition)
+                    .compact(#is_compact);
             #timer
             const SWEEPS: &'static [::assize_typed::derived::Sweep] = &[#(#sweeps),*];
             const IS_HISTORY: bool = #is_history;
@@ -104,6 +107,7 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
     let (mut kind, mut key, mut timer): (Option<u8>, Option<Type>, Option<Path>) = (None, None, None);
     let mut sweeps: Vec<Tokens> = Vec::new();
     let mut has_default = false;
+    let mut is_compact = false;
     let [mut is_wide, mut is_large, mut is_history, mut is_partitioned] = [false; 4];
     let (mut fields, mut partition, mut by): (Vec<(Ident, Type)>, Option<u32>, Option<Ident>) =
         Default::default();
@@ -125,6 +129,8 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
                 is_large = true;
             } else if setting.path.is_ident("history") {
                 is_history = true;
+            } else if setting.path.is_ident("compact") {
+                is_compact = true;
             } else if setting.path.is_ident("timer") {
                 timer = Some(setting.value()?.parse()?);
             } else if setting.path.is_ident("sweep") {
@@ -135,7 +141,7 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
                 is_partitioned = true;
             } else {
                 return Err(setting.error(
-                    "expected `kind`, `id`, `timer`, `sweep`, `wide`, `large`, `history`, `partition` or `partitioned`",
+                    "expected `kind`, `id`, `timer`, `sweep`, `wide`, `large`, `history`, `compact`, `partition` or `partitioned`",
                 ));
             }
             Ok(())
@@ -159,6 +165,7 @@ fn settings(input: &DeriveInput) -> Result<Settings> {
         is_wide,
         is_large,
         is_history,
+        is_compact,
         is_partitioned,
         fields,
         has_default,

@@ -72,7 +72,7 @@ impl Index {
         })
     }
 
-    /// The arm of `Entity::indexed` for the index at this place.
+    /// The arm of `Entity::write_fields` for the index at this place.
     fn arm(&self, at: usize) -> Tokens {
         let optional = self.equal.iter().filter(|field| self.is_sparse && field.has_type("Option"));
         let optional = optional.map(|field| &field.value);
@@ -81,7 +81,9 @@ impl Index {
         quote! {
             #at => {
                 #(#optional.as_ref()?;)*
-                ::core::option::Option::Some([none #(.and(&#equal))*, none #(.and(&#order))*])
+                #(_out[0].push(&#equal);)*
+                #(_out[1].push(&#order);)*
+                ::core::option::Option::Some(())
             }
         }
     }
@@ -161,6 +163,7 @@ pub(crate) fn derive(
     };
     let indexed = state.named.iter().filter_map(|field| field.ident.as_ref()).filter(is_indexed);
     let owners = indexes.iter().enumerate().filter_map(|(at, index)| index.owner_arm(at, state));
+    let places = 0..indexes.len();
     let items = quote! {
         #[inline]
         fn index_owner(&self, index: usize) -> ::core::option::Option<::assize_typed::derived::EntityId> {
@@ -174,13 +177,18 @@ pub(crate) fn derive(
 
         const INDEXES: &'static [::assize_typed::derived::Declared] = &[#(#declared),*];
 
-        #[inline]
-        fn indexed(
+        #[inline(always)]
+        fn each_index(mut visit: impl ::core::ops::FnMut(usize)) {
+            #(visit(#places);)*
+        }
+
+        #[inline(always)]
+        fn write_fields(
             &self,
-            id: ::assize_typed::Id<Self>,
+            id: &::assize_typed::Id<Self>,
             index: usize,
-        ) -> ::core::option::Option<::assize_typed::derived::Fields> {
-            let none = <::assize_typed::derived::Bytes<_> as ::core::default::Default>::default();
+            _out: &mut ::assize_typed::derived::Fields,
+        ) -> ::core::option::Option<()> {
             match index { #(#arms)* _ => ::core::option::Option::None }
         }
     };

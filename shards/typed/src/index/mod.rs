@@ -61,7 +61,7 @@ impl Declared {
     }
 
     /// `owner` is the name of the id that is all of `equal`, if the caller has it.
-    #[inline]
+    #[inline(always)]
     fn tree_of(&self, kind: &Kind, equal: &[u8], owner: Option<EntityId>) -> Tree {
         let hash: [u8; INLINE_BYTES] = match self.hashed_owner() {
             Some(of) => self.hash_beside(kind, owner.unwrap_or_else(|| key::name(of, equal))),
@@ -82,16 +82,15 @@ impl Declared {
     }
 
     /// The kind of the id that is all of `equal`, if the index appends and the names of that kind are hashes.
-    #[inline]
+    #[inline(always)]
     fn hashed_owner(&self) -> Option<&'static Kind> {
         let is_alone = matches!(self.equal, Shape::Tuple([_]));
-        self.first_id()
-            .filter(|of| self.appends && is_alone && of.key.is_some() && of.key_bytes > INLINE_BYTES)
+        self.first_id().filter(|of| self.appends && is_alone && of.has_hashed_key())
     }
 
     /// Such an owner's name is a hash already. So the index only moves it by a number of its own (A25): the FNV-1a of
     /// its kind and its name.
-    #[inline]
+    #[inline(always)]
     fn hash_beside(&self, kind: &Kind, owner: EntityId) -> [u8; INLINE_BYTES] {
         let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
         let own: u64 = self.name.bytes().fold(add(0xcbf2_9ce4_8422_2325, kind.number), add);
@@ -128,8 +127,20 @@ impl Declared {
         }
     }
 
-    #[inline]
-    fn entry<T: Entity>(&self, id: Id<T>, [equal, order]: &Fields, owner: Option<EntityId>) -> (Tree, Entry) {
+    fn entry<T: Entity>(&self, id: &Id<T>, fields: &Fields) -> (Tree, Entry) {
+        let mut entry = Entry::EMPTY;
+        (self.write_entry(id, fields, None, &mut entry), entry)
+    }
+
+    /// Fills an empty entry, and returns its tree.
+    #[inline(always)]
+    fn write_entry<T: Entity>(
+        &self,
+        id: &Id<T>,
+        [equal, order]: &Fields,
+        owner: Option<EntityId>,
+        entry: &mut Entry,
+    ) -> Tree {
         let tree = self.tree_of(&T::KIND, equal, owner);
         // Else a scan would find an id that it cannot reach.
         if T::KIND.is_partitioned && T::KIND.partition.is_none() && self.first_id().is_some() {
@@ -140,9 +151,13 @@ impl Declared {
                 self.name
             );
         }
-        let mut entry = self.directed(sortable(self.order, order)).and(&id);
-        entry.fill(0, tree.width);
-        (tree, entry)
+        write_sortable(self.order, order, entry);
+        if self.descends.contains(&true) {
+            *entry = self.directed(*entry);
+        }
+        entry.push(id);
+        entry.pad(tree.width);
+        tree
     }
 
     /// Inverts the fields that descend, in the sortable form of all fields of `order` or of the first ones.
@@ -171,19 +186,35 @@ pub(crate) fn is_page(entity: EntityId) -> bool {
 /// A value in a form of one length, whose bytes sort as the values do.
 fn sortable(shape: &Shape, value: &[u8]) -> Entry {
     let mut entry: Entry = Entry::EMPTY;
-    sort_into(shape, &mut Reader::stored(value), &mut entry).expect("it was written from that shape");
+    write_sortable(shape, value, &mut entry);
     entry
+}
+
+/// Most orders have only plain numbers. Where the compiler knows the shape, those take an instruction or two.
+#[inline(always)]
+fn write_sortable(shape: &Shape, mut value: &[u8], out: &mut Entry) {
+    let mut rest = *shape;
+    while let Shape::Tuple([first, later @ ..]) = rest {
+        let length = match *first.shape {
+            Shape::Time => size_of::<u64>(),
+            Shape::Number(length @ ..=8, false) => length,
+            _ => break,
+        };
+        let mut number = [0; size_of::<u64>()];
+        number[..length].copy_from_slice(&value[..length]);
+        out.extend(&u64::from_le_bytes(number).to_be_bytes()[number.len() - length..]);
+        value = &value[length..];
+        rest = Shape::Tuple(later);
+    }
+    if !matches!(rest, Shape::Tuple([])) {
+        sort_into(&rest, &mut Reader::stored(value), out).expect("it was written from that shape");
+    }
 }
 
 /// `None` if the bytes are no such value.
 fn sort_into(shape: &Shape, reader: &mut StoredReader<'_>, out: &mut Entry) -> Option<()> {
-    // Most orders have only these, whose lengths need no walk over their shapes.
-    match *shape {
-        Shape::Tuple(parts) => return parts.iter().try_for_each(|part| sort_into(part.shape, reader, out)),
-        Shape::Number(8, false) | Shape::Time => {
-            return reader.array().map(|bytes| out.extend(&u64::from_le_bytes(bytes).to_be_bytes()));
-        }
-        _ => {}
+    if let Shape::Tuple(parts) = shape {
+        return parts.iter().try_for_each(|part| sort_into(part.shape, reader, out));
     }
     let (from, bytes): (usize, usize) = (out.len(), shape.extent().bytes);
     match *shape {
@@ -217,27 +248,49 @@ fn sort_into(shape: &Shape, reader: &mut StoredReader<'_>, out: &mut Entry) -> O
     Some(())
 }
 
+fn fields_of<T: Entity>(state: &T, id: &Id<T>, index: usize) -> Option<Fields> {
+    let mut fields = Fields::default();
+    state.write_fields(id, index, &mut fields).map(|()| fields)
+}
+
+/// Adds a new entity to its indexes.
+#[inline(never)]
+pub(crate) fn enter<T: Entity>(view: View<'_>, version: u16, id: &Id<T>, state: &T) {
+    T::each_index(
+        #[inline(always)]
+        |at| {
+            let index = &T::INDEXES[at];
+            let mut fields = [Bytes::EMPTY; 2];
+            if index.since <= version && state.write_fields(id, at, &mut fields).is_some() {
+                let mut entry = Entry::EMPTY;
+                index.write_entry(id, &fields, state.index_owner(at), &mut entry).insert(view, &entry);
+            }
+        },
+    );
+}
+
 /// Moves an entity in its indexes. Where no indexed field has changed, it touches no page (A12).
-pub(crate) fn keep<T: Entity>(view: View<'_>, version: u16, id: Id<T>, [old, new]: [Option<&T>; 2]) {
+pub(crate) fn keep<T: Entity>(view: View<'_>, version: u16, id: &Id<T>, [old, new]: [Option<&T>; 2]) {
     let kept = || T::INDEXES.iter().enumerate().filter(|(_, index)| index.since <= version);
     // An entity may have one entry twice, as a transfer from an account to itself does.
     let has = |state: Option<&T>, index: &Declared, fields: &Fields| {
         state.is_some_and(|state| {
-            kept()
-                .any(|(at, other)| other.name == index.name && state.indexed(id, at).as_ref() == Some(fields))
+            kept().any(|(at, other)| {
+                other.name == index.name && fields_of(state, id, at).as_ref() == Some(fields)
+            })
         })
     };
     for (at, index) in kept() {
         if let Some(fields) =
-            old.and_then(|old| old.indexed(id, at)).filter(|fields| !has(new, index, fields))
+            old.and_then(|old| fields_of(old, id, at)).filter(|fields| !has(new, index, fields))
         {
-            let (tree, entry) = index.entry(id, &fields, None);
+            let (tree, entry) = index.entry(id, &fields);
             tree.remove(view, &entry);
         }
         if let Some(fields) =
-            new.and_then(|new| new.indexed(id, at)).filter(|fields| !has(old, index, fields))
+            new.and_then(|new| fields_of(new, id, at)).filter(|fields| !has(old, index, fields))
         {
-            let (tree, entry) = index.entry(id, &fields, new.and_then(|new| new.index_owner(at)));
+            let (tree, entry) = index.entry(id, &fields);
             tree.insert(view, &entry);
         }
     }
@@ -247,7 +300,7 @@ pub(crate) fn entries<T: Entity>(entity: EntityId, state: &[u8], version: u16) -
     let (id, (_, state)) =
         Id::stored(entity, state).zip(read_state::<T>(entity, state)).expect(crate::tx::MISFIT);
     let kept = T::INDEXES.iter().enumerate().filter(|(_, index)| index.since <= version);
-    kept.filter_map(|(at, index)| Some(index.entry(id, &state.indexed(id, at)?, None))).collect()
+    kept.filter_map(|(at, index)| Some(index.entry(&id, &fields_of(&state, &id, at)?))).collect()
 }
 
 /// Checks the trees, and compares them with the entities. All replicas would agree on a wrong tree, so no digest shows

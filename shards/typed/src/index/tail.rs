@@ -15,14 +15,14 @@ use super::tree::{Cell, Entry, HEAD_BYTES, PAGE_BYTES, Seek, TAIL, Tree, head};
 
 impl Tree {
     pub(super) fn insert_at_tail(self, view: View<'_>, entry: &[u8]) {
-        let name = self.name(TAIL);
-        let Some(bytes) = view.get(name) else { return self.put(view, TAIL, [&head(0, 0), entry]) };
-        let tail = self.parse(&bytes);
-        let fits_at_end = tail.entry(tail.count() - 1) < entry && bytes.len() + entry.len() <= PAGE_BYTES;
-        let is_below = !fits_at_end && entry < tail.entry(0);
+        let Some(tail) = view.open(self.name(TAIL)) else { return };
+        let Some(bytes) = tail.state() else { return self.put(view, TAIL, [&head(0, 0), entry]) };
+        let highest = &bytes[bytes.len() - self.width..];
+        let fits_at_end = highest < entry && bytes.len() + entry.len() <= PAGE_BYTES;
+        let is_below = !fits_at_end && entry < self.parse(&bytes).entry(0);
         drop(bytes);
         if fits_at_end {
-            view.append(name, entry);
+            tail.append(entry);
         } else if is_below {
             self.insert_in_tree(view, entry);
         } else {

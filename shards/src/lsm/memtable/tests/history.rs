@@ -368,3 +368,61 @@ fn g31_a_start_has_what_changed_last_in_memory_and_no_history() {
     assert_eq!((started.store.counts().cached, started.get(7)), (1, Some(vec![2; 9])));
     assert_eq!((started.store.counts().page_reads, started.get(8)), (0, None));
 }
+
+#[test]
+fn g21_g31_only_what_a_start_would_leave_on_the_disk_brings_a_checkpoint_closer() {
+    // Each read of a replay counts one hundredth.
+    let mut shelved = Shelved::new(Grain { fan_in: 8, checkpoint_entities: 400, ..grain(1, u64::MAX) });
+    shelved.store.reaches = true;
+    // All 600 records stay in memory. A start loads 500 rows at most, which is the last four runs.
+    shelved.store.entities.set_budget(1000);
+    for run in 0..5 {
+        for id in 120 * run..120 * (run + 1) {
+            shelved.store.entities.create(&name(id), &[1], false, shelved.slot);
+        }
+        shelved.store.note_checkpoint();
+        shelved.checkpoint();
+    }
+    let read = |shelved: &mut Shelved, id| {
+        let at = shelved.store.entities.reach(&name(id)).unwrap();
+        shelved.store.entities.count_unwarmed(&[at]);
+        shelved.store.replay_hundredths()
+    };
+    shelved.put(120, Some(&[2]));
+    shelved.store.entities.create(&name(600), &[1], false, shelved.slot);
+    assert_eq!(read(&mut shelved, 599), 0, "a start loads two of these, and the new one needs no read");
+    shelved.put(0, Some(&[2]));
+    assert_eq!([119, 119, 0].map(|id| read(&mut shelved, id)), [2; 3], "each counts once, changed or not");
+
+    shelved.store.note_checkpoint();
+    shelved.checkpoint();
+    assert_eq!(
+        [0, 119].map(|id| read(&mut shelved, id)),
+        [0, 1],
+        "the changed one lies in the newest run now"
+    );
+}
+
+#[test]
+fn g32_history_leaves_its_records_when_the_shard_turns_to_runs() {
+    let mut shelved = Shelved::new(grain(300, u64::MAX));
+    shelved.store = Store::new(100_000, 50, 1, shelved.store.budget);
+    let mut model = Model::from_iter((0..40).map(|id| (id, vec![id as u8; 9 * id as usize])));
+    for (id, state) in &model {
+        shelved.store.entities.create(&name(*id), state, *id > 0, Slot(1));
+    }
+    shelved.put(1, Some(&[7]));
+    model.insert(1, vec![7]);
+    let entities = &mut shelved.store.entities;
+    let lent = entities.find(&name(2)).unwrap();
+    entities.set_queue(lent, 0);
+    entities.turn_to_runs();
+    assert_eq!(Vec::from_iter(entities.iter().map(|at| entities.name(at).id().0)), [0, 2]);
+    entities.set_queue(lent, crate::lsm::memtable::NOBODY);
+
+    assert_eq!(shelved.walk(), model);
+    let listed = shelved.checkpoint();
+    shelved.check();
+    assert_eq!(listed.total, total_of(&model));
+    assert_eq!(shelved.started_from(&listed).walk(), model);
+}

@@ -1,0 +1,82 @@
+//! Names the entities of an event in a version that reaches.
+//!
+//! The name of a long key costs a hash. Admission needs only the homes, and the examination hashes many keys at once.
+//! So both ask for an *outline*, in which a long key with a partition has a number in place of its hash (A26).
+
+use assize_domain::reach::LongKeyNote;
+use assize_domain::{EVENT_ENTITIES_MAX, Entities, EntityId};
+
+use crate::data::{Note, Reader};
+use crate::entity::Kind;
+use crate::id::LONG;
+use crate::{Logic, Typed, key};
+
+impl<L: Logic> Typed<L> {
+    /// Adds each id of one of the author's events to an empty list, once. With `outline` it makes one. `None` if the
+    /// bytes are no such event, or it has more ids than most lists take. The list may have got some ids then.
+    #[inline(never)]
+    pub(crate) fn name_entities(
+        &self,
+        bytes: &[u8],
+        outline: Option<&mut LongKeyNote<'_>>,
+        entities: &mut Entities,
+    ) -> Option<()> {
+        let mut namer = Namer { entities, outline, keys: [None; EVENT_ENTITIES_MAX], has_too_many: false };
+        L::read_then(
+            Reader::event(bytes, self.version, &mut namer),
+            #[inline(always)]
+            |_, reader| reader.finish().filter(|namer| !namer.has_too_many).map(drop),
+        )
+    }
+}
+
+struct Namer<'a, 'n> {
+    entities: &'a mut Entities,
+    outline: Option<&'a mut LongKeyNote<'n>>,
+    /// The distinct keys that an outline has numbered.
+    keys: [Option<&'a [u8]>; EVENT_ENTITIES_MAX],
+    has_too_many: bool,
+}
+
+impl<'a> Namer<'a, '_> {
+    #[inline]
+    fn add(&mut self, entity: EntityId) {
+        let named = self.entities.as_slice();
+        if named.len() == EVENT_ENTITIES_MAX {
+            self.has_too_many = true;
+        } else if !named.contains(&entity) {
+            self.entities.push(entity);
+        }
+    }
+
+    /// Adds the stand-in for a long key. Equal keys get equal numbers. One too many gets any, as the list is full then.
+    #[inline(never)]
+    fn add_stand_in(&mut self, tag: u8, partition: u32, key: &'a [u8]) {
+        let number = self.keys.iter().position(|known| known.is_none_or(|known| known == key)).unwrap_or(0);
+        self.keys[number] = Some(key);
+        let place = self.entities.as_slice().len();
+        self.add(key::inline(tag, partition, &[number as u8]));
+        if self.entities.as_slice().len() > place
+            && let Some(note) = &mut self.outline
+        {
+            note(place, key);
+        }
+    }
+}
+
+impl<'a> Note<'a> for &mut Namer<'a, '_> {
+    #[inline(always)]
+    fn note(&mut self, entity: EntityId, _: &'a [u8]) {
+        self.add(entity);
+    }
+
+    #[inline(always)]
+    fn note_key(&mut self, kind: &Kind, key: &'a [u8]) -> EntityId {
+        if self.outline.is_some() && kind.is_partitioned && kind.has_hashed_key() {
+            self.add_stand_in(kind.number | LONG, key::partition_of_key(kind, key), key);
+        } else {
+            self.add(key::name(kind, key));
+        }
+        EntityId(0)
+    }
+}
