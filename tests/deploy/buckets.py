@@ -175,7 +175,7 @@ def y26_bases_go_on_without_the_right_to_delete(folder):
             return None
         denied.append(request)
         if denies_request:
-            return s3_error(403, "AccessDenied", "é" * 2000 + " by the bucket's policy")
+            return s3_error(403, "AccessDenied", "é" * 250 + " by the bucket's policy")
         keys = re.findall("<Key>.*?</Key>", request.body.decode())
         errors = "".join(f"<Error>{key}<Code>AccessDenied</Code><Message>Access Denied</Message></Error>" for key in keys)
         return Answer(200, f"<DeleteResult>{errors}</DeleteResult>".encode())
