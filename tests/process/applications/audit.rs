@@ -17,6 +17,7 @@ use super::reach::cluster;
 use crate::cluster::Running;
 use crate::ctl::ctl_json;
 use crate::engine::Engine;
+use crate::faces::{ask_until, ask_with};
 use crate::memory::{LEAST, metric};
 use crate::rng::Rng;
 
@@ -268,6 +269,17 @@ fn a16_the_books_agree_with_a_plain_bookkeeper_under_kills_and_with_the_least_me
             sent.answers.extend(answers.join().unwrap());
         });
         running.wait_until_serving();
+        // So little history fills no batch. It reaches the disk with the checkpoint that a purge asks for.
+        if round == ROUNDS / 2 {
+            let json = "content-type: application/json\r\n";
+            for replica in 0..3 {
+                let ordered = ask_with(running.engine(replica), "POST", "/v1/purge", json, r#"{"slot": 1}"#);
+                assert!(ordered.status < 300, "{}", ordered.body);
+                ask_until(running.engine(replica), "/v1/status", |it| {
+                    it.json()["slots"]["checkpoint"].as_u64() > Some(1)
+                });
+            }
+        }
     }
     let engine = running.engine(cluster.leader());
     wait_until(PATIENCE, || list(engine, &["--kind", "timeout"]).is_empty().then_some(()))
