@@ -262,8 +262,8 @@ impl Entities {
         self.put_loaded(at, state);
         self.record_mut(at)[FLAGS] |= USED | if state.is_present() { HAS_ROW } else { 0 };
         self.cache.notes[at as usize].check = self.check_of(at);
-        // A record that a turn holds or has pinned cannot go yet. The hand would circle in vain after each load.
-        if self.queue(at) == NOBODY && !self.cache.pins.contains_key(&at) {
+        // A record that a turn holds cannot go yet. The hand would circle in vain for as long as that turn loads.
+        if self.queue(at) == NOBODY {
             self.cache.passed = 0;
         }
     }

@@ -170,21 +170,3 @@ fn g21_so_much_work_of_held_turns_asks_for_a_checkpoint_also_without_runs() {
         store.note_checkpoint();
     }
 }
-
-#[test]
-fn g12_the_clock_hand_rests_while_all_that_is_loaded_is_pinned() {
-    let mut stored = Stored::filled();
-    let mut pinned = Vec::new();
-    for id in 0..40 {
-        let at = stored.entities.reach(&name(id)).unwrap();
-        stored.entities.pin(at);
-        pinned.push(at);
-        while stored.serve() {}
-        // In so small a cache a step passes one record. The hand passes each new one twice.
-        let steps = (0..).take_while(|_| stored.entities.evict(|_, _, _| true)).count();
-        assert!(id < 20 || steps <= 2, "{steps} steps after load {id}");
-    }
-    pinned.into_iter().for_each(|at| stored.entities.unpin(at));
-    while stored.entities.evict(|_, _, _| true) {}
-    assert!(stored.entities.records() <= 8);
-}
