@@ -27,6 +27,7 @@ pub(crate) fn serve(
     replica: &mut Replica,
     bulletin: &Arc<Bulletin>,
     began: Instant,
+    publish: assize_http::Publish,
 ) -> io::Result<Option<Asked>> {
     let Some(http) = replica.http.take() else { return Ok(None) };
     let (agreed, speaks) = (&replica.agreed, replica.domains.speaks());
@@ -46,13 +47,8 @@ pub(crate) fn serve(
     let (address, probe) = (http.address(), LeaderProbe::start(&file.config, replica, bulletin)?);
     let connections_max = replica.http_connections as usize;
     let limits = HttpLimits { connections_max, ..limits(&file.config.http) };
-    let gateway = Gateway::new(
-        agreed.cluster,
-        Arc::clone(&replica.domains),
-        Arc::clone(bulletin),
-        Arc::clone(&replica.gate),
-        limits.waiting_max,
-    );
+    let gateway =
+        Gateway::new(agreed.cluster, Arc::clone(bulletin), Arc::clone(&replica.gate), limits.waiting_max);
     let hand_over = replica.hand_over();
     let leadership = Leadership::new(move |ask, to: Option<u8>| hand_over(ask, to.map(ReplicaId)));
     let switch = replica.switch();
@@ -71,7 +67,7 @@ pub(crate) fn serve(
         about: Arc::new(about),
         hosts: Arc::new(hosts(file)),
         bulletin: Arc::clone(bulletin),
-        domains: Arc::clone(&replica.domains),
+        publish,
         neighbours: Neighbours::default(),
         gateway,
         gate: Arc::clone(&replica.gate),

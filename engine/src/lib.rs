@@ -40,10 +40,12 @@ mod last_event;
 mod leader_probe;
 pub mod logging;
 mod membership;
+mod modules;
 mod new;
 #[doc(hidden)]
 pub mod program;
 mod purger;
+mod questions;
 mod rdma;
 pub mod reactor;
 mod relaunch;

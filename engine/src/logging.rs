@@ -218,7 +218,8 @@ fn end_process(panic: &std::panic::PanicHookInfo<'_>, caught: fn() -> bool) {
     if DomainGuard::entered() {
         return crate::faults::note(panic);
     }
-    if caught() {
+    // A module that the compiler fails on stays interpreted.
+    if caught() || std::thread::current().name() == Some(assize_module::COMPILER_THREAD) {
         return;
     }
     let thread = std::thread::current();

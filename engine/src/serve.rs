@@ -31,6 +31,7 @@ use crate::alarms::{Alarms, PeerLog, security};
 use crate::logging;
 use crate::membership;
 
+use crate::modules::Modules;
 use crate::reactor::{Failure, Notice, StageHistograms};
 use crate::rings::{Claim, RingError, Started};
 use crate::standby::Standby;
@@ -69,6 +70,12 @@ pub(crate) enum Next {
     Start,
     /// It met a damaged record, and ends so unless it can wait for a peer (E14).
     Damaged(Box<ConfigFile>, String, Exit),
+}
+
+/// What waits beside the cores for their notices.
+struct Beside<'a> {
+    asked: Option<&'a Asked>,
+    modules: Modules,
 }
 
 impl Life {
@@ -193,11 +200,13 @@ impl Life {
         }
         let no_http = |error| self.complain(&format!("serving HTTP: {error}"), Exit::Host);
         let port = replica.http.as_ref().map(Bound::try_clone).transpose().map_err(no_http)?;
-        let asked = faces::serve(file, &mut replica, &bulletin, started).map_err(no_http)?;
+        let no_thread = |error| self.complain(&format!("starting a thread: {error}"), Exit::Host);
+        let (sweeps, _sweeping) = crate::sweeper::start(&file.config, &replica).map_err(no_thread)?;
+        let modules = Modules::new(&file.config, &replica, sweeps);
+        let asked =
+            faces::serve(file, &mut replica, &bulletin, started, modules.publish()).map_err(no_http)?;
         *standby = None;
         asked.iter().for_each(|asked| self.print(format_args!("http {}", asked.address)));
-        let no_thread = |error| self.complain(&format!("starting a thread: {error}"), Exit::Host);
-        let _sweepers = crate::sweeper::start(&file.config, &replica).map_err(no_thread)?;
         let watched = port.as_ref().map(Bound::try_clone).transpose().map_err(no_http)?;
         let _watch = crate::watch::start(&replica, &bulletin, watched).map_err(no_thread)?;
         // Not only once it serves: the first replica of a cluster waits for the others.
@@ -207,8 +216,15 @@ impl Life {
         }
         let (scanner, members) =
             (Arc::clone(&replica.scanner), replica.agreed.members(replica.list.as_deref()));
-        let end = self.listen(file, replica, &bulletin, asked.as_ref(), started, &edited);
-        scanner.close();
+        let end = self.listen(
+            file,
+            replica,
+            &bulletin,
+            Beside { asked: asked.as_ref(), modules },
+            started,
+            &edited,
+        );
+        scanner.questions.close();
         if matches!(end, Ok(Next::Start)) {
             *standby = port.map(|port| Standby::start(port, file, members, &self.domains));
         }
@@ -243,7 +259,7 @@ impl Life {
         file: &ConfigFile,
         mut replica: Replica,
         bulletin: &Bulletin,
-        asked: Option<&Asked>,
+        Beside { asked, modules }: Beside<'_>,
         started: Instant,
         edited: &Edited,
     ) -> Result<Next, RingError> {
@@ -257,6 +273,7 @@ impl Life {
         while halted < replica.mailboxes.len() {
             select! {
                 recv(seconds) -> _ => alarms.look(&replica, bulletin),
+                recv(modules.failures) -> why => return Err(self.complain(&why.unwrap_or_default(), Exit::DataDirectory)),
                 recv(removed) -> _ => return Err(self.refuse(&BootError::Removed(file.config.data_directory.clone()))),
                 recv(orders) -> order => order.into_iter().zip(asked).for_each(|((ask, wanted), asked)| {
                     match membership::order(file, &mut replica, wanted) {
@@ -284,7 +301,8 @@ impl Life {
                             self.announce(&replica, started.elapsed());
                         }
                     }
-                    Ok(Notice::Scanned(ask, step)) => replica.scanner.answer(ask, step),
+                    Ok(Notice::Scanned(ask, step)) => replica.scanner.questions.answer(ask, step),
+                    Ok(Notice::Module(output)) => modules.handle_output(output).map_err(|error| self.complain(&error, Exit::Host))?,
                     Ok(Notice::Purged(discarded, through)) => replica.purger.handle_purged(&discarded, through),
                     Ok(Notice::Replayed(slot)) => replica.handle_replayed(slot),
                     Ok(Notice::Checkpoint(end)) => log_checkpoint(&end),

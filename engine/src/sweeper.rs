@@ -13,16 +13,19 @@ mod job;
 mod link;
 mod pace;
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use assize_client::{AnswerOwned, Identity};
-use assize_domain::{Domain, DomainRegistry};
-use assize_gate::crew;
+use assize_client::AnswerOwned;
+use assize_domain::{Domain, LogicVersion};
+use assize_gate::{Gate, crew};
 use assize_metrics::{Board, ShardNumbers, SweepReadings};
+use assize_module::Sweeping;
 use assize_shards::Scanned;
 use assize_wire::outcome::Status;
 use assize_wire::{DomainId, EntityId, ShardId};
@@ -37,48 +40,81 @@ use job::{Found, Job, Task};
 use link::Link;
 use pace::Pace;
 
-/// Starts a thread for each version in `[logic]` that sweeps. It ends with its sweep, or when the result is dropped.
-pub(crate) fn start(config: &Config, replica: &Replica) -> io::Result<Sender<Infallible>> {
+/// Starts the sweeps of the versions in `[logic]`. Each ends when it is complete, or when the sender is dropped.
+pub(crate) fn start(config: &Config, replica: &Replica) -> io::Result<(Sweeps, Sender<Infallible>)> {
     let (sweeping, wanted) = bounded(0);
+    let host = Host {
+        scanner: Arc::clone(&replica.scanner),
+        board: Arc::clone(&replica.board),
+        gate: Arc::clone(&replica.gate),
+        agreed: replica.agreed.clone(),
+        address: reachable(replica.addresses[0]),
+        wanted,
+    };
+    let sweeps = Sweeps { host: Arc::new(host), filled: Arc::new(replica.filled()), started: Arc::default() };
     for logic in replica.domains.versions() {
         let is_wanted = |domain: &dyn Domain| match (Job::of(domain), config.logic.get(domain.name())) {
             (Some(Job::Fill(_)), Some(wanted)) => *wanted >= logic.version,
             (Some(Job::Remove(_)), Some(wanted)) => *wanted == logic.version,
             _ => false,
         };
-        if !replica.domains.get(logic).is_some_and(is_wanted) {
-            continue;
+        if replica.domains.get(logic).is_some_and(is_wanted) {
+            sweeps.start(logic)?;
         }
-        let host = Host {
-            scanner: Arc::clone(&replica.scanner),
-            board: Arc::clone(&replica.board),
-            domains: Arc::clone(&replica.domains),
-            agreed: replica.agreed.clone(),
-            identity: replica.gate.engine_identity(),
-            address: reachable(replica.addresses[0]),
-            wanted: wanted.clone(),
+    }
+    Ok((sweeps, sweeping))
+}
+
+/// The sweeps of one start of a replica. Each has a thread.
+#[derive(Clone)]
+pub(crate) struct Sweeps {
+    host: Arc<Host>,
+    filled: Arc<dyn Fn(LogicVersion) + Send + Sync>,
+    /// Whether each is complete.
+    started: Arc<Mutex<BTreeMap<LogicVersion, Arc<AtomicBool>>>>,
+}
+
+impl Sweeps {
+    /// Starts the sweep of a version, unless that has none or it was started. Says how far it is.
+    pub(crate) fn start(&self, logic: LogicVersion) -> io::Result<Sweeping> {
+        let domains = self.host.gate.live_domains.get();
+        let Some(domain) = domains.get(logic).filter(|domain| Job::of(*domain).is_some()) else {
+            return Ok(Sweeping::Done);
         };
-        let filled = replica.filled();
+        let mut started = self.started.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_stuck = |it: &SweepReadings| {
+            it.domain == domain.name() && it.version == logic.version && it.stuck.is_some()
+        };
+        match started.get(&logic) {
+            Some(is_complete) if is_complete.load(Ordering::Relaxed) => return Ok(Sweeping::Done),
+            Some(_) if self.host.board.read().sweeps.iter().any(is_stuck) => return Ok(Sweeping::Stuck),
+            Some(_) => return Ok(Sweeping::UnderWay),
+            None => {}
+        }
+        let Sweeps { host, filled, .. } = self.clone();
+        let is_complete = Arc::new(AtomicBool::new(false));
+        let completed = Arc::clone(&is_complete);
         crew::spawn("sweeper", move || {
-            let domain = host.domains.get(logic).expect("it was found above");
+            let domain = domains.get(logic).expect("it was found above");
             let job = Job::of(domain).expect("it was found above");
             if Sweeper::new(&host, domain, job).run() && matches!(job, Job::Fill(_)) {
+                completed.store(true, Ordering::Relaxed);
                 filled(logic);
             }
             host.board.clear_sweep(domain.name(), domain.version());
         })?;
+        started.insert(logic, is_complete);
+        Ok(Sweeping::UnderWay)
     }
-    Ok(sweeping)
 }
 
 /// What a sweep uses of its replica.
 struct Host {
     scanner: Arc<Scanner>,
     board: Arc<Board>,
-    domains: Arc<DomainRegistry>,
+    gate: Arc<Gate>,
     agreed: Agreed,
     address: SocketAddr,
-    identity: Option<Identity>,
     /// Closes when the replica ends.
     wanted: Receiver<Infallible>,
 }
@@ -287,6 +323,8 @@ impl<'a> Sweeper<'a> {
     fn apply(&mut self, mut tasks: Vec<Task>) -> Result<(), Halt> {
         let mut tries: u32 = 0;
         loop {
+            // A module that mends a sweep, or goes back, takes the place of this one.
+            self.check_in_force()?;
             let answers = self.link.submit(self.domain.id(), tasks.iter().map(|task| &task.event))?;
             let mut failures: Vec<Failure> = Vec::new();
             let unsent = tasks.split_off(answers.len());
@@ -315,7 +353,7 @@ impl<'a> Sweeper<'a> {
 
     fn explain(&self, Failure { entity, answer }: &Failure, others: usize, found: &[Found]) -> String {
         let name = job::name_of(self.domain, *entity, found);
-        let reason = match self.host.domains.reason_name(self.domain.id(), answer.reason) {
+        let reason = match self.host.gate.live_domains.get().reason_name(self.domain.id(), answer.reason) {
             _ if answer.reason == 0 => String::new(),
             Some(reason) => format!(" ({reason})"),
             None => format!(" (reason {})", answer.reason),

@@ -43,6 +43,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use assize_domain::DomainRegistry;
+use assize_domain::modules::CATALOG;
 use assize_wire::annex::Detail;
 use assize_wire::canary::{self, Canary};
 use assize_wire::routing::Routing;
@@ -148,6 +149,7 @@ pub struct Shard {
     counters: Counters,
     delays: Delays,
     pub(crate) effort: Effort,
+    fuel_spent: u64,
 }
 
 impl Shard {
@@ -182,6 +184,32 @@ impl Shard {
         self.rules.ships = ships;
     }
 
+    /// From now on it has these domains. They include all that the slots under way need (Z7).
+    pub fn adopt(&mut self, domains: Arc<DomainRegistry>) {
+        self.store.fit_domains(&domains);
+        if self.rules.domains.fuel_gauge().is_none() {
+            self.timers.ask_again();
+        }
+        self.rules.domains = domains;
+    }
+
+    /// Reads entities of the catalog of modules. This must be shard 0, and need not have that domain yet.
+    pub fn read_catalog(&mut self, token: u64, ids: &[EntityId]) {
+        let wanted = |(index, entity): (u32, &EntityId)| crate::ReadEntity {
+            index,
+            domain: CATALOG.domain,
+            entity: *entity,
+        };
+        self.home.push_read(ReadRequest { token, entities: (0..).zip(ids).map(wanted).collect() });
+        self.serve_reads();
+    }
+
+    /// The fuel that modules have spent here for slots.
+    #[must_use]
+    pub fn fuel_spent(&self) -> u64 {
+        self.fuel_spent
+    }
+
     /// Where an entity is if it exists.
     #[must_use]
     pub fn home_of(&self, domain: DomainId, entity: EntityId) -> ShardId {
@@ -202,9 +230,12 @@ impl Shard {
     ) -> Shard {
         let ShardConfig { shard, routing, .. } = config;
         assert!(shard.0 < routing.shards, "shard {shard} of {} shards", routing.shards);
-        let store =
-            Store::new(config.entity_capacity, domains.state_bytes_max(), config.body_seed, config.budget)
-                .for_domains(&domains);
+        let mut store =
+            Store::new(config.entity_capacity, domains.state_bytes_max(), config.body_seed, config.budget);
+        store.fit_domains(&domains);
+        if domains.meets_modules(&config.logic) {
+            store.allow_large_states();
+        }
         Shard {
             rules: Rules {
                 shard,
@@ -240,6 +271,7 @@ impl Shard {
             counters: Counters::default(),
             delays: Delays::default(),
             effort: Effort::default(),
+            fuel_spent: 0,
         }
     }
 
@@ -268,7 +300,8 @@ impl Shard {
 
     /// Reads entities whose home is this shard. A lent one is read when it is back.
     pub fn handle_read(&mut self, read: ReadRequest) {
-        for wanted in &read.entities {
+        // A read may be older than the module that has placed its kind. No such entity existed then.
+        for wanted in read.entities.iter().filter(|_| self.rules.domains.fuel_gauge().is_none()) {
             let home = self.home_of(wanted.domain, wanted.entity);
             assert!(home == self.rules.shard, "a read of entity {}, at home in shard {home}", wanted.entity);
         }
@@ -362,7 +395,9 @@ impl Shard {
             Work::Run | Work::Judge | Work::Query | Work::LateQuery => 4,
             Work::Turn | Work::Divide => 8,
         };
-        let done = self.take_step(work, events.saturating_mul(pace));
+        let fuel = self.rules.fuel();
+        let done = self.take_step(work, events.saturating_mul(pace)).max(fuel.as_work() as u32);
+        self.fuel_spent += if work.is_query() { 0 } else { fuel.spent() };
         self.send_rows();
         self.advance();
         done.div_ceil(pace).max(1)

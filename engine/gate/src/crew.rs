@@ -57,9 +57,17 @@ impl Worker {
 /// # Errors
 /// The host has no thread left.
 pub fn spawn(name: impl Into<String>, work: impl FnOnce() + Send + 'static) -> io::Result<Worker> {
+    spawn_as(thread::Builder::new().name(name.into()), work)
+}
+
+/// The same for a thread with further settings.
+///
+/// # Errors
+/// As [`spawn`].
+pub fn spawn_as(thread: thread::Builder, work: impl FnOnce() + Send + 'static) -> io::Result<Worker> {
     let (badge, (working, worker)) = (Badge::of_this_thread(), channel());
     let inherited = badge.clone();
-    let thread = thread::Builder::new().name(name.into()).spawn(move || {
+    let thread = thread.spawn(move || {
         BADGE.set(inherited);
         work();
         drop(working);

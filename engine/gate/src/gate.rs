@@ -34,6 +34,8 @@ pub enum Port {
 /// Decides who somebody is, and keeps the audit log.
 pub struct Gate {
     pub(crate) domains: Arc<DomainRegistry>,
+    /// Those of the program, and the modules.
+    pub live_domains: crate::LiveDomains,
     pub(crate) trust: Mutex<Arc<Trust>>,
     pub(crate) files: Mutex<Files>,
     /// The connections that cores have.
@@ -90,6 +92,7 @@ impl Gate {
         })?;
 
         Ok(Arc::new(Gate {
+            live_domains: Arc::clone(&domains).into(),
             domains,
             trust: Mutex::new(Arc::new(trust)),
             files: Mutex::new(files),
@@ -173,7 +176,7 @@ impl Gate {
 
     /// Notes that a caller lacks a right, and returns the words for it.
     pub fn deny(&self, port: Port, denied: &Denied) -> String {
-        let words = denied.in_words(&self.domains);
+        let words = denied.in_words(&self.live_domains.get());
         self.note(Entry { by: denied.by, ..Entry::refusal(port, denied.from, &words) });
         words
     }

@@ -22,6 +22,7 @@ mod accept;
 mod audit;
 pub mod crew;
 mod dial;
+mod domains;
 mod expiry;
 mod gate;
 pub mod inquiry;
@@ -33,6 +34,7 @@ mod watch;
 
 pub use accept::{Admitted, Io, Pass, is_in_handshake};
 pub use audit::{Entry, Happened};
+pub use domains::LiveDomains;
 pub use gate::{Gate, Port};
 pub use lobby::{Lobby, Seat};
 pub use trust::{Proof, Shown};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use assize_domain::DomainRegistry;
-use assize_node::access::Right;
+use assize_node::access::{ModuleName, Right};
 use assize_tls::{Certificate, is_uri, read_text, sha256};
 use assize_wire::submitters::Submitter;
 use rustls::pki_types::DnsName;
@@ -56,17 +56,25 @@ impl AccessList {
             format!("line {line}: {}", words.replace(" ,", ","))
         })?;
         let mut list = AccessList::default();
+        let published =
+            sections.values().flat_map(|section| &section.may).filter_map(|text| right_to_publish(text));
+        let published: Vec<Right> = published.collect();
         for (name, section) in sections {
-            list.add(&name, section, domains).map_err(|why| format!("[{}]: {why}", name.escape_debug()))?;
+            list.add(&name, section, |text| right(text, domains, &published))
+                .map_err(|why| format!("[{}]: {why}", name.escape_debug()))?;
         }
         list.hash = sha256(format!("{list:?}").as_bytes())[..16].to_owned();
         Ok(list)
     }
 
-    fn add(&mut self, name: &str, section: Section, domains: &DomainRegistry) -> Result<(), String> {
+    fn add(
+        &mut self,
+        name: &str,
+        section: Section,
+        right: impl Fn(&str) -> Result<Right, String>,
+    ) -> Result<(), String> {
         let by = identity_named(name)?;
-        let rights: BTreeSet<Right> =
-            section.may.iter().map(|text| right(text, domains)).collect::<Result<_, _>>()?;
+        let rights: BTreeSet<Right> = section.may.iter().map(|text| right(text)).collect::<Result<_, _>>()?;
         self.rights.insert(by, rights.into_iter().collect());
         for name in section.certificates {
             if !is_uri(&name) && DnsName::try_from(name.as_str()).is_err() || name.contains('*') {
@@ -140,11 +148,29 @@ pub(crate) fn identity_named(name: &str) -> Result<Submitter, String> {
     by.ok_or_else(|| "a name has 1 to 32 ASCII letters, digits and `-_.@`".to_owned())
 }
 
-fn right(text: &str, domains: &DomainRegistry) -> Result<Right, String> {
+fn right_to_publish(text: &str) -> Option<Right> {
+    match text.strip_prefix("publish ")? {
+        "*" => Some(Right::PublishAll),
+        name => ModuleName::of(name).map(Right::Publish),
+    }
+}
+
+/// `domains` are those of the program. Any other name is a mistake, unless somebody in the list may publish it.
+fn right(text: &str, domains: &DomainRegistry, published: &[Right]) -> Result<Right, String> {
     let of_domains = domains.iter().map(|domain| Right::Submit(domain.id()));
     let all: BTreeMap<String, Right> =
         of_domains.chain(Right::OF_CLIENTS).map(|right| (right.name(domains), right)).collect();
-    all.get(text).copied().ok_or_else(|| format!("{text:?} is no right; there are {:?}", all.keys()))
+    let is_module = |name: &ModuleName| {
+        published.contains(&Right::PublishAll) || published.contains(&Right::Publish(*name))
+    };
+    let of_module =
+        text.strip_prefix("submit ").and_then(ModuleName::of).filter(is_module).map(Right::SubmitTo);
+    all.get(text).copied().or(of_module).or(right_to_publish(text)).ok_or_else(|| {
+        format!(
+            "{text:?} is no right; there are {:?}, \"publish NAME\", and \"submit NAME\" where somebody has that",
+            all.keys()
+        )
+    })
 }
 
 /// As `sha256sum` or `openssl x509 -fingerprint` prints it.

@@ -45,6 +45,7 @@ pub(crate) async fn check(
 }
 
 fn details(faces: &Faces, events: &[NewEvent]) -> CheckDetails {
+    let domains = faces.domains();
     let (readings, places) = (faces.board.read(), faces.bulletin.read().places);
     let replicas = places
         .into_values()
@@ -56,7 +57,7 @@ fn details(faces: &Faces, events: &[NewEvent]) -> CheckDetails {
         needs_logic: [(event.domain, event.version)]
             .into_iter()
             .chain(event.members().map(|member| (member.domain(), member.version())))
-            .find_map(|layout| needed(faces, &readings, layout))
+            .find_map(|layout| needed(&domains, &readings, layout))
             .map(|logic| format!("{} = {}", logic.name(), logic.version())),
     });
     CheckDetails {
@@ -70,17 +71,17 @@ fn details(faces: &Faces, events: &[NewEvent]) -> CheckDetails {
 
 /// The first later logic that reads an event which the one in force does not.
 fn needed<'a>(
-    faces: &'a Faces,
+    domains: &'a assize_domain::DomainRegistry,
     readings: &Readings,
     (domain, version): (DomainId, u16),
 ) -> Option<&'a dyn Domain> {
     let in_force = readings.domains.iter().find(|read| read.domain.id == domain.0)?.numbers.version;
     if in_force == 0 && readings.domains.iter().any(|read| read.numbers.version > 0) {
         // The domain has not joined the cluster.
-        return faces.domains.iter().find(|logic| logic.id() == domain && logic.reads(version));
+        return domains.iter().find(|logic| logic.id() == domain && logic.reads(version));
     }
-    let in_force = faces.domains.get(LogicVersion { domain, version: in_force.try_into().ok()? })?;
+    let in_force = domains.get(LogicVersion { domain, version: in_force.try_into().ok()? })?;
     let mut later =
-        faces.domains.iter().filter(|logic| logic.id() == domain && logic.version() > in_force.version());
+        domains.iter().filter(|logic| logic.id() == domain && logic.version() > in_force.version());
     later.find(|logic| logic.reads(version)).filter(|_| !in_force.reads(version))
 }

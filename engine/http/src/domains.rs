@@ -1,6 +1,6 @@
 //! `GET /v1/domains/{domain}`: what a domain's events, states, responses and reasons look like.
 
-use assize_api::DomainAnswer;
+use assize_api::{DomainAnswer, ModuleStatus};
 use assize_domain::notation::DomainName;
 use assize_domain::{Domain, DomainId, DomainRegistry};
 use axum::Json;
@@ -17,14 +17,20 @@ pub(crate) async fn describe(
     path: Result<Path<String>, PathRejection>,
 ) -> Result<Json<Value>, Problem> {
     let Path(name) = path.map_err(|error| Problem::malformed(error.body_text()))?;
-    let domains: &DomainRegistry = &faces.domains;
+    let domains: &DomainRegistry = &faces.domains();
     let id: DomainId = domain_of(domains, &DomainName::Name(name))?;
     let versions: Vec<u16> = domains.iter().filter(|known| known.id() == id).map(Domain::version).collect();
+    let newest = domains.newest_of(id);
     Ok(sorted(&DomainAnswer {
         name: domain_name(domains, id),
         id: id.0,
         versions,
         schema: schema(domains, id),
+        description: newest.and_then(Domain::description).and_then(|json| serde_json::from_str(&json).ok()),
+        module: newest.and_then(Domain::module).map(|facts| ModuleStatus {
+            hash: facts.hash.to_string(),
+            runtime: if facts.is_compiled { "compiler" } else { "interpreter" }.into(),
+        }),
     }))
 }
 

@@ -73,7 +73,7 @@ async fn answer(
 ) -> Result<EntityAnswer, Problem> {
     let Path((domain, asked)) = path.map_err(|error| Problem::malformed(error.body_text()))?;
     let Query(ReadQuery { consistency }) = query.map_err(|error| Problem::malformed(error.body_text()))?;
-    let domains = &faces.domains;
+    let domains = &faces.domains();
     let domain = domain_of(domains, &DomainName::Name(domain))?;
     let entity = entity_of(domains, domain, &asked)?;
     let within = faces.limits.request_timeout;
@@ -108,8 +108,8 @@ async fn answer(
 
 /// Submits an event that reads (C8). Later events of its slot may change the entity, so it tells its position (B34).
 async fn verified(faces: &Faces, domain: DomainId, entity: EntityId) -> Result<(EntityRead, After), Problem> {
-    let Some(Payload { version, bytes }) = inspection_of(&faces.domains, domain, entity) else {
-        return Err(Problem::no_verified_read(&domain_name(&faces.domains, domain)));
+    let Some(Payload { version, bytes }) = inspection_of(&faces.domains(), domain, entity) else {
+        return Err(Problem::no_verified_read(&domain_name(&faces.domains(), domain)));
     };
     let within = faces.limits.request_timeout;
     let submitted = timeout(
@@ -120,13 +120,13 @@ async fn verified(faces: &Faces, domain: DomainId, entity: EntityId) -> Result<(
     let submitted =
         submitted.map_err(|_| Problem::undecided(within).with_cause(faces))?.map_err(Problem::of_gateway)?;
     let [one] = &submitted[..] else { panic!("{} outcomes of one event", submitted.len()) };
-    let reason = one.answer.as_ref().and_then(|answer| faces.domains.reason(domain, answer.reason));
+    let reason = one.answer.as_ref().and_then(|answer| faces.domains().reason(domain, answer.reason));
     if let Some(problem) = Problem::of(one, reason) {
         return Err(problem);
     }
     let read = one.answer.as_ref().and_then(|answer| {
-        let state = inspected(&faces.domains, domain, &answer.response)?;
+        let state = inspected(&faces.domains(), domain, &answer.response)?;
         Some((EntityRead { slot: answer.position.slot, state }, After::Outcome(answer.position)))
     });
-    read.ok_or_else(|| Problem::no_verified_read(&domain_name(&faces.domains, domain)))
+    read.ok_or_else(|| Problem::no_verified_read(&domain_name(&faces.domains(), domain)))
 }

@@ -162,7 +162,7 @@ pub(crate) fn allowed(
     }
     let may_submit = |event: &NewEvent| may_submit(faces, caller, event);
     let reader = Reader {
-        domains: &faces.domains,
+        domains: &faces.domains(),
         key: key_of(headers)?,
         most: faces.limits.waiting_max,
         each: (errors == Errors::Each).then_some(&may_submit),
@@ -182,8 +182,9 @@ fn may_submit(faces: &Faces, caller: &Caller, event: &NewEvent) -> Result<(), Pr
     let members = event.members().map(|member| (member.domain(), member.version(), member.payload()));
     let plain = (!event.is_transaction()).then_some((event.domain, event.version, &event.payload[..]));
     for (domain, version, payload) in plain.into_iter().chain(members) {
-        let only_reads = || is_inspection(&faces.domains, domain, version, payload);
+        let only_reads = || is_inspection(&faces.domains(), domain, version, payload);
         if caller.check(Right::Submit(domain)).is_err()
+            && caller.check_submit(domain, &faces.domains()).is_err()
             && !(caller.check(Right::Read).is_ok() && only_reads())
         {
             require(&faces.gate, caller, Right::Submit(domain))?;
@@ -242,7 +243,7 @@ pub(crate) async fn submit(
     }
     if let (true, [one], [event]) = (alone, &submitted[..], &events[..]) {
         let telling = one.answer.as_ref().map(|answer| event.telling(answer));
-        let explanation = telling.and_then(|telling| telling.explanation(&faces.domains));
+        let explanation = telling.and_then(|telling| telling.explanation(&faces.domains()));
         let words = explanation.as_deref();
         let sized: Option<String> = words
             .filter(|words| *words == EngineReason::BadEntities.words() && !event.is_transaction())
@@ -257,10 +258,10 @@ pub(crate) async fn submit(
             (Some(problem), Some(failed)) => problem.within(&format!("all[{failed}]")).into_response(),
             (Some(problem), None) if since[0].is_some() => problem.of_all_copies().into_response(),
             (Some(problem), None) => problem.into_response(),
-            (None, _) => json(crate::answer::one(&faces.domains, event, one)),
+            (None, _) => json(crate::answer::one(&faces.domains(), event, one)),
         };
     }
-    json(array(&faces.domains, &events, &submitted, &refused))
+    json(array(&faces.domains(), &events, &submitted, &refused))
 }
 
 fn json(text: Vec<u8>) -> Response {

@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 use assize_client::{
     AnswerOwned, Client, ClientError, Completion, EntityRead, NewEvent, Options, Outcome, Ticket, Waker,
 };
-use assize_domain::DomainRegistry;
 use assize_domain::TransactionReason;
 use assize_gate::{Gate, crew};
 use assize_wire::event::EventError;
@@ -40,7 +39,6 @@ pub struct Gateway {
 #[derive(Debug)]
 struct Shared {
     cluster: ClusterId,
-    domains: Arc<DomainRegistry>,
     bulletin: Arc<Bulletin>,
     gate: Arc<Gate>,
     threads: Mutex<BTreeMap<Submitter, Way>>,
@@ -210,16 +208,9 @@ impl Problem {
 impl Gateway {
     /// Looks for the cluster's replicas, as the bulletin says where they are, once there is something to submit.
     #[must_use]
-    pub fn new(
-        cluster: ClusterId,
-        domains: Arc<DomainRegistry>,
-        bulletin: Arc<Bulletin>,
-        gate: Arc<Gate>,
-        waiting_max: usize,
-    ) -> Gateway {
+    pub fn new(cluster: ClusterId, bulletin: Arc<Bulletin>, gate: Arc<Gate>, waiting_max: usize) -> Gateway {
         let shared = Arc::new(Shared {
             cluster,
-            domains,
             bulletin,
             gate,
             threads: Mutex::default(),
@@ -252,7 +243,7 @@ impl Gateway {
     /// Ends when the leader's clock was heard within the last second. Only an answer is sure to bring it.
     pub(crate) async fn hear_clock(&self) {
         if self.clock().now(Duration::from_secs(1)).is_none()
-            && let Some(domain) = self.shared.domains.iter().next()
+            && let Some(domain) = self.shared.gate.live_domains.get().iter().next()
         {
             // The replica reads in its own name, and tells nobody of the state.
             let _ = self.acting_for(Submitter::default()).read(domain.id(), EntityId(0)).await;
@@ -411,8 +402,7 @@ impl Loop {
         let options = Options { cluster: shared.cluster, ..Options::default() };
         let sites = shared.bulletin.read().places.last_key_value().map_or(0, |(id, _)| usize::from(*id) + 1);
         let nowhere = vec![None; sites];
-        let mut client = Client::of_replicas_as(&nowhere, options, shared.gate.acting_for(by)).ok()?;
-        client.set_domains(Arc::clone(&shared.domains));
+        let client = Client::of_replicas_as(&nowhere, options, shared.gate.acting_for(by)).ok()?;
         let ((requests, received), waker) = (channel(), client.waker().ok()?);
         let state = Loop {
             client,
@@ -518,6 +508,7 @@ impl Loop {
         }
         let number = self.submissions;
         self.submissions += 1;
+        self.client.set_domains(self.shared.gate.live_domains.get());
         let tickets = match order {
             Order::Entities => self.client.enqueue_in_order(&events),
             Order::Any => events.iter().map(|event| self.client.enqueue(event)).collect(),

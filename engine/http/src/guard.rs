@@ -228,7 +228,7 @@ pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
     if faces.board.read().control.leader > 0 {
         let _ = timeout(CLOCK_WITHIN, faces.gateway.hear_clock()).await;
     }
-    let may: Vec<String> = caller.may.iter().map(|right| right.name(&faces.domains)).collect();
+    let may: Vec<String> = caller.may.iter().map(|right| right.name(&faces.domains())).collect();
     let (about, readings) = (faces.about_now(), faces.board.read());
     let places = faces.bulletin.read().places;
     sorted(&assize_api::Caller {
@@ -238,10 +238,10 @@ pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
             .map(|(host, port)| crate::cluster::shown(&host, port))
             .collect(),
         domain_names: faces
-            .domains
+            .domains()
             .newest()
             .iter()
-            .map(|logic| crate::notation::domain_name(&faces.domains, logic.domain))
+            .map(|logic| crate::notation::domain_name(&faces.domains(), logic.domain))
             .collect(),
         identity: caller.by.name().map(str::to_owned),
         may,

@@ -77,6 +77,7 @@ mod order_problems;
 mod outcomes;
 mod problem;
 mod process;
+mod publish;
 mod purge;
 mod queries;
 mod read_window;
@@ -121,6 +122,7 @@ pub use needs::{Needs, ROUTES};
 pub use order_problems::{LeadershipProblem, MembersProblem, UpgradeProblem};
 pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, Outcomes, OutcomesStart, Tap};
 pub use problem::Problem;
+pub use publish::{NotPublished, Publish, PublishOrder, PublishWish};
 pub use purge::Purge;
 pub use server::{Bound, Serving};
 pub use upgrade::{Upgrade, UpgradeBody};
@@ -136,8 +138,8 @@ pub struct Faces {
     pub bulletin: Arc<Bulletin>,
     /// What is known of the others.
     pub neighbours: Neighbours,
-    /// The domains of the program.
-    pub domains: Arc<DomainRegistry>,
+    /// Where a module is published.
+    pub publish: Publish,
     /// Where events and linearizable reads go.
     pub gateway: Gateway,
     /// Where the control core is asked to hand over.
@@ -174,6 +176,11 @@ impl About {
 }
 
 impl Faces {
+    /// Those of the program, and the modules.
+    pub(crate) fn domains(&self) -> Arc<DomainRegistry> {
+        self.gate.live_domains.get()
+    }
+
     /// Who this replica is, by its newest list.
     pub(crate) fn about_now(&self) -> About {
         self.about.under(self.bulletin.news().list.as_ref())

@@ -62,7 +62,7 @@ pub(crate) async fn list(
     Query(parameters): Query<Vec<(String, String)>>,
 ) -> Result<Json<Value>, Problem> {
     let Path(domain) = path.map_err(|error| Problem::malformed(error.body_text()))?;
-    let domain = domain_of(&faces.domains, &DomainName::Name(domain))?;
+    let domain = domain_of(&faces.domains(), &DomainName::Name(domain))?;
     if is_by_index(&parameters) {
         let page = crate::queries::scan_by(&faces, domain, parameters).await?;
         return Ok(sorted(&EntityPage { after: page.after, entities: page.entities, next: page.next }));
@@ -76,7 +76,7 @@ pub(crate) async fn list(
         Some(text) => first.continued_at(&text).map_err(|why| Problem::malformed(why.to_owned()))?,
         None => first,
     };
-    cursor.kind.iter().try_for_each(|kind| check_kind(&faces.domains, domain, kind))?;
+    cursor.kind.iter().try_for_each(|kind| check_kind(&faces.domains(), domain, kind))?;
     let within = faces.limits.request_timeout;
     timeout(within, page(&faces, cursor, limit.map_or(usize::MAX, |limit| limit.get() as usize)))
         .await
@@ -98,15 +98,16 @@ fn check_kind(domains: &DomainRegistry, domain: DomainId, kind: &str) -> Result<
 async fn page(faces: &Faces, cursor: Cursor, limit: usize) -> Result<EntityPage<EntityAnswer>, Problem> {
     let (domain, kind, (mut shard, mut from)) =
         (DomainId(cursor.domain), cursor.kind.as_deref(), cursor.place);
-    let owner = cursor.of.as_ref().map(|owner| entity_of(&faces.domains, domain, owner)).transpose()?;
+    let owner = cursor.of.as_ref().map(|owner| entity_of(&faces.domains(), domain, owner)).transpose()?;
     let readings = faces.board.read();
     if !readings.is_readable() {
         return Err(Problem::not_ready_at(faces, &readings));
     }
-    let notation = faces.domains.notation(domain);
-    let reach = faces.domains.newest_of(domain).and_then(|newest| newest.reach());
+    let domains = faces.domains();
+    let notation = domains.notation(domain);
+    let reach = domains.newest_of(domain).and_then(|newest| newest.reach());
     let has_prefix = |id, state: &[u8], prefix: &str| {
-        let name: String = entity_name(&faces.domains, domain, id, [Mention::State(state)]);
+        let name: String = entity_name(&domains, domain, id, [Mention::State(state)]);
         let begins = |name: &str| {
             name.starts_with(prefix) || name.split_once(':').is_some_and(|(_, id)| id.starts_with(prefix))
         };
@@ -151,7 +152,7 @@ async fn page(faces: &Faces, cursor: Cursor, limit: usize) -> Result<EntityPage<
             if let Some(state) = read.state.filter(|state| is_wanted(id, state)) {
                 bytes += state.len();
                 let at = (ReadConsistency::Linearizable, read.slot);
-                entities.push(entity_answer(&faces.domains, (domain, id), at, &state));
+                entities.push(entity_answer(&faces.domains(), (domain, id), at, &state));
             }
         }
         (shard, from) = next.map_or((shard + 1, 0), |next| (shard, next));
@@ -183,7 +184,7 @@ async fn catch_up(faces: &Faces, domain: DomainId) -> Result<Slot, Problem> {
 pub(crate) async fn reached_by_leader(faces: &Faces, domain: DomainId) -> Result<Slot, GatewayError> {
     let routing = &faces.about.routing;
     let ids: Vec<EntityId> =
-        (0..routing.shards).map(|shard| faces.domains.id_at(routing, domain, ShardId(shard))).collect();
+        (0..routing.shards).map(|shard| faces.domains().id_at(routing, domain, ShardId(shard))).collect();
     let reads = faces.gateway.read_all(domain, &ids).await?;
     Ok(reads.iter().map(|read| read.slot).max().unwrap_or_default())
 }

@@ -15,7 +15,8 @@ pub enum Needs {
     Right(Right),
 }
 
-/// Every path that is served, with a method that it takes and what it needs. Each event needs its domain's right, too.
+/// Every path that is served, with a method that it takes and what it needs. Each event and each publish needs its
+/// domain's right, too.
 pub const ROUTES: &[(&str, &str, Needs)] = &[
     ("/", "GET", Needs::Tls),
     ("/assets/{name}", "GET", Needs::Tls),
@@ -24,6 +25,8 @@ pub const ROUTES: &[(&str, &str, Needs)] = &[
     ("/metrics", "GET", Needs::Right(Right::Watch)),
     ("/v1/openapi.json", "GET", Needs::Tls),
     ("/v1/domains/{domain}", "GET", Needs::Tls),
+    ("/v1/domains/{domain}/module", "PUT", Needs::Identity),
+    ("/v1/domains/{domain}/back", "POST", Needs::Identity),
     ("/v1/whoami", "GET", Needs::Identity),
     ("/v1/status", "GET", Needs::Right(Right::Watch)),
     ("/v1/cluster", "GET", Needs::Right(Right::Watch)),

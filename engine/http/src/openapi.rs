@@ -18,9 +18,9 @@ const DOCUMENT: &str = include_str!("../openapi.json");
 pub(crate) async fn document(State(faces): State<Faces>) -> Json<Value> {
     let mut document: Value = serde_json::from_str(DOCUMENT).expect("a test reads it");
     let schemas: &mut Value = &mut document["components"]["schemas"];
-    for logic in faces.domains.newest().iter() {
-        let Some(mut schema) = schema(&faces.domains, logic.domain) else { continue };
-        let name: String = domain_name(&faces.domains, logic.domain);
+    for logic in faces.domains().newest().iter() {
+        let Some(mut schema) = schema(&faces.domains(), logic.domain) else { continue };
+        let name: String = domain_name(&faces.domains(), logic.domain);
         for part in ["event", "response", "reason"] {
             schemas[format!("{name}.{part}")] = schema[part].take();
         }

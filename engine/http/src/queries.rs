@@ -50,7 +50,7 @@ pub(crate) async fn query(
         serde_json::from_slice(&body).map_err(|error| Problem::malformed(error.to_string()))?;
     let asker = Asker {
         faces: &faces,
-        domain: domain_of(&faces.domains, &body.domain)?,
+        domain: domain_of(&faces.domains(), &body.domain)?,
         consistency: body.consistency,
     };
     let result: QueryResult = match (body.event, body.scan, body.entities) {
@@ -80,7 +80,7 @@ struct Asker<'a> {
 
 impl Asker<'_> {
     async fn event(&self, event: &Value) -> Result<QueryResult, Problem> {
-        let (domains, query) = (&self.faces.domains, event_of(&self.faces.domains, self.domain, event)?);
+        let (domains, query) = (&self.faces.domains(), event_of(&self.faces.domains(), self.domain, event)?);
         if !is_inspection(domains, self.domain, query.version, &query.bytes) {
             return Err(Problem::malformed(
                 "this event is no `#[query]`: submit it to /v1/events".to_owned(),
@@ -94,7 +94,8 @@ impl Asker<'_> {
     }
 
     async fn scan(&self, request: ScanRequest) -> Result<QueryResult, Problem> {
-        let reach = self.faces.domains.newest_of(self.domain).and_then(Domain::reach);
+        let domains = self.faces.domains();
+        let reach = domains.newest_of(self.domain).and_then(Domain::reach);
         let reach = reach.ok_or_else(|| Problem::malformed("this domain has no indexes".to_owned()))?;
         let origin = Origin { cluster: self.faces.about.cluster.clone(), domain: self.domain.0 };
         let scan = request.resolve(&origin, reach)?;
@@ -123,7 +124,7 @@ impl Asker<'_> {
         if names.is_empty() {
             return Err(Problem::malformed("`entities` is empty: name at least one entity".to_owned()));
         }
-        let (domains, domain) = (&self.faces.domains, self.domain);
+        let (domains, domain) = (&self.faces.domains(), self.domain);
         let ids: Vec<EntityId> =
             names.iter().map(|name| entity_of(domains, domain, name)).collect::<Result<_, _>>()?;
         let reads = ids.iter().map(|id| {
@@ -152,7 +153,7 @@ impl Asker<'_> {
 
     /// Under its whole name, also where the engine has only a hash of that.
     fn shown(&self, entity: EntityId, at: (ReadConsistency, Slot), state: &[u8]) -> EntityAnswer {
-        let mut answer: EntityAnswer = entity_answer(&self.faces.domains, (self.domain, entity), at, state);
+        let mut answer: EntityAnswer = entity_answer(&self.faces.domains(), (self.domain, entity), at, state);
         if let (Some((kind, _)), Some(id)) = (answer.entity.split_once(":~"), answer.state["id"].as_str()) {
             answer.entity = format!("{kind}:{id}");
         }
@@ -270,7 +271,7 @@ impl Asker<'_> {
     }
 
     fn check(&self, status: Status, reason: u16, response: &[u8]) -> Result<(), Problem> {
-        let (domains, domain) = (&self.faces.domains, self.domain);
+        let (domains, domain) = (&self.faces.domains(), self.domain);
         Err(Problem::query_failed(
             match (status, domains.reason_name(domain, reason), domains.explain(domain, reason, response)) {
                 (Status::Applied, ..) => return Ok(()),

@@ -24,7 +24,7 @@ pub struct Board {
     logs: Box<[[LogCells; LOGS.len()]]>,
     shards: Box<[ShardCells]>,
     /// By domain.
-    names: Box<[DomainName]>,
+    names: Box<[std::sync::OnceLock<DomainName>]>,
     /// By shard, and there by domain.
     domains: Box<[Box<[DomainCells]>]>,
     /// By core.
@@ -113,9 +113,11 @@ impl Board {
     /// The same for these domains, in the order of their numbers.
     #[must_use]
     pub fn with_domains(mut self, names: Vec<DomainName>) -> Board {
-        let cells = || names.iter().map(|_| DomainCells::default()).collect();
-        self.domains = self.domains.iter().map(|_| cells()).collect();
-        self.names = names.into();
+        let places = 0..names.len() + MODULES_MAX;
+        self.domains =
+            self.domains.iter().map(|_| places.clone().map(|_| DomainCells::default()).collect()).collect();
+        self.names = places.map(|_| std::sync::OnceLock::new()).collect();
+        names.iter().for_each(|name| self.add_domain(name));
         self
     }
 
@@ -173,7 +175,7 @@ impl Board {
     /// The place of the domain with this number.
     #[must_use]
     pub fn place_of(&self, domain: u16) -> Option<usize> {
-        self.names.iter().position(|name| name.id == domain)
+        self.names.iter().map_while(std::sync::OnceLock::get).position(|name| name.id == domain)
     }
 
     /// What the domain at this place is at in a shard. One that the board was not made for is left out.
@@ -184,6 +186,11 @@ impl Board {
         if let Some(cells) = self.domains[shard].get(place) {
             cells.store(numbers);
         }
+    }
+
+    /// Gives a domain the next free place, unless it has one.
+    pub fn add_domain(&self, name: &DomainName) {
+        self.names.iter().find(|place| place.get_or_init(|| name.clone()).id == name.id);
     }
 
     /// What a sweep is at.
@@ -260,6 +267,7 @@ impl Board {
             domains: self
                 .names
                 .iter()
+                .map_while(std::sync::OnceLock::get)
                 .enumerate()
                 .map(|(place, name)| self.read_domain(place, name))
                 .collect(),
@@ -277,3 +285,6 @@ impl Board {
 
 /// A core that is well writes every second. One that hangs in a system call cannot say so itself.
 const STUCK_MS: u64 = 8_000;
+
+/// Domains that may be published while a replica runs.
+const MODULES_MAX: usize = 8;

@@ -34,10 +34,34 @@ pub enum Right {
     Operate,
     /// Take part as a replica. No list can grant it.
     Replicate,
+    /// Submit events of the module with this name, which need not be published yet.
+    SubmitTo(ModuleName),
+    /// Publish the module with this name. `operate` does not include it (Z13).
+    Publish(ModuleName),
+    /// Publish any module.
+    PublishAll,
+}
+
+/// The name of a domain whose number is not known when the access list is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ModuleName([u8; 64]);
+
+impl ModuleName {
+    /// `None` if no module can have this name.
+    #[must_use]
+    pub fn of(name: &str) -> Option<ModuleName> {
+        let mut padded = [0; _];
+        padded.get_mut(..name.len())?.copy_from_slice(name.as_bytes());
+        assize_domain::modules::is_name(name).then_some(ModuleName(padded))
+    }
+
+    fn as_str(&self) -> &str {
+        str::from_utf8(&self.0).unwrap_or_default().trim_end_matches('\0')
+    }
 }
 
 impl Right {
-    /// All that a client can have.
+    /// All that a client can have, but for the right to publish.
     pub const OF_CLIENTS: [Right; 7] = [
         Right::SubmitAll,
         Right::Sources,
@@ -57,6 +81,9 @@ impl Right {
                 None => "submit *",
             },
             Right::SubmitAll => "submit *",
+            Right::SubmitTo(name) => return format!("submit {}", name.as_str()),
+            Right::Publish(name) => return format!("publish {}", name.as_str()),
+            Right::PublishAll => "publish *",
             Right::Sources => "sources",
             Right::Read => "read",
             Right::Follow => "follow",
@@ -107,7 +134,9 @@ impl Caller {
             *has == right
                 || matches!(
                     (has, right),
-                    (Right::SubmitAll, Right::Submit(_)) | (Right::Operate, Right::Report)
+                    (Right::SubmitAll, Right::Submit(_) | Right::SubmitTo(_))
+                        | (Right::PublishAll, Right::Publish(_))
+                        | (Right::Operate, Right::Report)
                 )
         };
         if self.may.iter().any(grants) {
@@ -115,6 +144,26 @@ impl Caller {
         } else {
             Err(Denied { by: self.by, from: self.from, lacks: right })
         }
+    }
+
+    /// Whether it may submit events of a domain.
+    ///
+    /// # Errors
+    /// It may not.
+    pub fn check_submit(&self, domain: DomainId, domains: &DomainRegistry) -> Result<(), Denied> {
+        self.check(Right::Submit(domain)).or_else(|denied| {
+            // A replica that has not loaded its modules admits none of their events, and names the leader.
+            let is_named = |name: &ModuleName| {
+                domains
+                    .newest_of(domain)
+                    .map_or(domains.fuel_gauge().is_none(), |known| known.name() == name.as_str())
+            };
+            self.may
+                .iter()
+                .any(|right| matches!(right, Right::SubmitTo(name) if is_named(name)))
+                .then_some(())
+                .ok_or(denied)
+        })
     }
 
     /// Whether it may submit all of these events. Admission refuses a request with bytes that are no event.
@@ -130,7 +179,7 @@ impl Caller {
         let first_of_sweeps = LazyCell::new(|| SourceId::of(SWEEP_SOURCES));
         while let Ok((event, rest)) = Event::parse(events) {
             let domain: DomainId = carried(&event).unwrap_or(event).domain();
-            let submits = self.check(Right::Submit(domain));
+            let submits = self.check_submit(domain, domains);
             if event.number().is_some() {
                 self.check(Right::Sources)?;
                 // Whoever moves a sweep's source to its end leaves an index half filled (A24).
@@ -138,7 +187,9 @@ impl Caller {
                     self.check(Right::Operate)?;
                 }
                 // Opening or moving a source belongs to no domain.
-                if domain != ENGINE || !self.may.iter().any(|right| matches!(right, Right::Submit(_))) {
+                if domain != ENGINE
+                    || !self.may.iter().any(|right| matches!(right, Right::Submit(_) | Right::SubmitTo(_)))
+                {
                     submits?;
                 }
             } else if submits.is_err()

@@ -50,6 +50,8 @@ mod lifetimes;
 mod limits;
 mod list_order;
 mod messages;
+mod module_messages;
+mod modules;
 mod notices;
 mod outbox;
 mod output;
@@ -58,6 +60,7 @@ mod quarantine;
 mod read_answers;
 mod repair;
 pub mod retrace;
+mod sizing;
 mod stages;
 mod standing;
 mod start;
@@ -84,6 +87,7 @@ pub use messages::{
     ActiveCheckpoint, Asker, CheckpointReport, ConnectionId, ConnectionRef, CoreMessage, PartFailure,
     ReadPart, ReplayedSlot, ToControl, Widest,
 };
+pub use module_messages::{ModuleMessage, ModuleNews, ModuleOutput};
 pub use notices::{
     Ailment, CheckpointEnd, CheckpointFailure, ClockAhead, Condition, DivergenceReport, HandOverEnd, Level,
     ListEnd, ListRefused, ListWaits, LogFields, Loss, Notice, PeerNotice, RefusedPeer, RejoinNotice,

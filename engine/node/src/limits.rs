@@ -364,3 +364,6 @@ const _: () = assert!(
     LINK_SILENCE_NS >= 4 * LINK_QUIET_NS,
     "a peer that is alive and has nothing to say is heard in time, even if it is held up"
 );
+
+/// So much fuel of modules takes a millisecond or more.
+pub(crate) const NOTABLE_FUEL: u64 = 1_000_000;

@@ -85,6 +85,8 @@ pub struct Reach {
 /// One message. Between two cores they arrive in the order they were sent.
 #[derive(Clone)]
 pub enum CoreMessage {
+    /// Something about modules.
+    Module(crate::ModuleMessage),
     /// Control core to all: more is known of the disks of replicas (R3).
     Generations(Generations),
     /// Control core to all: the replica goes by a newer list (M4).
@@ -260,6 +262,8 @@ pub enum CoreMessage {
 /// What the control core is told.
 #[derive(Clone)]
 pub enum ToControl {
+    /// Something about modules.
+    Module(crate::ModuleNews),
     /// The sweeper has filled the indexes of this version (A13).
     Filled(assize_wire::LogicVersion),
     /// A sealed stripe.

@@ -34,6 +34,11 @@ pub(crate) struct Outbox {
 }
 
 impl Outbox {
+    /// Answers the loader or the publisher of modules.
+    pub(crate) fn reply(&mut self, ask: u64, reply: assize_domain::modules::Reply) {
+        self.tell(Output::Module(crate::ModuleOutput::Reply { ask, reply }));
+    }
+
     /// Nothing has left this core.
     pub(crate) fn new(core: CoreId) -> Outbox {
         let (to_self, to_peers, outputs) = (VecDeque::new(), VecDeque::new(), VecDeque::new());

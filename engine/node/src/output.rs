@@ -27,6 +27,8 @@ pub enum Output {
     },
     /// A step of a walk over entities, with the number under which the shell asked.
     Scanned(u64, assize_shards::Scanned),
+    /// Something for the loader or the publisher of modules.
+    Module(crate::ModuleOutput),
     /// An effect on a device.
     Disk(Operation),
     /// A message to another core.

@@ -8,12 +8,14 @@ mod indexes;
 pub use disk::{OfflineDisk, Scratch};
 
 use alloc::collections::VecDeque;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
 use assize_consensus::LogTip;
 use assize_domain::DomainRegistry;
+use assize_domain::modules::ReadCatalog;
 use assize_shards::disk::Damage;
 use assize_shards::{Budget, Exchange, PanicGuard, Published, ReadEntity, ReadRequest, Shard, StateDigest};
 use assize_wal::{DeviceError, Recovered};
@@ -42,7 +44,12 @@ pub struct Retrace {
     /// The events and variants that end as `fault` (D4, D9).
     declared: Vec<(Slot, assize_wire::EventKey)>,
     disk: OfflineDisk,
+    load: LoadModules,
 }
+
+/// Adds the modules among some versions to a registry, or says why it cannot. This crate runs no WebAssembly.
+pub type LoadModules =
+    fn(Arc<DomainRegistry>, &LogicVersions, &mut ReadCatalog<'_>) -> Result<Arc<DomainRegistry>, String>;
 
 impl Retrace {
     /// As the active checkpoint has them, or before slot 1 if there is none. `budget` is that of each shard.
@@ -56,6 +63,7 @@ impl Retrace {
         recovered: &Recovered,
         domains: Arc<DomainRegistry>,
         guard: &Arc<dyn PanicGuard>,
+        load: LoadModules,
     ) -> Result<Retrace, RetraceError> {
         let checkpoint = recovered.checkpoint.as_ref();
         if checkpoint.is_some_and(|checkpoint| checkpoint.parts.is_empty()) {
@@ -64,7 +72,9 @@ impl Retrace {
         let first_part = checkpoint.and_then(|checkpoint| checkpoint.parts.first());
         let logic = first_part.map_or_else(|| agreed.logic(), |part| part.head.logic);
         let at = checkpoint.map_or(Slot::ZERO, |checkpoint| checkpoint.at.slot);
-        if let Some(logic) = lacking(&logic, &domains) {
+        if let Some(logic) =
+            lacking(&logic, &domains).filter(|it| it.domain == ENGINE || !domains.meets_modules(&logic))
+        {
             return Err(RetraceError::LogicMissing { slot: at.next(), logic });
         }
         let shard = |shard| {
@@ -97,9 +107,37 @@ impl Retrace {
             controlling: Vec::new(),
             declared: recovered.declared.clone(),
             disk,
+            load,
         };
         while states.serve_disk()? {}
-        Ok(states)
+        states.load_modules()?;
+        match lacking(&logic, &states.domains) {
+            Some(logic) => Err(RetraceError::LogicMissing { slot: at.next(), logic }),
+            None => Ok(states),
+        }
+    }
+
+    /// The program's domains, with the modules that are in force.
+    #[must_use]
+    pub fn domains(&self) -> &Arc<DomainRegistry> {
+        &self.domains
+    }
+
+    /// Reads the modules that are in force from the states as they stand (Z7).
+    fn load_modules(&mut self) -> Result<(), RetraceError> {
+        if !self.domains.meets_modules(&self.logic) {
+            return Ok(());
+        }
+        let Retrace { load, logic, .. } = *self;
+        let mut failure = None;
+        let loaded = load(Arc::clone(&self.domains), &logic, &mut |ids| {
+            self.shards[0].read_catalog(0, ids);
+            while self.serve_disk().map_err(|error| failure = Some(error)).ok()? {}
+            self.shards[0].poll_read().map(crate::execution::states_in_order)
+        });
+        self.domains = loaded.map_err(|why| failure.unwrap_or(RetraceError::Module(why)))?;
+        self.shards.iter_mut().for_each(|shard| shard.adopt(Arc::clone(&self.domains)));
+        Ok(())
     }
 
     /// Does a step of the shards' chores, and what they ask of their disk. True if there was anything.
@@ -193,6 +231,9 @@ impl Retrace {
         mut stripes: Vec<(ShardId, assize_shards::StripeBytes)>,
     ) -> Result<(), RetraceError> {
         ordered.manifest.switches().for_each(|version| self.logic.set(version));
+        if ordered.manifest.switches().next().is_some() {
+            self.load_modules()?;
+        }
         for shard in &mut self.shards {
             let own = stripes.iter().position(|(of, _)| *of == shard.id());
             let stripe = own.map(|at| stripes.swap_remove(at).1);
@@ -302,6 +343,8 @@ pub enum RetraceError {
     },
     /// What does not fit the memory cannot be written to the scratch file.
     Scratch(DeviceError),
+    /// A module that is in force cannot be loaded, and why.
+    Module(String),
 }
 
 /// What is in force and a program does not have.
@@ -318,6 +361,7 @@ impl fmt::Display for RetraceError {
             RetraceError::Damaged { shard, damage } => {
                 write!(f, "shard {shard} is damaged: {damage}. Check the disk, and use another replica or backup")
             }
+            RetraceError::Module(why) => f.write_str(why),
             RetraceError::Scratch(error) => error.fmt(f),
             RetraceError::LogicMissing { slot, logic } if logic.domain == ENGINE => {
                 write!(f, "slot {slot} goes by {logic}, which this program does not have: use the one that serves the cluster")

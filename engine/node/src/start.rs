@@ -19,7 +19,7 @@ use crate::checkpoint::Checkpoints;
 use crate::clients::Clients;
 use crate::control::{
     Clocks, Control, ControlParts, Coordinator, CoordinatorStart, Election, ElectionTimes, Leadership, Lease,
-    LeaseUse, Logic, LogicStart, Meetings, Replay, SuperblockWriter,
+    LeaseUse, Loading, Logic, LogicStart, Meetings, Replay, SuperblockWriter,
 };
 use crate::core::Core;
 use crate::execution::Execution;
@@ -30,8 +30,9 @@ use crate::lifetimes::Lifetimes;
 use crate::limits::UsherLimits;
 use crate::outbox::Outbox;
 use crate::output::Output;
+use crate::sizing::{Sizes, Sizing};
 use crate::standing::{Greeting, Now, Standing};
-use crate::storage::{OutcomeStream, Room, Storage, stripe_events_max};
+use crate::storage::{OutcomeStream, Storage};
 
 /// What a core is made of.
 pub struct CoreConfig {
@@ -112,22 +113,13 @@ impl Core {
         let CoreStart { logs, index, stored, retention, former, checkpoints, tip, stripes, accepts, mark } =
             start;
         let segment_bytes = logs.outcomes.identity().segment_bytes;
-        let configured: u32 = limits.stripe_events;
-        let limits: UsherLimits = limits.widened_for(&domains);
-        // A stripe of many small events must not have more outcomes than a record of the outcome stream holds.
-        let stripe_events = limits.stripe_events.min(stripe_events_max(segment_bytes, limits.annex_bytes));
-        // Only a replica that is alone may have smaller segments than the agreed stripe needs.
-        let agreed_stripe_bytes: u64 = limits.agreed_stripe_bytes.min(segment_bytes / 2);
-        let limits = UsherLimits { stripe_events, agreed_stripe_bytes, ..limits };
-        let room = Room::new(&limits, shards.len(), layout.shards(), control.is_some(), segment_bytes)
-            .for_outcomes(crate::limits::scan_outcome_bytes_max(&domains));
-        let own: Option<u32> =
-            room.events_with_changes().filter(|_| stripe_events < configured).map(|_| stripe_events);
-        let (bound, stripe_events) =
-            (crate::admission::StripeBound::new(own, &domains), own.map_or(stripe_events, |_| configured));
-        let agreed_events = room.agreed_events(crate::limits::outcome_bytes_max(&domains));
-        let stripe_events = stripe_events.min(layout.stripe_events()).min(agreed_events);
-        let limits = UsherLimits { stripe_events, ..limits };
+        let sizing = Sizing {
+            configured: limits,
+            segment_bytes,
+            runs_docket: control.is_some(),
+            own_shards: shards.len(),
+        };
+        let Sizes { limits, room, bound } = sizing.for_domains(&domains, &layout);
         let step_events = layout.step_events(config.step_events);
         let outcomes = OutcomeStream::new(logs.outcomes, index, stored, greeting.warden_ttl_ns);
         let accepts = if control.is_some() { accepts } else { BTreeMap::new() };
@@ -142,7 +134,8 @@ impl Core {
         }
         let ttl_ns = list.as_ref().map_or(greeting.warden_ttl_ns, |list| list.parameters.ttl_ns);
         let lifetime = shards.first().map_or(KeyLifetime::of(ttl_ns), Shard::key_lifetime);
-        let control = control.map(|start| start.build(&members, own.1, logic, mark, quarantine.is_some()));
+        let control =
+            control.map(|start| start.build(&members, own.1, &domains, logic, mark, quarantine.is_some()));
         let mut out = Outbox::new(id);
         storage.former.release(&[], &mut out);
         if control.is_some() {
@@ -191,6 +184,7 @@ impl Core {
             clock: Default::default(),
             repair: Default::default(),
             purge: None,
+            modules: crate::modules::Modules::new(sizing),
             storage,
             federation: Federation::new(federation),
             control,
@@ -216,6 +210,7 @@ impl ControlStart {
         self,
         members: &Members,
         domain: u64,
+        domains: &Arc<DomainRegistry>,
         logic: LogicVersions,
         mark: Mark,
         quarantined: bool,
@@ -224,6 +219,7 @@ impl ControlStart {
         let accepted = || start.accepted.iter().map(|(ordered, _)| &ordered.manifest);
         Control::new(ControlParts {
             memory: self.memory,
+            loading: Loading::new(Arc::clone(domains), logic),
             meetings: Meetings::new(&coordinator.superblock, members, self.peers_wait_ns),
             tip: Chosen { slot: start.tip.slot, hash: start.tip.hash },
             coordinator: Coordinator::new(&coordinator, members, domain),

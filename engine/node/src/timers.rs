@@ -66,29 +66,41 @@ impl Firing {
                 && shard.counters().live_keys >= shard.capacities().0;
             let epoch: Epoch = admission.epoch(at);
             let elsewhere: bool = core::mem::replace(&mut self.epoch, epoch) != epoch || is_full;
-            let due: Vec<DueEvent> = shard.fire_timers((at.time_to_come(), now), FIRED_TOGETHER, elsewhere);
-            let (events, count) =
-                self.encode(shard.id(), &due[..if is_full { due.len().min(1) } else { due.len() }], at);
+            let most = FIRED_TOGETHER.min(clients.trusted_events() as usize);
+            let due: Vec<DueEvent> = shard.fire_timers((at.time_to_come(), now), most, elsewhere);
+            let due = &due[..if is_full { due.len().min(1) } else { due.len() }];
+            self.submit(NOBODY, shard.id(), due, (admission, clients, room), at);
             more = true;
-            if count > 0 {
-                let (by, serial) = (Submitter::default(), admission.next_serial());
-                let piece = Piece {
-                    request: 0,
-                    serial,
-                    first: 0,
-                    count,
-                    events: &events,
-                    of: count,
-                    by,
-                    order: Order::Any,
-                    shard: None,
-                };
-                let (_, _, turned) =
-                    admission.submit(NOBODY, &piece, room, at).expect("they were encoded here");
-                clients.note_taken(NOBODY, 0, count, &turned, at);
-            }
         }
         more
+    }
+
+    /// Submits events of the leader's own to a shard of this core, for a connection that does not exist.
+    pub(crate) fn submit(
+        &mut self,
+        connection: ConnectionId,
+        shard: ShardId,
+        events: &[DueEvent],
+        (admission, clients, room): (&mut Usher, &mut Clients, &mut Room),
+        at: &Standing,
+    ) {
+        let (events, count) = self.encode(shard, events, at);
+        if count > 0 {
+            let piece = Piece {
+                request: 0,
+                serial: admission.next_serial(),
+                first: 0,
+                count,
+                events: &events,
+                of: count,
+                by: Submitter::default(),
+                order: Order::Any,
+                shard: None,
+            };
+            let (_, _, turned) =
+                admission.submit(connection, &piece, room, at).expect("they were encoded here");
+            clients.note_taken(connection, 0, count, &turned, at);
+        }
     }
 
     /// When [`Firing::step`] has something to do though nothing came.
@@ -142,7 +154,8 @@ fn deadline(chosen: StreamTime, to_come: StreamTime, ttl_ns: u64) -> StreamTime 
 
 /// One batch of a shard is under way at a time, so that timers leave room for clients.
 fn may_fire(admission: &Usher, seat: usize, at: &Standing) -> bool {
-    at.is_admitting()
+    let takes_events = at.is_admitting() && !admission.is_paused;
+    takes_events
         && !(canary::armed(Canary::OneShardFired) && seat > 0)
         && !admission.seats[seat].owed().any(|(to, _)| to.connection == NOBODY)
 }

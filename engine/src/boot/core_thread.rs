@@ -83,7 +83,11 @@ impl CoreThread {
             Idle::Spin => Duration::from_micros(cores.spin_us.into()),
         };
         let waker = peers[usize::from(id.0)].waker();
-        crew::spawn(format!("core-{id}"), move || {
+        let thread = std::thread::Builder::new().name(format!("core-{id}"));
+        // Machine code of modules runs on this stack. Only the pages that it uses take memory.
+        let thread =
+            if assize_module::HAS_COMPILER { thread.stack_size(assize_module::STACK_BYTES) } else { thread };
+        crew::spawn_as(thread, move || {
             if let Some(cpu) = cpu
                 && !core_affinity::set_for_current(core_affinity::CoreId { id: cpu as usize })
             {
@@ -216,6 +220,8 @@ impl CorePlan {
         shards.iter_mut().for_each(|shard| shard.set_shipping(config.cores.ship));
         if routing.shards > 1 && domains.have_partitions() {
             shards.iter_mut().for_each(|shard| shard.store.join_pool(Arc::clone(&self.memory)));
+        } else if routing.shards > 1 {
+            shards.iter_mut().for_each(|shard| shard.store.offer_pool(Arc::clone(&self.memory)));
         }
         let control = (layout.control == id).then(|| {
             Ok::<_, ReadError>(ControlStart {

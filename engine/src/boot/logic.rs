@@ -43,7 +43,11 @@ pub(super) fn check(
     let has = |logic: LogicVersion| {
         domains.get(logic).is_some_and(|domain| agreed_name(logic).is_none_or(|name| name == domain.name()))
     };
-    if in_force.iter().all(has) {
+    // Only the entities say which versions are modules. The loader looks there, and the replica stops for any other.
+    let may_be_module =
+        |logic: LogicVersion| domains.meets_modules(&in_force) && domains.get(logic).is_none();
+    let has_own_255 = agreed_name(assize_domain::modules::CATALOG).is_some();
+    if in_force.iter().all(|logic| has(logic) || may_be_module(logic) && !has_own_255) {
         return Ok(());
     }
     let needed: Vec<String> =

@@ -118,7 +118,7 @@ impl Replica {
     }
 
     /// Tells the control core that the indexes of a version are filled (A13).
-    pub(crate) fn filled(&self) -> impl Fn(assize_wire::LogicVersion) + Send + 'static {
+    pub(crate) fn filled(&self) -> impl Fn(assize_wire::LogicVersion) + Send + Sync + 'static {
         let control = self.control.clone();
         move |version| {
             control.post(CoreMessage::Control(ToControl::Filled(version)));
@@ -454,7 +454,7 @@ fn run(
     let greeting = greeting(config, &agreed, &layout, &addresses, durable);
     let identity = identity(&agreed, &superblock, config, &domains, peer_ports(addresses[0], http.as_ref()));
     let mut outcomes =
-        stored_outcomes(mailboxes.clone(), config, &directory, &superblock, &recovered, (&agreed, &domains));
+        stored_outcomes(mailboxes.clone(), config, &directory, &superblock, &recovered, (&agreed, &gate));
     let hold = hold(config, &mut outcomes)?;
     let founding = Founding::of(config, &superblock).map_err(failed("reading the data directory"))?;
     let (recovered, (notices, inbox)) = (Arc::new(recovered), unbounded());
@@ -608,7 +608,7 @@ fn stored_outcomes(
     directory: &DataDirectory,
     superblock: &Superblock,
     recovered: &Recovered,
-    (agreed, domains): (&Agreed, &Arc<DomainRegistry>),
+    (agreed, gate): (&Agreed, &Gate),
 ) -> Option<OutcomesStart> {
     config.listen.http.as_ref()?;
     let logs = (0..config.cores.thread_count() as u16).map(|core| LogIds::of(CoreId(core)).outcomes);
@@ -631,7 +631,7 @@ fn stored_outcomes(
         shards: agreed.shard_count,
         logs: logs.map(|log| (log, recovered.start(log).end)).collect(),
         index: recovered.outcomes.clone(),
-        domains: Arc::clone(domains),
+        domains: gate.live_domains.clone(),
         checkpoint: recovered.checkpoint.as_ref().map(|found| (found.at.slot, old(found.at.time))),
     })
 }

@@ -186,7 +186,7 @@ impl<'a> Connection<'a> {
             socket.set_read_timeout(Some(TURN))?;
             socket.set_write_timeout(Some(TURN))?;
             let sites = Sites::new(&[host.address.to_string()]).map_err(io::Error::other)?;
-            sites.with_identity(host.identity.clone()).stream(SiteId(0), socket)
+            sites.with_identity(host.gate.engine_identity()).stream(SiteId(0), socket)
         };
         let stream =
             connect().map_err(|error| failed(format!("it cannot connect to {}: {error}", host.address)))?;

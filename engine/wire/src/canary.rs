@@ -252,6 +252,12 @@ pub enum Canary {
     NoteSeesTransaction,
     /// A16: the note of a transaction's member goes with the rest.
     NoteUndone,
+    /// Z3: a module's memory keeps what a call has written.
+    MemoryNotReset,
+    /// Z7: the cores hear of a switch before they have its module.
+    SwitchBeforeLoad,
+    /// Z8: the leader orders a switch while events are under way.
+    AdmittedAcrossSwitch,
     /// C9: a read or a query is served between two turns of one slot.
     ReadInMidSlot,
     /// B26: a core takes every read that comes.

@@ -1,8 +1,8 @@
 //! The domains that this engine was started with.
 
 use alloc::borrow::Cow;
-use alloc::boxed::Box;
 use alloc::string::{String, ToString};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -12,6 +12,7 @@ use assize_wire::routing::Routing;
 use assize_wire::{DomainId, EntityId, LogicVersion, LogicVersions, ShardId, Speaks};
 use serde_json::Value;
 
+use crate::modules::{CATALOG, FuelGauge, is_name};
 use crate::placement::{Homes, Placements};
 use crate::reach::{Excess, Reach, ReachReason};
 use crate::{
@@ -20,14 +21,17 @@ use crate::{
 
 /// Every version of every domain's logic that a replica has. More than one of a domain is needed while a running
 /// cluster switches from one to the other (R5).
+#[derive(Clone)]
 pub struct DomainRegistry {
     speaks: Speaks,
     /// By domain and version ascending.
-    domains: Vec<(LogicVersion, Box<dyn Domain>)>,
+    domains: Vec<(LogicVersion, Arc<dyn Domain>)>,
     /// Those of them that a later `register` replaces.
     defaults: Vec<LogicVersion>,
     /// Of the versions that have partitions, ascending.
     placements: Vec<(LogicVersion, Placements)>,
+    /// It has one once it has the catalog of modules.
+    fuel: Option<FuelGauge>,
 }
 
 impl DomainRegistry {
@@ -39,6 +43,7 @@ impl DomainRegistry {
             domains: Vec::new(),
             defaults: Vec::new(),
             placements: Vec::new(),
+            fuel: None,
         }
     }
 
@@ -65,7 +70,6 @@ impl DomainRegistry {
     /// When it would move the entities of another version: see [`Domain::placement`].
     pub fn register(&mut self, domain: impl Domain) -> Result<(), RegistryError> {
         let logic = LogicVersion { domain: domain.id(), version: domain.version() };
-        let placements: Placements = core::array::from_fn(|tag| domain.placement(tag as u8));
         for other in
             self.iter().filter(|other| other.name() == domain.name() && other.version() != logic.version)
         {
@@ -88,12 +92,73 @@ impl DomainRegistry {
             }
         }
         self.add(domain)?;
+        self.note_placements(logic);
+        Ok(())
+    }
+
+    fn note_placements(&mut self, logic: LogicVersion) {
+        let domain = self.get(logic).expect("it was added");
+        let placements: Placements = core::array::from_fn(|tag| domain.placement(tag as u8));
         self.placements.retain(|(known, _)| *known != logic);
         if placements.iter().any(|placement| placement.is_partitioned()) {
             self.placements.push((logic, placements));
             self.placements.sort_by_key(|(logic, _)| *logic);
         }
-        Ok(())
+    }
+
+    /// Adds a version that a cluster has, and this program lacks. The cluster has decided, so nothing refuses it: all
+    /// that contradicts it goes. Of that domain, only the module or the compiled versions before it stay.
+    #[doc(hidden)]
+    pub fn adopt(&mut self, domain: Arc<dyn Domain>, in_force: &LogicVersions) {
+        let logic = LogicVersion { domain: domain.id(), version: domain.version() };
+        let earlier =
+            self.iter().filter(|known| known.id() == logic.domain && known.version() < logic.version);
+        let kept_from =
+            earlier.filter(|known| known.module().is_some()).map(Domain::version).max().unwrap_or(0);
+        self.domains.retain(|(known, other)| {
+            match (known.domain == logic.domain, other.name() == domain.name()) {
+                (true, true) => (kept_from..logic.version).contains(&known.version),
+                (has_id, has_name) => !has_id && !has_name,
+            }
+        });
+        if self.newest().iter().filter(|known| known.domain != logic.domain).count() == DOMAINS_MAX {
+            self.domains.retain(|(known, _)| in_force.get(known.domain).is_some());
+        }
+        self.placements.retain(|(placed, _)| self.domains.iter().any(|(known, _)| known == placed));
+        self.domains.push((logic, domain));
+        self.domains.sort_by_key(|(logic, _)| *logic);
+        self.note_placements(logic);
+    }
+
+    /// Adds the catalog of modules, and what tells their fuel.
+    #[doc(hidden)]
+    pub fn adopt_catalog(&mut self, catalog: Arc<dyn Domain>, fuel: FuelGauge, in_force: &LogicVersions) {
+        self.adopt(catalog, in_force);
+        self.fuel = Some(fuel);
+    }
+
+    /// None while it has no modules.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn fuel_gauge(&self) -> Option<FuelGauge> {
+        self.fuel
+    }
+
+    /// Whether a cluster's domain with this number is the catalog of modules, and not one of this program.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn is_catalog(&self, domain: DomainId) -> bool {
+        domain == CATALOG.domain && (self.fuel.is_some() || self.newest_of(domain).is_none())
+    }
+
+    /// Whether any of these versions may be a module.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn meets_modules(&self, in_force: &LogicVersions) -> bool {
+        in_force.engine() >= assize_wire::EngineVersion::V9
+            && in_force.iter().any(|logic| self.is_catalog(logic.domain))
     }
 
     /// Where this version finds its entities.
@@ -154,12 +219,12 @@ impl DomainRegistry {
         match self.domains.binary_search_by_key(&logic, |(known, _)| *known) {
             Ok(at) if self.defaults.contains(&logic) => {
                 self.defaults.retain(|default| *default != logic);
-                self.domains[at].1 = Box::new(domain);
+                self.domains[at].1 = Arc::new(domain);
                 Ok(())
             }
             Ok(_) => Err(RegistryError::VersionTwice { domain: domain.name(), version: logic.version }),
             Err(at) => {
-                self.domains.insert(at, (logic, Box::new(domain)));
+                self.domains.insert(at, (logic, Arc::new(domain)));
                 Ok(())
             }
         }
@@ -370,9 +435,7 @@ impl DomainRegistry {
     #[doc(hidden)]
     #[must_use]
     pub fn have_partitions(&self) -> bool {
-        self.iter().any(|domain| {
-            self.homes(LogicVersion { domain: domain.id(), version: domain.version() }).are_partitioned()
-        })
+        self.placements.iter().any(|(logic, _)| !self.is_catalog(logic.domain))
     }
 }
 
@@ -464,12 +527,6 @@ impl fmt::Display for RegistryError {
 }
 
 impl core::error::Error for RegistryError {}
-
-/// Whether something may be named so: it may stand in a path, and is not mistaken for a number.
-fn is_name(name: &str) -> bool {
-    let rest = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_');
-    name.starts_with(|first: char| first.is_ascii_lowercase()) && name.bytes().all(rest)
-}
 
 #[cfg(test)]
 mod tests {

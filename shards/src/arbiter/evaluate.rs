@@ -57,7 +57,7 @@ pub(super) struct Used<'a> {
 
 /// Evaluates the events of one stripe.
 pub(super) struct Evaluator<'a> {
-    rules: &'a Rules,
+    pub(super) rules: &'a Rules,
     pub(super) logic: LogicFinder<'a>,
     cells: &'a mut [Cell],
     response: &'a mut Response,

@@ -154,8 +154,9 @@ impl<'a> HeldRunner<'a> {
         let mut in_vain = 0;
         let mut done = 0;
         self.turn.tried = self.turn.tried.max(missed + 1);
+        let fuel = self.rules.fuel();
         while self.turn.tried < end
-            && done < work
+            && done + fuel.as_work() < work
             && in_vain < TRIES_IN_VAIN_MAX
             && self.records.entities.takes_hints()
         {
@@ -214,6 +215,10 @@ impl<'a> HeldRunner<'a> {
 impl Runner for HeldRunner<'_> {
     fn script(&self) -> &Script<'_> {
         &self.script
+    }
+
+    fn rules(&self) -> &Rules {
+        self.rules
     }
 
     fn run_event(&mut self, step: &Step, out: &mut Vec<u8>) -> Option<PieceAt> {

@@ -48,6 +48,7 @@ mod dictated;
 mod digest;
 mod evaluate;
 mod examine;
+mod fuel;
 mod ground;
 mod groups;
 mod held;

@@ -137,7 +137,10 @@ impl Query {
     ) -> Option<Vec<u8>> {
         let BetweenSlots { rules, versions, slot } = moment;
         let (event, _) = Event::parse(&self.event).expect("admission has read it");
-        let logic = LogicFinder::new(rules, versions).find(event.domain()).copied();
+        // A shard that waits for its disk may stand two publishes back, and the registry keeps only one.
+        let is_known = versions.iter().all(|logic| rules.domains.get(logic).is_some());
+        let logic =
+            is_known.then(|| LogicFinder::new(rules, versions).find(event.domain()).copied()).flatten();
         let reach = logic.and_then(|logic| logic.reach).filter(|reach| reach.scope(event.payload()).is_query);
         let Some((logic, reach)) = logic.zip(reach) else {
             return Some(QueryAnswer::encode((Status::Invalid, ReachReason::NoQuery.number()), &[]));

@@ -14,6 +14,7 @@ use assize_wire::{DomainId, EventKey, LogicVersion, LogicVersions, ShardId, Slot
 
 use super::declared::Variant;
 use super::dictated::Dictated;
+use super::fuel::Fuel;
 use super::stripe::Task;
 
 /// Catches panics of a domain; the shell has it, because catching needs `std` (D4).
@@ -98,6 +99,12 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
+    /// Counts fuel from now on.
+    #[inline]
+    pub(crate) fn fuel(&self) -> Fuel {
+        Fuel::from_now(self.domains.fuel_gauge())
+    }
+
     /// Whether one of these versions reaches.
     pub(crate) fn reaches(&self, versions: &LogicVersions) -> bool {
         versions

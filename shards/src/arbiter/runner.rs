@@ -21,6 +21,8 @@ use crate::prefetch::prefetch;
 pub(super) trait Runner {
     fn script(&self) -> &Script<'_>;
 
+    fn rules(&self) -> &Rules;
+
     /// Runs a single event, stores its changes, and appends its piece to `out`.
     fn run_event(&mut self, step: &Step, out: &mut Vec<u8>) -> Option<PieceAt>;
 
@@ -89,6 +91,11 @@ impl<S: Stock> Runner for StockRunner<'_, S> {
     #[inline(always)]
     fn script(&self) -> &Script<'_> {
         &self.script
+    }
+
+    #[inline(always)]
+    fn rules(&self) -> &Rules {
+        self.evaluator.rules
     }
 
     #[inline(always)]

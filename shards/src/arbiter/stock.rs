@@ -35,7 +35,7 @@ pub(crate) struct Records<'a> {
 impl Stock for Records<'_> {
     #[inline]
     fn load(&self, place: u32) -> State<'_> {
-        self.entities.load(place)
+        self.entities.load_any(place)
     }
 
     #[inline(always)]

@@ -7,6 +7,7 @@
 use alloc::vec::Vec;
 
 use assize_domain::TransactionReason;
+use assize_domain::modules::FUEL_MAX;
 use assize_wire::canary::{self, Canary};
 use assize_wire::outcome::{Origin, Outcome, Status};
 use assize_wire::transaction::Summary;
@@ -31,6 +32,8 @@ pub(super) struct Transactions {
 struct Running {
     outcome: HeadOutcome,
     members_run: u16,
+    /// What those have spent. A run that has missed a state does not count, since replicas differ in those.
+    fuel: u64,
 }
 
 /// Where the pieces of one transaction go.
@@ -55,10 +58,19 @@ impl Transactions {
         let mut running =
             self.interrupted.take().unwrap_or_else(|| Running::begin(head, runner, &mut output));
         for member in &members[running.members_run.into()..] {
-            let Some(piece) = runner.run_member(member, running.outcome.key, output.bytes) else {
+            let fuel = runner.rules().fuel();
+            let Some(mut piece) = runner.run_member(member, running.outcome.key, output.bytes) else {
                 self.interrupted = Some(running);
                 return None;
             };
+            running.fuel += fuel.spent();
+            if running.fuel > FUEL_MAX.into() && piece.status == Status::Applied {
+                let outcome = running.outcome.of_member(running.members_run, member.domain);
+                piece = write_unchanged(
+                    &Outcome { status: Status::Fault, reason: 0, response: &[], ..outcome },
+                    output.bytes,
+                );
+            }
             if piece.status != Status::Applied {
                 running.fail(piece, members, &mut output);
                 break;
@@ -97,7 +109,7 @@ impl Running {
         let script = runner.script();
         let outcome = HeadOutcome::applied(script.event(head).key(), script.slot, head);
         output.pieces[0] = outcome.write_head(output.bytes);
-        Running { outcome, members_run: 0 }
+        Running { outcome, members_run: 0, fuel: 0 }
     }
 
     /// The next member has left this piece, and was not applied. The pieces of all members now say that the

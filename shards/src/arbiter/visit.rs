@@ -128,7 +128,8 @@ fn run_steps(
     host: &mut impl Host,
 ) -> usize {
     let mut done = 0;
-    while *next < steps.len() && done < work {
+    let fuel = host.rules().fuel();
+    while *next < steps.len() && done + fuel.as_work() < work {
         host.prepare(*next);
         let Some(ran) = results.run_step(steps, *next, host) else {
             return done + host.after_miss(results.missed_step(*next), work);

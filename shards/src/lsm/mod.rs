@@ -47,6 +47,8 @@ pub struct Store {
     pub(crate) entities: Entities,
     pub(crate) disk: Disk,
     pub(crate) budget: Budget,
+    /// The pool that it joins once a module has partitions.
+    offered_pool: Option<Arc<MemoryPool>>,
     /// Whether any domain reaches.
     pub(crate) reaches: bool,
     pub(crate) state_bytes_max: usize,
@@ -103,6 +105,7 @@ impl Store {
             entities,
             disk,
             budget,
+            offered_pool: None,
             reaches: false,
             state_bytes_max,
             row_bytes,
@@ -115,13 +118,23 @@ impl Store {
         }
     }
 
-    /// The same for a program that may have domains that reach. Their states fill records to the end, and outgrow them.
-    /// Their events ask for checkpoints so often that only small ones can be whole (G28).
-    pub(crate) fn for_domains(mut self, domains: &DomainRegistry) -> Store {
+    /// From now on states may fill their records to the end, and outgrow them (A8).
+    pub(crate) fn allow_large_states(&mut self) {
+        if self.state_bytes_max < LARGE_STATE_BYTES_MAX {
+            self.row_bytes = memtable::record_bytes(self.state_bytes_max);
+            self.state_bytes_max = LARGE_STATE_BYTES_MAX;
+        }
+    }
+
+    /// Prepares for these domains. The events of one that reaches ask for checkpoints so often that only small ones can
+    /// be whole (G28).
+    pub(crate) fn fit_domains(&mut self, domains: &DomainRegistry) {
         self.reaches = domains.reaches().next().is_some();
-        if self.reaches {
-            (self.row_bytes, self.state_bytes_max) =
-                (memtable::record_bytes(self.state_bytes_max), LARGE_STATE_BYTES_MAX);
+        if self.reaches || domains.fuel_gauge().is_some() {
+            self.allow_large_states();
+        }
+        if let Some(pool) = self.offered_pool.take_if(|_| domains.have_partitions()) {
+            self.join_pool(pool);
         }
         // Whoever gives all memory may have no disk.
         if self.reaches && self.budget.entities < Budget::ALL.entities {
@@ -130,12 +143,16 @@ impl Store {
             self.entities.cache.whole_max = self.budget.grain.whole_entities.div_ceil(divisor);
             self.entities.fit_budget();
         }
-        self
     }
 
     /// From now on it shares its budget for entities with the other shards that join this pool (G29).
     pub fn join_pool(&mut self, pool: Arc<MemoryPool>) {
         self.entities.join_pool(pool);
+    }
+
+    /// The same from the first module on that has partitions.
+    pub fn offer_pool(&mut self, pool: Arc<MemoryPool>) {
+        self.offered_pool = Some(pool);
     }
 
     /// One step each of spilling, writing and compaction. True if any did something.

@@ -158,7 +158,7 @@ impl Turns {
             if let Some(later) = turn.free.get(at + AHEAD) {
                 entities.prefetch_record(turn.rows[*later as usize].record);
             }
-            grant.push(*row, Some(entities.load(turn.rows[*row as usize].record)));
+            grant.push(*row, Some(entities.load_any(turn.rows[*row as usize].record)));
         }
         let head = match turn.uses.is_empty() {
             true => Head::default(),

@@ -272,7 +272,12 @@ impl Shard {
     /// Runs so many events of the oldest borrowing stripe that can.
     pub(super) fn step_borrowed(&mut self, events: u32) -> u32 {
         let plan = self.own.plans.iter_mut().find(|plan| plan.due() == Some(Work::Run)).expect("it is due");
-        plan.run(events as usize, &self.rules, &mut self.sources, &mut self.scratch) as u32
+        plan.run(
+            self.rules.fuel().between_looks(events) as usize,
+            &self.rules,
+            &mut self.sources,
+            &mut self.scratch,
+        ) as u32
     }
 
     /// Divides so many events of the oldest stripe that waits for rows.
@@ -293,8 +298,9 @@ impl Shard {
         self.home.pass_to(slot);
         let entities_before = self.store.entities.present();
         let mut done = 0;
-        while done < events && !self.is_examined() {
-            done += self.examine(Alone::BLOCK_EVENTS.min(events - done));
+        let fuel = self.rules.fuel();
+        while done < events && fuel.as_work() < events as usize && !self.is_examined() {
+            done += self.examine(fuel.between_looks(Alone::BLOCK_EVENTS).min(events - done));
             self.run_block(slot);
         }
         self.window.work_of(slot).entities_change +=

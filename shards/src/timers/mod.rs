@@ -110,6 +110,11 @@ impl TimerIndex {
         }
     }
 
+    /// The shard has other domains, perhaps one that is in force and could not be asked so far.
+    pub(crate) fn ask_again(&mut self) {
+        self.domains.logic = None;
+    }
+
     /// Brings the index up to date for so many records. True if more wait.
     pub(crate) fn update(
         &mut self,

@@ -7,8 +7,7 @@ use assize_domain::EntityId;
 use crate::Uuid;
 use crate::entity::Kind;
 use crate::id;
-use crate::reach::Reaches;
-use crate::shape::{Shape, length_bytes};
+use crate::shape::{Reaches, Shape, length_bytes};
 use crate::sink::{Room, Sink};
 
 // Only tiny implementations may have `inline(always)`. A build without optimisation obeys that, too, and then keeps the
@@ -206,7 +205,13 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
     pub(crate) fn key<K: Data>(&mut self, kind: &Kind) -> Option<(EntityId, &'a [u8])> {
         let mut fields: StoredReader<'a> = Reader::stored(self.rest);
         K::read(&mut fields)?;
-        let key: &[u8] = self.take(self.rest.len() - fields.rest.len())?;
+        self.take_key(kind, self.rest.len() - fields.rest.len())
+    }
+
+    /// The same for a key that is known to have this length.
+    #[inline(always)]
+    pub(crate) fn take_key(&mut self, kind: &Kind, length: usize) -> Option<(EntityId, &'a [u8])> {
+        let key: &[u8] = self.take(length)?;
         match &mut self.note {
             Some(note) => Some((note.note_key(kind, key), key)),
             None => Some((EntityId(0), key)),
@@ -360,6 +365,13 @@ impl<O: Sink> Writer<O> {
 #[inline(always)]
 pub(crate) fn store(value: &impl Data, version: u16, room: &mut [u8]) -> usize {
     room.len() - Writer::to(version, Room(room)).whole(value).0.len()
+}
+
+/// The same for the fields of a state of this kind.
+#[inline(always)]
+pub(crate) fn store_state(kind: &Kind, state: &impl Data, room: &mut [u8]) -> usize {
+    room.len()
+        - Writer { is_compact: kind.is_compact, ..Writer::to(u16::MAX, Room(room)) }.whole(state).0.len()
 }
 
 /// Writes the fields of a state of this kind at the end of a buffer.

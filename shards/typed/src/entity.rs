@@ -5,13 +5,13 @@ use core::any::TypeId;
 
 use assize_domain::{EntityId, Payload, Placement, text_id};
 
-use crate::data::{Reader, Writer};
+use crate::data::Reader;
 use crate::id::{self, Key, LONG, SHORT_BYTES_MAX};
 use crate::index::{Declared, Entry, Fields, IndexedState, Tree};
 use crate::key::INLINE_BYTES;
 use crate::shape::{Extent, Part, Shape};
 use crate::step::Step;
-use crate::{Data, Id, Logic, Time};
+use crate::{Data, Id, Time};
 
 /// The state of an entity. `#[derive(Entity)]` implements it; nobody does so by hand.
 ///
@@ -33,6 +33,7 @@ use crate::{Data, Id, Logic, Time};
 /// | `#[index(…, sparse)]` | It leaves out an entity that has `None` in a field of `equal`. |
 /// | `#[index(…, appends)]` | Most new entries come last, and then use one page. It cannot be added later. |
 /// | `#[owner]` | `list --of` shows it under the entity in this field. |
+/// | `#[added]` | This `Option` was appended when entities existed already. |
 /// | `#[since(2)]` | Version 2 added this field. |
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is no entity",
@@ -54,6 +55,8 @@ pub trait Entity: Data {
     const SWEEPS: &'static [Sweep] = &[];
     #[doc(hidden)]
     const IS_HISTORY: bool = false;
+    #[doc(hidden)]
+    const OWNER_FIELD: Option<usize> = None;
 
     /// The name of the id that is all of `equal` in one of its indexes that append.
     #[doc(hidden)]
@@ -113,21 +116,30 @@ pub struct Kind {
     pub(crate) key_is_name: bool,
     /// The one partition of all its entities.
     pub(crate) partition: Option<u32>,
+    pub(crate) stored: StoredAt,
+}
+
+/// Where a kind has what is known of its states.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum StoredAt {
     /// A function, because a state may hold ids of its own kind, and a constant cannot contain itself.
-    pub(crate) stored: fn() -> Stored,
+    Derived(fn() -> Stored),
+    Described(&'static Stored),
 }
 
 /// What is known of the states of a kind.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct Stored {
     pub(crate) shape: &'static Shape,
-    pub(crate) owner: fn(EntityId, &[u8]) -> Option<EntityId>,
+    pub(crate) owner: fn(&Kind, EntityId, &[u8]) -> Option<EntityId>,
+    /// The place of the field that has `#[owner]`.
+    pub(crate) owner_field: Option<usize>,
     pub(crate) timer: Option<Timer>,
     pub(crate) sweeps: &'static [Sweep],
     pub(crate) indexes: &'static [Declared],
     pub(crate) is_history: bool,
     /// The name of the id at the front of these bytes.
-    pub(crate) name: fn(&[u8]) -> Option<EntityId>,
+    pub(crate) name: fn(&Kind, &[u8]) -> Option<EntityId>,
     /// An entity's entries in the indexes of a version.
     pub(crate) entries: Entries,
 }
@@ -141,7 +153,7 @@ impl Kind {
             name,
             path,
             text_bytes_max: T::Key::TEXT_BYTES_MAX,
-            stored: stored::<T>,
+            stored: StoredAt::Derived(stored::<T>),
             is_partitioned: false,
             key: None,
             key_bytes: id::ID_BYTES,
@@ -189,6 +201,14 @@ impl Kind {
         Kind { is_compact, key_is_name: is_compact && begins_with_partition && spares_hash, ..self }
     }
 
+    #[inline(always)]
+    pub(crate) fn stored(&self) -> Stored {
+        match self.stored {
+            StoredAt::Derived(stored) => stored(),
+            StoredAt::Described(stored) => *stored,
+        }
+    }
+
     /// Whether its ids are keys for which a name has no room.
     #[inline(always)]
     pub(crate) const fn has_hashed_key(&self) -> bool {
@@ -203,7 +223,7 @@ impl Kind {
 
     /// The most bytes of a state in a version.
     pub(crate) fn state_bytes(&self, version: u16) -> usize {
-        self.text_bytes() + self.field_bytes((self.stored)().shape.extent_in(version))
+        self.text_bytes() + self.field_bytes(self.stored().shape.extent_in(version))
     }
 
     /// Of its ids with this top byte.
@@ -235,16 +255,40 @@ impl Kind {
 }
 
 fn stored<T: Entity>() -> Stored {
-    Stored {
+    let declared = Stored {
         shape: T::SHAPE,
-        owner: |entity, state| read_state::<T>(entity, state)?.1.owner(),
+        owner_field: T::OWNER_FIELD,
         timer: T::TIMER,
         sweeps: T::SWEEPS,
         indexes: T::INDEXES,
         is_history: T::IS_HISTORY,
-        name: |bytes| Id::<T>::read(&mut Reader::stored(bytes)).map(Id::entity),
-        entries: crate::index::entries::<T>,
+        ..Stored::NOTHING
+    };
+    // The engine names ids and keeps indexes, so a module needs no code for that.
+    if assize_imports::IS_MODULE {
+        return declared;
     }
+    Stored {
+        owner: |_, entity, state| read_state::<T>(entity, state)?.1.owner(),
+        name: |_, bytes| Id::<T>::read(&mut Reader::stored(bytes)).map(Id::entity),
+        entries: |_, entity, state, version| crate::index::entries::<T>(entity, state, version),
+        ..declared
+    }
+}
+
+impl Stored {
+    /// Of a kind whose states are not looked at.
+    pub(crate) const NOTHING: Stored = Stored {
+        shape: &Shape::Unit,
+        owner: |_, _, _| None,
+        owner_field: None,
+        timer: None,
+        sweeps: &[],
+        indexes: &[],
+        is_history: false,
+        name: |_, _| None,
+        entries: |_, _, _, _| Vec::new(),
+    };
 }
 
 /// The text of a long id with its length byte, which a state begins with, and the fields behind it.
@@ -264,56 +308,27 @@ pub(crate) fn read_state<T: Entity>(entity: EntityId, state: &[u8]) -> Option<(&
 }
 
 /// An entity's timer function, without its types.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct Timer {
-    /// [`ask`] with that function.
+    /// [`ask`](crate::derived::ask) with that function.
     pub ask: Ask,
     /// The type of its events.
     pub logic: fn() -> TypeId,
 }
 
 /// The event that a version sends for each entity of a kind, without its types (A13).
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct Sweep {
     /// That version.
     pub version: u16,
-    /// [`swept`] with the author's function.
+    /// [`swept`](crate::derived::swept) with the author's function.
     pub event: fn(EntityId, &[u8]) -> Option<Payload>,
     /// The type of its events.
     pub logic: fn() -> TypeId,
 }
 
-/// The event for one entity, unless it needs none.
-pub fn swept<T: Entity, L: Logic>(
-    event: impl Fn(Id<T>, &T) -> Option<L>,
-    entity: EntityId,
-    state: &[u8],
-) -> Option<Payload> {
-    Some(crate::Typed::encode(&event(Id::stored(entity, state)?, &read_state(entity, state)?.1)?))
-}
-
-type Entries = fn(EntityId, &[u8], u16) -> Vec<(Tree, Entry)>;
+type Entries = fn(&Kind, EntityId, &[u8], u16) -> Vec<(Tree, Entry)>;
 type Ask = fn(EntityId, &[u8], u16, &mut dyn FnMut(&[u8])) -> Option<Time>;
-
-/// When an entity is due. The bytes of its event go to `out`. A version that lacks the event has no such timer.
-#[inline]
-pub fn ask<T: Entity, L: Logic>(
-    timer: impl Fn(Id<T>, &T) -> Option<(Time, L)>,
-    entity: EntityId,
-    state: &[u8],
-    version: u16,
-    out: &mut dyn FnMut(&[u8]),
-) -> Option<Time> {
-    let (due, event) = timer(Id::stored(entity, state)?, &read_state(entity, state)?.1)?;
-    let mut writer = Writer::event(version, out);
-    event.write(&mut writer);
-    (!writer.is_too_new).then_some(due)
-}
-
-/// The type of the events of a timer function.
-pub fn logic_of<T: Entity, L: Logic>(_: impl Fn(Id<T>, &T) -> Option<(Time, L)>) -> TypeId {
-    TypeId::of::<L>()
-}
 
 /// A field that may have `#[owner]`.
 #[diagnostic::on_unimplemented(
@@ -335,3 +350,5 @@ impl<T: Entity> Owner for Option<Id<T>> {
         self.map(Id::entity)
     }
 }
+
+pub(crate) const MISFIT: &str = "a stored state does not fit its struct: only append fields, with `since`";

@@ -176,7 +176,7 @@ fn encode_fields(
     for field in fields {
         let member: &Value = &json[field.name];
         let written: Result<(), NotationError> = match field.shape {
-            Shape::Option(value) if field.since > 1 => {
+            Shape::Option(value) if field.is_added() => {
                 out.begin_added(!member.is_null());
                 if member.is_null() { Ok(()) } else { encode(value, member, out) }
             }
@@ -263,8 +263,8 @@ pub(crate) fn decode<'a>(shape: &Shape, reader: &mut Reader<'a, impl Note<'a>>) 
             for field in fields {
                 let shape: &Shape = match field.shape {
                     // Left out, so that what an older version wrote keeps its JSON.
-                    Shape::Option(_) if field.since > 1 && !reader.has_added(field.since)? => continue,
-                    Shape::Option(value) if field.since > 1 => value,
+                    Shape::Option(_) if field.is_added() && !reader.has_added(field.since)? => continue,
+                    Shape::Option(value) if field.is_added() => value,
                     shape => shape,
                 };
                 members.insert(field.name.into(), decode(shape, reader)?);

@@ -250,7 +250,7 @@ fn begins_with_number(text: &str) -> bool {
 
 /// The text of an entity's key, if its name or this state has it.
 pub(crate) fn text_of(kind: &Kind, entity: EntityId, state: &[u8]) -> Option<String> {
-    let key = key_in(kind, entity, state).filter(|key| ((kind.stored)().name)(key) == Some(entity))?;
+    let key = key_in(kind, entity, state).filter(|key| (kind.stored().name)(kind, key) == Some(entity))?;
     to_text(kind, &mut Reader::stored(&key))
 }
 

@@ -46,14 +46,21 @@ extern crate alloc;
 
 mod checks;
 mod compact;
+mod compiled;
 mod data;
 mod decimal;
+mod describe;
+mod described;
+mod description;
 mod domain;
 mod entity;
 mod envelope;
 mod error;
+mod exports;
+mod guest;
 mod id;
 mod index;
+mod interface;
 mod json;
 mod key;
 mod label;
@@ -65,6 +72,7 @@ mod reach;
 mod reason;
 mod rows;
 mod schema;
+mod senders;
 mod shape;
 mod sink;
 mod step;
@@ -95,15 +103,28 @@ pub use uuid::Uuid;
 #[doc(hidden)]
 pub mod derived {
     pub use assize_domain::EntityId;
+    pub use assize_imports::{export, fail};
 
     pub use crate::checks::{check_data, check_entity};
     pub use crate::data::{Note, Reader, Writer};
-    pub use crate::entity::{Kind, Owner, Stored, Sweep, Timer, ask, logic_of, swept};
+    pub use crate::entity::{Kind, Owner, Stored, Sweep, Timer};
+    pub use crate::exports::Exports;
     pub use crate::id::Key;
-    pub use crate::index::{Declared, Fields, IndexedState, Tree};
+    pub use crate::index::{Column, Declared, Fields, IndexedState, Tree};
     pub use crate::key::Bytes;
-    pub use crate::reach::Reaches;
-    pub use crate::shape::{Part, Shape};
+    pub use crate::senders::{ask, logic_of, swept};
+    pub use crate::shape::{Part, Reaches, Shape};
     pub use crate::sink::Sink;
     pub use crate::step::Step;
+}
+
+/// What the engine and its tools use to make a domain of a description. It may change in any commit.
+#[doc(hidden)]
+pub mod modules {
+    pub use crate::described::{Described, Types};
+    pub use crate::description::{
+        DESCRIPTION_BYTES_MAX, Description, EventType, Field, IdType, IndexField, IndexType, KindType, Type,
+    };
+    pub use crate::domain::{Call, Rules};
+    pub use crate::interface::{Code, Export, Host, INPUT_BYTES_MAX, Import, Invocation, Memory};
 }

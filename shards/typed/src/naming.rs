@@ -7,11 +7,12 @@ use assize_domain::reach::LongKeyNote;
 use assize_domain::{EVENT_ENTITIES_MAX, Entities, EntityId};
 
 use crate::data::{Note, Reader};
+use crate::domain::Rules;
 use crate::entity::Kind;
 use crate::id::LONG;
-use crate::{Logic, Typed, key};
+use crate::{Typed, key};
 
-impl<L: Logic> Typed<L> {
+impl<L: Rules> Typed<L> {
     /// Adds each id of one of the author's events to an empty list, once. With `outline` it makes one. `None` if the
     /// bytes are no such event, or it has more ids than most lists take. The list may have got some ids then.
     #[inline(never)]
@@ -22,11 +23,9 @@ impl<L: Logic> Typed<L> {
         entities: &mut Entities,
     ) -> Option<()> {
         let mut namer = Namer { entities, outline, keys: [None; EVENT_ENTITIES_MAX], has_too_many: false };
-        L::read_then(
-            Reader::event(bytes, self.version, &mut namer),
-            #[inline(always)]
-            |_, reader| reader.finish().filter(|namer| !namer.has_too_many).map(drop),
-        )
+        L::read_event(self, Reader::event(bytes, self.version, &mut namer))
+            .filter(|namer| !namer.has_too_many)
+            .map(drop)
     }
 }
 

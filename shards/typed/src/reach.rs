@@ -1,7 +1,6 @@
 //! Evaluates the versions that need reach: for `#[reach]`, `#[query]`, keys, indexes or large values (A1).
 
 use alloc::vec::Vec;
-use core::cell::RefCell;
 
 use assize_domain::reach::{
     CHANGE_BYTES, IndexPage, IndexScan, LARGE_RESPONSE_BYTES_MAX, LongKeyNote, Reach, Rejected, Scope, View,
@@ -11,33 +10,17 @@ use assize_domain::{
     WIDE_STATE_BYTES_MAX,
 };
 
-use crate::data::{Note, Reader, emit};
-use crate::domain::is_text_of;
-use crate::entity::{Kind, Sweep};
+use crate::domain::{Rules, is_text_of};
+use crate::entity::Kind;
 use crate::envelope::{
-    ANSWER, FILL, INSPECT, OWN_HEAD_BYTES, RESPONSE_HEAD_BYTES, SCAN, Wrapped, inspect, own_event,
+    FILL, INSPECT, OWN_HEAD_BYTES, RESPONSE_HEAD_BYTES, SCAN, Wrapped, inspect, own_event,
 };
 use crate::index::page::{self, PageQuery};
 use crate::index::{Declared, ENTRY_BYTES_MAX};
+use crate::logic::Signature;
 use crate::reason::OwnReason;
-use crate::rows::Rows;
 use crate::shape::{Shape, of_version};
-use crate::{Data, Logic, Rejection, Time, Tx, Typed};
-
-/// What one `#[reach]` or `#[query]` says of one variant. The last that a version has counts.
-#[derive(Clone, Copy)]
-pub struct Reaches {
-    /// Its number.
-    pub variant: u8,
-    /// The first version that has this.
-    pub since: u16,
-    /// The most that its changes take.
-    pub kib: u8,
-    /// It changes nothing.
-    pub is_query: bool,
-    /// Kinds of which no event or state holds an id.
-    pub kinds: &'static [Kind],
-}
+use crate::{Time, Typed};
 
 /// The bounds of one version. They depend on nothing that a later version adds.
 pub(crate) struct Bounds {
@@ -48,23 +31,25 @@ pub(crate) struct Bounds {
     has_indexes: bool,
     answer_bytes: usize,
     /// A bit for each kind.
-    kinds: u128,
+    pub(crate) kinds: u128,
     pub(crate) is_needed: bool,
 }
 
 impl Bounds {
-    pub(crate) fn of<L: Logic>(version: u16, kinds: &[Kind]) -> Bounds {
-        let Shape::Enum(variants) = *L::SHAPE else { unreachable!("other events do not compile") };
+    pub(crate) fn of(signature: &Signature, version: u16, kinds: &[Kind]) -> Bounds {
+        let Shape::Enum(variants) = *signature.events else { unreachable!("other events do not compile") };
         let is_indexed = |kind: &Kind| indexes(kind).any(|index| index.since <= version);
         let scopes = (0..).zip(of_version(variants, version)).map(|(number, variant)| {
             let (mut follows, mut state_bytes): (bool, usize) = (false, 0);
-            variant.shape.each_kind(version, &mut |kind| {
+            variant.shape.each_kind(version, &mut |named| {
+                // The ids in a description know nothing of their states.
+                let kind = kinds.iter().find(|kind| kind.number == named.number).unwrap_or(&named);
                 (follows, state_bytes) =
-                    (follows || is_indexed(&kind), state_bytes.max(kind.state_bytes(version)));
+                    (follows || is_indexed(kind), state_bytes.max(kind.state_bytes(version)));
             });
             let named: usize =
                 (variant.shape.extent_in(version).ids * (CHANGE_BYTES + state_bytes)).min(60 << 10);
-            match L::REACHES.iter().rfind(|it| it.variant == number && it.since <= version) {
+            match signature.reaches.iter().rfind(|it| it.variant == number && it.since <= version) {
                 Some(it) => {
                     let changed_bytes = usize::from(it.kib) << 10;
                     Scope { follows: true, is_query: it.is_query, is_timer: false, changed_bytes }
@@ -74,7 +59,7 @@ impl Bounds {
         });
         let scopes: Vec<Scope> = scopes.collect();
         let state_bytes: usize = kinds.iter().map(|kind| kind.state_bytes(version)).max().unwrap_or(0);
-        let answer_bytes: usize = RESPONSE_HEAD_BYTES + L::Response::SHAPE.extent_in(version).bytes;
+        let answer_bytes: usize = RESPONSE_HEAD_BYTES + signature.response.extent_in(version).bytes;
         // A page in the log has one entity at least. Without partitions every page goes through the log.
         let pages = kinds.iter().filter(|kind| is_indexed(kind)).map(|kind| match kind.is_partitioned {
             true => 4 + ENTRY_BYTES_MAX + OWN_HEAD_BYTES + kind.state_bytes(version),
@@ -87,7 +72,7 @@ impl Bounds {
             kinds: kinds.iter().fold(0, |all, kind| all | 1 << kind.number),
             is_needed: scopes.iter().any(|scope| scope.follows)
                 || kinds.iter().any(|kind| kind.key.is_some() || kind.is_compact || is_indexed(kind))
-                || kinds.iter().flat_map(|kind| (kind.stored)().sweeps).any(|sweep| sweep.version <= version)
+                || kinds.iter().flat_map(|kind| kind.stored().sweeps).any(|sweep| sweep.version <= version)
                 || state_bytes > WIDE_STATE_BYTES_MAX
                 || answer_bytes > RESPONSE_BYTES_MAX,
             scopes,
@@ -95,12 +80,8 @@ impl Bounds {
     }
 }
 
-fn sweep_of(kind: &Kind, version: u16) -> Option<&'static Sweep> {
-    (kind.stored)().sweeps.iter().find(|sweep| sweep.version == version)
-}
-
 pub(crate) fn indexes(kind: &Kind) -> impl Iterator<Item = &'static Declared> + Clone + use<> {
-    (kind.stored)().indexes.iter()
+    kind.stored().indexes.iter()
 }
 
 /// The id of [`FILL`] or [`SCAN`], which of them it is, and what follows.
@@ -109,31 +90,7 @@ fn own(payload: &[u8]) -> Option<(EntityId, u8, &[u8])> {
     Some((EntityId(u128::from_le_bytes(*id)), *which, rest))
 }
 
-/// Hears of the ids of an event, and gives each key the name that the examination has hashed for it.
-struct Heard<'a> {
-    named: &'a [EntityId],
-    ids: usize,
-    /// Of its long ids.
-    texts: Vec<(EntityId, &'a [u8])>,
-}
-
-impl<'a> Note<'a> for Heard<'a> {
-    #[inline]
-    fn note(&mut self, entity: EntityId, text: &'a [u8]) {
-        self.ids += 1;
-        if !text.is_empty() {
-            self.texts.push((entity, text));
-        }
-    }
-
-    #[inline]
-    fn note_key(&mut self, _: &Kind, _: &[u8]) -> EntityId {
-        self.ids += 1;
-        self.named.get(self.ids - 1).copied().unwrap_or(EntityId(0))
-    }
-}
-
-impl<L: Logic> Typed<L> {
+impl<L: Rules> Typed<L> {
     /// The entity that one of those names.
     pub(crate) fn named_by_own(&self, payload: &[u8]) -> Option<EntityId> {
         match own(payload).filter(|_| self.bounds.is_needed)? {
@@ -149,60 +106,13 @@ impl<L: Logic> Typed<L> {
         let kind: Option<&Kind> = self.kinds_in_use.iter().find(|kind| kind.has(entity));
         let entries = kind
             .zip(view.get(entity))
-            .map(|(kind, state)| ((kind.stored)().entries)(entity, &state, self.version));
+            .map(|(kind, state)| (kind.stored().entries)(kind, entity, &state, self.version));
         entries.into_iter().flatten().for_each(|(tree, entry)| tree.insert(view, &entry));
-    }
-
-    /// Reads one of the author's events, and passes it on with the texts of its long ids. An event may be large, so it
-    /// is never moved: each variant calls `then` from where it was read.
-    #[inline(always)]
-    fn with_event<'a, R>(
-        &self,
-        bytes: &'a [u8],
-        mut named: &'a [EntityId],
-        mut then: impl FnMut(L, &[(EntityId, &'a [u8])]) -> R,
-    ) -> R {
-        loop {
-            let reader = Reader::event(bytes, self.version, Heard { named, ids: 0, texts: Vec::new() });
-            let result = L::read_then(
-                reader,
-                #[inline(always)]
-                |event, reader| {
-                    let Heard { ids, texts, .. } = reader.finish()?;
-                    if named.is_empty() || ids == named.len() { Some(then(event, &texts)) } else { None }
-                },
-            );
-            match result {
-                Some(result) => return result,
-                None => assert!(!named.is_empty(), "its entities were read from these bytes"),
-            }
-            // The event has an id twice, so its ids and its names do not pair up.
-            named = &[];
-        }
-    }
-
-    fn rows<'a>(&self, view: View<'a>, texts: &'a [(EntityId, &'a [u8])]) -> Rows<'a> {
-        Rows { view, texts, kinds: self.bounds.kinds, version: self.version, responses: RefCell::default() }
-    }
-
-    fn run_reaching(&self, timer: Option<EntityId>, bytes: &[u8], now: Time, view: View<'_>) -> Verdict {
-        self.with_event(
-            bytes,
-            view.named(),
-            #[inline(always)]
-            |event, texts| {
-                if let Some(reason) = self.refuse(timer, bytes, texts, now, view) {
-                    return Verdict::Rejected(reason.number());
-                }
-                let rows = self.rows(view, texts);
-                self.respond(&event.apply(&mut Tx::reaching(&rows, now)), &rows)
-            },
-        )
     }
 
     /// Why the rules must not see an event.
     #[inline(never)]
-    fn refuse(
+    pub(crate) fn refuse(
         &self,
         timer: Option<EntityId>,
         bytes: &[u8],
@@ -223,36 +133,12 @@ impl<L: Logic> Typed<L> {
         (!timer.is_none_or(is_due)).then_some(OwnReason::NotDue)
     }
 
-    #[inline(never)]
-    fn respond(&self, ended: &Result<L::Response, Rejection<L::Reason>>, rows: &Rows<'_>) -> Verdict {
-        let view = rows.view;
-        match ended {
-            Ok(_) if matches!(L::Response::SHAPE, Shape::Unit) => {}
-            Ok(answer) => {
-                view.respond(|out| {
-                    out.push(ANSWER);
-                    emit(answer, self.version, |piece| out.extend_from_slice(piece))
-                });
-            }
-            Err(rejection) => {
-                if let Some(number) = rejection.response {
-                    view.respond(|out| {
-                        out.push(ANSWER);
-                        out.extend_from_slice(&rows.responses.borrow()[usize::from(number.get()) - 1]);
-                    });
-                }
-                return Verdict::Rejected(rejection.number);
-            }
-        }
-        Verdict::Applied
-    }
-
     fn is_filled(&self, kind: &Kind) -> bool {
         indexes(kind).any(|index| index.since > 1 && index.since == self.version)
     }
 }
 
-impl<L: Logic> Reach for Typed<L> {
+impl<L: Rules> Reach for Typed<L> {
     fn changed_bytes_max(&self) -> usize {
         self.bounds.scopes.iter().map(|scope| scope.changed_bytes).max().unwrap_or(0)
     }
@@ -302,20 +188,16 @@ impl<L: Logic> Reach for Typed<L> {
                     view.respond(|out| out.extend_from_slice(piece))
                 });
             }
-            (_, Wrapped::Event(timer, bytes)) => return self.run_reaching(timer, bytes, Time(now.0), view),
+            (_, Wrapped::Event(timer, bytes)) => {
+                return L::run_reaching(self, timer, bytes, Time(now.0), view);
+            }
         }
         Verdict::Applied
     }
 
     fn note(&self, event: &Event<'_>, now: StreamTime, rejected: Rejected<'_>, view: View<'_>) -> bool {
         let Wrapped::Event(_, bytes) = Wrapped::of(event.payload()) else { return false };
-        self.with_event(bytes, view.named(), |event, texts| {
-            let response =
-                Self::decode(rejected.response).expect("`reject_with` takes a response of this domain");
-            let rows = self.rows(view, texts);
-            let why = Rejection::numbered(rejected.reason);
-            event.keep_note(&mut Tx::reaching(&rows, Time(now.0)), why, response).is_ok()
-        })
+        L::run_note(self, bytes, Time(now.0), rejected, view)
     }
 
     fn is_page(&self, entity: EntityId) -> bool {
@@ -323,11 +205,11 @@ impl<L: Logic> Reach for Typed<L> {
     }
 
     fn has_history(&self) -> bool {
-        self.kinds_in_use.iter().any(|kind| (kind.stored)().is_history)
+        self.kinds_in_use.iter().any(|kind| kind.stored().is_history)
     }
 
     fn fills(&self) -> bool {
-        self.kinds_in_use.iter().any(|kind| self.is_filled(kind) || sweep_of(kind, self.version).is_some())
+        !self.swept.is_empty() || self.kinds_in_use.iter().any(|kind| self.is_filled(kind))
     }
 
     fn fill(&self, entity: EntityId, state: Option<&[u8]>) -> Option<Vec<Payload>> {
@@ -338,8 +220,8 @@ impl<L: Logic> Reach for Typed<L> {
                 payload.bytes.push(FILL);
                 events.push(payload);
             }
-            if let Some(sweep) = sweep_of(kind, self.version) {
-                events.extend((sweep.event)(entity, state?));
+            if self.swept.contains(&kind.number) {
+                events.extend(L::ask_sweep(self, kind, entity, state?));
             }
         }
         Some(events)
@@ -373,7 +255,7 @@ impl<L: Logic> Reach for Typed<L> {
         let kinds = self.kinds_in_use.iter().filter(|kind| kind.has(entity));
         // An index that is declared twice may enter an entity under one value, and then does so once.
         let entries: alloc::collections::BTreeSet<_> =
-            kinds.flat_map(|kind| ((kind.stored)().entries)(entity, state, self.version)).collect();
+            kinds.flat_map(|kind| (kind.stored().entries)(kind, entity, state, self.version)).collect();
         entries.iter().map(|(tree, entry)| tree.has(entry, page).then_some(tree.width as i64)).sum()
     }
 

@@ -46,7 +46,7 @@ impl<R: Reason> Rejection<R> {
     /// What answers call it, such as `not_found`.
     #[must_use]
     pub fn name(&self) -> &'static str {
-        words::<R>(self.number).unwrap_or_default()
+        words(R::NAMES, self.number).unwrap_or_default()
     }
 
     /// Whether it has this reason.
@@ -80,8 +80,8 @@ pub fn reject<T, R: Reason>(reason: R) -> Result<T, R> {
     Err(reason.into())
 }
 
-pub(crate) fn words<R: Reason>(number: u16) -> Option<&'static str> {
-    let authors: Option<&str> = R::NAMES.get(usize::from(number).checked_sub(1)?).copied();
+pub(crate) fn words(names: &[&'static str], number: u16) -> Option<&'static str> {
+    let authors: Option<&str> = names.get(usize::from(number).checked_sub(1)?).copied();
     authors.or_else(|| OwnReason::from_number(number).map(OwnReason::words))
 }
 

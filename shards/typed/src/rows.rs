@@ -7,12 +7,11 @@ use core::num::NonZeroU16;
 use assize_domain::EntityId;
 use assize_domain::reach::{Opened, View};
 
-use crate::data::{Reader, append_state, emit};
-use crate::entity::split_state;
+use crate::data::{Reader, append_state};
+use crate::entity::{MISFIT, split_state};
 use crate::id::{is_long, is_well_formed};
 use crate::index::IndexedState;
 use crate::reason::OwnReason;
-use crate::tx::MISFIT;
 use crate::{Data, Entity, Id, Result, index};
 
 pub(crate) struct Rows<'a> {
@@ -55,11 +54,7 @@ impl Found<'_> {
 impl<'a> Rows<'a> {
     /// Returns its number, from 1.
     pub(crate) fn keep_response(&self, response: &impl Data) -> NonZeroU16 {
-        let mut bytes = Vec::new();
-        emit(response, self.version, |piece| bytes.extend_from_slice(piece));
-        let mut responses = self.responses.borrow_mut();
-        responses.push(bytes);
-        u16::try_from(responses.len()).ok().and_then(NonZeroU16::new).expect("an event without end")
+        crate::guest::keep_response(&self.responses, response, self.version)
     }
 
     #[track_caller]

@@ -43,10 +43,32 @@ pub enum Shape {
 pub struct Part {
     /// Its name in JSON.
     pub name: &'static str,
-    /// The first version that has it.
+    /// The first version that has it. It is 0 for `#[added]`: every version knows such a field, and a value may lack it.
     pub since: u16,
     /// What it holds.
     pub shape: &'static Shape,
+}
+
+impl Part {
+    /// Whether a value may end before this field.
+    pub(crate) const fn is_added(&self) -> bool {
+        self.since != 1
+    }
+}
+
+/// What one `#[reach]` or `#[query]` says of one variant. The last that a version has counts.
+#[derive(Clone, Copy)]
+pub struct Reaches {
+    /// Its number.
+    pub variant: u8,
+    /// The first version that has this.
+    pub since: u16,
+    /// The most that its changes take.
+    pub kib: u8,
+    /// It changes nothing.
+    pub is_query: bool,
+    /// Kinds of which no event or state holds an id.
+    pub kinds: &'static [Kind],
 }
 
 /// The most that a value of some shape can take.
@@ -121,7 +143,7 @@ impl Shape {
     pub(crate) const fn is_open(&self) -> bool {
         match *self {
             Shape::Option(value) => value.is_open(),
-            Shape::Struct([.., last]) | Shape::Tuple([.., last]) => last.since > 1 || last.shape.is_open(),
+            Shape::Struct([.., last]) | Shape::Tuple([.., last]) => last.is_added() || last.shape.is_open(),
             Shape::Enum([first, rest @ ..]) => first.shape.is_open() || Shape::Enum(rest).is_open(),
             _ => false,
         }

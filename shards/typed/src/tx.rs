@@ -5,7 +5,8 @@ use core::ops::RangeBounds;
 use assize_domain::{Cell, EntityId, States};
 
 use crate::data::{Reader, store};
-use crate::entity::read_state;
+use crate::entity::{MISFIT, read_state};
+use crate::guest::Guest;
 use crate::id::{is_long, is_well_formed};
 use crate::reason::OwnReason;
 use crate::rows::Rows;
@@ -30,20 +31,26 @@ pub struct Tx<'a> {
     pub(crate) version: u16,
     /// In a version that reaches, this takes the place of the states and ids above.
     pub(crate) rows: Option<&'a Rows<'a>>,
+    /// In a module, this does.
+    pub(crate) guest: Option<&'a Guest>,
 }
 
 impl<'a> Tx<'a> {
     /// That of a version which reaches.
     pub(crate) fn reaching(rows: &'a Rows<'a>, now: Time) -> Tx<'a> {
-        Tx {
-            states: States::new(&mut []),
-            first: [EntityId(0); 2],
-            others: &[],
-            texts: &[],
-            now,
-            version: rows.version,
-            rows: Some(rows),
-        }
+        Tx { rows: Some(rows), ..Tx::empty(now, rows.version) }
+    }
+
+    #[inline(always)]
+    pub(crate) fn empty(now: Time, version: u16) -> Tx<'a> {
+        let states = States::new(&mut []);
+        Tx { states, first: [EntityId(0); 2], others: &[], texts: &[], now, version, rows: None, guest: None }
+    }
+
+    /// The compiler knows the answer, so a build has the code for only one of the two cases.
+    #[inline(always)]
+    pub(crate) fn guest(&self) -> Option<&'a Guest> {
+        if assize_imports::IS_MODULE { Some(self.guest.expect("a module has no other `Tx`")) } else { None }
     }
 
     /// The event's stream time: the same on every replica, and never earlier than that of the event before.
@@ -53,7 +60,7 @@ impl<'a> Tx<'a> {
         self.now
     }
 
-    /// The version of the logic that is in force for this event.
+    /// The version of the logic that is in force for this event. In a module it is the end of `VERSIONS`.
     #[must_use]
     #[inline]
     pub fn version(&self) -> u16 {
@@ -65,6 +72,9 @@ impl<'a> Tx<'a> {
     #[inline(always)]
     #[track_caller]
     pub fn find<T: Entity>(&self, id: Id<T>) -> Option<T> {
+        if let Some(guest) = self.guest() {
+            return guest.find(&id);
+        }
         if let Some(rows) = self.rows {
             return rows.find(id);
         }
@@ -88,6 +98,9 @@ impl<'a> Tx<'a> {
     #[inline]
     #[track_caller]
     pub fn create<T: Entity, R>(&mut self, id: Id<T>, state: T) -> Result<T, R> {
+        if let Some(guest) = self.guest() {
+            return guest.create(&id, &state).map(|()| state);
+        }
         if let Some(rows) = self.rows {
             return rows.create(&id, &state).map(|()| state);
         }
@@ -134,6 +147,9 @@ impl<'a> Tx<'a> {
         id: Id<T>,
         change: impl FnOnce(&mut T) -> Result<(), R>,
     ) -> Result<T, R> {
+        if let Some(guest) = self.guest() {
+            return guest.update(&id, change);
+        }
         if let Some(rows) = self.rows {
             return rows.update(id, change);
         }
@@ -152,6 +168,9 @@ impl<'a> Tx<'a> {
     #[inline]
     #[track_caller]
     pub fn remove<T: Entity, R>(&mut self, id: Id<T>) -> Result<T, R> {
+        if let Some(guest) = self.guest() {
+            return guest.remove(&id);
+        }
         let state: T = self.get(id)?;
         match self.rows {
             Some(rows) => rows.remove(id, &state),
@@ -167,6 +186,9 @@ impl<'a> Tx<'a> {
         index: Index<T, Order>,
         range: impl RangeBounds<Order>,
     ) -> Scan<'a, T> {
+        if self.guest().is_some() {
+            return index.scan_in_module(&range);
+        }
         let rows: &Rows<'a> = self.rows.expect("an event that scans needs `#[reach]`");
         rows.check_kind::<T>();
         index.scan(rows.view, self.version, &range)
@@ -181,6 +203,9 @@ impl<'a> Tx<'a> {
         &mut self,
         rules: impl FnOnce(&mut Tx<'a>) -> core::result::Result<T, E>,
     ) -> core::result::Result<T, E> {
+        if let Some(guest) = self.guest() {
+            return guest.attempt(|| rules(self));
+        }
         let view = self.rows.expect("an event that attempts needs `#[reach]`").view;
         let before = view.savepoint();
         rules(self).inspect_err(|_| view.roll_back(before))
@@ -191,6 +216,9 @@ impl<'a> Tx<'a> {
     #[must_use]
     #[track_caller]
     pub fn existed<T: Entity>(&self, id: Id<T>) -> bool {
+        if let Some(guest) = self.guest() {
+            return guest.existed(&id);
+        }
         self.rows.expect("an event that looks before its transaction needs `#[reach]`").existed(id)
     }
 
@@ -201,12 +229,18 @@ impl<'a> Tx<'a> {
     #[must_use]
     #[track_caller]
     pub fn fits<S: Step>(&self) -> bool {
+        if let Some(guest) = self.guest() {
+            return guest.fits(S::ENTITIES, S::state_bytes(self.version));
+        }
         let view = self.rows.expect("an event that asks what fits needs `#[reach]`").view;
         view.fits(S::ENTITIES, S::state_bytes(self.version))
     }
 
     /// Says that the rules will use this entity, so that several come from the disk at once. It changes no outcome.
     pub fn expect<T: Entity>(&self, id: Id<T>) {
+        if let Some(guest) = self.guest() {
+            return guest.expect(&id);
+        }
         self.rows.inspect(|rows| rows.view.expect(id.entity()));
     }
 
@@ -244,5 +278,3 @@ fn read<T: Entity>(id: Id<T>, cell: &Cell) -> Option<(usize, T)> {
     let (head, state) = read_state(id.0, cell.get()?).expect(MISFIT);
     Some((head.len(), state))
 }
-
-pub(crate) const MISFIT: &str = "a stored state does not fit its struct: only append fields, with `since`";

@@ -527,6 +527,7 @@ impl Replica {
                     self.quarantined = Some(quarantine);
                     self.seen.quarantines += 1;
                 }
+                Output::Module(output) => panic!("nobody publishes, and a core says {output:?}"),
                 Output::Scanned(..) => panic!("nobody asked for a walk"),
                 Output::Switch { ask, end } => self.told_switch(ask, &end),
                 Output::List(list) => {

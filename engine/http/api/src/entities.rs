@@ -66,6 +66,12 @@ pub struct DomainAnswer {
     pub versions: Vec<u16>,
     /// The JSON Schemas of the newest, under `event`, `states`, `response` and `reason`; `null` if it has none.
     pub schema: Option<Value>,
+    /// The types of the newest, if it is a typed domain. The engine's tools read and write its bytes by them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub description: Option<Value>,
+    /// Its code, if it was published as a module. The last of `versions` is then in force.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub module: Option<crate::ModuleStatus>,
 }
 
 /// What a query has found.

@@ -44,7 +44,7 @@ async fn judge(
 }
 
 async fn reached_by_leader(faces: &Faces) -> Option<u64> {
-    let domain: DomainId = faces.domains.iter().next()?.id();
+    let domain: DomainId = faces.domains().iter().next()?.id();
     // It tells nobody of the states.
     let reached = timeout(LEADER_WITHIN, listing::reached_by_leader(faces, domain)).await.ok()?.ok()?;
     Some(reached.0)

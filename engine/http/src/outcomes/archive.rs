@@ -19,8 +19,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use assize_domain::DomainRegistry;
 use assize_domain::notation::moment;
+use assize_gate::LiveDomains;
 use assize_node::Fresh;
 use assize_wal::follow::{Follower, read_record};
 use assize_wal::log::LogEnd;
@@ -55,7 +55,7 @@ pub struct OutcomesStart {
     /// Where older outcomes lie.
     pub index: OutcomeIndex,
     /// Say what outcomes returned.
-    pub domains: Arc<DomainRegistry>,
+    pub domains: LiveDomains,
     /// The slot of the newest checkpoint, and what was old enough then to be given up: if there is one.
     pub checkpoint: Option<(Slot, StreamTime)>,
 }
@@ -79,7 +79,7 @@ pub(super) struct Archive {
     /// Every log that has outcomes.
     logs: BTreeSet<LogId>,
     index: OutcomeIndex,
-    domains: Arc<DomainRegistry>,
+    domains: LiveDomains,
     kept_from: Slot,
     /// By shard: all that it published through here is in the index.
     written: Vec<Slot>,
@@ -236,6 +236,7 @@ impl Archive {
                 }
                 Step::Stripe(found) => {
                     let mut time = None;
+                    let domains = self.domains.get();
                     let given = found.outcomes(after, |stripe, position, outcome, (touched, tag), by| {
                         batch.after = After::Outcome(position);
                         let is_touched = |id| {
@@ -248,8 +249,8 @@ impl Archive {
                         }
                         let time = time.get_or_insert_with(|| moment::to_text(stripe.time.0));
                         let mut line =
-                            line_of(&self.domains, (stripe.time, time), position, outcome, touched, &by);
-                        line.kind = self.domains.event_kind(outcome.0, tag).map(Into::into);
+                            line_of(&domains, (stripe.time, time), position, outcome, touched, &by);
+                        line.kind = domains.event_kind(outcome.0, tag).map(Into::into);
                         line.timer =
                             (by.is_nobody() && self.routing.is_timer_key(outcome.0.key)).then_some(true);
                         form.outcome(&line, &mut batch.bytes);

@@ -147,7 +147,7 @@ pub(crate) async fn follow(
         {
             ahead::check(&faces, position).await?;
         }
-        subscribe(faces.outcomes.as_ref(), (&faces.board, &faces.domains), query, &headers).await
+        subscribe(faces.outcomes.as_ref(), (&faces.board, &faces.domains()), query, &headers).await
     };
     match subscribed.await {
         Ok(response) => response,

@@ -256,7 +256,7 @@ impl World {
             shards: 2,
             logs: Vec::from([(LOG, end)]),
             index,
-            domains: domains(),
+            domains: domains().into(),
             checkpoint,
         };
         Archive::open(start).expect("it can be read")
@@ -437,7 +437,7 @@ fn served(world: &World, ready: u64, quarantined: u64) -> Served {
         shards: 2,
         logs: Vec::from([(LOG, LogEnd::default())]),
         index: OutcomeIndex::default(),
-        domains: domains(),
+        domains: domains().into(),
         checkpoint: None,
     };
     let outcomes =

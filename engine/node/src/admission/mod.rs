@@ -63,6 +63,10 @@ pub(crate) struct Usher {
     pub(crate) limits: UsherLimits,
     pub(crate) bound: StripeBound,
     pub(crate) group_commit: GroupCommit,
+    /// A switch to a module waits for the events under way, so no new ones come in (Z8).
+    pub(crate) is_paused: bool,
+    /// The events that it looks at are those of this replica's publisher (Z6).
+    pub(crate) takes_catalog: bool,
     /// The highest ballot under which stripes were sealed: none is under it, or a lower one, again (P1).
     ballot_max: Ballot,
     /// One for each shard of this core.
@@ -104,6 +108,8 @@ impl Usher {
             ballot_max: Ballot::NONE,
             bound,
             group_commit: GroupCommit::default(),
+            is_paused: false,
+            takes_catalog: false,
             told_busy: 0,
             requests: 0,
             forwarders: Forwarders::default(),
@@ -226,6 +232,7 @@ impl Usher {
     /// then this core would refuse what that version allows.
     pub(crate) fn takes_nothing(&self, at: &Standing) -> bool {
         self.has_queue()
+            || self.is_paused
             || at.chosen == Slot::ZERO && at.is_admitting() && at.engine < self.domains.speaks().lowest
     }
 

@@ -14,6 +14,8 @@ pub(crate) struct StripeBound {
     /// So many events of the widest kind fit here, and at each replica that keeps changes.
     own: u32,
     least: u32,
+    /// The least that any peer has named.
+    of_peers: Option<u32>,
     changes_bytes_max: u64,
     state_bytes: usize,
 }
@@ -23,12 +25,29 @@ impl StripeBound {
     pub(crate) fn new(own: Option<u32>, domains: &DomainRegistry) -> StripeBound {
         let (own, state_bytes) =
             (own.unwrap_or(u32::MAX), domains.state_bytes_max().max(ENTITY_STATE_BYTES_MAX));
-        StripeBound { own, least: own, changes_bytes_max: changes_bytes_max(domains), state_bytes }
+        StripeBound {
+            own,
+            least: own,
+            of_peers: None,
+            changes_bytes_max: changes_bytes_max(domains),
+            state_bytes,
+        }
     }
 
     /// A peer has room for so many events of the widest kind.
     pub(crate) fn lower(&mut self, events: u32) {
         self.least = events.clamp(1, self.least);
+        self.of_peers = Some(self.of_peers.map_or(events, |least| least.min(events)));
+    }
+
+    /// Takes the place of the bound for other domains. Peers have the bytes that they had, for events of a new width.
+    pub(crate) fn follow(&mut self, earlier: &StripeBound) {
+        if let Some(events) = earlier.of_peers {
+            let bytes = |bound: &StripeBound| OUTCOME_BYTES_MAX + bound.changes_bytes_max;
+            self.lower(
+                events.min((u64::from(events) * bytes(earlier) / bytes(self)).try_into().unwrap_or(u32::MAX)),
+            );
+        }
     }
 
     /// Of events that name at most so many entities.
@@ -62,6 +81,7 @@ mod tests {
         let mut bound = StripeBound {
             own: 1150,
             least: 1150,
+            of_peers: None,
             changes_bytes_max: changes_bytes(16, 128),
             state_bytes: 128,
         };

@@ -39,6 +39,7 @@ pub(super) struct Validator<'a> {
     may_reach: bool,
     /// The caller takes the names in `entities`. An event needs only their homes (A26).
     needs_names: bool,
+    takes_catalog: bool,
     /// Of the last event, if it reaches.
     reached: Option<Reached>,
 }
@@ -46,7 +47,7 @@ pub(super) struct Validator<'a> {
 impl<'a> Validator<'a> {
     /// Also gives the Usher's batches, which the caller fills meanwhile.
     pub(super) fn of(usher: &'a mut Usher) -> (Validator<'a>, &'a mut [Batch]) {
-        let Usher { domains, logic, guard, limits, routing, entities, batches, .. } = usher;
+        let Usher { domains, logic, guard, limits, routing, entities, batches, takes_catalog, .. } = usher;
         let (guard, routing, homes) = (&**guard, *routing, Homes::NONE);
         (
             Validator {
@@ -61,6 +62,7 @@ impl<'a> Validator<'a> {
                 homes,
                 may_reach: false,
                 needs_names: false,
+                takes_catalog: *takes_catalog,
                 reached: None,
             },
             batches,
@@ -90,7 +92,9 @@ impl<'a> Validator<'a> {
         } = self;
         if last.is_none_or(|(last, _)| last != domain) {
             let found = logic.get(domain).and_then(|version| domains.get(LogicVersion { domain, version }));
-            *last = found.map(|found| (domain, found));
+            *last = found
+                .filter(|_| self.takes_catalog || !domains.is_catalog(domain))
+                .map(|found| (domain, found));
             *may_reach = domains.newest_of(domain).is_some_and(|newest| newest.reach().is_some());
             *homes = domains.homes(LogicVersion { domain, version: logic.get(domain).unwrap_or(0) });
         }

@@ -74,6 +74,21 @@ impl Clients {
         }
     }
 
+    /// From now on the core has these domains, and these limits.
+    pub(crate) fn adopt(&mut self, domains: Arc<DomainRegistry>, limits: &UsherLimits) {
+        self.domains = domains;
+        self.turns.resize(limits);
+    }
+
+    /// For now at most so many events may be inside (Z9).
+    pub(crate) fn trust_only(&mut self, events: u32) {
+        self.turns.trusted = events.clamp(1, self.turns.trusted);
+    }
+
+    pub(crate) fn trusted_events(&self) -> u32 {
+        self.turns.trusted
+    }
+
     /// From now on reads have these bounds.
     pub(crate) fn limit_reads(&mut self, limits: ReadLimits) {
         self.connections.limits = limits;

@@ -31,6 +31,8 @@ pub(crate) struct Turns {
     /// How many were given.
     count: u64,
     bucket: Option<Bucket>,
+    /// The limit is no higher while the rules of a module are new, or slow. Each answer raises it by one (Z9).
+    pub(super) trusted: u32,
 }
 
 /// A token bucket, while clients are slowed down for a peer (E5).
@@ -57,14 +59,20 @@ impl Turns {
             bounds: (least, most.max(least)),
             count: 0,
             bucket: None,
+            trusted: u32::MAX,
         }
+    }
+
+    /// Stripes have another size from now on.
+    pub(super) fn resize(&mut self, limits: &UsherLimits) {
+        self.bounds = Turns::new(limits).bounds;
     }
 
     /// What the core got done in the best of the last ten seconds (B18): so that what is inside waits for a second or
     /// so on a slow machine, and a short stall changes nothing.
     fn limit(&self) -> u32 {
         let best = self.answered.best().max(self.published.best());
-        best.clamp(self.bounds.0, self.bounds.1)
+        best.clamp(self.bounds.0, self.bounds.1).min(self.trusted)
     }
 
     /// The rate that clients had is halved so often.
@@ -99,6 +107,7 @@ impl Turns {
 
     pub(crate) fn note_answered(&mut self, events: u32, now: u64) {
         self.answered.note(events, now);
+        self.trusted = self.trusted.saturating_add(events);
     }
 
     pub(crate) fn note_published(&mut self, events: u32, now: u64) {

@@ -10,6 +10,7 @@
 //! | `run_on.rs` | stream time while it is ahead of the clocks |
 //! | `throttle.rs` | when clients are slowed down for a peer |
 //! | `versions.rs` | which versions of the domains' logic are in force |
+//! | `loading.rs`, `publishing.rs` | a slot waits for its module, and a leader orders one |
 //! | `replay.rs` | slots that recovery found |
 //! | `readiness.rs` | whether the replica can still serve |
 //! | `meetings.rs` | how a disk is noticed that was set back to an older copy |
@@ -26,8 +27,10 @@ mod clock_alarms;
 mod clocks;
 mod effects;
 mod leadership;
+mod loading;
 mod meetings;
 mod membership;
+mod publishing;
 mod readiness;
 mod replay;
 mod run_on;
@@ -57,9 +60,11 @@ pub(crate) use clocks::Clocks;
 pub(crate) use effects::DiskWork;
 pub(crate) use leadership::{Election, HandingToStop, Leadership, Lease, LogState};
 pub use leadership::{ElectionTimes, LeaseUse};
+pub(crate) use loading::Loading;
 pub(crate) use meetings::Meetings;
 pub use membership::survives;
 use membership::{Membership, NextSlot, View};
+use publishing::{Order, Publishing};
 use readiness::{GiveWay, Readiness, Signs};
 pub(crate) use replay::Replay;
 use run_on::RunOn;
@@ -72,6 +77,7 @@ pub use versions::{LogicStart, Program};
 
 use crate::limits::SHORT_OF_ROOM_NS;
 use crate::messages::{CoreMessage, ToControl};
+use crate::module_messages::ModuleNews;
 use crate::notices::Notice;
 use crate::outbox::{Outbox, To};
 use crate::output::{Output, StartAgain};
@@ -108,6 +114,8 @@ pub(crate) struct Control {
     /// This replica is quarantined (C5).
     doubted: bool,
     switch: Switch,
+    loading: Loading,
+    publishing: Publishing,
 }
 
 /// What the control core's part is made of.
@@ -118,6 +126,7 @@ pub(crate) struct ControlParts {
     pub(crate) leadership: Leadership,
     pub(crate) clocks: Clocks,
     pub(crate) logic: Logic,
+    pub(crate) loading: Loading,
     pub(crate) replay: Replay,
     pub(crate) meetings: Meetings,
     /// Chosen, executed and published through here.
@@ -165,6 +174,8 @@ impl Control {
             short_at: None,
             doubted: quarantined,
             switch: Switch::default(),
+            loading: start.loading,
+            publishing: Publishing::default(),
         }
     }
 
@@ -220,6 +231,7 @@ impl Control {
             ToControl::HandOver { ask, to } => {
                 self.leadership.take_hand_over(ask, to, &mut self.docket, at, out)
             }
+            ToControl::Module(news) => self.take_module_news(news, at, out),
             ToControl::Filled(version) => self.logic.handle_filled(version),
             ToControl::Switch { ask, to } => {
                 self.switch.handle_order(ask, to, &self.docket, &mut self.logic, out)
@@ -232,6 +244,22 @@ impl Control {
             ToControl::Health { core, ailment } => self.readiness.handle_core(core, ailment),
             ToControl::BadCertificate(is_bad) => self.readiness.bad_certificate = is_bad,
             ToControl::Drained(core) => self.leadership.drained_cores.push(core),
+        }
+    }
+
+    fn take_module_news(&mut self, news: ModuleNews, at: &Standing, out: &mut Outbox) {
+        match news {
+            ModuleNews::Switch { ask, to, follows } => {
+                self.publishing.handle_order(Order { ask, to, follows, ballot: at.ballot }, at, out);
+            }
+            ModuleNews::Drained(pause) => self.publishing.handle_drained(pause),
+            ModuleNews::Loaded(domains) => {
+                if let Some(logic) = self.logic.handle_loaded(&domains) {
+                    out.tell(Output::LogicMissing { slot: self.told.chosen.slot, logic });
+                }
+                self.loading.handle_loaded(domains, at, out);
+            }
+            ModuleNews::Adopted => self.loading.handle_adopted(),
         }
     }
 
@@ -478,7 +506,9 @@ impl Control {
         }
         let alone = self.coordinator.wants_slot() && takes_flag;
         let mut controls = self.logic.to_order();
-        if !takes_flag {
+        let module = self.publishing.to_order(self.docket.ballot(), self.logic.in_force());
+        controls.extend(module.filter(|_| !self.logic.is_switching()));
+        if !takes_flag || !self.loading.is_done() {
             controls.clear();
         }
         let (clock, tip, skew_ns) = (StreamTime(wall_ns), self.docket.tip_time(), self.clocks.skew_ns());

@@ -62,6 +62,7 @@ impl Control {
         let mut any = self.leadership.step_hand_over(&mut self.docket, at, out);
         any |= self.switch.step(&self.docket, &mut self.logic, out);
         any |= self.tell_chosen_slots(at, out);
+        self.publishing.step(self.docket.ballot(), self.logic.in_force(), at, out);
         any |= self.tell_published(out);
         any |= self.step_checkpoints(at, out);
         self.write_meetings(at);
@@ -96,7 +97,10 @@ impl Control {
             if !self.replay.is_ready(next) || !self.logic.is_complete() {
                 break;
             }
-            let Some(ordered) = self.docket.poll_chosen() else { break };
+            let Some(ordered) = self.loading.poll_slot(self.logic.in_force(), || self.docket.poll_chosen())
+            else {
+                break;
+            };
             assert_eq!(ordered.manifest.slot, next, "slots are told chosen in order");
             self.told.chosen = Chosen { slot: next, hash: ordered.hash };
             let Manifest { time, checkpoint: flagged, .. } = ordered.manifest;
@@ -119,11 +123,13 @@ impl Control {
             {
                 out.tell(Output::Removed);
             }
+            self.publishing.handle_told(&ordered.manifest, at, out);
             if let Some(logic) = missing {
                 out.tell(Output::LogicMissing { slot: next, logic });
             }
             any = true;
         }
+        self.loading.step(self.docket.watermarks().published, out);
         while let Some(below) = self.next_release() {
             out.send_all(at, || CoreMessage::Release { below });
         }
@@ -221,7 +227,7 @@ impl Control {
             out.send_all(at, || CoreMessage::Leader(leader));
             any = true;
         }
-        if self.doubted {
+        if self.doubted || !self.loading.is_done() || !self.logic.is_complete() {
             return any;
         }
         if leads && self.told.lead != ballot && !at.stopping {

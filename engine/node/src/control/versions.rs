@@ -16,7 +16,9 @@ use assize_domain::DomainRegistry;
 use assize_wire::canary::{self, Canary};
 use assize_wire::manifest::Manifest;
 use assize_wire::version::ENGINE;
-use assize_wire::{Control, EngineVersion, LogicVersion, LogicVersions, ReplicaId, ReplicaSet, Slot, Speaks};
+use assize_wire::{
+    Control, DomainId, EngineVersion, LogicVersion, LogicVersions, ReplicaId, ReplicaSet, Slot, Speaks,
+};
 
 use crate::notices::SwitchEnd;
 
@@ -81,6 +83,8 @@ pub(crate) struct Logic {
     formed: Option<Slot>,
     /// Ordered, and not in this program: the cores are told no slot above it.
     missing: Option<LogicVersion>,
+    /// The domains that come from the log and not from programs: the modules, and their catalog.
+    published: Vec<DomainId>,
 }
 
 impl Logic {
@@ -95,14 +99,39 @@ impl Logic {
         let LogicStart { program, wanted } = start;
         let (peers, ordered, formed, missing) = (BTreeMap::new(), None, None, None);
         let others = members.without(own);
-        let mut logic =
-            Logic { program, own, others, lock, ordered, wanted, in_force, peers, formed, missing };
+        let mut logic = Logic {
+            program,
+            own,
+            others,
+            lock,
+            ordered,
+            wanted,
+            in_force,
+            peers,
+            formed,
+            missing,
+            published: Vec::new(),
+        };
         accepted.for_each(|manifest| logic.handle_formed(manifest));
         logic
     }
 
     pub(crate) fn handle_connected(&mut self, peer: ReplicaId, has: Program) {
         self.peers.insert(peer, has);
+    }
+
+    /// The shell has added modules to the program. Returns what is in force, and is neither compiled in nor a module.
+    pub(super) fn handle_loaded(&mut self, domains: &DomainRegistry) -> Option<LogicVersion> {
+        self.program.logic = domains.versions().collect();
+        let published = domains.iter().filter(|it| it.module().is_some() || domains.is_catalog(it.id()));
+        self.published = published.map(|domain| domain.id()).collect();
+        self.missing = self.in_force.iter().find(|version| !self.program.has(*version));
+        self.missing
+    }
+
+    /// After the last slot that the cores were told.
+    pub(super) fn in_force(&self) -> &LogicVersions {
+        &self.in_force
     }
 
     pub(crate) fn handle_disconnected(&mut self, peer: ReplicaId) {
@@ -170,6 +199,7 @@ impl Logic {
         let domains = self
             .wanted
             .iter()
+            .filter(|wanted| !self.published.contains(&wanted.domain))
             .filter(higher)
             .filter_map(|wanted| self.towards(wanted))
             .filter(everywhere)
@@ -209,7 +239,8 @@ impl Logic {
 
     /// Whether a peer's program has all that is in force.
     pub(super) fn is_in_force_at(&self, peer: ReplicaId) -> bool {
-        self.peers.get(&peer).is_some_and(|program| self.in_force.iter().all(|version| program.has(version)))
+        let mut compiled = self.in_force.iter().filter(|version| !self.published.contains(&version.domain));
+        self.peers.get(&peer).is_some_and(|program| compiled.all(|version| program.has(version)))
     }
 
     /// A slot is accepted here.
@@ -246,7 +277,7 @@ fn of_engine(version: EngineVersion) -> LogicVersion {
 mod tests {
     use super::*;
     use alloc::vec;
-    use assize_wire::{DomainId, Hash, StreamTime};
+    use assize_wire::{Hash, StreamTime};
 
     const fn of(version: u16) -> LogicVersion {
         LogicVersion { domain: DomainId(1), version }

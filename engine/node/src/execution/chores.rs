@@ -32,6 +32,8 @@ pub(super) struct Chores {
     ask_at: Option<u64>,
     /// Saying that the disk gets on (E15).
     working_at: u64,
+    /// The fuel that the shards had spent when it was last looked at.
+    fuel_seen: u64,
 }
 
 impl Execution {
@@ -49,6 +51,12 @@ impl Execution {
             let (waited, has_come) = (shard.waits_for_disk(), shelf.bring(shard));
             any |= has_come;
             is_working |= waited && (has_come || checkpoint_has_read);
+        }
+        // Slow rules get on, too, and no other leader would run them faster (Z9).
+        let fuel = self.fuel_spent();
+        if fuel >= self.chores.fuel_seen + crate::limits::NOTABLE_FUEL {
+            self.chores.fuel_seen = fuel;
+            is_working = true;
         }
         if is_working
             && at.now.monotonic_ns >= self.chores.working_at

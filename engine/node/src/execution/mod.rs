@@ -28,6 +28,7 @@ use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use assize_domain::modules::Reply;
 use assize_shards::{Published, ReadRequest, Rehearsal, Shard};
 use assize_wal::BlockBuffer;
 use assize_wire::canary::{self, Canary};
@@ -281,6 +282,16 @@ impl Execution {
         }
     }
 
+    /// Reads entities of the catalog. The reply waits for no peer: hashes check a module, and a start needs it first.
+    pub(crate) fn read_catalog(&mut self, ask: u64, ids: &[assize_wire::EntityId]) {
+        self.shard(ShardId(0)).read_catalog(CATALOG_READS + ask, ids);
+    }
+
+    /// What modules have spent for the slots of this core.
+    pub(crate) fn fuel_spent(&self) -> u64 {
+        self.shards.iter().map(Shard::fuel_spent).sum()
+    }
+
     /// A connection is gone: its queries that have not ended are dropped (B28).
     pub(crate) fn abandon_queries(&mut self, connection: ConnectionRef, out: &mut Outbox) {
         for shard in &mut self.shards {
@@ -301,7 +312,10 @@ impl Execution {
     pub(crate) fn answer_reads(&mut self, seat: usize, at: &Standing, out: &mut Outbox) -> bool {
         let mut any = false;
         while let Some(answer) = self.shards[seat].poll_read() {
-            self.reads.answer(answer, at, out);
+            match answer.token.checked_sub(CATALOG_READS) {
+                Some(ask) => out.reply(ask, Reply::States(states_in_order(answer))),
+                None => self.reads.answer(answer, at, out),
+            }
             any = true;
         }
         any
@@ -329,3 +343,11 @@ impl Execution {
         self.reads.forget();
     }
 }
+
+pub(crate) fn states_in_order(mut answer: assize_shards::ReadAnswer) -> Vec<Option<Vec<u8>>> {
+    answer.states.sort_by_key(|(index, _)| *index);
+    answer.states.into_iter().map(|(_, state)| state).collect()
+}
+
+/// The tokens of clients' reads count up from 0, and those of the catalog from here.
+const CATALOG_READS: u64 = 1 << 63;

@@ -65,6 +65,7 @@ fn beginning() -> (Agreed, Retrace) {
         &recovered,
         Arc::new(domains),
         &guard,
+        |_, _, _| unreachable!("no module is in force"),
     );
     (agreed, states.expect("an empty state"))
 }
@@ -191,6 +192,7 @@ fn l6_w2_what_was_evaluated_is_founded_on_an_empty_device() {
         &recovered,
         Arc::new(domains),
         &guard,
+        |_, _, _| unreachable!("no module is in force"),
     );
     let mut restored = restored.expect("a state");
     assert_eq!((restored.digest(), restored.tip(), restored.counts()), (digest, tip, (300, 600)));

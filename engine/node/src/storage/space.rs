@@ -144,6 +144,17 @@ impl Room {
         Room { outcome_bytes_max, agreed_bytes: self.agreed_bytes.max(outcome_bytes_max), ..self }
     }
 
+    /// Takes the sizes of the room for other domains. It must be measured next.
+    pub(crate) fn resize(&mut self, other: &Room) {
+        self.usual_record_bytes = other.usual_record_bytes;
+        self.chunk_record_bytes = self.chunk_record_bytes.max(other.chunk_record_bytes);
+        self.event_bytes = other.event_bytes;
+        self.events_max = other.events_max;
+        self.outcome_bytes_max = other.outcome_bytes_max;
+        self.agreed_bytes = other.agreed_bytes;
+        self.backlog_bytes_max = self.backlog_bytes_max.max(other.backlog_bytes_max);
+    }
+
     /// So many outcomes of this size fit the segments of every replica, and their answers fit a frame (A9).
     pub(crate) fn agreed_events(&self, outcome_bytes: u64) -> u32 {
         (self.agreed_bytes / outcome_bytes) as u32

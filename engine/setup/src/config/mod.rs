@@ -164,6 +164,9 @@ pub struct Config {
     pub outcomes: Outcomes,
     /// The wall clock, and timers.
     pub time: Time,
+    /// How published rules run.
+    #[serde(skip_serializing_if = "Modules::is_default")]
+    pub modules: Modules,
     /// What is written to standard error.
     pub logging: Logging,
     /// Faults on purpose.
@@ -220,6 +223,7 @@ impl Default for Config {
             memory: Memory::default(),
             outcomes: Outcomes::default(),
             time: Time::default(),
+            modules: Modules::default(),
             logging: Logging::default(),
             rehearsal: Rehearsal::default(),
             logic: BTreeMap::new(),
@@ -489,6 +493,21 @@ pub struct Rehearsal {
 pub struct Outcomes {
     /// Each names the entities that its event changed, and their new states.
     pub changes: bool,
+}
+
+/// `[modules]`: how published rules run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Modules {
+    /// Whether this replica interprets them, also if its program has the compiler.
+    pub interpret: bool,
+}
+
+impl Modules {
+    /// A configuration that is written without the section suits older programs, too.
+    fn is_default(&self) -> bool {
+        *self == Modules::default()
+    }
 }
 
 /// `[time]`: the wall clock, and timers.

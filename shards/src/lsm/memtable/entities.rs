@@ -395,7 +395,7 @@ impl Entities {
         self.load_any(at).get()
     }
 
-    /// The state of an entity whose domain does not reach, to be copied.
+    /// What a record has in the place of its state.
     #[inline]
     pub(crate) fn load(&self, at: u32) -> State<'_> {
         let (head, bytes) = self.record(at).split_at(STATE);
@@ -412,6 +412,12 @@ impl Entities {
             record = self.record_mut(at);
         }
         let (head, bytes) = record.split_at_mut(STATE);
+        // The states of a module may be wider than the records, which the program's own domains have sized.
+        if head[MARK] == LARGE || state.len() > bytes.len() {
+            let before = self.present;
+            self.replace(at, state.get());
+            return self.present.cast_signed() - before.cast_signed();
+        }
         state.copy_to(bytes);
         let before = State { mark: core::mem::replace(&mut head[MARK], state.mark), bytes: &[] };
         let (tag, domain): (u8, u8) = (head[TAG], head[TAG + 1]);

@@ -14,12 +14,20 @@ struct Field {
     ty: Type,
     value: Tokens,
     descends: bool,
+    is_of_key: bool,
+    /// Its place in the key or in the state.
+    at: usize,
 }
 
 impl Field {
     /// Whether the source writes its type as `Name` or `Name<…>`.
     fn has_type(&self, name: &str) -> bool {
         matches!(&self.ty, Type::Path(ty) if ty.path.segments.last().is_some_and(|last| last.ident == name))
+    }
+
+    fn column(&self, is_needed: bool) -> Tokens {
+        let Field { is_of_key, at, .. } = self;
+        quote!(::assize_typed::derived::Column { is_of_key: #is_of_key, at: #at, is_needed: #is_needed })
     }
 
     fn is_unknown(&self) -> bool {
@@ -59,6 +67,9 @@ impl Index {
         let equal_names = self.equal.iter().map(|field| &field.name);
         let order_names = self.order.iter().map(|field| &field.name);
         let descends = self.order.iter().map(|field| field.descends);
+        let equal_columns =
+            self.equal.iter().map(|field| field.column(*is_sparse && field.has_type("Option")));
+        let order_columns = self.order.iter().map(|field| field.column(false));
         quote!(::assize_typed::derived::Declared {
             name: #name,
             since: #since,
@@ -66,6 +77,7 @@ impl Index {
             order: #order,
             order_bytes: #order.bytes_max(),
             fields: [&[#(::core::stringify!(#equal_names)),*], &[#(::core::stringify!(#order_names)),*]],
+            columns: [&[#(#equal_columns),*], &[#(#order_columns),*]],
             descends: &[#(#descends),*],
             is_sparse: #is_sparse,
             appends: #appends,
@@ -127,14 +139,21 @@ pub(crate) fn derive(
     state: &FieldsNamed,
     settings: &Settings,
 ) -> Result<(Tokens, Tokens)> {
-    let of_state = state.named.iter().filter_map(|field| {
+    let of_state = state.named.iter().enumerate().filter_map(|(at, field)| {
         let name = field.ident.clone()?;
-        Some(Field { value: quote!(self.#name), name, ty: field.ty.clone(), descends: false })
+        Some(Field {
+            value: quote!(self.#name),
+            name,
+            ty: field.ty.clone(),
+            descends: false,
+            is_of_key: false,
+            at,
+        })
     });
     let of_key = settings.fields.iter().cloned().enumerate().map(|(at, (name, ty))| {
-        let at = syn::Index::from(at);
-        let value = if settings.fields.len() == 1 { quote!(id.key()) } else { quote!(id.key().#at) };
-        Field { name, ty, value, descends: false }
+        let member = syn::Index::from(at);
+        let value = if settings.fields.len() == 1 { quote!(id.key()) } else { quote!(id.key().#member) };
+        Field { name, ty, value, descends: false, is_of_key: true, at }
     });
     let known: Vec<Field> = of_key.chain(of_state).collect();
     let attributes = input.attrs.iter().filter(|attribute| attribute.path().is_ident("index"));
@@ -279,6 +298,8 @@ fn find(named: &ParseNestedMeta<'_>, known: &[Field]) -> Result<Field> {
             ty: Type::Verbatim(error.clone()),
             value: quote!((#error)),
             descends: false,
+            is_of_key: false,
+            at: 0,
         }
     }))
 }

@@ -5,6 +5,7 @@ mod scan;
 mod tail;
 mod tree;
 
+pub(crate) use scan::Cursor;
 pub use scan::{Index, Scan};
 pub use tree::Tree;
 pub(crate) use tree::{ENTRY_BYTES_MAX, Entry};
@@ -27,7 +28,7 @@ use crate::{Entity, Id};
 use tree::Pages;
 
 /// What `#[index]` says. Several with one name fill the same trees.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct Declared {
     /// It is part of the names of the pages.
     pub name: &'static str,
@@ -41,12 +42,25 @@ pub struct Declared {
     pub order_bytes: usize,
     /// The names of both kinds of fields, for people.
     pub fields: [&'static [&'static str]; 2],
+    /// Where an entity has them.
+    pub columns: [&'static [Column]; 2],
     /// For each field of `order`, whether its highest value comes first.
     pub descends: &'static [bool],
     /// It leaves out an entity that has `None` in a field of `equal`.
     pub is_sparse: bool,
     /// Its trees have tails (A25).
     pub appends: bool,
+}
+
+/// Where an entity has one field of an index.
+#[derive(Clone, Copy, Debug)]
+pub struct Column {
+    /// It is a field of the key, and not of the state.
+    pub is_of_key: bool,
+    /// Its place there.
+    pub at: usize,
+    /// The index leaves out an entity that has `None` here.
+    pub is_needed: bool,
 }
 
 /// The values of `equal` and of `order`, as a state holds them.
@@ -83,7 +97,7 @@ impl Declared {
 
     /// The kind of the id that is all of `equal`, if the index appends and the names of that kind are hashes.
     #[inline(always)]
-    fn hashed_owner(&self) -> Option<&'static Kind> {
+    pub(crate) fn hashed_owner(&self) -> Option<&'static Kind> {
         let is_alone = matches!(self.equal, Shape::Tuple([_]));
         self.first_id().filter(|of| self.appends && is_alone && of.has_hashed_key())
     }
@@ -137,27 +151,47 @@ impl Declared {
     fn write_entry<T: Entity>(
         &self,
         id: &Id<T>,
+        fields: &Fields,
+        owner: Option<EntityId>,
+        entry: &mut Entry,
+    ) -> Tree {
+        let tree = self.begin_entry(&T::KIND, &id.1, fields, owner, entry);
+        entry.push(id);
+        entry.pad(tree.width);
+        tree
+    }
+
+    /// The same up to the id. `key` is that of the entity, if its kind has keys.
+    #[inline(always)]
+    pub(crate) fn begin_entry(
+        &self,
+        kind: &Kind,
+        key: &[u8],
         [equal, order]: &Fields,
         owner: Option<EntityId>,
         entry: &mut Entry,
     ) -> Tree {
-        let tree = self.tree_of(&T::KIND, equal, owner);
-        // Else a scan would find an id that it cannot reach.
-        if T::KIND.is_partitioned && T::KIND.partition.is_none() && self.first_id().is_some() {
-            let partition = T::KIND.key.map(|shape| key::partition(shape, &id.1));
-            assert!(
-                partition == Some(key::partition(self.equal, equal)),
-                "{id:?} must lie in the partition of the first id of its index `{}`",
-                self.name
-            );
-        }
+        let tree = self.tree_of(kind, equal, owner);
+        assert!(
+            self.lies_with(kind, key, equal),
+            "{}:{} must lie in the partition of the first id of its index `{}`",
+            kind.name,
+            key::to_text(kind, &mut Reader::stored(key)).unwrap_or_default(),
+            self.name
+        );
         write_sortable(self.order, order, entry);
         if self.descends.contains(&true) {
             *entry = self.directed(*entry);
         }
-        entry.push(id);
-        entry.pad(tree.width);
         tree
+    }
+
+    /// Whether the tree for these values lies in the entity's partition. Else a scan could not reach the entity.
+    #[inline(always)]
+    pub(crate) fn lies_with(&self, kind: &Kind, key: &[u8], equal: &[u8]) -> bool {
+        let follows_id = kind.is_partitioned && kind.partition.is_none() && self.first_id().is_some();
+        !follows_id
+            || kind.key.map(|shape| key::partition(shape, key)) == Some(key::partition(self.equal, equal))
     }
 
     /// Inverts the fields that descend, in the sortable form of all fields of `order` or of the first ones.
@@ -270,27 +304,38 @@ pub(crate) fn enter<T: Entity>(view: View<'_>, version: u16, id: &Id<T>, state: 
 }
 
 /// Moves an entity in its indexes. Where no indexed field has changed, it touches no page (A12).
-pub(crate) fn keep<T: Entity>(view: View<'_>, version: u16, id: &Id<T>, [old, new]: [Option<&T>; 2]) {
-    let kept = || T::INDEXES.iter().enumerate().filter(|(_, index)| index.since <= version);
+pub(crate) fn keep<T: Entity>(view: View<'_>, version: u16, id: &Id<T>, states: [Option<&T>; 2]) {
+    let fields = |state: &T, at: usize| fields_of(state, id, at);
+    move_entries(view, version, T::INDEXES, states, fields, |index, fields| index.entry(id, fields));
+}
+
+/// The same for states in any form. `fields_of` gives a state's fields for the index at a place.
+#[inline(always)]
+pub(crate) fn move_entries<State>(
+    view: View<'_>,
+    version: u16,
+    indexes: &[Declared],
+    [old, new]: [Option<&State>; 2],
+    fields_of: impl Fn(&State, usize) -> Option<Fields>,
+    entry_of: impl Fn(&Declared, &Fields) -> (Tree, Entry),
+) {
+    let kept = || indexes.iter().enumerate().filter(|(_, index)| index.since <= version);
     // An entity may have one entry twice, as a transfer from an account to itself does.
-    let has = |state: Option<&T>, index: &Declared, fields: &Fields| {
+    let has = |state: Option<&State>, index: &Declared, fields: &Fields| {
         state.is_some_and(|state| {
-            kept().any(|(at, other)| {
-                other.name == index.name && fields_of(state, id, at).as_ref() == Some(fields)
-            })
+            kept()
+                .any(|(at, other)| other.name == index.name && fields_of(state, at).as_ref() == Some(fields))
         })
     };
     for (at, index) in kept() {
-        if let Some(fields) =
-            old.and_then(|old| fields_of(old, id, at)).filter(|fields| !has(new, index, fields))
+        if let Some(fields) = old.and_then(|old| fields_of(old, at)).filter(|fields| !has(new, index, fields))
         {
-            let (tree, entry) = index.entry(id, &fields);
+            let (tree, entry) = entry_of(index, &fields);
             tree.remove(view, &entry);
         }
-        if let Some(fields) =
-            new.and_then(|new| fields_of(new, id, at)).filter(|fields| !has(old, index, fields))
+        if let Some(fields) = new.and_then(|new| fields_of(new, at)).filter(|fields| !has(old, index, fields))
         {
-            let (tree, entry) = index.entry(id, &fields);
+            let (tree, entry) = entry_of(index, &fields);
             tree.insert(view, &entry);
         }
     }
@@ -298,7 +343,7 @@ pub(crate) fn keep<T: Entity>(view: View<'_>, version: u16, id: &Id<T>, [old, ne
 
 pub(crate) fn entries<T: Entity>(entity: EntityId, state: &[u8], version: u16) -> Vec<(Tree, Entry)> {
     let (id, (_, state)) =
-        Id::stored(entity, state).zip(read_state::<T>(entity, state)).expect(crate::tx::MISFIT);
+        Id::stored(entity, state).zip(read_state::<T>(entity, state)).expect(crate::entity::MISFIT);
     let kept = T::INDEXES.iter().enumerate().filter(|(_, index)| index.since <= version);
     kept.filter_map(|(at, index)| Some(index.entry(&id, &fields_of(&state, &id, at)?))).collect()
 }
@@ -311,7 +356,7 @@ pub(crate) fn check(kinds: &[Kind], version: u16, states: &BTreeMap<EntityId, &[
         let entries = kinds
             .iter()
             .filter(|kind| kind.has(*entity))
-            .flat_map(|kind| ((kind.stored)().entries)(*entity, state, version));
+            .flat_map(|kind| (kind.stored().entries)(kind, *entity, state, version));
         entries.for_each(|(tree, entry)| _ = trees.entry(tree).or_default().insert(entry));
     }
     let mut unclaimed: Pages<'_> = states.clone();

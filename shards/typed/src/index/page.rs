@@ -27,7 +27,7 @@ use crate::key::fields;
 use crate::shape::Shape;
 
 pub(crate) fn query(kinds: &[Kind], scan: &IndexScan) -> Result<Payload, NotationError> {
-    let all = kinds.iter().flat_map(|kind| (kind.stored)().indexes.iter().map(move |index| (kind, index)));
+    let all = kinds.iter().flat_map(|kind| kind.stored().indexes.iter().map(move |index| (kind, index)));
     let mut found = all.clone().filter(|(kind, index)| {
         index.name == scan.index && scan.kind.as_ref().is_none_or(|name| name == kind.name)
     });
@@ -115,7 +115,8 @@ impl<'a> PageQuery<'a> {
         let [name, equal, after, until, from] =
             [(); 5].map(|()| take_state(*rest.split_off_first()?, &mut rest));
         let kind: &Kind = kinds.iter().find(|it| it.number == kind)?;
-        let index: &Declared = (kind.stored)()
+        let index: &Declared = kind
+            .stored()
             .indexes
             .iter()
             .find(|it| Some(it.name.as_bytes()) == name && it.is_whole_in(version))?;

@@ -1,5 +1,6 @@
 //! [`Scan`]: the ids in a range of an [`Index`].
 
+use alloc::vec::Vec;
 use core::marker::PhantomData;
 use core::ops::{Bound, RangeBounds};
 
@@ -13,7 +14,7 @@ use crate::{Data, Entity, Id};
 /// The entities of type `T` that have one value in the fields of `equal`, sorted by the fields `Order`.
 pub struct Index<T, Order> {
     declared: &'static Declared,
-    tree: Tree,
+    equal: Entry,
     types: PhantomData<fn(Order) -> T>,
 }
 
@@ -22,7 +23,7 @@ impl<T: Entity, Order: Data> Index<T, Order> {
     #[doc(hidden)]
     pub fn of(at: usize, equal: &impl Data) -> Index<T, Order> {
         let declared: &Declared = &T::INDEXES[at];
-        Index { declared, tree: declared.tree(&T::KIND, &Entry::EMPTY.and(equal)), types: PhantomData }
+        Index { declared, equal: Entry::EMPTY.and(equal), types: PhantomData }
     }
 
     #[track_caller]
@@ -32,44 +33,47 @@ impl<T: Entity, Order: Data> Index<T, Order> {
         version: u16,
         range: &impl RangeBounds<Order>,
     ) -> Scan<'a, T> {
-        let Index { declared, tree, .. } = *self;
-        let (name, since): (&str, u16) = (declared.name, declared.since);
-        assert!(
-            declared.is_whole_in(version),
-            "the index `{name}` is whole only after version {since}: check `tx.version()`"
-        );
-        assert!(
-            view.may_use(tree.root),
-            "the rules scanned `{name}` outside the partitions of the event's ids"
-        );
-        // A bound lies below or above all ids.
-        let bound = |bound: Bound<&Order>, is_end: bool| {
-            let byte: u8 = if matches!(bound, Bound::Included(_)) == is_end { u8::MAX } else { 0 };
-            bound.map(|order| {
-                let mut entry: Entry = declared.directed(sortable(declared.order, &Entry::EMPTY.and(order)));
-                entry.fill(byte, tree.width);
-                entry
-            })
-        };
-        Scan(
-            Cursor::new(
-                view,
-                &T::KIND,
-                tree,
-                [bound(range.start_bound(), false), bound(range.end_bound(), true)],
-            ),
-            PhantomData,
-        )
+        let cursor = Cursor::over(view, version, &T::KIND, self.declared, &self.equal, bounds(range));
+        Scan { cursor: Some(cursor), handle: 0, kind: PhantomData }
     }
+
+    pub(crate) fn scan_in_module<'a>(&self, range: &impl RangeBounds<Order>) -> Scan<'a, T> {
+        let mut request = Vec::with_capacity(128);
+        request.push(self.declared.name.len() as u8);
+        request.extend_from_slice(self.declared.name.as_bytes());
+        request.extend_from_slice(&self.equal);
+        for bound in bounds(range) {
+            let (tag, order) = match bound {
+                Bound::Unbounded => (assize_imports::UNBOUNDED, Entry::EMPTY),
+                Bound::Included(order) => (assize_imports::INCLUDED, order),
+                Bound::Excluded(order) => (assize_imports::EXCLUDED, order),
+            };
+            request.push(tag);
+            request.extend_from_slice(&order);
+        }
+        Scan { cursor: None, handle: assize_imports::scan(T::KIND.number, &request), kind: PhantomData }
+    }
+}
+
+fn bounds<Order: Data>(range: &impl RangeBounds<Order>) -> [Bound<Entry>; 2] {
+    [range.start_bound(), range.end_bound()].map(|bound| bound.map(|order| Entry::EMPTY.and(order)))
 }
 
 /// Gives ids in the order of their index, from both ends. It goes on from the last entry that it gave, so the rules
 /// may change the index meanwhile.
-pub struct Scan<'a, T>(Cursor<'a>, PhantomData<fn() -> T>);
+pub struct Scan<'a, T> {
+    cursor: Option<Cursor<'a>>,
+    /// In a module the engine has the cursor, under this number.
+    handle: u32,
+    kind: PhantomData<fn() -> T>,
+}
 
 impl<T: Entity> Scan<'_, T> {
     fn step(&mut self, reverse: bool) -> Option<Id<T>> {
-        let entry: Entry = self.0.next(reverse)?;
+        if assize_imports::IS_MODULE {
+            return Id::read(&mut Reader::stored(&assize_imports::next(self.handle, reverse)?));
+        }
+        let entry: Entry = self.cursor.as_mut()?.next(reverse)?;
         Id::read(&mut Reader::stored(&entry[entry.len() - T::KIND.key_bytes..]))
     }
 }
@@ -93,7 +97,7 @@ impl<T: Entity> DoubleEndedIterator for Scan<'_, T> {
 }
 
 /// The same without its type.
-pub(super) struct Cursor<'a> {
+pub(crate) struct Cursor<'a> {
     view: View<'a>,
     kind: Kind,
     tree: Tree,
@@ -102,6 +106,44 @@ pub(super) struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
+    /// That of a rule. `equal` and the bounds have the values of their fields, as a key holds them.
+    #[track_caller]
+    #[inline]
+    pub(crate) fn over(
+        view: View<'a>,
+        version: u16,
+        kind: &Kind,
+        index: &Declared,
+        equal: &[u8],
+        [start, end]: [Bound<Entry>; 2],
+    ) -> Cursor<'a> {
+        let Declared { name, since, .. } = index;
+        let tree = index.tree(kind, equal);
+        assert!(
+            index.is_whole_in(version),
+            "the index `{name}` is whole only after version {since}: check `tx.version()`"
+        );
+        assert!(
+            view.may_use(tree.root),
+            "the rules scanned `{name}` outside the partitions of the event's ids"
+        );
+        // A bound lies below or above all ids.
+        let bound = |bound: Bound<Entry>, is_end: bool| {
+            let byte: u8 = if matches!(bound, Bound::Included(_)) == is_end { u8::MAX } else { 0 };
+            bound.map(|order| {
+                let mut entry: Entry = index.directed(sortable(index.order, &order));
+                entry.fill(byte, tree.width);
+                entry
+            })
+        };
+        Cursor::new(view, kind, tree, [bound(start, false), bound(end, true)])
+    }
+
+    /// The id in one of its entries, with zeros behind a short key.
+    pub(crate) fn id_in<'e>(&self, entry: &'e [u8]) -> &'e [u8] {
+        &entry[entry.len() - self.kind.key_bytes..]
+    }
+
     pub(super) fn new(view: View<'a>, kind: &Kind, tree: Tree, bounds: [Bound<Entry>; 2]) -> Cursor<'a> {
         for bound in &bounds {
             if let Bound::Included(entry) | Bound::Excluded(entry) = bound {
@@ -111,7 +153,7 @@ impl<'a> Cursor<'a> {
         Cursor { view, kind: *kind, tree, bounds, given: 0 }
     }
 
-    pub(super) fn next(&mut self, reverse: bool) -> Option<Entry> {
+    pub(crate) fn next(&mut self, reverse: bool) -> Option<Entry> {
         let Cursor { view, tree, .. } = *self;
         let range = (self.bounds[0].as_ref(), self.bounds[1].as_ref());
         // Many scans want one id. The others get the rest of the leaf from the disk in one wait (A4).
@@ -129,7 +171,7 @@ impl<'a> Cursor<'a> {
     }
 
     pub(super) fn entity(&self, entry: &[u8]) -> Option<assize_domain::EntityId> {
-        ((self.kind.stored)().name)(&entry[entry.len() - self.kind.key_bytes..])
+        (self.kind.stored().name)(&self.kind, self.id_in(entry))
     }
 }
 

@@ -171,7 +171,15 @@ impl Replica {
         let disk = OfflineDisk { reader, identity: self.identity(), scratch };
         let memory = Memory { keys: Some(bytes / 8), entities: Some(bytes - bytes / 8), prewarm: false };
         let budget = memory.budget(&self.agreed, domains.state_bytes_max());
-        Ok(Retrace::restore(disk, budget, &self.agreed, recovered, domains, &guard)?)
+        Ok(Retrace::restore(
+            disk,
+            budget,
+            &self.agreed,
+            recovered,
+            domains,
+            &guard,
+            assize_module::load_offline,
+        )?)
     }
 
     /// Evaluates the slots above the checkpoint again, through `to` or the last that is known to be chosen. `tell` is

@@ -492,7 +492,12 @@ impl Coordinator {
                 let asks = self.connected.iter().any(is_silent).then_some(*ask_at);
                 [asks, stranded].into_iter().flatten().min()
             }
-            Stage::Fetching { again_at, .. } => self.offers.best().map(|_| *again_at),
+            Stage::Fetching { again_at, .. } => {
+                let is_usable = |(_, offer): &(ReplicaId, CheckpointOffer)| {
+                    !self.rebuilds || self.may_rebuild_from(offer)
+                };
+                self.offers.best().filter(is_usable).map(|_| *again_at)
+            }
             Stage::None | Stage::Taken(_) => stranded,
             Stage::Activating { .. } => None,
         }

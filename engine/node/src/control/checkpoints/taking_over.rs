@@ -118,7 +118,7 @@ impl Coordinator {
 
     /// E9: a peer offers only what `copies` replicas have reported (C7), so one peer is enough. This replica's log must
     /// reach back to it, so that what was accepted here goes on from there (R3).
-    fn may_rebuild_from(&self, offer: &CheckpointOffer) -> bool {
+    pub(super) fn may_rebuild_from(&self, offer: &CheckpointOffer) -> bool {
         offer.slot >= self.active_slot()
     }
 

@@ -1,0 +1,31 @@
+//! Rules that were published as a module.
+
+use serde::{Deserialize, Serialize};
+
+/// A module, as one replica runs it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct ModuleStatus {
+    /// The hash of its code, as the cluster stores it.
+    pub hash: String,
+    /// `compiler` or `interpreter`. No outcome depends on it.
+    pub runtime: String,
+}
+
+/// What a publish has come to.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct PublishAnswer {
+    /// The domain's name.
+    pub domain: String,
+    /// Its version that is in force.
+    pub version: u16,
+    /// That version evaluates all slots above this one. `null` if this request has changed nothing.
+    pub slot: Option<u64>,
+    /// The hash of its code, or `null` if it is compiled in.
+    pub hash: Option<String>,
+    /// Whether the wanted rules are in force. If not, a sweep must end first: send the same request again.
+    pub done: bool,
+}

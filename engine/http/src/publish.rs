@@ -1,0 +1,146 @@
+//! `PUT /v1/domains/{domain}/module` and `POST /v1/domains/{domain}/back`: an author changes a domain's rules.
+
+use std::sync::Arc;
+
+use assize_api::PublishAnswer;
+use assize_gate::{Entry, Happened, Port};
+use assize_node::access::{Caller, ModuleName, Right};
+use axum::Json;
+use axum::body::Bytes;
+use axum::extract::Path;
+use axum::extract::rejection::{JsonRejection, PathRejection};
+use axum::http::StatusCode;
+use serde::Deserialize;
+use tokio::sync::oneshot;
+
+use crate::guard::{Acting, require};
+use crate::order_problems::UpgradeProblem;
+use crate::whole::{Named, Whole, number, read};
+use crate::{Faces, Problem};
+
+/// Hands an order to the replica's publisher. False if too many wait there.
+pub type Publish = Arc<dyn Fn(PublishOrder) -> bool + Send + Sync>;
+
+/// One request of a caller who has the right.
+pub struct PublishOrder {
+    /// The name of the domain.
+    pub domain: String,
+    /// What it is to run.
+    pub wish: PublishWish,
+    /// Hears how it has ended.
+    pub ended: Box<dyn FnOnce(Result<PublishAnswer, NotPublished>) + Send>,
+}
+
+/// See [`PublishOrder::wish`].
+pub enum PublishWish {
+    /// This `.wasm` file.
+    Module(Vec<u8>),
+    /// The code before this version.
+    Back(u16),
+}
+
+/// Why the wanted rules are not in force, in words for their author.
+pub enum NotPublished {
+    /// The file is no module that any cluster takes.
+    BadModule(String),
+    /// This cluster does not take it as things stand.
+    Refused(String),
+    /// The caller should ask the leader.
+    NotLeading(String),
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct BackBody {
+    #[serde(deserialize_with = "number")]
+    from: u16,
+}
+
+impl Named for BackBody {
+    const NAME: &'static str = "an object with the version in force, such as {\"from\": 3}";
+}
+
+type Answer = Result<(StatusCode, Json<PublishAnswer>), Problem>;
+
+pub(crate) async fn module(
+    Acting(faces, caller): Acting,
+    path: Result<Path<String>, PathRejection>,
+    file: Bytes,
+) -> Answer {
+    let domain = permitted(&faces, &caller, path)?;
+    order(&faces, caller, domain, PublishWish::Module(file.into())).await
+}
+
+pub(crate) async fn back(
+    Acting(faces, caller): Acting,
+    path: Result<Path<String>, PathRejection>,
+    body: Result<Json<Whole<BackBody>>, JsonRejection>,
+) -> Answer {
+    let domain = permitted(&faces, &caller, path)?;
+    order(&faces, caller, domain, PublishWish::Back(read(body)?.from)).await
+}
+
+/// The domain in the path, if the caller may publish it (Z13).
+fn permitted(
+    faces: &Faces,
+    caller: &Caller,
+    path: Result<Path<String>, PathRejection>,
+) -> Result<String, Problem> {
+    let Path(domain) = path.map_err(|error| Problem::malformed(error.body_text()))?;
+    let name = ModuleName::of(&domain).ok_or_else(|| {
+        Problem::malformed(
+            "a domain's name has at most 64 lower-case letters, digits, - and _, and begins with a letter"
+                .into(),
+        )
+    })?;
+    if faces.gate.has_tls() {
+        require(&faces.gate, caller, Right::Publish(name))?;
+    } else if !caller.from.to_canonical().is_loopback() {
+        let why =
+            "without certificates only loopback may publish: do it on the leader's host, or set up `[tls]`";
+        faces.gate.note(Entry::refusal(Port::Http, caller.from, why));
+        return Err(Problem::denied(why.into()));
+    }
+    Ok(domain)
+}
+
+async fn order(faces: &Faces, caller: Caller, domain: String, wish: PublishWish) -> Answer {
+    let what = match &wish {
+        PublishWish::Module(file) => format!("publish {domain}, {} bytes", file.len()),
+        PublishWish::Back(from) => format!("publish {domain}, back from version {from}"),
+    };
+    let gate = Arc::clone(&faces.gate);
+    gate.note_now_and_then(Entry::of(Happened::Command, Port::Http, &caller, what.clone()));
+    let (answer, answered) = oneshot::channel();
+    // The publisher notes the end, so it is in the audit log also if the caller hangs up.
+    let ended = move |end: Result<PublishAnswer, NotPublished>| {
+        if let Some(words) = audited(&end) {
+            gate.note(Entry::of(Happened::Command, Port::Http, &caller, format!("{what}: {words}")));
+        }
+        drop(answer.send(end));
+    };
+    if !(faces.publish)(PublishOrder { domain, wish, ended: Box::new(ended) }) {
+        return Err(Problem::new(503, "Publishes wait", "other publishes are under way: try again".into()));
+    }
+    match answered.await.unwrap_or_else(|_| Err(NotPublished::NotLeading("this replica is stopping".into())))
+    {
+        Ok(answer) => Ok((if answer.done { StatusCode::OK } else { StatusCode::ACCEPTED }, Json(answer))),
+        Err(NotPublished::BadModule(why)) => Err(Problem::new(422, "Bad module", why)),
+        Err(NotPublished::Refused(why)) => Err(Problem::new(409, "Not published", why)),
+        Err(NotPublished::NotLeading(why)) => {
+            let leader = crate::status::leader_of(&faces.board.read().control);
+            Err(Problem::upgrade(UpgradeProblem::NotLeading { leader }, why))
+        }
+    }
+}
+
+/// Nothing for a request that has found nothing to do.
+fn audited(end: &Result<PublishAnswer, NotPublished>) -> Option<String> {
+    match end {
+        Ok(PublishAnswer { version, slot, hash, .. }) => {
+            Some(format!("version {version} after slot {}, hash {}", slot.as_ref()?, hash.as_ref()?))
+        }
+        Err(NotPublished::NotLeading(why)) => Some(why.clone()),
+        Err(_) => Some("refused".into()),
+    }
+}

@@ -1,0 +1,98 @@
+//! The thread that checks and publishes modules, one after the other.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use assize_api::PublishAnswer;
+use assize_domain::DomainRegistry;
+use assize_domain::modules::{Reply, Request};
+use assize_gate::LiveDomains;
+use assize_http::{NotPublished, PublishOrder, PublishWish};
+use assize_module::{
+    Candidate, EventLimits, Leader, Refusal, Replica, Runtime, Stage, Sweeping, Wish, at_once, publish,
+};
+use assize_wire::LogicVersion;
+use crossbeam_channel::Receiver;
+
+use super::line::Line;
+use crate::sweeper::Sweeps;
+
+pub(super) struct Publishing {
+    pub(super) line: Arc<Line>,
+    pub(super) runtime: Runtime,
+    pub(super) domains: LiveDomains,
+    pub(super) limits: EventLimits,
+    pub(super) sweeps: Sweeps,
+}
+
+impl Publishing {
+    pub(super) fn run(&self, orders: &Receiver<PublishOrder>) {
+        for PublishOrder { domain, wish, ended } in orders {
+            ended(self.carry_out(domain, &wish));
+        }
+    }
+
+    fn carry_out(&self, domain: String, wish: &PublishWish) -> Result<PublishAnswer, NotPublished> {
+        let began = Instant::now();
+        let wish = match wish {
+            PublishWish::Module(file) => {
+                Wish::Module(self.check(&domain, file).map_err(NotPublished::BadModule)?)
+            }
+            PublishWish::Back(from) => Wish::Back(*from),
+        };
+        let mut leader = OnePublish { publishing: self, checked_in: began.elapsed() };
+        match at_once(publish(&mut leader, &domain, &wish)) {
+            Ok(published) => Ok(PublishAnswer {
+                domain,
+                version: published.version,
+                slot: published.slot.map(|slot| slot.0),
+                hash: published.hash.map(|hash| hash.to_string()),
+                done: published.stage == Stage::InForce,
+            }),
+            Err(refusal @ Refusal::NotLeading) => Err(NotPublished::NotLeading(refusal.to_string())),
+            Err(refusal) => Err(NotPublished::Refused(refusal.to_string())),
+        }
+    }
+
+    fn check(&self, domain: &str, file: &[u8]) -> Result<Candidate, String> {
+        let candidate = Candidate::of(file, self.runtime)?;
+        // The caller's right is that for the name in the path.
+        if candidate.name() != domain {
+            return Err(format!("it has the rules of `{}`, not of `{domain}`", candidate.name()));
+        }
+        Ok(candidate)
+    }
+}
+
+struct OnePublish<'a> {
+    publishing: &'a Publishing,
+    /// A peer takes less time than this to load the module.
+    checked_in: Duration,
+}
+
+impl Replica for OnePublish<'_> {
+    async fn ask(&mut self, request: Request) -> Option<Reply> {
+        (&*self.publishing.line).ask(request).await
+    }
+}
+
+impl Leader for OnePublish<'_> {
+    fn domains(&self) -> Arc<DomainRegistry> {
+        self.publishing.domains.get()
+    }
+
+    fn limits(&self) -> EventLimits {
+        self.publishing.limits
+    }
+
+    fn sweeping(&mut self, logic: LogicVersion) -> Sweeping {
+        self.publishing.sweeps.start(logic).unwrap_or(Sweeping::UnderWay)
+    }
+
+    fn let_load(&mut self) {
+        std::thread::sleep(LOADED_WITHIN.min(2 * self.checked_in));
+    }
+}
+
+/// A replica that needs longer holds its slots back until it has the module.
+const LOADED_WITHIN: Duration = Duration::from_secs(1);

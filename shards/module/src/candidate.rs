@@ -1,0 +1,94 @@
+//! Checks a file that is to be published. What fails here never enters the log (Z5).
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use assize_domain::Domain;
+use assize_domain::modules::FUEL_MAX;
+use assize_typed::modules::{Code, DESCRIPTION_BYTES_MAX, Description, Export, Invocation, Types};
+use assize_wire::Hash;
+
+use crate::rewrite::{Unfit, rewrite};
+use crate::runtime::{Loaded, Runtime};
+
+/// A module that is rewritten, loads, and describes itself.
+#[derive(Clone)]
+pub struct Candidate {
+    pub(crate) code: Arc<Loaded>,
+    /// What it says of itself. It fills no index and runs no sweep: that depends on the version before it.
+    pub(crate) description: Description,
+}
+
+impl Candidate {
+    /// That of a `.wasm` file.
+    ///
+    /// # Errors
+    /// What is wrong with it, for its author.
+    pub fn of(file: &[u8], runtime: Runtime) -> Result<Candidate, String> {
+        Candidate::of_code(Loaded::of(rewrite(file).map_err(|Unfit(why)| why)?, runtime)?)
+    }
+
+    pub(crate) fn of_code(code: Arc<Loaded>) -> Result<Candidate, String> {
+        let call = |export: Export| Invocation { export, input: &[], number: 0, fuel: FUEL_MAX };
+        if code.call(&call(Export::Overflow), None, &mut |_| {}) == Ok(1) {
+            return Err("it was built without overflow checks, so its sums could wrap around: \
+                        set `overflow-checks = true` under [profile.release]"
+                .into());
+        }
+        let mut json = Vec::new();
+        code.call(&call(Export::Describe), None, &mut |output| json = output.to_vec())
+            .map_err(|why| format!("`describe` has failed: {why}"))?;
+        if json.len() > DESCRIPTION_BYTES_MAX {
+            return Err(format!(
+                "its description has {} bytes, and the limit is {DESCRIPTION_BYTES_MAX}",
+                json.len()
+            ));
+        }
+        let description = at_rest(Description::from_json(&json)?);
+        types_of(&description)?;
+        Ok(Candidate { code, description })
+    }
+
+    /// The name of its domain.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.description.name
+    }
+
+    /// It as the first version of its domain, outside any cluster. This waits for the compiler.
+    #[must_use]
+    pub fn domain(&self, version: u16) -> impl Domain + use<> {
+        self.code.compile();
+        types_of(&self.description).expect("they were checked").domain(version, Some(self.code.clone()))
+    }
+
+    /// Panics if a call on this thread has left anything behind (Z3).
+    pub fn check_invariants(&self) {
+        self.code.check_invariants();
+    }
+}
+
+/// A version of a domain for a tool that evaluates nothing, from the description that a replica serves.
+///
+/// # Errors
+/// What is wrong with the description.
+pub fn described(json: &[u8], version: u16) -> Result<Arc<dyn Domain>, String> {
+    Ok(Arc::new(types_of(&Description::from_json(json)?)?.domain(version, None)))
+}
+
+/// The same description once its indexes are whole and its sweeps are over.
+pub(crate) fn at_rest(mut description: Description) -> Description {
+    for kind in &mut description.kinds {
+        kind.sweeping = None;
+        kind.indexes.iter_mut().for_each(|index| index.filling = false);
+    }
+    description
+}
+
+/// Types are never freed, so each description gets them once. Most publishes change only rules.
+pub(crate) fn types_of(description: &Description) -> Result<Types, String> {
+    static MADE: Mutex<BTreeMap<Hash, Result<Types, String>>> = Mutex::new(BTreeMap::new());
+    let hash = Hash::of(description.to_json().as_bytes());
+    let mut made = MADE.lock().unwrap_or_else(PoisonError::into_inner);
+    made.entry(hash).or_insert_with(|| Types::of(description.clone())).clone()
+}

@@ -1,0 +1,239 @@
+//! Which description may follow another (Z10). Stored states, logged events and kept responses must read as before.
+
+use assize_typed::modules::{Description, EventType, Field, IdType, KindType, Type};
+
+/// Each change that is not allowed, with its remedy.
+pub(crate) fn breaches(old: &Description, new: &Description) -> Vec<String> {
+    let mut found = Breaches { old, new, found: Vec::new() };
+    if old.id != new.id {
+        found.add(format!("the domain's number was {0}: set `const ID: u16 = {0};`", old.id));
+    }
+    for kind in &old.kinds {
+        match new.kind(kind.number) {
+            Some(now) => found.compare_kinds(kind, now),
+            None => found.add(format!(
+                "the kind `{}` ({}) is gone: keep its number, and an event or a `#[reach(…)]` that names it",
+                kind.name, kind.number
+            )),
+        }
+    }
+    let kept = found.compare_names("the event ", &old.events, &new.events, |event| &event.name);
+    old.events.iter().zip(&new.events).take(kept).for_each(|(old, new)| found.compare_events(old, new));
+    found.compare_names("the reason ", &old.reasons, &new.reasons, |name| name);
+    found.compare("response", &old.response, &new.response);
+    found.found
+}
+
+struct Breaches<'a> {
+    old: &'a Description,
+    new: &'a Description,
+    found: Vec<String>,
+}
+
+impl Breaches<'_> {
+    fn add(&mut self, breach: String) {
+        self.found.push(breach);
+    }
+
+    fn compare_kinds(&mut self, old: &KindType, new: &KindType) {
+        let name = &old.name;
+        if *name != new.name {
+            return self.add(format!(
+                "kind {} was `{name}`, and is `{}`: keep the name and the number of a kind",
+                old.number, new.name
+            ));
+        }
+        for (has_changed, what) in [
+            (
+                old.id != new.id || old.has_default != new.has_default,
+                format!("other ids than {}", self.id_in_words(&old.id)),
+            ),
+            (
+                old.partitioned != new.partitioned || old.partition != new.partition,
+                "another partition".into(),
+            ),
+            (old.compact != new.compact, "a change of `compact`".into()),
+        ] {
+            if has_changed {
+                self.add(format!("`{name}` has {what}: keep the kind as it was, add a new one, and move the entities by a sweep"));
+            }
+        }
+        self.compare_fields(name, &old.fields, &new.fields);
+        let mut indexes: Vec<&String> = old.indexes.iter().map(|index| &index.name).collect();
+        indexes.sort();
+        indexes.dedup();
+        for index in indexes {
+            let [was, is] = [old, new].map(|kind| kind.indexes.iter().filter(|it| it.name == *index));
+            if !was.eq(is) {
+                self.add(format!("the index `{index}` of `{name}` has changed or is gone: keep it, and add one with a new name"));
+            }
+        }
+    }
+
+    fn compare_events(&mut self, old: &EventType, new: &EventType) {
+        let name = &old.name;
+        self.compare(name, &old.holds, &new.holds);
+        if (old.reach == Some(0)) != (new.reach == Some(0)) {
+            self.add(format!(
+                "`#[query]` of `{name}` has changed, and rights depend on that: add a new event instead"
+            ));
+        } else if let Some(kib) = old.reach.filter(|_| new.reach < old.reach) {
+            self.add(format!("the event `{name}` has less reach: keep `#[reach(kib = {kib})]`"));
+        }
+    }
+
+    /// Returns how many of the first ones have kept their places.
+    fn compare_names<T>(&mut self, what: &str, old: &[T], new: &[T], name: impl Fn(&T) -> &String) -> usize {
+        let kept = old.iter().zip(new).take_while(|(old, new)| name(old) == name(new)).count();
+        if let Some(lost) = old.get(kept).map(&name) {
+            self.add(match new.iter().any(|other| name(other) == lost) {
+                true => format!("{what}`{lost}` has moved: keep the order, and add new ones at the end"),
+                false => format!("{what}`{lost}` was removed or renamed: keep it, also if no rule uses it"),
+            });
+        }
+        kept
+    }
+
+    /// Compares fields or variants, and returns the new ones at their end.
+    fn compare_parts<'n>(&mut self, path: &str, old: &[Field], new: &'n [Field]) -> &'n [Field] {
+        let kept = self.compare_names(&format!("in `{path}`, "), old, new, |part| &part.name);
+        for (old, new) in old.iter().zip(new).take(kept) {
+            let path = format!("{path}.{}", old.name);
+            self.compare(&path, &old.holds, &new.holds);
+            if old.added != new.added {
+                let remedy = if old.added { "keep" } else { "remove" };
+                self.add(format!("`#[added]` decides the bytes of `{path}`: {remedy} that mark"));
+            }
+        }
+        if kept == old.len() { &new[kept..] } else { &[] }
+    }
+
+    fn compare_fields(&mut self, path: &str, old: &[Field], new: &[Field]) {
+        for field in self.compare_parts(path, old, new).iter().filter(|field| !field.added) {
+            self.add(format!(
+                "`{path}.{}` is new, so stored values lack it: make it an `Option` with `#[added]`",
+                field.name
+            ));
+        }
+    }
+
+    fn compare(&mut self, path: &str, old: &Type, new: &Type) {
+        match (old, new) {
+            (Type::Struct(old), Type::Struct(new)) => self.compare_fields(path, old, new),
+            (Type::Enum(old), Type::Enum(new)) => _ = self.compare_parts(path, old, new),
+            (Type::Option(old), Type::Option(new)) => self.compare(path, old, new),
+            (Type::List(old, was), Type::List(new, is)) | (Type::Array(old, was), Type::Array(new, is))
+                if was == is =>
+            {
+                self.compare(path, old, new);
+            }
+            (Type::Tuple(old), Type::Tuple(new)) if old.len() == new.len() => {
+                old.iter().zip(new).for_each(|(old, new)| self.compare(path, old, new));
+            }
+            _ if old == new => {}
+            _ => self.add(format!(
+                "`{path}` was {}, and is {}: keep its type, and add a field or a variant for the new one",
+                in_words(old, self.old),
+                in_words(new, self.new)
+            )),
+        }
+    }
+
+    fn id_in_words(&self, id: &IdType) -> String {
+        match id {
+            IdType::Number => "u64".into(),
+            IdType::Text(most) => format!("Text<{most}>"),
+            IdType::Key(key) => format!("the key {}", in_words(key, self.old)),
+        }
+    }
+}
+
+/// As an author writes it.
+fn in_words(holds: &Type, description: &Description) -> String {
+    let inner = |holds: &Type| in_words(holds, description);
+    match holds {
+        Type::Unit => "()".into(),
+        Type::Bool => "bool".into(),
+        Type::Unsigned(bits) => format!("u{bits}"),
+        Type::Signed(bits) => format!("i{bits}"),
+        Type::Decimal(scale) => format!("Decimal<{scale}>"),
+        Type::Time => "Time".into(),
+        Type::Uuid => "Uuid".into(),
+        Type::Text(most) => format!("Text<{most}>"),
+        Type::Label(most) => format!("Label<{most}>"),
+        Type::Id(number) => {
+            format!("Id<{}> of kind {number}", description.kind(*number).map_or("", |kind| &kind.name))
+        }
+        Type::Option(value) => format!("Option<{}>", inner(value)),
+        Type::List(item, most) => format!("List<{}, {most}>", inner(item)),
+        Type::Array(item, count) => format!("[{}; {count}]", inner(item)),
+        Type::Tuple(items) => format!("({})", items.iter().map(inner).collect::<Vec<_>>().join(", ")),
+        Type::Struct(_) => "a struct".into(),
+        Type::Enum(_) => "an enum".into(),
+    }
+}
+
+/// What the old code runs under while new indexes are filled, if `new` has any for a kind that exists (Z11). It has the
+/// new kinds, because such an index may use a new field.
+pub(crate) fn filling(old: &Description, new: &Description) -> Option<Description> {
+    let mut kinds = new.kinds.clone();
+    for kind in &mut kinds {
+        let before = old.kind(kind.number);
+        kind.timer = before.is_some_and(|before| before.timer);
+        let Some(before) = before else { continue };
+        kind.sweeps.clone_from(&before.sweeps);
+        for index in &mut kind.indexes {
+            index.filling = before.indexes.iter().all(|known| known.name != index.name);
+        }
+    }
+    let filling = Description { kinds, reaches: true, ..old.clone() };
+    fills(&filling).then_some(filling)
+}
+
+pub(crate) fn fills(description: &Description) -> bool {
+    description.kinds.iter().flat_map(|kind| &kind.indexes).any(|index| index.filling)
+}
+
+/// What the new code runs under: it runs each sweep that has not run, and remembers those that have.
+pub(crate) fn following(old: &Description, mut new: Description) -> Result<Description, String> {
+    new.reaches |= old.reaches;
+    for kind in &mut new.kinds {
+        let Some(before) = old.kind(kind.number) else { continue };
+        kind.sweeps.retain(|number| !before.sweeps.contains(number));
+        if kind.sweeps.len() > 1 {
+            return Err(format!(
+                "`{}` has the new sweeps {:?}: publish one at a time",
+                kind.name, kind.sweeps
+            ));
+        }
+        kind.sweeping = kind.sweeps.pop();
+        kind.sweeps = before.sweeps.iter().copied().chain(kind.sweeping).collect();
+        new.reaches |= kind.sweeping.is_some();
+    }
+    Ok(new)
+}
+
+/// The sweeps of this version have not ended. So a later module that has them runs them again.
+pub(crate) fn forget_sweeps(description: &mut Description) {
+    for kind in &mut description.kinds {
+        let unfinished = kind.sweeping.take();
+        kind.sweeps.retain(|number| Some(*number) != unfinished);
+    }
+}
+
+/// What earlier code runs under when it comes back: today's description, with its own timers and fuel (Z12).
+pub(crate) fn going_back(mut today: Description, earlier: &Description) -> Result<Description, String> {
+    today.fuel = earlier.fuel;
+    for kind in &mut today.kinds {
+        let known = earlier.kind(kind.number);
+        if known.is_some_and(|known| known.fields != kind.fields) {
+            return Err(format!(
+                "the kind `{}` has changed, so the earlier code cannot read its states: \
+                 revert the rule in the source, keep the type as it is, and publish that",
+                kind.name
+            ));
+        }
+        kind.timer = known.is_some_and(|known| known.timer);
+    }
+    Ok(today)
+}

@@ -1,0 +1,125 @@
+//! Makes the registry for the versions that are in force, from the replica's own entities (Z7).
+
+use std::fmt;
+use std::sync::Arc;
+
+use assize_domain::modules::{CATALOG, ReadCatalog, Reply, Request};
+use assize_domain::{Domain, DomainRegistry, LogicVersion, LogicVersions};
+use assize_typed::modules::Description;
+
+use crate::candidate::types_of;
+use crate::catalog::{Catalog, Record};
+use crate::replica::{Replica, Silent, at_once, read_blob, read_sealed};
+use crate::runtime::{Loaded, Runtime, fuel_spent};
+
+/// Loads the modules of one replica.
+pub struct Loader {
+    runtime: Runtime,
+    /// The version that was loaded last. A switch to it takes no time.
+    last: Option<(Record, Arc<dyn Domain>)>,
+}
+
+/// Why a replica cannot go on with the versions in force.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LoadError {
+    /// The replica ends.
+    Ended,
+    /// This module cannot be loaded here, and why.
+    Failed(LogicVersion, String),
+}
+
+impl From<Silent> for LoadError {
+    fn from(_: Silent) -> LoadError {
+        LoadError::Ended
+    }
+}
+
+impl fmt::Display for LoadError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            LoadError::Ended => f.write_str("the entities of the modules cannot be read"),
+            LoadError::Failed(logic, why) => write!(f, "the module for {logic} cannot be loaded: {why}"),
+        }
+    }
+}
+
+impl Loader {
+    /// One that has loaded nothing.
+    #[must_use]
+    pub fn new(runtime: Runtime) -> Loader {
+        Loader { runtime, last: None }
+    }
+
+    /// `domains` with the catalog, and with each of these versions that is a module. A module goes before a version of
+    /// the program with the same number, because not every replica need have that program.
+    ///
+    /// # Errors
+    /// [`LoadError`]
+    pub async fn load(
+        &mut self,
+        replica: &mut impl Replica,
+        mut domains: Arc<DomainRegistry>,
+        in_force: &LogicVersions,
+    ) -> Result<Arc<DomainRegistry>, LoadError> {
+        if domains.fuel_gauge().is_none() {
+            Arc::make_mut(&mut domains).adopt_catalog(Arc::new(Catalog), fuel_spent, in_force);
+        }
+        for logic in in_force.iter().filter(|logic| *logic != CATALOG) {
+            if domains.get(logic).is_none_or(|known| known.module().is_none())
+                && let Some(module) = self.prepare(replica, logic).await?
+            {
+                Arc::make_mut(&mut domains).adopt(module, in_force);
+            }
+        }
+        Ok(domains)
+    }
+
+    /// Loads one version, if it is a module. It need not be in force yet.
+    ///
+    /// # Errors
+    /// [`LoadError`]
+    pub async fn prepare(
+        &mut self,
+        replica: &mut impl Replica,
+        logic: LogicVersion,
+    ) -> Result<Option<Arc<dyn Domain>>, LoadError> {
+        let Some(record) = read_sealed(replica, logic).await? else { return Ok(None) };
+        if let Some((_, last)) =
+            self.last.as_ref().filter(|(of, last)| *of == record && last.version() == logic.version)
+        {
+            return Ok(Some(Arc::clone(last)));
+        }
+        let failed = |why: String| LoadError::Failed(logic, why);
+        let damaged = || failed("its entities do not have the bytes that were published".into());
+        let description = read_blob(replica, &record.description).await?.ok_or_else(damaged)?;
+        let types = Description::from_json(&description).and_then(|it| types_of(&it)).map_err(failed)?;
+        let code = read_blob(replica, &record.code).await?.ok_or_else(damaged)?;
+        let code = Loaded::of(code, self.runtime).map_err(failed)?;
+        code.compile_soon();
+        let module: Arc<dyn Domain> = Arc::new(types.domain(logic.version, Some(code)));
+        self.last = Some((record, Arc::clone(&module)));
+        Ok(Some(module))
+    }
+}
+
+/// [`Loader::load`] for the states of a replica that does not run. `read` gives those of entities of the catalog.
+///
+/// # Errors
+/// The text of a [`LoadError`].
+pub fn load_offline(
+    domains: Arc<DomainRegistry>,
+    in_force: &LogicVersions,
+    read: &mut ReadCatalog<'_>,
+) -> Result<Arc<DomainRegistry>, String> {
+    struct Offline<'a, 'r>(&'a mut ReadCatalog<'r>);
+
+    impl Replica for Offline<'_, '_> {
+        async fn ask(&mut self, request: Request) -> Option<Reply> {
+            let Request::Read(ids) = request else { return Some(Reply::NotLeading) };
+            self.0(&ids).map(Reply::States)
+        }
+    }
+
+    at_once(Loader::new(Runtime::Compiler).load(&mut Offline(read), domains, in_force))
+        .map_err(|error| error.to_string())
+}

@@ -1,0 +1,462 @@
+//! The steps of a publish, at the leader: compare, store, seal, switch, and remove old versions.
+//!
+//! Nothing counts before the switch, so a publish may end at any step. A new leader does not resume one: its author
+//! repeats it. That changes nothing if the module is in force already.
+
+use std::fmt;
+use std::sync::Arc;
+
+use assize_domain::modules::{CATALOG, Reply, Request};
+use assize_domain::{DomainId, DomainRegistry, EVENT_ENTITIES_MAX, EntityId, LogicVersion, LogicVersions};
+use assize_typed::modules::Description;
+use assize_wire::limits::DOMAINS_MAX;
+use assize_wire::{EngineVersion, Hash, Slot};
+
+use crate::candidate::{Candidate, at_rest, types_of};
+use crate::catalog::{self, Blob, EVENT_HEAD_BYTES, PIECE_BYTES, Record, Sort, creating, id, removing};
+use crate::changes;
+use crate::replica::{Replica, Silent, read, read_blob, read_sealed};
+use crate::runtime::{Loaded, Runtime};
+
+/// What a publisher needs of its replica, beside replies.
+pub trait Leader: Replica {
+    /// Its newest registry.
+    fn domains(&self) -> Arc<DomainRegistry>;
+
+    /// What the cluster allows an event.
+    fn limits(&self) -> EventLimits;
+
+    /// How far the sweep of a version is that has one.
+    fn sweeping(&mut self, logic: LogicVersion) -> Sweeping;
+
+    /// Gives the replicas some time to load a version that was just sealed. Clients would else wait for that.
+    fn let_load(&mut self);
+}
+
+/// The agreed limits of one event.
+#[derive(Clone, Copy, Debug)]
+pub struct EventLimits {
+    /// Of its payload.
+    pub bytes: usize,
+    /// Of its entities.
+    pub entities: usize,
+}
+
+/// How far a sweep is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sweeping {
+    /// It has ended.
+    Done,
+    /// It goes on.
+    UnderWay,
+    /// It waits at an entity whose event is not applied.
+    Stuck,
+}
+
+/// What an author wants.
+pub enum Wish {
+    /// This module.
+    Module(Candidate),
+    /// The code that came before this version, which must be in force. So a retry cannot go back twice.
+    Back(u16),
+}
+
+/// What a publish has come to.
+#[derive(Clone, Copy, Debug)]
+pub struct Published {
+    /// The version that is in force now.
+    pub version: u16,
+    /// The slot that has switched to it, unless it was in force before.
+    pub slot: Option<Slot>,
+    /// The hash of its code, if it is a module.
+    pub hash: Option<Hash>,
+    /// Whether that is what the author wants.
+    pub stage: Stage,
+}
+
+/// See [`Published::stage`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stage {
+    /// The wanted code is in force.
+    InForce,
+    /// A sweep must end first, perhaps the one for its new index. The author repeats the publish.
+    AwaitsSweep,
+}
+
+/// Why a publish has ended without its module.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// Each change that would misread what is stored.
+    Breaches(Vec<String>),
+    /// The cluster cannot take it as it stands, and why.
+    Impossible(String),
+    /// Another publish has come first.
+    Overtaken,
+    /// The log has not taken its entities.
+    NotStored,
+    /// This replica does not lead, or no longer. A switch that it has ordered may still be chosen.
+    NotLeading,
+}
+
+impl From<Silent> for Refusal {
+    fn from(_: Silent) -> Refusal {
+        Refusal::NotLeading
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Refusal::Breaches(all) => {
+                write!(f, "it would misread what the cluster has stored:\n- {}", all.join("\n- "))
+            }
+            Refusal::Impossible(why) => f.write_str(why),
+            Refusal::Overtaken => f.write_str("another version of this domain has come into force meanwhile"),
+            Refusal::NotStored => {
+                f.write_str("the log has not taken the module: see whether shard 0 or a disk is full")
+            }
+            Refusal::NotLeading => {
+                f.write_str("this replica does not lead, or has lost the lead during the publish")
+            }
+        }
+    }
+}
+
+/// Takes one step towards a wish for the domain of this name. A replica runs one publish at a time.
+///
+/// # Errors
+/// [`Refusal`]
+pub async fn publish(leader: &mut impl Leader, name: &str, wish: &Wish) -> Result<Published, Refusal> {
+    let Some(Reply::InForce(in_force)) = leader.ask(Request::InForce).await else {
+        return Err(Refusal::NotLeading);
+    };
+    let domains = leader.domains();
+    let together = check_cluster(&domains, &in_force, leader.limits()).map_err(Refusal::Impossible)?;
+    let current = Current::find(leader, &domains, &in_force, name).await?;
+    let next = match (wish, &current) {
+        (Wish::Module(new), None) => Next::first(new, &domains, &in_force).map_err(Refusal::Impossible)?,
+        (Wish::Module(new), Some(current)) => match current.towards(new)? {
+            Step::Stay(stage) => {
+                let hash = current.record.map(|record| record.code.hash);
+                return Ok(Published { version: current.logic.version, slot: None, hash, stage });
+            }
+            Step::Publish(next) => *next,
+        },
+        (Wish::Back(from), Some(current)) if *from == current.logic.version => current.back(leader).await?,
+        (Wish::Back(_), Some(_)) => return Err(Refusal::Overtaken),
+        (Wish::Back(_), None) => {
+            return Err(Refusal::Impossible(format!("the cluster has no domain `{name}`")));
+        }
+    };
+    types_of(&next.description).map_err(Refusal::Impossible)?;
+    let mut writer = Writer { leader, together };
+    if in_force.get(CATALOG.domain).is_none() {
+        writer.switch(CATALOG, None).await?;
+    }
+    let domain = DomainId(next.description.id);
+    let logic = writer.free_version(domain, domains.newest().get(domain).unwrap_or(0)).await?;
+    let record = writer.store(logic, &next, current.as_ref().and_then(|current| current.record)).await?;
+    writer.leader.let_load();
+    let slot = writer.switch(logic, in_force.get(domain)).await?;
+    // What this leaves behind, the next publish removes.
+    let _ = writer.remove_old(logic, record).await;
+    Ok(Published {
+        version: logic.version,
+        slot: Some(slot),
+        hash: Some(record.code.hash),
+        stage: next.stage,
+    })
+}
+
+/// Returns how many pieces one event takes.
+fn check_cluster(
+    domains: &DomainRegistry,
+    in_force: &LogicVersions,
+    limits: EventLimits,
+) -> Result<usize, String> {
+    if in_force.engine() < EngineVersion::V9 {
+        return Err(
+            "modules need engine version 9: finish the cluster's upgrade with `assizectl upgrade`".into()
+        );
+    }
+    if !domains.is_catalog(CATALOG.domain)
+        || domains.named(catalog::NAME).is_some_and(|id| id != CATALOG.domain)
+    {
+        return Err(
+            "a domain of this program has the number 255 or the name `modules`, which modules need".into()
+        );
+    }
+    if in_force.iter().filter(|logic| *logic != CATALOG).count() == DOMAINS_MAX {
+        return Err(TOO_MANY.into());
+    }
+    match (limits.bytes.saturating_sub(EVENT_HEAD_BYTES) / PIECE_BYTES)
+        .min(limits.entities)
+        .min(EVENT_ENTITIES_MAX)
+    {
+        0 => Err(format!(
+            "modules need a cluster that takes events of {} bytes",
+            EVENT_HEAD_BYTES + PIECE_BYTES
+        )),
+        together => Ok(together),
+    }
+}
+
+/// The version of a domain that is in force.
+struct Current {
+    logic: LogicVersion,
+    description: Description,
+    /// None if it is compiled in.
+    record: Option<Record>,
+    sweeping: Sweeping,
+}
+
+enum Step {
+    Stay(Stage),
+    Publish(Box<Next>),
+}
+
+/// The version that is to follow.
+struct Next {
+    code: NextCode,
+    description: Description,
+    previous: u16,
+    stage: Stage,
+}
+
+enum NextCode {
+    New(Arc<Loaded>),
+    Stored(Blob),
+}
+
+impl Next {
+    fn first(new: &Candidate, domains: &DomainRegistry, in_force: &LogicVersions) -> Result<Next, String> {
+        let Description { name, id, .. } = &new.description;
+        let holder = domains.newest_of(DomainId(*id)).map(|other| other.name()).filter(|other| other != name);
+        if let Some(other) = holder.or((DomainId(*id) == CATALOG.domain).then_some(catalog::NAME)) {
+            return Err(format!(
+                "the domain `{other}` has the number {id} already: set another `const ID: u16`"
+            ));
+        }
+        if in_force.iter().filter(|logic| *logic != CATALOG).count() + 1 == DOMAINS_MAX {
+            return Err(TOO_MANY.into());
+        }
+        let code = NextCode::New(Arc::clone(&new.code));
+        Ok(Next { code, description: new.description.clone(), previous: 0, stage: Stage::InForce })
+    }
+}
+
+impl Current {
+    async fn find(
+        leader: &mut impl Leader,
+        domains: &DomainRegistry,
+        in_force: &LogicVersions,
+        name: &str,
+    ) -> Result<Option<Current>, Refusal> {
+        let taken = || {
+            Refusal::Impossible(format!("no module can take the place of `{name}`: choose another `NAME`"))
+        };
+        if name == catalog::NAME {
+            return Err(taken());
+        }
+        let Some(logic) = in_force.iter().find(|logic| Some(logic.domain) == domains.named(name)) else {
+            return Ok(None);
+        };
+        let domain = domains.get(logic).ok_or(Refusal::Overtaken)?;
+        let json = domain.description().ok_or_else(taken)?;
+        let sweeps = domain.reach().is_some_and(|reach| reach.fills());
+        Ok(Some(Current {
+            logic,
+            description: Description::from_json(json.as_bytes()).map_err(Refusal::Impossible)?,
+            record: if domain.module().is_some() { read_sealed(leader, logic).await? } else { None },
+            sweeping: if sweeps { leader.sweeping(logic) } else { Sweeping::Done },
+        }))
+    }
+
+    /// Its description as the next version inherits it.
+    fn inherited(&self) -> Description {
+        let mut description = self.description.clone();
+        if self.sweeping == Sweeping::Done {
+            return at_rest(description);
+        }
+        changes::forget_sweeps(&mut description);
+        description
+    }
+
+    fn towards(&self, new: &Candidate) -> Result<Step, Refusal> {
+        let whole = at_rest(self.description.clone());
+        let breaches = changes::breaches(&whole, &new.description);
+        if !breaches.is_empty() {
+            return Err(Refusal::Breaches(breaches));
+        }
+        let old = self.inherited();
+        let description = changes::following(&old, new.description.clone()).map_err(Refusal::Impossible)?;
+        let has_code = self.record.is_some_and(|record| record.code.hash == Hash::of(&new.code.bytes));
+        if has_code && at_rest(description.clone()) == whole {
+            return Ok(Step::Stay(Stage::InForce));
+        }
+        // A sweep that is stuck may need just this module to go on.
+        if self.sweeping == Sweeping::UnderWay || changes::fills(&old) {
+            return Ok(Step::Stay(Stage::AwaitsSweep));
+        }
+        Ok(Step::Publish(Box::new(match (changes::filling(&old, &new.description), self.record) {
+            (None, record) => {
+                let previous = record.map_or(0, |_| self.logic.version);
+                Next {
+                    code: NextCode::New(Arc::clone(&new.code)),
+                    description,
+                    previous,
+                    stage: Stage::InForce,
+                }
+            }
+            (Some(description), Some(Record { code, previous, .. })) => {
+                Next { code: NextCode::Stored(code), description, previous, stage: Stage::AwaitsSweep }
+            }
+            (Some(_), None) => {
+                let why = "the rules in force are compiled in: publish them without the new index first, and then with it";
+                return Err(Refusal::Impossible(why.into()));
+            }
+        })))
+    }
+
+    /// It waits for no sweep, since the rules in force may do harm.
+    async fn back(&self, leader: &mut impl Leader) -> Result<Next, Refusal> {
+        let none = || {
+            Refusal::Impossible(
+                "the cluster keeps no earlier module of this domain: publish the earlier source".into(),
+            )
+        };
+        let version = self.record.ok_or_else(none)?.previous;
+        let record = read_sealed(leader, LogicVersion { version, ..self.logic }).await?.ok_or_else(none)?;
+        let code = read_blob(leader, &record.code).await?.ok_or_else(none)?;
+        let earlier = Loaded::of(code, Runtime::Interpreter)
+            .and_then(Candidate::of_code)
+            .map_err(Refusal::Impossible)?;
+        let description =
+            changes::going_back(self.inherited(), &earlier.description).map_err(Refusal::Impossible)?;
+        Ok(Next {
+            code: NextCode::Stored(record.code),
+            description,
+            previous: record.previous,
+            stage: Stage::InForce,
+        })
+    }
+}
+
+/// Changes the catalog. It reads back what it has sent, because only the states say what the log has taken.
+struct Writer<'a, L> {
+    leader: &'a mut L,
+    /// Pieces in one event.
+    together: usize,
+}
+
+impl<L: Leader> Writer<'_, L> {
+    /// The first one above `newest` that no publish has begun.
+    async fn free_version(&mut self, domain: DomainId, newest: u16) -> Result<LogicVersion, Refusal> {
+        for version in (newest..=u16::MAX).skip(1) {
+            let logic = LogicVersion { domain, version };
+            if read(self.leader, &[id(Sort::Record, logic)]).await? == [None] {
+                return Ok(logic);
+            }
+        }
+        Err(Refusal::Impossible("this domain has used all its 65,535 versions".into()))
+    }
+
+    async fn store(
+        &mut self,
+        logic: LogicVersion,
+        next: &Next,
+        current: Option<Record>,
+    ) -> Result<Record, Refusal> {
+        let json = next.description.to_json();
+        let mut unstored = Vec::new();
+        let mut blob_of = |sort: Sort, bytes: &[u8]| {
+            let new = Blob { sort, holder: logic, bytes: bytes.len() as u32, hash: Hash::of(bytes) };
+            current.iter().flat_map(Record::blobs).find(|known| known.hash == new.hash).unwrap_or_else(|| {
+                unstored.push((new.first(), bytes.to_vec()));
+                new
+            })
+        };
+        let code = match &next.code {
+            NextCode::New(code) => blob_of(Sort::Code, &code.bytes),
+            NextCode::Stored(code) => *code,
+        };
+        let record = Record {
+            code,
+            description: blob_of(Sort::Description, json.as_bytes()),
+            previous: next.previous,
+        };
+        self.create(id(Sort::Record, logic), &record.encode()).await?;
+        for (first, bytes) in unstored {
+            for (at, part) in bytes.chunks(STORED_TOGETHER * PIECE_BYTES).enumerate() {
+                self.create(catalog::behind(first, at * STORED_TOGETHER), part).await?;
+            }
+        }
+        self.create(id(Sort::Seal, logic), &[1]).await?;
+        Ok(record)
+    }
+
+    async fn create(&mut self, first: EntityId, bytes: &[u8]) -> Result<(), Refusal> {
+        let ids: Vec<EntityId> =
+            (0..bytes.len().div_ceil(PIECE_BYTES)).map(|piece| catalog::behind(first, piece)).collect();
+        for _ in 0..TRIES {
+            self.submit(creating(first, bytes, self.together).collect()).await?;
+            if let Some(pieces) = read(self.leader, &ids).await?.into_iter().collect::<Option<Vec<_>>>() {
+                return if pieces.concat() == bytes { Ok(()) } else { Err(Refusal::Overtaken) };
+            }
+        }
+        Err(Refusal::NotStored)
+    }
+
+    async fn submit(&mut self, events: Vec<Vec<u8>>) -> Result<(), Refusal> {
+        for events in events.chunks(STORED_TOGETHER) {
+            let Some(Reply::Stored) = self.leader.ask(Request::Store(events.to_vec())).await else {
+                return Err(Refusal::NotLeading);
+            };
+        }
+        Ok(())
+    }
+
+    async fn switch(&mut self, to: LogicVersion, follows: Option<u16>) -> Result<Slot, Refusal> {
+        match self.leader.ask(Request::Switch { to, follows }).await {
+            Some(Reply::Switched(slot)) => Ok(slot),
+            Some(Reply::Overtaken) => Err(Refusal::Overtaken),
+            _ => Err(Refusal::NotLeading),
+        }
+    }
+
+    /// Keeps the version in force, and the two that `--back` would take. An older slot meets its module in the states
+    /// of its own time, so no replay needs the others.
+    async fn remove_old(&mut self, in_force: LogicVersion, record: Record) -> Result<(), Refusal> {
+        let of = |version: u16| LogicVersion { version, ..in_force };
+        let before = read_sealed(self.leader, of(record.previous)).await?;
+        let kept_versions = [record.previous, before.map_or(0, |before| before.previous)];
+        let oldest = read_sealed(self.leader, of(kept_versions[1])).await?;
+        let kept: Vec<Blob> =
+            [Some(record), before, oldest].iter().flatten().flat_map(Record::blobs).collect();
+        let versions = in_force.version.saturating_sub(LOOKED_BACK)..in_force.version;
+        let old: Vec<LogicVersion> =
+            versions.filter(|version| !kept_versions.contains(version)).map(of).collect();
+        let ids: Vec<EntityId> = old.iter().map(|logic| id(Sort::Record, *logic)).collect();
+        let mut events = Vec::new();
+        for (logic, state) in old.into_iter().zip(read(self.leader, &ids).await?) {
+            let Some(record) = state.and_then(|state| Record::parse(logic.domain, &state)) else { continue };
+            events.extend(removing(id(Sort::Seal, logic), 1, 1));
+            for blob in record.blobs().iter().filter(|blob| !kept.contains(blob)) {
+                events.extend(removing(blob.first(), blob.pieces(), self.together));
+            }
+            events.extend(removing(id(Sort::Record, logic), 1, 1));
+        }
+        self.submit(events).await
+    }
+}
+
+const TOO_MANY: &str = "a cluster has at most 8 domains, and the catalog of its modules is one of them";
+
+/// Clients wait behind so many pieces.
+const STORED_TOGETHER: usize = 2048;
+
+/// The log may answer `busy`.
+const TRIES: usize = 3;
+
+/// Each publish removes old versions, so only those of publishes that failed lie further back than three.
+const LOOKED_BACK: u16 = 256;

@@ -1,0 +1,178 @@
+//! Runs rewritten code. Each thread has one instance of each module that it calls.
+//!
+//! A module is interpreted at once. With the feature `compiler` a thread of its own compiles it meanwhile, and each
+//! caller changes to the machine code between two calls. Both spend the same fuel, so nobody waits for that (Z4).
+
+mod context;
+mod instance;
+mod machine;
+
+use std::cell::{Cell, RefCell};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+
+use assize_domain::modules::ModuleFacts;
+use assize_typed::modules::{Code, Host, Invocation};
+use assize_wire::Hash;
+
+use instance::{Image, Instance, cause, host_fails};
+use machine::Translation;
+
+/// Whether this build can compile modules.
+pub const HAS_COMPILER: bool = cfg!(feature = "compiler");
+
+/// Machine code runs on its caller's stack. A thread with a smaller one than this interprets.
+pub const STACK_BYTES: usize = machine::CODE_STACK_BYTES + (8 << 20);
+
+/// The name of the thread that compiles. It catches its own panics.
+pub const COMPILER_THREAD: &str = "compiler";
+
+/// How a program runs modules. No outcome depends on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Runtime {
+    /// It interprets them.
+    Interpreter,
+    /// It compiles them if the build can, and interprets them until then.
+    Compiler,
+}
+
+/// All fuel that modules have spent on this thread.
+#[must_use]
+pub fn fuel_spent() -> u64 {
+    SPENT.get()
+}
+
+/// Rewritten code that is ready for calls.
+pub(crate) struct Loaded {
+    this: Weak<Loaded>,
+    hash: Hash,
+    runtime: Runtime,
+    pub(crate) bytes: Vec<u8>,
+    image: Image,
+    interpreted: Box<dyn Translation>,
+    /// Set when the compiler has ended, or is not going to run.
+    compiled: OnceLock<Option<Box<dyn Translation>>>,
+}
+
+/// The instance that a thread has of a module.
+struct Kept {
+    module: Weak<Loaded>,
+    instance: Instance,
+    awaits_compiler: bool,
+}
+
+thread_local! {
+    static SPENT: Cell<u64> = const { Cell::new(0) };
+    /// A call takes its instance out, so one that unwinds leaves none behind that is not reset.
+    static KEPT: RefCell<Vec<Kept>> = const { RefCell::new(Vec::new()) };
+}
+
+/// All that this process has. So the check of a publish, the loader and `--back` share one translation.
+static LOADED: Mutex<Vec<Weak<Loaded>>> = Mutex::new(Vec::new());
+
+impl Loaded {
+    pub(crate) fn of(bytes: Vec<u8>, runtime: Runtime) -> Result<Arc<Loaded>, String> {
+        let hash = Hash::of(&bytes);
+        let all = || LOADED.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) =
+            all().iter().filter_map(Weak::upgrade).find(|it| it.hash == hash && it.runtime == runtime)
+        {
+            return Ok(known);
+        }
+        let interpreted = machine::interpreter::translate(&bytes)?;
+        let image = Image::of(&*interpreted)?;
+        let compiled =
+            if HAS_COMPILER && runtime == Runtime::Compiler { OnceLock::new() } else { None.into() };
+        let loaded = Arc::new_cyclic(|this| Loaded {
+            this: this.clone(),
+            hash,
+            runtime,
+            bytes,
+            image,
+            interpreted,
+            compiled,
+        });
+        all().retain(|known| known.strong_count() > 0);
+        all().push(Arc::downgrade(&loaded));
+        Ok(loaded)
+    }
+
+    /// Has it compiled in the background. One module is compiled at a time, and none that is gone by its turn.
+    pub(crate) fn compile_soon(&self) {
+        static TURN: Mutex<()> = Mutex::new(());
+        let module = self.this.clone();
+        let compile = move || {
+            let _turn = TURN.lock();
+            module.upgrade().inspect(|module| module.compile());
+        };
+        if self.compiled.get().is_none() {
+            // Without a thread the module stays interpreted.
+            drop(
+                std::thread::Builder::new()
+                    .name(COMPILER_THREAD.into())
+                    .stack_size(STACK_BYTES)
+                    .spawn(compile),
+            );
+        }
+    }
+
+    /// Returns when the compiler has ended.
+    pub(crate) fn compile(&self) {
+        #[cfg(feature = "compiler")]
+        self.compiled.get_or_init(|| {
+            let translate = std::panic::AssertUnwindSafe(|| machine::compiler::translate(&self.bytes).ok());
+            std::panic::catch_unwind(translate).ok().flatten()
+        });
+    }
+
+    #[inline]
+    fn take_instance(&self) -> Kept {
+        let kept = KEPT.with_borrow_mut(|all| {
+            let at = all.iter().rposition(|kept| kept.module.ptr_eq(&self.this))?;
+            Some(all.swap_remove(at))
+        });
+        kept.filter(|kept| !kept.awaits_compiler || self.compiled.get().is_none())
+            .unwrap_or_else(|| self.instantiate())
+    }
+
+    #[cold]
+    fn instantiate(&self) -> Kept {
+        KEPT.with_borrow_mut(|all| all.retain(|kept| kept.module.strong_count() > 0));
+        let compiled = self.compiled.get();
+        let usable = compiled.and_then(Option::as_deref).filter(|_| context::stack_bytes() >= STACK_BYTES);
+        // Machine code reserves gigabytes of addresses, which a limit of the process may refuse.
+        let instance =
+            usable.and_then(|compiled| Instance::new(compiled, &self.image).ok()).unwrap_or_else(|| {
+                Instance::new(&*self.interpreted, &self.image).unwrap_or_else(|why| host_fails(&why))
+            });
+        Kept { module: self.this.clone(), instance, awaits_compiler: compiled.is_none() }
+    }
+
+    /// Panics if this thread's instance differs from a new one.
+    pub(crate) fn check_invariants(&self) {
+        let mut kept = self.take_instance();
+        kept.instance.check_invariants(&self.image);
+        KEPT.with_borrow_mut(|all| all.push(kept));
+    }
+}
+
+impl Code for Loaded {
+    fn call(
+        &self,
+        call: &Invocation<'_>,
+        host: Option<&mut dyn Host>,
+        output: &mut dyn FnMut(&[u8]),
+    ) -> Result<u16, String> {
+        let mut kept = self.take_instance();
+        let ended = kept.instance.call(&self.image, call, host, output);
+        let is_reset = kept.instance.reset(&self.image);
+        SPENT.set(SPENT.get() + kept.instance.spent);
+        if is_reset {
+            KEPT.with_borrow_mut(|all| all.push(kept));
+        }
+        ended.map_err(|stopped| cause(stopped, call.fuel))
+    }
+
+    fn facts(&self) -> ModuleFacts {
+        ModuleFacts { hash: self.hash, is_compiled: matches!(self.compiled.get(), Some(Some(_))) }
+    }
+}
