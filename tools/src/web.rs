@@ -108,6 +108,11 @@ impl Web {
         self.begin(address, path, Agent::post).content_type("application/json")
     }
 
+    /// Begins a `PUT`.
+    pub fn put(&self, address: &str, path: &str) -> RequestBuilder<WithBody> {
+        self.begin(address, path, Agent::put)
+    }
+
     /// The JSON at a path, or the answer to posting `body` there.
     ///
     /// # Errors
