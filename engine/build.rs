@@ -1,16 +1,53 @@
 //! Puts the commit into `assize --version`. In a debug build, without git, or outside a checkout, the commit is
-//! "unknown".
+//! "unknown". Also lists the sources that `assize new --module` writes.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{env, fs, io};
 
-fn main() {
+/// The crates that a module's crate gets whole: the folder there, and the one here.
+const WHOLE: [(&str, &str); 4] = [
+    ("domain", "shards/domain"),
+    ("typed", "shards/typed"),
+    ("derive", "shards/typed/derive"),
+    ("imports", "shards/typed/imports"),
+];
+
+fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
+    name_commit();
+    let mut entries = Vec::new();
+    for (name, folder) in WHOLE {
+        println!("cargo::rerun-if-changed=../{folder}/src");
+        for part in ["Cargo.toml", "src"] {
+            list(&format!("{name}/{part}"), &format!("{folder}/{part}"), &mut entries)?;
+        }
+    }
+    entries.sort();
+    let out = PathBuf::from(env::var_os("OUT_DIR").expect("Cargo sets it"));
+    fs::write(out.join("library.rs"), format!("embedded! {{\n{}}}", entries.concat()))
+}
+
+/// Adds an entry for `src/new/library.rs` for each source at or below `from`.
+fn list(to: &str, from: &str, entries: &mut Vec<String>) -> io::Result<()> {
+    let path = Path::new("..").join(from);
+    if path.is_dir() {
+        for entry in fs::read_dir(path)? {
+            let name = entry?.file_name();
+            list(&format!("{to}/{}", name.display()), &format!("{from}/{}", name.display()), entries)?;
+        }
+    } else if path.is_file() && path.extension().is_some_and(|ending| ending == "rs" || ending == "toml") {
+        entries.push(format!("{to:?} = {from:?},\n"));
+    }
+    Ok(())
+}
+
+fn name_commit() {
     println!("cargo::rerun-if-env-changed=ASSIZE_COMMIT");
     // A packager who builds from an archive names the commit in the environment.
-    let commit = std::env::var("ASSIZE_COMMIT").ok().filter(|commit| !commit.is_empty());
+    let commit = env::var("ASSIZE_COMMIT").ok().filter(|commit| !commit.is_empty());
     // Otherwise each commit would build the engine and all its tests again.
-    if commit.is_none() && std::env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
+    if commit.is_none() && env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
         return println!("cargo::rustc-env=ASSIZE_COMMIT=unknown");
     }
     let commit = commit.or_else(|| git(&["rev-parse", "--short=12", "HEAD"]));

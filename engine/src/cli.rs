@@ -7,6 +7,7 @@ use assize_wire::Slot;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 pub use crate::deploy::{ClusterCommand, InstallCommand};
+pub use crate::publish::PublishCommand;
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -59,6 +60,8 @@ pub enum Command {
     Token,
     /// Write a crate with a domain of your own, to begin with
     New(NewCommand),
+    /// Build the module in this folder, and put its rules in force in a running cluster
+    Publish(PublishCommand),
     /// Read events from Kafka and write outcomes to it: runs assize-kafka
     #[command(disable_help_flag = true)]
     Kafka {
@@ -89,7 +92,14 @@ pub struct FormatCommand {
 #[derive(Clone, Debug, PartialEq, Args)]
 pub struct NewCommand {
     /// The name of the folder, the crate, the program and the domain
-    pub name: String,
+    #[arg(required_unless_present = "refresh")]
+    pub name: Option<String>,
+    /// Write a module for `assize publish`, in place of a program that holds the engine
+    #[arg(long, conflicts_with = "source")]
+    pub module: bool,
+    /// In a module's crate: replace the folder assize/ with the libraries of this program
+    #[arg(long, conflicts_with_all = ["name", "source", "template"])]
+    pub refresh: bool,
     /// A clone of Assize, which the crate depends on [default: the one that this program was built from]
     #[arg(long, value_name = "DIR")]
     pub source: Option<PathBuf>,

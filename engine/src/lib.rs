@@ -44,6 +44,7 @@ mod modules;
 mod new;
 #[doc(hidden)]
 pub mod program;
+mod publish;
 mod purger;
 mod questions;
 mod rdma;

@@ -1,5 +1,7 @@
 //! `assize new`: writes `engine/template/` as a crate of its own, under another name.
 
+mod library;
+
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,8 +20,13 @@ macro_rules! files {
     };
 }
 
-/// Those of every template.
-const SHARED: &[File] = files!("template": "Cargo.toml", "clippy.toml", "src/main.rs",);
+/// Those of every module.
+const MODULE: &[File] = &[
+    File { path: "Cargo.toml", text: include_str!("../template/module/manifest.toml") },
+    File { path: "src/main.rs", text: include_str!("../template/module/main.rs") },
+];
+/// Those of every program that holds the engine.
+const PROGRAM: &[File] = files!("template": "Cargo.toml", "clippy.toml", "src/main.rs",);
 const BANK: &[File] = files!("template": "src/lib.rs", "tests/logic.rs",);
 const LEDGER: &[File] = files!("ledger":
     "src/lib.rs",
@@ -60,7 +67,8 @@ const TAKEN: &str = "account alloc as assize assize-kafka assize-kit assize-type
 
 /// Writes the crate, and returns what to tell its author.
 pub(crate) fn new(command: &NewCommand) -> Result<String, String> {
-    let (name, folder): (&str, &Path) = (&command.name, Path::new(&command.name));
+    let Some(name) = &command.name else { return refresh() };
+    let folder = Path::new(name);
     let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_');
     if !name.starts_with(|first: char| first.is_ascii_lowercase()) || !name.bytes().all(is_allowed) {
         return Err(format!(
@@ -71,54 +79,90 @@ pub(crate) fn new(command: &NewCommand) -> Result<String, String> {
     if TAKEN.split(' ').chain(of_template.split(' ')).any(|taken| taken == name.replace('_', "-")) {
         return Err(format!("Rust or the example uses the name '{name}' already; choose another one"));
     }
-    let built_from: PathBuf = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let source: &Path = command.source.as_ref().unwrap_or(&built_from);
-    let source: PathBuf =
-        source.canonicalize().ok().filter(|it| it.join("shards/typed").is_dir()).ok_or_else(|| {
-            format!(
-                "{} holds no source of Assize; clone it, and name that folder with --source",
-                source.display()
-            )
-        })?;
-    if let Some(File { path, .. }) = files(command.template).find(|file| folder.join(file.path).exists()) {
+    if command.module && (name == "modules" || !assize_domain::modules::is_name(name)) {
+        return Err(format!(
+            "no module can have the name '{name}'; choose another one, of at most 64 letters"
+        ));
+    }
+    let source = if command.module { None } else { Some(clone_of_assize(command)?) };
+    let mut paths = files(command).map(|file| file.path).chain(command.module.then_some(library::FOLDER));
+    if let Some(path) = paths.find(|path| folder.join(path).exists()) {
         return Err(format!("{name}/{path} exists; choose another name, or remove it"));
     }
-    write(folder, name, &source, command.template)
+    write(name, source.as_deref(), command)
         .map_err(|error| format!("{name} cannot be written: {}", error.kind()))?;
-    let page = if command.template == Template::Ledger { "ledger.md" } else { "domain.md" };
-    let guide = source.join("engine/docs/coding").join(page);
-    Ok(format!("wrote {name}/. Its rules are in src/lib.rs, and the guide is {}\n", guide.display()))
+    let page = if command.template == Template::Ledger { "ledger.md" } else { "compiled-in.md" };
+    let next = match source {
+        Some(source) => format!("the guide is {}", source.join("engine/docs/coding").join(page).display()),
+        None => "`assize publish` in that folder sends them to a cluster".to_owned(),
+    };
+    Ok(format!("wrote {name}/. Its rules are in src/lib.rs, and {next}\n"))
 }
 
-fn files(template: Template) -> impl Iterator<Item = &'static File> {
-    SHARED.iter().chain(if template == Template::Ledger { LEDGER } else { BANK })
+fn refresh() -> Result<String, String> {
+    let top = Path::new(".");
+    if !library::is_in(top) {
+        return Err("run this in the top folder of a crate from `assize new NAME --module`".into());
+    }
+    library::write(top).map_err(|error| format!("assize/ cannot be written: {}", error.kind()))?;
+    Ok(format!("assize/ now has the libraries of {}\n", crate::cli::VERSION))
 }
 
-fn write(folder: &Path, name: &str, source: &Path, template: Template) -> io::Result<()> {
-    let source_text: String = source.to_string_lossy().replace('\\', "\\\\").replace('"', "\\\"");
-    for File { path, text } in files(template) {
-        let text = match *path {
-            "Cargo.toml" => {
-                format!("{text}{MANIFEST_END}").replace("bank", name).replace("../..", &source_text)
+fn clone_of_assize(command: &NewCommand) -> Result<PathBuf, String> {
+    let built_from = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let source = command.source.as_ref().unwrap_or(&built_from);
+    source.canonicalize().ok().filter(|it| it.join("shards/typed").is_dir()).ok_or_else(|| {
+        format!(
+            "{} holds no source of Assize; clone it, and name that folder with --source. With --module you need no clone",
+            source.display()
+        )
+    })
+}
+
+fn files(command: &NewCommand) -> impl Iterator<Item = &'static File> {
+    let frame = if command.module { MODULE } else { PROGRAM };
+    frame.iter().chain(if command.template == Template::Ledger { LEDGER } else { BANK })
+}
+
+/// A module has no `source`.
+fn write(name: &str, source: Option<&Path>, command: &NewCommand) -> io::Result<()> {
+    let folder = Path::new(name);
+    for File { path, text } in files(command) {
+        let is_of_ledger =
+            command.template == Template::Ledger && LEDGER.iter().any(|file| file.path == *path);
+        let old = if is_of_ledger { "ledger" } else { "bank" };
+        let text = match (*path, source) {
+            ("Cargo.toml", Some(source)) => {
+                let source = source.to_string_lossy().replace('\\', "\\\\").replace('"', "\\\"");
+                format!("{text}{MANIFEST_END}").replace("bank", name).replace("../..", &source)
             }
-            _ if template == Template::Ledger && LEDGER.iter().any(|file| file.path == *path) => {
-                renamed(text, "ledger", name)
-            }
-            _ => renamed(text, "bank", name),
+            (_, Some(_)) => renamed(text, old, name),
+            (_, None) => renamed(&without_lock(text), old, name),
         };
         let path = folder.join(path);
         fs::create_dir_all(path.parent().unwrap_or(folder))?;
         fs::write(path, text)?;
     }
     // The versions of dependencies that the engine was tested with.
-    for (path, text) in
-        [("Cargo.lock", fs::read(source.join("Cargo.lock"))?), (".gitignore", b"/target\n".into())]
-    {
+    let versions = match source {
+        Some(source) => fs::read(source.join("Cargo.lock"))?,
+        None => include_bytes!("../../Cargo.lock").into(),
+    };
+    for (path, text) in [("Cargo.lock", versions), (".gitignore", b"/target\n".into())] {
         if !folder.join(path).exists() {
             fs::write(folder.join(path), text)?;
         }
     }
-    Ok(())
+    if command.module { library::write(folder) } else { Ok(()) }
+}
+
+/// A module has the same tests, but its `check` keeps no lock file.
+fn without_lock(text: &str) -> String {
+    text.replace(
+        "every replica computes the same, and no locked version has changed",
+        "and no random event is a fault",
+    )
+    .replace("replicas_agree_and_locked_versions_stay", "no_random_event_is_a_fault")
 }
 
 /// Renames the domain, its crate and the enum of its events. The same word in a comment stays.

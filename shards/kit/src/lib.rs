@@ -21,14 +21,15 @@
 //! computes differently; a recursion that fills the stack. The domain template's lints are for those, and at last the
 //! comparison of copies between replicas.
 //!
-//! A typed domain needs only [`check`], and [`Sandbox`] for its rules.
+//! A typed domain needs only [`check`], and [`Sandbox`] for its rules. A module's crate gets just those, without the
+//! shards: `../module/` has its root.
 //!
 //! It is no part of any replica: a dependency for tests alone. Its only I/O is the lock file of [`check`].
 //!
 //! | module | is |
 //! |---|---|
 //! | `kit` | [`Kit`]: what is run, and for how long |
-//! | `lock`, `sandbox` | [`check`] and [`Sandbox`], for typed domains |
+//! | `lock`, `sandbox`, `drawn`, `versions` | [`check`] and [`Sandbox`], for typed domains |
 //! | `draft`, `sequence` | events, and the order, keys and times that a seed gives them |
 //! | `books` | [`Books`]: the events one after the other, by plain calls: what everything is compared with |
 //! | `again` | each event once more, at once and elsewhere |
@@ -44,8 +45,10 @@ mod books;
 mod contract;
 mod dice;
 mod draft;
+mod drawn;
 pub mod drive;
 mod failure;
+mod guard;
 mod kit;
 mod lock;
 mod report;
@@ -54,6 +57,7 @@ mod seeds;
 mod sequence;
 mod sharded;
 mod teller;
+mod versions;
 
 pub use assize_wire::outcome::Status;
 pub use books::{Books, Change, Ending};
@@ -61,8 +65,8 @@ pub use dice::Dice;
 pub use draft::Draft;
 pub use failure::{Failure, Kind};
 pub use kit::Kit;
-pub use lock::{Scenario, check, check_lock, check_lock_with, check_with};
+pub use lock::{check, check_lock, check_lock_with, check_with};
 pub use report::Report;
-pub use sandbox::Sandbox;
+pub use sandbox::{Sandbox, Scenario};
 pub use seeds::{again, seeds};
 pub use serde_json::{Value, json};

@@ -7,17 +7,18 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-use assize_domain::notation::{Draw, Schema};
+use assize_domain::notation::Schema;
 use assize_domain::reach::Excess;
-use assize_domain::{DomainId, Notation, Payload, Placement, StreamTime};
+use assize_domain::{DomainId, Payload, Placement, StreamTime};
 use assize_typed::Logic;
 use assize_wire::Hash;
 use serde_json::{Value, json};
 
 use crate::books::Evaluated;
-use crate::sandbox::{SECOND_NS, domains};
-use crate::sequence::BEGIN_NS;
-use crate::{Dice, Draft, Kit, Sandbox, Status};
+use crate::drawn::{EVENTS, draw, json_of, play, schema_of};
+use crate::sandbox::{BEGIN_NS, SECOND_NS};
+use crate::versions::domains;
+use crate::{Draft, Kit, Sandbox, Scenario, Status};
 
 /// The one test that each typed domain needs. It runs [`Kit`] with events drawn from the types, and keeps `NAME.lock`
 /// beside the crate's `Cargo.toml`. It adds new versions to that file. `ASSIZE_RELOCK=N` records version N again.
@@ -27,9 +28,6 @@ use crate::{Dice, Draft, Kit, Sandbox, Status};
 pub fn check<L: Logic>() {
     check_with::<L>(&[]);
 }
-
-/// A test of the rules, which begins with a new [`Sandbox`].
-pub type Scenario<L> = fn(&mut Sandbox<L>);
 
 /// [`check`], which also runs these scenarios and locks their events. Drawn events rarely pass the checks of real
 /// rules, and the lock guards only what was applied. The file keeps a scenario after you have changed or removed it.
@@ -118,7 +116,7 @@ pub fn check_lock_with<L: Logic>(
                 "version {version} of {name} differs from {file}: {what}\n\
                  A replica that replays its log would compute other outcomes. Add a version: set \
                  `const VERSIONS: Versions = {first}..={next};`, mark new variants and fields with `#[since({next})]`, \
-                 and put new rules under `if tx.version() >= {next}`.\n\
+                 and put new rules under `if tx.version() >= {next}`. `#[added]` is for modules: here it changes every version.\n\
                  If no cluster has run version {version} yet: ASSIZE_RELOCK={version} cargo test") })?;
         for scenario in scenarios {
             let lines: String = record_scenario(version, *scenario).map_err(in_version)?;
@@ -184,50 +182,17 @@ fn interface<L: Logic>(sandbox: &Sandbox<L>) -> Vec<String> {
     lines
 }
 
-/// Draws a version's events, and fires its timers between them.
+/// The lines of a new version.
 fn record<L: Logic>(mut sandbox: Sandbox<L>) -> Result<String, String> {
-    let (mut lines, schema, mut dice) = (interface(&sandbox), schema_of(&sandbox), Dice::new(1));
-    let mut rejections: BTreeMap<(u8, u16), usize> = BTreeMap::new();
-    for at in 0..EVENTS {
-        // Every other event at most, so that a timer that repeats leaves room for the rest.
-        let timer = sandbox.next_timer().filter(|(due, ..)| *due <= sandbox.now && at % 2 == 0);
-        let (payload, evaluated): (Payload, Evaluated) = match timer {
-            Some((_, entity, payload)) => sandbox.fire(entity, &payload).map(|fired| (payload, fired))?,
-            None => {
-                let most: u64 = *dice.one_of(&[1, 2, 2, 10, 10, 10, 10, 60, 60, 1000]);
-                sandbox.now.0 += dice.below(most) * SECOND_NS;
-                // Most random events are rejected, and say little. Those without a note can be left out.
-                let mut tries: usize = 0;
-                loop {
-                    let first_entity: u64 = (at / EVENTS_FOR_AN_ENTITY) as u64;
-                    let payload: Payload =
-                        draw(sandbox.notation(), &schema, &mut dice, first_entity, sandbox.now);
-                    let evaluated: Evaluated = sandbox.evaluate(&payload);
-                    let alike: &mut usize =
-                        rejections.entry((payload.bytes[0], evaluated.ending.reason)).or_default();
-                    (*alike, tries) = (*alike + 1, tries + 1);
-                    let is_sample: bool = *alike <= 10 || alike.is_multiple_of(50) || tries == 30;
-                    if is_sample
-                        || evaluated.ending.status != Status::Rejected
-                        || !evaluated.ending.changes.is_empty()
-                    {
-                        break (payload, evaluated);
-                    }
-                }
-            }
-        };
-        let event: Value =
-            sandbox.notation().event_to_json(payload.version, &payload.bytes).unwrap_or_default();
-        // A sum that outgrows its type is a fault by design. Any other panic is a rule that is missing.
-        let is_overflow =
-            |why: &str| why.ends_with("add with overflow") || why.ends_with("multiply with overflow");
-        if let Some(why) = evaluated.fault.as_ref().filter(|why| !is_overflow(why)) {
-            return Err(format!("{event} is a fault: {why}. Reject such an event with a reason"));
-        }
-        let second: u64 = (sandbox.now.0 - BEGIN_NS) / SECOND_NS;
-        lines.push(format!("{second} {} {event}", outcome(&sandbox, &payload, &evaluated)));
-    }
-    sandbox.check_indexes()?;
+    let mut lines = interface(&sandbox);
+    play(&mut sandbox, |sandbox, payload, evaluated| {
+        let second = (sandbox.now.0 - BEGIN_NS) / SECOND_NS;
+        lines.push(format!(
+            "{second} {} {}",
+            outcome(sandbox, payload, evaluated),
+            json_of(sandbox, payload)
+        ));
+    })?;
     Ok(lines.join("\n") + "\n")
 }
 
@@ -392,40 +357,6 @@ fn outcome<L: Logic>(
         u32::from_be_bytes([a, b, c, d])
     )
 }
-
-/// An event that is no verified read: the kit sends those by itself.
-fn draw(
-    notation: &dyn Notation,
-    schema: &Schema,
-    dice: &mut Dice,
-    first_entity: u64,
-    now: StreamTime,
-) -> Payload {
-    let mut entities = Dice::new(dice.below(1 << 50));
-    let (_, events) = schema.events.split_last().expect("the verified read is the last event");
-    let event: Value = Draw {
-        below: &mut |bound| dice.below(bound),
-        entity: &mut || first_entity + entities.below(ENTITIES),
-        now,
-    }
-    .event(events);
-    notation
-        .event_from_json(&event)
-        .unwrap_or_else(|error| panic!("{event} fits the schema, and is refused: {error}"))
-}
-
-fn schema_of<L: Logic>(sandbox: &Sandbox<L>) -> Schema {
-    sandbox.notation().schema().expect("every typed domain has one")
-}
-
-/// For each version.
-const EVENTS: usize = 1000;
-
-/// Of each kind: few, so that events meet.
-const ENTITIES: u64 = 6;
-
-/// After so many events a new entity takes the place of the oldest, so that there is always something to create.
-const EVENTS_FOR_AN_ENTITY: usize = 25;
 
 const SCENARIO: &str = "scenario";
 const HEAD: &str = "# Written by assize_kit::check. Commit it, and do not edit it.\n";

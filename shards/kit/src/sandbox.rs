@@ -9,13 +9,13 @@ use assize_domain::{
     Domain, DomainId, DomainRegistry, EntityId, LogicVersion, LogicVersions, Notation, NotationError,
     Payload, StreamTime,
 };
-use assize_typed::{Logic, Typed};
+use assize_typed::Logic;
 use assize_wire::EventKey;
 use serde_json::Value;
 
 use crate::books::{Asked, Evaluated, encoded, evaluate_member, keep};
-use crate::drive::{Guard, quietly};
-use crate::sequence::BEGIN_NS;
+use crate::guard::Guard;
+use crate::versions::domains;
 use crate::{Draft, Ending, Status};
 
 /// Evaluates a typed domain's events one after the other, to test its rules. Time passes only when the test says so.
@@ -37,9 +37,10 @@ impl<L: Logic> Sandbox<L> {
     /// When the engine would refuse the domain.
     #[must_use]
     pub fn new() -> Sandbox<L> {
-        let logic = LogicVersion { domain: DomainId(L::ID), version: *L::VERSIONS.end() };
+        let domains = domains::<L>();
+        let logic = domains.newest().iter().next().expect("a domain has a version");
         Sandbox {
-            domains: domains::<L>(),
+            domains,
             logic,
             states: BTreeMap::new(),
             now: StreamTime(BEGIN_NS),
@@ -54,24 +55,34 @@ impl<L: Logic> Sandbox<L> {
     /// # Panics
     /// When the domain lacks it, or the event of a sweep is not applied.
     pub fn switch_to(&mut self, version: u16) {
-        assert!(L::VERSIONS.contains(&version), "{} has no version {version}", L::NAME);
+        let is_known = self.domains.get(LogicVersion { version, ..self.logic }).is_some();
+        assert!(is_known, "{} has no version {version}", L::NAME);
         for passed in self.logic.version + 1..=version {
             self.logic.version = passed;
-            let fills: Vec<Payload> = self
-                .states
-                .iter()
-                .filter_map(|((_, entity), state)| self.domain().reach()?.fill(*entity, Some(state)))
-                .flatten()
-                .collect();
-            for fill in &fills {
-                let Ending { status, reason, .. } = self.evaluate(fill).ending;
-                assert!(
-                    status == crate::Status::Applied,
-                    "the sweep of version {passed} would never end: an event is {status}, for reason {reason}"
-                );
-            }
+            self.sweep();
         }
         self.logic.version = version;
+    }
+
+    /// Runs the sweeps of the version in force over all entities. A module runs those with its highest number.
+    ///
+    /// # Panics
+    /// When one of their events is not applied.
+    pub fn sweep(&mut self) {
+        let version = self.logic.version;
+        let fills: Vec<Payload> = self
+            .states
+            .iter()
+            .filter_map(|((_, entity), state)| self.domain().reach()?.fill(*entity, Some(state)))
+            .flatten()
+            .collect();
+        for fill in &fills {
+            let Ending { status, reason, .. } = self.evaluate(fill).ending;
+            assert!(
+                status == crate::Status::Applied,
+                "the sweep of version {version} would never end: an event is {status}, for reason {reason}"
+            );
+        }
     }
 
     /// Evaluates an event, and returns its response.
@@ -318,12 +329,10 @@ impl<L: Logic> Default for Sandbox<L> {
     }
 }
 
-/// Every version of `L`.
-pub(crate) fn domains<L: Logic>() -> DomainRegistry {
-    let mut domains = DomainRegistry::new();
-    Typed::<L>::register(&mut domains, |probe| quietly(probe).is_err())
-        .unwrap_or_else(|error| panic!("{error}"));
-    domains
-}
+/// A test of the rules, which begins with a new [`Sandbox`].
+pub type Scenario<L> = fn(&mut Sandbox<L>);
+
+/// Some day in 2027.
+pub(crate) const BEGIN_NS: u64 = 1_800_000_000_000_000_000;
 
 pub(crate) const SECOND_NS: u64 = 1_000_000_000;

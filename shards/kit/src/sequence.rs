@@ -6,6 +6,7 @@ use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 use assize_wire::routing::Routing;
 
 use crate::books::encoded;
+use crate::sandbox::BEGIN_NS;
 use crate::{Dice, Draft};
 
 /// Where events come from.
@@ -124,9 +125,6 @@ fn logic_at(domains: &DomainRegistry, switches: &[usize], at: usize) -> LogicVer
     let from = |number: usize| if number == 0 { 0 } else { switches[number - 1] };
     domains.versions().enumerate().filter(|(number, _)| from(*number) <= at).map(|(_, logic)| logic).collect()
 }
-
-/// Some day in 2027.
-pub(crate) const BEGIN_NS: u64 = 1_800_000_000_000_000_000;
 
 /// No key is too old within a run.
 pub(crate) const LIFETIME_NS: u64 = 1 << 61;

@@ -3,13 +3,20 @@
 //! authors of domains need [`crate::Kit`] only.
 
 mod cut;
-mod guard;
 mod log;
 mod messages;
 mod replica;
 
+use assize_shards::PanicGuard;
+
+pub use crate::guard::{Guard, quiet, quietly};
 pub use cut::{Cut, cut};
-pub use guard::{Guard, quiet, quietly};
 pub use log::{LogSlot, SlotDraft, StripeDraft};
 pub use messages::Messages;
 pub use replica::{Agreed, Replica, restore};
+
+impl PanicGuard for Guard {
+    fn run(&self, body: &mut dyn FnMut()) -> bool {
+        self.call(body).is_ok()
+    }
+}

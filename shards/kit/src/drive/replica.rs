@@ -12,10 +12,10 @@ use assize_shards::{
 use assize_wire::routing::Routing;
 use assize_wire::{LogicVersions, ReplicaId, ShardId, Slot, StreamTime};
 
-use super::guard::Guard;
 use super::log::LogSlot;
 use super::messages::Messages;
 use crate::Dice;
+use crate::guard::Guard;
 
 /// What is agreed of a replica that is driven.
 #[derive(Clone, Copy, Debug)]

@@ -101,6 +101,13 @@ meter!(
 );
 
 meter!(
+    added_field,
+    1..=2, { #[added] limit: Option<u32>, }, { limit: None }, {},
+    |tx, id, units| { tx.update(id, |it| it.used += u32::from(units)) },
+    |_, _| None
+);
+
+meter!(
     endless_timer,
     1..=2, {}, {}, { #[since(2)] Reset { meter: Id<Meter> }, },
     |tx, id, units| { tx.update(id, |it| it.used += u32::from(units)) },
@@ -191,6 +198,20 @@ fn the_lock_takes_new_versions_and_refuses_changed_ones() {
     assert!(check_lock::<first::Event>(&path, None).unwrap_err().contains("damaged"));
     check_lock::<other_rule::Event>(&path, Some(1)).unwrap();
     check_lock::<other_rule::Event>(&path, None).unwrap();
+}
+
+/// A replica with the old program would call an event with that field invalid.
+#[test]
+fn the_lock_takes_an_added_field_only_from_the_start() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("meter.lock");
+    check_lock::<first::Event>(&path, None).unwrap();
+    let said = check_lock::<added_field::Event>(&path, None).unwrap_err();
+    assert!(said.contains("state meter.limit") && said.contains("`#[added]` is for modules"), "{said}");
+    check_lock::<added_field::Event>(&path, Some(1)).unwrap();
+    // Without the mark the field has the same schema, and other bytes.
+    let said = check_lock::<other_field::Event>(&path, Some(2)).unwrap_err();
+    assert!(said.contains("has another outcome"), "{said}");
 }
 
 #[test]
