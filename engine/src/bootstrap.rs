@@ -64,6 +64,7 @@ pub(crate) fn run(
     // Nobody shall count on a founder that cannot start.
     boot::check_host(file)?;
     file.validate(&allowed_cpus(), None)?;
+    boot::wanted_logic(file, domains)?;
     drop(DataDirectory::open(&config.data_directory, false)?);
     let founders: ReplicaSet = config.founders();
     if founders.count() == 1 && own.0 > 0 {
@@ -157,6 +158,10 @@ fn carry_out(
         &DeviceOptions::default(),
     )?;
     tracing::info!(cluster = %agreed.cluster, rejoins = disk == NewDisk::Rejoins, "the empty disk is formatted");
+    // A domain of the founders may be a module by now. Then this program can begin only at a checkpoint.
+    if superblock.checkpoint.is_some() && !boot::has_first_logic(agreed, domains) {
+        boot::rebuild(file, domains.speaks())?;
+    }
     Ok(None)
 }
 

@@ -104,7 +104,7 @@ impl Wanted {
 
 /// A domain that does not name its variants has their first byte as a number.
 fn variant(domains: &DomainRegistry, domain: &str, version: u16, name: &str) -> Result<Variant, String> {
-    let id = domains.named(domain).ok_or("a domain of this program")?;
+    let id = domains.named(domain).ok_or("a domain of this program. A module needs no entry here")?;
     let is_named =
         |number: &u8| domains.notations(id).any(|notation| notation.event_kind(*number) == Some(name));
     let number = name.parse().ok().or_else(|| (0..=u8::MAX).find(is_named));

@@ -207,7 +207,7 @@ impl fmt::Display for BootError {
             BootError::Domains { needed, registered } => write!(
                 f,
                 "the data directory needs {needed}, this program has {registered}: start a program with these domains, \
-                 these versions among them"
+                 these versions among them. If this program serves on the other replicas, `assize rebuild` takes their state"
             ),
             BootError::Recovery(error) => error.fmt(f),
             BootError::Device(error) => error.fmt(f),

@@ -2,6 +2,7 @@
 //! has.
 
 use assize_domain::{DomainRegistry, LogicVersion, LogicVersions};
+use assize_wal::Superblock;
 use assize_wal::recovery::Recovered;
 use assize_wire::EngineVersion;
 use assize_wire::accept::Accept;
@@ -25,6 +26,18 @@ pub(super) fn in_force(agreed: &Agreed, recovered: &Recovered) -> LogicVersions 
     // A checkpoint of which nothing is used has no parts: then nothing is evaluated before another is taken over (R3).
     let part = recovered.checkpoint.as_ref().and_then(|checkpoint| checkpoint.parts.first());
     part.map_or_else(|| agreed.logic(), |part| part.head.logic)
+}
+
+/// Whether this start evaluates nothing, and only waits for a peer's checkpoint. It needs no logic then: the versions
+/// that the cluster began with may have left the program long ago.
+pub(super) fn awaits_checkpoint(superblock: &Superblock, recovered: &Recovered) -> bool {
+    superblock.quarantine.is_some_and(|quarantine| quarantine.ends_by_take_over())
+        && recovered.checkpoint.as_ref().is_none_or(|checkpoint| checkpoint.parts.is_empty())
+}
+
+/// Whether this program can evaluate the cluster's first slot.
+pub(crate) fn has_first_logic(agreed: &Agreed, domains: &DomainRegistry) -> bool {
+    check(agreed, agreed.logic(), domains).is_ok()
 }
 
 /// Whether this program has the cluster's domains, and those versions of them. It may have more.
@@ -84,8 +97,8 @@ pub(super) fn tell_of_others(logic: &Logic, recovered: &Recovered, domains: &Dom
     }
 }
 
-/// What `[logic]` asks for.
-pub(super) fn wanted(file: &ConfigFile, domains: &DomainRegistry) -> Result<LogicVersions, BootError> {
+/// What `[logic]` asks for. It refuses a configuration that names logic which this program lacks.
+pub(crate) fn wanted_logic(file: &ConfigFile, domains: &DomainRegistry) -> Result<LogicVersions, BootError> {
     check_held_timers(file, domains)?;
     let mut wanted = LogicVersions::NONE;
     for (name, version) in &file.config.logic {
@@ -93,7 +106,7 @@ pub(super) fn wanted(file: &ConfigFile, domains: &DomainRegistry) -> Result<Logi
         let Some(domain) = found else {
             let all: Vec<String> =
                 domains.iter().map(|domain| format!("{} = {}", domain.name(), domain.version())).collect();
-            let accepted = format!("what this program has: {}", all.join(", "));
+            let accepted = format!("what this program has: {}. A module needs no entry here", all.join(", "));
             return Err(BootError::Config(file.source.refuse(
                 "logic",
                 format!("{name} = {version}"),
@@ -109,10 +122,15 @@ pub(super) fn wanted(file: &ConfigFile, domains: &DomainRegistry) -> Result<Logi
 fn check_held_timers(file: &ConfigFile, domains: &DomainRegistry) -> Result<(), BootError> {
     for name in &file.config.time.hold_timers {
         if !domains.iter().any(|domain| domain.name() == name) {
-            let accepted = "names of this program's domains".to_owned();
+            let accepted = "names of this program's domains. A module's timers cannot be held".to_owned();
             return Err(BootError::Config(file.source.refuse("time.hold_timers", name.clone(), accepted)));
         }
-        tracing::warn!(code = %"timers-held", domain = name, "this replica fires no timer of that domain");
     }
     Ok(())
+}
+
+pub(super) fn warn_of_held_timers(file: &ConfigFile) {
+    for name in &file.config.time.hold_timers {
+        tracing::warn!(code = %"timers-held", domain = name, "this replica fires no timer of that domain");
+    }
 }

@@ -34,6 +34,7 @@ pub(crate) use declared::declare_configured;
 pub use error::BootError;
 pub use format::{FormatReport, format, format_on};
 pub(crate) use listen::{bind, resolve};
+pub(crate) use logic::{has_first_logic, wanted_logic};
 pub(crate) use ports::check_exposed;
 pub use rebuild::rebuild;
 pub(crate) use rebuild::{declare_fault, lift_quarantine, mark_unreadable, unmark_unreadable};

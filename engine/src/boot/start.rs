@@ -302,7 +302,8 @@ fn recover_and_run(
         Ok(()) => {}
     }
     tracing::info!("{}", assize_setup::carried(&in_effect, config, domains.state_bytes_max()));
-    let wanted = logic::wanted(file, &domains)?;
+    let wanted = logic::wanted_logic(file, &domains)?;
+    logic::warn_of_held_timers(file);
     check_exposed(file, list)?;
     let gate = Gate::open(file, members, Arc::clone(&domains))?;
     if lock_of(&found.superblock.parameters) >= EngineVersion::V7 {
@@ -318,9 +319,11 @@ fn recover_and_run(
     if needs > has.highest {
         return Err(BootError::Agreed(AgreedError::Newer { needs, has }));
     }
-    logic::check(&agreed, in_force, &domains)?;
     let logic = Logic { in_force, wanted };
-    logic::tell_of_others(&logic, &recovered, &domains);
+    if !logic::awaits_checkpoint(&found.superblock, &recovered) {
+        logic::check(&agreed, in_force, &domains)?;
+        logic::tell_of_others(&logic, &recovered, &domains);
+    }
     for log in recovered.logs.iter().filter(|log| log.records > 0) {
         let (records, end, segments_skipped) = (log.records, log.end.offset, log.segments_skipped);
         tracing::info!(log = log.log.0, records, end, decision = ?log.decision, segments_skipped, "log read");

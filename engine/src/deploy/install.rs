@@ -51,6 +51,8 @@ pub(super) fn install(command: &InstallCommand, domains: &DomainRegistry) -> Res
     let file: ConfigFile = configure(&bundle, &prefix, &path, old.as_ref().filter(|_| is_own))?;
     let data: &Path = &file.config.data_directory;
     check(&file, old.as_ref().map(|old| &old.config), is_own)?;
+    // The replica that runs may be another program. It must not stop for one that refuses to start.
+    crate::boot::wanted_logic(&file, domains)?;
 
     let (user, group) = prefix.is_empty().then(service_user).transpose()?.unzip();
     check_archive(&file.config, user.is_some())?;
