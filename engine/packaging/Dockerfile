@@ -8,7 +8,7 @@ WORKDIR /assize
 # With .git the programs know their commit. Without it, give --build-arg ASSIZE_COMMIT.
 COPY . .
 ARG ASSIZE_COMMIT
-RUN cargo build --profile dist --locked --bins --features kafka
+RUN cargo build --profile dist --locked --bins --features kafka,compiler
 
 FROM debian:trixie-slim
 RUN apt-get update && apt-get install -y --no-install-recommends libssl3t64 ca-certificates libibverbs1 ibverbs-providers \

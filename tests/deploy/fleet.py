@@ -1,4 +1,4 @@
-"""Hosts for `assize cluster new --ssh`: loopback addresses, each with its own /etc and /var/lib in a mount namespace.
+"""Hosts for `assize cluster new --ssh`: loopback addresses, each with its own /etc, /var/lib and programs in a mount namespace.
 
 Scripts stand in for ssh and systemd. Whenever that systemd stops a replica, it first notes which others are not ready.
 """
@@ -20,7 +20,9 @@ HOSTS = [f"127.0.0.{number}" for number in range(11, 16)]
 IS_ROOT = os.geteuid() == 0
 
 SSH = r"""#!/bin/sh
-export HOST=$2 FLEET=${0%/*/*}
+[ "$1" != -- ] || shift
+export HOST=$1 FLEET=${0%/*/*}
+shift
 if [ ! -d "$FLEET/$HOST" ] || [ -e "$FLEET/$HOST/unreachable" ]; then
     echo "ssh: connect to host $HOST port 22: No route to host" >&2
     exit 255
@@ -28,8 +30,8 @@ fi
 exec $ENTER sh -ec '
     cd "$FLEET/$HOST"
     mount --no-mtab --bind programs /opt
-    for folder in var/lib run etc; do mount --no-mtab --bind $folder /$folder; done
-    PATH=$PWD/bin:$FLEET/bin:/opt:$PATH exec sh -c "$0"' "$3"
+    for folder in usr/local/bin var/lib run etc; do mount --no-mtab --bind $folder /$folder; done
+    HOME=$PWD PATH=$PWD/bin:$FLEET/bin:/usr/local/bin:/opt:$PATH exec sh -c "$0"' "$*"
 """
 
 SYSTEMCTL = r"""#!/bin/sh
@@ -48,7 +50,8 @@ stop() {
 start() {
     runs && return
     sed -n 's/^http = "\(.*\)"/\1/p' /etc/assize/replica.toml > http
-    setsid /opt/assize serve --config /etc/assize/replica.toml < /dev/null >> "$FLEET/$HOST.log" 2>&1 &
+    program=$(sed -n 's/^ExecStart="\(.*\)" serve.*/\1/p' /etc/systemd/system/assize.service.d/install.conf)
+    setsid "$program" serve --config /etc/assize/replica.toml < /dev/null >> "$FLEET/$HOST.log" 2>&1 &
     echo $! > pid
     while ready .; [ $? = 10 ]; do [ -e /proc/$!/fd/0 ] || exit 1; sleep 0.05; done
 }
@@ -94,18 +97,21 @@ class Fleet:
 
     def set_up(self, host):
         shutil.rmtree(self.folder / host, ignore_errors=True)
-        for name in ("etc/systemd/system", "var/lib", "run/systemd/system"):
+        for name in ("etc/systemd/system", "usr/local/bin", "var/lib", "run/systemd/system"):
             (self.folder / host / name).mkdir(parents=True)
         (self.folder / host / "programs").symlink_to(PROGRAMS)
 
     def found(self, count, *options):
         self.run(PROGRAMS / "assize", "cluster", "new", "stock", "--hosts", ",".join(HOSTS[:count]), "--shards", 2, *options)
+        self.make_small()
+        return self.apply()
+
+    def make_small(self):
         self.edit("[federation]", '[federation]\nelection_timeout = "1s"')
         self.edit("[cluster]", '[cluster]\nwarden_capacity = "1M"\nentity_capacity = "100k"')
         self.edit("[log]", '[log]\nsegment_bytes = "16MiB"')
         for kind in range(3):
             self.edit(f':7{4 + kind}00"', f':{self.port + 2 * kind}"')
-        return self.apply()
 
     def edit(self, old, new, name="replica.toml"):
         path = self.folder / "stock" / name

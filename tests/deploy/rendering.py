@@ -15,6 +15,10 @@ from .shop import PROGRAMS, TOP, refusal
 CHART, COMPOSE = TOP / "engine/packaging/chart", TOP / "engine/packaging/compose"
 
 
+def rendered_configuration(text):
+    return tomllib.loads(textwrap.dedent(re.search(r"  replica.toml: \|\n((?:    .*\n)+)", text)[1]))
+
+
 def accepted(folder, text):
     """The doctor reads a configuration and its files as a start does."""
     text = re.sub("/etc/assize|/var/lib/assize(-shared)?", str(folder), text).replace('replica = "auto"', "replica = 1")
@@ -30,7 +34,8 @@ def the_chart_renders_files_that_a_replica_accepts(folder):
     output(["helm", "lint", "--strict", CHART])
     assert f"appVersion: {output([PROGRAMS / 'assize', '--version']).split()[1]}" in (CHART / "Chart.yaml").read_text()
     render = ["helm", "template", "stock", CHART, "--set"]
-    for values in ("replicas=3", "replicas=5,cores=3,backup.to=s3://a/b,backup.keySecret=key,config.cluster.entity_capacity=2000000"):
+    of_author = "ipv6=true,clients.author={publish bank,watch},clients.shop={submit bank},config.modules.interpret=true"
+    for values in ("replicas=3", of_author, "replicas=5,cores=3,backup.to=s3://a/b,backup.keySecret=key,config.cluster.entity_capacity=2000000"):
         text = output([*render, values])
         files = {name: textwrap.dedent(body) for name, body in re.findall(r"  (\w+).toml: \|\n((?:    .*\n)+)", text)}
         (folder / "access.toml").write_text(files["access"])
@@ -62,9 +67,27 @@ def f7_the_chart_asks_the_other_pods_before_an_upgrade_and_a_rollback(_):
 def the_chart_passes_on_the_keys_of_a_restore_and_of_the_archive(_):
     values = "backup.to=az://a/b,backup.keySecret=key,config.backup.scrub_every=1h,config.cluster.restore_instead_of={b4a6}"
     text = output(["helm", "template", "stock", CHART, "--set", values, "--set", "config.cluster.restore_to=2026-03-02T09:14:00Z"])
-    config = tomllib.loads(textwrap.dedent(re.search(r"  replica.toml: \|\n((?:    .*\n)+)", text)[1]))
+    config = rendered_configuration(text)
     assert config["backup"] == {"to": "az://a/b", "key_file": "/etc/assize/backup-key", "scrub_every": "1h"}
     assert config["cluster"] == {"restore_instead_of": ["b4a6"], "restore_to": "2026-03-02T09:14:00Z"}
+
+
+def the_chart_asks_only_the_stock_program_for_the_bundled_domains(_):
+    def logic(values):
+        return rendered_configuration(output(["helm", "template", "stock", CHART, "--set", values])).get("logic", {})
+
+    assert logic("program=bank") == logic("config.logic=null") == {}
+    assert logic("program=bank,config.logic.inventory=4,config.logic.bank=2") == {"inventory": 4, "bank": 2}
+    assert logic("config.logic.inventory=null") == {"telemetry": 3}
+
+
+def the_chart_has_ipv6_zones_and_a_private_authority_for_the_archive(_):
+    values = "ipv6=true,spreadZones=true,backup.to=s3://a/b,backup.keySecret=key,backup.authoritySecret=minio"
+    text = output(["helm", "template", "stock", CHART, "--set", values])
+    assert rendered_configuration(text)["listen"] == {"client": "[::]:7400", "federation": "[::]:7500", "http": "[::]:7600"}
+    assert "topologyKey: topology.kubernetes.io/zone" in text
+    mounted = re.search(r'name: "minio", items: .* path: (\S+)', text)[1]
+    assert re.findall(r"SSL_CERT_FILE, value: (\S+)", text) == [f"/etc/assize/{mounted}"] * 2
 
 
 def compose_needs_no_variables_and_its_configuration_is_accepted(folder):
@@ -78,5 +101,7 @@ CASES = [
     the_chart_renders_files_that_a_replica_accepts,
     f7_the_chart_asks_the_other_pods_before_an_upgrade_and_a_rollback,
     the_chart_passes_on_the_keys_of_a_restore_and_of_the_archive,
+    the_chart_asks_only_the_stock_program_for_the_bundled_domains,
+    the_chart_has_ipv6_zones_and_a_private_authority_for_the_archive,
     compose_needs_no_variables_and_its_configuration_is_accepted,
 ]

@@ -4,7 +4,7 @@
 image: assize
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
-# The command in the image. With domains of your own it is your program.
+# The command in the image. With compiled-in domains of your own it is your program.
 program: assize
 
 # Voters: 1, 3 or 5. An upgrade with another number adds or removes members.
@@ -27,9 +27,13 @@ storage:
 
 # Each pod gets a node of its own. Switch this off only to try the chart on fewer nodes.
 spread: true
+# The pods also spread evenly over the zones of the nodes.
+spreadZones: false
 nodeSelector: {}
 tolerations: []
 clusterDomain: cluster.local
+# The replicas listen on IPv6 as well. Set it where the first address of a pod is of that kind.
+ipv6: false
 
 rollout:
   # A pod that is deleted keeps its replica running until all other voters are ready, but no longer than this.
@@ -46,10 +50,10 @@ config:
     outcome_bytes_max: 128GiB
   outcomes:
     changes: true
-  # With domains of your own, set these two to null.
+  # A version with "if stock" counts only for the program `assize`, because your own may lack that domain.
   logic:
-    inventory: 4
-    telemetry: 3
+    inventory: 4 if stock
+    telemetry: 3 if stock
 
 tls:
   days: 400
@@ -64,6 +68,7 @@ tls:
 clients:
   operator: [read, follow, watch, operate]
   client: ["submit *", read, follow]
+  # author: ["publish *", read, watch]
 # More of the access list, such as identities with tokens.
 access: {}
 
@@ -75,6 +80,8 @@ backup:
   # A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_REGION or AWS_ENDPOINT_URL.
   # For Azure it has AZURE_STORAGE_ACCOUNT_NAME and AZURE_STORAGE_ACCOUNT_KEY.
   credentialsSecret: ""
+  # A Secret with the entry ca.crt, for a server with a private authority.
+  authoritySecret: ""
   resources: {}
 # For credentials that come with a service account.
 serviceAccountName: ""

@@ -17,7 +17,7 @@ use crate::exit::Exit;
 
 pub(super) struct Host {
     pub(super) name: String,
-    /// As the host's shell finds it.
+    /// The name of its file.
     pub(super) program: String,
     /// `[listen] http` of its bundle.
     pub(super) planned_http: Address,
@@ -58,8 +58,7 @@ impl Host {
             (false, true) => "",
             (false, false) => return Ok(false),
         };
-        let answer =
-            self.run(&format!("{ROOT} {} install -{option}", self.program), bundle, INSTALLED_WITHIN)?;
+        let answer = self.run(&format!("{} install -{option}", self.as_root()), bundle, INSTALLED_WITHIN)?;
         if answer.code != Some(0) && answer.errors.contains(NEEDS_RESTART) {
             return Ok(false);
         }
@@ -73,8 +72,8 @@ impl Host {
     pub(super) fn ctl(&self, words: &str, identity: &str) -> Result<Answer, Failure> {
         let http: Address = self.http(&self.installed(ANSWERED_WITHIN)?);
         let line = format!(
-            "cat | {ROOT} {} ctl {words} --http {} --identity /dev/stdin",
-            self.program,
+            "cat | {} ctl {words} --http {} --identity /dev/stdin",
+            self.as_root(),
             quoted(&http.to_string())
         );
         self.run(&line, identity, ORDERED_WITHIN)
@@ -83,10 +82,10 @@ impl Host {
     fn installed(&self, within: Duration) -> Result<Installed, Failure> {
         // Without systemd `install` stops nothing.
         let line = format!(
-            "{ROOT} {} install --help && echo '{BETWEEN}' && \
+            "{} install --help && echo '{BETWEEN}' && \
              {{ systemctl show --value --property=MainPID assize || {{ test ! -d /run/systemd/system && echo 0; }}; }} && \
              echo '{BETWEEN}' && {{ {ROOT} cat {ETC}/replica.toml || true; }}",
-            self.program
+            self.as_root()
         );
         let answer: Answer = self.run(&line, "", within)?.or_failure(&format!("ssh to {}", self.name))?;
         let unclear =
@@ -104,8 +103,7 @@ impl Host {
 
     fn state_of(&self, installed: &Installed) -> Result<State, Failure> {
         let http: String = quoted(&self.http(installed).to_string());
-        let answer =
-            self.run(&format!("{ROOT} {} ctl ready --http {http}", self.program), "", ANSWERED_WITHIN)?;
+        let answer = self.run(&format!("{} ctl ready --http {http}", self.as_root()), "", ANSWERED_WITHIN)?;
         Ok(match answer.code {
             Some(0) if answer.output.lines().last() == Some("ready") => State::Ready,
             Some(UNANSWERED) if !installed.has_process => State::Down,
@@ -126,6 +124,16 @@ impl Host {
     /// Until its restart a replica listens where its former configuration says.
     fn http(&self, installed: &Installed) -> Address {
         from_own_host(installed.listens("http").as_ref().unwrap_or(&self.planned_http))
+    }
+
+    /// The words that run the program as root. The path of sudo lacks Cargo's folder, and on some systems
+    /// `/usr/local/bin`. So the user's own path comes second.
+    fn as_root(&self) -> String {
+        let program = quoted(&self.program);
+        format!(
+            "{ROOT} \"$({ROOT} {program} install --help < /dev/null > /dev/null 2>&1 && echo {program} || \
+             {{ PATH=$PATH:$HOME/.cargo/bin; command -v {program}; }} || echo {program})\""
+        )
     }
 
     fn run(&self, line: &str, input: &str, within: Duration) -> Result<Answer, Failure> {

@@ -9,6 +9,9 @@ env:
   # A replica's own certificate may watch, so `assizectl status` works in its pod.
   {{- $own := printf "/etc/assize/replica-%v" (first (include "assize.members" . | fromJson).ids) }}
   - { name: ASSIZE_IDENTITY, value: "{{ $own }}.key,{{ $own }}.crt,{{ $own }}.ca" }
+  {{- if .Values.backup.authoritySecret }}
+  - { name: SSL_CERT_FILE, value: /etc/assize/backup.ca }
+  {{- end }}
   {{- if .Values.spread }}
   - { name: ASSIZE_FAILURE_DOMAIN, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
   {{- end }}
@@ -42,7 +45,7 @@ spec:
       labels: {{ include "assize.labels" . }}
       annotations:
         # A replica reads certificates and rights again by itself. For these it must restart.
-        assize/configuration: {{ pick .Values "config" "shards" "cores" "pin" "backup" | toJson | sha256sum | quote }}
+        assize/configuration: {{ pick .Values "config" "shards" "cores" "pin" "backup" "ipv6" | toJson | sha256sum | quote }}
         kubectl.kubernetes.io/default-container: replica
     spec:
       {{- include "assize.pod" . | nindent 6 }}
@@ -69,6 +72,13 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector: { matchLabels: {{ include "assize.labels" . }} }
       {{- end }}
+      {{- if .Values.spreadZones }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector: { matchLabels: {{ include "assize.labels" . }} }
+      {{- end }}
       volumes:
         - name: files
           projected:
@@ -90,6 +100,9 @@ spec:
               - secret:
                   name: {{ required "backup.keySecret must name the Secret with the archive's key" .Values.backup.keySecret }}
                   items: [{ key: backup-key, path: backup-key }]
+              {{- end }}
+              {{- with .Values.backup.authoritySecret }}
+              - secret: { name: {{ quote . }}, items: [{ key: ca.crt, path: backup.ca }] }
               {{- end }}
       containers:
         - name: replica
