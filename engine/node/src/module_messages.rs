@@ -1,5 +1,6 @@
 //! What the cores, the loader and the publisher say to each other about modules.
 
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 
 use assize_domain::DomainRegistry;
@@ -22,6 +23,13 @@ pub enum ModuleMessage {
     Flushed(u64),
     /// The core takes events again.
     Resume,
+    /// To the core of shard 0, which passes it on. So the publisher's next request cannot overtake the switch there.
+    Reply {
+        /// The number of a [`Request::Switch`].
+        ask: u64,
+        /// How that has ended.
+        reply: Box<Reply>,
+    },
     /// The core goes by these domains from now on.
     Adopt(Arc<DomainRegistry>),
     /// The rules are so slow that only so many events should be inside.

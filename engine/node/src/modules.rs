@@ -26,6 +26,8 @@ use crate::timers::Firing;
 
 pub(crate) struct Modules {
     sizing: Sizing,
+    /// The request for the versions in force. In a new cluster it waits for the first slot, which brings them.
+    asking: Option<u64>,
     /// The request whose events are under way.
     storing: Option<u64>,
     /// The pause for which this core has not said that it is drained.
@@ -49,7 +51,16 @@ pub(crate) struct Parts<'a> {
 
 impl Modules {
     pub(crate) fn new(sizing: Sizing) -> Modules {
-        Modules { sizing, storing: None, draining: None, flushed_for: 0, flushed: 0, fuel_seen: 0, events: 0 }
+        Modules {
+            sizing,
+            asking: None,
+            storing: None,
+            draining: None,
+            flushed_for: 0,
+            flushed: 0,
+            fuel_seen: 0,
+            events: 0,
+        }
     }
 
     pub(crate) fn handle_message(
@@ -79,6 +90,7 @@ impl Modules {
                 parts.admission.is_paused = false;
                 self.draining = None;
             }
+            ModuleMessage::Reply { ask, reply } => out.reply(ask, *reply),
             ModuleMessage::Adopt(domains) => {
                 if !Arc::ptr_eq(&domains, &parts.admission.domains) {
                     self.adopt(domains, parts, at, out);
@@ -100,7 +112,7 @@ impl Modules {
         let Parts { admission, clients, storage, execution, firing } = parts;
         match request {
             Request::Read(ids) if at.quarantine.is_none() => execution.read_catalog(ask, &ids),
-            Request::InForce if at.is_admitting() => out.reply(ask, Reply::InForce(admission.logic)),
+            Request::InForce => self.asking = Some(ask),
             Request::Store(events) if at.is_admitting() && !admission.is_paused => {
                 let event = |bytes| DueEvent {
                     domain: CATALOG.domain,
@@ -142,6 +154,12 @@ impl Modules {
     /// Says what has ended.
     #[inline]
     pub(crate) fn step(&mut self, admission: &Usher, at: &Standing, out: &mut Outbox) {
+        if let Some(ask) = self.asking.take_if(|_| !admission.awaits_first_slot(at)) {
+            out.reply(
+                ask,
+                if at.is_admitting() { Reply::InForce(admission.logic) } else { Reply::NotLeading },
+            );
+        }
         let is_stored = || !admission.seats[0].owed().any(|(to, _)| to.connection == PUBLISHER);
         if let Some(ask) = self.storing.take_if(|_| !at.is_admitting() || is_stored()) {
             out.reply(ask, if at.is_admitting() { Reply::Stored } else { Reply::NotLeading });

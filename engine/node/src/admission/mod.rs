@@ -228,12 +228,14 @@ impl Usher {
         self.seats.iter().any(|seat| !seat.queue.is_empty())
     }
 
-    /// Whether requests wait with their clients. A new cluster's first slot brings its version into force, and until
-    /// then this core would refuse what that version allows.
+    /// Whether requests wait with their clients.
     pub(crate) fn takes_nothing(&self, at: &Standing) -> bool {
-        self.has_queue()
-            || self.is_paused
-            || at.chosen == Slot::ZERO && at.is_admitting() && at.engine < self.domains.speaks().lowest
+        self.has_queue() || self.is_paused || self.awaits_first_slot(at)
+    }
+
+    /// A new cluster's first slot brings its version into force. Until then this core would refuse what that allows.
+    pub(crate) fn awaits_first_slot(&self, at: &Standing) -> bool {
+        at.chosen == Slot::ZERO && at.is_admitting() && at.engine < self.domains.speaks().lowest
     }
 
     /// Whether a shard has told events `busy` for want of a place, and has placed none since.

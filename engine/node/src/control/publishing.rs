@@ -4,11 +4,13 @@
 //! new events from the order on, and the switch gets its slot when the last one is published. Then no event is
 //! admitted under one version and evaluated under another.
 
+use alloc::boxed::Box;
+
 use assize_domain::modules::Reply;
 use assize_wire::canary::{self, Canary};
 use assize_wire::limits::DOMAINS_MAX;
 use assize_wire::manifest::Manifest;
-use assize_wire::{Ballot, Control, LogicVersion, LogicVersions};
+use assize_wire::{Ballot, Control, LogicVersion, LogicVersions, ShardId};
 
 use crate::messages::CoreMessage;
 use crate::module_messages::ModuleMessage;
@@ -83,7 +85,8 @@ impl Publishing {
     fn end(&mut self, reply: Reply, at: &Standing, out: &mut Outbox) {
         if let Some(order) = self.order.take() {
             out.send_all(at, || CoreMessage::Module(ModuleMessage::Resume));
-            out.reply(order.ask, reply);
+            let reply = ModuleMessage::Reply { ask: order.ask, reply: Box::new(reply) };
+            out.send(at.layout.owner(ShardId(0)), CoreMessage::Module(reply));
         }
     }
 }
