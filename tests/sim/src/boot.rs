@@ -11,9 +11,10 @@ use assize_wire::{CoreId, LogId};
 
 use crate::disk::Down;
 use crate::left::{LeftCheckpoint, recover_at_start};
+use crate::modules::shell::Shell;
 use crate::power::ShortPower;
 use crate::replica::Replica;
-use crate::shape::build_core;
+use crate::shape::{build_core, program_of};
 
 /// What the boot thread still has to give to the Docket.
 #[derive(Default)]
@@ -87,6 +88,7 @@ impl Replica {
         let device = &mut self.disk.device;
         let build = |core| build_core(&self.shape, core, &recovered, &superblock, device);
         self.cores = (0..cores).map(build).collect();
+        self.modules = Shell::new(program_of(&self.shape, &recovered).0);
         let guard =
             assize_node::LeapGuard { leap_ns: self.shape.clock_skew_ns, hold_ns: self.shape.leap_hold_ns };
         self.cores.iter_mut().for_each(|core| core.guard_clock(guard));

@@ -7,6 +7,7 @@ use assize_wire::version::ENGINE;
 use assize_wire::{EngineVersion, LogicVersion, Slot, Speaks};
 
 use crate::checkers::hold;
+use crate::modules::model::is_of_modules;
 use crate::replica::Replica;
 use crate::seeds::trace;
 
@@ -51,6 +52,7 @@ impl Replica {
 
     /// The cluster has switched to what its program does not have. It stops, and an operator gives it one that has.
     pub(crate) fn told_missing(&mut self, slot: Slot, logic: LogicVersion) {
+        hold!("modules", !is_of_modules(logic.domain), "Z7: replica {} lacks {logic}", self.shape.replica);
         let all_have = logic.domain != ENGINE;
         hold!("versions", all_have, "V6: replica {} lacks {logic}", self.shape.replica);
         trace!("replica {} lacks what slot {slot} switches to", self.shape.replica);

@@ -5,7 +5,7 @@ use assize_wire::frame::{Frame, FrameKind, FrameWriter, Parsed};
 use assize_wire::message::{
     Answers, Consistency, EntityRef, Hello, Order, Query, Read, Refused, RefusedCode, States, Submit,
 };
-use assize_wire::{ClusterId, EntityId, EventKey, Slot, StreamTime};
+use assize_wire::{ClusterId, DomainId, EntityId, EventKey, Slot, StreamTime};
 
 use crate::bank::{BANK, Op, VERSION};
 use crate::model::Ended;
@@ -61,8 +61,13 @@ pub fn query_at(consistency: Consistency, request: u64, account: u128) -> Vec<u8
 
 /// An event of the bank.
 pub fn event(key: u128, deadline: u64, op: &Op) -> Vec<u8> {
+    event_of(BANK, key, deadline, &op.encode())
+}
+
+/// An event of any domain here.
+pub(crate) fn event_of(domain: DomainId, key: u128, deadline: u64, payload: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
-    encode_event(&mut bytes, EventKey(key), StreamTime(deadline), BANK, VERSION, &op.encode()).unwrap();
+    encode_event(&mut bytes, EventKey(key), StreamTime(deadline), domain, VERSION, payload).unwrap();
     bytes
 }
 

@@ -18,6 +18,7 @@ use assize_wire::manifest::Ordered;
 use assize_wire::{LogId, ShardId, Slot, StreamTime};
 use zerocopy::IntoBytes;
 
+use crate::modules::model::{States, is_of_modules};
 use crate::replica::Replica;
 use crate::shape::Shape;
 
@@ -46,6 +47,8 @@ pub struct LeftCheckpoint {
     pub time: StreamTime,
     /// The balances in it.
     pub balances: BTreeMap<u128, u64>,
+    /// The catalog in it, and the entities of modules.
+    pub(crate) modules: States,
     /// Where stored outcomes lie.
     pub outcomes: OutcomeIndex,
 }
@@ -62,6 +65,11 @@ impl LeftCheckpoint {
                 let (entity, _, after) = SavedEntity::parse(rest).unwrap();
                 rest = after;
                 if entity.domain == assize_wire::version::ENGINE {
+                    continue;
+                }
+                if is_of_modules(entity.domain) {
+                    let twice = left.modules.insert((entity.domain, entity.id.0), entity.state.to_vec());
+                    assert_eq!(twice, None, "[checkpoint] entity {} is there twice", entity.id);
                     continue;
                 }
                 let balance = crate::reaching_bank::number_of(entity.id.0, entity.state);

@@ -20,6 +20,7 @@ pub mod model;
 mod model_reach;
 mod model_sources;
 mod model_transactions;
+mod modules;
 mod operator;
 pub mod options;
 pub mod outward;

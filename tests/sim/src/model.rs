@@ -18,6 +18,7 @@ use assize_wire::{Control, EngineVersion, EntityId, EventKey, Hash, List, Positi
 use crate::bank::{BANK, INSUFFICIENT, NEXT_VERSION, NO_ACCOUNT, NOT_DUE, Op, UNREADABLE, VERSION, due_at};
 use crate::left::LoggedSlot;
 use crate::model_sources::ModelSources;
+use crate::modules::model::{Homes, ModelModules, is_leaders_own, is_of_modules};
 use crate::reaching_bank::{is_page, state_of};
 use crate::shape::Agreed;
 
@@ -72,6 +73,7 @@ pub struct Model {
     tip: (Hash, u64),
     pub(crate) warden: Vec<Warden>,
     sources: ModelSources,
+    pub(crate) modules: ModelModules,
     /// In a stripe that asks: whether a key has met a full slice (W13).
     is_cut: Option<bool>,
     /// By account the stripes that changed it, ascending.
@@ -134,6 +136,7 @@ impl Model {
             tip: (Hash::ZERO, 0),
             warden: (0..shards).map(|_| Warden::default()).collect(),
             sources: ModelSources::default(),
+            modules: ModelModules::default(),
             is_cut: None,
             changed: HashMap::new(),
             balances: Arc::default(),
@@ -203,8 +206,13 @@ impl Model {
             self.run_stripe(manifest.slot, (*shard, named.slices), bytes);
         }
         self.snapshot(manifest.slot);
+        self.modules.end_slot(manifest.slot);
         for control in &manifest.controls {
             let to = match control {
+                Control::SwitchLogic(to) if is_of_modules(to.domain) => {
+                    self.modules.switch(manifest.slot, *to);
+                    continue;
+                }
                 Control::SwitchLogic(to) => to,
                 Control::List(list) => {
                     self.take_parameters(list);
@@ -349,6 +357,9 @@ impl Model {
             let first = ended.position.slot;
             match self.compared_from.filter(|_| duplicate) {
                 Some(from) => digest_first_response(&mut digested, &ended, first >= from, has_deadline),
+                None if is_of_modules(event.domain()) => {
+                    self.modules.digest_changes(event.domain(), &mut digested)
+                }
                 None => digest_changes(&mut digested, &changes, self.reaches()),
             }
             self.ended.insert(position, ended);
@@ -388,6 +399,9 @@ impl Model {
                 false => nothing(Status::Conflict, 0),
             };
         }
+        if is_of_modules(event.domain()) {
+            return (self.submit_to_module(event, by, position), Vec::new());
+        }
         if (event.domain(), event.version()) != (BANK, VERSION) {
             return nothing(Status::Invalid, EngineReason::UnknownDomain as u16);
         }
@@ -398,8 +412,7 @@ impl Model {
             }
             Some(op) => op,
         };
-        let deadline = event.deadline().0;
-        if deadline <= time || deadline > time + self.agreed.ttl_ns {
+        if self.is_expired(event, time) {
             return nothing(Status::Expired, 0);
         }
         let is_timer = self.engine >= EngineVersion::V8.0 && matches!(op, Op::Mature { .. });
@@ -409,6 +422,36 @@ impl Model {
         let (ended, changes) = self.apply(key, &op, position);
         self.record(event, event.body().to_vec(), by, &ended);
         (ended, changes)
+    }
+
+    fn is_expired(&self, event: &Event<'_>, time: u64) -> bool {
+        event.deadline().0 <= time || event.deadline().0 > time + self.agreed.ttl_ns
+    }
+
+    /// An event with a new key, of a module or of the catalog.
+    fn submit_to_module(&mut self, event: &Event<'_>, by: Submitter, position: Position) -> Ended {
+        let key = event.key().0;
+        if self.is_expired(event, self.time()) {
+            return ended(key, Status::Expired, 0, position, &[]);
+        }
+        let is_full = self.is_full(key, !is_leaders_own(event));
+        if is_full && !is_leaders_own(event) {
+            return ended(key, Status::Full, 0, position, &[]);
+        }
+        let (counts, capacity) = &self.counts[0];
+        let mut homes = Homes {
+            routing: self.agreed.routing,
+            entities: &mut self.at_home,
+            is_full: &|home| counts[home] >= *capacity as usize,
+        };
+        let ended = match self.modules.apply(event, &mut homes) {
+            Ok(response) => ended(key, Status::Applied, 0, position, &response),
+            Err((status, reason)) => ended(key, status, reason, position, &[]),
+        };
+        if !is_full {
+            self.record(event, event.body().to_vec(), by, &ended);
+        }
+        ended
     }
 
     /// A carrier takes its number only if its event ends for good (K34, K35). Also says whose outcome that is.

@@ -29,6 +29,7 @@ use crate::disk::{Disk, Down};
 use crate::engine_versions::Orders;
 use crate::hand_overs::HandOvers;
 use crate::left::LeftCheckpoint;
+use crate::modules::shell::Shell;
 use crate::operator::first_superblock;
 use crate::options::{ClockHabits, Faults, Options, Schedule};
 use crate::purges::Purges;
@@ -244,6 +245,7 @@ pub struct Replica {
     /// Its purges.
     pub purges: Purges,
     pub(crate) orders: Orders,
+    pub(crate) modules: Shell,
     /// It has said that its newest list has dropped it (M18).
     pub removed: bool,
     /// It is no member, and never starts again.
@@ -312,6 +314,7 @@ impl Replica {
             hand_overs: HandOvers::default(),
             purges: Purges::default(),
             orders: Orders::default(),
+            modules: Shell::default(),
             removed: false,
             retired: false,
         }
@@ -345,6 +348,7 @@ impl Replica {
         }
         self.stored_before = self.stored();
         self.cores.clear();
+        self.modules = Shell::default();
         self.deadline.take();
         self.channels.clear();
         self.pushed.clear();
@@ -527,7 +531,7 @@ impl Replica {
                     self.quarantined = Some(quarantine);
                     self.seen.quarantines += 1;
                 }
-                Output::Module(output) => panic!("nobody publishes, and a core says {output:?}"),
+                Output::Module(output) => self.modules.handle_output(output, &mut self.random),
                 Output::Scanned(..) => panic!("nobody asked for a walk"),
                 Output::Switch { ask, end } => self.told_switch(ask, &end),
                 Output::List(list) => {

@@ -4,6 +4,7 @@
 use assize_node::Core;
 
 use crate::checkers::bounds;
+use crate::modules::shell::Thread;
 use crate::options::Schedule;
 use crate::replica::Replica;
 
@@ -15,6 +16,7 @@ enum Choice {
     },
     /// A core that stopped between two steps goes on.
     Resume(usize),
+    Thread(Thread),
     Disk,
     Bytes(usize),
     Close(usize),
@@ -83,6 +85,7 @@ impl Replica {
                 self.deliver(from, to, count);
             }
             Choice::Resume(core) => self.run_core(core),
+            Choice::Thread(thread) => self.run_thread(thread),
             Choice::Disk => {
                 if let Some(mut completion) = self.disk.step() {
                     self.misread(&mut completion);
@@ -124,6 +127,8 @@ impl Replica {
         choices.iter_mut().for_each(|(weight, _)| *weight *= if *weight > 1 { scale } else { 1 });
         let paused = (0..self.cores.len()).filter(|core| self.paused[*core]);
         choices.extend(paused.map(|core| (MESSAGE_WEIGHT * scale, Choice::Resume(core))));
+        choices
+            .extend(self.modules.awake().map(|thread| (4 * MESSAGE_WEIGHT * scale, Choice::Thread(thread))));
         if self.disk.under_way() > 0 {
             choices.push((self.disk.habits.weight * scale, Choice::Disk));
         }

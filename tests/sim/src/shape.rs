@@ -298,7 +298,10 @@ fn log_tuning(shape: &Shape) -> LogConfig {
 }
 
 /// The domains of a replica's program, and what is in force in the first slot and in the first above its checkpoint.
-fn program_of(shape: &Shape, recovered: &Recovered) -> (Arc<DomainRegistry>, LogicVersions, LogicVersions) {
+pub(crate) fn program_of(
+    shape: &Shape,
+    recovered: &Recovered,
+) -> (Arc<DomainRegistry>, LogicVersions, LogicVersions) {
     let mut first: LogicVersions = [bank_logic(VERSION)].into_iter().collect();
     first.set(LogicVersion { domain: ENGINE, version: shape.agreed().engine.0 });
     let part = recovered.checkpoint.as_ref().and_then(|checkpoint| checkpoint.parts.first());
@@ -345,7 +348,8 @@ pub fn build_core(
             ttl_ns: shape.ttl_ns,
             warden_capacity: shape.warden_capacity,
             entity_capacity: shape.entity_capacity,
-            logic: first,
+            // As in the engine, a shard learns here that its states may be wider than its records.
+            logic: if domains.meets_modules(&logic) { logic } else { first },
             budget: shape.budget,
         };
         let (domains, guard) = (Arc::clone(&domains), Arc::new(Guard));

@@ -15,6 +15,8 @@ pub(super) fn left(left: &LeftCheckpoint, recorder: &Recorder, model: &Model) {
         *balances == *expected,
         "after slot {slot} it has {balances:?}, and the log comes to {expected:?}"
     );
+    let has_modules = left.modules == *model.modules.states_after(*slot);
+    hold!("checkpoint", has_modules, "Z6: after slot {slot} it has other modules or counters than the log");
     let below = &recorder.slots()[..slot.0 as usize];
     let live =
         below.iter().rev().take_while(|logged| logged.ordered.manifest.time.0 > model.expired_through(*slot));

@@ -12,6 +12,7 @@ use super::hold;
 use crate::bank::Op;
 use crate::left::LoggedSlot;
 use crate::model::{Ended, Model};
+use crate::modules::model::is_leaders_own;
 use crate::recorder::Stored;
 
 #[derive(Default)]
@@ -44,7 +45,7 @@ impl ExactlyOnce {
                     by.is_nobody() && matches!(Op::decode(event.payload()), Some(Op::Mature { .. }));
                 hold!(
                     "exactly once",
-                    left.is_some() || is_timer,
+                    left.is_some() || is_timer || by.is_nobody() && is_leaders_own(&event),
                     "more often in the log than submitted: {position:?}"
                 );
                 left.into_iter().for_each(|left| *left -= 1);

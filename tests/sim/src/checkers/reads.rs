@@ -9,7 +9,7 @@ use assize_wire::outcome::Status;
 use assize_wire::{ShardId, Slot};
 
 use super::hold;
-use crate::bank::Op;
+use crate::bank::{BANK, Op};
 use crate::model::{Ended, Model};
 
 /// By account the last stripe of which a client knows that it changed it, by an answer or by a read.
@@ -26,7 +26,7 @@ pub struct Asked {
 
 impl Told {
     pub(super) fn answered(&mut self, event: &Event<'_>, found: &Ended) {
-        if found.first_status != Status::Applied {
+        if found.first_status != Status::Applied || event.domain() != BANK {
             return;
         }
         let at = (found.position.slot, found.position.shard);

@@ -13,11 +13,11 @@ use assize_wire::submitters::Submitter;
 use assize_wire::{ReplicaId, Slot};
 
 use super::Cluster;
-use crate::bank::Op;
 use crate::checkers::{Asked, Checkers};
-use crate::frames::{Said, event, hello, parse_frames, query_at, read, submit_in};
+use crate::frames::{Said, event, event_of, hello, parse_frames, query_at, read, submit_in};
 use crate::history::{History, Submitted};
 use crate::model::Ended;
+use crate::modules::edition::{Edition, TALLY};
 use crate::options::Mix;
 use crate::shape::EPOCH_NS;
 
@@ -47,6 +47,8 @@ pub struct Clients {
     pub(super) last_read: BTreeMap<u128, Option<u64>>,
     pub(super) ttl_ns: u64,
     identities: bool,
+    /// Half of the events are for this module, in a run that publishes.
+    pub(super) edition: Option<Edition>,
     /// Events that heard `busy` after the log had refused an earlier one of their request (N17).
     pub busy_behind_refusal: u64,
     /// How often an event or a whole request was told to come again.
@@ -106,6 +108,7 @@ impl Clients {
             last_read: BTreeMap::new(),
             ttl_ns,
             identities,
+            edition: None,
             busy_behind_refusal: 0,
             busy: 0,
         }
@@ -447,12 +450,14 @@ impl Clients {
             let bytes = &self.history.events[(from + self.random.below(known - from)) as usize].bytes;
             let first = Event::parse(bytes).unwrap().0;
             if again {
-                let op = Op::decode(first.payload()).unwrap();
                 // The deadline is not part of the body (W1).
                 let later = if self.random.below(2) == 0 { first.deadline().0 } else { deadline };
-                return event(first.key().0, later, &op);
+                return event_of(first.domain(), first.key().0, later, first.payload());
             }
             key = first.key().0;
+        }
+        if let Some(edition) = self.edition.filter(|_| self.random.below(2) == 0) {
+            return event_of(TALLY, key, deadline, &edition.draw_event(&mut self.random));
         }
         event(key, deadline, &mix.draw_op(&mut self.random))
     }

@@ -119,7 +119,7 @@ impl ClusterWorld {
             || self.timers() > 0
     }
 
-    /// Accounts with a timer. Each must fire, whoever has led (T2).
+    /// Accounts and counters with a timer. Each must fire, whoever has led (T2).
     fn timers(&self) -> usize {
         let balances = self
             .checkers
@@ -128,6 +128,7 @@ impl ClusterWorld {
             .into_values()
             .take_while(|_| self.cluster.replicas[0].shape.has_timers);
         balances.filter(|balance| crate::bank::due_at(*balance).is_some()).count()
+            + self.checkers.model.modules.timers()
     }
 
     fn has_finished(&self, at: usize) -> bool {

@@ -10,6 +10,7 @@
 //! | `clients.rs` | clients that look for the leader |
 //! | `flooders.rs` | clients that send reads and queries without waiting |
 //! | `library.rs` | a program that uses the client library |
+//! | `author.rs` | an author who publishes modules |
 //! | `world.rs` | all of it with the checkers: [`ClusterWorld`] |
 //! | `faults.rs` | what goes wrong, and what must be survivable |
 //! | `hand_overs.rs` | leaders that an operator has hand over |
@@ -25,6 +26,7 @@
 //! | `scenario.rs` | a run from its beginning to its end |
 //! | `runner.rs` | one seed, and what became of it |
 
+mod author;
 mod clients;
 mod decay;
 mod depose;

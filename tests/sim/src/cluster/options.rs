@@ -53,6 +53,8 @@ pub struct ClusterOptions {
     pub senders: bool,
     /// Whether others flood the replicas with reads and queries.
     pub floods: bool,
+    /// Once in so many steps an author publishes a module, if there is an author.
+    pub publish_one_in: Option<u64>,
     /// Whether clients have names, under every other seed.
     pub identities: bool,
     /// How long a client waits for an answer.
@@ -97,6 +99,7 @@ impl ClusterOptions {
             transaction_percent: 0,
             senders: true,
             floods: false,
+            publish_one_in: None,
             identities: true,
             patience_ns: 2_000_000_000,
             mix: Mix::CALM,
@@ -117,6 +120,46 @@ impl ClusterOptions {
         };
         let reads = if random.below(4) == 0 { ReadLimits::default() } else { reads };
         self.shapes.iter_mut().for_each(|shape| shape.reads = reads);
+        self
+    }
+
+    /// An author publishes modules, and clients use them.
+    #[must_use]
+    pub fn with_modules(mut self, random: &mut Random) -> ClusterOptions {
+        self.publish_one_in = Some([20, 60, 200][random.below(3) as usize]);
+        for shape in &mut self.shapes {
+            shape.lock = EngineVersion::NEWEST;
+            shape.stripe_events = shape.stripe_events.max(8);
+        }
+        // A publish takes six slots in a row under one leader, so the load is lighter and faults are rarer.
+        self.mix.batch_max = self.mix.batch_max.min(5);
+        self.mix.act_one_in = [10, 20, 50][random.below(3) as usize];
+        self.senders = false;
+        self.patience_ns = self.patience_ns.max(300_000_000);
+        self.network.buffer_bytes = self.network.buffer_bytes.max(20_000);
+        self.network.slow_one_in *= 10;
+        self.step_ns_max = self.step_ns_max.min(100_000);
+        // These come after the last publish.
+        self.clocks_apart = false;
+        self.affliction = None;
+        let rarer = if self.members.is_some() { 2 } else { [3, 6, 12][random.below(3) as usize] };
+        let faults = &mut self.faults;
+        for one_in in [
+            &mut faults.down_one_in,
+            &mut faults.stop_one_in,
+            &mut faults.reset_one_in,
+            &mut faults.partition_one_in,
+            &mut faults.freeze_one_in,
+            &mut faults.depose_one_in,
+            &mut faults.hand_over_one_in,
+            &mut faults.skew_one_in,
+            &mut faults.all_ahead_one_in,
+            &mut faults.full_disk_one_in,
+            &mut self.of_replica.io_error_one_in,
+        ] {
+            *one_in *= rarer;
+        }
+        faults.down_ns = faults.down_ns.min(200_000_000);
         self
     }
 

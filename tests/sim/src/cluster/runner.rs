@@ -40,6 +40,8 @@ pub enum Kind {
     Reach,
     /// Mostly the same, beside floods of reads and queries.
     Flood,
+    /// A cluster to which an author publishes modules.
+    Modules,
     /// A single replica, and everything at once.
     SingleSwarm,
     /// The same without faults.
@@ -54,7 +56,7 @@ pub enum Kind {
 
 impl Kind {
     /// All of them, as they are named on the command line.
-    pub const NAMED: [(Kind, &str); 18] = [
+    pub const NAMED: [(Kind, &str); 19] = [
         (Kind::Swarm, "cluster"),
         (Kind::Load, "cluster-load"),
         (Kind::Checkpoints, "cluster-checkpoints"),
@@ -68,6 +70,7 @@ impl Kind {
         (Kind::Journal, "journal"),
         (Kind::Reach, "reach"),
         (Kind::Flood, "flood"),
+        (Kind::Modules, "modules"),
         (Kind::SingleSwarm, "swarm"),
         (Kind::SingleLoad, "load"),
         (Kind::SingleCrash, "crash"),
@@ -169,6 +172,14 @@ pub struct Summary {
     pub stored: Stored,
     /// States that flooders were told.
     pub flooded: u64,
+    /// Versions of a module that came into force.
+    pub modules: u64,
+    /// Of these, those that took another one back.
+    pub modules_back: u64,
+    /// Publishes that a crash or a change of the leader ended.
+    pub publishes_interrupted: u64,
+    /// Events that a module evaluated.
+    pub module_events: u64,
     /// Virtual time, in milliseconds.
     pub milliseconds: u64,
 }
@@ -226,6 +237,7 @@ impl Summary {
                 .iter()
                 .filter_map(|slot| Some(slot.ordered.manifest.list()?.summary().voters))
         };
+        let modules = &world.checkers.model.modules;
         Summary {
             steps: world.cluster.steps,
             slots: world.checkers.log().len() as u64,
@@ -258,6 +270,10 @@ impl Summary {
             statuses: world.statuses().keys().fold(0, |all, status| all | 1 << status),
             stored: world.cluster.replicas.iter().map(Replica::stored).fold(Stored::default(), Stored::and),
             flooded: world.flooders.as_ref().map_or(0, |flooders| flooders.states),
+            modules: modules.versions.len() as u64,
+            modules_back: modules.versions.values().filter(|version| version.undoes.is_some()).count() as u64,
+            publishes_interrupted: world.author.as_ref().map_or(0, |author| author.interrupted),
+            module_events: modules.evaluated,
             milliseconds: world.cluster.now_ns / 1_000_000,
         }
     }
@@ -292,6 +308,10 @@ impl Summary {
             statuses: self.statuses | other.statuses,
             stored: self.stored.and(other.stored),
             flooded: self.flooded + other.flooded,
+            modules: self.modules + other.modules,
+            modules_back: self.modules_back + other.modules_back,
+            publishes_interrupted: self.publishes_interrupted + other.publishes_interrupted,
+            module_events: self.module_events + other.module_events,
             milliseconds: self.milliseconds + other.milliseconds,
         }
     }

@@ -16,6 +16,9 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
     if let Some(options) = super::single::options(seed, kind) {
         return options;
     }
+    if kind == Kind::Modules {
+        return with_modules(seed);
+    }
     if kind == Kind::Flood {
         let kind = [Kind::Reach, Kind::Reach, Kind::Reach, Kind::Swarm, Kind::Memory][seed as usize % 5];
         return options(seed, kind).with_floods(&mut Random(seed ^ 0x00f1_00d0));
@@ -55,6 +58,21 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
         let kind = if random.below(4) == 0 { rare } else { kinds }[random.below(4) as usize];
         return options(seed, kind).with_budgets(&mut random);
     }
+    of_cluster(seed, kind)
+}
+
+fn with_modules(seed: u64) -> ClusterOptions {
+    let mut random = Random(seed ^ 0x0d01_e500);
+    let kinds =
+        [Kind::Checkpoints, Kind::RejoinCheckpoints, Kind::Swarm, Kind::Checkpoints, Kind::Transactions];
+    // Each further replica makes a publish take more steps.
+    let drawn = [seed, random.next_u64()].map(|of| options(of, kinds[seed as usize % kinds.len()]));
+    let options = drawn[usize::from(drawn[0].replicas > 3)].with_modules(&mut random);
+    if random.below(3) == 0 { options.with_budgets(&mut random) } else { options }
+}
+
+/// Those of a kind that builds on no other.
+fn of_cluster(seed: u64, kind: Kind) -> ClusterOptions {
     let mut random = Random(seed ^ 0xc1b5_7e20);
     let mut options = ClusterOptions::draw(&mut random);
     match kind {
@@ -116,9 +134,15 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
 #[must_use]
 pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     let mut world = ClusterWorld::format(options, seed);
+    // Faults delay a publish for long, so most runs begin with a module.
+    if !seed.is_multiple_of(4) {
+        world.publish_one_more();
+    }
     let mut copy = None;
-    // A change of the members takes several lists, and a new machine its checkpoint.
-    let steps = if options.members.is_some() {
+    // A change of the members takes several lists, and a new machine its checkpoint. A publish takes many slots.
+    let steps = if options.publish_one_in.is_some() {
+        3 * steps
+    } else if options.members.is_some() {
         2 * steps
     } else if options.is_single {
         steps / 2
@@ -133,6 +157,10 @@ pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     }
     world.calm();
     world.finish();
+    if options.publish_one_in.is_some() {
+        world.publish_one_more();
+        world.finish();
+    }
     // One voter of three or five may fail.
     let voters = world.members().into_iter().filter(|at| world.votes(*at)).count();
     let may_fail = |world: &ClusterWorld, at: usize| voters > 1 && world.votes(at);

@@ -6,6 +6,7 @@ use assize_wire::Slot;
 use assize_wire::outcome::Status;
 
 use super::Cluster;
+use super::author::Author;
 use super::clients::Clients;
 use super::faults::Faults;
 use super::flooders::Flooders;
@@ -31,6 +32,7 @@ pub struct ClusterWorld {
     pub(super) library: Library,
     pub(super) senders: Option<Senders>,
     pub(super) flooders: Option<Flooders>,
+    pub(super) author: Option<Author>,
     pub(super) faults: Faults,
     pub(super) operator: Option<Box<Operator>>,
     marks: Vec<assize_consensus::Watermarks>,
@@ -59,6 +61,7 @@ impl ClusterWorld {
             library,
             senders: options.senders.then(|| Senders::new(seed)),
             flooders: options.floods.then(|| Flooders::new(mix.accounts, seed)),
+            author: options.publish_one_in.map(|one_in| Author::new(one_in, seed)),
             faults: Faults::new(options.faults, replicas, options.spoiler, seed),
             operator: Operator::new(options),
             marks: vec![assize_consensus::Watermarks::default(); IDS_MAX],
@@ -95,10 +98,13 @@ impl ClusterWorld {
 
     /// Perhaps a client does something, and something goes wrong; then one step.
     pub fn act_and_step(&mut self) {
-        if self.clients.random.below(self.clients.mix.act_one_in) == 0 {
+        let is_crowded = self.crowds_author();
+        if !is_crowded && self.clients.random.below(self.clients.mix.act_one_in) == 0 {
             self.clients.act(&mut self.cluster, &mut self.checkers);
         }
-        self.library.act(&self.clients.mix, &self.cluster);
+        if self.author.is_none() || self.library.unanswered() == 0 {
+            self.library.act(&self.clients.mix, &self.cluster);
+        }
         // Only an idle leader outlives its lease, so senders rest with the clients.
         if let Some(senders) = self.senders.as_mut().filter(|_| !self.clients.quiet) {
             senders.act(&mut self.cluster, &mut self.checkers);
@@ -106,6 +112,8 @@ impl ClusterWorld {
         if let Some(flooders) = &mut self.flooders {
             flooders.act(&mut self.cluster, &self.checkers);
         }
+        self.perhaps_publish();
+        self.perhaps_interrupt_switch();
         self.go_wrong();
         self.step();
     }
@@ -123,6 +131,9 @@ impl ClusterWorld {
         self.clients.take(&mut self.cluster, &mut self.checkers);
         if let Some(flooders) = &mut self.flooders {
             flooders.take(&mut self.cluster, &mut self.checkers);
+        }
+        if let Some(author) = &mut self.author {
+            author.take(&mut self.cluster.replicas, &self.checkers.model.modules);
         }
         // The library sends nothing before it has connected.
         if !self.cluster.is_single() {

@@ -82,6 +82,18 @@ fn beside_floods_nothing_is_found_broken() {
     run(Kind::Flood, 0..15, |met, share| met.flooded * share > 5_000 && met.downs * share > 10);
 }
 
+/// Z2, Z3, Z6 to Z8, Z12: modules are published and taken back under load, whatever else goes wrong.
+#[test]
+fn z7_each_event_meets_the_module_of_its_slot_whatever_goes_wrong() {
+    run(Kind::Modules, 0..20, |met, share| {
+        met.modules * share > 50
+            && met.module_events * share > 1_000
+            && met.modules_back > 0
+            && met.publishes_interrupted > 0
+            && met.taken_over > 0
+    });
+}
+
 /// T1 to T5.
 #[test]
 fn a_timer_that_stays_due_pauses_and_is_named_while_the_others_fire() {

@@ -1,0 +1,157 @@
+//! An author who publishes one edition after the other, and takes some back (Z8, Z12).
+//!
+//! What a replica reports must be in the log. Each publish ends unless its replica does, and one succeeds once all is
+//! calm.
+
+use std::collections::BTreeMap;
+
+use assize_module::{Candidate, Published, Refusal, Stage, Wish};
+use assize_wal::memory::Random;
+
+use super::world::ClusterWorld;
+use crate::checkers::hold;
+use crate::modules::edition::Edition;
+use crate::modules::model::ModelModules;
+use crate::replica::Replica;
+use crate::seeds::trace;
+
+pub(super) struct Author {
+    random: Random,
+    one_in: u64,
+    /// The author repeats this one until a replica reports it.
+    next: Edition,
+    built: Option<Candidate>,
+    /// By replica.
+    open: BTreeMap<usize, Wanted>,
+    /// Publishes that a crash or a change of the leader has ended.
+    pub(super) interrupted: u64,
+    /// Those for which the log had no room.
+    unstored: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Wanted {
+    Edition(Edition),
+    BackFrom(u16),
+}
+
+impl Author {
+    /// One who acts once in so many steps.
+    pub(super) fn new(one_in: u64, seed: u64) -> Author {
+        Author {
+            random: Random(seed ^ 0x00a0_7402),
+            one_in,
+            next: Edition { seed, number: 0 },
+            built: None,
+            open: BTreeMap::new(),
+            interrupted: 0,
+            unstored: 0,
+        }
+    }
+
+    fn ask(&mut self, replica: &mut Replica, wanted: Wanted) {
+        let at = usize::from(replica.shape.replica.0);
+        if !replica.is_up() || self.open.contains_key(&at) {
+            return;
+        }
+        trace!("replica {at} is to publish {wanted:?}");
+        let wish = match wanted {
+            Wanted::Edition(next) => Wish::Module(self.built.get_or_insert_with(|| next.candidate()).clone()),
+            Wanted::BackFrom(version) => Wish::Back(version),
+        };
+        replica.modules.begin_publish(wish, &mut self.random);
+        self.open.insert(at, wanted);
+    }
+
+    /// Hears how publishes have ended.
+    pub(super) fn take(&mut self, replicas: &mut [Replica], model: &ModelModules) {
+        for (at, replica) in replicas.iter_mut().enumerate().filter(|(_, it)| !it.modules.is_publishing()) {
+            let Some(wanted) = self.open.remove(&at) else { continue };
+            let ended = replica.modules.poll_end().unwrap_or(Err(Refusal::NotLeading));
+            trace!("replica {at}, {wanted:?}: {ended:?}");
+            match (ended, wanted) {
+                (Ok(published), _) => self.check(wanted, published, model),
+                (Err(Refusal::NotLeading), _) => {
+                    // A calm follower refuses at once, which interrupts nothing.
+                    self.interrupted += u64::from(!replica.is_up() || replica.modules.has_stored());
+                }
+                (Err(Refusal::NotStored), _) => self.unstored += 1,
+                (Err(Refusal::Overtaken), _) | (Err(Refusal::Impossible(_)), Wanted::BackFrom(_)) => {}
+                // A later edition has more reach.
+                (Err(Refusal::Breaches(_)), Wanted::Edition(edition)) if edition != self.next => {}
+                (Err(refusal), _) => panic!("[modules] {wanted:?} is refused: {refusal}"),
+            }
+        }
+    }
+
+    fn check(&mut self, wanted: Wanted, published: Published, model: &ModelModules) {
+        let logged = model.versions.get(&published.version);
+        let is_true = logged.is_some_and(|logged| {
+            let is_wanted = match wanted {
+                Wanted::Edition(edition) => logged.edition == edition,
+                Wanted::BackFrom(version) => logged.undoes == Some(version),
+            };
+            is_wanted
+                && published.stage == Stage::InForce
+                && published.slot.is_none_or(|slot| slot == logged.slot)
+        });
+        hold!("modules", is_true, "{wanted:?} was told {published:?}, and the log has {logged:?}");
+        if matches!(wanted, Wanted::Edition(edition) if edition == self.next) {
+            self.next.number += 1;
+            self.built = None;
+        }
+    }
+}
+
+impl ClusterWorld {
+    /// Perhaps the author asks a replica, the leader as a rule. A deposed one may still be publishing then.
+    pub(super) fn perhaps_publish(&mut self) {
+        let Some(author) = &mut self.author else { return };
+        let model = &self.checkers.model.modules;
+        self.clients.edition = model.edition().or(Some(author.next));
+        if author.random.below(author.one_in) > 0 {
+            return;
+        }
+        let any = author.random.below(self.cluster.replicas.len() as u64) as usize;
+        let at = self.cluster.leader().filter(|_| author.random.below(8) > 0).unwrap_or(any);
+        let back = model.version().filter(|_| author.random.below(5) < 2);
+        author
+            .ask(&mut self.cluster.replicas[at], back.map_or(Wanted::Edition(author.next), Wanted::BackFrom));
+    }
+
+    /// Whether clients should wait. A publish takes six slots in a row, and each of them waits behind their events.
+    pub(super) fn crowds_author(&self) -> bool {
+        self.author.is_some() && self.clients.events_under_way() > EVENTS_UNDER_WAY
+    }
+
+    /// Perhaps a leader goes down, hands over or stands still while it switches.
+    pub(super) fn perhaps_interrupt_switch(&mut self) {
+        if self.author.is_none() || !self.faults.comes(INTERRUPT_ONE_IN) {
+            return;
+        }
+        let is_switching = |replica: &Replica| replica.is_up() && replica.modules.is_switching();
+        let Some(at) = self.cluster.replicas.iter().position(is_switching) else { return };
+        match self.faults.random.below(3) {
+            0 => self.bounce(at),
+            1 if !self.cluster.replicas[at].shape.is_alone() => _ = self.cluster.replicas[at].hand_over(None),
+            _ => self.cluster.freeze(at, 3 * self.cluster.replicas[at].shape.election.timeout_ns),
+        }
+    }
+
+    /// While nothing goes wrong all publishes end, and one more comes into force.
+    pub(super) fn publish_one_more(&mut self) {
+        let Some(Author { next: last, unstored, .. }) = self.author else { return };
+        self.wait("a module is published", |world| {
+            let author = world.author.as_mut().expect("it was there");
+            // An operator's capacities may be too small for a module.
+            let is_over = author.next != last || world.operator.is_some() && author.unstored > unstored;
+            if let Some(leader) = world.cluster.leader().filter(|_| !is_over) {
+                author.ask(&mut world.cluster.replicas[leader], Wanted::Edition(last));
+            }
+            is_over && author.open.is_empty()
+        });
+    }
+}
+
+const EVENTS_UNDER_WAY: usize = 12;
+const INTERRUPT_ONE_IN: u64 = 2000;
