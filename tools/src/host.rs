@@ -16,6 +16,16 @@ pub fn raise_limits() {
     }
 }
 
+/// Lets the main thread's stack grow to so many bytes, if the hard limit allows that.
+pub fn allow_stack(bytes: usize) {
+    let limit: Rlimit = getrlimit(Resource::Stack);
+    // The arguments and the environment count towards the limit.
+    let wanted = bytes as u64 + (4 << 20);
+    if limit.current.is_some_and(|current| current < wanted) {
+        let _ = setrlimit(Resource::Stack, Rlimit { current: Some(wanted), ..limit });
+    }
+}
+
 /// Sends systemd a state of sd_notify(3), such as `READY=1`. It does nothing outside a service.
 pub fn notify_service_manager(state: &str) {
     let Ok(socket) = std::env::var("NOTIFY_SOCKET") else { return };

@@ -9,6 +9,7 @@
 
 pub mod aside;
 pub mod command_line;
+pub mod described;
 pub mod events;
 pub mod host;
 pub mod load;

@@ -167,7 +167,8 @@ fn right(text: &str, domains: &DomainRegistry, published: &[Right]) -> Result<Ri
         text.strip_prefix("submit ").and_then(ModuleName::of).filter(is_module).map(Right::SubmitTo);
     all.get(text).copied().or(of_module).or(right_to_publish(text)).ok_or_else(|| {
         format!(
-            "{text:?} is no right; there are {:?}, \"publish NAME\", and \"submit NAME\" where somebody has that",
+            "{text:?} is no right; there are {:?} and \"publish NAME\". \"submit NAME\" of a module needs a section \
+             that may publish it, which need not have a certificate or a token",
             all.keys()
         )
     })
@@ -193,6 +194,7 @@ mod tests {
     fn s1_mistakes_are_named_and_tokens_are_not_repeated() {
         for (text, words) in [
             ("[a]\nmay = ['write']", "\"submit inventory\""),
+            ("[a]\nmay = ['submit bnak', 'publish bank']", "a section that may publish it"),
             ("[a]\nmay = ['replicate']", "no right"),
             ("[a]\nmay = []\ntokens = ['SECRET']", "not the token"),
             ("[a]\nmay = []\ntokens = 'SECRET'", "line 3"),

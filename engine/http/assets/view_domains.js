@@ -16,11 +16,12 @@ export class Domains {
   update(model, { chosen, status }) {
     const domains = status?.domains ?? [];
     render(this.row, domains.map(({ name }) => name).join(), () => this.#build(domains));
-    domains.forEach(({ name, version }, at) => {
+    domains.forEach(({ name, version, module }, at) => {
       const per = (counter) => rate(model.rate(chosen, `domain ${name} ${counter}`, WITHIN_MS));
       const { applied, note } = this.tiles[at];
       text(applied, per("applied"));
-      text(note, `${per("rejected")} rejected/s, version ${version ?? NONE}`);
+      const code = module ? `, module ${module.hash.slice(0, 8)} (${module.runtime})` : "";
+      text(note, `${per("rejected")} rejected/s, version ${version ?? NONE}${code}`);
     });
   }
 

@@ -13,7 +13,9 @@ let search = new AbortController();
 
 /** @param {{name: string}[]} domains */
 export function offerDomains(domains) {
-  if (part("domain").childElementCount === 0) part("domain").append(...domains.map(({ name }) => new Option(name)));
+  // A publish adds a domain while the page is open.
+  const offered = [...part("domain").children].map((option) => option.textContent);
+  part("domain").append(...domains.filter(({ name }) => !offered.includes(name)).map(({ name }) => new Option(name)));
 }
 
 part("form").addEventListener("submit", async (event) => {

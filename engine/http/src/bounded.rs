@@ -1,8 +1,8 @@
 //! A request's body is taken in whole before anything is done with it: so many bytes at most, within so long.
 
 use axum::body::{Body, Bytes};
-use axum::http::header;
 use axum::http::request::Parts;
+use axum::http::{Method, header};
 use http_body_util::BodyExt;
 use tokio::time::timeout;
 
@@ -12,12 +12,17 @@ use crate::{HttpLimits, Problem};
 
 /// A large one waits in its socket until there is room for it (B31).
 pub(crate) async fn whole_body(
-    limits: HttpLimits,
+    mut limits: HttpLimits,
     visit: &Visit,
     of_events: bool,
     head: &Parts,
     body: Body,
 ) -> Result<Bytes, Problem> {
+    let is_module = !of_events && head.method == Method::PUT && head.uri.path().ends_with("/module");
+    if is_module {
+        limits.body_bytes_max = limits.body_bytes_max.min(MODULE_BYTES_MAX);
+    }
+    let too_long = if is_module { module_too_long } else { Problem::body_too_long };
     let declared =
         head.headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
     let mut reader = Reader { body, taken: Vec::new() };
@@ -26,7 +31,7 @@ pub(crate) async fn whole_body(
         if !head.headers.contains_key(header::EXPECT) {
             reader.pass_over(limits);
         }
-        return Err(Problem::body_too_long(limits.body_bytes_max));
+        return Err(too_long(limits.body_bytes_max));
     }
     if reader.ends_within(limits.body_bytes_max.min(SMALL_BYTES), limits).await? {
         return Ok(reader.taken.into());
@@ -42,9 +47,19 @@ pub(crate) async fn whole_body(
     }
     if !reader.ends_within(limits.body_bytes_max, limits).await? {
         reader.pass_over(limits);
-        return Err(Problem::body_too_long(limits.body_bytes_max));
+        return Err(too_long(limits.body_bytes_max));
     }
     Ok(part.arrived().holding(reader.taken.into()))
+}
+
+fn module_too_long(bytes_max: usize) -> Problem {
+    let detail = match bytes_max {
+        MODULE_BYTES_MAX => {
+            "a module has at most 4 MiB: build it with --release, and without debug information".to_owned()
+        }
+        _ => format!("this module has more than {bytes_max} bytes: raise [http] body_bytes_max"),
+    };
+    Problem::new(413, "Body too long", detail)
 }
 
 /// Reads a body for a while, and keeps nothing: a connection that is closed with bytes unread takes the answer with it.
@@ -90,3 +105,6 @@ impl Reader {
 
 /// How much is read of a body beyond what it may have.
 const DROPPED_BYTES_MAX: usize = 64 << 20;
+
+/// That of `assize-module`, which this crate does not link.
+const MODULE_BYTES_MAX: usize = 4 << 20;

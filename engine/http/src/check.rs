@@ -32,6 +32,7 @@ pub(crate) async fn check(
 ) -> Result<Json<CheckAnswer>, Problem> {
     let Query(query) = query.map_err(|error| Problem::malformed(error.body_text()))?;
     let Taken { events, refused, .. } = allowed(&faces, &caller, &headers, &body, query.errors)?;
+    crate::lagging::confirm_each(&faces, &refused).await?;
     let malformed = refused.into_iter().map(|(event, problem)| match problem.status {
         403 => Err(problem),
         _ => Ok(MalformedEvent { event, detail: problem.detail.clone() }),

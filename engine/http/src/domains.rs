@@ -27,11 +27,15 @@ pub(crate) async fn describe(
         versions,
         schema: schema(domains, id),
         description: newest.and_then(Domain::description).and_then(|json| serde_json::from_str(&json).ok()),
-        module: newest.and_then(Domain::module).map(|facts| ModuleStatus {
-            hash: facts.hash.to_string(),
-            runtime: if facts.is_compiled { "compiler" } else { "interpreter" }.into(),
-        }),
+        module: newest.and_then(module_status),
     }))
+}
+
+/// None if it is compiled in.
+pub(crate) fn module_status(domain: &dyn Domain) -> Option<ModuleStatus> {
+    let facts = domain.module()?;
+    let runtime = if facts.is_compiled { "compiler" } else { "interpreter" };
+    Some(ModuleStatus { hash: facts.hash.to_string(), runtime: runtime.to_owned() })
 }
 
 /// That of the newest version, whichever is in force.

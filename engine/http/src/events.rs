@@ -215,6 +215,11 @@ pub(crate) async fn submit(
         };
     // They hold the buffer that the connection would read its next request into.
     drop((head, body));
+    if !refused.is_empty()
+        && let Err(problem) = Box::pin(crate::lagging::confirm_each(faces, &refused)).await
+    {
+        return problem.into_response();
+    }
     let gateway = faces.gateway.acting_for(caller.by);
     let (within, sent) = (faces.limits.request_timeout, stamps::now(faces));
     let ttl = since.iter().any(Option::is_some).then(|| ttl_of(faces));

@@ -5,12 +5,12 @@
 use assize_node::access::Caller;
 use axum::body::{Body, Bytes};
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, header};
+use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
 use crate::guard::Visit;
 use crate::needs::Needs;
-use crate::{Faces, bounded, hosts, stamps};
+use crate::{Faces, bounded, hosts, lagging, stamps};
 
 /// `route` gets no caller and no body from a stranger, on a path that needs no identity.
 pub(crate) async fn pass<F: Future<Output = Response>>(
@@ -32,7 +32,14 @@ pub(crate) async fn pass<F: Future<Output = Response>>(
     let response: Response = match bounded::whole_body(faces.limits, visit, of_events, &head, body).await {
         Err(problem) => problem.into_response(),
         Ok(body) => match stamps::check(faces, &head.headers) {
-            Ok(()) => stamps::stamped(faces, route(head, caller, body).await),
+            Ok(()) => {
+                let mut response = route(head, caller, body).await;
+                if response.status() == StatusCode::BAD_REQUEST {
+                    // The box keeps the future of every other request small.
+                    response = Box::pin(lagging::confirmed(faces, response)).await;
+                }
+                stamps::stamped(faces, response)
+            }
             Err(problem) => stamps::stamped(faces, problem.into_response()),
         },
     };

@@ -21,6 +21,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::hosts::Reached;
 use crate::needs::{Needs, ROUTES};
+use crate::notation::{domain_name, public_domains};
 use crate::shares::Shares;
 use crate::sorted::sorted;
 use crate::status::leader_of;
@@ -228,8 +229,9 @@ pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
     if faces.board.read().control.leader > 0 {
         let _ = timeout(CLOCK_WITHIN, faces.gateway.hear_clock()).await;
     }
-    let may: Vec<String> = caller.may.iter().map(|right| right.name(&faces.domains())).collect();
     let (about, readings) = (faces.about_now(), faces.board.read());
+    let domains = faces.domains();
+    let may: Vec<String> = caller.may.iter().map(|right| right.name(&domains)).collect();
     let places = faces.bulletin.read().places;
     sorted(&assize_api::Caller {
         addresses: places
@@ -237,12 +239,7 @@ pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
             .filter_map(crate::Place::http)
             .map(|(host, port)| crate::cluster::shown(&host, port))
             .collect(),
-        domain_names: faces
-            .domains()
-            .newest()
-            .iter()
-            .map(|logic| crate::notation::domain_name(&faces.domains(), logic.domain))
-            .collect(),
+        domain_names: public_domains(&domains).into_iter().map(|id| domain_name(&domains, id)).collect(),
         identity: caller.by.name().map(str::to_owned),
         may,
         cluster: Some(about.cluster),

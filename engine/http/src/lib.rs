@@ -25,7 +25,9 @@
 //! | `members.rs` | `/v1/members`: the list of members, and orders to change it |
 //! | `bulletin.rs` | where the others are, and what went wrong |
 //! | `process.rs` | what the system says of the process, for `GET /metrics` |
-//! | `domains.rs` | `GET /v1/domains/{domain}`: a domain's JSON Schema |
+//! | `domains.rs` | `GET /v1/domains/{domain}`: a domain's JSON Schema and description |
+//! | `publish.rs` | `/v1/domains/{domain}/module` and `/back`: an author changes a domain's rules |
+//! | `lagging.rs` | 503 in the place of 400, while this replica may lack a module |
 //! | `openapi.rs` | `GET /v1/openapi.json`: all of this, for programs, in `openapi.json` |
 //! | `dashboard.rs` | `GET /`: the live dashboard, whose files are in `assets/` |
 //! | `problem.rs` | errors, as RFC 9457 has them |
@@ -64,6 +66,7 @@ mod guard;
 mod hosts;
 mod kafka;
 mod kinds;
+mod lagging;
 mod leadership;
 mod limits;
 mod listing;

@@ -91,7 +91,11 @@ fn check_kind(domains: &DomainRegistry, domain: DomainId, kind: &str) -> Result<
     match &kinds[..] {
         _ if kinds.contains(&kind) => Ok(()),
         [] => Err(Problem::malformed("this domain does not name its kinds of entities".to_owned())),
-        _ => Err(Problem::malformed(format!("`kind` must be one of: {}", kinds.join(", ")))),
+        _ => Err(Problem::unknown(
+            domains,
+            Some(domain),
+            format!("`kind` must be one of: {}", kinds.join(", ")),
+        )),
     }
 }
 

@@ -17,9 +17,22 @@ use serde_json::Value;
 
 use crate::Problem;
 
-/// Which domain of the program is meant.
+/// Which domain is meant.
 pub(crate) fn domain_of(domains: &DomainRegistry, name: &DomainName) -> Result<DomainId, Problem> {
-    name.find(domains).map_err(|error| Problem::malformed(error.to_string()))
+    name.find(domains).ok().filter(|found| !domains.is_catalog(*found)).ok_or_else(|| {
+        let known: Vec<String> =
+            public_domains(domains).into_iter().map(|id| domain_shown(domains, id)).collect();
+        Problem::unknown(
+            domains,
+            None,
+            format!("{name} is not a domain here; there are: {}", known.join(", ")),
+        )
+    })
+}
+
+/// All but the catalog of modules, which is the engine's own (Z6).
+pub(crate) fn public_domains(domains: &DomainRegistry) -> Vec<DomainId> {
+    domains.newest().iter().map(|logic| logic.domain).filter(|id| !domains.is_catalog(*id)).collect()
 }
 
 /// Its name and its number.
@@ -45,7 +58,7 @@ pub(crate) fn event_of(
             format!("events of {shown} have no form in JSON: give `version` and `payload`, in base64");
         return Err(Problem::malformed(detail));
     };
-    read.map_err(|error| Problem::malformed(format!("event: {error}")))
+    read.map_err(|error| Problem::unknown(domains, Some(domain), format!("event: {error}")))
 }
 
 /// An entity: by the name that its domain gives it, or else by its id, 1 to 32 hexadecimal digits.
@@ -57,7 +70,7 @@ pub(crate) fn entity_of(domains: &DomainRegistry, domain: DomainId, text: &str) 
         Some(Err(error)) => format!("{error}; or give an id of 1 to 32 hexadecimal digits"),
         None => format!("{text:?} is not an entity's id: 1 to 32 hexadecimal digits"),
     };
-    id().ok_or_else(|| Problem::malformed(problem))
+    id().ok_or_else(|| Problem::unknown(domains, Some(domain), problem))
 }
 
 /// What to call an entity.

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::Faces;
 use crate::domains::schema;
-use crate::notation::domain_name;
+use crate::notation::{domain_name, public_domains};
 
 /// The document.
 const DOCUMENT: &str = include_str!("../openapi.json");
@@ -18,9 +18,10 @@ const DOCUMENT: &str = include_str!("../openapi.json");
 pub(crate) async fn document(State(faces): State<Faces>) -> Json<Value> {
     let mut document: Value = serde_json::from_str(DOCUMENT).expect("a test reads it");
     let schemas: &mut Value = &mut document["components"]["schemas"];
-    for logic in faces.domains().newest().iter() {
-        let Some(mut schema) = schema(&faces.domains(), logic.domain) else { continue };
-        let name: String = domain_name(&faces.domains(), logic.domain);
+    let domains = faces.domains();
+    for id in public_domains(&domains) {
+        let Some(mut schema) = schema(&domains, id) else { continue };
+        let name: String = domain_name(&domains, id);
         for part in ["event", "response", "reason"] {
             schemas[format!("{name}.{part}")] = schema[part].take();
         }

@@ -3,7 +3,8 @@
 use std::ops::Deref;
 use std::time::Duration;
 
-use assize_wire::Slot;
+use assize_domain::DomainRegistry;
+use assize_wire::{DomainId, LogicVersions, Slot};
 use axum::Json;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -15,30 +16,41 @@ use crate::outcomes::After;
 
 /// A problem document.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Problem(Box<assize_api::Problem>);
+#[serde(transparent)]
+pub struct Problem {
+    document: Box<assize_api::Problem>,
+    /// Set if a module that this replica has not loaded yet might take the request.
+    #[serde(skip)]
+    pub(crate) doubt: Option<Box<Doubt>>,
+}
+
+/// What a request has asked for in vain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Doubt {
+    /// None if the domain itself is unknown.
+    pub(crate) domain: Option<DomainId>,
+    /// The newest versions of the registry that has refused it.
+    pub(crate) known: LogicVersions,
+}
 
 impl Deref for Problem {
     type Target = assize_api::Problem;
 
     fn deref(&self) -> &assize_api::Problem {
-        &self.0
+        &self.document
     }
 }
 
 impl Problem {
     pub(crate) fn new(status: u16, title: &'static str, detail: String) -> Problem {
         let kind = format!("urn:problem-type:assize:{}", title.to_lowercase().replace(' ', "-"));
-        Problem(Box::new(assize_api::Problem {
-            kind,
-            status,
-            title: title.into(),
-            detail,
-            ..Default::default()
-        }))
+        let document =
+            assize_api::Problem { kind, status, title: title.into(), detail, ..Default::default() };
+        Problem { document: Box::new(document), doubt: None }
     }
 
     fn with(mut self, change: impl FnOnce(&mut assize_api::Problem)) -> Problem {
-        change(&mut self.0);
+        change(&mut self.document);
         self
     }
 
@@ -96,6 +108,14 @@ impl Problem {
     #[must_use]
     pub fn malformed(detail: String) -> Problem {
         Problem::new(400, "Malformed request", detail)
+    }
+
+    /// It names something that these domains lack. `lagging.rs` decides whether that is final.
+    pub(crate) fn unknown(domains: &DomainRegistry, domain: Option<DomainId>, detail: String) -> Problem {
+        Problem {
+            doubt: Some(Box::new(Doubt { domain, known: domains.newest() })),
+            ..Problem::malformed(detail)
+        }
     }
 
     /// The body is of another kind than the one that is taken.
@@ -274,7 +294,7 @@ impl Problem {
     /// The same, of a part of what came.
     #[must_use]
     pub fn within(mut self, part: &str) -> Problem {
-        self.0.detail = format!("{part}: {}", self.detail);
+        self.document.detail = format!("{part}: {}", self.detail);
         self
     }
 
@@ -282,7 +302,7 @@ impl Problem {
     pub(crate) fn of_all_copies(mut self) -> Problem {
         if self.title == DEADLINE_PASSED {
             "the deadline has passed: no copy of the event took effect, and none will"
-                .clone_into(&mut self.0.detail);
+                .clone_into(&mut self.document.detail);
         }
         self
     }
@@ -309,6 +329,7 @@ impl IntoResponse for Problem {
         // Keys run out by the hour, and all else that is in the way passes in a moment.
         let after = if self.title == NO_ROOM_FOR_KEYS { "60" } else { "1" };
         let retry = (status == StatusCode::SERVICE_UNAVAILABLE).then_some([(header::RETRY_AFTER, after)]);
-        (status, kind, retry, Json(self)).into_response()
+        let doubt = self.doubt.as_deref().copied().map(axum::Extension);
+        (status, kind, retry, doubt, Json(self)).into_response()
     }
 }

@@ -1,5 +1,6 @@
 //! `PUT /v1/domains/{domain}/module` and `POST /v1/domains/{domain}/back`: an author changes a domain's rules.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use assize_api::PublishAnswer;
@@ -9,7 +10,7 @@ use axum::Json;
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::extract::rejection::{JsonRejection, PathRejection};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use tokio::sync::oneshot;
 
@@ -64,19 +65,21 @@ type Answer = Result<(StatusCode, Json<PublishAnswer>), Problem>;
 
 pub(crate) async fn module(
     Acting(faces, caller): Acting,
+    headers: HeaderMap,
     path: Result<Path<String>, PathRejection>,
     file: Bytes,
 ) -> Answer {
-    let domain = permitted(&faces, &caller, path)?;
+    let domain = permitted(&faces, &caller, &headers, path)?;
     order(&faces, caller, domain, PublishWish::Module(file.into())).await
 }
 
 pub(crate) async fn back(
     Acting(faces, caller): Acting,
+    headers: HeaderMap,
     path: Result<Path<String>, PathRejection>,
     body: Result<Json<Whole<BackBody>>, JsonRejection>,
 ) -> Answer {
-    let domain = permitted(&faces, &caller, path)?;
+    let domain = permitted(&faces, &caller, &headers, path)?;
     order(&faces, caller, domain, PublishWish::Back(read(body)?.from)).await
 }
 
@@ -84,6 +87,7 @@ pub(crate) async fn back(
 fn permitted(
     faces: &Faces,
     caller: &Caller,
+    headers: &HeaderMap,
     path: Result<Path<String>, PathRejection>,
 ) -> Result<String, Problem> {
     let Path(domain) = path.map_err(|error| Problem::malformed(error.body_text()))?;
@@ -95,13 +99,25 @@ fn permitted(
     })?;
     if faces.gate.has_tls() {
         require(&faces.gate, caller, Right::Publish(name))?;
-    } else if !caller.from.to_canonical().is_loopback() {
-        let why =
-            "without certificates only loopback may publish: do it on the leader's host, or set up `[tls]`";
+    } else if let Some(why) = why_not_local(caller.from, headers) {
         faces.gate.note(Entry::refusal(Port::Http, caller.from, why));
         return Err(Problem::denied(why.into()));
     }
     Ok(domain)
+}
+
+/// Why a caller without a certificate is no program on this host. A proxy and a browser call from loopback, too, but
+/// for somebody else.
+fn why_not_local(from: IpAddr, headers: &HeaderMap) -> Option<&'static str> {
+    if !from.to_canonical().is_loopback() {
+        Some("without certificates only loopback may publish: do it on the leader's host, or set up `[tls]`")
+    } else if FOR_OTHERS.iter().any(|name| headers.contains_key(*name)) {
+        Some(
+            "without certificates no proxy and no web page may publish: ask the leader directly on its host, or set up `[tls]`",
+        )
+    } else {
+        None
+    }
 }
 
 async fn order(faces: &Faces, caller: Caller, domain: String, wish: PublishWish) -> Answer {
@@ -115,7 +131,7 @@ async fn order(faces: &Faces, caller: Caller, domain: String, wish: PublishWish)
     // The publisher notes the end, so it is in the audit log also if the caller hangs up.
     let ended = move |end: Result<PublishAnswer, NotPublished>| {
         if let Some(words) = audited(&end) {
-            gate.note(Entry::of(Happened::Command, Port::Http, &caller, format!("{what}: {words}")));
+            gate.note(Entry::of(Happened::Result, Port::Http, &caller, format!("{what}: {words}")));
         }
         drop(answer.send(end));
     };
@@ -142,5 +158,23 @@ fn audited(end: &Result<PublishAnswer, NotPublished>) -> Option<String> {
         }
         Err(NotPublished::NotLeading(why)) => Some(why.clone()),
         Err(_) => Some("refused".into()),
+    }
+}
+
+/// Headers that a browser or a proxy adds.
+const FOR_OTHERS: [&str; 7] =
+    ["origin", "via", "forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn z13_without_certificates_only_loopback_publishes() {
+        for (from, may) in
+            [("127.0.0.1", true), ("::1", true), ("::ffff:127.0.0.1", true), ("10.0.0.7", false)]
+        {
+            assert_eq!(why_not_local(from.parse().unwrap(), &HeaderMap::new()).is_none(), may, "{from}");
+        }
     }
 }

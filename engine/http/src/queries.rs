@@ -96,10 +96,14 @@ impl Asker<'_> {
     async fn scan(&self, request: ScanRequest) -> Result<QueryResult, Problem> {
         let domains = self.faces.domains();
         let reach = domains.newest_of(self.domain).and_then(Domain::reach);
-        let reach = reach.ok_or_else(|| Problem::malformed("this domain has no indexes".to_owned()))?;
+        let unknown = |detail: String| Problem::unknown(&domains, Some(self.domain), detail);
+        let reach = reach.ok_or_else(|| unknown("this domain has no indexes".to_owned()))?;
         let origin = Origin { cluster: self.faces.about.cluster.clone(), domain: self.domain.0 };
-        let scan = request.resolve(&origin, reach)?;
-        let query = reach.scan(&scan).map_err(|error| Problem::malformed(error.to_string()))?;
+        let scan = request.resolve(&origin, reach).map_err(|problem| match problem.status {
+            400 => unknown(problem.detail.clone()),
+            _ => problem,
+        })?;
+        let query = reach.scan(&scan).map_err(|error| unknown(error.to_string()))?;
         let (after, response) = self.ask(query, true).await?;
         let page = reach
             .page(&response)

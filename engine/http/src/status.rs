@@ -10,7 +10,7 @@ use assize_metrics::{
     SweepReadings,
 };
 use assize_node::access::{Caller, Right};
-use assize_wire::ReplicaId;
+use assize_wire::{DomainId, ReplicaId};
 
 use crate::bulletin::{Alarm, News};
 use crate::{About, Faces};
@@ -19,6 +19,17 @@ use crate::{About, Faces};
 pub(crate) fn status_for(faces: &Faces, caller: &Caller) -> Status {
     let mut status: Status = status(&faces.about, &faces.board.read(), faces.bulletin.read());
     status.alarms.iter_mut().for_each(|alarm| withhold(&mut alarm.text, caller));
+    let domains = faces.domains();
+    for shown in &mut status.domains {
+        // The shards write their numbers a moment after a switch, and the hash must be that of the version.
+        if let Some(domain) = domains.newest_of(DomainId(shown.id))
+            && let Some(module) = crate::domains::module_status(domain)
+        {
+            domain.name().clone_into(&mut shown.name);
+            shown.version = domain.version().into();
+            shown.module = Some(module);
+        }
+    }
     status
 }
 
@@ -159,6 +170,7 @@ fn domain_status(readings: &DomainReadings) -> DomainStatus {
         version: numbers.version,
         applied: numbers.applied,
         rejected: numbers.rejected,
+        module: None,
     }
 }
 

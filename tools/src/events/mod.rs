@@ -163,6 +163,27 @@ impl EventFile {
         })
     }
 
+    /// The domains that its first events name, each once. It ends at a mistake.
+    #[must_use]
+    pub fn domains(&self, events: usize) -> Vec<String> {
+        if let Some(row) = &self.table.each_row {
+            return vec![row.domain.clone()];
+        }
+        let mut names: Vec<DomainName> = Vec::new();
+        for event in self.events().take(events).map_while(Result::ok) {
+            for one in event.members().iter().chain(event.members().is_empty().then_some(&event)) {
+                if names.len() < assize_wire::limits::DOMAINS_MAX && !names.contains(&one.domain) {
+                    names.push(one.domain.clone());
+                }
+            }
+        }
+        let text = |name| match name {
+            DomainName::Name(name) => name,
+            DomainName::Number(number) => number.to_string(),
+        };
+        names.into_iter().map(text).collect()
+    }
+
     /// Reads a table by the schema that its domain has among these. Returns the domain if they lack that schema.
     pub fn use_schema_in(&mut self, domains: &DomainRegistry) -> Option<&str> {
         let RowEvent { domain, event } = self.table.each_row.as_ref()?;

@@ -156,6 +156,10 @@ pub struct ClusterArguments {
     /// Speak TLS with this key, certificate and authority [default: $ASSIZE_IDENTITY]
     #[arg(long, value_name = "FILE")]
     pub identity: Option<String>,
+
+    /// Learn modules, and other domains that this program lacks, at this HTTP port of a replica
+    #[arg(long, value_name = "ADDRESS")]
+    pub domains_from: Option<String>,
 }
 
 /// Where a report goes, besides the standard output.

@@ -13,6 +13,7 @@ pub mod cli;
 mod compare;
 mod connection;
 mod day;
+mod domains;
 mod encoded;
 mod error;
 mod files;

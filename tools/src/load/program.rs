@@ -17,6 +17,7 @@ use signal_hook::consts::SIGINT;
 use signal_hook::flag;
 
 use super::cli::{Cli, Command, CompareCommand, LoadCommand, OutputFlags, ReplayCommand};
+use super::domains::{advice, with_described};
 use super::replay::{self, Script, print_replay};
 use super::{
     Drawn, LiveLine, Progress, Reserved, RunReport, SavedReport, Workload, print_comparison, print_report,
@@ -68,14 +69,18 @@ fn load(command: &LoadCommand, domains: &Arc<DomainRegistry>) -> Result<ExitCode
     let mut plan = command.load.plan(command.cluster.addresses.clone()).map_err(Failed::usage)?;
     plan.identity =
         assize_client::Identity::chosen(command.cluster.identity.as_deref()).map_err(Failed::usage)?;
+    let own: Option<&str> =
+        domains.iter().next().filter(|_| domains.newest_of(INVENTORY).is_none()).map(|it| it.name());
+    let names = Vec::from_iter(command.domain.as_deref().or(own).map(str::to_owned));
+    let domains =
+        &Arc::new(with_described(domains, &names, &command.cluster, &command.http).map_err(Failed::usage)?);
     if !command.http.is_empty() {
         plan.http = Some(super::HttpTargets::new(&command.http, Arc::clone(domains)).map_err(Failed::usage)?);
         plan.check().map_err(Failed::usage)?;
     }
-    let own: Option<&str> =
-        domains.iter().next().filter(|_| domains.newest_of(INVENTORY).is_none()).map(|it| it.name());
-    if let Some(domain) = command.domain.as_deref().or(own) {
-        let drawn: Drawn = Drawn::new(domains, domain, &command.events, &plan).map_err(Failed::usage)?;
+    if let Some(domain) = names.first() {
+        let drawn = Drawn::new(domains, domain, &command.events, &plan)
+            .map_err(|why| Failed::usage(why + advice(domains, &names)))?;
         (plan.workload, plan.drawn) = (Workload::Drawn, Some(Arc::new(drawn)));
     } else if !command.events.is_empty() {
         return Err(Failed::usage("--events needs --domain"));
@@ -103,12 +108,15 @@ fn ends_by_ctrl_c() -> io::Result<Arc<AtomicBool>> {
 fn replay(command: &ReplayCommand, domains: &DomainRegistry) -> Result<ExitCode, Failed> {
     let plan = command.plan().map_err(Failed::usage)?;
     let mut file = EventFile::read(&command.file, &command.table).map_err(Failed::usage)?;
+    let names = if command.cluster.domains_from.is_some() { file.domains(usize::MAX) } else { Vec::new() };
+    let domains = &with_described(domains, &names, &command.cluster, &[]).map_err(Failed::usage)?;
     file.use_schema_in(domains);
     let run = match &command.run {
         Some(run) => run.clone(),
         None => Run::begun(SystemTime::now()).map_err(Failed::internal)?,
     };
-    let script = Script::of(&file, &run, domains).map_err(Failed::usage)?;
+    let script = Script::of(&file, &run, domains)
+        .map_err(|error| Failed::usage(format!("{error}{}", advice(domains, &file.domains(usize::MAX)))))?;
     let _reserved = reserve(&command.output)?;
     if script.lines().iter().any(|line| line.key_text.is_none()) {
         aside::say(format_args!(

@@ -29,7 +29,7 @@ pub struct Caller {
     /// Where the members are asked by HTTP, as `HOST:PORT`, as far as this replica knows.
     #[serde(default)]
     pub addresses: Vec<String>,
-    /// The names of the program's domains.
+    /// The names of the program's domains and of the cluster's modules.
     #[serde(default)]
     pub domain_names: Vec<String>,
     /// Who leads; `null` if nobody is heard.

@@ -33,6 +33,7 @@ pub fn schemas() -> Map<String, Value> {
     generator.subschema_for::<UpgradeAnswer>();
     generator.subschema_for::<PurgeAnswer>();
     generator.subschema_for::<crate::QueryResult>();
+    generator.subschema_for::<crate::PublishAnswer>();
     generator.take_definitions(true)
 }
 

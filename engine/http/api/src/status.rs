@@ -315,6 +315,9 @@ pub struct DomainStatus {
     pub applied: u64,
     /// Those that it rejected.
     pub rejected: u64,
+    /// The code of that version, if it was published as a module.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub module: Option<crate::ModuleStatus>,
 }
 
 /// A version of a domain's logic sweeps the entities.

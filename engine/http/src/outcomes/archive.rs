@@ -253,6 +253,9 @@ impl Archive {
                         line.kind = domains.event_kind(outcome.0, tag).map(Into::into);
                         line.timer =
                             (by.is_nobody() && self.routing.is_timer_key(outcome.0.key)).then_some(true);
+                        if domains.fuel_gauge().is_some() && domains.is_catalog(outcome.0.domain) {
+                            super::outcome_line::hide_catalog(&mut line);
+                        }
                         form.outcome(&line, &mut batch.bytes);
                         batch.outcomes += 1;
                         batch.outcomes < limit && batch.bytes.len() < BATCH_BYTES

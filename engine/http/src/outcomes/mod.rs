@@ -187,7 +187,11 @@ async fn subscribe(
     let place = outcomes.places.clone().try_acquire_owned();
     let place = place.map_err(|_| Problem::too_many_subscribers(OUTCOME_SUBSCRIBERS_MAX))?;
     let opened = outcomes.open(from).await.map_err(|ended| ended.problem())?;
-    let form = form(headers);
+    let form = match form(headers) {
+        // Only the replica is sure to have a module's types by the time of its first outcome.
+        Form::Stripes if domains.fuel_gauge().is_some() => Form::Lines,
+        form => form,
+    };
     let through = if follows { Slot(u64::MAX) } else { opened.published };
     let subscriber = Subscriber {
         outcomes: outcomes.clone(),

@@ -75,6 +75,18 @@ pub(super) fn line_of<'a>(
     }
 }
 
+/// An event that stores a module keeps its position, so that readers find no gap. Like a command of an ordered source,
+/// it has no domain and changes nothing that a reader knows (Z6).
+pub(super) fn hide_catalog(line: &mut assize_api::Outcome<'_>) {
+    line.domain = None;
+    line.timer = None;
+    line.entity = None;
+    line.response_bytes.clear();
+    if let Some(changes) = &mut line.changes {
+        changes.clear();
+    }
+}
+
 /// As [`After`] writes it, in less time.
 fn position_text(Position { slot, shard, index }: Position) -> String {
     let [mut first, mut second, mut third] = [itoa::Buffer::new(); 3];

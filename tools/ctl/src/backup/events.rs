@@ -10,7 +10,6 @@ use assize_tools::aside;
 use assize_wire::manifest::Manifest;
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
-use assize_wire::version::ENGINE;
 
 use super::Catalog;
 use super::logged::Logged;
@@ -39,18 +38,19 @@ pub(crate) fn events(
     let wanted = if command.rejected { Status::Rejected } else { Status::Applied };
     let mut printed: u64 = 0;
     let mut left_out: u64 = 0;
-    let Walked { end, .. } = walk(command, Workplace::default(), domains, &mut |logged, routing| {
-        let is_wanted = logged.outcomes().next().is_some_and(|first| first.status == wanted);
-        if !is_wanted || logged.members().any(|event| event.domain() == ENGINE) {
-            return Ok(());
-        }
-        if logged.head().number().is_some() && !command.ordered {
-            left_out += 1;
-            return Ok(());
-        }
-        printed += 1;
-        printer.data(&logged.line(routing, domains).to_string())
-    })?;
+    let Walked { end, .. } =
+        walk(command, Workplace::default(), domains, &mut |logged, routing, domains| {
+            let is_wanted = logged.outcomes().next().is_some_and(|first| first.status == wanted);
+            if !is_wanted || logged.is_of_engine(domains) {
+                return Ok(());
+            }
+            if logged.head().number().is_some() && !command.ordered {
+                left_out += 1;
+                return Ok(());
+            }
+            printed += 1;
+            printer.data(&logged.line(routing, domains).to_string())
+        })?;
     aside::say(format_args!("{printed} events, through slot {} at {}", end.slot, Point::Time(end.time.0)));
     if left_out > 0 {
         aside::say(format_args!(
@@ -78,6 +78,8 @@ pub(super) struct Walked {
     pub(super) controlling: Vec<Manifest>,
     /// What `--allow-loss` has let pass, in words.
     pub(super) lacks: Option<String>,
+    /// With the modules at the end. They read all earlier events, too.
+    pub(super) domains: Arc<DomainRegistry>,
 }
 
 /// Evaluates the slots between the command's two points, and tells each of their events in order.
@@ -85,7 +87,7 @@ pub(super) fn walk(
     command: &BackupEvents,
     workplace: Workplace<'_>,
     domains: &Arc<DomainRegistry>,
-    tell: &mut dyn FnMut(Logged, Routing) -> Result<(), Ended>,
+    tell: &mut impl FnMut(Logged, Routing, &DomainRegistry) -> Result<(), Ended>,
 ) -> Result<Walked, Ended> {
     let (place, mut after): (&Path, Point) = (&command.of.backups, command.after);
     let archive: Option<Archive> = Archive::find(place, &command.of.key.key_file)?;
@@ -121,10 +123,10 @@ pub(super) fn walk(
             None => source.backup.restore(&source.recovered, Arc::clone(domains))?,
         };
         let is_asked_for = |slot: u64, time_ns: u64| !after.includes(slot, time_ns) && slot <= last;
-        source.retrace(&mut states, |stripe, published| {
+        source.retrace(&mut states, |stripe, published, domains| {
             if is_asked_for(published.slot.0, published.time.0) {
                 for logged in Logged::all_in(stripe, published) {
-                    tell(logged, source.backup.agreed.routing())?;
+                    tell(logged, source.backup.agreed.routing(), domains)?;
                 }
             }
             Ok(())
@@ -133,7 +135,13 @@ pub(super) fn walk(
             states.controlling().iter().filter(|manifest| is_asked_for(manifest.slot.0, manifest.time.0));
         controlling.extend(met.cloned());
         if is_last {
-            return Ok(Walked { end: source.tip, catalog: source.catalog, controlling, lacks });
+            return Ok(Walked {
+                end: source.tip,
+                catalog: source.catalog,
+                controlling,
+                lacks,
+                domains: Arc::clone(states.domains()),
+            });
         }
         after = Point::Slot(last);
     }

@@ -67,7 +67,7 @@ pub(super) fn write(
         .min(PEER_PART_BYTES_MAX)
         .saturating_sub(CHUNK_BYTES + 2 * assize_wal::BLOCK_BYTES);
     let mut chunks: BTreeMap<ShardId, Chunk> = BTreeMap::new();
-    source.retrace(states, |_, published| {
+    source.retrace(states, |_, published, _| {
         if stored.get(&published.shard).is_none_or(|stored| *stored < published.slot) {
             let chunk = chunks.entry(published.shard).or_insert_with(|| Chunk::of(published.shard));
             chunk.add(published, stripe_bytes_max);

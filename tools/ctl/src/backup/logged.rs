@@ -13,6 +13,7 @@ use assize_wire::source::{carried, words};
 use assize_wire::stripe::Stripe;
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::transaction::{Summary, events_in};
+use assize_wire::version::ENGINE;
 use assize_wire::{EventKey, Position, ShardId, Slot, StreamTime};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -71,6 +72,16 @@ impl Logged {
     pub(super) fn members(&self) -> impl Iterator<Item = Event<'_>> {
         let events = events_in(&self.events).filter(|event| !event.is_head());
         events.map(|event| carried(&event).unwrap_or(event))
+    }
+
+    /// Whether it stores or removes a part of a module.
+    pub(super) fn is_of_catalog(&self, domains: &DomainRegistry) -> bool {
+        self.members().any(|event| domains.is_catalog(event.domain()))
+    }
+
+    /// Whether it is the engine's own, so that nobody may send it again or undo it.
+    pub(super) fn is_of_engine(&self, domains: &DomainRegistry) -> bool {
+        self.is_of_catalog(domains) || self.members().any(|event| event.domain() == ENGINE)
     }
 
     /// The outcome of the event, or that of the head and then those of its members.

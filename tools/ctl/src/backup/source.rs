@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use assize_device::directory::BACKUP_FILE;
+use assize_domain::DomainRegistry;
 use assize_domain::notation::moment;
 use assize_node::archive::LogTip;
 use assize_node::retrace::Retrace;
@@ -140,7 +141,7 @@ impl Source {
     pub(super) fn retrace(
         &self,
         states: &mut Retrace,
-        mut tell: impl FnMut(&Stripe<'_>, &Published) -> Result<(), Ended>,
+        mut tell: impl FnMut(&Stripe<'_>, &Published, &DomainRegistry) -> Result<(), Ended>,
     ) -> Result<(), Ended> {
         self.backup.retrace(&self.recovered, states, Some(self.own.0), &mut tell)?;
         let Some((file, lengths)) = &self.spool else { return Ok(()) };

@@ -163,7 +163,7 @@ fn evaluate(
     let first_slot = states.slot().0;
     let (chosen, last) =
         (known_chosen(recovered, &backup.agreed).0, recovered.accepted_through.0.max(first_slot));
-    backup.retrace(recovered, &mut states, Some(last), |_, published| {
+    backup.retrace(recovered, &mut states, Some(last), |_, published, _| {
         let done = published.slot.0 - first_slot;
         progress(done, last - first_slot)
     })?;

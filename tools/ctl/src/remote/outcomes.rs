@@ -24,11 +24,10 @@ pub(crate) fn tail(
     printer: &mut Printer<'_>,
 ) -> Result<Exit, Ended> {
     let given = match &command.events {
-        Some(events) => Given::read(
-            &file_of(events, &command.table, domains, &command.at)?,
-            command.run.as_ref(),
-            domains,
-        )?,
+        Some(events) => {
+            let (file, domains) = file_of(events, &command.table, domains, &command.at)?;
+            Given::read(&file, command.run.as_ref(), &domains)?
+        }
         None => Given::default(),
     };
     let cluster = Cluster::at(&command.at)?;

@@ -1,5 +1,6 @@
 //! `assizectl status`: all replicas in a table, as the one that was asked sees them, and what an operator was told.
 
+use std::collections::BTreeMap;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -139,6 +140,7 @@ fn text(seen: &ClusterStatus, rate: Option<f64>, at: &str) -> String {
         ]);
         notes.extend(notes_of(replica));
     }
+    notes.extend(modules(seen));
     notes.extend(sweeps(seen));
     notes.extend(archive::notes(seen));
     notes.extend(statuses(seen).find_map(shares));
@@ -150,6 +152,22 @@ fn text(seen: &ClusterStatus, rate: Option<f64>, at: &str) -> String {
     let mut text = format!("{heading}{version}{rate}\n{}", table.text());
     notes.iter().for_each(|note| text.push_str(&format!("\n{note}")));
     text
+}
+
+/// A line for each module. Replicas that differ in its version or its runtime get lines of their own.
+fn modules(seen: &ClusterStatus) -> Vec<String> {
+    let mut lines: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for replica in &seen.replicas {
+        for domain in replica.current().iter().flat_map(|status| &status.domains) {
+            let Some(module) = &domain.module else { continue };
+            let line = format!(
+                "module {}: version {}, hash {:.16}, {}",
+                domain.name, domain.version, module.hash, module.runtime
+            );
+            lines.entry(line).or_default().push(replica.replica.to_string());
+        }
+    }
+    lines.iter().map(|(line, replicas)| format!("{line} on replica {}", replicas.join(", "))).collect()
 }
 
 /// Every replica follows a sweep, so the one that is furthest speaks for all.

@@ -8,6 +8,14 @@ use serde_json::{Value, json};
 use crate::exit::Ended;
 use crate::ids::without_prefix;
 
+/// Refuses, before any log is read, a text that no module could make sense of.
+pub(super) fn check(text: &str, domains: &DomainRegistry) -> Result<(), Ended> {
+    match text.split_once('/') {
+        Some((domain, _)) if assize_tools::described::may_differ(domains, domain) => Ok(()),
+        _ => parse(text, domains).map(drop),
+    }
+}
+
 /// `DOMAIN/ENTITY`: the domain's name or number, and the entity's name or its id in hexadecimal.
 pub(super) fn parse(text: &str, domains: &DomainRegistry) -> Result<(DomainId, EntityId), Ended> {
     let refuse = |why: String| Ended::Usage(format!("{text}: {why}"));
@@ -15,10 +23,16 @@ pub(super) fn parse(text: &str, domains: &DomainRegistry) -> Result<(DomainId, E
         .split_once('/')
         .ok_or_else(|| refuse("expected DOMAIN/ENTITY, such as inventory/item:1:1001".to_owned()))?;
     let id = domains.named(domain).or_else(|| domain.parse().ok().map(DomainId));
-    let id = id.filter(|id| domains.newest_of(*id).is_some()).ok_or_else(|| {
-        let known: Vec<&str> = domains.iter().map(assize_domain::Domain::name).collect();
-        refuse(format!("no domain {domain}: expected {}", known.join(", ")))
-    })?;
+    let id =
+        id.filter(|id| domains.newest_of(*id).is_some() && !domains.is_catalog(*id)).ok_or_else(|| {
+            let mut known: Vec<&str> = domains
+                .iter()
+                .filter(|it| !domains.is_catalog(it.id()))
+                .map(assize_domain::Domain::name)
+                .collect();
+            known.dedup();
+            refuse(format!("no domain {domain}: expected {}", known.join(", ")))
+        })?;
     let entity = without_prefix(entity, domain, domains)?;
     let named = domains.notation(id).map(|notation| notation.entity_from_text(entity));
     let hexadecimal = || u128::from_str_radix(entity, 16).map(EntityId);

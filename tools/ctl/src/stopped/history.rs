@@ -21,18 +21,29 @@ pub(crate) fn history(
     domains: Arc<DomainRegistry>,
     printer: &mut Printer<'_>,
 ) -> Result<Exit, Ended> {
-    let (domain, id) = entity::parse(&command.entity, &domains)?;
+    entity::check(&command.entity, &domains)?;
     let replica = Replica::open(&command.at.data)?;
     let recovered = replica.recover()?;
     let mut states = replica.restore(&recovered, Arc::clone(&domains))?;
-    let (from, state) = (states.slot(), states.state(&replica.agreed, domain, id)?);
-    let mut known = entity::state(domain, id, state.as_deref(), &domains);
-    let name = entity::name((domain, id), &command.entity, state.as_deref(), &domains);
+    let from = states.slot();
+    let mut naming = Arc::clone(states.domains());
+    let is_new = entity::parse(&command.entity, &naming).is_err();
+    if is_new {
+        // Its domain or its kind may have been published after the checkpoint. Only evaluating the log tells.
+        replica.retrace(&recovered, &mut states, command.to, |_, _, _| Ok(()))?;
+        naming = Arc::clone(states.domains());
+        drop(states);
+        states = replica.restore(&recovered, domains)?;
+    }
+    let (domain, id) = entity::parse(&command.entity, &naming)?;
+    let state = if is_new { None } else { states.state(&replica.agreed, domain, id)? };
+    let mut known = entity::state(domain, id, state.as_deref(), &naming);
+    let name = entity::name((domain, id), &command.entity, state.as_deref(), &naming);
     let begin = json!({"entity": name, "slot": from.0, "state": known});
     printer.answer(&begin, || format!("{}, after slot {from}: {}", on_one_line(&name), or_absent(&known)))?;
     let mut changed = false;
-    let told = |stripe: &Stripe<'_>, published: &Published| {
-        for change in changes(stripe, published, domain, id, &domains) {
+    let told = |stripe: &Stripe<'_>, published: &Published, domains: &DomainRegistry| {
+        for change in changes(stripe, published, domain, id, domains) {
             changed = true;
             let Change { index, key, by, event, rejection, after } = change;
             let position = format!("{}.{}.{index}", published.slot, published.shard);

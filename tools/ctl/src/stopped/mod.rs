@@ -166,6 +166,8 @@ impl Replica {
     ) -> Result<Retrace, Ended> {
         static SILENCED: std::sync::Once = std::sync::Once::new();
         SILENCED.call_once(silence_domains);
+        // With less, modules are interpreted.
+        assize_tools::host::allow_stack(assize_module::STACK_BYTES);
         let guard: Arc<dyn PanicGuard> = Arc::new(CatchUnwind);
         let (reader, scratch) = (Box::new(self.directory.clone()), Box::new(scratch::ScratchFile::default()));
         let disk = OfflineDisk { reader, identity: self.identity(), scratch };
@@ -183,13 +185,13 @@ impl Replica {
     }
 
     /// Evaluates the slots above the checkpoint again, through `to` or the last that is known to be chosen. `tell` is
-    /// given each stripe in order: its bytes, and what came of it.
+    /// given each stripe in order: its bytes, what came of it, and the domains then.
     pub(crate) fn retrace(
         &self,
         recovered: &Recovered,
         states: &mut Retrace,
         to: Option<u64>,
-        mut tell: impl FnMut(&Stripe<'_>, &Published) -> Result<(), Ended>,
+        mut tell: impl FnMut(&Stripe<'_>, &Published, &DomainRegistry) -> Result<(), Ended>,
     ) -> Result<(), Ended> {
         let (first, last) = (states.slot(), recovered.accepted_through);
         let to = to.map_or(known_chosen(recovered, &self.agreed), Slot);
@@ -206,11 +208,11 @@ impl Replica {
     }
 }
 
-/// Evaluates the next slot. `tell` is given each stripe in order: its bytes, and what came of it.
+/// Evaluates the next slot. `tell` is given each stripe in order: its bytes, what came of it, and the domains then.
 pub(crate) fn evaluate(
     states: &mut Retrace,
     slot: assize_node::ReplayedSlot,
-    tell: &mut impl FnMut(&Stripe<'_>, &Published) -> Result<(), Ended>,
+    tell: &mut impl FnMut(&Stripe<'_>, &Published, &DomainRegistry) -> Result<(), Ended>,
 ) -> Result<(), Ended> {
     let stripes = slot.stripes.clone();
     for published in states.evaluate(slot)? {
@@ -219,7 +221,7 @@ pub(crate) fn evaluate(
             bytes.unwrap_or_else(|| panic!("shard {} published what it did not get", published.shard));
         let stripe = Stripe::parse((**bytes).as_ref());
         // What is no stripe has no events, and so nothing came of it.
-        stripe.map_or(Ok(()), |stripe| tell(&stripe, &published))?;
+        stripe.map_or(Ok(()), |stripe| tell(&stripe, &published, states.domains()))?;
     }
     Ok(())
 }

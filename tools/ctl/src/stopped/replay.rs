@@ -17,13 +17,12 @@ pub(crate) fn replay(
     domains: Arc<DomainRegistry>,
     printer: &mut Printer<'_>,
 ) -> Result<Exit, Ended> {
-    let entities = command.entity.iter().map(|text| entity::parse(text, &domains));
-    let entities = entities.collect::<Result<Vec<_>, _>>()?;
+    command.entity.iter().try_for_each(|text| entity::check(text, &domains))?;
     let replica = Replica::open(&command.at.data)?;
     let recovered = replica.recover()?;
     let (mut stripes, mut events) = (0_u64, 0_u64);
-    let mut states = replica.restore(&recovered, Arc::clone(&domains))?;
-    replica.retrace(&recovered, &mut states, command.to, |_, published| {
+    let mut states = replica.restore(&recovered, domains)?;
+    replica.retrace(&recovered, &mut states, command.to, |_, published, _| {
         stripes += 1;
         events += u64::from(published.outcomes.count());
         Ok(())
@@ -31,7 +30,9 @@ pub(crate) fn replay(
     let (slot, digest) = states.digest().unwrap_or_else(|| panic!("a replica without shards"));
     let (present, keys) = states.counts();
     let mut found = Map::new();
-    for ((domain, id), asked) in entities.into_iter().zip(&command.entity) {
+    let domains = Arc::clone(states.domains());
+    for asked in &command.entity {
+        let (domain, id) = entity::parse(asked, &domains)?;
         let state = states.state(&replica.agreed, domain, id)?;
         let name = entity::name((domain, id), asked, state.as_deref(), &domains);
         found.insert(name, entity::state(domain, id, state.as_deref(), &domains));
@@ -70,7 +71,7 @@ pub(crate) fn digest(
     let replica = Replica::open(&command.at.data)?;
     let recovered = replica.recover()?;
     let mut states = replica.restore(&recovered, domains)?;
-    replica.retrace(&recovered, &mut states, command.to, |_, _| Ok(()))?;
+    replica.retrace(&recovered, &mut states, command.to, |_, _, _| Ok(()))?;
     let (slot, digest) = states.digest().unwrap_or_else(|| panic!("a replica without shards"));
     let lacking = Lacking::of(&recovered, &replica.agreed);
     let accepted = recovered.accepted_through;

@@ -117,8 +117,9 @@ fn check_rights(bridge: &Bridge) -> Result<String, Failure> {
     };
     let mut needed = vec!["watch".to_owned(), "report".to_owned()];
     needed.extend(config.out.iter().map(|_| "follow".to_owned()));
+    let domains = bridge.domains.get();
     for input in &config.inputs {
-        let domain = bridge.domains.newest_of(Reading::of(input, &bridge.domains)?.domain);
+        let domain = domains.newest_of(Reading::of(input, &domains)?.domain);
         needed
             .extend(["sources".to_owned(), format!("submit {}", domain.map_or("", |domain| domain.name()))]);
     }
@@ -146,9 +147,13 @@ fn topics(bridge: &Bridge) -> Vec<(String, Role)> {
         named.extend([(&out.outcomes, Role::Outcomes), (&out.positions, Role::Positions)]);
         named.extend(out.states.iter().map(|topic| (topic, Role::States)));
     }
+    // The report says elsewhere that no replica answers.
+    let domains = bridge.output_domains().unwrap_or_else(|_| bridge.domains.own_names());
     named
         .into_iter()
-        .flat_map(|(pattern, role)| bridge.topics(pattern).into_iter().map(move |topic| (topic, role)))
+        .flat_map(|(pattern, role)| {
+            crate::topics::named(pattern, &domains).into_iter().map(move |topic| (topic, role))
+        })
         .collect()
 }
 
@@ -262,7 +267,8 @@ fn check_input(bridge: &Bridge, tails: &Tails, topic: &str) -> Result<String, Fa
         }
     }
     let input = bridge.config.inputs.iter().find(|input| input.topic == topic).ok_or("it is no input")?;
-    let (mut reading, mut good, mut bad) = (Reading::of(input, &bridge.domains)?, 0, Vec::new());
+    let domains = bridge.domains.get();
+    let (mut reading, mut good, mut bad) = (Reading::of(input, &domains)?, 0, Vec::new());
     tails.read(topic, windows, |record| {
         match reading.record(record) {
             Some(Ok(_)) => good += 1,
@@ -302,12 +308,13 @@ fn check_writer(bridge: &Bridge, tails: &Tails) -> Result<String, Failure> {
     let Found::Position(position, _) = found else {
         return Ok("it will begin with the oldest outcome".to_owned());
     };
+    let domains = bridge.output_domains()?;
     let mut is_lacking = position.states == States::Lacking;
     for topic in bridge
         .out()?
         .states
         .iter()
-        .flat_map(|pattern| bridge.topics(pattern))
+        .flat_map(|pattern| crate::topics::named(pattern, &domains))
         .filter(|_| !position.topics.is_empty())
     {
         let described = tails.topics.described(&topic)?;

@@ -9,6 +9,7 @@
 //! | `output/` | from outcomes to records, in transactions |
 //! | `brokers.rs`, `native.rs`, `topics.rs`, `words.rs` | Kafka's clients and topics, errors in plain words |
 //! | `replicas.rs` | the cluster |
+//! | `domains.rs` | the domains that it describes |
 //! | `check.rs`, `moving.rs` | the commands `check` and `move` |
 //!
 //! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
@@ -17,6 +18,7 @@
 
 mod brokers;
 mod check;
+mod domains;
 mod group;
 mod input;
 mod moving;
@@ -36,9 +38,12 @@ use std::sync::atomic::AtomicUsize;
 use assize_domain::DomainRegistry;
 use assize_setup::config::{ConfigFile, Kafka, KafkaOutput};
 use assize_tools::aside;
+use assize_tools::described::may_differ;
 use clap::{CommandFactory, Parser, Subcommand};
 
 use brokers::Brokers;
+use domains::Domains;
+use input::record::Reading;
 use native::Fetcher;
 use replicas::Replicas;
 use words::Failure;
@@ -69,7 +74,7 @@ enum Command {
 /// What all tasks share.
 struct Bridge {
     config: Kafka,
-    domains: Arc<DomainRegistry>,
+    domains: Domains,
     brokers: Brokers,
     replicas: Replicas,
     /// The largest batch that no output topic has refused.
@@ -103,7 +108,10 @@ pub fn run_with(domains: DomainRegistry, arguments: Vec<std::ffi::OsString>) -> 
     };
     let (code, done) = match cli.command {
         Command::Serve => (1, group::serve(&bridge)),
-        Command::Check => (11, check::check(&bridge)),
+        Command::Check => match bridge.check_inputs() {
+            Ok(()) => (11, check::check(&bridge)),
+            refused => (2, refused),
+        },
         Command::Move(command) => (1, command.carry_out(&bridge)),
         Command::Fill => (1, output::fill::fill(&bridge)),
     };
@@ -115,16 +123,40 @@ impl Bridge {
         let file = ConfigFile::load(path)?;
         file.check_kafka()?;
         let config = file.config.kafka.clone().ok_or_else(|| format!("{} has no [kafka]", path.display()))?;
+        let domains = Domains::new(domains);
         for input in &config.inputs {
-            input::record::Reading::of(input, &domains)?;
+            // Any other name may be that of a module which is published later.
+            if domains.own.named(&input.domain).is_some() || !may_differ(&domains.own, &input.domain) {
+                Reading::of(input, &domains.own)?;
+            }
         }
         Ok(Bridge {
             brokers: Brokers::new(&config)?,
             replicas: Replicas::new(&file.config)?,
             config,
-            domains: Arc::new(domains),
+            domains,
             batch_bytes: topics::BATCH_BYTES_MAX.into(),
         })
+    }
+
+    /// Refuses an input whose domain neither this program nor the cluster has.
+    fn check_inputs(&self) -> Result<(), Failure> {
+        for input in &self.config.inputs {
+            let learnt = self.domains.learn(&input.domain, &self.replicas);
+            let cause = learnt.err().map(|failure| format!("; {failure}")).unwrap_or_default();
+            Reading::of(input, &self.domains.get()).map_err(|why| why + &cause)?;
+        }
+        Ok(())
+    }
+
+    /// The domains that have output topics. A publish adds one, so a writer keeps the list that it began with.
+    fn output_domains(&self) -> Result<Vec<String>, Failure> {
+        let mut names = self.domains.own_names();
+        if self.output_patterns().any(|pattern| pattern.contains("{domain}")) {
+            let all = self.replicas.domain_names()?;
+            names.extend(all.into_iter().filter(|name| self.domains.own.named(name).is_none()));
+        }
+        Ok(names)
     }
 
     fn out(&self) -> Result<&KafkaOutput, Failure> {
@@ -141,21 +173,16 @@ impl Bridge {
     }
 
     /// Those for outcomes first, then those for states.
-    fn output_topics(&self) -> Vec<String> {
-        let patterns = self.config.out.iter().flat_map(|out| [&out.outcomes].into_iter().chain(&out.states));
-        patterns.flat_map(|pattern| self.topics(pattern)).collect()
+    fn output_topics(&self, domains: &[String]) -> Vec<String> {
+        self.output_patterns().flat_map(|pattern| topics::named(pattern, domains)).collect()
+    }
+
+    fn output_patterns(&self) -> impl Iterator<Item = &String> {
+        self.config.out.iter().flat_map(|out| [&out.outcomes].into_iter().chain(&out.states))
     }
 
     fn group(&self) -> Result<String, Failure> {
         self.config.group.clone().map_or_else(|| Ok(format!("assize-{}", self.replicas.cluster()?)), Ok)
-    }
-
-    /// The topics that a name with `{domain}` in it stands for.
-    fn topics(&self, pattern: &str) -> Vec<String> {
-        let mut topics: Vec<String> =
-            self.domains.iter().map(|domain| pattern.replace("{domain}", domain.name())).collect();
-        topics.dedup();
-        topics
     }
 }
 

@@ -7,7 +7,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use assize_api::{Caller, ClusterStatus, Outcome, Problem, ShardStatus, Source, Sources, Status};
+use assize_api::{
+    Caller, ClusterStatus, DomainAnswer, Outcome, Problem, ShardStatus, Source, Sources, Status,
+};
 use assize_client::{Client, Options};
 use assize_setup::config::WithoutCertificate::{Everybody, Loopback};
 use assize_setup::config::{Address, Config};
@@ -166,6 +168,45 @@ impl Replicas {
         Ok(self.ask_any(|address| self.read::<Caller>(address, "/v1/whoami"))?.may)
     }
 
+    /// A replica that is not ready may lack the last modules.
+    fn ready(&self, address: &str) -> Result<Caller, Failure> {
+        let about: Caller = self.read(address, "/v1/whoami")?;
+        if about.ready == Some(false) { Err("it is not ready".into()) } else { Ok(about) }
+    }
+
+    /// The names of the cluster's domains. A replica before release 0.3 tells none.
+    pub(crate) fn domain_names(&self) -> Result<Vec<String>, Failure> {
+        Ok(self.ask_any(|address| self.ready(address))?.domain_names)
+    }
+
+    /// A domain, if the cluster has it. Of a module the leader is asked, too: a follower loads it a moment later.
+    pub(crate) fn domain(&self, name: &str) -> Result<Option<DomainAnswer>, Failure> {
+        self.ask_any(|address| {
+            let about = self.ready(address)?;
+            let answer = self.domain_at(address, name)?;
+            let is_module = answer.as_ref().is_some_and(|answer| answer.module.is_some());
+            let leader = about.leader.filter(|leader| is_module && *leader != about.replica);
+            let leader = leader.and_then(|leader| self.known().places.get(&leader)?[0].clone());
+            Ok(leader.and_then(|leader| self.domain_at(&leader, name).ok()?).or(answer))
+        })
+    }
+
+    fn domain_at(&self, address: &str, name: &str) -> Result<Option<DomainAnswer>, Failure> {
+        let asked = self
+            .web
+            .get(address, &format!("/v1/domains/{name}"))
+            .config()
+            .timeout_global(Some(WITHIN))
+            .build();
+        let (head, body) = asked.call().map_err(|error| self.web.in_words(&error))?.into_parts();
+        let body = BufReader::new(body.into_reader());
+        match head.status.as_u16() {
+            200 => Ok(Some(serde_json::from_reader(body).map_err(|_| NO_REPLICA)?)),
+            400 | 404 => Ok(None),
+            _ => Err(serde_json::from_reader::<_, Problem>(body).map_err(|_| NO_REPLICA)?.detail.into()),
+        }
+    }
+
     /// By shard, as the first replica that answers has them, or the one that is furthest.
     pub(crate) fn tables(&self, furthest: bool) -> Result<Vec<ShardStatus>, Failure> {
         let ask = |address: &str| -> Result<Vec<ShardStatus>, Failure> {
@@ -246,7 +287,8 @@ impl Replicas {
         Ok(self.outcome_after(&before)?.filter(|line| line.position == position_of(place)))
     }
 
-    /// A replica's outcomes until it falls silent, and whether they are stripes. Release 0.1.1 sends lines in any case.
+    /// A replica's outcomes until it falls silent, and whether they are stripes. Release 0.1.1 sends lines in any case,
+    /// and so does a cluster with modules.
     pub(crate) fn follow(
         &self,
         address: &str,

@@ -155,3 +155,10 @@ fn wait_for<T>(future: impl Future<Output = T>) -> T {
         }
     }
 }
+
+/// The topics that a name with `{domain}` in it stands for.
+pub(crate) fn named(pattern: &str, domains: &[String]) -> Vec<String> {
+    let mut topics: Vec<String> = domains.iter().map(|domain| pattern.replace("{domain}", domain)).collect();
+    topics.dedup();
+    topics
+}

@@ -142,11 +142,13 @@ fn hold(data: &Path) -> Result<File, Ended> {
 }
 
 fn repeat(follower: Arc<Follower>, mut task: Box<dyn Task>) -> JoinHandle<()> {
-    thread::spawn(move || {
+    let work = move || {
         while follower.end.check().is_ok() {
             thread::sleep(follower.run(&mut *task));
         }
-    })
+    };
+    // A base is evaluated again, and the machine code of a module needs this stack.
+    thread::Builder::new().stack_size(assize_module::STACK_BYTES).spawn(work).expect("starting a thread")
 }
 
 const LOOKED_EVERY: Duration = Duration::from_millis(250);

@@ -47,6 +47,13 @@ impl Changes {
         for event in events {
             let now: Vec<Outcome<'_>> = outcomes.by_ref().take(events_in(&event.events).count()).collect();
             let Some(mut difference) = self.difference(event, &now, routing) else { continue };
+            if event.is_of_catalog(&self.domains) {
+                return Err(Ended::No(format!(
+                    "after this undo the tables have no room for the module that was published at {}. \
+                     End before it with --to, and publish it again",
+                    position_text(event.position)
+                )));
+            }
             // With that timer fired, the event might have ended otherwise. So other figures are not harmless here.
             if let Some(due) = self.overdue.filter(|_| !routing.is_timer_key(event.key())) {
                 difference.kind = Kind::Outcome;

@@ -7,11 +7,11 @@ use std::path::Path;
 use assize_domain::{DomainRegistry, Event};
 use assize_node::agreed::Agreed;
 use assize_tools::client::NewEvent;
+use assize_tools::described;
 use assize_tools::events::{EventFile, FileError, GivenEvent, TableFlags, position_text};
 use assize_tools::shown::{harmless, shortened};
 use assize_wire::event::encode_event;
 use assize_wire::transaction::{encode_head, events_in};
-use assize_wire::version::ENGINE;
 use assize_wire::{EventKey, Hash, Position, Slot, StreamTime};
 
 use crate::backup::Point;
@@ -25,6 +25,26 @@ pub(super) struct Choice {
     undone: BTreeMap<Position, Undone>,
     /// The names of the files that were read.
     files: Vec<String>,
+    /// It has only the positions, because the events may be those of modules.
+    pub(super) is_partial: bool,
+}
+
+/// Those of `--without` and `--corrected`. They may be read twice, and one may be the standard input.
+pub(super) struct Files {
+    without: Option<EventFile>,
+    corrected: Option<EventFile>,
+}
+
+impl Files {
+    /// None if the command names no file.
+    pub(super) fn of(command: &RestoreCommand) -> Result<Option<Files>, Ended> {
+        let read = |path: &Path| {
+            EventFile::read(&path.to_string_lossy(), &TableFlags::default()).map_err(unreadable)
+        };
+        let without = command.without.as_deref().map(read).transpose()?;
+        let corrected = command.corrected.as_deref().map(read).transpose()?;
+        Ok((without.is_some() || corrected.is_some()).then_some(Files { without, corrected }))
+    }
 }
 
 struct Undone {
@@ -34,6 +54,13 @@ struct Undone {
     event: Option<Hash>,
     is_found: bool,
     instead: Vec<Added>,
+}
+
+impl Undone {
+    /// Whatever the log has at its position.
+    fn unnamed(line: Line) -> Undone {
+        Undone { line, key: None, event: None, is_found: false, instead: Vec::new() }
+    }
 }
 
 struct Added {
@@ -50,29 +77,42 @@ struct Line {
 }
 
 impl Choice {
-    /// None if the command names no file.
-    pub(super) fn read(command: &RestoreCommand, domains: &DomainRegistry) -> Result<Option<Choice>, Ended> {
-        let mut choice = Choice { undone: BTreeMap::new(), files: Vec::new() };
-        if let Some(path) = &command.without {
-            choice.read_file(path, |choice, line, given| choice.undo(line, given, domains))?;
+    /// What the files ask for.
+    pub(super) fn read(files: &Files, domains: &DomainRegistry) -> Result<Choice, Ended> {
+        Choice::read_as(files, domains, false)
+    }
+
+    /// The same before the log has shown its modules. If the result is partial, read the files again with those.
+    pub(super) fn read_early(files: &Files, own: &DomainRegistry) -> Result<Choice, Ended> {
+        Choice::read(files, own).or_else(|refusal| {
+            let mut all = files.without.iter().chain(&files.corrected);
+            match all.any(|file| !described::wanted_by(file, usize::MAX, own).is_empty()) {
+                true => Choice::read_as(files, own, true),
+                false => Err(refusal),
+            }
+        })
+    }
+
+    fn read_as(files: &Files, domains: &DomainRegistry, is_partial: bool) -> Result<Choice, Ended> {
+        let mut choice = Choice { undone: BTreeMap::new(), files: Vec::new(), is_partial };
+        if let Some(file) = &files.without {
+            choice.read_file(file, |choice, line, given| choice.undo(line, given, domains))?;
         }
-        if let Some(path) = &command.corrected {
+        if let Some(file) = &files.corrected {
             let mut place: Option<Position> = choice.undone.keys().next().copied();
-            choice.read_file(path, |choice, line, given| {
+            choice.read_file(file, |choice, line, given| {
                 place = given.origin.as_ref().map(|origin| origin.position).or(place);
                 choice.add(line, place.ok_or(NO_PLACE)?, given, domains)
             })?;
         }
-        Ok((!choice.files.is_empty()).then_some(choice))
+        Ok(choice)
     }
 
     fn read_file(
         &mut self,
-        path: &Path,
+        file: &EventFile,
         mut take: impl FnMut(&mut Choice, Line, &GivenEvent) -> Result<(), String>,
     ) -> Result<(), Ended> {
-        let unreadable = |error: FileError| refusal(&error.file, error.line, &error.why);
-        let file = EventFile::read(&path.to_string_lossy(), &TableFlags::default()).map_err(unreadable)?;
         let mut is_empty: bool = true;
         self.files.push(file.name.clone());
         for given in file.events() {
@@ -86,6 +126,10 @@ impl Choice {
 
     fn undo(&mut self, line: Line, given: &GivenEvent, domains: &DomainRegistry) -> Result<(), String> {
         let position: Position = given.origin.as_ref().ok_or(NO_ORIGIN)?.position;
+        if self.is_partial {
+            self.undone.insert(position, Undone::unnamed(line));
+            return Ok(());
+        }
         let bytes: Vec<u8> = bytes_of(&encoded(given, domains)?, EventKey(0), StreamTime(0));
         let event: Hash = digest_of(events_in(&bytes).filter(|event| !event.is_head()));
         let undone =
@@ -105,9 +149,12 @@ impl Choice {
         given: &GivenEvent,
         domains: &DomainRegistry,
     ) -> Result<(), String> {
+        let instead: &mut Vec<Added> =
+            &mut self.undone.entry(place).or_insert_with(|| Undone::unnamed(line)).instead;
+        if self.is_partial {
+            return Ok(());
+        }
         let event: NewEvent = encoded(given, domains)?;
-        let unnamed = || Undone { line, key: None, event: None, is_found: false, instead: Vec::new() };
-        let instead: &mut Vec<Added> = &mut self.undone.entry(place).or_insert_with(unnamed).instead;
         let key_of_place =
             || EventKey::of_text(&format!("instead of {}/{}", position_text(place), instead.len()));
         let key: EventKey = key_of(given).unwrap_or_else(key_of_place);
@@ -131,13 +178,12 @@ impl Choice {
     }
 
     /// Looks at the next event of the log. A file of another cluster must not undo whatever has its positions here.
-    pub(super) fn find(&mut self, logged: &Logged) -> Result<(), Ended> {
+    pub(super) fn find(&mut self, logged: &Logged, domains: &DomainRegistry) -> Result<(), Ended> {
         let Some(undone) = self.undone.get_mut(&logged.position) else { return Ok(()) };
         undone.is_found = true;
         let line: Line = undone.line;
         let has_counted: bool = logged.outcomes().next().is_some_and(|first| first.status.is_recorded());
-        let is_command: bool = logged.members().any(|event| event.domain() == ENGINE);
-        if !has_counted || is_command || undone.key.is_some_and(|key| key != logged.key()) {
+        if !has_counted || logged.is_of_engine(domains) || undone.key.is_some_and(|key| key != logged.key()) {
             let position: String = position_text(logged.position);
             return Err(
                 self.refuse(line, &format!("the log has another event at {position}. {OF_THIS_CLUSTER}"))
@@ -227,6 +273,10 @@ impl Choice {
     }
 }
 
+fn unreadable(FileError { file, line, why, .. }: FileError) -> Ended {
+    refusal(&file, line, &why)
+}
+
 /// Line 0 stands for the whole file.
 fn refusal(file: &str, line: u64, why: &str) -> Ended {
     let place: String = if line > 0 { format!("{file}, line {line}") } else { file.to_owned() };
@@ -241,6 +291,9 @@ fn key_of(given: &GivenEvent) -> Option<EventKey> {
 fn encoded(given: &GivenEvent, domains: &DomainRegistry) -> Result<NewEvent, String> {
     let alone = |given: &GivenEvent| {
         let (domain, payload) = given.encode(domains)?;
+        if domains.is_catalog(domain) {
+            return Err("only a publish changes the modules".to_owned());
+        }
         let event = NewEvent::new(domain, payload.version, payload.bytes);
         event.check().map(|()| event).map_err(|error| error.to_string())
     };

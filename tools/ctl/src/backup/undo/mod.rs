@@ -31,7 +31,7 @@ use assize_wire::{EventKey, Hash, List, Slot, StreamTime};
 use serde_json::{Value, json};
 
 use self::changes::Changes;
-use self::choice::Choice;
+use self::choice::{Choice, Files};
 use self::slot::NextSlot;
 use super::events::{Walked, Workplace, walk};
 use super::logged::Logged;
@@ -59,7 +59,8 @@ impl Undo {
         domains: &Arc<DomainRegistry>,
         printer: &Printer<'_>,
     ) -> Result<Option<Undo>, Ended> {
-        let Some(mut choice) = Choice::read(command, domains)? else { return Ok(None) };
+        let Some(files) = Files::of(command)? else { return Ok(None) };
+        let mut choice = Choice::read_early(&files, domains)?;
         choice.check_end(command.to)?;
         // The new replica's disk has room, and a container may have no other. Files without a name outlive the folder.
         let target = Target::begin(&command.data)?;
@@ -75,15 +76,28 @@ impl Undo {
             rejected: false,
         };
         let workplace = Workplace { folder: Some(&target.work), memory: Some(command.memory) };
-        let walked: Walked = walk(&later, workplace, domains, &mut |logged, _| {
-            choice.find(&logged)?;
+        let walked: Walked = walk(&later, workplace, domains, &mut |logged, _, domains| {
+            choice.find(&logged, domains)?;
+            // A step of a publish that has failed has left nothing, and nobody waits for its outcome.
+            if logged.is_of_catalog(domains) && logged.outcomes().all(|first| first.status != Status::Applied)
+            {
+                return Ok(());
+            }
             spooled += 1;
             logged.write(&mut spool).map_err(spool_failed)
         })
         .map_err(|error| choice.blame(error))?;
         choice.check_all_found(walked.end.slot)?;
-        let spool: File = spool.into_inner().map_err(|error| spool_failed(error.into_error()))?;
-        let changes = Changes::new(report, Arc::clone(domains), printer.is_json());
+        let mut spool: File = spool.into_inner().map_err(|error| spool_failed(error.into_error()))?;
+        if choice.is_partial {
+            choice = Choice::read(&files, &walked.domains)?;
+            spool.rewind().map_err(spool_failed)?;
+            let mut events = BufReader::new(&spool);
+            for _ in 0..spooled {
+                choice.find(&Logged::read(&mut events).map_err(spool_failed)?, &walked.domains)?;
+            }
+        }
+        let changes = Changes::new(report, Arc::clone(&walked.domains), printer.is_json());
         Ok(Some(Undo { choice, walked, spool, spooled, changes }))
     }
 

@@ -29,8 +29,8 @@ use std::time::{Duration, SystemTime};
 
 use assize_api::Caller;
 use assize_domain::DomainRegistry;
-use assize_tools::aside;
 use assize_tools::events::{BadLines, Encoder, EventFile, FileError, Mentions, Rejects, Run, TableFlags};
+use assize_tools::{aside, described};
 use assize_wire::routing::Routing;
 use serde_json::{Value, json};
 
@@ -50,12 +50,13 @@ pub(crate) fn submit(
     domains: &Arc<DomainRegistry>,
     printer: &mut Printer<'_>,
 ) -> Result<Exit, Ended> {
-    let mut file = file_of(
+    let (mut file, domains) = file_of(
         &command.events,
         &TableFlags { repeated: command.repeated, all_by: command.all_by.clone(), ..command.table.clone() },
         domains,
         &command.at,
     )?;
+    let domains = &Arc::new(domains);
     let mut encoder = Encoder::new(domains);
     let create = |path: &PathBuf| {
         Rejects::create(path).map_err(|error| Ended::Usage(format!("--rejects {}: {error}", path.display())))
@@ -227,14 +228,14 @@ pub(super) fn malformed(error: &FileError) -> Ended {
     Ended::Problem { status: 400, text: error.to_string(), document }
 }
 
-/// JSON, a file's name, or standard input. A table is read by the schema of this program's domain, or else by the
-/// cluster's.
+/// JSON, a file's name, or standard input, and the domains that read it. A table is read by the schema of its domain
+/// among those, or else by the cluster's.
 pub(super) fn file_of(
     events: &str,
     table: &TableFlags,
     domains: &DomainRegistry,
     at: &Where,
-) -> Result<EventFile, Ended> {
+) -> Result<(EventFile, DomainRegistry), Ended> {
     let file = match events {
         "" => {
             let why = "there is nothing to submit: expected JSON, a file's name, or - for standard input";
@@ -246,7 +247,8 @@ pub(super) fn file_of(
         path => EventFile::read(path, table),
     };
     let mut file = file.map_err(|error| Ended::Usage(error.to_string()))?;
-    if let Some(domain) = file.use_schema_in(domains) {
+    let domains = with_described(domains, &file, at);
+    if let Some(domain) = file.use_schema_in(&domains) {
         match Cluster::at(at)?.document(&format!("/v1/domains/{}", in_path(domain))) {
             Ok(described) => file.use_schema(&described["schema"]["event"]),
             // The replica is too old to describe a domain, or lacks this one and will say so of the first row.
@@ -254,8 +256,27 @@ pub(super) fn file_of(
             Err(other) => return Err(other),
         }
     }
-    Ok(file)
+    Ok((file, domains))
 }
+
+/// The program's domains, with those of a file as the cluster describes them (Z14). No failure counts here: a replica
+/// judges each event that this program cannot encode, and names its line.
+fn with_described(own: &DomainRegistry, file: &EventFile, at: &Where) -> DomainRegistry {
+    let mut domains = own.clone();
+    let wanted = described::wanted_by(file, NAMING_EVENTS, own);
+    if !wanted.is_empty()
+        && let Ok(cluster) = Cluster::at(at)
+    {
+        let answers = wanted.iter().map_while(|name| cluster.read(&format!("/v1/domains/{name}")).ok());
+        for answer in answers.filter(|answer| described::replaces(answer, own)) {
+            let _ = described::adopt(&mut domains, &answer);
+        }
+    }
+    domains
+}
+
+/// A whole pass would slow every large import. A domain that first comes behind so many events goes by HTTP.
+const NAMING_EVENTS: usize = 1000;
 
 const AFTER_A_FAILURE: &str = "a repeat of this command applies nothing twice, but a changed file is a new import. \
     --retry-rejected gives rejected events another try";

@@ -67,7 +67,11 @@ pub(super) fn refusal(
             }
             Status::Expired => Refusal::Stale,
             _ => Refusal::Bad(
-                bridge.domains.reason(partition.domain, *reason).unwrap_or("the cluster cannot read it"),
+                bridge
+                    .domains
+                    .get()
+                    .reason(partition.domain, *reason)
+                    .unwrap_or("the cluster cannot read it"),
             ),
         },
     ))

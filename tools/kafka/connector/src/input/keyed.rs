@@ -174,9 +174,9 @@ fn settle(
         }
         Some((Status::Conflict, _)) => Some("its key was used for another event"),
         Some((_, reason)) if reason == EngineReason::NoRoom.number() => Some(NO_ROOM),
-        Some((Status::Invalid, reason)) => {
-            Some(bridge.domains.reason(partition.domain, reason).unwrap_or("the cluster cannot read it"))
-        }
+        Some((Status::Invalid, reason)) => Some(
+            bridge.domains.get().reason(partition.domain, reason).unwrap_or("the cluster cannot read it"),
+        ),
         Some(_) => None,
     };
     if let (What::Event(record, _), Some(reason)) = (std::mem::replace(what, What::Decided), bad) {

@@ -60,7 +60,7 @@ pub(super) fn submit(
                 partition.too_large = number;
                 partition.begin_again();
             }
-            (_, Some(error)) => partition.stop(&partition.explain(error, &bridge.domains)),
+            (_, Some(error)) => partition.stop(&partition.explain(error, &bridge.domains.get())),
             (_, None) => finish(partition, &queued),
         }
     }

@@ -79,7 +79,9 @@ pub(super) fn open(
                     then: None,
                 });
             }
-            (Err(error), _) | (_, Err(error)) => partition.stop(&partition.explain(error, &bridge.domains)),
+            (Err(error), _) | (_, Err(error)) => {
+                partition.stop(&partition.explain(error, &bridge.domains.get()))
+            }
         }
     }
     Ok(())
@@ -151,7 +153,7 @@ pub(super) fn compare(
                     return break_off(link, partition, "the last record that was read is another one now");
                 }
                 Some(error) => {
-                    partition.stop(&partition.explain(error, &bridge.domains));
+                    partition.stop(&partition.explain(error, &bridge.domains.get()));
                     return Ok(());
                 }
             }

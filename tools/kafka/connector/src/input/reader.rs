@@ -1,13 +1,14 @@
 //! A reader: one thread, one consumer and one link to the cluster for any number of partitions (K9 to K14). A partition
 //! that stops is no longer fetched, so it holds up no other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
 use assize_client::{Client, SourceLink};
+use assize_domain::{DomainId, DomainRegistry};
 use assize_tools::shown::shortened;
 use base64::Engine as _;
 use rdkafka::consumer::Consumer as _;
@@ -34,8 +35,12 @@ type Partitions<'a> = BTreeMap<(usize, i32), Partition<'a>>;
 struct Reader<'a, 'b> {
     bridge: &'a Bridge,
     partitions: &'b mut Partitions<'a>,
-    /// By input: how it is read, and the id of the topic that the library fetches from.
-    inputs: Vec<(Reading<'a>, Option<u128>)>,
+    /// What `inputs` were made of.
+    domains: &'b Arc<DomainRegistry>,
+    /// By input: how it is read or why it cannot be, and the id of the topic that the library fetches from.
+    inputs: Vec<(Result<Reading<'b>, String>, Option<u128>)>,
+    /// The inputs with an unknown domain or a bad record, which a publish may have cured.
+    doubted: BTreeSet<usize>,
     fetcher: Rc<Fetcher>,
     /// Whether it was made with [`GATHERING`].
     gathers: bool,
@@ -55,7 +60,8 @@ pub(crate) fn read(bridge: &Bridge, survey: &Survey, coming: &Receiver<Assigned>
             let Ok(first) = coming.recv() else { return };
             add(bridge, &mut partitions, first);
         }
-        let ended = Reader::new(bridge, &mut partitions).and_then(|reader| reader.run(survey, coming));
+        let ended = domains_of_inputs(bridge)
+            .and_then(|domains| Reader::new(bridge, &domains, &mut partitions)?.run(survey, coming));
         for partition in partitions.values_mut() {
             partition.assigned = false;
             match &ended {
@@ -72,12 +78,22 @@ pub(crate) fn read(bridge: &Bridge, survey: &Survey, coming: &Receiver<Assigned>
     }
 }
 
+/// Asks the cluster only for those that are unknown so far.
+fn domains_of_inputs(bridge: &Bridge) -> Result<Arc<DomainRegistry>, Failure> {
+    for input in &bridge.config.inputs {
+        if Reading::of(input, &bridge.domains.get()).is_err() {
+            bridge.domains.learn(&input.domain, &bridge.replicas)?;
+        }
+    }
+    Ok(bridge.domains.get())
+}
+
 fn add<'a>(bridge: &'a Bridge, partitions: &mut Partitions<'a>, (at, number, task): Assigned) {
     let input = &bridge.config.inputs[at];
     let partition = Partition {
         topic: &input.topic,
         number,
-        domain: Reading::of(input, &bridge.domains).expect("it was checked at the start").domain,
+        domain: DomainId(0),
         has_keys: input.key.is_some(),
         task,
         open: None,
@@ -92,15 +108,20 @@ fn add<'a>(bridge: &'a Bridge, partitions: &mut Partitions<'a>, (at, number, tas
 }
 
 impl<'a, 'b> Reader<'a, 'b> {
-    fn new(bridge: &'a Bridge, partitions: &'b mut Partitions<'a>) -> Result<Reader<'a, 'b>, Failure> {
-        let inputs =
-            bridge.config.inputs.iter().map(|input| Ok((Reading::of(input, &bridge.domains)?, None)));
+    fn new(
+        bridge: &'a Bridge,
+        domains: &'b Arc<DomainRegistry>,
+        partitions: &'b mut Partitions<'a>,
+    ) -> Result<Reader<'a, 'b>, Failure> {
+        let inputs = bridge.config.inputs.iter().map(|input| (Reading::of(input, domains), None));
         let (mut client, gathers) = (bridge.replicas.client()?, partitions.len() <= GATHERED_PARTITIONS_MAX);
-        client.set_domains(Arc::clone(&bridge.domains));
+        client.set_domains(Arc::clone(domains));
         Ok(Reader {
             bridge,
             partitions,
-            inputs: inputs.collect::<Result<_, String>>()?,
+            domains,
+            inputs: inputs.collect(),
+            doubted: BTreeSet::new(),
             // K25: its log is the only place where the library tells which topic it fetches from.
             fetcher: bridge
                 .fetcher(&[&[("debug", "topic")][..], if gathers { &GATHERING[..] } else { &[] }].concat())?,
@@ -125,10 +146,23 @@ impl<'a, 'b> Reader<'a, 'b> {
                 tended = Some(Instant::now());
             }
             self.fetch()?;
+            if self.is_outdated()? {
+                // The next reader fetches the waiting records again.
+                break;
+            }
             self.submit()?;
             self.unassign()?;
         }
         Ok(())
+    }
+
+    /// Whether the cluster has newer types. A record counts as bad only if they were asked for after it came (Z14).
+    fn is_outdated(&mut self) -> Result<bool, Failure> {
+        let Bridge { config, domains, replicas, .. } = self.bridge;
+        while let Some(at) = self.doubted.pop_first() {
+            domains.learn(&config.inputs[at].domain, replicas)?;
+        }
+        Ok(!Arc::ptr_eq(self.domains, &domains.get()))
     }
 
     /// Lets go of partitions that the group has taken away, and brings closed ones to reading.
@@ -149,12 +183,21 @@ impl<'a, 'b> Reader<'a, 'b> {
         self.unassign()?;
         self.partitions.retain(|_, partition| partition.task.goes_on());
         self.bad.tend();
-        let topics: Vec<_> = self.inputs.iter().map(|(reading, _)| survey.of(&reading.input.topic)).collect();
+        let topics: Vec<_> = self.bridge.config.inputs.iter().map(|input| survey.of(&input.topic)).collect();
         let (mut begun, mut closed) = (TopicPartitionList::new(), Vec::<(_, &Surveyed)>::new());
         for ((at, number), partition) in self.partitions.iter_mut() {
             match (partition.open.as_ref().map(|open| (open.stage, open.topic_id)), &topics[*at]) {
                 (None, _) if partition.due > Instant::now() => {}
-                (None, Some(Ok(topic))) => closed.push((partition, topic)),
+                (None, Some(Ok(topic))) => match &self.inputs[*at].0 {
+                    Ok(reading) => {
+                        partition.domain = reading.domain;
+                        closed.push((partition, topic));
+                    }
+                    Err(why) => {
+                        partition.stop(&format!("{why}. It waits for a publish").into());
+                        self.doubted.insert(*at);
+                    }
+                },
                 (None | Some((Stage::Opened(_), _)), Some(Err(missed))) => partition.stop(&missed.failure),
                 (Some((_, id)), Some(Ok(topic))) if id != topic.id => partition.begin_again(),
                 (Some((Stage::Opened(since), _)), Some(Ok(topic))) if topic.asked > since => {
@@ -179,9 +222,7 @@ impl<'a, 'b> Reader<'a, 'b> {
         }
         if begun.count() > 0 {
             // It would else learn of a new partition only at its next refresh, which is all that a failure here costs.
-            for topic in
-                begun.elements().iter().map(|of| of.topic()).collect::<std::collections::BTreeSet<&str>>()
-            {
+            for topic in begun.elements().iter().map(|of| of.topic()).collect::<BTreeSet<&str>>() {
                 let _ = self.fetcher.consumer.fetch_metadata(Some(topic), Duration::from_secs(1));
             }
             self.fetcher.consumer.incremental_assign(&begun)?;
@@ -250,12 +291,12 @@ impl<'a, 'b> Reader<'a, 'b> {
     }
 
     fn input_of(&self, topic: &[u8]) -> Option<usize> {
-        self.inputs.iter().position(|(reading, _)| reading.input.topic.as_bytes() == topic)
+        self.bridge.config.inputs.iter().position(|input| input.topic.as_bytes() == topic)
     }
 
     /// Lets a record wait, or the news that the partition ends at `next`.
     fn take(&mut self, key: (usize, i32), next: u64, record: Option<Fetched>) -> Result<(), Failure> {
-        let (Some(partition), (reading, fetched_id)) =
+        let (Some(partition), (Ok(reading), fetched_id)) =
             (self.partitions.get_mut(&key), &mut self.inputs[key.0])
         else {
             return Ok(());
@@ -277,6 +318,18 @@ impl<'a, 'b> Reader<'a, 'b> {
             Some(Ok(said)) => What::Event(record, said),
             Some(Err(reason)) => What::Bad(record, shortened(&reason)),
         });
+        if matches!(what, What::Bad(..)) {
+            self.doubted.insert(key.0);
+            // Another reader may have taken it with newer types. That is no sign of another history.
+            if open.stage == Stage::Comparing {
+                let Bridge { config, domains, replicas, .. } = self.bridge;
+                domains.learn(&config.inputs[key.0].domain, replicas)?;
+                if !Arc::ptr_eq(self.domains, &domains.get()) {
+                    partition.begin_again();
+                    return Ok(());
+                }
+            }
+        }
         let item = Item { next, what };
         if open.stage == Stage::Comparing {
             opening::compare(self.bridge, &mut self.link, partition, &item)?;

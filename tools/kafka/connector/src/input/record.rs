@@ -16,7 +16,7 @@ use crate::native::Fetched;
 
 /// How the records of one topic are read.
 pub(crate) struct Reading<'a> {
-    pub(crate) input: &'a KafkaInput,
+    input: &'a KafkaInput,
     pub(crate) domain: DomainId,
     domains: &'a DomainRegistry,
     /// Kept between records, to spare allocations.

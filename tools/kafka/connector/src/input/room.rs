@@ -114,11 +114,11 @@ impl Room {
         );
         for partition in busy {
             let Some(open) = &mut partition.open else { continue };
+            let known = bridge.domains.get();
             let (domain, mut full_at) = (partition.domain, None);
             for (at, item) in open.waiting.iter().enumerate() {
                 let new = entities(item).iter().filter(|id| absent.contains(&(domain, **id)));
-                let homes: Vec<usize> =
-                    new.map(|id| bridge.domains.home_of(&routing, domain, *id).0.into()).collect();
+                let homes: Vec<usize> = new.map(|id| known.home_of(&routing, domain, *id).0.into()).collect();
                 if homes.iter().any(|home| shares[*home] == 0) {
                     full_at = (at == 0 && homes.iter().any(|home| free(&tables[*home]) == 0))
                         .then_some(item.next - 1);

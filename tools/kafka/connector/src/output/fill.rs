@@ -19,7 +19,7 @@ use crate::{Bridge, Failure};
 #[derive(Default)]
 pub(super) struct Fill {
     /// The domains that are left, the present one last; none before the first page.
-    domains: Option<Vec<&'static str>>,
+    domains: Option<Vec<String>>,
     /// Where its list goes on.
     from: Option<String>,
     /// By topic and key: states that are newer than the position, with their slots.
@@ -29,12 +29,14 @@ pub(super) struct Fill {
 impl Fill {
     /// Sends the next page in the open transaction. After the last one the position says that `states` is whole.
     pub(super) fn step(&mut self, bridge: &Bridge, holder: &mut Holder<'_>) -> Result<(), Failure> {
-        let domains = self.domains.get_or_insert_with(|| {
-            let mut names: Vec<_> = bridge.domains.iter().map(|domain| domain.name()).collect();
-            names.dedup();
-            names
-        });
-        let Some(domain) = domains.last().copied() else {
+        let domains = match &mut self.domains {
+            Some(left) => left,
+            unknown => {
+                let names = bridge.replicas.domain_names()?;
+                unknown.insert(if names.is_empty() { bridge.domains.own_names() } else { names })
+            }
+        };
+        let Some(domain) = domains.last() else {
             holder.position.states = States::Whole;
             return Ok(());
         };
@@ -44,7 +46,7 @@ impl Fill {
             .map_err(|failure| format!("filling `states`: {failure}"))?;
         let page: EntityPage<State<'_>> =
             serde_json::from_str(&text).map_err(|_| "the replica's list of entities cannot be read")?;
-        let (output, mut piece) = (Output::new(bridge, bridge.out()?), Piece::default());
+        let (output, mut piece) = (Output::new(bridge, bridge.out()?, &holder.domains), Piece::default());
         for state in &page.entities {
             let slot = state.slot.unwrap_or_default();
             output.push_state(domain, state, (&slot.to_string(), [slot, 0, 0, 0]), &mut piece)?;

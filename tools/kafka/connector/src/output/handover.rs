@@ -14,7 +14,7 @@ use super::standing::Standing;
 use super::tails::{Seen, Tails};
 use crate::brokers::{self, PATIENCE, Producer};
 use crate::native::Fetched;
-use crate::topics::Admin;
+use crate::topics::{self, Admin};
 use crate::{Bridge, Failure};
 
 /// A record's run and place.
@@ -28,6 +28,8 @@ pub(crate) struct Holder<'a> {
     batch_bytes: usize,
     /// What the next commit stores.
     pub(crate) position: Position,
+    /// Those that have topics.
+    pub(super) domains: Vec<String>,
     /// In the order of [`Bridge::output_topics`]: the name, and for each partition the mark of its last record.
     topics: Vec<(String, Vec<Option<Mark>>)>,
     header: String,
@@ -53,7 +55,7 @@ impl Found {
     /// The same where `positions` has nothing.
     pub(crate) fn of_records(bridge: &Bridge, tails: &Tails, settled: bool) -> Result<Found, Failure> {
         let (cluster, mut all) = (bridge.replicas.cluster()?, Vec::new());
-        for topic in bridge.output_topics() {
+        for topic in bridge.output_topics(&bridge.output_domains()?) {
             let read = |record: &Fetched| {
                 place_of(record).map(|place| (place, record.header(CLUSTER) == Some(cluster.as_bytes())))
             };
@@ -90,7 +92,9 @@ impl Found {
 impl<'a> Holder<'a> {
     /// It fences first and reads afterwards. Otherwise the old writer could commit in between.
     pub(crate) fn take_over(bridge: &'a Bridge, tails: &Tails) -> Result<(Holder<'a>, Found), Failure> {
-        let (out, names, admin) = (bridge.out()?, bridge.output_topics(), Admin::new(&bridge.brokers)?);
+        let domains = bridge.output_domains()?;
+        let (out, names, admin) =
+            (bridge.out()?, bridge.output_topics(&domains), Admin::new(&bridge.brokers)?);
         let batch_bytes = names
             .iter()
             .fold(bridge.batch_bytes.load(Ordering::Relaxed), |bytes, topic| admin.batch_bytes(topic, bytes));
@@ -106,12 +110,13 @@ impl<'a> Holder<'a> {
             producer,
             batch_bytes,
             position,
+            domains,
             topics: Vec::new(),
             header: String::new(),
         };
         let (mut layouts, states) = (
             BTreeMap::new(),
-            out.states.iter().flat_map(|pattern| bridge.topics(pattern)).collect::<Vec<_>>(),
+            out.states.iter().flat_map(|pattern| topics::named(pattern, &holder.domains)).collect::<Vec<_>>(),
         );
         for topic in names {
             let (described, position) = (tails.topics.described(&topic)?, &holder.position);
@@ -246,7 +251,7 @@ impl<'a> Holder<'a> {
             json!({"status": "missing", "after": after, "through": through}).to_string(),
             place_after(through),
         );
-        let outcomes = self.bridge.topics(&self.out.outcomes);
+        let outcomes = topics::named(&self.out.outcomes, &self.domains);
         for topic in 0..outcomes.len() {
             for partition in 0..self.topics[topic].1.len() {
                 if self.topics[topic].1[partition] < Some((self.position.run, place)) {

@@ -82,13 +82,14 @@ impl<'de: 'a, 'a> Deserialize<'de> for Json<'a> {
     }
 }
 
-/// Gives `each` the outcomes of a stripe that lie behind a place, with all that the compact form needs.
+/// Gives `each` the outcomes of a stripe that lie behind a place, with all that the compact form needs. It returns
+/// false at the first outcome of a domain that this program lacks.
 pub(super) fn each_of_stripe(
     domains: &DomainRegistry,
     (shard, bytes): (u64, &[u8]),
     after: Place,
     mut each: impl FnMut(&Line<'_>) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+) -> Result<bool, Failure> {
     let unreadable = |error: &dyn std::fmt::Display| {
         Failure::from(format!("a replica has sent what is no stripe: {error}"))
     };
@@ -137,9 +138,7 @@ pub(super) fn each_of_stripe(
             domains.response_to_json(domain, (status, reason), None, response).filter(|json| !json.is_null());
         let known = domains.newest_of(domain).map(|known| known.name());
         if known.is_none() && domain.0 > 0 && status.is_recorded() {
-            return Err(
-                format!("this program lacks domain {}, which `form = \"compact\"` needs", domain.0).into()
-            );
+            return Ok(false);
         }
         let [for_by, for_reason, for_response] = &mut buffers;
         each(&Line {
@@ -164,7 +163,7 @@ pub(super) fn each_of_stripe(
             changes: touched.changes.as_ref().map(|_| states.collect()),
         })?;
     }
-    Ok(())
+    Ok(true)
 }
 
 fn json(value: Option<impl Serialize>, buffer: &mut Vec<u8>) -> Option<Json<'_>> {

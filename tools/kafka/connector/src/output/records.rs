@@ -47,13 +47,12 @@ pub(super) struct Output<'a> {
 }
 
 impl<'a> Output<'a> {
-    pub(super) fn new(bridge: &'a Bridge, out: &'a KafkaOutput) -> Output<'a> {
-        let topics = bridge.output_topics();
+    pub(super) fn new(bridge: &'a Bridge, out: &'a KafkaOutput, domains: &'a [String]) -> Output<'a> {
+        let topics = bridge.output_topics(domains);
         let find = |pattern: &str, domain: &str| {
             topics.iter().position(|topic| *topic == pattern.replace("{domain}", domain))
         };
-        let routes = bridge.domains.iter().filter_map(|domain| {
-            let name = domain.name();
+        let routes = domains.iter().map(String::as_str).filter_map(|name| {
             Some((
                 name,
                 find(&out.outcomes, name)?,
@@ -151,7 +150,7 @@ impl<'a> Output<'a> {
         Ok(())
     }
 
-    /// A domain that this program lacks can still go to topics that all domains share.
+    /// A new domain can go to topics that all domains share. For topics of its own the writer must begin again.
     fn route(&self, domain: &str) -> Result<(usize, Option<usize>), Failure> {
         let are_shared =
             || !self.out.states.iter().chain([&self.out.outcomes]).any(|topic| topic.contains("{domain}"));
@@ -162,7 +161,7 @@ impl<'a> Output<'a> {
             .or_else(|| self.routes.first().filter(|_| are_shared()));
         route
             .map(|(_, outcomes, states)| (*outcomes, *states))
-            .ok_or_else(|| format!("this program lacks the domain {domain}").into())
+            .ok_or_else(|| format!("the domain {domain} is new: the writer looks for its topics").into())
     }
 
     /// The log does not say which domain a bad record was meant for. That matters only if each has its own topic.
@@ -318,7 +317,8 @@ mod tests {
         ]
         .concat();
         let mut piece = Piece::default();
-        let mut output = Output::new(&bridge, bridge.config.out.as_ref().unwrap());
+        let domains = bridge.domains.own_names();
+        let mut output = Output::new(&bridge, bridge.config.out.as_ref().unwrap(), &domains);
         assert!(output.push(&text, &serde_json::from_str(&text).unwrap(), &mut piece).is_ok());
         piece
     }

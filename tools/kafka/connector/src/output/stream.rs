@@ -23,20 +23,26 @@ pub(super) enum Followed {
 }
 
 /// Sends the records of each outcome after a position once, from whichever replica has it, until nobody receives.
-pub(super) fn follow(bridge: &Bridge, mut after: String, to: &SyncSender<Followed>) -> Option<()> {
+pub(super) fn follow(
+    bridge: &Bridge,
+    domains: &[String],
+    mut after: String,
+    to: &SyncSender<Followed>,
+) -> Option<()> {
     let out = bridge.config.out.as_ref()?;
-    let (mut output, mut served) = (Output::new(bridge, out), Instant::now());
+    let (mut output, mut served) = (Output::new(bridge, out, domains), Instant::now());
+    // The full form is the replica's own line.
+    let mut reads_stripes = out.form == OutcomeForm::Compact;
     loop {
         let (addresses, began, mut gone, mut failure) =
             (bridge.replicas.addresses(), Instant::now(), Vec::new(), None);
         for address in &addresses {
             to.send(Followed::Nothing).ok()?;
             // A silent replica is left, too: it may be cut off from the others.
-            // The full form is the replica's own line.
-            match bridge.replicas.follow(address, &after, out.form == OutcomeForm::Compact) {
+            match bridge.replicas.follow(address, &after, reads_stripes) {
                 Ok(Ok((body, are_stripes))) => {
                     let body = BufReader::with_capacity(256 << 10, body);
-                    pass_on(bridge, (body, are_stripes), &mut output, &mut after, to)?;
+                    reads_stripes &= pass_on(bridge, (body, are_stripes), &mut output, &mut after, to)?;
                     served = Instant::now();
                 }
                 Ok(Err(Refusal::Gone(oldest))) => gone.push(oldest),
@@ -59,25 +65,29 @@ pub(super) fn follow(bridge: &Bridge, mut after: String, to: &SyncSender<Followe
 }
 
 /// Until the replica falls silent, something is cut off, or a problem comes. None if it is all over.
+/// False if a stripe has a domain that only the replica can put into words. The first publish is such a stripe.
 fn pass_on(
     bridge: &Bridge,
     (mut body, are_stripes): (BufReader<impl Read>, bool),
     output: &mut Output<'_>,
     after: &mut String,
     to: &SyncSender<Followed>,
-) -> Option<()> {
+) -> Option<bool> {
     let (mut bytes, mut piece, from) = (Vec::new(), Piece::default(), place_after(after));
     loop {
         bytes.clear();
         let pushed = match are_stripes {
             true => next_stripe(&mut body, &mut bytes).map(|shard| {
-                each_of_stripe(&bridge.domains, (shard, &bytes), from, |line| {
+                each_of_stripe(&bridge.domains.own, (shard, &bytes), from, |line| {
                     output.push("", line, &mut piece)
                 })
             }),
-            false => next_line(&mut body, &mut bytes)
-                .and_then(|text| Some(output.push(text, &serde_json::from_str(text).ok()?, &mut piece))),
+            false => next_line(&mut body, &mut bytes).and_then(|text| {
+                Some(output.push(text, &serde_json::from_str(text).ok()?, &mut piece).map(|()| true))
+            }),
         };
+        let is_understood = !matches!(pushed, Some(Ok(false)));
+        let pushed = pushed.filter(|_| is_understood);
         if let Some(Err(failure)) = pushed {
             let _ = to.send(Followed::Failed(failure));
             return None;
@@ -92,7 +102,7 @@ fn pass_on(
             to.send(Followed::Records(std::mem::replace(&mut piece, next))).ok()?;
         }
         if pushed.is_none() {
-            return Some(());
+            return Some(is_understood);
         }
     }
 }

@@ -56,8 +56,9 @@ pub(crate) fn write(bridge: &Arc<Bridge>, task: &Task) -> Result<(), Failure> {
     }
     let ((sender, followed), after, shared) =
         (sync_channel(PIECES_AHEAD), holder.position.after.clone(), Arc::clone(bridge));
+    let domains = holder.domains.clone();
     // It ends when nobody receives.
-    thread::spawn(move || stream::follow(&shared, after, &sender));
+    thread::spawn(move || stream::follow(&shared, &domains, after, &sender));
     let (fill, seen) = (Fill::default(), Default::default());
     Writer {
         bridge,

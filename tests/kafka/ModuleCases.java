@@ -1,0 +1,56 @@
+import java.net.URI;
+import java.net.http.*;
+import java.nio.file.Path;
+import java.util.*;
+
+/** Cases of {@link Lives}: the stock connector starts before a module is published, and follows its versions (Z14). */
+final class ModuleCases {
+    private ModuleCases() {}
+
+    private static void publish(Shop shop, int version) throws Exception {
+        Path folder = Path.of(System.getProperty("java.io.tmpdir"), shop.name);
+        shop.site.run(0, List.of(System.getenv("ASSIZE_BIN") + "/examples/tally", folder.toString()));
+        var request = HttpRequest.newBuilder(URI.create("http://" + shop.http() + "/v1/domains/tally/module"))
+            .PUT(HttpRequest.BodyPublishers.ofFile(folder.resolve(version + ".wasm")));
+        var answer = HttpClient.newHttpClient().send(request.build(), HttpResponse.BodyHandlers.ofString());
+        Site.require(answer.statusCode() == 200, answer.body());
+    }
+
+    private static String event(String kind, int amount) {
+        return "{\"%s\":{\"counter\":7,\"amount\":%d}}".formatted(kind, amount);
+    }
+
+    static void modulePublished(Shop shop) throws Exception {
+        shop.domain = "tally";
+        shop.out = "form = \"compact\"";
+        shop.withStates().open().connect().send(event("add", 5));
+        shop.stopped(shop.in + "/0", "waits for a publish");
+        shop.submit("before", Books.adjust("item:1:1", 1));
+        shop.await(shop.outcomes, 1);
+        publish(shop, 1);
+        shop.await(shop.outcomes, 2);
+        publish(shop, 2);
+        shop.send(event("add", 1), event("drop", 0), event("dorp", 0));
+        var lines = shop.await(shop.outcomes, 5).stream().skip(1).map(record -> Books.parse(record.value()))
+            .map(line -> line.get("status").asText() + " " + line.path("response")).toList();
+        Site.require(lines.equals(List.of("applied 5", "applied 15", "applied 0", "invalid ")), lines);
+        Site.require(shop.await(shop.bad, 1).get(0).value().contains("dorp"), "a good record is bad");
+        var state = shop.await(shop.states, 4).get(2);
+        Site.require(state.key().equals("tally/counter:7") && state.value().contains("\"total\":15"), state);
+    }
+
+    /** The catalog of modules needs no topic. */
+    static void moduleWithItsOwnTopic(Shop shop) throws Exception {
+        shop.domain = "tally";
+        shop.open().outcomes = shop.name + "-{domain}";
+        for (String domain : List.of("inventory", "telemetry", "tally")) {
+            shop.site.create(shop.name + "-" + domain, 1, Map.of());
+        }
+        shop.connect().submit("before", Books.adjust("item:1:1", 1));
+        shop.await(shop.name + "-inventory", 1);
+        publish(shop, 1);
+        shop.send(event("add", 5));
+        Site.require(shop.await(shop.name + "-tally", 1).get(0).key().equals("counter:7"), "another key");
+        shop.kafka(0, "check", "topic " + shop.name + "-tally");
+    }
+}
