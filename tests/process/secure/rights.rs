@@ -1,6 +1,6 @@
 //! Each identity may do what the list says, and its events and keys are its own.
 
-use std::io::Read;
+use std::io::{Read, Write};
 
 use assize_client::{ClientError, NewEvent};
 use assize_http::ROUTES;
@@ -29,6 +29,7 @@ fn right_of(method: &str, path: &str) -> Option<&'static str> {
         "/v1/members" if method == "GET" => "watch",
         "/metrics" | "/v1/status" | "/v1/cluster" | "/v1/sources" => "watch",
         "/v1/leadership" | "/v1/engine" | "/v1/purge" | "/v1/members" => "operate",
+        "/v1/domains/{domain}/module" | "/v1/domains/{domain}/back" => "publish inventory",
         "/v1/kafka" => "report",
         "/v1/events" | "/v1/events/check" => "submit inventory",
         "/v1/entities/{domain}" | "/v1/entities/{domain}/{entity}" | "/v1/queries" => "read",
@@ -95,6 +96,49 @@ fn s4_s25_each_route_needs_its_right_and_no_secret_is_written_down() {
     for secret in identities.iter().map(|(.., token)| token.as_str()).chain(marked) {
         assert!(!said.contains(secret) && !shown.contains(secret), "{secret}");
     }
+}
+
+#[test]
+fn z13_only_its_author_publishes_a_module_and_the_audit_log_names_it() {
+    let authority = Authority::new();
+    let site = Site::formatted(Settings::small());
+    authority.grant("author", &["publish tally"]);
+    authority.grant("neighbour", &["publish bank", "submit bank"]);
+    authority.grant("chief", &["publish *"]);
+    authority.grant("till", &["submit tally"]);
+    authority.secure(&site);
+    site.without_certificate.set(Some("loopback"));
+    let engine = site.start();
+    let put = |who: &str, domain: &str, factor: u64| {
+        let file = assize_test_modules::Tally::times(factor).file();
+        let web = assize_client::Stream::tls(
+            super::socket(&engine.http()),
+            &authority.identity(who),
+            (0, crate::site::LOOPBACK),
+            assize_tls::Protocol::Http,
+        );
+        let mut stream = web.unwrap();
+        let head = format!(
+            "PUT /v1/domains/{domain}/module HTTP/1.1\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
+            file.len()
+        );
+        stream.write_all(&[head.as_bytes(), &file].concat()).unwrap();
+        crate::faces::read_answer(&mut stream)
+    };
+    for who in ["authority", "operator", "till", "neighbour"] {
+        assert_eq!(put(who, "tally", 1).status, 403, "{who}");
+    }
+    assert_eq!(put("neighbour", "bank", 1).status, 422);
+    assert_eq!(put("chief", "tally", 1).status, 200);
+    let published = put("author", "tally", 2).json();
+    let add = json!({"domain": "tally", "event": {"add": {"counter": 7, "amount": 1}}}).to_string();
+    for (who, status) in [("till", 200), ("client", 200), ("author", 403), ("neighbour", 403)] {
+        assert_eq!(authority.ask(&engine, who, "POST /v1/events", &add).status, status, "{who}");
+    }
+    engine.terminate();
+    let words =
+        format!("version 2 after slot {}, hash {}", published["slot"], published["hash"].as_str().unwrap());
+    assert!(is_audited(&engine.wait().1, ["result", "author", "http"], &words));
 }
 
 #[test]
