@@ -21,7 +21,7 @@ from pathlib import Path
 
 from launcher.checks import Failure
 
-from . import applications, archive, clients, counts, flood, healing, host, ledger, loads, peers, rest, shop, state, sweep
+from . import applications, archive, clients, counts, flood, healing, host, ledger, loads, modules, peers, rest, shop, state, sweep
 from .round import TARGET, TOP, Cases, Figures, Round
 
 SCENARIOS: list[Callable[..., Cases]] = [
@@ -29,7 +29,7 @@ SCENARIOS: list[Callable[..., Cases]] = [
     *(state.recovery, state.aged, state.large, state.merge, state.members, sweep.sweep),
     *(healing.rejoin, healing.flips, healing.holds, archive.following, archive.requests, archive.restore),
     *(rest.rest, rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
-    *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, ledger.ledger),
+    *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, ledger.ledger, modules.modules),
     *(counts.scale, counts.forecast, counts.threads, counts.board, counts.typed),
 ]
 # These take long, repeat themselves, or come to the same each time.
@@ -37,6 +37,7 @@ ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tig
 ONCE |= {"aged", "rejoin", "flips", "holds", "ledger", "requests", "restore", "sweep"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
 BUILDS |= dict.fromkeys(["tpcc", "ledger", "flood", "sweep"], "--bins --example applications")
+BUILDS["modules"] = "--bins --example applications --features compiler"
 
 Results = dict[tuple[str, bool], list[Figures]]
 """By case, and whether it is of the other build."""

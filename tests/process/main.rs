@@ -59,6 +59,7 @@ mod load;
 mod machines;
 mod memory;
 mod metrics;
+mod modules;
 mod outcomes;
 mod quarantine;
 mod raw;

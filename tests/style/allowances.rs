@@ -3,6 +3,9 @@
 
 /// Files with unsafe code: system calls that no safe crate offers.
 pub(crate) const UNSAFE_FILES: &[&str] = &[
+    // A module calls the engine, and the engine lends an event to a runtime.
+    "shards/typed/imports/src/lib.rs",
+    "shards/module/src/runtime/context.rs",
     "bench/src/echo/ring.rs",
     "bench/src/kernel.rs",
     // Counts allocations: a global allocator is an unsafe trait.

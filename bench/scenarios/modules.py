@@ -1,0 +1,58 @@
+"""The same rules compiled in and as a module."""
+
+import json
+import time
+from pathlib import Path
+
+from launcher import processes
+from launcher.checks import require
+from launcher.replicas import Replicas
+
+from .applications import drive, serving, start_driving
+from .round import Cases, Figures, Round
+
+LOADS = {"bank": "payments", "ledger": "transfers"}
+
+
+def publish(cluster: Replicas, module: Path) -> float:
+    began = time.monotonic()
+    cluster.command("publish", module, "--http", cluster.addresses("http"))
+    return time.monotonic() - began
+
+
+def await_compiler(cluster: Replicas, name: str) -> None:
+    cluster.wait_until("the compiler", lambda: cluster.get(0, f"/v1/domains/{name}")["module"]["runtime"] == "compiler")
+
+
+def under_load(cluster: Replicas, module: Path | None) -> Figures:
+    load = start_driving(cluster, "payments --tenths --size 10000 --rate 20000 --count 100000")
+    try:
+        for _ in range(3):
+            next(iter(load.stdout or ()))
+        took = {"publish s": publish(cluster, module)} if module else {}
+        *_, printed = load.stdout or ()
+        require(load.wait() == 0, f"the load failed\n{processes.tail(cluster.folder / 'drive.log')}")
+    finally:
+        processes.end(load)
+    figures: Figures = json.loads(printed)
+    return figures | took
+
+
+def modules(run: Round, *, folder: str = "target/modules", transfers: int = 1_000_000) -> Cases:
+    """The bank and the ledger in full batches on one core, compiled in and as modules. The bank gets five times the --transfers.
+
+    Then three replicas take 20,000 transfers a second, with a publish of the bank and without one.
+    --folder has bank.wasm and ledger.wasm, which `.ci/run modules` builds.
+    """
+    files = {name: Path(folder, f"{name}.wasm").resolve() for name in LOADS}
+    for name, load in LOADS.items():
+        for side in run.in_turn(["compiled in", "module"]):
+            with serving(run, name, 1) as cluster:
+                if side == "module":
+                    publish(cluster, files[name])
+                    await_compiler(cluster, name)
+                count = transfers * (5 if name == "bank" else 1)
+                yield f"{name}: {side}", drive(cluster, f"{load} --terminals 32760 --size 10000 --count {count}")
+    for side in run.in_turn(["no publish", "a publish"]):
+        with serving(run, "bank", 3) as cluster:
+            yield f"under load: {side}", under_load(cluster, files["bank"] if side == "a publish" else None)

@@ -1,0 +1,114 @@
+//! The same source gives the same bytes compiled in and as a module (Z1).
+//!
+//! `tests/authors/run` builds the modules, and names their folder in `ASSIZE_MODULES`.
+
+mod depot;
+
+use std::collections::BTreeMap;
+
+use assize_domain::notation::Draw;
+use assize_domain::{Domain, DomainRegistry, EntityId, StreamTime};
+use assize_kit::{Books, Dice, Draft, Status};
+use assize_module::{Candidate, Runtime, STACK_BYTES};
+use assize_typed::{Logic, Typed};
+use serde_json::{Value, json};
+
+fn books(domain: impl Domain) -> Books {
+    let mut domains = DomainRegistry::new();
+    domains.register(domain).unwrap();
+    Books::new(domains)
+}
+
+/// `sensible` may make a drawn event one that the rules take.
+fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) {
+    let folder = std::env::var("ASSIZE_MODULES").expect("ASSIZE_MODULES");
+    let candidate = Candidate::of(&std::fs::read(format!("{folder}/{}.wasm", L::NAME)).unwrap(), runtime).unwrap();
+    let compiled = || Typed::<L>::of_version(1).unwrap();
+    let domains: [&dyn Domain; 2] = [&compiled(), &candidate.domain(1)];
+    assert_alike(domains, |it| (it.description(), it.notation().unwrap().schema().unwrap().to_json(it)));
+    assert_alike(domains, |it| ((0..=255).map(|tag| it.placement(tag)).collect::<Vec<_>>(), it.reach().map(|it| it.indexes())));
+    let notation = domains[0].notation().unwrap();
+    let schema = notation.schema().unwrap();
+    let mut both = [books(compiled()), books(candidate.domain(1))];
+    let mut dice = Dice::new(1);
+    let mut entities = Dice::new(2);
+    let mut timers = Vec::new();
+    let mut states = BTreeMap::new();
+    let mut changing = BTreeMap::new();
+    for at in 0..6000 {
+        let now = StreamTime((1_800_000_000 + at) * 1_000_000_000);
+        let mut draw = Draw { below: &mut |bound| dice.below(bound), entity: &mut || at / 60 + entities.below(6), now };
+        let mut event = draw.event(&schema.events);
+        if !dice.once_in(4) {
+            sensible(&mut event);
+        }
+        let mut payload = timers.pop_if(|_| dice.once_in(40)).unwrap_or_else(|| notation.event_from_json(&event).unwrap()).bytes;
+        if dice.once_in(8) {
+            let at = dice.below(payload.len() as u64) as usize;
+            payload[at] ^= 1 << dice.below(8);
+        }
+        let draft = Draft { domain: domains[0].id(), version: 1, payload };
+        let [ending, of_module] = both.each_mut().map(|books| books.submit(&draft, now));
+        assert_eq!(ending, of_module, "{:?}", notation.event_to_json(1, &draft.payload));
+        assert_alike(domains, |it| it.notation().unwrap().tells_effect(&ending.response));
+        if ending.status == Status::Applied && !ending.changes.is_empty() {
+            *changing.entry(draft.payload[0]).or_insert(0) += 1;
+        }
+        for change in ending.changes {
+            if let Some(state) = &change.state {
+                assert_alike(domains, |it| it.notation().unwrap().owner(change.entity, state));
+                assert_alike(domains, |it| it.notation().unwrap().state_to_json(change.entity, state));
+                assert_alike(domains, |it| it.timers()?.due(change.entity, state));
+                timers.extend(assert_alike(domains, |it| it.timers()?.event(change.entity, state)));
+            }
+            states.insert(change.entity, change.state);
+        }
+    }
+    candidate.check_invariants();
+    let states: BTreeMap<EntityId, &[u8]> = states.iter().filter_map(|(id, state)| Some((*id, state.as_deref()?))).collect();
+    assert_eq!(domains[1].reach().map_or(Ok(()), |reach| reach.check(&states)), Ok(()));
+    println!("{}: the events that have changed anything, by their first byte: {changing:?}", L::NAME);
+    assert!(changing.values().filter(|count| **count >= 10).count() >= 6);
+}
+
+#[track_caller]
+fn assert_alike<T: PartialEq + std::fmt::Debug>(domains: [&dyn Domain; 2], ask: impl Fn(&dyn Domain) -> T) -> T {
+    let [compiled, of_module] = domains.map(ask);
+    assert_eq!(compiled, of_module);
+    compiled
+}
+
+#[test]
+fn z1_the_bank_gives_the_same_bytes_as_a_module() {
+    let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
+    thread.spawn(|| compare::<bank::Bank>(Runtime::Compiler, |_| {})).unwrap().join().unwrap();
+}
+
+#[test]
+fn z1_the_ledger_gives_the_same_bytes_as_a_module() {
+    /// Two accounts in one set of books with one currency, and few of the options.
+    fn plain(event: &mut Value) {
+        for (name, value) in event.as_object_mut().into_iter().flatten() {
+            *value = match (name.as_str(), value.take()) {
+                ("currency", _) => json!("EUR"),
+                ("debit", _) => json!("a"),
+                ("credit", _) => json!("b"),
+                ("account", Value::String(id)) => json!(if id.ends_with(['1', '3', '5', '7']) { "a" } else { "b" }),
+                ("transfer", Value::String(id)) => json!(id.rsplit(':').next()),
+                ("limit", _) => json!("none"),
+                ("at" | "balancing", _) => Value::Null,
+                ("through", _) => json!("2020-01-01T00:00:00Z"),
+                ("if_empty", _) => json!(true),
+                (_, other) => other,
+            };
+            plain(value);
+        }
+        event.as_array_mut().into_iter().flatten().for_each(plain);
+    }
+    compare::<ledger::Ledger>(Runtime::Interpreter, plain);
+}
+
+#[test]
+fn z1_all_other_features_give_the_same_bytes_as_a_module() {
+    compare::<depot::Depot>(Runtime::Interpreter, |_| {});
+}
