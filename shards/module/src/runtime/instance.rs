@@ -179,22 +179,15 @@ impl Instance {
 /// Clears the marks, and adds the bytes that they stand for to `marked`.
 #[inline]
 fn take_marks(marks: &mut [u8], marked: &mut Vec<Range<usize>>) {
-    const BLOCK: usize = 128;
-    for (number, block) in marks.as_chunks_mut::<BLOCK>().0.iter_mut().enumerate() {
-        let words = block.as_chunks_mut::<8>().0;
-        // Nearly all blocks are empty, and the compiler makes a few vector instructions of this.
-        if words.iter().fold(0, |all, word| all | u64::from_le_bytes(*word)) != 0 {
-            take_block(words, number * BLOCK, marked);
+    let mut end = 0;
+    while let Some(first) = memchr::memchr(1, &marks[end..]).map(|found| end + found) {
+        end = first;
+        // Marks with one chunk between them stand for bytes that touch.
+        while let Some(gap) = marks[end..].iter().take(2).position(|mark| *mark == 1) {
+            marks[end + gap] = 0;
+            end += gap + 1;
         }
-    }
-}
-
-#[inline(never)]
-fn take_block(words: &mut [[u8; 8]], first_chunk: usize, marked: &mut Vec<Range<usize>>) {
-    for (at, word) in words.iter_mut().enumerate().filter(|(_, word)| **word != [0; 8]) {
-        let bits = u64::from_le_bytes(std::mem::take(word));
-        let address = |bit: u32| (first_chunk + 8 * at + bit as usize / 8) * CHUNK_BYTES;
-        marked.push(address(bits.trailing_zeros())..address(bits.ilog2()) + MARKED_BYTES);
+        marked.push(first * CHUNK_BYTES..(end - 1) * CHUNK_BYTES + MARKED_BYTES);
     }
 }
 

@@ -8,6 +8,7 @@ mod instance;
 mod machine;
 
 use std::cell::{Cell, RefCell};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 
 use assize_domain::modules::ModuleFacts;
@@ -51,6 +52,8 @@ pub(crate) struct Loaded {
     interpreted: Box<dyn Translation>,
     /// Set when the compiler has ended, or is not going to run.
     compiled: OnceLock<Option<Box<dyn Translation>>>,
+    /// The process could not make an instance of the machine code.
+    has_fallen_back: AtomicBool,
 }
 
 /// The instance that a thread has of a module.
@@ -90,6 +93,7 @@ impl Loaded {
             image,
             interpreted,
             compiled,
+            has_fallen_back: AtomicBool::new(false),
         });
         all().retain(|known| known.strong_count() > 0);
         all().push(Arc::downgrade(&loaded));
@@ -140,8 +144,13 @@ impl Loaded {
         let compiled = self.compiled.get();
         let usable = compiled.and_then(Option::as_deref).filter(|_| context::stack_bytes() >= STACK_BYTES);
         // Machine code reserves gigabytes of addresses, which a limit of the process may refuse.
-        let instance =
-            usable.and_then(|compiled| Instance::new(compiled, &self.image).ok()).unwrap_or_else(|| {
+        let instance = usable
+            .and_then(|compiled| {
+                Instance::new(compiled, &self.image)
+                    .inspect_err(|_| self.has_fallen_back.store(true, Ordering::Relaxed))
+                    .ok()
+            })
+            .unwrap_or_else(|| {
                 Instance::new(&*self.interpreted, &self.image).unwrap_or_else(|why| host_fails(&why))
             });
         Kept { module: self.this.clone(), instance, awaits_compiler: compiled.is_none() }
@@ -173,6 +182,10 @@ impl Code for Loaded {
     }
 
     fn facts(&self) -> ModuleFacts {
-        ModuleFacts { hash: self.hash, is_compiled: matches!(self.compiled.get(), Some(Some(_))) }
+        ModuleFacts {
+            hash: self.hash,
+            is_compiled: matches!(self.compiled.get(), Some(Some(_)))
+                && !self.has_fallen_back.load(Ordering::Relaxed),
+        }
     }
 }

@@ -5,6 +5,7 @@ use core::ops::Bound;
 
 use assize_domain::EntityId;
 use assize_domain::reach::{Opened, Savepoint, View};
+use assize_domain::text_id::tag_of;
 use assize_imports::{EXCLUDED, INCLUDED, UNBOUNDED};
 
 use super::checked::{self, ABSENT, INDEX_PRICE, NOTHING_FOUND, misfit};
@@ -13,7 +14,7 @@ use super::types::VERSION;
 use super::walk::front;
 use crate::data::{Note, Reader};
 use crate::entity::{Kind, MISFIT, split_state};
-use crate::id::{self, ID_BYTES, is_long, is_well_formed};
+use crate::id::{self, ID_BYTES, LONG, is_long, is_well_formed};
 use crate::index::{Cursor, Entry, move_entries};
 use crate::interface::{Host, Import, Memory};
 use crate::key;
@@ -96,8 +97,11 @@ impl<'a> ReachingHost<'a> {
     fn name<'m>(&self, kind: &Kind, bytes: &'m [u8]) -> (EntityId, &'m [u8]) {
         let Some(shape) = kind.key else { return (checked::plain_id(kind, bytes), &bytes[..ID_BYTES]) };
         // No key of a kind begins with another one.
-        let mut hashed = self.hashed.iter().map_while(|known| *known);
-        if let Some((entity, key)) = hashed.find(|(entity, key)| kind.has(**entity) && bytes.starts_with(key))
+        let mut hashed = self.hashed[..if kind.has_hashed_key() { HASHED_MAX } else { 0 }]
+            .iter()
+            .map_while(|known| *known);
+        if let Some((entity, key)) =
+            hashed.find(|(entity, key)| tag_of(**entity) == kind.number | LONG && bytes.starts_with(key))
         {
             return (*entity, &bytes[..key.len()]);
         }
