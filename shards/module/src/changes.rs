@@ -237,3 +237,80 @@ pub(crate) fn going_back(mut today: Description, earlier: &Description) -> Resul
     }
     Ok(today)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn tally(change: impl FnOnce(&mut Description)) -> Description {
+        let json = assize_test_modules::Tally::times(1).indexed().description.to_string();
+        let mut description = Description::from_json(json.as_bytes()).unwrap();
+        description.events[0].reach = Some(8);
+        change(&mut description);
+        description
+    }
+
+    fn note(added: bool) -> Field {
+        Field { name: "note".into(), holds: Type::Option(Type::Bool.into()), added }
+    }
+
+    #[test]
+    fn z10_what_only_appends_may_follow() {
+        let new = tally(|it| {
+            it.kinds[0].fields.push(note(true));
+            it.kinds[0].timer = true;
+            it.kinds.push(KindType { number: 2, name: "other".into(), ..KindType::default() });
+            it.events.push(EventType { name: "more".into(), ..it.events[1].clone() });
+            it.events[0].reach = Some(9);
+            it.reasons.push("more".into());
+        });
+        assert_eq!(breaches(&tally(|_| {}), &new), [""; 0]);
+    }
+
+    #[test]
+    fn z10_each_breach_is_named_with_its_remedy() {
+        for (new, words) in [
+            (tally(|it| it.id = 9), "const ID: u16 = 700"),
+            (tally(|it| it.kinds.clear()), "`counter` (1) is gone"),
+            (tally(|it| it.kinds[0].name = "meter".into()), "was `counter`"),
+            (tally(|it| it.kinds[0].id = IdType::Text(9)), "other ids than u64"),
+            (tally(|it| it.kinds[0].partitioned = true), "another partition"),
+            (tally(|it| it.kinds[0].compact = true), "`compact`"),
+            (tally(|it| it.kinds[0].fields.push(note(false))), "with `#[added]`"),
+            (tally(|it| it.kinds[0].fields.insert(0, note(true))), "`total` has moved"),
+            (tally(|it| it.kinds[0].fields[0].added = true), "remove that mark"),
+            (tally(|it| it.kinds[0].indexes[0].order[0].descends = true), "index `by_total`"),
+            (tally(|it| it.events.swap(1, 2)), "`drop` has moved"),
+            (tally(|it| it.events[0].reach = None), "kib = 8"),
+            (tally(|it| it.events[1].reach = Some(0)), "`#[query]`"),
+            (tally(|it| it.reasons.clear()), "`nothing` was removed"),
+            (tally(|it| it.response = Type::Signed(64)), "was u64, and is i64"),
+        ] {
+            let found = breaches(&tally(|_| {}), &new);
+            assert!(found.len() == 1 && found[0].contains(words), "{words}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn z11_a_sweep_runs_again_only_if_it_has_not_ended() {
+        let new = tally(|it| it.kinds[0].sweeps = vec![2]);
+        let mut sweeping = following(&tally(|_| {}), new.clone()).unwrap();
+        assert_eq!(sweeping.kinds[0].sweeping, Some(2));
+        let without = following(&sweeping, tally(|_| {})).unwrap();
+        assert_eq!(following(&without, new.clone()).unwrap().kinds[0].sweeping, None);
+        forget_sweeps(&mut sweeping);
+        assert_eq!(following(&sweeping, new).unwrap().kinds[0].sweeping, Some(2));
+    }
+
+    #[test]
+    fn z12_earlier_code_comes_back_unless_a_kind_has_changed() {
+        let earlier = tally(|_| {});
+        let today = tally(|it| it.reasons.push("more".into()));
+        assert_eq!(going_back(today.clone(), &earlier), Ok(today));
+        assert!(
+            going_back(tally(|it| it.kinds[0].fields.push(note(true))), &earlier)
+                .unwrap_err()
+                .contains("`counter`")
+        );
+    }
+}

@@ -137,6 +137,9 @@ pub async fn publish(leader: &mut impl Leader, name: &str, wish: &Wish) -> Resul
         (Wish::Module(new), None) => Next::first(new, &domains, &in_force).map_err(Refusal::Impossible)?,
         (Wish::Module(new), Some(current)) => match current.towards(new)? {
             Step::Stay(stage) => {
+                if stage == Stage::InForce {
+                    Writer { leader, together }.confirm(current.logic).await?;
+                }
                 let hash = current.record.map(|record| record.code.hash);
                 return Ok(Published { version: current.logic.version, slot: None, hash, stage });
             }
@@ -416,6 +419,16 @@ impl<L: Leader> Writer<'_, L> {
         Ok(())
     }
 
+    /// A leader may be deposed without knowing it, and a newer module be in force. Its events then never end, so it
+    /// sends one that changes nothing. No version has the number 0.
+    async fn confirm(&mut self, logic: LogicVersion) -> Result<(), Refusal> {
+        self.submit(removing(id(Sort::Seal, LogicVersion { version: 0, ..logic }), 1, 1).collect()).await?;
+        match self.leader.ask(Request::InForce).await {
+            Some(Reply::InForce(in_force)) if in_force.get(logic.domain) == Some(logic.version) => Ok(()),
+            _ => Err(Refusal::NotLeading),
+        }
+    }
+
     async fn switch(&mut self, to: LogicVersion, follows: Option<u16>) -> Result<Slot, Refusal> {
         match self.leader.ask(Request::Switch { to, follows }).await {
             Some(Reply::Switched(slot)) => Ok(slot),
@@ -437,16 +450,26 @@ impl<L: Leader> Writer<'_, L> {
         let old: Vec<LogicVersion> =
             versions.filter(|version| !kept_versions.contains(version)).map(of).collect();
         let ids: Vec<EntityId> = old.iter().map(|logic| id(Sort::Record, *logic)).collect();
-        let mut events = Vec::new();
         for (logic, state) in old.into_iter().zip(read(self.leader, &ids).await?) {
             let Some(record) = state.and_then(|state| Record::parse(logic.domain, &state)) else { continue };
-            events.extend(removing(id(Sort::Seal, logic), 1, 1));
+            // Without its seal nobody loads it, and with its record the next publish finds what is left.
+            self.remove(id(Sort::Seal, logic), 1).await?;
             for blob in record.blobs().iter().filter(|blob| !kept.contains(blob)) {
-                events.extend(removing(blob.first(), blob.pieces(), self.together));
+                self.remove(blob.first(), blob.pieces()).await?;
             }
-            events.extend(removing(id(Sort::Record, logic), 1, 1));
+            self.remove(id(Sort::Record, logic), 1).await?;
         }
-        self.submit(events).await
+        Ok(())
+    }
+
+    async fn remove(&mut self, first: EntityId, pieces: usize) -> Result<(), Refusal> {
+        self.submit(removing(first, pieces, self.together).collect()).await?;
+        let ids: Vec<EntityId> = (0..pieces).map(|piece| catalog::behind(first, piece)).collect();
+        if read(self.leader, &ids).await?.iter().all(Option::is_none) {
+            Ok(())
+        } else {
+            Err(Refusal::NotStored)
+        }
     }
 }
 

@@ -134,7 +134,10 @@ impl Parts<'_> {
                 self.functions.push(of)
             }
             _ => {
-                return Err(Unfit(format!("the import `{}` must take four i32, and return one", import.name)));
+                return Err(Unfit(format!(
+                    "the import `{}` must take four i32, and return one",
+                    import.name
+                )));
             }
         }
         self.imports += 1;
