@@ -26,6 +26,7 @@ fn main() -> ExitCode {
             None,
         ),
         Ok("tickets") => assize::program::main("applications", &[register_tickets], None),
+        Ok("bank") => assize::program::main("applications", &[assize_applications::register_bank], None),
         Ok("tpcc") => assize::program::main("applications", &[tpcc], None),
         _ => assize::program::main("applications", &[ledger, tpcc, register_tickets], None),
     }

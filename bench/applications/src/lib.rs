@@ -2,8 +2,13 @@
 //! and `bench/run tpcc` and `bench/run ledger` drive them. They use only what any user has.
 #![forbid(unsafe_code)]
 
+// Its crate builds a whole program, so only its rules come here. They begin with `#![no_std]`.
+#[allow(unused_attributes, unreachable_pub)]
+#[path = "../../../engine/template/src/lib.rs"]
+mod bank;
 pub mod company;
 mod flood;
+mod payments;
 pub mod terminals;
 pub mod tickets;
 pub mod tpcc;
@@ -19,7 +24,7 @@ use ledger::Ledger;
 
 use company::Company;
 use terminals::run;
-use transfers::{Accounts, IdOrder, Pace, Transfers};
+use transfers::{Accounts, IdOrder, Load, Pace, Transfers};
 
 /// Adds TPC-C, or else the ledger. The compiler keeps a domain's overflow checks only if the crate that registers it
 /// has them too, and the engine's examples have none in a release build.
@@ -38,6 +43,14 @@ pub fn register(domains: &mut DomainRegistry, tpcc: bool) -> Result<(), TypedErr
 #[inline(never)]
 pub fn register_tickets(domains: &mut DomainRegistry) -> Result<(), TypedError> {
     register_checked::<tickets::Tickets>(domains)
+}
+
+/// Adds the bank of `assize new`.
+///
+/// # Errors
+/// As [`register`].
+pub fn register_bank(domains: &mut DomainRegistry) -> Result<(), TypedError> {
+    register_checked::<bank::Bank>(domains)
 }
 
 fn register_checked<L: Logic>(domains: &mut DomainRegistry) -> Result<(), TypedError> {
@@ -87,6 +100,8 @@ enum Step {
     Mix,
     Audit,
     Transfers,
+    /// The same for the bank.
+    Payments,
     Statements,
     /// Scans of the first account's statement at the first address, on as many connections as there are terminals
     Flood,
@@ -106,6 +121,7 @@ impl Drive {
             accounts.open(client);
         }
         let company = || Company::new(size.try_into().expect("fewer warehouses"), 100, fastrand::u64(..));
+        let mut payments = matches!(step, Step::Payments).then(|| payments::Payments::open(client, size));
         let mut times = Vec::new();
         let began = Instant::now();
         match step {
@@ -118,7 +134,7 @@ impl Drive {
                     std::iter::from_fn(|| (began.elapsed().as_secs() < count.into()).then(|| company.draw()));
                 times = run(client, (terminals, rate), calls);
             }
-            Step::Transfers => {
+            Step::Transfers | Step::Payments => {
                 let tell = || {
                     if tenths {
                         println!("{}", began.elapsed().as_secs_f64());
@@ -126,7 +142,10 @@ impl Drive {
                 };
                 tell();
                 let pace = Pace { under_way: terminals, rate };
-                times = Transfers::new(accounts, ids).run(client, after..after + count, pace, tell);
+                times = match &mut payments {
+                    Some(payments) => payments.run(client, 0..count, pace, tell),
+                    None => Transfers::new(accounts, ids).run(client, after..after + count, pace, tell),
+                };
             }
             Step::Statements => {
                 times = (0..count).map(|at| statement(client, Uuid((at % size).into()))).collect()
@@ -139,7 +158,11 @@ impl Drive {
         times.sort_unstable();
         let [p50, p99] =
             [50, 99].map(|at| times.get(times.len() * at / 100).map(|time| time.as_secs_f64() * 1e3));
-        println!("{}", serde_json::json!({"events/s": rate, "p50 ms": p50, "p99 ms": p99}));
+        let longest = times.last().map(|time| time.as_secs_f64() * 1e3);
+        println!(
+            "{}",
+            serde_json::json!({"events/s": rate, "p50 ms": p50, "p99 ms": p99, "max ms": longest})
+        );
     }
 }
 

@@ -78,6 +78,24 @@ impl Transfers {
         transfers
     }
 
+    /// The three ids follow the variant's byte. Each has its set of books, a zero, and its UUID.
+    fn set_ids(&mut self, books: u16, uuids: [u128; 3]) {
+        for (id, uuid) in self.event.payload[1..].chunks_exact_mut(19).zip(uuids) {
+            id[..2].copy_from_slice(&books.to_le_bytes());
+            id[3..].copy_from_slice(&uuid.to_be_bytes());
+        }
+    }
+}
+
+/// How fast a load goes.
+#[derive(Clone, Copy)]
+pub(crate) struct Pace {
+    pub(crate) under_way: usize,
+    /// Calls a second.
+    pub(crate) rate: Option<u32>,
+}
+
+impl Load for Transfers {
     fn draw(&mut self, number: u32) -> &NewEvent {
         let sets = u32::from(self.accounts.books);
         let in_set = self.accounts.count / sets;
@@ -91,19 +109,16 @@ impl Transfers {
         self.set_ids(books as u16, [id, (debit * sets + books).into(), (credit * sets + books).into()]);
         &self.event
     }
+}
 
-    /// The three ids follow the variant's byte. Each has its set of books, a zero, and its UUID.
-    fn set_ids(&mut self, books: u16, uuids: [u128; 3]) {
-        for (id, uuid) in self.event.payload[1..].chunks_exact_mut(19).zip(uuids) {
-            id[..2].copy_from_slice(&books.to_le_bytes());
-            id[3..].copy_from_slice(&uuid.to_be_bytes());
-        }
-    }
+/// Numbered events that are all applied.
+pub(crate) trait Load {
+    fn draw(&mut self, number: u32) -> &NewEvent;
 
     /// Has the transfers with these numbers applied, so many at once, and perhaps so many a second. Calls `passed`
     /// after each tenth. Returns the times of the answers, each counted from when the oldest transfer without one was
     /// due.
-    pub(crate) fn run(
+    fn run(
         &mut self,
         client: &mut Client,
         numbers: std::ops::Range<u32>,
@@ -139,14 +154,6 @@ impl Transfers {
         }
         times
     }
-}
-
-/// How fast a load goes.
-#[derive(Clone, Copy)]
-pub(crate) struct Pace {
-    pub(crate) under_way: usize,
-    /// Calls a second.
-    pub(crate) rate: Option<u32>,
 }
 
 fn transfer(books: u16, [transfer, debit, credit]: [u128; 3]) -> Ledger {

@@ -255,8 +255,11 @@ impl Replica {
             Output::Notice(notice) => {
                 assert_eq!(notice.code_and_level().1, assize_node::Level::Info, "{notice}")
             }
-            Output::HandOver { .. } | Output::Switch { .. } | Output::Scanned(..) | Output::Purged { .. } => {
-            }
+            Output::HandOver { .. }
+            | Output::Switch { .. }
+            | Output::Scanned(..)
+            | Output::Module(_)
+            | Output::Purged { .. } => {}
             Output::Stages(_) | Output::Measure | Output::Replayed(_) | Output::Listen | Output::Serving => {}
             Output::Peer(_)
             | Output::ClockContradicted(_)
