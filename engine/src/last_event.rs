@@ -62,27 +62,35 @@ impl Drop for SignalStack {
 
 /// It stays the handler until it has spoken, because several cores may abort at once.
 extern "C" fn tell(signal: libc::c_int) {
-    let mut line = io::Cursor::new([0; 4096 + libc::PATH_MAX as usize]);
     if DomainGuard::entered() {
-        OWN.with(|own| {
-            let Some((cores, own)) = own.get() else { return };
-            let Some((_, call)) = cores.doing[usize::from(own.0)].read() else { return };
-            if call.purpose == Purpose::Event && cores.doing.len() > 1 {
-                // The other cores go on until they need this one. The line must cover all that they publish (D9).
-                std::thread::sleep(std::time::Duration::from_millis(500));
-            }
-            if call.purpose == Purpose::Query {
-                // Clients repeat a query whose connection breaks at once, as after any crash (U35).
-                std::thread::sleep(std::time::Duration::from_secs(3));
-            }
-            let _fits =
-                writeln!(line, "assize: a domain ended the process while it evaluated {}", cores.words(call));
-        });
+        name_event();
     }
-    // SAFETY: all three calls are allowed in a signal handler, and so many bytes were written to the buffer.
+    // SAFETY: both calls are allowed in a signal handler.
     unsafe {
-        libc::write(libc::STDERR_FILENO, line.get_ref().as_ptr().cast(), line.position() as usize);
         libc::signal(signal, libc::SIG_DFL);
         libc::raise(signal);
     }
+}
+
+/// Only a core's stack for signals has room for this frame. On another thread it would overflow that stack, and the
+/// compiler's handler of that fault would begin again without end.
+#[inline(never)]
+fn name_event() {
+    let mut line = io::Cursor::new([0; 4096 + libc::PATH_MAX as usize]);
+    OWN.with(|own| {
+        let Some((cores, own)) = own.get() else { return };
+        let Some((_, call)) = cores.doing[usize::from(own.0)].read() else { return };
+        if call.purpose == Purpose::Event && cores.doing.len() > 1 {
+            // The other cores go on until they need this one. The line must cover all that they publish (D9).
+            std::thread::sleep(std::time::Duration::from_millis(500));
+        }
+        if call.purpose == Purpose::Query {
+            // Clients repeat a query whose connection breaks at once, as after any crash (U35).
+            std::thread::sleep(std::time::Duration::from_secs(3));
+        }
+        let _fits =
+            writeln!(line, "assize: a domain ended the process while it evaluated {}", cores.words(call));
+    });
+    // SAFETY: the call is allowed in a signal handler, and so many bytes were written to the buffer.
+    unsafe { libc::write(libc::STDERR_FILENO, line.get_ref().as_ptr().cast(), line.position() as usize) };
 }

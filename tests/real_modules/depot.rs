@@ -41,14 +41,38 @@ pub(crate) struct Tries {
 #[derive(Data)]
 #[reach(Tries, kib = 1)]
 pub(crate) enum Depot {
-    Build { shelf: Id<Shelf>, rent: Decimal<2>, sign: Text<12> },
-    Store { parcel: Id<Parcel>, shelf: Id<Shelf>, weight: i16, grade: Option<Grade> },
-    Value { parcel: Id<Parcel>, #[added] worth: Option<(u128, [i8; 2])> },
-    Take { parcel: Id<Parcel> },
-    Clear { from: Id<Shelf>, to: Id<Shelf> },
-    Churn { parcel: Id<Parcel>, more: u8 },
+    Build {
+        shelf: Id<Shelf>,
+        rent: Decimal<2>,
+        sign: Text<12>,
+    },
+    Store {
+        parcel: Id<Parcel>,
+        shelf: Id<Shelf>,
+        weight: i16,
+        grade: Option<Grade>,
+    },
+    Value {
+        parcel: Id<Parcel>,
+        #[added]
+        worth: Option<(u128, [i8; 2])>,
+    },
+    Take {
+        parcel: Id<Parcel>,
+    },
+    Clear {
+        from: Id<Shelf>,
+        to: Id<Shelf>,
+    },
+    Churn {
+        parcel: Id<Parcel>,
+        more: u8,
+    },
     #[query]
-    Count { shelf: Id<Shelf>, below: i8 },
+    Count {
+        shelf: Id<Shelf>,
+        below: i8,
+    },
 }
 
 #[derive(Reason)]
@@ -66,12 +90,19 @@ impl Logic for Depot {
     fn apply(self, tx: &mut Tx) -> Result<Self::Response, Refusal> {
         let now = tx.now();
         match self {
-            Depot::Build { shelf, rent, sign } => _ = tx.create(shelf, Shelf { rent, sign, visits: List::new() })?,
-            Depot::Store { parcel, .. } if tx.existed(parcel) => return Self::reject_with(tx, Refusal::Known, (1, Some(parcel))),
+            Depot::Build { shelf, rent, sign } => {
+                _ = tx.create(shelf, Shelf { rent, sign, visits: List::new() })?
+            }
+            Depot::Store { parcel, .. } if tx.existed(parcel) => {
+                return Self::reject_with(tx, Refusal::Known, (1, Some(parcel)));
+            }
             Depot::Store { parcel, shelf, weight, grade } => {
                 tx.expect(shelf);
                 let weight = i128::from(weight) - 40;
-                tx.create(parcel, Parcel { shelf, weight, r#type: grade, until: now.plus_seconds(9), worth: None })?;
+                tx.create(
+                    parcel,
+                    Parcel { shelf, weight, r#type: grade, until: now.plus_seconds(9), worth: None },
+                )?;
                 tx.try_update(shelf, |shelf| shelf.visits.push(now))?;
             }
             Depot::Value { parcel, worth } => _ = tx.update(parcel, |parcel| parcel.worth = worth)?,
@@ -86,7 +117,10 @@ impl Logic for Depot {
             Depot::Count { shelf, below } => {
                 let lighter = tx.scan(Parcel::on_shelf(shelf), (below.into(), 0)..=(-20, 1)).count();
                 let shelves: Vec<_> = tx.scan(Shelf::by_rent(), ..).take(5).collect();
-                return Ok(((lighter + shelves.len()) as u32, tx.scan(Parcel::by_grade(Some(Grade::Plain)), ..).next_back()));
+                return Ok((
+                    (lighter + shelves.len()) as u32,
+                    tx.scan(Parcel::by_grade(Some(Grade::Plain)), ..).next_back(),
+                ));
             }
         }
         Ok((0, None))
@@ -96,7 +130,12 @@ impl Logic for Depot {
         response.0 > 0
     }
 
-    fn keep_note(self, tx: &mut Tx, _: Rejection<Refusal>, (count, _): Self::Response) -> Result<(), Refusal> {
+    fn keep_note(
+        self,
+        tx: &mut Tx,
+        _: Rejection<Refusal>,
+        (count, _): Self::Response,
+    ) -> Result<(), Refusal> {
         let counted: Result<Tries, Refusal> = tx.update(Id::new(0), |tries: &mut Tries| tries.count += count);
         counted.or_else(|_| tx.create(Id::new(0), Tries { count })).map(drop)
     }

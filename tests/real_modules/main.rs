@@ -22,11 +22,14 @@ fn books(domain: impl Domain) -> Books {
 /// `sensible` may make a drawn event one that the rules take.
 fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) {
     let folder = std::env::var("ASSIZE_MODULES").expect("ASSIZE_MODULES");
-    let candidate = Candidate::of(&std::fs::read(format!("{folder}/{}.wasm", L::NAME)).unwrap(), runtime).unwrap();
+    let candidate =
+        Candidate::of(&std::fs::read(format!("{folder}/{}.wasm", L::NAME)).unwrap(), runtime).unwrap();
     let compiled = || Typed::<L>::of_version(1).unwrap();
     let domains: [&dyn Domain; 2] = [&compiled(), &candidate.domain(1)];
     assert_alike(domains, |it| (it.description(), it.notation().unwrap().schema().unwrap().to_json(it)));
-    assert_alike(domains, |it| ((0..=255).map(|tag| it.placement(tag)).collect::<Vec<_>>(), it.reach().map(|it| it.indexes())));
+    assert_alike(domains, |it| {
+        ((0..=255).map(|tag| it.placement(tag)).collect::<Vec<_>>(), it.reach().map(|it| it.indexes()))
+    });
     let notation = domains[0].notation().unwrap();
     let schema = notation.schema().unwrap();
     let mut both = [books(compiled()), books(candidate.domain(1))];
@@ -37,12 +40,16 @@ fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) {
     let mut changing = BTreeMap::new();
     for at in 0..6000 {
         let now = StreamTime((1_800_000_000 + at) * 1_000_000_000);
-        let mut draw = Draw { below: &mut |bound| dice.below(bound), entity: &mut || at / 60 + entities.below(6), now };
+        let mut draw =
+            Draw { below: &mut |bound| dice.below(bound), entity: &mut || at / 60 + entities.below(6), now };
         let mut event = draw.event(&schema.events);
         if !dice.once_in(4) {
             sensible(&mut event);
         }
-        let mut payload = timers.pop_if(|_| dice.once_in(40)).unwrap_or_else(|| notation.event_from_json(&event).unwrap()).bytes;
+        let mut payload = timers
+            .pop_if(|_| dice.once_in(40))
+            .unwrap_or_else(|| notation.event_from_json(&event).unwrap())
+            .bytes;
         if dice.once_in(8) {
             let at = dice.below(payload.len() as u64) as usize;
             payload[at] ^= 1 << dice.below(8);
@@ -65,14 +72,18 @@ fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) {
         }
     }
     candidate.check_invariants();
-    let states: BTreeMap<EntityId, &[u8]> = states.iter().filter_map(|(id, state)| Some((*id, state.as_deref()?))).collect();
+    let states: BTreeMap<EntityId, &[u8]> =
+        states.iter().filter_map(|(id, state)| Some((*id, state.as_deref()?))).collect();
     assert_eq!(domains[1].reach().map_or(Ok(()), |reach| reach.check(&states)), Ok(()));
     println!("{}: the events that have changed anything, by their first byte: {changing:?}", L::NAME);
     assert!(changing.values().filter(|count| **count >= 10).count() >= 6);
 }
 
 #[track_caller]
-fn assert_alike<T: PartialEq + std::fmt::Debug>(domains: [&dyn Domain; 2], ask: impl Fn(&dyn Domain) -> T) -> T {
+fn assert_alike<T: PartialEq + std::fmt::Debug>(
+    domains: [&dyn Domain; 2],
+    ask: impl Fn(&dyn Domain) -> T,
+) -> T {
     let [compiled, of_module] = domains.map(ask);
     assert_eq!(compiled, of_module);
     compiled
@@ -93,7 +104,9 @@ fn z1_the_ledger_gives_the_same_bytes_as_a_module() {
                 ("currency", _) => json!("EUR"),
                 ("debit", _) => json!("a"),
                 ("credit", _) => json!("b"),
-                ("account", Value::String(id)) => json!(if id.ends_with(['1', '3', '5', '7']) { "a" } else { "b" }),
+                ("account", Value::String(id)) => {
+                    json!(if id.ends_with(['1', '3', '5', '7']) { "a" } else { "b" })
+                }
                 ("transfer", Value::String(id)) => json!(id.rsplit(':').next()),
                 ("limit", _) => json!("none"),
                 ("at" | "balancing", _) => Value::Null,

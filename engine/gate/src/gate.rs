@@ -36,6 +36,8 @@ pub struct Gate {
     pub(crate) domains: Arc<DomainRegistry>,
     /// Those of the program, and the modules.
     pub live_domains: crate::LiveDomains,
+    /// `[modules] publish_on_loopback`.
+    pub publish_on_loopback: bool,
     pub(crate) trust: Mutex<Arc<Trust>>,
     pub(crate) files: Mutex<Files>,
     /// The connections that cores have.
@@ -92,6 +94,7 @@ impl Gate {
         })?;
 
         Ok(Arc::new(Gate {
+            publish_on_loopback: config.modules.publish_on_loopback,
             live_domains: Arc::clone(&domains).into(),
             domains,
             trust: Mutex::new(Arc::new(trust)),

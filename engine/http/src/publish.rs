@@ -97,7 +97,7 @@ fn permitted(
                 .into(),
         )
     })?;
-    if faces.gate.has_tls() {
+    if faces.gate.has_tls() && !(faces.gate.publish_on_loopback && caller.by.is_nobody()) {
         require(&faces.gate, caller, Right::Publish(name))?;
     } else if let Some(why) = why_not_local(caller.from, headers) {
         faces.gate.note(Entry::refusal(Port::Http, caller.from, why));

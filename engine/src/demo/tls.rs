@@ -11,6 +11,7 @@ use crate::config::Config;
 pub(super) fn switch_on(config: &mut Config, directory: &Path) {
     config.tls.identity = format!("{}/tls/replica-{}.pem", directory.display(), config.replica);
     config.tls.access = directory.join("tls/access.toml");
+    config.modules.publish_on_loopback = true;
     config.logging.audit = directory.join(format!("audit-{}.jsonl", config.replica));
 }
 

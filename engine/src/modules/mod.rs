@@ -96,7 +96,11 @@ impl<T: Send + 'static> LazyThread<T> {
         (queue, given): (Sender<T>, Receiver<T>),
         run: impl FnOnce(Receiver<T>) + Send + 'static,
     ) -> LazyThread<T> {
-        LazyThread { name, queue, unstarted: Mutex::new(Some(Box::new(move || run(given)))) }
+        let run = move || {
+            let _stack = crate::last_event::SignalStack::widen();
+            run(given);
+        };
+        LazyThread { name, queue, unstarted: Mutex::new(Some(Box::new(run))) }
     }
 
     fn give(&self, work: T) -> io::Result<()> {

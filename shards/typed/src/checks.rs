@@ -1,4 +1,4 @@
-//! An author's mistakes that the compiler finds. Each panic here is a compile error. A description gets the same checks.
+//! An author's mistakes that the compiler finds. Each panic here is a compile error. Descriptions get these checks.
 
 use assize_domain::modules::FUEL_MAX;
 use assize_domain::reach::{LARGE_RESPONSE_BYTES_MAX, LARGE_STATE_BYTES_MAX};

@@ -63,7 +63,11 @@ fn z5_a_refused_module_leaves_nothing_in_the_log() {
         ("inventory", bundled.file(), 409, "no module can take the place"),
     ] {
         let answer = put(&engine, name, &file);
-        assert!(answer.status == status && answer.json()["detail"].as_str().unwrap().contains(cause), "{}", answer.json());
+        assert!(
+            answer.status == status && answer.json()["detail"].as_str().unwrap().contains(cause),
+            "{}",
+            answer.json()
+        );
     }
     let next = engine.client().submit(&[add(1)]).unwrap().remove(0);
     assert_eq!(next.position.slot.0, first["slot"].as_u64().unwrap() + 1);
@@ -153,7 +157,8 @@ fn z4_both_runtimes_take_publishes_under_load_and_kills() {
     // A module that reaches needs more room for its changes, so the stripes of all replicas shrink meanwhile.
     cluster.sites[2].more.borrow_mut().push_str("[outcomes]\nchanges = true\n");
     let mut running = Running::start(&cluster);
-    let mut switches = vec![publish(running.engine(cluster.leader()), &Tally::times(1))["slot"].as_u64().unwrap()];
+    let mut switches =
+        vec![publish(running.engine(cluster.leader()), &Tally::times(1))["slot"].as_u64().unwrap()];
     static IS_OVER: AtomicBool = AtomicBool::new(false);
     let mut client = cluster.client();
     let load = std::thread::spawn(move || {

@@ -336,8 +336,7 @@ pub fn build_core(
     let (domains, first, logic) = program_of(shape, recovered);
     let layout = Arc::new(shape.layout());
     let id = CoreId(core as u16);
-    let owned: Vec<ShardId> =
-        (0..shape.shards).map(ShardId).filter(|shard| layout.owner(*shard) == id).collect();
+    let owned: Vec<ShardId> = layout.owned_by(id);
     let mut shard = |shard: &ShardId| {
         let config = ShardConfig {
             shard: *shard,

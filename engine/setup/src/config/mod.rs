@@ -501,6 +501,8 @@ pub struct Outcomes {
 pub struct Modules {
     /// Whether this replica interprets them, also if its program has the compiler.
     pub interpret: bool,
+    /// Whether a program on this host may publish without a proof, although the replica has `[tls]`.
+    pub publish_on_loopback: bool,
 }
 
 impl Modules {

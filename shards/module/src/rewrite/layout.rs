@@ -24,7 +24,7 @@ pub(crate) const NOTES_PAGES: u64 = 2;
 
 pub(crate) const CHUNK_BYTES: usize = 256;
 
-/// A store marks the sum of the chunks of its address and of its offset. So it may end so far behind that chunk's start.
+/// A store marks the sum of the chunks of its address and of its offset. It ends within so many bytes from there.
 pub(crate) const MARKED_BYTES: usize = 2 * CHUNK_BYTES + 8;
 
 pub(crate) const PAGE_BYTES: usize = 1 << 16;

@@ -47,9 +47,16 @@ fn z3_every_call_starts_from_the_same_globals_memory_and_size() {
 #[test]
 fn z4_a_nan_has_the_same_bits_everywhere() {
     let double = "(i64.reinterpret_f64 (f64.sqrt (f64.reinterpret_i64 (local.get $amount))))";
-    let ran = run(&with_custom(double), &[(Custom, (-1.0_f64).to_bits()), (Custom, u64::MAX), (Custom, 4.0_f64.to_bits())]);
-    assert_eq!(ran.iter().map(|ran| ran.answer.unwrap()).collect::<Vec<_>>(), [0x7ff8 << 48, 0x7ff8 << 48, 2.0_f64.to_bits()]);
-    let float = "(i64.extend_i32_u (i32.reinterpret_f32 (f32.demote_f64 (f64.reinterpret_i64 (local.get $amount)))))";
+    let ran = run(
+        &with_custom(double),
+        &[(Custom, (-1.0_f64).to_bits()), (Custom, u64::MAX), (Custom, 4.0_f64.to_bits())],
+    );
+    assert_eq!(
+        ran.iter().map(|ran| ran.answer.unwrap()).collect::<Vec<_>>(),
+        [0x7ff8 << 48, 0x7ff8 << 48, 2.0_f64.to_bits()]
+    );
+    let float =
+        "(i64.extend_i32_u (i32.reinterpret_f32 (f32.demote_f64 (f64.reinterpret_i64 (local.get $amount)))))";
     assert_eq!(run(&with_custom(float), &[(Custom, u64::MAX)])[0].answer, Some(0x7fc0_0000));
 }
 
@@ -73,8 +80,13 @@ fn z1_what_does_not_fit_the_description_is_a_fault_and_changes_nothing() {
     ] {
         let tally = with_custom(&format!("(drop (call $add (i64.const 100))) {wrong} i64.const 0"));
         for tally in [tally.clone(), tally.indexed()] {
-            let candidate = assize_module::Candidate::of(&tally.file(), assize_module::Runtime::Interpreter).unwrap();
-            let ran = crate::run_under(&candidate, assize_module::Runtime::Interpreter, &[(Add, 1), (Custom, 0), (Add, 1)]);
+            let candidate =
+                assize_module::Candidate::of(&tally.file(), assize_module::Runtime::Interpreter).unwrap();
+            let ran = crate::run_under(
+                &candidate,
+                assize_module::Runtime::Interpreter,
+                &[(Add, 1), (Custom, 0), (Add, 1)],
+            );
             assert_eq!((ran[1].status, ran[2].answer), (Status::Fault, Some(2)), "{wrong}");
         }
     }

@@ -17,8 +17,13 @@ fn seeds() -> impl Iterator<Item = Dice> {
 fn statements(dice: &mut Dice, depth: u32) -> String {
     let statement = |_| {
         let local = *dice.one_of(&["$a", "$b"]);
-        let moved = format!("(i32.rem_u (i32.add (local.get {local}) (i32.const {})) (i32.const 64000))", dice.below(9000));
-        let address = dice.one_of(&[format!("(local.get {local})"), format!("(local.get {local})"), moved.clone()]).clone();
+        let moved = format!(
+            "(i32.rem_u (i32.add (local.get {local}) (i32.const {})) (i32.const 64000))",
+            dice.below(9000)
+        );
+        let address = dice
+            .one_of(&[format!("(local.get {local})"), format!("(local.get {local})"), moved.clone()])
+            .clone();
         let offset = *dice.one_of(&[0, 0, 8, 255, 256, 700]);
         // It takes one bit of the amount, so every loop ends.
         let coin = "(i32.and (i32.wrap_i64 (local.tee $amount (i64.shr_u (local.get $amount) (i64.const 1)))) (i32.const 1))";
@@ -44,7 +49,8 @@ fn statements(dice: &mut Dice, depth: u32) -> String {
 fn z3_drawn_code_leaves_nothing_behind_and_costs_the_same_in_both_runtimes() {
     for mut dice in seeds() {
         let code: String = (0..5).map(|_| statements(&mut dice, 2)).collect();
-        let tally = with_custom(&format!("(local.set $b (i32.const 30000)) {code} (i64.load (local.get $a))"));
+        let tally =
+            with_custom(&format!("(local.set $b (i32.const 30000)) {code} (i64.load (local.get $a))"));
         let events: Vec<_> = (0..60).map(|_| (Custom, dice.below(1 << 60))).collect();
         assert!(run(&tally, &events).iter().any(|ran| ran.status == Status::Applied));
     }
@@ -62,7 +68,11 @@ fn z5_a_spoiled_file_is_refused_or_runs_within_its_limits() {
             file[dice.below(code_bytes) as usize] ^= 1 << dice.below(8);
             if let Ok(candidate) = Candidate::of(&file, Runtime::Interpreter) {
                 taken += 1;
-                run_under(&candidate, Runtime::Interpreter, &[(Add, 1), (Add, 2), (Count, 0), (Hoard, 0)][..3 + taken % 8 / 7]);
+                run_under(
+                    &candidate,
+                    Runtime::Interpreter,
+                    &[(Add, 1), (Add, 2), (Count, 0), (Hoard, 0)][..3 + taken % 8 / 7],
+                );
             }
         }
     }
@@ -91,12 +101,18 @@ fn use_as_http_does(domain: &dyn Domain, dice: &mut Dice) {
     let notation = domain.notation().unwrap();
     assert!(notation.schema().unwrap().to_json(domain).is_object());
     for _ in 0..30 {
-        let mut bytes = |count: u64| (0..count).map(|_| *dice.one_of(&[0, 0, 0, 1, 1, 2, 65, 255])).collect::<Vec<u8>>();
+        let mut bytes =
+            |count: u64| (0..count).map(|_| *dice.one_of(&[0, 0, 0, 1, 1, 2, 65, 255])).collect::<Vec<u8>>();
         let id = u128::from_le_bytes(bytes(16).try_into().unwrap()) >> 8;
         let bytes = &bytes(60)[..dice.below(60) as usize];
         let entity = EntityId(id | dice.one_of(&[1, 129]) << 120);
         assert_eq!(notation.entity_from_text(&notation.entity_to_text(entity)), Ok(entity));
-        let _ = notation.entity_from_text(dice.one_of::<&str>(&["counter:", "counter:1", "counter:1:1", "counter:a:b"]));
+        let _ = notation.entity_from_text(dice.one_of::<&str>(&[
+            "counter:",
+            "counter:1",
+            "counter:1:1",
+            "counter:a:b",
+        ]));
         notation.state_to_json(entity, bytes);
         notation.owner(entity, bytes);
         notation.event_to_json(1, bytes);
@@ -109,7 +125,8 @@ fn z5_a_drawn_description_is_refused_or_safe_to_use() {
     for mut dice in seeds() {
         for _ in 0..150 {
             let mut description = Tally::times(1).description;
-            let ids = [json!("number"), json!({"text": dice.below(40)}), json!({"key": any_type(&mut dice, 1)})];
+            let ids =
+                [json!("number"), json!({"text": dice.below(40)}), json!({"key": any_type(&mut dice, 1)})];
             let column = json!({"name": "it", "of_key": dice.once_in(3), "at": dice.below(2), "needed": dice.once_in(3)});
             description["kinds"][0] = json!({
                 "number": 1, "name": "counter", "id": dice.one_of(&ids), "has_default": dice.once_in(9),

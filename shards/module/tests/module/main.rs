@@ -45,7 +45,8 @@ fn run_under(candidate: &Candidate, runtime: Runtime, events: &[(Event, u64)]) -
     assert_eq!(facts.is_compiled, HAS_COMPILER && runtime == Runtime::Compiler);
     let mut books = Books::new(domains);
     let run = |(event, amount): &(Event, u64)| {
-        let payload = [&[*event as u8][..], &(1_u128 << 120 | 7).to_le_bytes(), &amount.to_le_bytes()].concat();
+        let payload =
+            [&[*event as u8][..], &(1_u128 << 120 | 7).to_le_bytes(), &amount.to_le_bytes()].concat();
         let before = fuel_spent();
         let ending = books.submit(&Draft { domain: DomainId(DOMAIN), version: 1, payload }, StreamTime(1));
         candidate.check_invariants();

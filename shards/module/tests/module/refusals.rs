@@ -23,7 +23,10 @@ fn z5_bad_code_is_refused_with_its_cause() {
         (Vec::new(), "`.wasm`"),
         (Tally::times(1).file()[..200].to_vec(), "malformed"),
         (assemble("(module)"), "lacks the export `init`"),
-        (with(r#"(import "wasi_snapshot_preview1" "clock_time_get" (func))"#), "`wasi_snapshot_preview1.clock_time_get`"),
+        (
+            with(r#"(import "wasi_snapshot_preview1" "clock_time_get" (func))"#),
+            "`wasi_snapshot_preview1.clock_time_get`",
+        ),
         (with(r#"(import "assize" "scan" (func))"#), "four i32"),
         (with("(memory 1)"), "multiple memories"),
         (with("(func $begin) (start $begin)"), "start function"),

@@ -23,6 +23,7 @@ pub const EXCLUDED: u8 = 2;
 #[cfg(target_arch = "wasm32")]
 macro_rules! import {
     ($name:literal, $arguments:expr) => {{
+        // SAFETY: the engine refuses a module whose imports have another signature.
         #[link(wasm_import_module = "assize")]
         unsafe extern "C" {
             #[link_name = $name]
@@ -50,6 +51,7 @@ fn outside_module(name: &str, _: [usize; 4]) -> i32 {
 #[macro_export]
 macro_rules! export {
     ($name:ident, $body:expr) => {
+        // SAFETY: a module has no other symbol of this name, or it does not link.
         #[unsafe(no_mangle)]
         extern "C" fn $name(bytes: usize, number: u64) -> u64 {
             let body: fn(usize, u64) -> u64 = $body;
