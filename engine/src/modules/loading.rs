@@ -55,6 +55,10 @@ impl Loading {
             };
             tracing::info!(domain = domain.name(), version = logic.version, hash = %facts.hash, "a module is in force");
             self.board.add_domain(&DomainName { id: logic.domain.0, name: domain.name().to_owned() });
+            // The sweep of the version before may pause for seconds until it sees that it is over.
+            if let Some(earlier) = before.newest().get(logic.domain) {
+                self.board.clear_sweep(domain.name(), earlier);
+            }
             self.sweeps.start(logic).map_err(|error| LoadError::Failed(logic, error.to_string()))?;
         }
         self.line.tell_loaded(domains);

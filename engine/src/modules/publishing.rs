@@ -55,7 +55,13 @@ impl Publishing {
     }
 
     fn check(&self, domain: &str, file: &[u8]) -> Result<Candidate, String> {
-        let candidate = Candidate::of(file, self.runtime)?;
+        // Parsers read a caller's bytes here. A fault in one of them must refuse the file, and not end the leader.
+        let guard = crate::logging::DomainGuard::enter();
+        let runtime = self.runtime;
+        let checked = std::panic::catch_unwind(|| Candidate::of(file, runtime));
+        drop(guard);
+        let candidate =
+            checked.map_err(|_| "the engine has failed while it checked this file: please report that")??;
         // The caller's right is that for the name in the path.
         if candidate.name() != domain {
             return Err(format!("it has the rules of `{}`, not of `{domain}`", candidate.name()));

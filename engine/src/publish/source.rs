@@ -18,8 +18,7 @@ pub(super) struct Source {
 impl Source {
     /// The crate that has the current folder.
     pub(super) fn here() -> Result<Source, Failure> {
-        let here =
-            env::current_dir().map_err(|error| format!("this folder cannot be read: {}", error.kind()))?;
+        let here = env::current_dir().map_err(|error| format!("this folder cannot be read: {error}"))?;
         let folder = here.ancestors().find(|folder| folder.join("Cargo.toml").is_file()).unwrap_or(&here);
         // Any other crate may build for minutes before it fails.
         if !fs::read_to_string(folder.join("src/main.rs")).is_ok_and(|main| main.contains("module!")) {

@@ -221,7 +221,19 @@ pub(crate) fn forget_sweeps(description: &mut Description) {
     }
 }
 
+/// Why `next` must not follow a version whose sweep is stuck. Its rules would take that sweep for complete.
+pub(crate) fn abandons_sweep(stuck: &Description, next: &Description) -> Option<String> {
+    stuck.kinds.iter().find_map(|kind| {
+        let number = kind.sweeping.filter(|_| next.kind(kind.number).is_none_or(|next| next.sweeping != kind.sweeping))?;
+        Some(format!(
+            "sweep {number} of `{}` is stuck, and this module lacks it: mend that sweep, or give it up with `--back`",
+            kind.name
+        ))
+    })
+}
+
 /// What earlier code runs under when it comes back: today's description, with its own timers and fuel (Z12).
+/// It goes on with an unfinished sweep that it has, too.
 pub(crate) fn going_back(mut today: Description, earlier: &Description) -> Result<Description, String> {
     today.fuel = earlier.fuel;
     for kind in &mut today.kinds {
@@ -234,6 +246,9 @@ pub(crate) fn going_back(mut today: Description, earlier: &Description) -> Resul
             ));
         }
         kind.timer = known.is_some_and(|known| known.timer);
+        kind.sweeping =
+            known.and_then(|known| known.sweeps.iter().copied().find(|number| !kind.sweeps.contains(number)));
+        kind.sweeps.extend(kind.sweeping);
     }
     Ok(today)
 }
@@ -300,6 +315,18 @@ mod tests {
         assert_eq!(following(&without, new.clone()).unwrap().kinds[0].sweeping, None);
         forget_sweeps(&mut sweeping);
         assert_eq!(following(&sweeping, new).unwrap().kinds[0].sweeping, Some(2));
+    }
+
+    #[test]
+    fn z11_an_unfinished_sweep_is_neither_overtaken_nor_lost_by_going_back() {
+        let with_sweep = |number| tally(|it| it.kinds[0].sweeps = vec![number]);
+        let stuck = following(&tally(|_| {}), with_sweep(2)).unwrap();
+        let mut inherited = stuck.clone();
+        forget_sweeps(&mut inherited);
+        let is_refused = |next| abandons_sweep(&stuck, &following(&inherited, next).unwrap()).is_some();
+        assert_eq!([with_sweep(2), with_sweep(3), tally(|_| {})].map(is_refused), [false, true, true]);
+        let back_to = |earlier| going_back(inherited.clone(), &earlier).unwrap().kinds[0].sweeping;
+        assert_eq!([with_sweep(2), tally(|_| {})].map(back_to), [Some(2), None]);
     }
 
     #[test]

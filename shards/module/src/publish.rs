@@ -301,6 +301,14 @@ impl Current {
         if self.sweeping == Sweeping::UnderWay || changes::fills(&old) {
             return Ok(Step::Stay(Stage::AwaitsSweep));
         }
+        if self.sweeping == Sweeping::Stuck {
+            let filling = changes::filling(&old, &new.description);
+            let has_index =
+                filling.map(|_| "a sweep is stuck: mend it first, and then publish the new index".to_owned());
+            if let Some(why) = changes::abandons_sweep(&self.description, &description).or(has_index) {
+                return Err(Refusal::Impossible(why));
+            }
+        }
         Ok(Step::Publish(Box::new(match (changes::filling(&old, &new.description), self.record) {
             (None, record) => {
                 let previous = record.map_or(0, |_| self.logic.version);

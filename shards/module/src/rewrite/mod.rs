@@ -49,7 +49,8 @@ pub(crate) fn rewrite(file: &[u8]) -> Result<Vec<u8>, Unfit> {
             let validator = function.into_validator(Default::default());
             parts.code.function(&function::rewrite(&body, validator, parts.added(), file)?);
         }
-        parts.sections.extend(payload.as_section().map(|(id, range)| (id, &file[range])));
+        // The section of the code is announced before it is read, so a file that was cut may lack its end.
+        parts.sections.extend(payload.as_section().and_then(|(id, range)| Some((id, file.get(range)?))));
         parts.take(payload)?;
     }
     let code = parts.assemble()?;

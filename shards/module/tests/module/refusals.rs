@@ -68,3 +68,12 @@ fn z5_a_bad_description_is_refused_with_its_cause() {
         assert_refused(&tally.file(), cause);
     }
 }
+
+#[test]
+fn z5_a_file_that_ends_anywhere_too_soon_is_refused() {
+    let file = Tally::times(1).file();
+    let description_at = file.windows(2).position(|bytes| bytes == b"{\"").unwrap();
+    for length in 0..description_at + 100 {
+        assert!(Candidate::of(&file[..length], Runtime::Interpreter).is_err(), "{length}");
+    }
+}
