@@ -204,7 +204,10 @@ fn profiles(top: &Path) -> String {
         fs::read_to_string(top.join("Cargo.toml")).expect("the manifest").parse().expect("TOML");
     let mut dev = manifest["profile"]["dev"].clone();
     // The engine is built again with the author's features, and gets only a few events here.
-    dev["package"].as_table_mut().expect("a table").retain(|name, _| !name.starts_with("assize"));
+    dev["package"]
+        .as_table_mut()
+        .expect("a table")
+        .retain(|name, _| !name.starts_with("assize") && name != "wasmi");
     let profile = Table::from_iter([("dev".to_owned(), dev)]);
     Table::from_iter([("profile".to_owned(), profile.into())]).to_string()
 }

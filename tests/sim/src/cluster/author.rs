@@ -133,7 +133,7 @@ impl ClusterWorld {
         let Some(at) = self.cluster.replicas.iter().position(is_switching) else { return };
         match self.faults.random.below(3) {
             0 => self.bounce(at),
-            1 if !self.cluster.replicas[at].shape.is_alone() => _ = self.cluster.replicas[at].hand_over(None),
+            1 if !self.cluster.replicas[at].shape.is_alone() => self.cluster.replicas[at].hand_over(None),
             _ => self.cluster.freeze(at, 3 * self.cluster.replicas[at].shape.election.timeout_ns),
         }
     }
