@@ -30,7 +30,7 @@ def under_load(cluster: Replicas, module: Path | None) -> Figures:
         for _ in range(3):
             next(iter(load.stdout or ()))
         took = {"publish s": publish(cluster, module)} if module else {}
-        *_, printed = load.stdout or ()
+        printed = list(load.stdout or [])[-1]
         require(load.wait() == 0, f"the load failed\n{processes.tail(cluster.folder / 'drive.log')}")
     finally:
         processes.end(load)
