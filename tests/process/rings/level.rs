@@ -32,7 +32,10 @@ fn threads_descriptors_and_memory_stay_level_while_a_ring_restarts_beside_anothe
     fs::write(stop_file(ring), "").expect("the stop file");
     let mut engine = Engine::spawn(serve(&[ring, &steady]));
     serves(&mut engine, &steady, 1);
-    let without_it = Held::by(&engine);
+    // A new thread has the name of the ring's own until it first runs.
+    let has_names = |held: &Held| held.threads.iter().filter(|name| *name == "ring").count() == 1;
+    let without_it =
+        wait_until(DEADLINE, || Some(Held::by(&engine)).filter(has_names)).expect("named threads");
     let load = Load::one_by_one(&steady.address(), 2, &mut rng);
     let options = Options { connect_timeout: DEADLINE, call_timeout: DEADLINE, ..Options::default() };
     let mut client =
