@@ -3,7 +3,7 @@ import java.net.http.*;
 import java.nio.file.Path;
 import java.util.*;
 
-/** Cases of {@link Lives}: the stock connector starts before a module is published, and follows its versions (Z14). */
+/** Cases of {@link Lives}: the stock connector refuses a module that is not published, and follows its versions (Z14). */
 final class ModuleCases {
     private ModuleCases() {}
 
@@ -23,11 +23,11 @@ final class ModuleCases {
     static void modulePublished(Shop shop) throws Exception {
         shop.domain = "tally";
         shop.out = "form = \"compact\"";
-        shop.withStates().open().connect().send(event("add", 5));
-        shop.stopped(shop.in + "/0", "waits for a publish");
+        shop.withStates().open().send(event("add", 5));
+        shop.kafka(2, "serve", "tally");
         shop.submit("before", Books.adjust("item:1:1", 1));
-        shop.await(shop.outcomes, 1);
         publish(shop, 1);
+        shop.connect();
         shop.await(shop.outcomes, 2);
         publish(shop, 2);
         shop.send(event("add", 1), event("drop", 0), event("dorp", 0));
@@ -41,7 +41,6 @@ final class ModuleCases {
 
     /** The catalog of modules needs no topic. */
     static void moduleWithItsOwnTopic(Shop shop) throws Exception {
-        shop.domain = "tally";
         shop.open().outcomes = shop.name + "-{domain}";
         for (String domain : List.of("inventory", "telemetry", "tally")) {
             shop.site.create(shop.name + "-" + domain, 1, Map.of());
@@ -49,7 +48,7 @@ final class ModuleCases {
         shop.connect().submit("before", Books.adjust("item:1:1", 1));
         shop.await(shop.name + "-inventory", 1);
         publish(shop, 1);
-        shop.send(event("add", 5));
+        shop.ctl("submit {\"domain\":\"tally\",\"event\":%s} --key after --http %s".formatted(event("add", 5), shop.http()));
         Site.require(shop.await(shop.name + "-tally", 1).get(0).key().equals("counter:7"), "another key");
         shop.kafka(0, "check", "topic " + shop.name + "-tally");
     }

@@ -34,7 +34,7 @@ struct Member {
     topics: Vec<(String, Arc<Task>)>,
 }
 
-pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<(), Failure> {
+pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<End, Failure> {
     // A dead thread would keep its partition for ever. A dead process gives it up.
     let tell = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -71,7 +71,11 @@ pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<(), Failure> {
         })
         .unzip();
     while !stop.load(Ordering::Relaxed) {
-        let ended = member.take_part(&readers, &stop);
+        let learnt = bridge.check_inputs().or_else(|_| bridge.learn_inputs());
+        if let (Ok(()), Err(failure)) = (&learnt, bridge.check_inputs()) {
+            return Ok(End::UnknownDomain(failure));
+        }
+        let ended = learnt.and_then(|()| member.take_part(&readers, &stop));
         std::mem::take(&mut *member.tasks()).values().for_each(|task| task.end());
         if let Err(failure) = ended {
             member.own.fail(&failure);
@@ -86,7 +90,15 @@ pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<(), Failure> {
         // A thread cannot be joined with a time limit, and a reader may wait for the cluster.
         thread::sleep(SECOND / 100);
     }
-    Ok(())
+    Ok(End::Stopped)
+}
+
+/// Why [`serve`] has returned.
+pub(crate) enum End {
+    /// A signal has asked for that.
+    Stopped,
+    /// The cluster has answered, and lacks the domain of an input.
+    UnknownDomain(Failure),
 }
 
 impl Member {

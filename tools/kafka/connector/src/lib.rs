@@ -106,12 +106,21 @@ pub fn run_with(domains: DomainRegistry, arguments: Vec<std::ffi::OsString>) -> 
         Ok(bridge) => Arc::new(bridge),
         Err(failure) => return ended(2, failure),
     };
+    // A connector that starts with its host must wait for the replicas, so `serve` checks this later.
+    if !matches!(cli.command, Command::Serve) {
+        let learnt = bridge.learn_inputs();
+        if let Err(Failure(why)) = bridge.check_inputs() {
+            let cause = learnt.err().map(|failure| format!("; {failure}")).unwrap_or_default();
+            return ended(2, Failure(why + &cause));
+        }
+    }
     let (code, done) = match cli.command {
-        Command::Serve => (1, group::serve(&bridge)),
-        Command::Check => match bridge.check_inputs() {
-            Ok(()) => (11, check::check(&bridge)),
-            refused => (2, refused),
+        Command::Serve => match group::serve(&bridge) {
+            Ok(group::End::Stopped) => (0, Ok(())),
+            Ok(group::End::UnknownDomain(failure)) => (2, Err(failure)),
+            Err(failure) => (1, Err(failure)),
         },
+        Command::Check => (11, check::check(&bridge)),
         Command::Move(command) => (1, command.carry_out(&bridge)),
         Command::Fill => (1, output::fill::fill(&bridge)),
     };
@@ -125,7 +134,7 @@ impl Bridge {
         let config = file.config.kafka.clone().ok_or_else(|| format!("{} has no [kafka]", path.display()))?;
         let domains = Domains::new(domains);
         for input in &config.inputs {
-            // Any other name may be that of a module which is published later.
+            // Any other name may be that of a module, which only the cluster knows.
             if domains.own.named(&input.domain).is_some() || !may_differ(&domains.own, &input.domain) {
                 Reading::of(input, &domains.own)?;
             }
@@ -139,12 +148,15 @@ impl Bridge {
         })
     }
 
-    /// Refuses an input whose domain neither this program nor the cluster has.
+    /// Asks the cluster for the domains of the inputs.
+    fn learn_inputs(&self) -> Result<(), Failure> {
+        self.config.inputs.iter().try_for_each(|input| self.domains.learn(&input.domain, &self.replicas))
+    }
+
+    /// Refuses an input whose domain this program neither has nor has learnt.
     fn check_inputs(&self) -> Result<(), Failure> {
         for input in &self.config.inputs {
-            let learnt = self.domains.learn(&input.domain, &self.replicas);
-            let cause = learnt.err().map(|failure| format!("; {failure}")).unwrap_or_default();
-            Reading::of(input, &self.domains.get()).map_err(|why| why + &cause)?;
+            Reading::of(input, &self.domains.get())?;
         }
         Ok(())
     }

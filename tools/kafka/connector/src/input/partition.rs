@@ -16,7 +16,6 @@ use crate::task::{RETRIED_AFTER, Task};
 pub(super) struct Partition<'a> {
     pub(super) topic: &'a str,
     pub(super) number: i32,
-    /// It is set at each opening, because a module may be published after the start.
     pub(super) domain: DomainId,
     pub(super) has_keys: bool,
     pub(super) task: Arc<Task>,

@@ -8,7 +8,7 @@ use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
 use assize_client::{Client, SourceLink};
-use assize_domain::{DomainId, DomainRegistry};
+use assize_domain::DomainRegistry;
 use assize_tools::shown::shortened;
 use base64::Engine as _;
 use rdkafka::consumer::Consumer as _;
@@ -37,9 +37,9 @@ struct Reader<'a, 'b> {
     partitions: &'b mut Partitions<'a>,
     /// What `inputs` were made of.
     domains: &'b Arc<DomainRegistry>,
-    /// By input: how it is read or why it cannot be, and the id of the topic that the library fetches from.
-    inputs: Vec<(Result<Reading<'b>, String>, Option<u128>)>,
-    /// The inputs with an unknown domain or a bad record, which a publish may have cured.
+    /// By input: how it is read, and the id of the topic that the library fetches from.
+    inputs: Vec<(Reading<'b>, Option<u128>)>,
+    /// The inputs with a bad record, which a publish may have cured.
     doubted: BTreeSet<usize>,
     fetcher: Rc<Fetcher>,
     /// Whether it was made with [`GATHERING`].
@@ -60,8 +60,9 @@ pub(crate) fn read(bridge: &Bridge, survey: &Survey, coming: &Receiver<Assigned>
             let Ok(first) = coming.recv() else { return };
             add(bridge, &mut partitions, first);
         }
-        let ended = domains_of_inputs(bridge)
-            .and_then(|domains| Reader::new(bridge, &domains, &mut partitions)?.run(survey, coming));
+        let domains = bridge.domains.get();
+        let ended =
+            Reader::new(bridge, &domains, &mut partitions).and_then(|reader| reader.run(survey, coming));
         for partition in partitions.values_mut() {
             partition.assigned = false;
             match &ended {
@@ -78,22 +79,12 @@ pub(crate) fn read(bridge: &Bridge, survey: &Survey, coming: &Receiver<Assigned>
     }
 }
 
-/// Asks the cluster only for those that are unknown so far.
-fn domains_of_inputs(bridge: &Bridge) -> Result<Arc<DomainRegistry>, Failure> {
-    for input in &bridge.config.inputs {
-        if Reading::of(input, &bridge.domains.get()).is_err() {
-            bridge.domains.learn(&input.domain, &bridge.replicas)?;
-        }
-    }
-    Ok(bridge.domains.get())
-}
-
 fn add<'a>(bridge: &'a Bridge, partitions: &mut Partitions<'a>, (at, number, task): Assigned) {
     let input = &bridge.config.inputs[at];
     let partition = Partition {
         topic: &input.topic,
         number,
-        domain: DomainId(0),
+        domain: Reading::of(input, &bridge.domains.get()).expect("it was checked at the start").domain,
         has_keys: input.key.is_some(),
         task,
         open: None,
@@ -113,14 +104,14 @@ impl<'a, 'b> Reader<'a, 'b> {
         domains: &'b Arc<DomainRegistry>,
         partitions: &'b mut Partitions<'a>,
     ) -> Result<Reader<'a, 'b>, Failure> {
-        let inputs = bridge.config.inputs.iter().map(|input| (Reading::of(input, domains), None));
+        let inputs = bridge.config.inputs.iter().map(|input| Ok((Reading::of(input, domains)?, None)));
         let (mut client, gathers) = (bridge.replicas.client()?, partitions.len() <= GATHERED_PARTITIONS_MAX);
         client.set_domains(Arc::clone(domains));
         Ok(Reader {
             bridge,
             partitions,
             domains,
-            inputs: inputs.collect(),
+            inputs: inputs.collect::<Result<_, String>>()?,
             doubted: BTreeSet::new(),
             // K25: its log is the only place where the library tells which topic it fetches from.
             fetcher: bridge
@@ -188,16 +179,7 @@ impl<'a, 'b> Reader<'a, 'b> {
         for ((at, number), partition) in self.partitions.iter_mut() {
             match (partition.open.as_ref().map(|open| (open.stage, open.topic_id)), &topics[*at]) {
                 (None, _) if partition.due > Instant::now() => {}
-                (None, Some(Ok(topic))) => match &self.inputs[*at].0 {
-                    Ok(reading) => {
-                        partition.domain = reading.domain;
-                        closed.push((partition, topic));
-                    }
-                    Err(why) => {
-                        partition.stop(&format!("{why}. It waits for a publish").into());
-                        self.doubted.insert(*at);
-                    }
-                },
+                (None, Some(Ok(topic))) => closed.push((partition, topic)),
                 (None | Some((Stage::Opened(_), _)), Some(Err(missed))) => partition.stop(&missed.failure),
                 (Some((_, id)), Some(Ok(topic))) if id != topic.id => partition.begin_again(),
                 (Some((Stage::Opened(since), _)), Some(Ok(topic))) if topic.asked > since => {
@@ -296,7 +278,7 @@ impl<'a, 'b> Reader<'a, 'b> {
 
     /// Lets a record wait, or the news that the partition ends at `next`.
     fn take(&mut self, key: (usize, i32), next: u64, record: Option<Fetched>) -> Result<(), Failure> {
-        let (Some(partition), (Ok(reading), fetched_id)) =
+        let (Some(partition), (reading, fetched_id)) =
             (self.partitions.get_mut(&key), &mut self.inputs[key.0])
         else {
             return Ok(());
