@@ -38,6 +38,10 @@ fn z6_callers_see_the_module_and_not_the_catalog() {
     let line =
         format!("module tally: version 1, hash {:.16}, interpreter on replica 0", hash.as_str().unwrap());
     assert!(status.contains(&line), "{status}");
+    assert!(
+        status.contains(&format!("domain inventory: version {} on replica 0", domains[0]["version"])),
+        "{status}"
+    );
 
     ask_until(&engine, "/v1/outcomes?from=oldest&follow=false", |lines| lines.body.contains("counter:7"));
     let mut outcomes = ctl_json(&["tail", "--from", "oldest", "--no-follow", "--http", &engine.http()], 0);

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use assize_api::{ClusterStatus, KafkaTask, Received, ReplicaSeen, Role, ShardStatus, Status, SweepStatus};
+use assize_api::{
+    ClusterStatus, DomainStatus, KafkaTask, Received, ReplicaSeen, Role, ShardStatus, Status, SweepStatus,
+};
 use assize_setup::config::FormatArgs;
 use assize_tools::aside;
 
@@ -140,7 +142,7 @@ fn text(seen: &ClusterStatus, rate: Option<f64>, at: &str) -> String {
         ]);
         notes.extend(notes_of(replica));
     }
-    notes.extend(modules(seen));
+    notes.extend(domains(seen));
     notes.extend(sweeps(seen));
     notes.extend(archive::notes(seen));
     notes.extend(statuses(seen).find_map(shares));
@@ -154,16 +156,18 @@ fn text(seen: &ClusterStatus, rate: Option<f64>, at: &str) -> String {
     text
 }
 
-/// A line for each module. Replicas that differ in its version or its runtime get lines of their own.
-fn modules(seen: &ClusterStatus) -> Vec<String> {
+/// A line for each domain in force. Replicas that differ in its version or its runtime get lines of their own.
+fn domains(seen: &ClusterStatus) -> Vec<String> {
     let mut lines: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for replica in &seen.replicas {
-        for domain in replica.current().iter().flat_map(|status| &status.domains) {
-            let Some(module) = &domain.module else { continue };
-            let line = format!(
-                "module {}: version {}, hash {:.16}, {}",
-                domain.name, domain.version, module.hash, module.runtime
-            );
+        let all = replica.current().into_iter().flat_map(|status| &status.domains);
+        for DomainStatus { name, version, module, .. } in all.filter(|domain| domain.version > 0) {
+            let line = match module {
+                Some(module) => {
+                    format!("module {name}: version {version}, hash {:.16}, {}", module.hash, module.runtime)
+                }
+                None => format!("domain {name}: version {version}"),
+            };
             lines.entry(line).or_default().push(replica.replica.to_string());
         }
     }
