@@ -22,11 +22,19 @@ pub(super) struct Author {
     next: Edition,
     built: Option<Candidate>,
     /// By replica.
-    open: BTreeMap<usize, Wanted>,
+    open: BTreeMap<usize, Asked>,
+    /// The highest version that any replica has reported.
+    reported: u16,
     /// Publishes that a crash or a change of the leader has ended.
     pub(super) interrupted: u64,
     /// Those for which the log had no room.
     unstored: u64,
+}
+
+struct Asked {
+    wanted: Wanted,
+    /// This version was reported before, so no older one is in force, whatever a deposed leader believes.
+    after: u16,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -44,6 +52,7 @@ impl Author {
             next: Edition { seed, number: 0 },
             built: None,
             open: BTreeMap::new(),
+            reported: 0,
             interrupted: 0,
             unstored: 0,
         }
@@ -60,17 +69,24 @@ impl Author {
             Wanted::BackFrom(version) => Wish::Back(version),
         };
         replica.modules.begin_publish(wish, &mut self.random);
-        self.open.insert(at, wanted);
+        self.open.insert(at, Asked { wanted, after: self.reported });
     }
 
     /// Hears how publishes have ended.
     pub(super) fn take(&mut self, replicas: &mut [Replica], model: &ModelModules) {
         for (at, replica) in replicas.iter_mut().enumerate().filter(|(_, it)| !it.modules.is_publishing()) {
-            let Some(wanted) = self.open.remove(&at) else { continue };
+            let Some(Asked { wanted, after }) = self.open.remove(&at) else { continue };
             let ended = replica.modules.poll_end().unwrap_or(Err(Refusal::NotLeading));
             trace!("replica {at}, {wanted:?}: {ended:?}");
             match (ended, wanted) {
-                (Ok(published), _) => self.check(wanted, published, model),
+                (Ok(published), _) => {
+                    hold!(
+                        "modules",
+                        published.version >= after,
+                        "{published:?} is reported after version {after}"
+                    );
+                    self.check(wanted, published, model);
+                }
                 (Err(Refusal::NotLeading), _) => {
                     // A calm follower refuses at once, which interrupts nothing.
                     self.interrupted += u64::from(!replica.is_up() || replica.modules.has_stored());
@@ -85,6 +101,7 @@ impl Author {
     }
 
     fn check(&mut self, wanted: Wanted, published: Published, model: &ModelModules) {
+        self.reported = self.reported.max(published.version);
         let logged = model.versions.get(&published.version);
         let is_true = logged.is_some_and(|logged| {
             let is_wanted = match wanted {
