@@ -19,8 +19,8 @@ fn books(domain: impl Domain) -> Books {
     Books::new(domains)
 }
 
-/// `sensible` may make a drawn event one that the rules take.
-fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) {
+/// `sensible` may make a drawn event one that the rules take. Returns the events, each with its status.
+fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) -> Vec<(Value, Status)> {
     let folder = std::env::var("ASSIZE_MODULES").expect("ASSIZE_MODULES");
     let candidate =
         Candidate::of(&std::fs::read(format!("{folder}/{}.wasm", L::NAME)).unwrap(), runtime).unwrap();
@@ -38,6 +38,7 @@ fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) {
     let mut timers = Vec::new();
     let mut states = BTreeMap::new();
     let mut changing = BTreeMap::new();
+    let mut ended = Vec::new();
     for at in 0..6000 {
         let now = StreamTime((1_800_000_000 + at) * 1_000_000_000);
         let mut draw =
@@ -56,7 +57,9 @@ fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) {
         }
         let draft = Draft { domain: domains[0].id(), version: 1, payload };
         let [ending, of_module] = both.each_mut().map(|books| books.submit(&draft, now));
-        assert_eq!(ending, of_module, "{:?}", notation.event_to_json(1, &draft.payload));
+        let sent = notation.event_to_json(1, &draft.payload).unwrap_or_default();
+        assert_eq!(ending, of_module, "{sent}");
+        ended.push((sent, ending.status));
         assert_alike(domains, |it| it.notation().unwrap().tells_effect(&ending.response));
         if ending.status == Status::Applied && !ending.changes.is_empty() {
             *changing.entry(draft.payload[0]).or_insert(0) += 1;
@@ -77,6 +80,7 @@ fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) {
     assert_eq!(domains[1].reach().map_or(Ok(()), |reach| reach.check(&states)), Ok(()));
     println!("{}: the events that have changed anything, by their first byte: {changing:?}", L::NAME);
     assert!(changing.values().filter(|count| **count >= 10).count() >= 6);
+    ended
 }
 
 #[track_caller]
@@ -123,5 +127,8 @@ fn z1_the_ledger_gives_the_same_bytes_as_a_module() {
 
 #[test]
 fn z1_all_other_features_give_the_same_bytes_as_a_module() {
-    compare::<depot::Depot>(Runtime::Interpreter, |_| {});
+    let ended = compare::<depot::Depot>(Runtime::Interpreter, |_| {});
+    let at_limit = ended.iter().filter(|(event, _)| matches!(event["churn"]["more"].as_u64(), Some(40..44)));
+    let statuses: Vec<Status> = at_limit.map(|(_, status)| *status).collect();
+    assert!(statuses.contains(&Status::Applied) && statuses.contains(&Status::Fault), "{statuses:?}");
 }
