@@ -19,7 +19,9 @@ pub(crate) fn note(panic: &PanicHookInfo<'_>) {
     LAST.with_borrow_mut(|last| {
         last.clear();
         last.extend(panic.payload_as_str().unwrap_or("a panic without text").chars().take(TEXT_CHARS_MAX));
-        let _always = panic.location().map(|place| write!(last, ", at {place}"));
+        // A module's text names its author's line. The place where the engine has passed that on would only mislead.
+        let place = panic.location().filter(|place| !place.file().contains("typed/src/described/"));
+        let _always = place.map(|place| write!(last, ", at {place}"));
     });
 }
 

@@ -5,13 +5,14 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use assize_api::{Caller, DomainAnswer, Problem};
+use assize_api::{Caller, DomainAnswer, Problem, Status};
 use assize_tools::web::{Web, in_words, is_this_machine, proxy_advice};
 use serde::de::DeserializeOwned;
 use ureq::Body;
 use ureq::http::Response;
 
 use super::command::PublishCommand;
+use crate::config::FormatArgs;
 
 pub(super) struct Cluster {
     pub(super) web: Arc<Web>,
@@ -123,6 +124,16 @@ impl Cluster {
             }
             thread::sleep(Duration::from_millis(20));
         }
+    }
+
+    /// How many entities a shard takes, if that is limited and this domain keeps history. `format` has chosen the limit
+    /// without the module. Only a caller with the right `watch` learns it.
+    pub(super) fn capacity_for_history(&mut self, domain: &str) -> Option<u64> {
+        let leader = self.leader().ok()?;
+        let answer: DomainAnswer = self.get(&leader, &format!("/v1/domains/{domain}")).ok()?;
+        answer.description?["kinds"].as_array()?.iter().find(|kind| kind["history"] == true)?;
+        let status: Status = self.get(&leader, "/v1/status").ok()?;
+        Some(status.shards.first()?.entities_capacity).filter(|capacity| *capacity != FormatArgs::UNLIMITED)
     }
 
     /// The version of a module that is in force at a replica.

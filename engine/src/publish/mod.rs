@@ -55,6 +55,12 @@ pub(crate) fn publish(command: &PublishCommand) -> Result<String, Failure> {
     for address in cluster.await_members(&domain, version) {
         aside::say(format_args!("assize: warning: {address} does not serve version {version} yet"));
     }
+    if let Some(capacity) = cluster.capacity_for_history(&domain) {
+        aside::say(format_args!(
+            "assize: warning: {domain} keeps history, and a shard of this cluster takes only {capacity} entities. \
+             Let them grow with the disk: assizectl members set --entity-capacity unlimited"
+        ));
+    }
     let rules = if command.back { ", with the earlier rules" } else { "" };
     Ok(match slot {
         Some(slot) => format!("version {version} of {domain} is in force after slot {slot}{rules}\n"),

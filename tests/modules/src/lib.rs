@@ -28,6 +28,8 @@ pub const DOOMED: u64 = 666;
 pub struct Tally {
     /// `add` multiplies its amount by this, and loops for ever if it is 0.
     pub factor: u64,
+    /// Without this, `drop` is a fault, so a sweep gets stuck.
+    pub drops: bool,
     /// What `describe` returns.
     pub description: Value,
     /// Instructions that leave an `i64`. They have `$amount`, the spare locals `$a` and `$b`, and the id at 1025.
@@ -50,7 +52,7 @@ impl Tally {
             "kinds": [{"number": 1, "name": "counter", "id": "number", "fields": [{"name": "total", "holds": number}]}],
             "events": events, "response": number, "reasons": ["nothing"],
         });
-        Tally { factor, description, custom: "i64.const 0".into(), items: String::new() }
+        Tally { factor, drops: true, description, custom: "i64.const 0".into(), items: String::new() }
     }
 
     /// The same with the index `by_total`, so it reaches.
@@ -68,6 +70,7 @@ impl Tally {
         let escaped: String = description.bytes().map(|byte| format!("\\{byte:02x}")).collect();
         let text = include_str!("tally.wat")
             .replace("FACTOR", &self.factor.to_string())
+            .replace("BEFORE_DROP", if self.drops { "" } else { "unreachable" })
             .replace("DOOMED", &DOOMED.to_string())
             .replace("DESCRIPTION_BYTES", &description.len().to_string())
             .replace("DESCRIPTION", &escaped)

@@ -37,6 +37,7 @@
       (else (drop (call $create (i32.const 1) (i32.const 1025) (i32.const 64) (i32.const 8))))))
 
   (func $drop (param i64) (result i64)
+    BEFORE_DROP
     (if (i32.eqz (call $exists)) (then (return (i64.const 257))))
     (drop (call $remove (i32.const 0) (i32.const 0) (i32.const 0) (i32.const 0)))
     (call $answer (i64.const 0)))

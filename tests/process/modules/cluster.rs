@@ -12,7 +12,7 @@ use super::{back, event, new_key, publish, put, submit};
 use crate::cluster::{Cluster, Running};
 use crate::engine::Engine;
 use crate::faces::{ask, ask_until, post};
-use crate::site::{Settings, Site};
+use crate::site::{Settings, Site, assize};
 
 fn total(engine: &Engine, counter: u64) -> Value {
     ask(engine, "GET", &format!("/v1/entities/tally/counter:{counter}")).json()["state"]["total"].clone()
@@ -115,6 +115,57 @@ fn z11_a_new_index_is_whole_before_its_code_runs_and_a_sweep_runs_once() {
 }
 
 #[test]
+fn z11_a_stuck_sweep_lets_only_its_mend_pass_and_outlasts_going_back() {
+    let site = Site::formatted(Settings::small());
+    let engine = site.start();
+    publish(&engine, &Tally::times(1).indexed());
+    submit(&engine, "add", 1, 11);
+    submit(&engine, "add", 2, 20);
+    let mut sweeping = Tally::times(1).indexed();
+    sweeping.description["kinds"][0]["sweeps"] = json!([2]);
+    let await_stuck = |version: u64| {
+        ask_until(&engine, "/v1/status", |status| {
+            let sweep = &status.json()["sweeps"][0];
+            sweep["version"] == version && sweep["stuck"].is_string()
+        })
+    };
+    for version in [2, 3] {
+        publish(&engine, &Tally { factor: version, drops: false, ..sweeping.clone() });
+        await_stuck(version);
+    }
+    assert_eq!(put(&engine, "tally", &Tally::times(4).indexed().file()).status, 409, "it lacks the sweep");
+    assert_eq!(back(&engine, 3).json()["version"], 4);
+    await_stuck(4);
+    publish(&engine, &sweeping);
+    ask_until(&engine, "/v1/entities/tally/counter:1", |counter| counter.status == 404);
+    assert_eq!(total(&engine, 2), 20);
+    engine.stop();
+}
+
+#[test]
+fn z15_a_publish_warns_when_history_cannot_grow_with_the_disk() {
+    let site = Site::formatted(Settings::small());
+    let engine = site.start();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let mut tally = Tally::times(1);
+    let is_warned = |tally: &Tally| {
+        std::fs::write(&file, tally.file()).unwrap();
+        let ended =
+            assize().arg("publish").arg(file.path()).args(["--http", &engine.http()]).output().unwrap();
+        assert!(ended.status.success(), "{ended:?}");
+        String::from_utf8_lossy(&ended.stderr).contains("--entity-capacity unlimited")
+    };
+    assert!(!is_warned(&tally));
+    let mut entry = tally.description["kinds"][0].clone();
+    entry["number"] = json!(2);
+    entry["name"] = json!("entry");
+    entry["history"] = json!(true);
+    tally.description["kinds"].as_array_mut().unwrap().push(entry);
+    assert!(is_warned(&tally));
+    engine.stop();
+}
+
+#[test]
 fn z2_a_transaction_has_ten_million_in_all() {
     let site = Site::formatted(Settings::small());
     let engine = site.start();
@@ -142,6 +193,7 @@ fn z9_while_every_event_loops_the_leader_stays_and_goes_back() {
     leader.wait_until_said("used up their fuel", 1);
     assert_eq!(back(leader, 2).json()["version"], 3);
     let answers = flood.join().unwrap();
+    assert!(!leader.said().contains("described/"), "a fault names a file of the engine");
     let count = |status| answers.iter().filter(|answer| answer.status == status).count();
     assert!((1..2000).contains(&count(Status::Fault)), "{} events were let in", count(Status::Fault));
     assert_eq!(count(Status::Fault) + count(Status::Applied), 4000);
