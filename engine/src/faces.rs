@@ -59,7 +59,7 @@ pub(crate) fn serve(
     let outcomes =
         replica.outcomes.take().map(|(start, tap)| Outcomes::start(start, &tap, Arc::clone(&replica.board)));
     let (scanner, purger) = (Arc::clone(&replica.scanner), Arc::clone(&replica.purger));
-    let _serving = http.serve(Faces {
+    let faces = Faces {
         walk: assize_http::Walk::new(move |shard, domain, from| {
             scanner.step(shard, domain, from).map(|step| (step.entities, step.places, step.next))
         }),
@@ -79,7 +79,10 @@ pub(crate) fn serve(
         local: LocalReader::new(agreed.cluster, reachable(replica.addresses[0]), Arc::clone(&replica.gate)),
         outcomes: outcomes.transpose()?,
         limits,
-    })?;
+    };
+    let cpus: Vec<Option<u32>> =
+        file.config.http.cpus.iter().map(|cpu| file.config.cores.pin.then_some(cpu.0)).collect();
+    let _serving = http.serve(&faces, &cpus)?;
     tracing::info!(%address, "HTTP");
     Ok(Some(Asked { leadership, upgrade, changing, orders, address, probe, _serving }))
 }

@@ -29,9 +29,13 @@ impl FileBudget {
         let more_segments = ((limit / 64).min(4096) / cores.max(1)).saturating_sub(16);
         let http = u64::from(config.http.connections_max);
         let is_default = config.http.connections_max == HttpSection::default().connections_max;
+        let more_http = config.http.cpus.len().saturating_sub(1) as u64 * (OF_HTTP_THREAD + cores);
         FileBudget {
             cores,
-            reserved: OF_PROCESS + cores * (OF_CORE + more_segments) + (links + handshakes) as u64,
+            reserved: OF_PROCESS
+                + more_http
+                + cores * (OF_CORE + more_segments)
+                + (links + handshakes) as u64,
             more_segments: more_segments as usize,
             clients_per_core: config.limits.connections_max.into(),
             http: match config.listen.http {
@@ -78,6 +82,9 @@ impl FileBudget {
 
 /// The standard streams, the lock, the threads that poll sockets, and the gateway's connections.
 const OF_PROCESS: u64 = 64;
+
+/// A further runtime and its gateway, without the connections to the leader's cores.
+const OF_HTTP_THREAD: u64 = 12;
 
 /// A ring, listeners, open segments, and those that are being prepared.
 const OF_CORE: u64 = 32;

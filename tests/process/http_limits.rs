@@ -113,6 +113,42 @@ fn one_connection_too_many_is_turned_away_until_another_ends() {
     engine.stop();
 }
 
+#[test]
+fn b35_each_thread_submits_on_its_own_cpu_and_all_share_the_bounds() {
+    let cpus: Vec<u32> = assize::doctor::allowed_cpus().iter().take(2).map(|cpu| cpu.0).collect();
+    let site = limited(&format!("cpus = {cpus:?}\nconnections_max = 2"));
+    let core = format!(
+        "[cores]\npin = true\ncontrol = {0}\nassignments = [{{ cpu = {0}, shards = [0] }}]\n",
+        cpus[0]
+    );
+    site.more.borrow_mut().push_str(&core);
+    let engine = site.start();
+    let open = [held_open(&engine), held_open(&engine)];
+    assert_eq!(read_answer(&mut connect(&engine)).status, 503);
+    let duplicates = open.map(|mut stream| {
+        let body = adjust_body(1, 1).to_string();
+        let head =
+            "POST /v1/events HTTP/1.1\r\nhost: assize\r\nconnection: close\r\ncontent-type: application/json";
+        write!(stream, "{head}\r\nidempotency-key: one\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+            .unwrap();
+        read_answer(&mut stream).json()["duplicate"].take()
+    });
+    assert_eq!(duplicates, [false, true]);
+    for name in ["http", "gateway"] {
+        let tasks = std::fs::read_dir(format!("/proc/{}/task", engine.id())).unwrap();
+        let mut pinned: Vec<u32> = tasks
+            .filter_map(|task| std::fs::read_to_string(task.ok()?.path().join("status")).ok())
+            .filter(|status| status.starts_with(&format!("Name:\t{name}\n")))
+            .filter_map(|status| {
+                status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:\t")?.parse().ok())
+            })
+            .collect();
+        pinned.sort_unstable();
+        assert_eq!(pinned, cpus, "{name}");
+    }
+    engine.stop();
+}
+
 /// A connection that was answered, so that it is known to be counted, and goes on.
 pub(crate) fn held_open(engine: &Engine) -> TcpStream {
     let mut stream = connect(engine);

@@ -1,9 +1,10 @@
 //! What all doors of a replica share.
 
 use std::net::IpAddr;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, Weak};
 
+use arc_swap::ArcSwap;
 use assize_domain::DomainRegistry;
 use assize_node::Secret;
 use assize_node::access::{Caller, Denied, Right};
@@ -38,11 +39,12 @@ pub struct Gate {
     pub live_domains: crate::LiveDomains,
     /// `[modules] publish_on_loopback`.
     pub publish_on_loopback: bool,
-    pub(crate) trust: Mutex<Arc<Trust>>,
+    pub(crate) trust: ArcSwap<Trust>,
     pub(crate) files: Mutex<Files>,
     /// The connections that cores have.
     pub(crate) passes: Mutex<Vec<Weak<Pass>>>,
     pub(crate) seen: Mutex<Seen>,
+    pub(crate) anonymous_requests: AtomicU64,
     pub(crate) audit: Arc<Audit>,
     pub(crate) replica: u8,
     pub(crate) asks_for_proofs: AtomicBool,
@@ -97,10 +99,11 @@ impl Gate {
             publish_on_loopback: config.modules.publish_on_loopback,
             live_domains: Arc::clone(&domains).into(),
             domains,
-            trust: Mutex::new(Arc::new(trust)),
+            trust: ArcSwap::from_pointee(trust),
             files: Mutex::new(files),
             passes: Mutex::default(),
             seen: Mutex::default(),
+            anonymous_requests: AtomicU64::new(0),
             audit,
             replica: config.replica,
             asks_for_proofs: AtomicBool::new(false),
@@ -119,7 +122,7 @@ impl Gate {
     }
 
     pub(crate) fn trust(&self) -> Arc<Trust> {
-        Arc::clone(&locked(&self.trust))
+        self.trust.load_full()
     }
 
     /// Whether the replica has `[tls]`.
@@ -144,7 +147,7 @@ impl Gate {
     /// # Errors
     /// Why it stands for nobody.
     pub fn identify(&self, proof: &Proof, from: IpAddr) -> Result<Caller, String> {
-        self.trust().identify(proof, from)
+        self.trust.load().identify(proof, from)
     }
 
     /// Notes that a caller has come in.

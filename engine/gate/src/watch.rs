@@ -1,6 +1,7 @@
 //! What changes while a replica serves: its files (S17), who may stay (S18), and what it tells of both.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -129,7 +130,6 @@ pub(crate) struct Seen {
     own_fault: Option<String>,
     /// Each with the time when it last happened.
     troubles: BTreeMap<String, Instant>,
-    anonymous_requests: u64,
     unusable_files: u64,
 }
 
@@ -178,7 +178,7 @@ impl Gate {
         if parts.iter().all(|(part, ..)| !matches!(part, Part::Secret)) {
             let (mut trust, stamp) = (Trust::clone(&self.trust()), Part::Secret.stamp(config));
             let in_force: String = Part::Secret.read(config, &self.domains, &mut trust)?;
-            *locked(&self.trust) = Arc::new(trust);
+            self.trust.store(Arc::new(trust));
             parts.push((Part::Secret, stamp.clone(), stamp));
             self.note(Entry::of_replica(Happened::Changed, in_force));
         }
@@ -190,7 +190,7 @@ impl Gate {
         // Whoever changes the trust holds the files meanwhile.
         let _files = locked(&self.files);
         let trust = Trust { members, ..Trust::clone(&self.trust()) };
-        *locked(&self.trust) = Arc::new(trust);
+        self.trust.store(Arc::new(trust));
     }
 
     /// Raises an alarm that ends when it has not been raised for a while.
@@ -206,11 +206,14 @@ impl Gate {
         locked(&self.seen).own_fault.clone()
     }
 
-    /// Counts an HTTP request that was served without a proof. Its connection counts while the result lives.
-    pub fn count_anonymous_request(&self) -> Arc<()> {
-        let mut seen = locked(&self.seen);
-        seen.anonymous_requests += 1;
-        Arc::clone(&seen.anonymous_visits)
+    /// Counts an HTTP request that was served without a proof.
+    pub fn count_anonymous_request(&self) {
+        self.anonymous_requests.fetch_add(1, Relaxed);
+    }
+
+    /// Counts the connection of such a request, while the result lives.
+    pub fn count_anonymous_connection(&self) -> Arc<()> {
+        Arc::clone(&locked(&self.seen).anonymous_visits)
     }
 
     fn read_changed(&self) -> BTreeSet<String> {
@@ -225,7 +228,8 @@ impl Gate {
             match part.read(config, &self.domains, &mut trust) {
                 _ if part.stamp(config) != stamp => {}
                 Ok(in_force) => {
-                    (*read, *locked(&self.trust)) = (stamp, Arc::new(trust));
+                    *read = stamp;
+                    self.trust.store(Arc::new(trust));
                     self.note(Entry::of_replica(Happened::Changed, in_force));
                 }
                 Err(error) => {
@@ -291,7 +295,7 @@ impl Gate {
             one(
                 "assize_anonymous_requests_total",
                 "HTTP requests served without a proof",
-                seen.anonymous_requests,
+                self.anonymous_requests.load(Relaxed),
             ),
             one("assize_audit_lost_total", "Lines that the audit log lost", lost),
         ]

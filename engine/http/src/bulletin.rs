@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use arc_swap::ArcSwap;
 use assize_metrics::{Readings, State};
 use assize_wire::manifest::ChosenList;
 use assize_wire::peer::PeerPorts;
@@ -14,7 +15,19 @@ use crate::{KafkaNews, Problem};
 
 /// The news of one replica.
 #[derive(Debug)]
-pub struct Bulletin(Mutex<News>);
+pub struct Bulletin {
+    news: Mutex<News>,
+    /// A copy of what every event needs, which takes no lock (B35). It changes only under the lock of the news.
+    pub(crate) for_events: ArcSwap<ForEvents>,
+}
+
+/// See [`Bulletin::for_events`].
+#[derive(Debug, Default)]
+pub(crate) struct ForEvents {
+    pub(crate) places: BTreeMap<u8, Place>,
+    /// That of the newest list, if there is one.
+    pub(crate) ttl_ns: Option<u64>,
+}
 
 /// What a bulletin said when it was read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -122,7 +135,7 @@ impl Bulletin {
     /// Nothing yet, of replicas at these hosts.
     #[must_use]
     pub fn new(hosts: Vec<String>) -> Bulletin {
-        let bulletin = Bulletin(Mutex::default());
+        let bulletin = Bulletin { news: Mutex::default(), for_events: ArcSwap::default() };
         bulletin.set_members((0..).zip(hosts).collect(), None);
         bulletin
     }
@@ -138,6 +151,7 @@ impl Bulletin {
             (id, Place { host, ports: news.heard.get(&id).copied(), resolved })
         };
         (news.places, news.list) = (hosts.into_iter().map(place).collect(), list);
+        self.copy_for_events(&news);
         drop(news);
         for id in gone {
             [Passing::Peer(id), Passing::Unreached(id)].into_iter().for_each(|about| self.over(about));
@@ -154,6 +168,7 @@ impl Bulletin {
         let mut news = self.news();
         news.heard.insert(replica, ports);
         news.places.get_mut(&replica).into_iter().for_each(|place| place.ports = Some(ports));
+        self.copy_for_events(&news);
     }
 
     /// A host's name has this address now.
@@ -163,6 +178,12 @@ impl Bulletin {
             .values_mut()
             .filter(|place| place.host == host)
             .for_each(|place| place.resolved = Some(address));
+        self.copy_for_events(&news);
+    }
+
+    fn copy_for_events(&self, news: &News) {
+        let ttl_ns = news.list.as_ref().map(|list| list.parameters.ttl_ns);
+        self.for_events.store(Arc::new(ForEvents { places: news.places.clone(), ttl_ns }));
     }
 
     /// `backup follow` has reported.
@@ -246,7 +267,7 @@ impl Bulletin {
 
     /// What is kept is whole whatever thread ended in between.
     pub(crate) fn news(&self) -> MutexGuard<'_, News> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.news.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -278,9 +278,8 @@ fn json(text: Vec<u8>) -> Response {
 }
 
 fn ttl_of(faces: &Faces) -> Ttl {
-    let news = faces.bulletin.news();
-    let list = &news.list;
-    Ttl { ns: faces.about.under(list.as_ref()).keys_live.as_nanos() as u64, may_have_changed: list.is_some() }
+    let listed = faces.bulletin.for_events.load().ttl_ns;
+    Ttl { ns: listed.unwrap_or(faces.about.keys_live.as_nanos() as u64), may_have_changed: listed.is_some() }
 }
 
 /// Reads a body event by event. A long list costs the memory of its events, and not of its JSON as well.

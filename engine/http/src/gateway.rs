@@ -1,5 +1,8 @@
 //! The way from HTTP into the engine: a thread that submits what came as any client does, over the wire protocol, under
 //! the caller's keys, to whichever replica leads. A connection has one identity, so each identity gets a thread (S5).
+//!
+//! Each thread of the server has a gateway of its own (B35). The client library may wait for a name's address, so it
+//! cannot run on that thread itself.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
@@ -17,10 +20,11 @@ use assize_wire::submitters::Submitter;
 use assize_wire::{ClusterId, DomainId, EntityId, EventKey, StreamTime};
 use serde::Deserialize;
 use tokio::runtime::Handle;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::oneshot;
 
 use crate::bulletin::{Bulletin, Place};
 use crate::problem::{DEADLINE_PASSED, NO_ROOM_FOR_KEYS, Problem};
+use crate::quota::{Permit, Quota};
 use crate::read_window::{Read, ReadWindow, Wanted};
 use crate::stamps::LeaderClock;
 
@@ -30,9 +34,9 @@ pub struct Gateway {
     by: Submitter,
     shared: Arc<Shared>,
     /// A permit for each event that is not decided.
-    room: Arc<Semaphore>,
+    room: Quota,
     /// The same for reads, also those that go through the log: they never take the room of events (B30).
-    read_room: Arc<Semaphore>,
+    read_room: Quota,
     waiting_max: usize,
 }
 
@@ -45,6 +49,8 @@ struct Shared {
     clock: LeaderClock,
     /// The runtime of the connections.
     connections: OnceLock<Handle>,
+    /// That of their thread, if it is pinned.
+    cpu: Option<u32>,
 }
 
 impl Shared {
@@ -85,7 +91,7 @@ struct Submission {
     accepted: oneshot::Sender<Vec<Accepted>>,
     /// Told once all of them are decided; none if nobody waits for that.
     decided: Option<oneshot::Sender<Vec<Submitted>>>,
-    room: OwnedSemaphorePermit,
+    room: Permit,
 }
 
 /// In which order the events of one request take effect.
@@ -216,19 +222,29 @@ impl Gateway {
             threads: Mutex::default(),
             clock: LeaderClock::default(),
             connections: OnceLock::new(),
+            cpu: None,
         });
-        let room = || Arc::new(Semaphore::new(waiting_max));
+        let room = || Quota::new(waiting_max);
         Gateway { by: Submitter::default(), shared, room: room(), read_room: room(), waiting_max }
     }
 
-    /// Requests are handed on by this runtime, so that events never wait for another one that is busy.
-    pub(crate) fn gather_on(&self, connections: &Handle) {
-        self.shared.connections.get_or_init(|| connections.clone());
+    /// One for the connections of this runtime, which hands their requests on. It shares the bounds and the clock.
+    pub(crate) fn for_thread(&self, connections: &Handle, cpu: Option<u32>) -> Gateway {
+        let shared = Shared {
+            cluster: self.shared.cluster,
+            bulletin: Arc::clone(&self.shared.bulletin),
+            gate: Arc::clone(&self.shared.gate),
+            threads: Mutex::default(),
+            clock: self.shared.clock.clone(),
+            connections: connections.clone().into(),
+            cpu,
+        };
+        Gateway { shared: Arc::new(shared), ..self.clone() }
     }
 
     /// The same for events that only read.
     pub(crate) fn reading(&self) -> Gateway {
-        Gateway { room: Arc::clone(&self.read_room), ..self.clone() }
+        Gateway { room: self.read_room.clone(), ..self.clone() }
     }
 
     /// The same in this identity's name.
@@ -343,10 +359,8 @@ impl Gateway {
         Ok(told)
     }
 
-    fn take_room(&self, room: &Arc<Semaphore>, count: usize) -> Result<OwnedSemaphorePermit, GatewayError> {
-        let full = GatewayError::Full { max: self.waiting_max };
-        let permits = u32::try_from(count).map_err(|_| full)?;
-        Arc::clone(room).try_acquire_many_owned(permits).map_err(|_| full)
+    fn take_room(&self, room: &Quota, count: usize) -> Result<Permit, GatewayError> {
+        room.take(count).ok_or(GatewayError::Full { max: self.waiting_max })
     }
 
     fn send(&self, request: Request) -> Result<(), GatewayError> {
@@ -393,7 +407,7 @@ struct Open {
     done: Vec<Option<Submitted>>,
     left: usize,
     decided: Option<oneshot::Sender<Vec<Submitted>>>,
-    room: OwnedSemaphorePermit,
+    room: Permit,
 }
 
 impl Loop {
@@ -433,6 +447,7 @@ impl Loop {
     }
 
     fn run(mut self) {
+        crate::threads::place(&self.shared.gate, self.shared.cpu);
         let mut swept: Instant = Instant::now();
         loop {
             if self.open.is_empty() && self.reads.is_empty() && self.early.is_empty() {
@@ -478,8 +493,9 @@ impl Loop {
 
     /// Tells the client where replicas are that have said so, or that are elsewhere now.
     fn follow_places(&mut self) {
-        let Some(places) =
-            Some(&self.shared.bulletin.news().places).filter(|places| **places != self.places).cloned()
+        let Some(places) = Some(&self.shared.bulletin.for_events.load().places)
+            .filter(|places| **places != self.places)
+            .cloned()
         else {
             return;
         };

@@ -145,8 +145,8 @@ impl Visit {
             gate.login(Port::Http, &caller, &proof);
         }
         if caller.by.is_nobody() {
-            let counted = gate.count_anonymous_request();
-            self.anonymous.get_or_init(|| counted);
+            gate.count_anonymous_request();
+            self.anonymous.get_or_init(|| gate.count_anonymous_connection());
         }
         if let Needs::Right(right) = needs {
             require(gate, &caller, right)?;

@@ -33,13 +33,13 @@
 //! | `problem.rs` | errors, as RFC 9457 has them |
 //! | `order_problems.rs` | why an order was not carried out |
 //! | `limits.rs`, `bounded.rs`, `silence.rs` | how much of anybody's asking is put up with |
-//! | `kinds.rs`, `shares.rs`, `room.rs` | how requests share places, turns and memory |
+//! | `kinds.rs`, `shares.rs`, `room.rs`, `quota.rs` | how requests share places, turns and memory |
 //! | `bounds.allium` | the rules for that |
 //! | `front.rs` | what every request passes before its route |
 //! | `guard.rs` | who calls and whether it may; `GET /v1/whoami` |
 //! | `hosts.rs` | whom a request is for |
 //! | `negotiation.rs` | what a caller would rather have |
-//! | `server.rs` | the threads that serve them |
+//! | `server.rs`, `threads.rs` | the threads that serve them |
 //!
 //! Everything here runs on threads of its own. What is read is what the cores wrote on their [`Board`]: nothing is
 //! asked of a core. What is submitted goes the way of any client's events. To hand leadership over takes one message to
@@ -83,6 +83,7 @@ mod process;
 mod publish;
 mod purge;
 mod queries;
+mod quota;
 mod read_window;
 mod room;
 mod routes;
@@ -94,6 +95,7 @@ mod sorted;
 mod sources;
 mod stamps;
 mod status;
+mod threads;
 mod upgrade;
 mod whole;
 

@@ -6,14 +6,16 @@ use std::time::{Duration, Instant};
 
 use assize_client::{Client, EntityRead, NewEvent};
 use assize_wire::{DomainId, EntityId, ReplicaId};
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::sync::oneshot;
+
+use crate::quota::Permit;
 
 /// One read, and who waits for it.
 #[derive(Debug)]
 pub(crate) struct Read {
     pub(crate) wanted: Wanted,
     pub(crate) answer: oneshot::Sender<EntityRead>,
-    pub(crate) room: OwnedSemaphorePermit,
+    pub(crate) room: Permit,
 }
 
 #[derive(Debug)]

@@ -1,4 +1,5 @@
-//! The thread that serves the connections, and the one that runs the requests which would hold it up (B30).
+//! Accepts connections, and gives each to the thread that has the fewest (B35). One more thread runs the requests
+//! which would hold those up (B30).
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -19,7 +20,7 @@ use hyper_util::service::TowerToHyperService;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::runtime::{Handle, Runtime};
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
@@ -29,7 +30,8 @@ use crate::hosts::Reached;
 use crate::routes::{restarting, router, submit_directly};
 use crate::shares::Shares;
 use crate::silence::Silence;
-use crate::{Faces, Gateway, HttpLimits, Problem};
+use crate::threads::{TaskThread, new_runtime, place};
+use crate::{Faces, HttpLimits, Problem};
 
 /// A socket on which somebody may connect already; who does waits until it is served.
 #[derive(Debug)]
@@ -78,13 +80,17 @@ impl Bound {
         Ok(Bound { listener: self.listener.try_clone()?, address: self.address })
     }
 
-    /// Serves on a thread of its own, until the result is dropped.
+    /// Serves until the result is dropped. Each entry of `cpus` gives one thread, and may pin it. There is at least one.
     ///
     /// # Errors
-    /// The thread, or what it runs on, cannot be had.
-    pub fn serve(self, faces: Faces) -> io::Result<Serving> {
-        let (gate, limits) = (Arc::clone(&faces.gate), faces.limits);
-        self.spawn(Routes(router(faces.clone()), Some(Arc::new(faces))), gate, limits)
+    /// A thread, or what it runs on, cannot be had.
+    pub fn serve(self, faces: &Faces, cpus: &[Option<u32>]) -> io::Result<Serving> {
+        let aside = TaskThread::start("http-aside", Arc::clone(&faces.gate), None)?;
+        let routes = |handle: &Handle, cpu: Option<u32>| {
+            let faces = Faces { gateway: faces.gateway.for_thread(handle, cpu), ..faces.clone() };
+            Routes(router(faces.clone()), Some(Arc::new(faces)))
+        };
+        self.spawn(&routes, cpus, Some(aside), Arc::clone(&faces.gate), faces.limits)
     }
 
     /// The same for a replica that has not started: it lives, and answers all else with 503 (H5).
@@ -97,63 +103,79 @@ impl Bound {
         limits: HttpLimits,
         why: Arc<Mutex<Option<String>>>,
     ) -> io::Result<Serving> {
-        self.spawn(Routes(restarting(limits, why), None), gate, limits)
+        let routes = Routes(restarting(limits, why), None);
+        // It has no request that takes turns.
+        self.spawn(&|_, _| routes.clone(), &[], None, gate, limits)
     }
 
-    fn spawn(self, router: Routes, gate: Arc<Gate>, limits: HttpLimits) -> io::Result<Serving> {
+    fn spawn(
+        self,
+        routes: &dyn Fn(&Handle, Option<u32>) -> Routes,
+        cpus: &[Option<u32>],
+        aside: Option<TaskThread>,
+        gate: Arc<Gate>,
+        limits: HttpLimits,
+    ) -> io::Result<Serving> {
         let runtime = new_runtime()?;
-        let gateway = router.1.as_ref().map(|faces| faces.gateway.clone());
-        gateway.iter().for_each(|gateway| gateway.gather_on(runtime.handle()));
-        // A replica that has not started has no request that takes turns.
-        let aside = gateway.as_ref().map(|_| Aside::start(Arc::clone(&gate))).transpose()?;
-        let shares = Arc::new(Shares::new(
-            limits,
-            aside.as_ref().map_or(runtime.handle(), |aside| &aside.handle).clone(),
-        ));
-        let ((_wanted, unwanted), (drain, draining)) = (oneshot::channel(), watch::channel(()));
+        let shares =
+            Shares::new(limits, aside.as_ref().map_or(runtime.handle(), |aside| &aside.handle).clone());
+        let desk = |handle: &Handle, cpu: Option<u32>| Desk {
+            handle: handle.clone(),
+            routes: routes(handle, cpu),
+            shares: Arc::new(shares.for_thread()),
+            drain: watch::Sender::new(()),
+        };
+        let first_cpu = cpus.first().copied().flatten();
+        let mut desks = vec![desk(runtime.handle(), first_cpu)];
+        let mut others = Vec::new();
+        for cpu in cpus.iter().skip(1) {
+            let thread = TaskThread::start("http", Arc::clone(&gate), *cpu)?;
+            desks.push(desk(&thread.handle, *cpu));
+            others.push(thread);
+        }
+        let (_wanted, unwanted) = oneshot::channel();
         crew::spawn("http", move || {
+            place(&gate, first_cpu);
             runtime.block_on(async {
-                select(pin!(accept(self.listener, router, gate, shares, limits, draining)), unwanted).await;
-                drain.send_replace(());
-                // Each connection has a receiver. A stream of outcomes never ends by itself, and is cut off.
-                let _ = timeout(DRAINED_WITHIN, drain.closed()).await;
+                select(pin!(accept(self.listener, &desks, gate, limits)), unwanted).await;
+                // A stream of outcomes never ends by itself, and is cut off.
+                let _ = timeout(DRAINED_WITHIN, drain(&desks)).await;
             });
-            // The requests go first: each of them relies on an answer from the gateway.
+            // The requests go first: each of them relies on an answer from a gateway.
             drop(runtime);
-            aside.into_iter().for_each(Aside::end);
-            gateway.iter().for_each(Gateway::close);
+            others.into_iter().chain(aside).for_each(TaskThread::end);
+            for faces in desks.iter().filter_map(|desk| desk.routes.1.as_ref()) {
+                faces.gateway.close();
+            }
         })?;
         Ok(Serving { _wanted })
     }
 }
 
-fn new_runtime() -> io::Result<Runtime> {
-    tokio::runtime::Builder::new_current_thread().enable_io().enable_time().build()
-}
-
-/// The thread for the requests that take turns.
-struct Aside {
+/// What the connections of one thread are served with.
+struct Desk {
     handle: Handle,
-    wanted: oneshot::Sender<()>,
-    thread: crew::Worker,
+    routes: Routes,
+    shares: Arc<Shares>,
+    /// Each of its connections has a receiver.
+    drain: watch::Sender<()>,
 }
 
-impl Aside {
-    fn start(gate: Arc<Gate>) -> io::Result<Aside> {
-        let runtime = new_runtime()?;
-        let handle = runtime.handle().clone();
-        let (wanted, unwanted) = oneshot::channel();
-        let thread = crew::spawn("http-aside", move || {
-            gate.leave_pinned_cpus();
-            let _ = runtime.block_on(unwanted);
-        })?;
-        Ok(Aside { handle, wanted, thread })
+impl Desk {
+    /// From now on this thread's runtime watches the socket.
+    fn adopt(&self, stream: TcpStream) -> io::Result<TcpStream> {
+        let _within = self.handle.enter();
+        TcpStream::from_std(stream.into_std()?)
     }
+}
 
-    /// Returns when its requests are gone.
-    fn end(self) {
-        drop(self.wanted);
-        self.thread.wait();
+/// Asks all connections to end, and waits for that.
+async fn drain(desks: &[Desk]) {
+    for desk in desks {
+        desk.drain.send_replace(());
+    }
+    for desk in desks {
+        desk.drain.closed().await;
     }
 }
 
@@ -169,21 +191,15 @@ pub struct Serving {
 }
 
 /// Accepts for ever, and serves each connection in a task of its own, as many at once as the limits allow.
-async fn accept(
-    listener: TcpListener,
-    router: Routes,
-    gate: Arc<Gate>,
-    shares: Arc<Shares>,
-    limits: HttpLimits,
-    draining: watch::Receiver<()>,
-) {
+async fn accept(listener: TcpListener, desks: &[Desk], gate: Arc<Gate>, limits: HttpLimits) {
     let listener = tokio::net::TcpListener::from_std(listener);
     let listener = listener.unwrap_or_else(|error| panic!("a listener cannot be waited for: {error}"));
     let room_to_tell = Arc::new(Semaphore::new(TOLD_AT_ONCE_MAX));
     let lobby = Lobby::new(Port::Http);
-    gate.leave_pinned_cpus();
     loop {
-        let (stream, from) = match listener.accept().await {
+        let accepted = listener.accept().await;
+        let desk = desks.iter().min_by_key(|desk| desk.drain.receiver_count()).expect("this thread has one");
+        let (stream, from) = match accepted.and_then(|(stream, from)| Ok((desk.adopt(stream)?, from))) {
             Ok((stream, from)) => (stream, from.ip().to_canonical()),
             Err(error) => {
                 // A connection that broke before it was accepted, or no descriptor left for another one.
@@ -192,12 +208,14 @@ async fn accept(
                 continue;
             }
         };
-        let (shares, gate, router, reached) =
-            (Arc::clone(&shares), Arc::clone(&gate), router.clone(), tune(&stream, limits));
-        let draining = draining.clone();
+        let shares = Arc::clone(&desk.shares);
+        let gate = Arc::clone(&gate);
+        let router = desk.routes.clone();
+        let reached = tune(&stream, limits);
+        let draining = desk.drain.subscribe();
         if gate.has_tls() {
             let seat = lobby.enter(&gate, from).await;
-            tokio::spawn(async move {
+            desk.handle.spawn(async move {
                 let seat = seat?;
                 let visited = async {
                     let (proof, stream) = gate.accept_http(stream, from, Arc::clone(&seat)).await?;
@@ -219,10 +237,10 @@ async fn accept(
         let visit = Arc::new(Visit::new(from, reached, Proof::Plain, Arc::default(), shares));
         visit.find_place().await;
         if visit.has_place() {
-            tokio::spawn(serve(Box::new(stream), router, limits, visit, draining));
+            desk.handle.spawn(serve(Box::new(stream), router, limits, visit, draining));
         } else if let Ok(place) = Arc::clone(&room_to_tell).try_acquire_owned() {
             // Whoever comes while many are being told is closed without a word, and so is whoever does not listen.
-            tokio::spawn(async move {
+            desk.handle.spawn(async move {
                 if is_probe(&stream).await {
                     let _ =
                         timeout(TOLD_WITHIN, serve(Box::new(stream), router, limits, visit, draining)).await;

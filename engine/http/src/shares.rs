@@ -24,9 +24,9 @@ pub(crate) struct Shares {
     /// Connections that have a place and have not sent a request.
     pub(crate) silent: Awaited,
     bodies_of_events: Room,
-    other_bodies: Room,
+    other_bodies: Arc<Room>,
     /// By kind.
-    lanes: [Lane; Kind::ALL.len()],
+    lanes: [Arc<Lane>; Kind::ALL.len()],
     /// Runs the requests that take turns.
     aside: Handle,
 }
@@ -47,9 +47,23 @@ impl Shares {
             places: Arc::new(Semaphore::new(limits.connections_max)),
             silent: Awaited::default(),
             bodies_of_events: Room::new(EVENTS_ROOM_BYTES.max(2 * limits.body_bytes_max)),
-            other_bodies: Room::new(ROOM_BYTES),
-            lanes: Kind::ALL.map(lane),
+            other_bodies: Arc::new(Room::new(ROOM_BYTES)),
+            lanes: Kind::ALL.map(lane).map(Arc::new),
             aside,
+        }
+    }
+
+    /// The same with rooms of its own for events, so that two threads share no lock on their way (B35).
+    pub(crate) fn for_thread(&self) -> Shares {
+        let own = Shares::new(self.limits, self.aside.clone());
+        let lane =
+            |kind: Kind| Arc::clone(&if kind == Kind::Events { &own } else { self }.lanes[kind as usize]);
+        Shares {
+            places: Arc::clone(&self.places),
+            silent: self.silent.clone(),
+            other_bodies: Arc::clone(&self.other_bodies),
+            lanes: Kind::ALL.map(lane),
+            ..own
         }
     }
 

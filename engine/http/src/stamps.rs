@@ -1,8 +1,9 @@
 //! The headers that say of which cluster an answer is, and what time its leader has.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
+use arc_swap::ArcSwapOption;
 use assize_domain::notation::moment;
 use assize_wire::StreamTime;
 use axum::http::{HeaderName, HeaderValue};
@@ -10,18 +11,18 @@ use axum::response::Response;
 
 use crate::{Faces, Problem};
 
-/// The leader's clock, as the gateway last heard it.
-#[derive(Debug, Default)]
-pub(crate) struct LeaderClock(Mutex<Option<(StreamTime, Instant)>>);
+/// The leader's clock, as any gateway last heard it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LeaderClock(Arc<ArcSwapOption<(StreamTime, Instant)>>);
 
 impl LeaderClock {
     pub(crate) fn set(&self, now: StreamTime) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((now, Instant::now()));
+        self.0.store(Some(Arc::new((now, Instant::now()))));
     }
 
     /// None if it was last heard more than `age` ago.
     pub(crate) fn now(&self, age: Duration) -> Option<StreamTime> {
-        let (then, heard) = (*self.0.lock().unwrap_or_else(PoisonError::into_inner))?;
+        let (then, heard) = *self.0.load().as_deref()?;
         Some(heard.elapsed())
             .filter(|since| *since <= age)
             .map(|since| StreamTime(then.0 + since.as_nanos() as u64))

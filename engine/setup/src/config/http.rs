@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Cpu;
 use super::error::ConfigError;
 use super::error::Source;
 use super::units::{self, show_duration_ns};
@@ -37,6 +38,8 @@ pub struct HttpSection {
     pub hosts: Vec<String>,
     /// Events and reads that callers wait for, of all connections together.
     pub waiting_max: u32,
+    /// Each gets a thread that serves connections. Without any there is one such thread, which is not pinned.
+    pub cpus: Vec<Cpu>,
 }
 
 impl Default for HttpSection {
@@ -50,6 +53,7 @@ impl Default for HttpSection {
             idle_timeout: 660_000_000_000,
             hosts: Vec::new(),
             waiting_max: 16_384,
+            cpus: Vec::new(),
         }
     }
 }
@@ -78,6 +82,13 @@ impl HttpSection {
                 return Err(source.refuse(key, show_duration_ns(found), accepted));
             }
         }
+        if self.cpus.len() > THREADS_MAX {
+            return Err(source.refuse(
+                "http.cpus",
+                format!("{} CPUs", self.cpus.len()),
+                format!("at most {THREADS_MAX}"),
+            ));
+        }
         let is_name = |name: &String| {
             !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c))
         };
@@ -96,3 +107,4 @@ const HEAD_BYTES: (u64, u64) = (8 << 10, 1 << 20);
 const CONNECTIONS: (u64, u64) = (1, 65_536);
 const WAITING: (u64, u64) = (1, 1 << 24);
 const TIMEOUT_NS: (u64, u64) = (100_000_000, 3_600_000_000_000);
+const THREADS_MAX: usize = 64;

@@ -110,6 +110,10 @@ fn a_cpu_that_does_not_exist_is_refused_at_its_line() {
     assert_eq!(labels.validate(&host(2), Some(&agreed(2))), Ok(()), "unpinned CPUs are labels");
     let error = refusal(&format!("{TWO_SHARDS}control = 2\n"));
     assert_eq!((error.line, error.key.as_str()), (Some(3), "cores.control"));
+    for cpus in ["[1, 9]", "[1, 1]"] {
+        let error = refusal(&format!("{TWO_SHARDS}[http]\ncpus = {cpus}\n"));
+        assert_eq!((error.line, error.key.as_str()), (Some(4), "http.cpus[1]"));
+    }
 }
 
 #[test]

@@ -103,6 +103,14 @@ impl ConfigFile {
             }
         }
         self.check_cpu("cores.control", cores.control, host)?;
+        let http = &self.config.http.cpus;
+        for (index, cpu) in http.iter().enumerate() {
+            let key = format!("http.cpus[{index}]");
+            self.check_cpu(&key, *cpu, host)?;
+            if http[..index].contains(cpu) {
+                return Err(self.source.refuse(&key, format!("CPU {cpu} again"), "each CPU once".to_owned()));
+            }
+        }
         self.within("cores.spin_us", u64::from(cores.spin_us), 0, 1_000_000)
     }
 
