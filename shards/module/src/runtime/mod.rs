@@ -27,6 +27,9 @@ pub const STACK_BYTES: usize = machine::CODE_STACK_BYTES + (8 << 20);
 /// The name of the thread that compiles. It catches its own panics.
 pub const COMPILER_THREAD: &str = "compiler";
 
+/// Beside a busy core the compiler still gets a tenth of the CPU.
+const COMPILER_NICENESS: i32 = 10;
+
 /// How a program runs modules. No outcome depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Runtime {
@@ -105,6 +108,8 @@ impl Loaded {
         static TURN: Mutex<()> = Mutex::new(());
         let module = self.this.clone();
         let compile = move || {
+            // On Linux this is the priority of one thread. A core that shares its CPU then answers first.
+            let _ = rustix::process::nice(COMPILER_NICENESS);
             let _turn = TURN.lock();
             module.upgrade().inspect(|module| module.compile());
         };
