@@ -48,6 +48,8 @@ pub enum NotPublished {
     Refused(String),
     /// The caller should ask the leader.
     NotLeading(String),
+    /// They may be in force. The caller should ask again.
+    Unconfirmed(String),
 }
 
 #[derive(Deserialize)]
@@ -143,6 +145,7 @@ async fn order(faces: &Faces, caller: Caller, domain: String, wish: PublishWish)
         Ok(answer) => Ok((if answer.done { StatusCode::OK } else { StatusCode::ACCEPTED }, Json(answer))),
         Err(NotPublished::BadModule(why)) => Err(Problem::new(422, "Bad module", why)),
         Err(NotPublished::Refused(why)) => Err(Problem::new(409, "Not published", why)),
+        Err(NotPublished::Unconfirmed(why)) => Err(Problem::new(503, "Not admitted", why)),
         Err(NotPublished::NotLeading(why)) => {
             let leader = crate::status::leader_of(&faces.board.read().control);
             Err(Problem::upgrade(UpgradeProblem::NotLeading { leader }, why))
@@ -156,7 +159,7 @@ fn audited(end: &Result<PublishAnswer, NotPublished>) -> Option<String> {
         Ok(PublishAnswer { version, slot, hash, .. }) => {
             Some(format!("version {version} after slot {}, hash {}", slot.as_ref()?, hash.as_ref()?))
         }
-        Err(NotPublished::NotLeading(why)) => Some(why.clone()),
+        Err(NotPublished::NotLeading(why) | NotPublished::Unconfirmed(why)) => Some(why.clone()),
         Err(_) => Some("refused".into()),
     }
 }

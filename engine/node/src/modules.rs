@@ -28,8 +28,9 @@ pub(crate) struct Modules {
     sizing: Sizing,
     /// The request for the versions in force. In a new cluster it waits for the first slot, which brings them.
     asking: Option<u64>,
-    /// The request whose events are under way.
+    /// The request whose events are under way, and whether any of them is published.
     storing: Option<u64>,
+    has_stored: bool,
     /// The pause for which this core has not said that it is drained.
     draining: Option<u64>,
     /// The last pause that any core has flushed for, and how many have.
@@ -55,6 +56,7 @@ impl Modules {
             sizing,
             asking: None,
             storing: None,
+            has_stored: false,
             draining: None,
             flushed_for: 0,
             flushed: 0,
@@ -123,6 +125,7 @@ impl Modules {
                 firing.submit(PUBLISHER, ShardId(0), &events, (admission, clients, &mut storage.room), at);
                 admission.takes_catalog = false;
                 self.storing = Some(ask);
+                self.has_stored = false;
             }
             Request::Switch { to, follows } => {
                 out.send_control(at, ToControl::Module(ModuleNews::Switch { ask, to, follows }))
@@ -162,7 +165,8 @@ impl Modules {
         }
         let is_stored = || !admission.seats[0].owed().any(|(to, _)| to.connection == PUBLISHER);
         if let Some(ask) = self.storing.take_if(|_| !at.is_admitting() || is_stored()) {
-            out.reply(ask, if at.is_admitting() { Reply::Stored } else { Reply::NotLeading });
+            let ended = if self.has_stored { Reply::Stored } else { Reply::Busy };
+            out.reply(ask, if at.is_admitting() { ended } else { Reply::NotLeading });
         }
         let is_drained = |pause: &mut u64| {
             *pause == self.flushed_for && self.flushed == at.layout.cores().count() && admission.is_drained()
@@ -182,6 +186,7 @@ impl Modules {
     ) {
         for outcome in published.outcomes.iter() {
             self.events += 1;
+            self.has_stored |= outcome.domain == CATALOG.domain;
             if outcome.domain == CATALOG.domain
                 && let ([version, domain], []) = outcome.response.as_chunks()
             {

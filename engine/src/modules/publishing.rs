@@ -50,6 +50,7 @@ impl Publishing {
                 done: published.stage == Stage::InForce,
             }),
             Err(refusal @ Refusal::NotLeading) => Err(NotPublished::NotLeading(refusal.to_string())),
+            Err(refusal @ Refusal::Unconfirmed) => Err(NotPublished::Unconfirmed(refusal.to_string())),
             Err(refusal) => Err(NotPublished::Refused(refusal.to_string())),
         }
     }

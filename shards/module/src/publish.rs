@@ -1,4 +1,4 @@
-//! The steps of a publish, at the leader: compare, store, seal, switch, and remove old versions.
+//! The steps of a publish, at the leader: compare, store, seal, switch, confirm, and remove old versions.
 //!
 //! Nothing counts before the switch, so a publish may end at any step. A new leader does not resume one: its author
 //! repeats it. That changes nothing if the module is in force already.
@@ -94,6 +94,8 @@ pub enum Refusal {
     Overtaken,
     /// The log has not taken its entities.
     NotStored,
+    /// The module is probably in force, but the log has not taken the event that shows it.
+    Unconfirmed,
     /// This replica does not lead, or no longer. A switch that it has ordered may still be chosen.
     NotLeading,
 }
@@ -115,6 +117,9 @@ impl fmt::Display for Refusal {
             Refusal::NotStored => {
                 f.write_str("the log has not taken the module: see whether shard 0 or a disk is full")
             }
+            Refusal::Unconfirmed => f.write_str(
+                "the log takes no events, so the publish cannot be confirmed: see whether a disk is full",
+            ),
             Refusal::NotLeading => {
                 f.write_str("this replica does not lead, or has lost the lead during the publish")
             }
@@ -161,6 +166,7 @@ pub async fn publish(leader: &mut impl Leader, name: &str, wish: &Wish) -> Resul
     let record = writer.store(logic, &next, current.as_ref().and_then(|current| current.record)).await?;
     writer.leader.let_load();
     let slot = writer.switch(logic, in_force.get(domain)).await?;
+    writer.confirm(logic).await?;
     // What this leaves behind, the next publish removes.
     let _ = writer.remove_old(logic, record).await;
     Ok(Published {
@@ -420,17 +426,23 @@ impl<L: Leader> Writer<'_, L> {
 
     async fn submit(&mut self, events: Vec<Vec<u8>>) -> Result<(), Refusal> {
         for events in events.chunks(STORED_TOGETHER) {
-            let Some(Reply::Stored) = self.leader.ask(Request::Store(events.to_vec())).await else {
+            let Some(Reply::Stored | Reply::Busy) = self.leader.ask(Request::Store(events.to_vec())).await
+            else {
                 return Err(Refusal::NotLeading);
             };
         }
         Ok(())
     }
 
-    /// A leader may be deposed without knowing it, and a newer module be in force. Its events then never end, so it
-    /// sends one that changes nothing. No version has the number 0.
+    /// Has an event published that changes nothing: no version has the number 0. The archive keeps a switch only once an
+    /// event follows it. And a deposed leader, which may not know of a newer module, publishes none (Z16).
     async fn confirm(&mut self, logic: LogicVersion) -> Result<(), Refusal> {
-        self.submit(removing(id(Sort::Seal, LogicVersion { version: 0, ..logic }), 1, 1).collect()).await?;
+        let idle = removing(id(Sort::Seal, LogicVersion { version: 0, ..logic }), 1, 1).collect();
+        match self.leader.ask(Request::Store(idle)).await {
+            Some(Reply::Stored) => {}
+            Some(Reply::Busy) => return Err(Refusal::Unconfirmed),
+            _ => return Err(Refusal::NotLeading),
+        }
         match self.leader.ask(Request::InForce).await {
             Some(Reply::InForce(in_force)) if in_force.get(logic.domain) == Some(logic.version) => Ok(()),
             _ => Err(Refusal::NotLeading),

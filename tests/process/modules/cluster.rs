@@ -70,7 +70,11 @@ fn z5_a_refused_module_leaves_nothing_in_the_log() {
         );
     }
     let next = engine.client().submit(&[add(1)]).unwrap().remove(0);
-    assert_eq!(next.position.slot.0, first["slot"].as_u64().unwrap() + 1);
+    assert_eq!(
+        next.position.slot.0,
+        first["slot"].as_u64().unwrap() + 2,
+        "only the event that confirms the first lies between"
+    );
     engine.stop();
 }
 

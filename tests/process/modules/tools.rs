@@ -144,8 +144,8 @@ fn z14_a_backup_is_read_restored_and_undone_across_publishes() {
     );
     assert_eq!(restored("corrected", &format!("--corrected {changed}")), 132);
 
-    // The switch has the slot before the first event, and the last event of the catalog the one before that.
-    let sealed = slot - 2;
+    // The switch and the event that confirms it lie between the seal and the first event.
+    let sealed = slot - 3;
     events[0]["origin"]["position"] = json!(format!("{sealed}.0.0"));
     let of_catalog = file(&site, "catalog.json", &events[0]);
     assert!(
@@ -166,8 +166,8 @@ fn z14_a_backup_is_read_restored_and_undone_across_publishes() {
     engine.stop();
 }
 
-#[test]
-fn z14_the_archive_has_the_modules_of_its_base_and_of_its_slots() {
+/// What the archive restores. Its base has the first version and a total of 100, and its slots what `then` does.
+fn restored_from_archive(then: impl FnOnce(&Engine)) -> Site {
     let site = Site::formatted(Settings::small());
     let archive = beside(&site, "archive");
     let key = beside(&site, "key");
@@ -181,13 +181,26 @@ fn z14_the_archive_has_the_modules_of_its_base_and_of_its_slots() {
     follow.args(["backup", "follow", "--config"]).arg(site.config());
     let follower = Engine::spawn(follow);
     ask_until(&engine, "/v1/status", |status| status.json()["backup"]["base_slot"].is_u64());
-    publish_twice(&engine);
+    then(&engine);
     follower.terminate();
     let (ended, said) = follower.wait();
     assert!(ended.success(), "{said}");
     engine.stop();
 
-    let data = beside(&site, "restored");
-    run(&format!("restore {archive} --key-file {key} --replica 0 --data {data}"));
-    assert_eq!(total(data.as_ref()), 133);
+    let restored = Site::new(Settings::small());
+    run(&format!("restore {archive} --key-file {key} --replica 0 --data {}", restored.data().display()));
+    restored
+}
+
+#[test]
+fn z14_the_archive_has_the_modules_of_its_base_and_of_its_slots() {
+    assert_eq!(total(&restored_from_archive(publish_twice).data()), 133);
+}
+
+#[test]
+fn z16_the_archive_has_a_publish_that_no_client_follows() {
+    let site = restored_from_archive(|engine| drop(publish(engine, &Tally::times(5))));
+    let engine = site.start();
+    assert_eq!(submit(&engine, "add", 7, 1)["response"], 105);
+    engine.stop();
 }

@@ -91,7 +91,7 @@ impl Author {
                     // A calm follower refuses at once, which interrupts nothing.
                     self.interrupted += u64::from(!replica.is_up() || replica.modules.has_stored());
                 }
-                (Err(Refusal::NotStored), _) => self.unstored += 1,
+                (Err(Refusal::NotStored | Refusal::Unconfirmed), _) => self.unstored += 1,
                 (Err(Refusal::Overtaken), _) | (Err(Refusal::Impossible(_)), Wanted::BackFrom(_)) => {}
                 // A later edition has more reach.
                 (Err(Refusal::Breaches(_)), Wanted::Edition(edition)) if edition != self.next => {}
@@ -109,6 +109,7 @@ impl Author {
                 Wanted::BackFrom(version) => logged.undoes == Some(version),
             };
             is_wanted
+                && logged.is_followed
                 && published.stage == Stage::InForce
                 && published.slot.is_none_or(|slot| slot == logged.slot)
         });
@@ -136,7 +137,7 @@ impl ClusterWorld {
             .ask(&mut self.cluster.replicas[at], back.map_or(Wanted::Edition(author.next), Wanted::BackFrom));
     }
 
-    /// Whether clients should wait. A publish takes six slots in a row, and each of them waits behind their events.
+    /// Whether clients should wait. A publish takes seven slots in a row, and each of them waits behind their events.
     pub(super) fn crowds_author(&self) -> bool {
         self.author.is_some() && self.clients.events_under_way() > EVENTS_UNDER_WAY
     }

@@ -131,7 +131,7 @@ impl ClusterOptions {
             shape.lock = EngineVersion::NEWEST;
             shape.stripe_events = shape.stripe_events.max(8);
         }
-        // A publish takes six slots in a row under one leader, so the load is lighter and faults are rarer.
+        // A publish takes seven slots in a row under one leader, so the load is lighter and faults are rarer.
         self.mix.batch_max = self.mix.batch_max.min(5);
         self.mix.act_one_in = [10, 20, 50][random.below(3) as usize];
         self.senders = false;

@@ -49,6 +49,8 @@ pub(crate) struct Switched {
     pub(crate) edition: Edition,
     /// The version that it has taken back.
     pub(crate) undoes: Option<u16>,
+    /// An event has come behind the switch (Z16).
+    pub(crate) is_followed: bool,
 }
 
 type Changes = Vec<(u128, Option<Vec<u8>>)>;
@@ -107,7 +109,7 @@ impl ModelModules {
         } else {
             self.lineage.push(edition);
         }
-        self.versions.insert(to.version, Switched { slot, edition, undoes });
+        self.versions.insert(to.version, Switched { slot, edition, undoes, is_followed: false });
     }
 
     /// The code of a version that is sealed and whole, and the version that has stored it.
@@ -133,6 +135,9 @@ impl ModelModules {
     /// Evaluates an event, and returns its response.
     pub(crate) fn apply(&mut self, event: &Event<'_>, homes: &mut Homes<'_>) -> Result<Vec<u8>, Failed> {
         let domain = event.domain();
+        if let Some(last) = self.versions.values_mut().next_back() {
+            last.is_followed = true;
+        }
         self.evaluated += u64::from(domain == TALLY);
         let (response, changes) =
             if domain == TALLY { self.tally(event.payload())? } else { self.catalog(event.payload())? };
