@@ -52,6 +52,7 @@ pub(crate) async fn query(
         faces: &faces,
         domain: domain_of(&faces.domains(), &body.domain)?,
         consistency: body.consistency,
+        is_scan: body.scan.is_some(),
     };
     let result: QueryResult = match (body.event, body.scan, body.entities) {
         (Some(ExactJson(event)), None, None) => asker.event(&event).await?,
@@ -69,13 +70,14 @@ pub(crate) async fn scan_by(
     parameters: Vec<(String, String)>,
 ) -> Result<QueryResult, Problem> {
     let scan = ScanRequest::of_parameters(parameters)?;
-    Asker { faces, domain, consistency: ReadConsistency::Linearizable }.scan(scan).await
+    Asker { faces, domain, consistency: ReadConsistency::Linearizable, is_scan: true }.scan(scan).await
 }
 
 struct Asker<'a> {
     faces: &'a Faces,
     domain: DomainId,
     consistency: ReadConsistency,
+    is_scan: bool,
 }
 
 impl Asker<'_> {
@@ -87,7 +89,7 @@ impl Asker<'_> {
             ));
         }
         self.try_outside_log(&query).await?;
-        let (after, response) = self.ask(query, false).await?;
+        let (after, response) = self.ask(query).await?;
         let response: Value =
             domains.response_to_json(self.domain, (Status::Applied, 0), None, &response).unwrap_or_default();
         Ok(QueryResult { slot: after.slot().0, after: after.to_string(), response, ..QueryResult::default() })
@@ -104,7 +106,7 @@ impl Asker<'_> {
             _ => problem,
         })?;
         let query = reach.scan(&scan).map_err(|error| unknown(error.to_string()))?;
-        let (after, response) = self.ask(query, true).await?;
+        let (after, response) = self.ask(query).await?;
         let page = reach
             .page(&response)
             .ok_or_else(|| Problem::query_failed("the leader's answer is no page".to_owned()))?;
@@ -166,11 +168,7 @@ impl Asker<'_> {
 
     /// The response of a query, and where it holds. A scan runs no rule of the domain, so it goes to the
     /// next leader if one is lost (U35).
-    async fn ask(
-        &self,
-        Payload { version, bytes }: Payload,
-        is_scan: bool,
-    ) -> Result<(After, Vec<u8>), Problem> {
+    async fn ask(&self, Payload { version, bytes }: Payload) -> Result<(After, Vec<u8>), Problem> {
         let (query, within) = (NewEvent::new(self.domain, version, bytes), self.faces.limits.request_timeout);
         let read = async {
             loop {
@@ -178,7 +176,7 @@ impl Asker<'_> {
                 let answer = read
                     .as_ref()
                     .and_then(|read| QueryAnswer::parse(read.state.as_ref()?).zip(Some(read.slot)));
-                if !is_scan
+                if !self.is_scan
                     || answer
                         .as_ref()
                         .is_none_or(|(answer, _)| answer.reason != ReachReason::QueryLost.number())
@@ -279,6 +277,8 @@ impl Asker<'_> {
         Err(Problem::query_failed(
             match (status, domains.reason_name(domain, reason), domains.explain(domain, reason, response)) {
                 (Status::Applied, ..) => return Ok(()),
+                // This replica has encoded the scan, so only its index can be unknown.
+                (_, Some(name), _) if self.is_scan && name == "malformed" => INDEX_NOT_IN_FORCE.to_owned(),
                 (_, Some(name), Some(words)) if name != words => format!("{name}: {words}"),
                 (_, Some(name), _) => name,
                 _ => format!("{status}: the replica's log says why"),
@@ -288,3 +288,6 @@ impl Asker<'_> {
 }
 
 const LOOKED_AGAIN_AFTER: Duration = Duration::from_millis(10);
+
+const INDEX_NOT_IN_FORCE: &str = "malformed: this index is not in force yet. `assizectl status` shows the sweep that fills it. \
+    After that a publish or `[logic]` must bring in the version that reads it";

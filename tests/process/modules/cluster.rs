@@ -102,6 +102,9 @@ fn z11_a_new_index_is_whole_before_its_code_runs_and_a_sweep_runs_once() {
     };
     let path = "/v1/entities/tally?index=by_total";
     let mut tally = Tally::times(1).indexed();
+    assert_eq!(put(&engine, "tally", &tally.file()).status, 202);
+    let early = ask(&engine, "GET", path).body;
+    assert!(early.contains("this index is not in force yet"), "{early}");
     assert_eq!(publish(&engine, &tally)["version"], 3);
     assert_eq!(totals(ask(&engine, "GET", path).json()), json!([11, 20, 30, DOOMED]));
 

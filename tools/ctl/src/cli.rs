@@ -211,7 +211,7 @@ pub struct ListCommand {
     #[arg(long, value_name = "NAME", conflicts_with_all = ["of", "prefix"])]
     pub index: Option<String>,
 
-    /// The value of a field of the index's `equal`; once for each
+    /// The value of a field of the index's `equal`; once for each. An empty one stands for null
     #[arg(long, value_name = "VALUE", requires = "index", allow_negative_numbers = true)]
     pub equal: Vec<String>,
 
