@@ -120,7 +120,7 @@ def databases(run: Round, *, seconds: int = 10) -> Cases:
 
 
 AERON = """
-    --add-opens java.base/jdk.internal.misc=ALL-UNNAMED -XX:+UseSerialGC -Xms640m -Xmx640m -Dagrona.disable.bounds.checks=true
+    --add-opens java.base/jdk.internal.misc=ALL-UNNAMED -XX:+UseSerialGC -Xms896m -Xmx896m -Dagrona.disable.bounds.checks=true
     -Daeron.socket.so_rcvbuf=2m -Daeron.socket.so_sndbuf=2m -Daeron.rcv.initial.window.length=2m -Daeron.mtu.length=8k
     -Daeron.archive.file.sync.level=1 -Daeron.archive.catalog.file.sync.level=1 -Daeron.cluster.file.sync.level=1
 """
@@ -141,7 +141,7 @@ def aeron(run: Round, *, seconds: int = 10, loads: str = "closed:1 closed:64 clo
             held.callback(processes.end, member)
             pids.append(str(member.pid))
         printed = output([*java, f"-Daeron.dir={shared}/load", "Load", seconds, ",".join(pids), *loads.split()])
-    for name, *values in re.findall(r"(\S+) +(\d+) reservations/s +ms p50 +(\S+) +p99 +(\S+)", printed):
+    for name, *values in re.findall(r"(\S+) +(\d+) transfers/s +ms p50 +(\S+) +p99 +(\S+)", printed):
         yield f"{name}: Aeron", dict(zip(["events/s", "p50 ms", "p99 ms"], map(float, values)))
     with run.cluster(3) as cluster:
         for name in loads.split():
