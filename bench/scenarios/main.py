@@ -28,8 +28,9 @@ SCENARIOS: list[Callable[..., Cases]] = [
     *(loads.rates, loads.failover, loads.cores, loads.conditions, loads.tls, loads.soak, flood.flood),
     *(state.recovery, state.aged, state.large, state.merge, state.members, sweep.sweep),
     *(healing.rejoin, healing.flips, healing.holds, archive.following, archive.requests, archive.restore),
-    *(rest.rest, rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
-    *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, ledger.ledger, modules.modules),
+    *(rest.rest, rest.singles, rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
+    *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, ledger.ledger),
+    *(modules.modules, modules.looping),
     *(counts.scale, counts.forecast, counts.threads, counts.board, counts.typed),
 ]
 # These take long, repeat themselves, or come to the same each time.
@@ -37,7 +38,7 @@ ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tig
 ONCE |= {"aged", "rejoin", "flips", "holds", "ledger", "requests", "restore", "sweep"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
 BUILDS |= dict.fromkeys(["tpcc", "ledger", "flood", "sweep"], "--bins --example applications")
-BUILDS["modules"] = "--bins --example applications --features compiler"
+BUILDS |= dict.fromkeys(["modules", "looping"], "--bins --example applications --features compiler")
 
 Results = dict[tuple[str, bool], list[Figures]]
 """By case, and whether it is of the other build."""

@@ -9,6 +9,7 @@ from launcher.checks import require
 from launcher.replicas import Replicas
 
 from .applications import drive, serving, start_driving
+from .loads import ballots
 from .round import Cases, Figures, Round
 
 LOADS = {"bank": "payments", "ledger": "transfers"}
@@ -56,3 +57,21 @@ def modules(run: Round, *, folder: str = "target/modules", transfers: int = 1_00
     for side in run.in_turn(["no publish", "a publish"]):
         with serving(run, "bank", 3) as cluster:
             yield f"under load: {side}", under_load(cluster, files["bank"] if side == "a publish" else None)
+
+
+def looping(run: Round, *, folder: str = "target/modules") -> Cases:
+    """How long `--back` takes at three replicas while every transfer of the bank loops, and whether they elect another leader.
+
+    --folder has bank.wasm, and looping.wasm: the same with `while core::hint::black_box(true) {}` in the rule for a transfer.
+    """
+    for runtime in run.in_turn(["compiler", "interpreter"]):
+        with serving(run, "bank", 3, f"modules.interpret = {str(runtime == 'interpreter').lower()}") as cluster:
+            publish(cluster, Path(folder, "bank.wasm").resolve())
+            flood = f"--domain bank --events transfer --domains-from {cluster.addresses('http', [0])} --batch 100 --seconds 60"
+            publish(cluster, Path(folder, "looping.wasm").resolve())
+            before = ballots(cluster)
+            cluster.start_load(flood)
+            cluster.wait_until("events loop", lambda: "their fuel" in (cluster.folder / "replica-0.log").read_text())
+            began = time.monotonic()
+            cluster.command("publish", "--back", "--domain", "bank", "--http", cluster.addresses("http"))
+            yield runtime, {"back s": time.monotonic() - began, "elections": ballots(cluster) - before}

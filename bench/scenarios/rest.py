@@ -63,6 +63,14 @@ def rest(run: Round, *, seconds: int = 10, rate: int = 10_000) -> Cases:
             yield f"{rate:,}/s", load(cluster, seconds, f"--http {leader} --connections 512 --rate {rate}")
 
 
+def singles(run: Round, *, seconds: float = 5.0) -> Cases:
+    """Single events on 64 connections to the leader of three replicas, by the wire protocol and by REST."""
+    with run.cluster(3) as cluster:
+        by_rest = f"--http {cluster.addresses('http', [cluster.leader()])}"
+        for side, options in run.in_turn({"wire": "", "REST": by_rest}.items()):
+            yield f"64 connections: {side}", load(cluster, seconds, f"{SINGLES} {options}")
+
+
 def http(run: Round) -> Cases:
     """The CPU time that an event by HTTP costs the threads of one replica with two shards: in arrays of 1,000, and alone."""
     with run.cluster(1, shards=2) as cluster:

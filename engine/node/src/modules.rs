@@ -212,8 +212,9 @@ impl Modules {
 const PUBLISHER: ConnectionId = ConnectionId { index: u32::MAX - 1, generation: 0 };
 
 /// Every event may loop under a new module, and `--back` then waits for those that are inside.
-const TRUSTED_AT_FIRST: u32 = 64;
+const TRUSTED_AT_FIRST: u32 = 16;
 
-/// What the events inside a core should spend at most, at the rate of the last ones.
-const FUEL_INSIDE_MAX: u64 = 32_000_000;
-const SLOW_BELOW_EVENTS: u64 = 8192;
+/// What the events inside a core should spend at most, at the rate of the last ones. Each slot of a publish waits
+/// behind them, perhaps in the interpreter.
+const FUEL_INSIDE_MAX: u64 = 4_000_000;
+const SLOW_BELOW_EVENTS: u64 = 1024;

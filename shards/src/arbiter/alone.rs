@@ -22,6 +22,8 @@ pub(crate) struct Alone {
     /// By use, the record of its entity.
     records: Vec<u32>,
     transaction: TransactionScratch,
+    /// The step at which the block goes on, after slow rules have interrupted it (Z9).
+    next: usize,
 }
 
 #[derive(Default)]
@@ -34,7 +36,12 @@ impl Alone {
     /// How many events a block has, unless a transaction or the stripe ends elsewhere.
     pub(crate) const BLOCK_EVENTS: u32 = 64;
 
-    /// Runs and composes the steps that the plan has, and forgets them.
+    /// Whether the last block has steps that have not run.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.next > 0
+    }
+
+    /// Runs and composes the steps that the plan has, and forgets them. It stops early once `is_over` says so.
     pub(crate) fn run_block(
         &mut self,
         plan: &mut Plan,
@@ -42,6 +49,7 @@ impl Alone {
         scratch: &mut Scratch,
         composer: &mut Composer,
         books: Books<'_>,
+        is_over: impl Fn() -> bool,
     ) {
         let slot = plan.slot();
         self.records.clear();
@@ -52,7 +60,8 @@ impl Alone {
         let books = &mut books.open(&plan.stripe, &plan.sheet, None);
         let steps = books.script.steps;
         let mut runner = StockRunner::new(books.rules, books.script, &self.records, &mut records, scratch);
-        for (at, step) in steps.iter().enumerate() {
+        let from = core::mem::take(&mut self.next);
+        for (at, step) in (from..).zip(&steps[from..]) {
             match step.decision {
                 Decision::Run(_) | Decision::RunUnrecorded => {
                     let piece = runner.run_event(step, &mut composer.digested.bytes).expect(NO_MISS);
@@ -64,15 +73,21 @@ impl Alone {
                 Decision::Member { .. } => {}
                 _ => composer.add_unrun(&steps[at..], books),
             }
+            if is_over() && at + 1 < steps.len() {
+                self.next = at + 1;
+                break;
+            }
         }
-        composer.end_step(steps, books.script.bytes, books.rules.keeps_pieces);
+        if !self.is_interrupted() {
+            composer.end_step(steps, books.script.bytes, books.rules.keeps_pieces);
+            plan.sheet.forget_steps();
+        }
         // Looking an absent entity up has given it a record. Most blocks leave none of those.
         if u64::from(records.entities.records()) > records.entities.present() {
             for record in &self.records {
                 records.entities.tidy(*record);
             }
         }
-        plan.sheet.forget_steps();
     }
 }
 

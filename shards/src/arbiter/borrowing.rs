@@ -171,7 +171,8 @@ impl Borrowing {
     ) -> usize {
         let steps = script.steps;
         let from = self.next_by_index();
-        let through = steps.len().min(from + events);
+        let mut through = steps.len().min(from + events);
+        let fuel = rules.fuel();
         let mut runner = StockRunner::new(rules, script, &self.places, &mut self.loans, scratch);
         for (at, step) in (from..).zip(&steps[from..through]).filter(|(_, step)| step.starts_run()) {
             prefetch_stream(steps, at);
@@ -180,6 +181,10 @@ impl Borrowing {
                 runner.prefetch(later);
             }
             self.results.run_step(steps, at, &mut runner);
+            if fuel.ends_step(events) {
+                through = at + 1;
+                break;
+            }
         }
         self.note_run_by_index(through, steps);
         through - from
@@ -195,9 +200,10 @@ impl Borrowing {
         let steps = script.steps;
         let is_wave = self.groups.has_ready();
         let queue = self.groups.queue();
-        let count = events.min(queue.len());
+        let mut count = 0;
+        let fuel = rules.fuel();
         let mut runner = StockRunner::new(rules, script, &self.places, &mut self.loans, scratch);
-        for queued in (queue.len() - count..queue.len()).rev() {
+        for queued in (queue.len().saturating_sub(events)..queue.len()).rev() {
             let step_ahead =
                 |ahead: usize| queue.get(queued.wrapping_sub(ahead)).map(|at| &steps[*at as usize]);
             if let Some(later) = step_ahead(2 * STEPS_AHEAD) {
@@ -210,6 +216,10 @@ impl Borrowing {
             self.results.run_step(steps, at, &mut runner);
             for number in steps[at].claimed().filter(|number| is_wave && self.groups.is_last_use(*number)) {
                 runner.stock.give_back(self.places[number]);
+            }
+            count += 1;
+            if fuel.ends_step(events) {
+                break;
             }
         }
         self.groups.note_run(count);
@@ -230,8 +240,11 @@ impl Borrowing {
         scratch: &mut Scratch,
     ) -> usize {
         let from = self.next_by_index();
-        let through = serial.sheet.steps.len().min(from + work.div_ceil(SERIAL_EVENT_WORK));
-        for index in from..through {
+        let end = serial.sheet.steps.len().min(from + work.div_ceil(SERIAL_EVENT_WORK));
+        let fuel = serial.rules.fuel();
+        let mut through = from;
+        for index in (from..end).take_while(|_| !fuel.ends_step(work)) {
+            through += 1;
             let Some(decided) = serial.decide(index) else { continue };
             let Sheet { steps, names, .. } = &*serial.sheet;
             if steps[index].starts_run() {

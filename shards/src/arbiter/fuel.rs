@@ -26,12 +26,11 @@ impl Fuel {
         (self.spent() / FUEL_OF_PLAIN_EVENT) as usize
     }
 
-    /// How many of these events may run before the next look at the fuel.
+    /// Whether it ends a step of so many plain events. One event may do that, so a step asks after each.
     #[inline]
-    pub(crate) fn between_looks(self, events: u32) -> u32 {
-        if self.gauge.is_some() { events.min(BETWEEN_LOOKS) } else { events }
+    pub(crate) fn ends_step(self, events: usize) -> bool {
+        self.gauge.is_some() && self.as_work() >= events
     }
 }
 
 const FUEL_OF_PLAIN_EVENT: u64 = 256;
-const BETWEEN_LOOKS: u32 = 16;

@@ -272,12 +272,7 @@ impl Shard {
     /// Runs so many events of the oldest borrowing stripe that can.
     pub(super) fn step_borrowed(&mut self, events: u32) -> u32 {
         let plan = self.own.plans.iter_mut().find(|plan| plan.due() == Some(Work::Run)).expect("it is due");
-        plan.run(
-            self.rules.fuel().between_looks(events) as usize,
-            &self.rules,
-            &mut self.sources,
-            &mut self.scratch,
-        ) as u32
+        plan.run(events as usize, &self.rules, &mut self.sources, &mut self.scratch) as u32
     }
 
     /// Divides so many events of the oldest stripe that waits for rows.
@@ -299,29 +294,35 @@ impl Shard {
         let entities_before = self.store.entities.present();
         let mut done = 0;
         let fuel = self.rules.fuel();
-        while done < events && fuel.as_work() < events as usize && !self.is_examined() {
-            done += self.examine(fuel.between_looks(Alone::BLOCK_EVENTS).min(events - done));
-            self.run_block(slot);
+        let is_over = move || fuel.ends_step(events as usize);
+        while done < events && !is_over() && !self.has_run_alone() {
+            if !self.own.alone.is_interrupted() {
+                done += self.examine(Alone::BLOCK_EVENTS.min(events - done));
+            }
+            self.run_block(slot, is_over);
         }
         self.window.work_of(slot).entities_change +=
             self.store.entities.present() as i64 - entities_before as i64;
-        if let Some(plan) = self.own.examining.take_if(|plan| self.own.examiner.is_done(plan)) {
+        if self.has_run_alone()
+            && let Some(plan) = self.own.examining.take()
+        {
             self.hand_over(plan);
             self.end_examining();
         }
         done
     }
 
-    fn is_examined(&self) -> bool {
-        self.own.examiner.is_done(self.own.examining.as_ref().expect(IS_PREPARED))
+    fn has_run_alone(&self) -> bool {
+        !self.own.alone.is_interrupted()
+            && self.own.examiner.is_done(self.own.examining.as_ref().expect(IS_PREPARED))
     }
 
-    fn run_block(&mut self, slot: Slot) {
+    fn run_block(&mut self, slot: Slot, is_over: impl Fn() -> bool) {
         let plan = self.own.examining.as_mut().expect(IS_PREPARED);
         let has_room = self.window.has_room_in(slot, &self.store.entities);
         let records = Records { entities: &mut self.store.entities, has_room };
         let books = Books { rules: &self.rules, warden: &mut self.warden, counters: &mut self.counters };
-        self.own.alone.run_block(plan, records, &mut self.scratch, &mut self.own.composer, books);
+        self.own.alone.run_block(plan, records, &mut self.scratch, &mut self.own.composer, books, is_over);
     }
 }
 

@@ -191,6 +191,10 @@ fn z2_a_transaction_has_ten_million_in_all() {
 #[test]
 fn z9_while_every_event_loops_the_leader_stays_and_goes_back() {
     let cluster = Cluster::formatted();
+    // That is the slowest case, and each module begins so.
+    for site in &cluster.sites {
+        site.more.borrow_mut().push_str("[modules]\ninterpret = true\n");
+    }
     let mut running = Running::start(&cluster);
     let leader = running.engine(cluster.leader());
     publish(leader, &Tally::times(1));

@@ -62,7 +62,12 @@ impl Execution {
         while spent < self.step_events
             && let Some((_, seat)) = self.due(at).filter(|(work, _)| *work <= least && !work.is_query())
         {
+            let fuel = self.shards[seat].fuel_spent();
             spent += self.shards[seat].step(self.step_events - spent);
+            // Under slow rules a few events take long, too, and peers must hear of this core between them (Z9).
+            if self.shards[seat].fuel_spent() >= fuel + LONG_STEP_FUEL {
+                self.long_through = self.long_through.max(at.chosen);
+            }
             // Whoever waits for a message gets it soon; one on this core before anything is divided for want of it.
             if self.send(seat, at, out) && (out.has_to_self() || 4 * spent >= self.step_events) {
                 break;
@@ -76,3 +81,5 @@ impl Execution {
         self.shards.iter_mut().for_each(Shard::run);
     }
 }
+
+const LONG_STEP_FUEL: u64 = 32_000;
